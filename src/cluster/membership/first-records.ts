@@ -2,10 +2,10 @@
 import type { Logger } from '../../base/log.ts';
 import { ACCESS_SECTION, type InitialAccess, putInitialAccess } from '../access/access-records.ts';
 import { TransactionRecords } from '../catalog/catalog-store.ts';
-import type { ClusterOptions, Self } from './cluster-options.ts';
-import { FIRST_NODE, METADATA_TABLET, putCluster, putNode } from '../metadata/metadata.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
+import { FIRST_NODE, METADATA_TABLET, putCluster, putNode } from '../metadata/metadata.ts';
 import { defaultTabletCount } from '../metadata/placement.ts';
+import type { ClusterOptions, Self } from './cluster-options.ts';
 
 export class FirstRecords {
   readonly #options: ClusterOptions;

@@ -1,9 +1,9 @@
 /** This node's identity while it runs: what is known, and that every change of it reaches the disk, one after the other. */
 import type { Disk } from '../../base/disk.ts';
 import type { Logger } from '../../base/log.ts';
+import type { NodeId } from '../view.ts';
 import type { Seed } from './cluster-messages.ts';
 import { beginLife, type Identity, NOBODY_YET, saveIdentity } from './identity.ts';
-import type { NodeId } from '../view.ts';
 
 export class IdentityKeeper {
   readonly #disk: Disk;

@@ -4,9 +4,10 @@
  * the other, and the newer metadata would never come. So a member asks those that it can reach, and the initial ones, who else
  * is there: when somebody calls who says that it is a member and whom this node does not know, and while a member is missing.
  */
-import type { ClusterReply, Seed } from './cluster-messages.ts';
+
 import type { HostPort } from '../transport/peer-places.ts';
 import type { NodeId } from '../view.ts';
+import type { ClusterReply, Seed } from './cluster-messages.ts';
 
 /** While a member is missing, it is searched for after 1, 2, 4 ... ticks: it may be gone for good. */
 const TICKS_MAX = 16;

@@ -2,12 +2,13 @@
  * Notices that this node has been removed from the cluster: the metadata says so, or, when it was down meanwhile, the nodes
  * that do not know it any more.
  */
-import { type ClusterReply, errorOf, type HelloRequest } from './cluster-messages.ts';
-import type { IdentityKeeper } from './identity-keeper.ts';
+
 import { removedError } from '../metadata/membership-changes.ts';
 import type { Metadata } from '../metadata/metadata.ts';
-import type { HostPort } from '../transport/peer-places.ts';
 import { Verdict } from '../transport/handshake.ts';
+import type { HostPort } from '../transport/peer-places.ts';
+import { type ClusterReply, errorOf, type HelloRequest } from './cluster-messages.ts';
+import type { IdentityKeeper } from './identity-keeper.ts';
 
 export class RemovalWatch {
   readonly #identity: IdentityKeeper;

@@ -6,6 +6,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
+import type { NodeId } from '../view.ts';
 import {
   deleteNode,
   type Metadata,
@@ -15,7 +16,6 @@ import {
   putTablet,
   type TabletRecord,
 } from './metadata.ts';
-import type { NodeId } from '../view.ts';
 
 /** The replica of the metadata group that a node is to have. */
 export function metadataReplica(record: NodeRecord): ReplicaId {

@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
+import type { Liveness } from '../liveness/liveness.ts';
 import type { Administration } from '../membership/administration.ts';
+import { EMPTY_METADATA } from '../metadata/metadata.ts';
 import { LeaderTable } from '../routing/leader-table.ts';
 import { LeadershipNews } from '../routing/leadership-news.ts';
-import type { Liveness } from '../liveness/liveness.ts';
-import { EMPTY_METADATA } from '../metadata/metadata.ts';
 import { PeerWatch } from '../routing/peer-watch.ts';
-import { TabletMembers } from './tablet-members.ts';
-import { TabletDuties } from './tablet-duties.ts';
 import { ManualClock } from '../transport/world.test-support.ts';
+import { TabletDuties } from './tablet-duties.ts';
+import { TabletMembers } from './tablet-members.ts';
 
 function duties(): TabletDuties {
   const clock = new ManualClock();

@@ -1,9 +1,9 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { Tablet } from '../../tablet/tablet.ts';
-import { LeaderTable } from './leader-table.ts';
-import { SlotRouter } from './slot-router.ts';
 import { ManualClock } from '../transport/world.test-support.ts';
 import type { NodeId, RoutedOperation } from '../view.ts';
+import { LeaderTable } from './leader-table.ts';
+import { SlotRouter } from './slot-router.ts';
 
 const TABLET = 7;
 /** What the router sees of this node's replica. */

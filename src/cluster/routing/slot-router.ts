@@ -5,8 +5,8 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Outcome } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
-import type { LeaderTable } from './leader-table.ts';
 import { type NodeId, type RoutedOperation, SLOT_COUNT, type TabletId } from '../view.ts';
+import type { LeaderTable } from './leader-table.ts';
 
 export interface Place {
   readonly tablet: TabletId;

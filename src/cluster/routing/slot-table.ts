@@ -2,9 +2,9 @@
 import type { KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { METADATA_RANGE, METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
-import type { Place } from './slot-router.ts';
-import { slotRanges } from './key-spaces.ts';
 import { SLOT_COUNT, type TabletId } from '../view.ts';
+import { slotRanges } from './key-spaces.ts';
+import type { Place } from './slot-router.ts';
 
 /** Which tablet and replica a slot belongs to. */
 export class SlotTable {

@@ -4,14 +4,14 @@
  */
 import type { Timer } from '../../base/clock.ts';
 import type { Connection } from '../../base/network.ts';
-import { decodePlace } from './peer-places.ts';
+import type { NodeId } from '../view.ts';
 import { BulkReceiver } from './bulk.ts';
 import { serveGuest } from './guest.ts';
 import { commonVersion, encodeAnswer, HandshakeReader, type Hello, HelloKind, Verdict } from './handshake.ts';
 import type { PeerLink } from './peer.ts';
+import { decodePlace } from './peer-places.ts';
 import { AcceptedTunnel } from './tunnel.ts';
 import type { BulkHandler, NodeIdentity, StreamOwner } from './types.ts';
-import type { NodeId } from '../view.ts';
 
 const HELLO_TIMEOUT_MS = 5000;
 /** How long a refusal may take to be read before the connection is closed for good. */

@@ -9,11 +9,11 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Connection } from '../../base/network.ts';
+import type { NodeId } from '../view.ts';
 import { FRAME_HEADER_BYTES } from './frame-buffer.ts';
 import { FrameParser, FrameProblem } from './frame-parser.ts';
 import { HandshakeReader, Verdict } from './handshake.ts';
 import type { BulkHandler, BulkStream, Pacer, StreamOwner } from './types.ts';
-import type { NodeId } from '../view.ts';
 
 const BulkFrame = { chunk: 1, end: 2, confirm: 3, abort: 4, alive: 5 } as const;
 /** What may be sent at once after a pause. */

@@ -9,9 +9,9 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
+import type { NodeId } from '../view.ts';
 import type { Transport } from './transport.ts';
 import { Channel, defaultTransportOptions } from './types.ts';
-import type { NodeId } from '../view.ts';
 
 const CallKind = { request: 1, reply: 2, noService: 3, lost: 4 } as const;
 const REQUEST_HEADER_BYTES = 7;

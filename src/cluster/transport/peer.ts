@@ -17,9 +17,9 @@ import { assert } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
 import type { Insertion } from '../../base/insertions.ts';
 import type { Connection } from '../../base/network.ts';
+import type { NodeId } from '../view.ts';
 import type { FrameBuffer } from './frame-buffer.ts';
 import { FrameParser, FrameProblem } from './frame-parser.ts';
-import { encodePlace, type HostPort, PeerPlaces } from './peer-places.ts';
 import {
   type Answer,
   encodeHello,
@@ -31,8 +31,8 @@ import {
   Verdict,
 } from './handshake.ts';
 import { LinkOutput } from './output.ts';
+import { encodePlace, type HostPort, PeerPlaces } from './peer-places.ts';
 import { type NodeIdentity, PING_CHANNEL, type TransportOptions, type TransportWorld } from './types.ts';
-import type { NodeId } from '../view.ts';
 
 const EMPTY = Buffer.alloc(0);
 const NOT_DIALLED_BACK_INTERVALS = 5;

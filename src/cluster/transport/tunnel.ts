@@ -8,9 +8,9 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Connection } from '../../base/network.ts';
+import type { NodeId } from '../view.ts';
 import { HandshakeReader, Verdict } from './handshake.ts';
 import type { StreamOwner } from './types.ts';
-import type { NodeId } from '../view.ts';
 
 const nothing = (): void => undefined;
 
