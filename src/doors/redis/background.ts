@@ -1,12 +1,12 @@
 /**
  * What the Redis door does on the tablets that this node leads while no client asks for it: removing keys and fields whose time has come
- * (expiry.ts) and the elements of collections that are gone (trash.ts).
+ * (expiry.ts) and the elements of collections that are gone (reclaim.ts).
  */
 import type { TabletView } from '../../cluster/view.ts';
 import { Background, type Sweep } from '../common/background.ts';
+import type { DoorServices } from './connection-view.ts';
 import { FieldExpirySweep, KeyExpirySweep } from './expiry.ts';
-import type { DoorServices } from './session-view.ts';
-import { TrashSweep } from './trash.ts';
+import { ReclaimSweep } from './reclaim.ts';
 
 const PIECES_MAX = 10;
 
@@ -33,7 +33,7 @@ export class RedisBackground extends Background {
     return [
       new KeyExpirySweep(tablet, configuration, count),
       new FieldExpirySweep(tablet, configuration),
-      new TrashSweep(tablet),
+      new ReclaimSweep(tablet),
     ];
   }
 }

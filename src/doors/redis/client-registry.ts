@@ -11,7 +11,7 @@ export interface RegisteredClient {
 
 export class ClientRegistry<Client extends RegisteredClient> {
   readonly #clock: Clock;
-  readonly #sessions = new Map<number, Client>();
+  readonly #connections = new Map<number, Client>();
   #lastId = 0;
   #pauseMode: PauseMode = 'none';
   #pauseEnd_ms = 0;
@@ -26,24 +26,24 @@ export class ClientRegistry<Client extends RegisteredClient> {
     return this.#lastId;
   }
 
-  add(session: Client): void {
-    this.#sessions.set(session.id, session);
+  add(connection: Client): void {
+    this.#connections.set(connection.id, connection);
   }
 
-  remove(session: Client): void {
-    this.#sessions.delete(session.id);
+  remove(connection: Client): void {
+    this.#connections.delete(connection.id);
   }
 
   get(id: number): Client | undefined {
-    return this.#sessions.get(id);
+    return this.#connections.get(id);
   }
 
   all(): Client[] {
-    return [...this.#sessions.values()];
+    return [...this.#connections.values()];
   }
 
   get size(): number {
-    return this.#sessions.size;
+    return this.#connections.size;
   }
 
   get pauseMode(): PauseMode {
@@ -65,6 +65,6 @@ export class ClientRegistry<Client extends RegisteredClient> {
     this.#pauseEnd_ms = 0;
     this.#pauseTimer?.cancel();
     this.#pauseTimer = undefined;
-    for (const session of this.all()) session.resume();
+    for (const connection of this.all()) connection.resume();
   }
 }

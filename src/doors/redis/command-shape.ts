@@ -2,11 +2,11 @@
  * A command as data. One table of these serves lookup, routing, COMMAND, the documentation and its check.
  *
  * What runs a command depends on what it touches:
- *   run      keys of one slot: inside a transaction on the tablet's leader, maybe on another node (no session there)
+ *   run      keys of one slot: inside a transaction on the tablet's leader, maybe on another node (no connection there)
  *   answer   nothing but this node: at once
  *   start    several tablets, nodes or time: answers later
  *   refusal  nothing: the error says what to do instead
- *   control  the session itself (MULTI, EXEC, WATCH ...), handled by the session
+ *   control  the connection itself (MULTI, EXEC, WATCH ...), handled by the connection
  */
 import type { CommandContext } from './context.ts';
 import type { PendingReply } from './pending-reply.ts';
@@ -86,8 +86,8 @@ export interface OptionKey {
   readonly isPattern: boolean;
 }
 
-/** `Session` is what commands see of their connection: a parameter, so that sessions may know the table of commands. */
-export interface CommandShape<Session> {
+/** `Connection` is what commands see of their connection: a parameter, so that connections may know the table of commands. */
+export interface CommandShape<Connection> {
   /** In capitals; sub-commands without their container's name. */
   readonly name: string;
   readonly group: CommandGroup;
@@ -119,11 +119,11 @@ export interface CommandShape<Session> {
   readonly note?: string;
   /** Never offered to clients: a step of the door's own that is routed like a command. */
   readonly internal?: boolean;
-  readonly subcommands?: readonly CommandShape<Session>[];
+  readonly subcommands?: readonly CommandShape<Connection>[];
   readonly run?: (context: CommandContext) => void;
-  // Methods, since a table of commands for one kind of session has to pass for a table of commands for any.
-  answer?(session: Session, request: Request, reply: ReplyWriter): void;
-  start?(session: Session, request: Request, pending: PendingReply): void;
+  // Methods, since a table of commands for one kind of connection has to pass for a table of commands for any.
+  answer?(connection: Connection, request: Request, reply: ReplyWriter): void;
+  start?(connection: Connection, request: Request, pending: PendingReply): void;
   readonly refusal?: string;
   readonly control?: boolean;
 }

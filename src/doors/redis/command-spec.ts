@@ -1,10 +1,10 @@
 /** The commands of this door as data (command-shape.ts), and short forms for where their keys are. */
 import type { CommandShape, KeyFlag, KeySpec } from './command-shape.ts';
-import type { ClientSession } from './session-view.ts';
+import type { ClientConnection } from './connection-view.ts';
 
 export type { CommandFlag, CommandGroup } from './command-shape.ts';
 
-export type CommandSpec = CommandShape<ClientSession>;
+export type CommandSpec = CommandShape<ClientConnection>;
 
 /** One key at `index`. */
 export function oneKey(index: number, ...flags: readonly KeyFlag[]): KeySpec {

@@ -23,9 +23,9 @@ export const CommandKind = {
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
 /** A command as the table holds it, with what routing needs worked out. */
-export class Command<Session = unknown> {
-  readonly spec: CommandShape<Session>;
-  readonly parent: Command<Session> | undefined;
+export class Command<Connection = unknown> {
+  readonly spec: CommandShape<Connection>;
+  readonly parent: Command<Connection> | undefined;
   readonly kind: CommandKind;
   /** In small letters; sub-commands as `client|list`. */
   readonly fullName: string;
@@ -38,11 +38,11 @@ export class Command<Session = unknown> {
   readonly hasKeys: boolean;
   /** Index of the key when there is exactly one at a fixed place, otherwise 0. */
   readonly singleKeyIndex: number;
-  readonly subcommands: ReadonlyMap<string, Command<Session>> | undefined;
+  readonly subcommands: ReadonlyMap<string, Command<Connection>> | undefined;
   readonly nameBytes: Buffer;
   calls = 0;
 
-  constructor(spec: CommandShape<Session>, parent: Command<Session> | undefined) {
+  constructor(spec: CommandShape<Connection>, parent: Command<Connection> | undefined) {
     this.spec = spec;
     this.parent = parent;
     this.kind = kindOf(spec);
@@ -104,21 +104,21 @@ function kindOf(spec: CommandShape<unknown>): CommandKind {
   return CommandKind.container;
 }
 
-export class CommandTable<Session = unknown> {
-  readonly #cells: (Command<Session> | undefined)[];
+export class CommandTable<Connection = unknown> {
+  readonly #cells: (Command<Connection> | undefined)[];
   readonly #mask: number;
-  readonly #byName = new Map<string, Command<Session>>();
-  readonly #internal = new Map<string, Command<Session>>();
+  readonly #byName = new Map<string, Command<Connection>>();
+  readonly #internal = new Map<string, Command<Connection>>();
 
-  constructor(specs: readonly CommandShape<Session>[]) {
+  constructor(specs: readonly CommandShape<Connection>[]) {
     let size = 64;
     while (size < specs.length * 4) size *= 2;
     this.#mask = size - 1;
-    this.#cells = new Array<Command<Session> | undefined>(size).fill(undefined);
+    this.#cells = new Array<Command<Connection> | undefined>(size).fill(undefined);
     for (const spec of specs) this.#add(new Command(spec, undefined));
   }
 
-  #add(command: Command<Session>): void {
+  #add(command: Command<Connection>): void {
     const names = command.spec.internal === true ? this.#internal : this.#byName;
     assert(!names.has(command.spec.name), 'a command is in the table once');
     names.set(command.spec.name, command);
@@ -129,7 +129,7 @@ export class CommandTable<Session = unknown> {
   }
 
   /** The command that a request names in its first argument, sub-commands not resolved. */
-  find(request: Request): Command<Session> | undefined {
+  find(request: Request): Command<Connection> | undefined {
     const start = request.start(0);
     const end = request.end(0);
     let cell = hashName(request.buffer, start, end) & this.#mask;
@@ -142,27 +142,27 @@ export class CommandTable<Session = unknown> {
   }
 
   /** As `find`, with the sub-command resolved and the door's own steps included: for requests of other nodes. */
-  resolve(request: Request): Command<Session> | undefined {
+  resolve(request: Request): Command<Connection> | undefined {
     const command = this.find(request) ?? this.#internal.get(request.string(0));
     if (command?.subcommands === undefined || request.count < 2) return command;
     return command.subcommands.get(request.word(1)) ?? command;
   }
 
   /** A command or `CONTAINER|SUB` by name, in any case. */
-  byName(name: string): Command<Session> | undefined {
+  byName(name: string): Command<Connection> | undefined {
     const [container, sub] = name.toUpperCase().split('|');
     const command = this.#byName.get(container as string);
     return sub === undefined ? command : command?.subcommands?.get(sub);
   }
 
-  internal(name: string): Command<Session> {
+  internal(name: string): Command<Connection> {
     const command = this.#internal.get(name);
     assert(command !== undefined, 'an internal command is in the table');
     return command;
   }
 
   /** All commands that clients may send, without sub-commands. */
-  all(): Command<Session>[] {
+  all(): Command<Connection>[] {
     return [...this.#byName.values()];
   }
 

@@ -1,11 +1,11 @@
 /** Writes docs/doors/redis.md from the table of commands, so that it cannot say what is not so. */
 import type { CommandSpec } from './command-spec.ts';
 import { EFFECTIVE_SETTINGS } from './configuration.ts';
+import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from './connection.ts';
 import { USER_KEY_BYTES_MAX } from './key-layout.ts';
 import { INLINE_BYTES_MAX, MULTIBULK_LENGTH_MAX } from './resp-parser.ts';
 import { MEMORY_BYTES_MAX } from './scripting/lua/machine.ts';
 import { SCRIPT_BYTES_MAX, SCRIPTS_BYTES_MAX, SCRIPTS_MAX, SENT_PER_MINUTE_MAX } from './scripting/script-store.ts';
-import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from './session.ts';
 import { REDIS_VERSION } from './version.ts';
 
 /** A command of Valkey 9.1; sub-commands as `CLIENT|LIST`. */

@@ -19,6 +19,8 @@ import { ClientRegistry } from './client-registry.ts';
 import { CommandTable } from './command-table.ts';
 import { commandSpecs } from './commands/all.ts';
 import { Configuration } from './configuration.ts';
+import { Connection, type ConnectionContext } from './connection.ts';
+import type { ClientConnection, DoorServices, PortKind } from './connection-view.ts';
 import { ErrorText } from './errors.ts';
 import { Forwarder } from './forward.ts';
 import { Executor } from './operation.ts';
@@ -26,8 +28,6 @@ import { OutputAssembler } from './output.ts';
 import { PubSub } from './pubsub/pubsub.ts';
 import { ReplyWriter } from './reply-writer.ts';
 import { Scripts } from './scripting/scripts.ts';
-import { Connection, type ConnectionHost } from './session.ts';
-import type { ClientSession, DoorServices, PortKind } from './session-view.ts';
 import { StartUp } from './start-up.ts';
 import { DoorStatistics } from './statistics.ts';
 import { Topology } from './topology.ts';
@@ -70,10 +70,10 @@ const DRAIN_CHECK_MS = 20;
 
 export class RedisDoor {
   readonly statistics = new DoorStatistics();
-  readonly clients: ClientRegistry<ClientSession>;
+  readonly clients: ClientRegistry<ClientConnection>;
   readonly #options: RedisDoorOptions;
   readonly #services: DoorServices;
-  readonly #host: ConnectionHost;
+  readonly #host: ConnectionContext;
   readonly #background: RedisBackground;
   readonly #startUp: StartUp;
   readonly #opened = new Set<PortKind>();
@@ -89,14 +89,14 @@ export class RedisDoor {
     const { router, clock, logger } = options;
     this.#options = options;
     const configuration = new Configuration(options.configuration);
-    const table = new CommandTable<ClientSession>(commandSpecs);
+    const table = new CommandTable<ClientConnection>(commandSpecs);
     const topology = new Topology(router);
     const deadline_ms = options.deadline_ms ?? DEADLINE_MS_DEFAULT;
     const { statistics } = this;
     const forwarder = new Forwarder(router, table, statistics);
     const prng = new Prng(options.seed ?? Math.floor(clock.wall_ms()));
     const turn = new TurnBudget(clock);
-    const acl = new Acl<ClientSession>(options.access, table, clock);
+    const acl = new Acl<ClientConnection>(options.access, table, clock);
     const scripts = new Scripts({
       catalog: options.catalog,
       table,
@@ -123,7 +123,7 @@ export class RedisDoor {
       pubsub,
     });
     forwarder.serve(executor);
-    this.clients = new ClientRegistry<ClientSession>(clock);
+    this.clients = new ClientRegistry<ClientConnection>(clock);
     const { clients } = this;
     this.#services = {
       router,

@@ -3,22 +3,27 @@
  * and steps that visit every tablet (KEYS, DBSIZE, FLUSHALL ...). Each part is atomic; the whole is not.
  */
 import type { Command } from './command-table.ts';
+import type { ClientConnection, DoorServices } from './connection-view.ts';
 import { ErrorText } from './errors.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
 import type { PendingReply, ReplyOwner } from './pending-reply.ts';
 import { ReplyForm, type ReplyHolder, ReplyWriter, replyBytes } from './reply-writer.ts';
 import { Request } from './request.ts';
 import { arrayElements, errorText, integerValue } from './resp-reader.ts';
-import type { ClientSession, DoorServices } from './session-view.ts';
 import { slotOf } from './slot.ts';
 
 /** For merged replies: the executor's writer is busy while parts run. */
 const merging = new ReplyWriter();
 
 /** Splits a command whose keys are all its arguments over tablets, and merges the replies. */
-export function startSplit(session: ClientSession, command: Command, request: Request, reply: PendingReply): void {
+export function startSplit(
+  connection: ClientConnection,
+  command: Command,
+  request: Request,
+  reply: PendingReply,
+): void {
   const parts = new Map<number, { slot: number; indexes: number[] }>();
-  const { topology } = session.door;
+  const { topology } = connection.door;
   for (let index = 1; index < request.count; index += 1) {
     const slot = slotOf(request.buffer, request.start(index), request.end(index));
     // While the view has no tablet for a slot, slots are kept apart.
@@ -38,23 +43,23 @@ export function startSplit(session: ClientSession, command: Command, request: Re
             replies,
             list.map((part) => part.indexes),
             request.count - 1,
-            session.resp3,
+            connection.resp3,
             reply,
           );
   const gathering = new Gathering(list.length, merge, {
-    holdBehind: () => session.holdBehind(reply),
-    release: () => session.release(),
+    holdBehind: () => connection.holdBehind(reply),
+    release: () => connection.release(),
   });
   for (const [place, part] of list.entries()) {
-    const stale = session.readOnly && command.isReadOnly;
+    const stale = connection.readOnly && command.isReadOnly;
     const owner = gathering.owner(place);
     new CommandOperation(
       owner,
-      session.door.executor,
+      connection.door.executor,
       command,
       Request.from([name, ...part.indexes.map((index) => request.bytes(index))]),
       part.slot,
-      session.resp3,
+      connection.resp3,
       stale,
       WhenElsewhere.forward,
     ).submit();
@@ -145,11 +150,11 @@ export interface SlotRange {
 }
 
 /** The ranges that a command of this connection works on: all tablets, or on the cluster port this node's share. */
-export function rangesInScope(session: ClientSession): SlotRange[] {
-  const { topology } = session.door;
+export function rangesInScope(connection: ClientConnection): SlotRange[] {
+  const { topology } = connection.door;
   const { tablets, self } = topology.view();
   return tablets
-    .filter((tablet) => session.kind === 'single' || topology.visitorOf(tablet) === self)
+    .filter((tablet) => connection.kind === 'single' || topology.visitorOf(tablet) === self)
     .map((tablet) => ({ first: tablet.slotFirst, last: tablet.slotLast }));
 }
 

@@ -1,8 +1,8 @@
 /** HELP sub-commands, all alike. */
 import type { CommandGroup, CommandSpec } from './command-spec.ts';
+import type { ClientConnection } from './connection-view.ts';
 import type { ReplyWriter } from './reply-writer.ts';
 import type { Request } from './request.ts';
-import type { ClientSession } from './session-view.ts';
 
 /** The HELP sub-command of `container`; each entry is a usage and what it does. */
 export function helpCommand(
@@ -24,7 +24,7 @@ export function helpCommand(
     flags: ['loading', 'stale'],
     // As in Redis.
     ...(container === 'CLIENT' || container === 'COMMAND' ? { categories: ['connection'] } : {}),
-    answer(_session: ClientSession, _request: Request, reply: ReplyWriter): void {
+    answer(_connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
       reply.array(lines.length);
       for (const line of lines) reply.status(line);
     },

@@ -1,7 +1,7 @@
 /** INFO: the sections and fields that clients and tools read. */
 import { clusterNodes } from './cluster-replies.ts';
 import type { Command } from './command-table.ts';
-import type { ClientSession } from './session-view.ts';
+import type { ClientConnection } from './connection-view.ts';
 import { REDIS_VERSION } from './version.ts';
 
 type Fields = readonly (readonly [string, string | number])[];
@@ -20,18 +20,18 @@ function human(bytes: number): string {
   return `${(bytes / 1024 ** 3).toFixed(2)}G`;
 }
 
-function server(session: ClientSession): Fields {
-  const { clock, startedWall_ms, topology } = session.door;
+function server(connection: ClientConnection): Fields {
+  const { clock, startedWall_ms, topology } = connection.door;
   const now_ms = clock.wall_ms();
   const uptime_s = Math.max(0, Math.floor((now_ms - startedWall_ms) / 1000));
-  const ports = session.door.ports();
+  const ports = connection.door.ports();
   return [
     ['redis_version', REDIS_VERSION],
     ['redis_git_sha1', '00000000'],
     ['redis_git_dirty', 0],
     ['redis_build_id', 'folkmoot'],
     ['server_name', 'folkmoot'],
-    ['redis_mode', session.kind === 'cluster' ? 'cluster' : 'standalone'],
+    ['redis_mode', connection.kind === 'cluster' ? 'cluster' : 'standalone'],
     ['os', `${process.platform} ${process.arch}`],
     ['arch_bits', 64],
     ['monotonic_clock', 'POSIX clock_gettime'],
@@ -41,7 +41,7 @@ function server(session: ClientSession): Fields {
     ['process_id', process.pid],
     ['process_supervised', 'no'],
     ['run_id', topology.node(topology.view().self)?.redisId ?? '0'.repeat(40)],
-    ['tcp_port', session.kind === 'cluster' ? ports.cluster : ports.single],
+    ['tcp_port', connection.kind === 'cluster' ? ports.cluster : ports.single],
     ['server_time_usec', Math.floor(now_ms * 1000)],
     ['uptime_in_seconds', uptime_s],
     ['uptime_in_days', Math.floor(uptime_s / 86_400)],
@@ -54,8 +54,8 @@ function server(session: ClientSession): Fields {
   ];
 }
 
-function clients(session: ClientSession): Fields {
-  const { door } = session;
+function clients(connection: ClientConnection): Fields {
+  const { door } = connection;
   return [
     ['connected_clients', door.clients.size],
     ['cluster_connections', clusterNodes(door.topology).filter((node) => node.connected).length],
@@ -72,9 +72,9 @@ function clients(session: ClientSession): Fields {
   ];
 }
 
-function memory(session: ClientSession): Fields {
+function memory(connection: ClientConnection): Fields {
   const now = memoryNow();
-  const maxmemory = session.door.configuration.value('maxmemory');
+  const maxmemory = connection.door.configuration.value('maxmemory');
   return [
     ['used_memory', now.used],
     ['used_memory_human', human(now.used)],
@@ -93,7 +93,7 @@ function memory(session: ClientSession): Fields {
     ['number_of_cached_scripts', 0],
     ['maxmemory', maxmemory],
     ['maxmemory_human', human(Number(maxmemory))],
-    ['maxmemory_policy', session.door.configuration.value('maxmemory-policy')],
+    ['maxmemory_policy', connection.door.configuration.value('maxmemory-policy')],
     ['mem_fragmentation_ratio', (now.resident / now.used).toFixed(2)],
     ['mem_allocator', 'node'],
     ['active_defrag_running', 0],
@@ -101,10 +101,10 @@ function memory(session: ClientSession): Fields {
   ];
 }
 
-function persistence(session: ClientSession): Fields {
-  const now_s = Math.floor(session.door.clock.wall_ms() / 1000);
+function persistence(connection: ClientConnection): Fields {
+  const now_s = Math.floor(connection.door.clock.wall_ms() / 1000);
   return [
-    ['loading', session.isLoading ? 1 : 0],
+    ['loading', connection.isLoading ? 1 : 0],
     ['async_loading', 0],
     ['rdb_changes_since_last_save', 0],
     ['rdb_bgsave_in_progress', 0],
@@ -122,8 +122,8 @@ function persistence(session: ClientSession): Fields {
   ];
 }
 
-function stats(session: ClientSession): Fields {
-  const { statistics } = session.door;
+function stats(connection: ClientConnection): Fields {
+  const { statistics } = connection.door;
   return [
     ['total_connections_received', statistics.connectionsReceived],
     ['total_commands_processed', statistics.commandsProcessed],
@@ -144,9 +144,9 @@ function stats(session: ClientSession): Fields {
     ['evicted_clients', 0],
     ['keyspace_hits', statistics.keyspaceHits],
     ['keyspace_misses', statistics.keyspaceMisses],
-    ['pubsub_channels', session.door.pubsub.listeners.size('channel')],
-    ['pubsub_patterns', session.door.pubsub.listeners.size('pattern')],
-    ['pubsubshard_channels', session.door.pubsub.listeners.size('shard')],
+    ['pubsub_channels', connection.door.pubsub.listeners.size('channel')],
+    ['pubsub_patterns', connection.door.pubsub.listeners.size('pattern')],
+    ['pubsubshard_channels', connection.door.pubsub.listeners.size('shard')],
     ['latest_fork_usec', 0],
     ['total_forks', 0],
     ['migrate_cached_sockets', 0],
@@ -161,8 +161,8 @@ function stats(session: ClientSession): Fields {
   ];
 }
 
-function replication(session: ClientSession): Fields {
-  const { topology } = session.door;
+function replication(connection: ClientConnection): Fields {
+  const { topology } = connection.door;
   const id = topology.node(topology.view().self)?.redisId ?? '0'.repeat(40);
   return [
     ['role', 'master'],
@@ -189,7 +189,7 @@ function cpu(): Fields {
   ];
 }
 
-function commandStats(session: ClientSession): Fields {
+function commandStats(connection: ClientConnection): Fields {
   const fields: [string, string][] = [];
   const visit = (command: Command): void => {
     if (command.calls > 0) {
@@ -200,7 +200,7 @@ function commandStats(session: ClientSession): Fields {
     }
     for (const child of command.subcommands?.values() ?? []) visit(child);
   };
-  for (const command of session.door.table.all()) visit(command);
+  for (const command of connection.door.table.all()) visit(command);
   return fields;
 }
 
@@ -208,7 +208,7 @@ interface Section {
   readonly title: string;
   /** Shown without being asked for. */
   readonly usual: boolean;
-  readonly fields: (session: ClientSession, keys: number | undefined) => Fields;
+  readonly fields: (connection: ClientConnection, keys: number | undefined) => Fields;
 }
 
 const SECTIONS: readonly Section[] = [
@@ -224,8 +224,8 @@ const SECTIONS: readonly Section[] = [
   {
     title: 'Errorstats',
     usual: true,
-    fields: (session) => {
-      const count = session.door.statistics.errorReplies;
+    fields: (connection) => {
+      const count = connection.door.statistics.errorReplies;
       return count === 0 ? [] : [['errorstat_ERR', `count=${count}`]];
     },
   },
@@ -233,17 +233,18 @@ const SECTIONS: readonly Section[] = [
   {
     title: 'Cluster',
     usual: true,
-    fields: (session) => [['cluster_enabled', session.kind === 'cluster' ? 1 : 0]],
+    fields: (connection) => [['cluster_enabled', connection.kind === 'cluster' ? 1 : 0]],
   },
   {
     title: 'Keyspace',
     usual: true,
-    fields: (_session, keys) => (keys === undefined || keys === 0 ? [] : [['db0', `keys=${keys},expires=0,avg_ttl=0`]]),
+    fields: (_connection, keys) =>
+      keys === undefined || keys === 0 ? [] : [['db0', `keys=${keys},expires=0,avg_ttl=0`]],
   },
 ];
 
 /** `keys` is undefined when it was not asked for or could not be found out. */
-export function infoText(session: ClientSession, wanted: readonly string[], keys: number | undefined): string {
+export function infoText(connection: ClientConnection, wanted: readonly string[], keys: number | undefined): string {
   const all = wanted.includes('all') || wanted.includes('everything');
   const usual = wanted.length === 0 || wanted.includes('default');
   const chosen = SECTIONS.filter(
@@ -251,7 +252,7 @@ export function infoText(session: ClientSession, wanted: readonly string[], keys
   );
   return chosen
     .map((section) => {
-      const lines = section.fields(session, keys).map(([name, value]) => `${name}:${value}\r\n`);
+      const lines = section.fields(connection, keys).map(([name, value]) => `${name}:${value}\r\n`);
       return `# ${section.title}\r\n${lines.join('')}`;
     })
     .join('\r\n');

@@ -7,8 +7,8 @@ import {
   KEY_MOMENTS,
   metaKey,
   momentKey,
+  reclaimKey,
   slotRanges,
-  trashKey,
 } from './key-layout.ts';
 
 const NOTHING = { firstKey: () => undefined };
@@ -23,7 +23,7 @@ test.each([0, 77, 16_383])(
       `${elementPrefix(slot, ID)}d\xff\xff`,
       momentKey(KEY_MOMENTS, slot, 2 ** 53 - 1, '\xff'),
       momentKey(FIELD_MOMENTS, slot, 2 ** 53 - 1, '\xff'),
-      trashKey(slot, '\xff'.repeat(10)),
+      reclaimKey(slot, '\xff'.repeat(10)),
       countKey(slot),
     ];
     for (const ranges of [tabletRanges(slot, slot, NOTHING), slotRanges(slot, slot)]) {

@@ -12,7 +12,7 @@
  * The count of a slot includes keys that have expired and are not removed yet, as Redis's DBSIZE does.
  *
  * Elements lie below an id of their collection and not below its user key: then RENAME moves a collection of any size by
- * moving its metadata, DEL leaves one entry in space 3 for the background (trash.ts), a key that is made again meanwhile
+ * moving its metadata, DEL leaves one entry in space 3 for the background (reclaim.ts), a key that is made again meanwhile
  * has another id, and a long user key is not repeated in each element. collections/element-keys.ts says what an element is.
  *
  * Everything here is latin1 text, one char a byte (`ByteKey`).
@@ -33,7 +33,7 @@ assert(USER_KEY_BYTES_MAX + 4 + 2 + 8 <= KEY_BYTES_MAX, 'a user key fits behind 
 const SPACE_KEYS = '\0\0\0\0';
 const SPACE_EXPIRY = '\0\0\0\x01';
 const SPACE_COUNT = '\0\0\0\x02';
-const SPACE_TRASH = '\0\0\0\x03';
+const SPACE_RECLAIM = '\0\0\0\x03';
 const SPACE_FIELDS = '\0\0\0\x04';
 const SPACE_END = '\0\0\0\x05';
 const META_CODE = 0x6d;
@@ -87,25 +87,25 @@ export function afterPrefix(prefix: string): string {
   return prefix.slice(0, end - 1) + String.fromCharCode(prefix.charCodeAt(end - 1) + 1);
 }
 
-export function trashKey(slot: number, id: string): ByteKey {
-  return SPACE_TRASH + slotBytes[slot] + id;
+export function reclaimKey(slot: number, id: string): ByteKey {
+  return SPACE_RECLAIM + slotBytes[slot] + id;
 }
 
-/** First possible trash entry of a slot. */
-export function trashRangeStart(slot: number): ByteKey {
-  return SPACE_TRASH + slotBytes[slot];
+/** First possible reclaim entry of a slot. */
+export function reclaimRangeStart(slot: number): ByteKey {
+  return SPACE_RECLAIM + slotBytes[slot];
 }
 
-/** First possible trash entry after `slot`. */
-export function trashRangeEnd(slot: number): ByteKey {
-  return slot + 1 < SLOT_COUNT ? SPACE_TRASH + slotBytes[slot + 1] : SPACE_FIELDS;
+/** First possible reclaim entry after `slot`. */
+export function reclaimRangeEnd(slot: number): ByteKey {
+  return slot + 1 < SLOT_COUNT ? SPACE_RECLAIM + slotBytes[slot + 1] : SPACE_FIELDS;
 }
 
-export function slotOfTrashKey(key: ByteKey): number {
+export function slotOfReclaimKey(key: ByteKey): number {
   return (key.charCodeAt(4) << 8) | key.charCodeAt(5);
 }
 
-export function collectionIdOfTrashKey(key: ByteKey): string {
+export function collectionIdOfReclaimKey(key: ByteKey): string {
   return key.slice(6);
 }
 
@@ -153,7 +153,7 @@ export function countKey(slot: number): ByteKey {
 }
 
 export function countRangeEnd(slotLast: number): ByteKey {
-  return slotLast + 1 < SLOT_COUNT ? SPACE_COUNT + slotBytes[slotLast + 1] : SPACE_TRASH;
+  return slotLast + 1 < SLOT_COUNT ? SPACE_COUNT + slotBytes[slotLast + 1] : SPACE_RECLAIM;
 }
 
 export function slotOfCountKey(key: ByteKey): number {
@@ -162,7 +162,7 @@ export function slotOfCountKey(key: ByteKey): number {
 
 /** The ranges [lo, hi) that hold all of the door's data of the slots first..last. */
 export function slotRanges(first: number, last: number): { lo: ByteKey; hi: ByteKey }[] {
-  const spaces = [SPACE_KEYS, SPACE_EXPIRY, SPACE_COUNT, SPACE_TRASH, SPACE_FIELDS, SPACE_END];
+  const spaces = [SPACE_KEYS, SPACE_EXPIRY, SPACE_COUNT, SPACE_RECLAIM, SPACE_FIELDS, SPACE_END];
   return spaces.slice(0, -1).map((space, at) => ({
     lo: space + slotBytes[first],
     hi: last + 1 < SLOT_COUNT ? space + slotBytes[last + 1] : (spaces[at + 1] as string),

@@ -3,13 +3,13 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { collectionIdOf, nextExpiryOf } from './collections/payload.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
 import {
-  collectionIdOfTrashKey,
+  collectionIdOfReclaimKey,
   META_PREFIX_BYTES,
   momentOfKey,
   slotOfCountKey,
   slotOfMetaKey,
   slotOfMomentKey,
-  slotOfTrashKey,
+  slotOfReclaimKey,
   USER_KEY_BYTES_MAX,
   userKeyOfMomentKey,
 } from './key-layout.ts';
@@ -31,7 +31,7 @@ function checkInvariants(): void {
   const counts = new Map<number, number>();
   const expiring = new Set<string>();
   const fields = new Set<string>();
-  /** Collections that have elements, and those that metadata or the trash names. */
+  /** Collections that have elements, and those that metadata or the reclaim queue names. */
   const owned = new Set<string>();
   const owners = new Set<string>();
   const { map } = doors.cluster;
@@ -57,7 +57,7 @@ function checkInvariants(): void {
     const space = key.charCodeAt(3);
     if (space === 1) indexed.add(`${slotOfMomentKey(key)} ${momentOfKey(key)} ${userKeyOfMomentKey(key)}`);
     if (space === 4) indexedFields.add(`${slotOfMomentKey(key)} ${momentOfKey(key)} ${userKeyOfMomentKey(key)}`);
-    if (space === 3) owners.add(`${slotOfTrashKey(key)} ${collectionIdOfTrashKey(key)}`);
+    if (space === 3) owners.add(`${slotOfReclaimKey(key)} ${collectionIdOfReclaimKey(key)}`);
     if (space === 2) counted.set(slotOfCountKey(key), countOf(map.get(key) as Buffer));
   }
   expect(counted).toEqual(counts);

@@ -8,7 +8,7 @@
  * 3. A key whose time has come is not there for any reader; its entry stays until a write or the background removes it.
  *    So it is with a hash all of whose fields have expired.
  * 4. The field-expiry index has one entry for each hash with fields that expire, at the moment of the next one.
- * 5. A collection id that no metadata names any more is in the trash, until the background has removed its elements.
+ * 5. A collection id that no metadata names any more is in the reclaim queue, until the background has removed its elements.
  */
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/copy-bytes.ts';
@@ -31,7 +31,7 @@ import {
   metaRangeEnd,
   metaRangeStart,
   momentKey,
-  trashKey,
+  reclaimKey,
   userKeyOf,
 } from './key-layout.ts';
 import { expireOf, hasFlag, headerBytes, payloadStart, typeOf, ValueFlag, ValueType, writeHeader } from './value.ts';
@@ -202,20 +202,20 @@ export class Keyspace {
     if (after_ms !== 0) this.#transaction.put(momentKey(index, slot, after_ms, key), EMPTY);
   }
 
-  /** A value with elements outside has been replaced: they are trash unless the new value has the same. */
+  /** A value with elements outside has been replaced: they are reclaimed unless the new value has the same. */
   #dropElements(slot: number, before: Buffer, after: Buffer): void {
     const id = collectionIdOf(before);
     if (hasFlag(after, ValueFlag.elementsOutside) && collectionIdOf(after) === id) return;
     this.discard(slot, id);
   }
 
-  /** Gives the elements of a collection to the background (trash.ts), however many they are. */
+  /** Gives the elements of a collection to the background (reclaim.ts), however many they are. */
   discard(slot: number, id: string): void {
-    this.#transaction.put(trashKey(slot, id), EMPTY);
+    this.#transaction.put(reclaimKey(slot, id), EMPTY);
   }
 
   /**
-   * An id that no element and no trash entry of the slot has. Term and sequence differ for each transaction for longer
+   * An id that no element and no reclaim entry of the slot has. Term and sequence differ for each transaction for longer
    * than a tablet lives, but what rests on it would be silent corruption, so it is looked up: large collections are made
    * rarely.
    */
@@ -233,7 +233,7 @@ export class Keyspace {
   }
 
   #idIsTaken(slot: number, id: string): boolean {
-    if (this.#transaction.get(trashKey(slot, id)) !== undefined) return true;
+    if (this.#transaction.get(reclaimKey(slot, id)) !== undefined) return true;
     const prefix = elementPrefix(slot, id);
     let taken = false;
     this.#transaction.scan(prefix, afterPrefix(prefix), false, () => {

@@ -8,6 +8,7 @@
  * Commands that touch no key (PING, TIME ...) are answered by the connection's own node when the rest is done.
  */
 import { type Command, CommandKind } from './command-table.ts';
+import type { ClientConnection } from './connection-view.ts';
 import { ErrorText } from './errors.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
 import type { PendingReply, ReplyOwner } from './pending-reply.ts';
@@ -15,28 +16,27 @@ import { Constant, ReplyWriter, replyBytes } from './reply-writer.ts';
 import { Request } from './request.ts';
 import { arrayElements, bulkPayload } from './resp-reader.ts';
 import { CROSS_SLOT, commonSlot, hasKeysIn } from './routing.ts';
-import type { ClientSession } from './session-view.ts';
 import { slotOf } from './slot.ts';
 
-type SessionCommand = Command<ClientSession>;
+type ConnectionCommand = Command<ClientConnection>;
 
 /** What a transaction needs of its connection. */
-export interface TransactionHost extends ClientSession {
+export interface TransactionContext extends ClientConnection {
   replyBytes(bytes: Buffer): void;
   replyError(text: string): void;
   newReply(weight: number): PendingReply;
-  answerInto(command: SessionCommand, request: Request, writer: ReplyWriter): void;
+  answerInto(command: ConnectionCommand, request: Request, writer: ReplyWriter): void;
   /** Why the user may not do that; undefined when it may. */
-  refusalOf(command: SessionCommand, request: Request): string | undefined;
+  refusalOf(command: ConnectionCommand, request: Request): string | undefined;
   /** As it is sent to the node that runs it. */
-  withRights(command: SessionCommand, request: Request): Request;
+  withRights(command: ConnectionCommand, request: Request): Request;
   /** Takes no more requests until `release`. */
   hold(): void;
   release(): void;
 }
 
 interface Queued {
-  readonly command: SessionCommand;
+  readonly command: ConnectionCommand;
   readonly request: Request;
   /** Set by EXEC: rights may have been taken away since it was queued. */
   refusal?: string | undefined;
@@ -60,7 +60,7 @@ const QUEUED_BYTES_MAX = 256 * 1_048_576;
 const assembly = new ReplyWriter();
 
 export class TransactionState {
-  readonly #connection: TransactionHost;
+  readonly #connection: TransactionContext;
   #active = false;
   #spoiled = false;
   #queue: Queued[] = [];
@@ -68,7 +68,7 @@ export class TransactionState {
   /** By key. A pooled connection may watch one key for ever and never execute anything. */
   #watched = new Map<string, Watched>();
 
-  constructor(connection: TransactionHost) {
+  constructor(connection: TransactionContext) {
     this.#connection = connection;
   }
 
@@ -98,7 +98,7 @@ export class TransactionState {
   }
 
   /** MULTI and its kind, at once also within a transaction. */
-  control(command: SessionCommand, request: Request): void {
+  control(command: ConnectionCommand, request: Request): void {
     const connection = this.#connection;
     switch (command.spec.name) {
       case 'MULTI':
@@ -141,7 +141,7 @@ export class TransactionState {
     }
   }
 
-  queue(command: SessionCommand, request: Request): void {
+  queue(command: ConnectionCommand, request: Request): void {
     const connection = this.#connection;
     const refusal = this.#queueRefusal(command, request);
     if (refusal !== undefined) {
@@ -158,12 +158,12 @@ export class TransactionState {
     }
   }
 
-  #add(command: SessionCommand, request: Request): void {
+  #add(command: ConnectionCommand, request: Request): void {
     this.#queueBytes += request.weight();
     this.#queue.push({ command, request });
   }
 
-  #queueRefusal(command: SessionCommand, request: Request): string | undefined {
+  #queueRefusal(command: ConnectionCommand, request: Request): string | undefined {
     if (command.noMulti) return ErrorText.notInMulti;
     if (this.#queue.length >= QUEUED_MAX || this.#queueBytes >= QUEUED_BYTES_MAX) {
       return 'ERR too many commands or bytes in one transaction';
@@ -172,7 +172,7 @@ export class TransactionState {
     return commonSlot(command, request) === CROSS_SLOT ? ErrorText.crossSlot : undefined;
   }
 
-  #seemsElsewhere(command: SessionCommand, request: Request): boolean {
+  #seemsElsewhere(command: ConnectionCommand, request: Request): boolean {
     const { kind, door } = this.#connection;
     if (kind !== 'cluster' || !command.hasKeys || isFree({ command, request })) return false;
     const leader = door.topology.tabletOf(commonSlot(command, request))?.leader ?? 0;
@@ -183,7 +183,7 @@ export class TransactionState {
    * As Redis does: a command of another node's slot is redirected before EXEC. The view may still name a leader that is none any more
    * and would send the client back, so this goes the way of all commands: nothing is asked for, and MOVED is the answer if it is due.
    */
-  #queueOrRedirect(command: SessionCommand, request: Request): void {
+  #queueOrRedirect(command: ConnectionCommand, request: Request): void {
     const connection = this.#connection;
     const reply = connection.newReply(request.weight());
     connection.hold();
@@ -332,7 +332,7 @@ function transactionSlot(queue: readonly Queued[], watched: readonly Watched[]):
 }
 
 /** Arguments of `@EXEC`: number of watched keys, key and stamp of each, then number of arguments and arguments of each command. */
-function packTransaction(host: TransactionHost, queue: readonly Queued[], watched: readonly Watched[]): Request {
+function packTransaction(host: TransactionContext, queue: readonly Queued[], watched: readonly Watched[]): Request {
   const parts: (string | Uint8Array)[] = ['@EXEC', String(watched.length)];
   for (const { key, stamp } of watched) parts.push(key, stamp);
   for (const entry of queue) {

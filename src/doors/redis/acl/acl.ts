@@ -18,21 +18,21 @@ import { AclRuleError, type AclUser, FULL_USER, NEW_USER, parseRule, rulesOf, us
 
 export { DEFAULT_REDIS_USER } from '../../../cluster/access/first-users.ts';
 
-export class Acl<Session> {
+export class Acl<Connection> {
   readonly access: AccessControl;
   readonly log: AclLog;
-  readonly #table: CommandTable<Session>;
-  readonly #commands: Command<Session>[] = [];
+  readonly #table: CommandTable<Connection>;
+  readonly #commands: Command<Connection>[] = [];
   /** By user, of the version of the roles that `#version` names. */
   readonly #permissions = new Map<string, Permissions | null>();
   #version = -1;
   #isOpen = false;
 
-  constructor(access: AccessControl, table: CommandTable<Session>, clock: Clock) {
+  constructor(access: AccessControl, table: CommandTable<Connection>, clock: Clock) {
     this.access = access;
     this.log = new AclLog(clock);
     this.#table = table;
-    const visit = (command: Command<Session>): void => {
+    const visit = (command: Command<Connection>): void => {
       this.#commands.push(command);
       for (const child of command.subcommands?.values() ?? []) visit(child);
     };

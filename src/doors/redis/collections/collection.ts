@@ -29,7 +29,7 @@ import {
   writeLargeHead,
 } from './payload.ts';
 
-export interface CollectionHost {
+export interface CollectionContext {
   readonly keyspace: Keyspace;
   readonly limits: CollectionLimits;
 }
@@ -101,7 +101,7 @@ export abstract class Collection {
   readonly #order: string;
 
   protected constructor(
-    host: CollectionHost,
+    host: CollectionContext,
     slot: number,
     key: string,
     raw: Buffer | undefined,
@@ -173,7 +173,7 @@ export abstract class Collection {
   protected restartLarge(): LargePart {
     const before = this.large;
     const after = this.startLarge();
-    // What the metadata names now becomes trash when the metadata names another.
+    // What the metadata names now is reclaimed when the metadata names another.
     if (before !== undefined && !this.#isStored(before)) this.keyspace.discard(this.slot, before.id);
     return after;
   }

@@ -3,10 +3,10 @@
  * with ValueFlag.fieldsExpire. Large: 'd' entries (hash-fields.ts).
  *
  * A field whose time has come is not there for any reader. In a small hash the next write drops it; in a large one the
- * background does (trash.ts), and counts and picks leave it out until then.
+ * background does (reclaim.ts), and counts and picks leave it out until then.
  */
 import { hasFlag, ValueFlag, ValueType } from '../value.ts';
-import { Collection, type CollectionHost, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type LargePart } from './collection.ts';
 import { memberSuffix, Order } from './element-keys.ts';
 import {
   endMoment,
@@ -44,7 +44,7 @@ export class RedisHash extends Collection {
   /** Known while no field's moment has changed. */
   #next_ms: number | undefined;
 
-  constructor(host: CollectionHost, slot: number, key: string, raw: Buffer | undefined) {
+  constructor(host: CollectionContext, slot: number, key: string, raw: Buffer | undefined) {
     super(host, slot, key, raw, { type: ValueType.hash, order: Order.member, encoding: Encoding.listpack });
     if (raw === undefined) this.#fields = new Map();
   }

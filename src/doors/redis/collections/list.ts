@@ -4,7 +4,7 @@
  */
 import { afterPrefix } from '../key-layout.ts';
 import { ValueType } from '../value.ts';
-import { Collection, type CollectionHost, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type LargePart } from './collection.ts';
 import { Order, OrderEnd } from './element-keys.ts';
 import { Encoding, PackedReader, packedTextBytes, putText } from './payload.ts';
 import {
@@ -29,7 +29,7 @@ export class RedisList extends Collection {
   #elements: string[] | undefined;
   #bytes = 0;
 
-  constructor(host: CollectionHost, slot: number, key: string, raw: Buffer | undefined) {
+  constructor(host: CollectionContext, slot: number, key: string, raw: Buffer | undefined) {
     super(host, slot, key, raw, { type: ValueType.list, order: Order.position, encoding: Encoding.listpack });
     if (raw === undefined) this.#elements = [];
   }

@@ -1,7 +1,7 @@
 /** Collections over an in-memory map, without a door: each step is a transaction of its own. */
 import { Keyspace } from '../keyspace.ts';
 import { TestClock, TestCluster } from '../single-node-router.test-support.ts';
-import type { CollectionHost } from './collection.ts';
+import type { CollectionContext } from './collection.ts';
 import type { CollectionLimits } from './limits.ts';
 
 const REDIS_LIMITS = {
@@ -22,7 +22,7 @@ export const PACKED_LIMITS = [
   { packedEntries_max: 10_000, packedBytes_max: 1_000_000 },
 ] as const;
 
-export class CollectionRig implements CollectionHost {
+export class CollectionRig implements CollectionContext {
   readonly clock = new TestClock();
   readonly cluster = new TestCluster({ clock: this.clock, nodes: 1, tablets: 1 });
   readonly keyspace = new Keyspace();

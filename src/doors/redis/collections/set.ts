@@ -4,7 +4,7 @@
  */
 import { parseInteger } from '../request.ts';
 import { ValueType } from '../value.ts';
-import { Collection, type CollectionHost, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type LargePart } from './collection.ts';
 import { memberSuffix, Order } from './element-keys.ts';
 import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';
 import { Encoding, PackedReader, packedTextBytes, putText } from './payload.ts';
@@ -13,7 +13,7 @@ export class RedisSet extends Collection {
   #members: Set<string> | undefined;
   #bytes = 0;
 
-  constructor(host: CollectionHost, slot: number, key: string, raw: Buffer | undefined) {
+  constructor(host: CollectionContext, slot: number, key: string, raw: Buffer | undefined) {
     super(host, slot, key, raw, { type: ValueType.set, order: Order.member, encoding: Encoding.intset });
     if (raw === undefined) this.#members = new Set();
   }

@@ -11,7 +11,7 @@
  */
 import { afterPrefix } from '../key-layout.ts';
 import { ValueType } from '../value.ts';
-import { Collection, type CollectionHost, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type LargePart } from './collection.ts';
 import { memberPart, memberSuffix, Order, OrderEnd, SCORE_BYTES, scoreBytes, scoreOfBytes } from './element-keys.ts';
 import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';
 import { Encoding, PackedReader, packedTextBytes, putText } from './payload.ts';
@@ -31,7 +31,7 @@ export class RedisSortedSet extends Collection {
   #entries: ScoredMember[] | undefined;
   #bytes = 0;
 
-  constructor(host: CollectionHost, slot: number, key: string, raw: Buffer | undefined) {
+  constructor(host: CollectionContext, slot: number, key: string, raw: Buffer | undefined) {
     super(host, slot, key, raw, { type: ValueType.sortedSet, order: Order.score, encoding: Encoding.listpack });
     if (raw === undefined) this.#entries = [];
   }

@@ -6,12 +6,12 @@ import { rulesOf } from '../acl/rules.ts';
 import { ACL_CATEGORIES, aclCategories } from '../command-reply.ts';
 import type { CommandFlag, CommandSpec } from '../command-spec.ts';
 import type { Command } from '../command-table.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { ReplyError, replyError } from '../errors.ts';
 import { helpCommand } from '../help.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { Constant, type ReplyWriter } from '../reply-writer.ts';
 import { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 import { type Answer, serverSubcommand } from './server-subcommand.ts';
 
 const plain: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
@@ -35,7 +35,7 @@ function change(
   name: string,
   arity: number,
   summary: string,
-  run: (session: ClientSession, request: Request) => Promise<number | null>,
+  run: (connection: ClientConnection, request: Request) => Promise<number | null>,
 ): CommandSpec {
   return {
     name,
@@ -45,10 +45,10 @@ function change(
     complexity: 'O(N), N rules or users',
     arity,
     flags: administrative,
-    start(session: ClientSession, request: Request, pending: PendingReply): void {
+    start(connection: ClientConnection, request: Request, pending: PendingReply): void {
       // What follows on this connection may need the user.
-      session.hold();
-      run(session, request)
+      connection.hold();
+      run(connection, request)
         .then(
           (count) => pending.finishWith(count === null ? Constant.ok : Buffer.from(`:${count}\r\n`)),
           (error: unknown) =>
@@ -56,12 +56,12 @@ function change(
               error instanceof ReplyError ? error.message : `ERR ${String((error as Error).message)}`,
             ),
         )
-        .finally(() => session.release());
+        .finally(() => connection.release());
     },
   };
 }
 
-const cat: Answer = (session, request, reply) => {
+const cat: Answer = (connection, request, reply) => {
   if (request.count > 3) throw replyError("ERR wrong number of arguments for 'acl|cat' command");
   if (request.count === 2) {
     reply.array(ACL_CATEGORIES.length);
@@ -75,13 +75,13 @@ const cat: Answer = (session, request, reply) => {
     if (aclCategories(command).includes(category)) names.push(command.fullName);
     for (const child of command.subcommands?.values() ?? []) visit(child);
   };
-  for (const command of session.door.table.all()) visit(command);
+  for (const command of connection.door.table.all()) visit(command);
   reply.array(names.length);
   for (const name of names) reply.text(name);
 };
 
-const list: Answer = (session, _request, reply) => {
-  const { acl } = session.door;
+const list: Answer = (connection, _request, reply) => {
+  const { acl } = connection.door;
   const names = acl.names();
   reply.array(names.length);
   for (const name of names) {
@@ -93,8 +93,8 @@ const list: Answer = (session, _request, reply) => {
   }
 };
 
-const getUser: Answer = (session, request, reply) => {
-  const { acl } = session.door;
+const getUser: Answer = (connection, request, reply) => {
+  const { acl } = connection.door;
   const name = request.string(2);
   const user = acl.user(name);
   if (user === undefined) {
@@ -124,7 +124,7 @@ const getUser: Answer = (session, request, reply) => {
   reply.array(0);
 };
 
-const generatePassword: Answer = (session, request, reply) => {
+const generatePassword: Answer = (connection, request, reply) => {
   const bits = request.count === 2 ? 256n : request.integer(2);
   if (request.count > 3 || bits === undefined || bits < 1n || bits > 4096n) {
     throw replyError(
@@ -132,11 +132,11 @@ const generatePassword: Answer = (session, request, reply) => {
     );
   }
   const digits = Math.ceil(Number(bits) / 4);
-  reply.text(session.door.randomHex(digits));
+  reply.text(connection.door.randomHex(digits));
 };
 
-const dryRun: Answer = (session, request, reply) => {
-  const { acl, table } = session.door;
+const dryRun: Answer = (connection, request, reply) => {
+  const { acl, table } = connection.door;
   const name = request.string(2);
   if (acl.user(name) === undefined) throw replyError(`ERR User '${name}' not found`);
   const asked = new Request(
@@ -160,8 +160,8 @@ function placeOf(buffer: Buffer, part: Buffer): [number, number] {
   return [start, start + part.length];
 }
 
-const log: Answer = (session, request, reply) => {
-  const { acl, clock } = session.door;
+const log: Answer = (connection, request, reply) => {
+  const { acl, clock } = connection.door;
   if (request.count > 3) throw replyError("ERR wrong number of arguments for 'acl|log' command");
   if (request.count === 3 && request.word(2) === 'RESET') {
     acl.log.reset();
@@ -211,10 +211,10 @@ export const acl = {
   flags: [],
   subcommands: [
     serverSubcommand('CAT', '6.0.0', -2, 'Lists categories, or the commands of one.', plain, cat),
-    change('DELUSER', -3, 'Removes users, from all doors.', (session, request) => {
+    change('DELUSER', -3, 'Removes users, from all doors.', (connection, request) => {
       const names = request.rest(2).map((name) => name.toString('utf8'));
       if (names.includes(DEFAULT_REDIS_USER)) throw replyError("ERR The 'default' user cannot be removed");
-      return session.door.acl.deleteUsers(session.user, names);
+      return connection.door.acl.deleteUsers(connection.user, names);
     }),
     serverSubcommand('DRYRUN', '7.0.0', -4, 'Says whether a user may run a command.', administrative, dryRun),
     serverSubcommand('GENPASS', '6.0.0', -2, 'Makes up a password.', plain, generatePassword),
@@ -238,19 +238,26 @@ export const acl = {
     refusedFile('LOAD'),
     serverSubcommand('LOG', '6.0.0', -2, 'What was refused on this node.', administrative, log),
     refusedFile('SAVE'),
-    change('SETUSER', -3, 'Makes or changes a user.', async (session, request) => {
+    change('SETUSER', -3, 'Makes or changes a user.', async (connection, request) => {
       const [name = '', ...rules] = request.rest(2).map((word) => word.toString('utf8'));
       if (name === '' || /[\s\0]/.test(name)) throw replyError("ERR Usernames can't contain spaces or null characters");
-      await session.door.acl.setUser(session.user, name, rules);
+      await connection.door.acl.setUser(connection.user, name, rules);
       return null;
     }),
-    serverSubcommand('USERS', '6.0.0', 2, 'Lists the names of users.', administrative, (session, _request, reply) => {
-      const names = session.door.acl.names();
-      reply.array(names.length);
-      for (const name of names) reply.text(name);
-    }),
-    serverSubcommand('WHOAMI', '6.0.0', 2, 'Returns the name of this user.', plain, (session, _request, reply) =>
-      reply.text(session.user),
+    serverSubcommand(
+      'USERS',
+      '6.0.0',
+      2,
+      'Lists the names of users.',
+      administrative,
+      (connection, _request, reply) => {
+        const names = connection.door.acl.names();
+        reply.array(names.length);
+        for (const name of names) reply.text(name);
+      },
+    ),
+    serverSubcommand('WHOAMI', '6.0.0', 2, 'Returns the name of this user.', plain, (connection, _request, reply) =>
+      reply.text(connection.user),
     ),
   ],
 } as const satisfies CommandSpec;

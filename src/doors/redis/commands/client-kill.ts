@@ -1,13 +1,14 @@
 /** CLIENT KILL, in its old form with an address and its new one with filters. */
+
+import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import type { ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 import { clientType, isKnownClientType } from './client-line.ts';
 
-type Filter = (client: ClientSession) => boolean;
+type Filter = (client: ClientConnection) => boolean;
 
-function filterOf(session: ClientSession, option: string, request: Request, index: number): Filter | undefined {
+function filterOf(connection: ClientConnection, option: string, request: Request, index: number): Filter | undefined {
   const value = request.string(index);
   switch (option) {
     case 'ID': {
@@ -20,7 +21,7 @@ function filterOf(session: ClientSession, option: string, request: Request, inde
     case 'LADDR':
       return (client) => client.local === value;
     case 'USER':
-      if (session.door.acl.user(value) === undefined) throw replyError(`ERR No such user '${value}'`);
+      if (connection.door.acl.user(value) === undefined) throw replyError(`ERR No such user '${value}'`);
       return (client) => client.user === value;
     case 'TYPE': {
       const type = value.toLowerCase();
@@ -30,7 +31,7 @@ function filterOf(session: ClientSession, option: string, request: Request, inde
     case 'MAXAGE': {
       const age_s = request.integer(index);
       if (age_s === undefined || age_s < 1n) throw replyError('ERR maxage is not an integer or out of range');
-      const born_ms = session.door.clock.wall_ms() - Number(age_s) * 1000;
+      const born_ms = connection.door.clock.wall_ms() - Number(age_s) * 1000;
       return (client) => client.created_ms <= born_ms;
     }
     default:
@@ -38,18 +39,18 @@ function filterOf(session: ClientSession, option: string, request: Request, inde
   }
 }
 
-function close(session: ClientSession, client: ClientSession): void {
-  if (client === session) client.closeAfterReplies();
+function close(connection: ClientConnection, client: ClientConnection): void {
+  if (client === connection) client.closeAfterReplies();
   else client.destroy();
 }
 
-export function kill(session: ClientSession, request: Request, reply: ReplyWriter): void {
-  const { clients } = session.door;
+export function kill(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
+  const { clients } = connection.door;
   if (request.count === 3) {
     const address = request.string(2);
     const found = clients.all().find((client) => client.remote === address);
     if (found === undefined) throw replyError('ERR No such client');
-    close(session, found);
+    close(connection, found);
     reply.ok();
     return;
   }
@@ -64,15 +65,15 @@ export function kill(session: ClientSession, request: Request, reply: ReplyWrite
       skipSelf = word === 'YES';
       continue;
     }
-    const filter = filterOf(session, option, request, index + 1);
+    const filter = filterOf(connection, option, request, index + 1);
     if (filter === undefined) throw replyError(ErrorText.syntax);
     filters.push(filter);
   }
   let killed = 0;
   for (const client of clients.all()) {
-    if (client === session && skipSelf) continue;
+    if (client === connection && skipSelf) continue;
     if (!filters.every((filter) => filter(client))) continue;
-    close(session, client);
+    close(connection, client);
     killed += 1;
   }
   reply.integer(killed);

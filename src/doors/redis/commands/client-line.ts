@@ -1,8 +1,9 @@
 /** A connection as CLIENT LIST and CLIENT INFO show it. */
-import type { Kind } from '../pubsub/kinds.ts';
-import type { ClientSession } from '../session-view.ts';
 
-export function clientLine(client: ClientSession, now_ms: number): string {
+import type { ClientConnection } from '../connection-view.ts';
+import type { Kind } from '../pubsub/kinds.ts';
+
+export function clientLine(client: ClientConnection, now_ms: number): string {
   const age_s = Math.max(0, Math.floor((now_ms - client.created_ms) / 1000));
   const idle_s = Math.max(0, Math.floor((now_ms - client.lastActive_ms) / 1000));
   return [
@@ -40,11 +41,11 @@ export function clientLine(client: ClientSession, now_ms: number): string {
   ].join(' ');
 }
 
-function listensTo(client: ClientSession, kind: Kind): number {
+function listensTo(client: ClientConnection, kind: Kind): number {
   return client.isListening ? client.subscriptions.size(kind) : 0;
 }
 
-function flagsOf(client: ClientSession): string {
+function flagsOf(client: ClientConnection): string {
   let flags = '';
   if (client.isListening) flags += 'P';
   if (client.queuedCount >= 0) flags += 'x';
@@ -60,6 +61,6 @@ export function isKnownClientType(type: string): boolean {
   return TYPES.includes(type);
 }
 
-export function clientType(client: ClientSession): string {
+export function clientType(client: ClientConnection): string {
   return client.isListening ? 'pubsub' : 'normal';
 }

@@ -2,17 +2,17 @@
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { clusterInfoText, clusterNodes, nodesText, writeShards, writeSlots } from '../cluster-replies.ts';
 import type { CommandFlag, CommandSpec } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { runStep } from '../fan-out.ts';
 import { helpCommand } from '../help.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { ReplyForm, type ReplyHolder, ReplyWriter, replyBytes } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 import { slotOf } from '../slot.ts';
 
-type Answer = (session: ClientSession, request: Request, reply: ReplyWriter) => void;
-type Start = (session: ClientSession, request: Request, pending: PendingReply) => void;
+type Answer = (connection: ClientConnection, request: Request, reply: ReplyWriter) => void;
+type Start = (connection: ClientConnection, request: Request, pending: PendingReply) => void;
 
 const plain: readonly CommandFlag[] = ['stale'];
 const administrative: readonly CommandFlag[] = ['admin', 'stale'];
@@ -64,17 +64,17 @@ function refused(name: string, since: string, arity: number, refusal: string): C
 
 /** On the single-endpoint port there is no cluster to be seen, so that clients do not try to be clever. */
 function onClusterPort(answer: Answer): Answer {
-  return (session, request, reply) => {
-    if (session.kind !== 'cluster') throw replyError('ERR This instance has cluster support disabled');
-    answer(session, request, reply);
+  return (connection, request, reply) => {
+    if (connection.kind !== 'cluster') throw replyError('ERR This instance has cluster support disabled');
+    answer(connection, request, reply);
   };
 }
 
 /** Bytes that are made once per version of the view. */
-function cachedReply(session: ClientSession, kind: string, write: (reply: ReplyWriter) => void): Buffer {
-  return session.door.topology.cached(`${kind}:${session.resp3 ? 3 : 2}`, () => {
+function cachedReply(connection: ClientConnection, kind: string, write: (reply: ReplyWriter) => void): Buffer {
+  return connection.door.topology.cached(`${kind}:${connection.resp3 ? 3 : 2}`, () => {
     const writer = new ReplyWriter();
-    writer.begin(session.resp3);
+    writer.begin(connection.resp3);
     write(writer);
     const holder: ReplyHolder = { replyForm: ReplyForm.none, replyBuffer: Buffer.alloc(0), replyStart: 0, replyEnd: 0 };
     writer.takeInto(holder);
@@ -82,17 +82,19 @@ function cachedReply(session: ClientSession, kind: string, write: (reply: ReplyW
   });
 }
 
-function cached(kind: string, write: (reply: ReplyWriter, session: ClientSession) => void): Answer {
-  return onClusterPort((session, _request, reply) =>
-    reply.constant(cachedReply(session, kind, (writer) => write(writer, session))),
+function cached(kind: string, write: (reply: ReplyWriter, connection: ClientConnection) => void): Answer {
+  return onClusterPort((connection, _request, reply) =>
+    reply.constant(cachedReply(connection, kind, (writer) => write(writer, connection))),
   );
 }
 
 /** Whether replicas are named is a setting, so it is part of what the bytes are kept under. */
-const slots: Answer = onClusterPort((session, _request, reply) => {
-  const { configuration, topology } = session.door;
+const slots: Answer = onClusterPort((connection, _request, reply) => {
+  const { configuration, topology } = connection.door;
   const kind = configuration.announceReplicas ? 'slots with replicas' : 'slots';
-  reply.constant(cachedReply(session, kind, (writer) => writeSlots(writer, topology, configuration.announceReplicas)));
+  reply.constant(
+    cachedReply(connection, kind, (writer) => writeSlots(writer, topology, configuration.announceReplicas)),
+  );
 });
 
 function slotArgument(request: Request, text: string): number {
@@ -102,22 +104,22 @@ function slotArgument(request: Request, text: string): number {
   return Number(slot);
 }
 
-const countKeysInSlot: Start = (session, request, pending) => {
+const countKeysInSlot: Start = (connection, request, pending) => {
   const slot = slotArgument(request, 'ERR Invalid slot');
-  runStep(session.door, slot, (reply) => pending.finishWith(reply), '@COUNT', String(slot), String(slot));
+  runStep(connection.door, slot, (reply) => pending.finishWith(reply), '@COUNT', String(slot), String(slot));
 };
 
-const getKeysInSlot: Start = (session, request, pending) => {
+const getKeysInSlot: Start = (connection, request, pending) => {
   const slot = slotArgument(request, 'ERR Invalid slot or number of keys');
   const count = request.integer(3);
   if (count === undefined) throw replyError(ErrorText.notInteger);
   if (count < 0n) throw replyError('ERR Invalid slot or number of keys');
   const limit = String(count > 1_000_000n ? 1_000_000n : count);
-  runStep(session.door, slot, (reply) => pending.finishWith(reply), '@SLOTKEYS', String(slot), String(slot), limit);
+  runStep(connection.door, slot, (reply) => pending.finishWith(reply), '@SLOTKEYS', String(slot), String(slot), limit);
 };
 
-const links: Answer = (session, _request, reply) => {
-  const { topology } = session.door;
+const links: Answer = (connection, _request, reply) => {
+  const { topology } = connection.door;
   const { self } = topology.view();
   const peers = clusterNodes(topology).filter((node) => node.id !== self && node.connected);
   // What is connected is so both ways.
@@ -139,16 +141,16 @@ const links: Answer = (session, _request, reply) => {
 };
 
 /** A node has no replicas of its own: its tablets have, on other masters. */
-const replicas: Answer = (session, request, reply) => {
+const replicas: Answer = (connection, request, reply) => {
   const id = request.string(2).toLowerCase();
-  if (!clusterNodes(session.door.topology).some((node) => node.redisId === id)) {
+  if (!clusterNodes(connection.door.topology).some((node) => node.redisId === id)) {
     throw replyError(`ERR Unknown node ${request.string(2)}`);
   }
   reply.array(0);
 };
 
-function ownId(session: ClientSession): string {
-  const { topology } = session.door;
+function ownId(connection: ClientConnection): string {
+  const { topology } = connection.door;
   return topology.node(topology.view().self)?.redisId ?? '0'.repeat(40);
 }
 
@@ -171,9 +173,9 @@ export const cluster = {
         '3.0.0',
         3,
         'Always 0: nodes do not report each other.',
-        (session, request, reply) => {
+        (connection, request, reply) => {
           const id = request.string(2).toLowerCase();
-          if (!clusterNodes(session.door.topology).some((node) => node.redisId === id)) {
+          if (!clusterNodes(connection.door.topology).some((node) => node.redisId === id)) {
             throw replyError(`ERR Unknown node ${request.string(2)}`);
           }
           reply.integer(0);
@@ -189,7 +191,7 @@ export const cluster = {
     refused('FLUSHSLOTS', '3.0.0', 2, PLACEMENT),
     refused('FORGET', '3.0.0', 3, MEMBERSHIP),
     later('GETKEYSINSLOT', '3.0.0', 4, 'Lists keys of a slot.', getKeysInSlot),
-    sub('GETSLOTMIGRATIONS', '9.0.0', 2, 'Always empty.', (_session, _request, reply) => reply.array(0)),
+    sub('GETSLOTMIGRATIONS', '9.0.0', 2, 'Always empty.', (_connection, _request, reply) => reply.array(0)),
     helpCommand(
       'CLUSTER',
       'cluster',
@@ -210,25 +212,27 @@ export const cluster = {
       '3.0.0',
       2,
       'Tells how the cluster is.',
-      cached('info', (reply, session) => reply.verbatim(clusterInfoText(session.door.topology))),
+      cached('info', (reply, connection) => reply.verbatim(clusterInfoText(connection.door.topology))),
       unsteady,
     ),
-    sub('KEYSLOT', '3.0.0', 3, 'Returns the slot of a key.', (_session, request, reply) =>
+    sub('KEYSLOT', '3.0.0', 3, 'Returns the slot of a key.', (_connection, request, reply) =>
       reply.integer(slotOf(request.buffer, request.start(2), request.end(2))),
     ),
     sub('LINKS', '7.0.0', 2, 'Tells about the connections to other nodes.', links, unsteady),
     refused('MEET', '3.0.0', -4, MEMBERSHIP),
     refused('MIGRATESLOTS', '9.0.0', -4, PLACEMENT),
-    sub('MYID', '3.0.0', 2, 'Returns the id of this node.', (session, _request, reply) => reply.text(ownId(session))),
-    sub('MYSHARDID', '7.2.0', 2, 'Returns the id of this node.', (session, _request, reply) =>
-      reply.text(ownId(session)),
+    sub('MYID', '3.0.0', 2, 'Returns the id of this node.', (connection, _request, reply) =>
+      reply.text(ownId(connection)),
+    ),
+    sub('MYSHARDID', '7.2.0', 2, 'Returns the id of this node.', (connection, _request, reply) =>
+      reply.text(ownId(connection)),
     ),
     sub(
       'NODES',
       '3.0.0',
       2,
       'Tells about all nodes.',
-      cached('nodes', (reply, session) => reply.verbatim(nodesText(session.door.topology))),
+      cached('nodes', (reply, connection) => reply.verbatim(nodesText(connection.door.topology))),
       unsteady,
     ),
     {
@@ -245,7 +249,7 @@ export const cluster = {
       '7.0.0',
       2,
       'Tells which node leads which slots.',
-      cached('shards', (reply, session) => writeShards(reply, session.door.topology)),
+      cached('shards', (reply, connection) => writeShards(reply, connection.door.topology)),
       unsteady,
     ),
     { ...sub('SLAVES', '3.0.0', 3, 'Always empty: all nodes are masters.', replicas, unsteady), flags: administrative },

@@ -2,14 +2,14 @@
 import { aclCategories, writeCommandDocs, writeCommandInfo } from '../command-reply.ts';
 import type { CommandFlag, CommandSpec } from '../command-spec.ts';
 import type { Command } from '../command-table.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { globMatches } from '../glob.ts';
 import { helpCommand } from '../help.ts';
 import type { ReplyWriter } from '../reply-writer.ts';
 import { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 
-type Answer = (session: ClientSession, request: Request, reply: ReplyWriter) => void;
+type Answer = (connection: ClientConnection, request: Request, reply: ReplyWriter) => void;
 
 const flags: readonly CommandFlag[] = ['loading', 'stale'];
 const unordered = ['nondeterministic_output_order'] as const;
@@ -19,16 +19,16 @@ function writeAll(reply: ReplyWriter, commands: readonly Command[]): void {
   for (const command of commands) writeCommandInfo(reply, command);
 }
 
-function named(session: ClientSession, request: Request, from: number): (Command | undefined)[] {
-  return request.rest(from).map((name) => session.door.table.byName(name.latin1Slice()));
+function named(connection: ClientConnection, request: Request, from: number): (Command | undefined)[] {
+  return request.rest(from).map((name) => connection.door.table.byName(name.latin1Slice()));
 }
 
-const info: Answer = (session, request, reply) => {
+const info: Answer = (connection, request, reply) => {
   if (request.count === 2) {
-    writeAll(reply, session.door.table.all());
+    writeAll(reply, connection.door.table.all());
     return;
   }
-  const commands = named(session, request, 2);
+  const commands = named(connection, request, 2);
   reply.array(commands.length);
   for (const command of commands) {
     if (command === undefined) reply.null();
@@ -36,11 +36,11 @@ const info: Answer = (session, request, reply) => {
   }
 };
 
-const docs: Answer = (session, request, reply) => {
+const docs: Answer = (connection, request, reply) => {
   const commands =
     request.count === 2
-      ? session.door.table.all()
-      : named(session, request, 2).filter((command) => command !== undefined);
+      ? connection.door.table.all()
+      : named(connection, request, 2).filter((command) => command !== undefined);
   reply.map(commands.length);
   for (const command of commands) writeCommandDocs(reply, command);
 };
@@ -61,7 +61,7 @@ function filterOf(request: Request): (command: Command) => boolean {
   }
 }
 
-const list: Answer = (session, request, reply) => {
+const list: Answer = (connection, request, reply) => {
   const filter = filterOf(request);
   const names: string[] = [];
   const visit = (command: Command): void => {
@@ -69,7 +69,7 @@ const list: Answer = (session, request, reply) => {
     for (const child of command.subcommands?.values() ?? []) visit(child);
   };
   const filtered = request.count > 2;
-  for (const command of session.door.table.all()) {
+  for (const command of connection.door.table.all()) {
     if (filtered) visit(command);
     else names.push(command.fullName);
   }
@@ -78,9 +78,12 @@ const list: Answer = (session, request, reply) => {
 };
 
 /** Keys of the command that follows, with the flags of each. */
-function keysOf(session: ClientSession, request: Request): { inner: Request; keys: ReturnType<Command['keyIndexes']> } {
+function keysOf(
+  connection: ClientConnection,
+  request: Request,
+): { inner: Request; keys: ReturnType<Command['keyIndexes']> } {
   const inner = new Request(request.buffer, request.offsets.slice(4));
-  const command = session.door.table.resolve(inner);
+  const command = connection.door.table.resolve(inner);
   if (command === undefined || command.spec.internal === true) throw replyError('ERR Invalid command specified');
   if (!command.hasKeys) throw replyError('ERR The command has no key arguments');
   if (!command.arityFits(inner.count)) throw replyError('ERR Invalid number of arguments specified for command');
@@ -89,14 +92,14 @@ function keysOf(session: ClientSession, request: Request): { inner: Request; key
   return { inner, keys };
 }
 
-const getKeys: Answer = (session, request, reply) => {
-  const { inner, keys = [] } = keysOf(session, request);
+const getKeys: Answer = (connection, request, reply) => {
+  const { inner, keys = [] } = keysOf(connection, request);
   reply.array(keys.length);
   for (const key of keys) reply.text(inner.string(key.index));
 };
 
-const getKeysAndFlags: Answer = (session, request, reply) => {
-  const { inner, keys = [] } = keysOf(session, request);
+const getKeysAndFlags: Answer = (connection, request, reply) => {
+  const { inner, keys = [] } = keysOf(connection, request);
   reply.array(keys.length);
   for (const key of keys) {
     reply.array(2);
@@ -138,15 +141,15 @@ export const commandCommand = {
   flags,
   categories: ['connection'],
   tips: unordered,
-  answer(session: ClientSession, request: Request, reply: ReplyWriter): void {
+  answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
     if (request.count > 1) {
       throw replyError(`ERR unknown subcommand '${request.string(1)}'. Try COMMAND HELP.`);
     }
-    writeAll(reply, session.door.table.all());
+    writeAll(reply, connection.door.table.all());
   },
   subcommands: [
-    sub('COUNT', '2.8.13', 2, 'Counts the commands.', [], (session, _request, reply) =>
-      reply.integer(session.door.table.size),
+    sub('COUNT', '2.8.13', 2, 'Counts the commands.', [], (connection, _request, reply) =>
+      reply.integer(connection.door.table.size),
     ),
     sub('DOCS', '7.0.0', -2, 'Tells what commands are for.', unordered, docs),
     sub('GETKEYS', '2.8.13', -3, 'Finds the keys in a command.', [], getKeys),

@@ -2,11 +2,11 @@
 
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
 import type { CommandSpec } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { Constant, ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 import { REDIS_VERSION } from '../version.ts';
 import { isClientText, setClientName } from './client-text.ts';
 
@@ -22,8 +22,8 @@ export const ping = {
   flags: ['fast'],
   categories: ['connection'],
   tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
-  answer(session: ClientSession, request: Request, reply: ReplyWriter): void {
-    if (session.isListening && !session.resp3 && request.count <= 2) {
+  answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
+    if (connection.isListening && !connection.resp3 && request.count <= 2) {
       reply.array(2);
       reply.text('pong');
       reply.text(request.count === 2 ? request.string(1) : '');
@@ -42,7 +42,7 @@ export const echo = {
   arity: 2,
   flags: ['loading', 'stale', 'fast'],
   categories: ['connection'],
-  answer(_session: ClientSession, request: Request, reply: ReplyWriter): void {
+  answer(_connection: ClientConnection, request: Request, reply: ReplyWriter): void {
     reply.bulkSlice(request.buffer, request.start(1), request.end(1));
   },
 } as const satisfies CommandSpec;
@@ -56,7 +56,7 @@ export const select = {
   arity: 2,
   flags: ['loading', 'stale', 'fast'],
   categories: ['connection'],
-  answer(_session: ClientSession, request: Request, reply: ReplyWriter): void {
+  answer(_connection: ClientConnection, request: Request, reply: ReplyWriter): void {
     const database = request.integer(1);
     if (database === undefined) throw replyError(ErrorText.notInteger);
     if (database !== 0n) throw replyError(ErrorText.selectInCluster);
@@ -69,33 +69,33 @@ export const select = {
  * `then` runs when it is.
  */
 function authenticate(
-  session: ClientSession,
+  connection: ClientConnection,
   user: string,
   password: string,
   pending: PendingReply,
   then: () => void,
 ): void {
-  const { acl } = session.door;
+  const { acl } = connection.door;
   const comeIn = (): void => {
-    session.becomeUser(user);
+    connection.becomeUser(user);
     then();
   };
   if (acl.needsNoPassword(user)) {
     comeIn();
     return;
   }
-  session.hold();
+  connection.hold();
   acl
-    .authenticate(user, password, session.remoteHost)
+    .authenticate(user, password, connection.remoteHost)
     .then((isRight) => {
       if (isRight) comeIn();
       else {
-        session.noteDenial('auth', 'AUTH', user);
+        connection.noteDenial('auth', 'AUTH', user);
         pending.finishError('WRONGPASS invalid username-password pair or user is disabled.');
       }
     })
     .catch((error: unknown) => pending.finishError(`ERR ${error instanceof Error ? error.message : String(error)}`))
-    .finally(() => session.release());
+    .finally(() => connection.release());
 }
 
 export const auth = {
@@ -107,9 +107,9 @@ export const auth = {
   arity: -2,
   flags: always,
   categories: ['connection'],
-  start(session: ClientSession, request: Request, pending: PendingReply): void {
+  start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     if (request.count > 3) throw replyError(ErrorText.syntax);
-    const { acl } = session.door;
+    const { acl } = connection.door;
     if (request.count === 2 && acl.isOpen) {
       throw replyError(
         'ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?',
@@ -120,8 +120,8 @@ export const auth = {
       .map((word) => word.toString('utf8'))
       .slice(-2) as [string, string?];
     if (password === undefined) {
-      authenticate(session, DEFAULT_REDIS_USER, user, pending, () => pending.finishWith(Constant.ok));
-    } else authenticate(session, user, password, pending, () => pending.finishWith(Constant.ok));
+      authenticate(connection, DEFAULT_REDIS_USER, user, pending, () => pending.finishWith(Constant.ok));
+    } else authenticate(connection, user, password, pending, () => pending.finishWith(Constant.ok));
   },
 } as const satisfies CommandSpec;
 
@@ -130,7 +130,7 @@ interface HelloOptions {
   readonly credentials: readonly [user: string, password: string] | undefined;
 }
 
-function helloOptions(session: ClientSession, request: Request): HelloOptions {
+function helloOptions(connection: ClientConnection, request: Request): HelloOptions {
   let name: string | undefined;
   let credentials: [string, string] | undefined;
   for (let index = 2; index < request.count; index += 1) {
@@ -143,7 +143,7 @@ function helloOptions(session: ClientSession, request: Request): HelloOptions {
       index += 1;
     } else throw replyError(`ERR Syntax error in HELLO option '${request.string(index)}'`);
   }
-  if (credentials === undefined && !session.authenticated) {
+  if (credentials === undefined && !connection.authenticated) {
     throw replyError(
       'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time',
     );
@@ -152,34 +152,34 @@ function helloOptions(session: ClientSession, request: Request): HelloOptions {
 }
 
 /** Nothing is changed when something is wrong, but for the user, who is known before the name is looked at. */
-function sayHello(session: ClientSession, resp3: boolean, name: string | undefined, pending: PendingReply): void {
+function sayHello(connection: ClientConnection, resp3: boolean, name: string | undefined, pending: PendingReply): void {
   if (name !== undefined) {
     if (!isClientText(name)) {
       pending.finishError('ERR Client names cannot contain spaces, newlines or special characters.');
       return;
     }
-    setClientName(session, name);
+    setClientName(connection, name);
   }
-  session.resp3 = resp3;
+  connection.resp3 = resp3;
   greeting.begin(resp3);
-  writeGreeting(session, greeting);
+  writeGreeting(connection, greeting);
   pending.finishFrom(greeting);
 }
 
 const greeting = new ReplyWriter();
 
-function writeGreeting(session: ClientSession, reply: ReplyWriter): void {
+function writeGreeting(connection: ClientConnection, reply: ReplyWriter): void {
   reply.map(7);
   reply.text('server');
   reply.text('redis');
   reply.text('version');
   reply.text(REDIS_VERSION);
   reply.text('proto');
-  reply.integer(session.resp3 ? 3 : 2);
+  reply.integer(connection.resp3 ? 3 : 2);
   reply.text('id');
-  reply.integer(session.id);
+  reply.integer(connection.id);
   reply.text('mode');
-  reply.text(session.kind === 'cluster' ? 'cluster' : 'standalone');
+  reply.text(connection.kind === 'cluster' ? 'cluster' : 'standalone');
   reply.text('role');
   reply.text('master');
   reply.text('modules');
@@ -195,19 +195,19 @@ export const hello = {
   arity: -1,
   flags: always,
   categories: ['connection'],
-  start(session: ClientSession, request: Request, pending: PendingReply): void {
-    let resp3 = session.resp3;
+  start(connection: ClientConnection, request: Request, pending: PendingReply): void {
+    let resp3 = connection.resp3;
     if (request.count > 1) {
       const version = request.integer(1);
       if (version === undefined) throw replyError('ERR Protocol version is not an integer or out of range');
       if (version < 2n || version > 3n) throw replyError('NOPROTO unsupported protocol version');
       resp3 = version === 3n;
     }
-    const { name, credentials } = helloOptions(session, request);
-    if (credentials === undefined) sayHello(session, resp3, name, pending);
+    const { name, credentials } = helloOptions(connection, request);
+    if (credentials === undefined) sayHello(connection, resp3, name, pending);
     else {
       const [user, password] = credentials;
-      authenticate(session, user, password, pending, () => sayHello(session, resp3, name, pending));
+      authenticate(connection, user, password, pending, () => sayHello(connection, resp3, name, pending));
     }
   },
 } as const satisfies CommandSpec;
@@ -245,8 +245,8 @@ export const readonly = {
   arity: 1,
   flags: ['loading', 'stale', 'fast'],
   categories: ['connection'],
-  answer(session: ClientSession, _request: Request, reply: ReplyWriter): void {
-    session.readOnly = true;
+  answer(connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
+    connection.readOnly = true;
     reply.ok();
   },
 } as const satisfies CommandSpec;
@@ -260,8 +260,8 @@ export const readwrite = {
   arity: 1,
   flags: ['loading', 'stale', 'fast'],
   categories: ['connection'],
-  answer(session: ClientSession, _request: Request, reply: ReplyWriter): void {
-    session.readOnly = false;
+  answer(connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
+    connection.readOnly = false;
     reply.ok();
   },
 } as const satisfies CommandSpec;
@@ -275,7 +275,7 @@ export const asking = {
   arity: 1,
   flags: ['fast'],
   categories: ['connection'],
-  answer(_session: ClientSession, _request: Request, reply: ReplyWriter): void {
+  answer(_connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
     reply.ok();
   },
 } as const satisfies CommandSpec;

@@ -1,5 +1,6 @@
 /** FUNCTION and FCALL: libraries of functions, which all nodes have. What runs them is in scripting/. */
 import type { CommandFlag, CommandSpec } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { replyError } from '../errors.ts';
 import { globMatches } from '../glob.ts';
 import { helpCommand } from '../help.ts';
@@ -10,7 +11,6 @@ import { isDump } from '../rdb/value.ts';
 import { Constant, type ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
 import type { LibraryRecord } from '../scripting/function-store.ts';
-import type { ClientSession } from '../session-view.ts';
 import { changesAll, checkFlushOption, NOT_BUSY, runsScript } from './scripting.ts';
 
 export const functionCall = runsScript('FCALL', '7.0.0', 'Runs a function.', false, (context) =>
@@ -34,7 +34,7 @@ function change(
   arity: number,
   summary: string,
   flags: readonly CommandFlag[],
-  run: (session: ClientSession, request: Request) => Promise<Buffer>,
+  run: (connection: ClientConnection, request: Request) => Promise<Buffer>,
 ): CommandSpec {
   return {
     ...shared,
@@ -44,13 +44,13 @@ function change(
     arity,
     flags,
     tips: toAllShards,
-    start(session: ClientSession, request: Request, pending: PendingReply): void {
-      changesAll(session, pending, run(session, request));
+    start(connection: ClientConnection, request: Request, pending: PendingReply): void {
+      changesAll(connection, pending, run(connection, request));
     },
   };
 }
 
-async function load({ door }: ClientSession, request: Request): Promise<Buffer> {
+async function load({ door }: ClientConnection, request: Request): Promise<Buffer> {
   const isReplace = request.count === 4 && request.word(2) === 'REPLACE';
   if (request.count > 3 && !isReplace) throw replyError(`ERR Unknown option given: ${request.string(2)}`);
   const library = door.scripts.checkLibrary(Buffer.from(request.bytes(request.count - 1)));
@@ -58,7 +58,7 @@ async function load({ door }: ClientSession, request: Request): Promise<Buffer> 
   return Buffer.from(`$${library.name.length}\r\n${library.name}\r\n`, 'latin1');
 }
 
-async function restore({ door }: ClientSession, request: Request): Promise<Buffer> {
+async function restore({ door }: ClientConnection, request: Request): Promise<Buffer> {
   const word = request.count === 3 ? 'APPEND' : request.word(3);
   const policy = (['FLUSH', 'APPEND', 'REPLACE'] as const).find((each) => each === word);
   if (request.count > 4 || policy === undefined) {
@@ -143,7 +143,7 @@ export const functions = {
       complexity: 'O(N), N bytes of the libraries',
       arity: 2,
       flags: plainFlags,
-      answer({ door }: ClientSession, _request: Request, reply: ReplyWriter): void {
+      answer({ door }: ClientConnection, _request: Request, reply: ReplyWriter): void {
         reply.bulk(writeFunctions(door.scripts.functions.libraries().map(({ code }) => Buffer.from(code, 'latin1'))));
       },
     },
@@ -182,7 +182,7 @@ export const functions = {
       arity: -2,
       flags: plainFlags,
       tips: ['nondeterministic_output_order'],
-      answer({ door }: ClientSession, request: Request, reply: ReplyWriter): void {
+      answer({ door }: ClientConnection, request: Request, reply: ReplyWriter): void {
         const { pattern, withCode } = listOptions(request);
         const found = door.scripts.functions.libraries().filter(({ name }) => globMatches(pattern, name));
         reply.array(found.length);
@@ -199,7 +199,7 @@ export const functions = {
       arity: 2,
       flags: ['noscript', 'allow_busy'],
       tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
-      answer({ door }: ClientSession, _request: Request, reply: ReplyWriter): void {
+      answer({ door }: ClientConnection, _request: Request, reply: ReplyWriter): void {
         const libraries = door.scripts.functions.libraries();
         reply.map(2);
         reply.text('running_script');

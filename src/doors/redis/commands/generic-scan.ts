@@ -1,6 +1,7 @@
 /** Commands on the whole keyspace: on the single-endpoint port all tablets, on the cluster port those led by this node. */
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { CommandSpec } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { rangesInScope, runOnRanges, runStep, type SlotRange } from '../fan-out.ts';
 import { literalOf } from '../glob.ts';
@@ -9,7 +10,6 @@ import { Constant, ReplyForm, ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
 import { arrayElements, bulkPayload, errorText, integerValue } from '../resp-reader.ts';
 import { formatCursor, parseCursor, type ScanPlace } from '../scan.ts';
-import type { ClientSession } from '../session-view.ts';
 import { slotOfString } from '../slot.ts';
 import { TYPE_NAMES } from '../value.ts';
 
@@ -46,7 +46,7 @@ function parseScanOptions(request: Request): ScanOptions {
 
 /** One SCAN under way: tablet after tablet until there are enough keys. */
 class Scan {
-  readonly #session: ClientSession;
+  readonly #connection: ClientConnection;
   readonly #ranges: readonly SlotRange[];
   readonly #options: ScanOptions;
   readonly #reply: PendingReply;
@@ -54,9 +54,9 @@ class Scan {
   #place: ScanPlace;
   #tablets = 0;
 
-  constructor(session: ClientSession, place: ScanPlace, options: ScanOptions, reply: PendingReply) {
-    this.#session = session;
-    this.#ranges = rangesInScope(session);
+  constructor(connection: ClientConnection, place: ScanPlace, options: ScanOptions, reply: PendingReply) {
+    this.#connection = connection;
+    this.#ranges = rangesInScope(connection);
     this.#place = place;
     this.#options = options;
     this.#reply = reply;
@@ -76,7 +76,7 @@ class Scan {
     const place = this.#place.slot < range.first ? { slot: range.first, position: 0 } : this.#place;
     const { count, pattern, type } = this.#options;
     runStep(
-      this.#session.door,
+      this.#connection.door,
       range.first,
       (reply) => this.#take(reply, range.last),
       '@SCAN',
@@ -103,7 +103,7 @@ class Scan {
   }
 
   #finish(next: ScanPlace): void {
-    this.#reply.finishMerged(merging, this.#session.resp3, () => {
+    this.#reply.finishMerged(merging, this.#connection.resp3, () => {
       merging.array(2);
       merging.text(this.#ranges.some((range) => range.last >= next.slot) ? formatCursor(next) : '0');
       merging.array(this.#keys.length);
@@ -123,12 +123,12 @@ export const scan = {
   categories: ['keyspace'],
   tips: ['nondeterministic_output', 'request_policy:special'],
   note: 'Returns whole slots, so a call may return more keys than COUNT says.',
-  start(session: ClientSession, request: Request, reply: PendingReply): void {
+  start(connection: ClientConnection, request: Request, reply: PendingReply): void {
     const place = parseCursor(request.string(1));
     if (place === undefined) throw replyError(ErrorText.invalidCursor);
     const options = parseScanOptions(request);
     const known = options.type === '' || (TYPE_NAMES as readonly string[]).includes(options.type);
-    const scanning = new Scan(session, known ? place : { slot: SLOT_COUNT, position: 0 }, options, reply);
+    const scanning = new Scan(connection, known ? place : { slot: SLOT_COUNT, position: 0 }, options, reply);
     scanning.step();
   },
 } as const satisfies CommandSpec;
@@ -145,15 +145,15 @@ export const keys = {
   flags: ['readonly'],
   categories: ['keyspace', 'dangerous'],
   tips: ['request_policy:all_shards', 'nondeterministic_output_order'],
-  start(session: ClientSession, request: Request, reply: PendingReply): void {
+  start(connection: ClientConnection, request: Request, reply: PendingReply): void {
     const pattern = request.string(1);
     // A pattern with nothing special in it is one key, and one with a fixed hash tag one slot's keys.
     const slot = fixedSlot(pattern);
-    const ranges = rangesInScope(session)
+    const ranges = rangesInScope(connection)
       .filter((range) => slot === undefined || (range.first <= slot && slot <= range.last))
       .map((range) => (slot === undefined ? range : { first: slot, last: slot }));
     runOnRanges(
-      session.door,
+      connection.door,
       ranges,
       (replies, error) => {
         if (error !== undefined) {
@@ -161,7 +161,7 @@ export const keys = {
           return;
         }
         const found = replies.flatMap((part) => arrayElements(part) ?? []);
-        reply.finishMerged(merging, session.resp3, () => {
+        reply.finishMerged(merging, connection.resp3, () => {
           merging.array(found.length);
           for (const key of found) merging.append(key);
         });
@@ -190,8 +190,8 @@ export const dbsize = {
   flags: ['readonly', 'fast'],
   categories: ['keyspace'],
   tips: ['request_policy:all_shards', 'response_policy:agg_sum'],
-  start(session: ClientSession, _request: Request, reply: PendingReply): void {
-    countKeys(session, (count, error) => {
+  start(connection: ClientConnection, _request: Request, reply: PendingReply): void {
+    countKeys(connection, (count, error) => {
       if (error !== undefined) {
         reply.finishError(error);
         return;
@@ -204,10 +204,13 @@ export const dbsize = {
 } as const satisfies CommandSpec;
 
 /** Keys in the scope of a connection. */
-export function countKeys(session: ClientSession, done: (count: number, error: string | undefined) => void): void {
+export function countKeys(
+  connection: ClientConnection,
+  done: (count: number, error: string | undefined) => void,
+): void {
   runOnRanges(
-    session.door,
-    rangesInScope(session),
+    connection.door,
+    rangesInScope(connection),
     (replies, error) =>
       done(
         replies.reduce((sum, part) => sum + (integerValue(part) ?? 0), 0),
@@ -227,19 +230,19 @@ export const randomkey = {
   flags: ['readonly'],
   categories: ['keyspace'],
   tips: ['request_policy:all_shards', 'nondeterministic_output'],
-  start(session: ClientSession, _request: Request, reply: PendingReply): void {
-    const { prng } = session.door;
+  start(connection: ClientConnection, _request: Request, reply: PendingReply): void {
+    const { prng } = connection.door;
     const draw = String(prng.uint32());
     runOnRanges(
-      session.door,
-      rangesInScope(session),
+      connection.door,
+      rangesInScope(connection),
       (replies, error) => {
         if (error !== undefined) {
           reply.finishError(error);
           return;
         }
         const drawn = drawKey(replies, (total) => prng.below(total));
-        if (drawn === undefined) reply.finishWith(session.resp3 ? Constant.null3 : Constant.nullBulk2);
+        if (drawn === undefined) reply.finishWith(connection.resp3 ? Constant.null3 : Constant.nullBulk2);
         else reply.finishWith(drawn);
       },
       '@RANDOM',
@@ -267,13 +270,13 @@ function drawKey(replies: readonly Buffer[], below: (total: number) => number): 
   return candidates[0]?.key;
 }
 
-function startFlush(session: ClientSession, request: Request, reply: PendingReply): void {
+function startFlush(connection: ClientConnection, request: Request, reply: PendingReply): void {
   if (request.count > 2 || (request.count === 2 && !['SYNC', 'ASYNC'].includes(request.word(1)))) {
     throw replyError(ErrorText.syntax);
   }
   runOnRanges(
-    session.door,
-    rangesInScope(session),
+    connection.door,
+    rangesInScope(connection),
     (replies, error) => {
       const failed = error ?? replies.map(errorText).find((text) => text !== undefined);
       if (failed === undefined) reply.finishWith(Constant.ok);

@@ -4,14 +4,14 @@
  * what is certain, at once, also when more replicas were asked for: waiting would not make more of it certain.
  */
 import type { CommandSpec } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import type { ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 
 /** Replicas, besides the leader, that certainly have an acknowledged write, whichever tablet it is in. */
-function certainReplicas(session: ClientSession): number {
-  const { tablets } = session.door.topology.view();
+function certainReplicas(connection: ClientConnection): number {
+  const { tablets } = connection.door.topology.view();
   let certain = Number.POSITIVE_INFINITY;
   for (const tablet of tablets) certain = Math.min(certain, Math.floor(tablet.replicas.length / 2));
   return Number.isFinite(certain) ? certain : 0;
@@ -39,9 +39,9 @@ export const wait = {
   categories: ['connection'],
   tips: ['request_policy:all_shards', 'response_policy:agg_min'],
   note: 'Answers at once: acknowledged writes are on a majority already, 1 replica beside the leader of 3, 2 of 5.',
-  answer(session: ClientSession, request: Request, reply: ReplyWriter): void {
+  answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
     checkNumbers(request);
-    reply.integer(certainReplicas(session));
+    reply.integer(certainReplicas(connection));
   },
 } as const satisfies CommandSpec;
 
@@ -56,12 +56,12 @@ export const waitaof = {
   categories: ['connection'],
   tips: ['request_policy:all_shards', 'response_policy:agg_min'],
   note: 'Answers at once, as WAIT does.',
-  answer(session: ClientSession, request: Request, reply: ReplyWriter): void {
+  answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
     checkNumbers(request);
     const local = request.integer(1) as bigint;
     if (local > 1n) throw replyError('ERR value is out of range, value must between 0 and 1');
     reply.array(2);
     reply.integer(1);
-    reply.integer(certainReplicas(session));
+    reply.integer(certainReplicas(connection));
   },
 } as const satisfies CommandSpec;

@@ -1,6 +1,7 @@
 /** PFDEBUG and PFSELFTEST: for tests of HyperLogLogs, here and in clients. */
 import { assert } from '../../../base/assert.ts';
 import { type CommandSpec, oneKey } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import type { CommandContext } from '../context.ts';
 import { replyError } from '../errors.ts';
 import { emptySparse, HEADER_BYTES, isSparse, unpackDense } from '../hyperloglog/format.ts';
@@ -10,7 +11,6 @@ import { runAt } from '../hyperloglog/sparse.ts';
 import type { ReplyWriter } from '../reply-writer.ts';
 import { Constant } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 import { hyperLogLogAt, putHyperLogLog, sound } from './hyperloglog.ts';
 
 interface Found {
@@ -106,7 +106,7 @@ export const pfselftest = {
   arity: 1,
   flags: ['admin'],
   categories: ['hyperloglog'],
-  answer(_session: ClientSession, _request: Request, reply: ReplyWriter): void {
+  answer(_connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
     selfTest();
     reply.ok();
   },

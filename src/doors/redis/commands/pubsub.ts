@@ -1,5 +1,6 @@
 /** Pub/sub: messages to whoever listens, on any node. What carries them is in pubsub/. */
 import { allKeys, type CommandFlag, type CommandSpec, oneKey } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { globMatches } from '../glob.ts';
 import { helpCommand } from '../help.ts';
@@ -7,7 +8,6 @@ import type { PendingReply } from '../pending-reply.ts';
 import type { Kind } from '../pubsub/kinds.ts';
 import type { ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 import { slotOf } from '../slot.ts';
 
 const flags: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale'];
@@ -20,11 +20,11 @@ function names(request: Request, first: number): string[] {
 
 const join =
   (kind: Kind) =>
-  (session: ClientSession, request: Request, pending: PendingReply): void => {
+  (connection: ClientConnection, request: Request, pending: PendingReply): void => {
     const channels = names(request, 1);
     if (kind === 'shard' && !areOfOneSlot(request)) throw replyError(ErrorText.crossSlot);
-    session.hold();
-    session.subscriptions.join(kind, channels, pending, () => session.release());
+    connection.hold();
+    connection.subscriptions.join(kind, channels, pending, () => connection.release());
   };
 
 function areOfOneSlot(request: Request): boolean {
@@ -34,8 +34,8 @@ function areOfOneSlot(request: Request): boolean {
 
 const leave =
   (kind: Kind) =>
-  (session: ClientSession, request: Request, pending: PendingReply): void =>
-    pending.finishWith(session.subscriptions.leave(kind, names(request, 1)));
+  (connection: ClientConnection, request: Request, pending: PendingReply): void =>
+    pending.finishWith(connection.subscriptions.leave(kind, names(request, 1)));
 
 export const subscribe = {
   ...shared,
@@ -105,7 +105,7 @@ export const sunsubscribe = {
 
 const publishTo =
   (kind: 'channel' | 'shard') =>
-  ({ door }: ClientSession, request: Request, reply: ReplyWriter): void =>
+  ({ door }: ClientConnection, request: Request, reply: ReplyWriter): void =>
     reply.integer(door.pubsub.publish(kind, request.string(1), request.bytes(2)));
 
 const publishFlags: readonly CommandFlag[] = ['pubsub', 'loading', 'stale', 'fast'];
@@ -135,14 +135,14 @@ export const spublish = {
 } as const satisfies CommandSpec;
 
 /** Clients of the cluster port ask every node and add up. */
-const isAboutAll = (session: ClientSession): boolean => session.kind === 'single';
+const isAboutAll = (connection: ClientConnection): boolean => connection.kind === 'single';
 
 function sub(
   name: string,
   since: string,
   arity: number,
   summary: string,
-  answer: (session: ClientSession, request: Request, reply: ReplyWriter) => void,
+  answer: (connection: ClientConnection, request: Request, reply: ReplyWriter) => void,
 ): CommandSpec {
   return {
     group: 'pubsub',
@@ -158,13 +158,13 @@ function sub(
 
 const listNames =
   (kind: Kind) =>
-  (session: ClientSession, request: Request, reply: ReplyWriter): void => {
+  (connection: ClientConnection, request: Request, reply: ReplyWriter): void => {
     if (request.count > 3) {
       const word = request.string(1);
       throw replyError(`ERR unknown subcommand or wrong number of arguments for '${word}'. Try PUBSUB HELP.`);
     }
     const pattern = request.count === 3 ? request.string(2) : '*';
-    const found = [...session.door.pubsub.names(kind, isAboutAll(session))].filter((name) =>
+    const found = [...connection.door.pubsub.names(kind, isAboutAll(connection))].filter((name) =>
       globMatches(pattern, name),
     );
     reply.array(found.length);
@@ -173,12 +173,12 @@ const listNames =
 
 const countListeners =
   (kind: Kind) =>
-  (session: ClientSession, request: Request, reply: ReplyWriter): void => {
+  (connection: ClientConnection, request: Request, reply: ReplyWriter): void => {
     const asked = names(request, 2);
     reply.array(asked.length * 2);
     for (const name of asked) {
       reply.text(name);
-      reply.integer(session.door.pubsub.count(kind, name, isAboutAll(session)));
+      reply.integer(connection.door.pubsub.count(kind, name, isAboutAll(connection)));
     }
   };
 
@@ -203,8 +203,8 @@ export const pubsub = {
       ['SHARDCHANNELS [<pattern>]', 'List shard channels that somebody listens to.'],
       ['SHARDNUMSUB [<channel> ...]', 'Count the listeners of shard channels.'],
     ),
-    sub('NUMPAT', '2.8.0', 2, 'Counts the patterns by which somebody listens.', (session, _request, reply) =>
-      reply.integer(session.door.pubsub.names('pattern', isAboutAll(session)).size),
+    sub('NUMPAT', '2.8.0', 2, 'Counts the patterns by which somebody listens.', (connection, _request, reply) =>
+      reply.integer(connection.door.pubsub.names('pattern', isAboutAll(connection)).size),
     ),
     sub('NUMSUB', '2.8.0', -2, 'Counts the listeners of channels.', countListeners('channel')),
     sub('SHARDCHANNELS', '7.0.0', -2, 'Lists shard channels that somebody listens to.', listNames('shard')),

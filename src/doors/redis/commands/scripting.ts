@@ -1,13 +1,13 @@
 /** EVAL and its kind, and SCRIPT. Functions are in functions.ts, what runs them in scripting/. */
 import { CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
 import { type CommandFlag, type CommandSpec, countedKeys } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import type { CommandContext } from '../context.ts';
 import { clientErrorText, replyError } from '../errors.ts';
 import { helpCommand } from '../help.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { Constant, type ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 
 const shared = { group: 'scripting', categories: ['scripting'] } as const;
 const runFlags: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];
@@ -51,14 +51,14 @@ export const evalShaReadOnly = runsScript(
 );
 
 /** Answers when all nodes know the change. What follows on the connection may need it. */
-export function changesAll(session: ClientSession, pending: PendingReply, change: Promise<Buffer>): void {
-  session.hold();
+export function changesAll(connection: ClientConnection, pending: PendingReply, change: Promise<Buffer>): void {
+  connection.hold();
   change
     .then(
       (reply) => pending.finishWith(reply),
       (error: unknown) => pending.finishError(changeErrorText(error)),
     )
-    .finally(() => session.release());
+    .finally(() => connection.release());
 }
 
 function changeErrorText(error: unknown): string {
@@ -104,10 +104,10 @@ export const script = {
       complexity: 'O(N), N scripts asked for',
       arity: -3,
       tips: ['request_policy:all_shards', 'response_policy:agg_logical_and'],
-      answer(session: ClientSession, request: Request, reply: ReplyWriter): void {
+      answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
         reply.array(request.count - 2);
         for (let index = 2; index < request.count; index += 1) {
-          reply.integer(session.door.scripts.store.text(request.string(index).toLowerCase()) === undefined ? 0 : 1);
+          reply.integer(connection.door.scripts.store.text(request.string(index).toLowerCase()) === undefined ? 0 : 1);
         }
       },
     },
@@ -118,12 +118,12 @@ export const script = {
       summary: 'Forgets all scripts, on all nodes.',
       arity: -2,
       tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-      start(session: ClientSession, request: Request, pending: PendingReply): void {
+      start(connection: ClientConnection, request: Request, pending: PendingReply): void {
         checkFlushOption(request, 'ERR SCRIPT FLUSH only support SYNC|ASYNC option');
         changesAll(
-          session,
+          connection,
           pending,
-          session.door.scripts.store.flush().then(() => Constant.ok),
+          connection.door.scripts.store.flush().then(() => Constant.ok),
         );
       },
     },
@@ -156,10 +156,10 @@ export const script = {
       arity: 3,
       flags: ['noscript', 'stale'],
       tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-      start(session: ClientSession, request: Request, pending: PendingReply): void {
-        const loaded = session.door.scripts.load(request.bytes(2));
+      start(connection: ClientConnection, request: Request, pending: PendingReply): void {
+        const loaded = connection.door.scripts.load(request.bytes(2));
         changesAll(
-          session,
+          connection,
           pending,
           loaded.then((sha) => Buffer.from(`$${sha.length}\r\n${sha}\r\n`, 'latin1')),
         );

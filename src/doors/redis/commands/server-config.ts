@@ -1,11 +1,11 @@
 /** CONFIG. */
 import type { CommandSpec } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { globMatches } from '../glob.ts';
 import { helpCommand } from '../help.ts';
 import type { ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 
 const shared = {
   group: 'server',
@@ -14,12 +14,12 @@ const shared = {
 } as const;
 
 /** Settings whose value is a fact of the connection's port. */
-function effectiveValue(session: ClientSession, name: string, value: string): string {
+function effectiveValue(connection: ClientConnection, name: string, value: string): string {
   if (name === 'port') {
-    const ports = session.door.ports();
-    return String(session.kind === 'cluster' ? ports.cluster : ports.single);
+    const ports = connection.door.ports();
+    return String(connection.kind === 'cluster' ? ports.cluster : ports.single);
   }
-  if (name === 'cluster-enabled') return session.kind === 'cluster' ? 'yes' : 'no';
+  if (name === 'cluster-enabled') return connection.kind === 'cluster' ? 'yes' : 'no';
   return value;
 }
 
@@ -38,13 +38,15 @@ export const config = {
       since: '2.0.0',
       summary: 'Returns the settings whose names match.',
       arity: -3,
-      answer(session: ClientSession, request: Request, reply: ReplyWriter): void {
+      answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
         const patterns = request.rest(2).map((bytes) => bytes.latin1Slice().toLowerCase());
-        const found = session.door.configuration.get((name) => patterns.some((pattern) => globMatches(pattern, name)));
+        const found = connection.door.configuration.get((name) =>
+          patterns.some((pattern) => globMatches(pattern, name)),
+        );
         reply.map(found.length);
         for (const [name, value] of found) {
           reply.text(name);
-          reply.text(effectiveValue(session, name, value));
+          reply.text(effectiveValue(connection, name, value));
         }
       },
     },
@@ -63,9 +65,9 @@ export const config = {
       since: '2.0.0',
       summary: "Sets this node's counters to zero.",
       arity: 2,
-      answer(session: ClientSession, _request: Request, reply: ReplyWriter): void {
-        session.door.statistics.reset();
-        for (const command of session.door.table.all()) {
+      answer(connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
+        connection.door.statistics.reset();
+        for (const command of connection.door.table.all()) {
           command.calls = 0;
           for (const sub of command.subcommands?.values() ?? []) sub.calls = 0;
         }
@@ -88,13 +90,13 @@ export const config = {
       arity: -4,
       tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
       note: 'Settings last until the node is restarted. Those that mean nothing here are remembered and have no effect.',
-      answer(session: ClientSession, request: Request, reply: ReplyWriter): void {
+      answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
         if (request.count % 2 !== 0) throw replyError(ErrorText.syntax);
         const pairs: [string, string][] = [];
         for (let index = 2; index < request.count; index += 2) {
           pairs.push([request.string(index), request.string(index + 1)]);
         }
-        const result = session.door.configuration.set(pairs);
+        const result = connection.door.configuration.set(pairs);
         if (!result.ok) throw replyError(result.error);
         reply.ok();
       },

@@ -1,11 +1,11 @@
 /** Small commands of the server group. */
 import type { CommandSpec } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { infoText } from '../info.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 import { countKeys } from './generic-scan.ts';
 import { drawing } from './lolwut.ts';
 
@@ -18,8 +18,8 @@ export const time = {
   arity: 1,
   flags: ['loading', 'stale', 'fast'],
   tips: ['nondeterministic_output'],
-  answer(session: ClientSession, _request: Request, reply: ReplyWriter): void {
-    const now_ms = session.door.clock.wall_ms();
+  answer(connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
+    const now_ms = connection.door.clock.wall_ms();
     reply.array(2);
     reply.text(String(Math.floor(now_ms / 1000)));
     reply.text(String(Math.floor((now_ms % 1000) * 1000)));
@@ -38,16 +38,16 @@ export const info = {
   flags: ['loading', 'stale'],
   categories: ['dangerous'],
   tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
-  start(session: ClientSession, request: Request, pending: PendingReply): void {
+  start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     const sections = request.rest(1).map((bytes) => bytes.latin1Slice().toLowerCase());
     const finish = (keys: number | undefined): void => {
-      merging.begin(session.resp3);
-      merging.verbatim(infoText(session, sections, keys));
+      merging.begin(connection.resp3);
+      merging.verbatim(infoText(connection, sections, keys));
       pending.finishFrom(merging);
     };
     // A leader that cannot be reached must not keep INFO from answering: monitoring needs it most then.
-    if (!session.door.topology.hasHoles && wantsKeyspace(sections)) {
-      countKeys(session, (count, error) => finish(error === undefined ? count : undefined));
+    if (!connection.door.topology.hasHoles && wantsKeyspace(sections)) {
+      countKeys(connection, (count, error) => finish(error === undefined ? count : undefined));
     } else finish(undefined);
   },
 } as const satisfies CommandSpec;
@@ -65,7 +65,7 @@ export const role = {
   arity: 1,
   flags: ['noscript', 'loading', 'stale', 'fast'],
   categories: ['admin', 'dangerous'],
-  answer(_session: ClientSession, _request: Request, reply: ReplyWriter): void {
+  answer(_connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
     reply.array(3);
     reply.text('master');
     reply.integer(0);
@@ -83,8 +83,8 @@ export const lastsave = {
   flags: ['loading', 'stale', 'fast'],
   categories: ['admin', 'dangerous'],
   tips: ['nondeterministic_output'],
-  answer(session: ClientSession, _request: Request, reply: ReplyWriter): void {
-    reply.integer(Math.floor(session.door.clock.wall_ms() / 1000));
+  answer(connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
+    reply.integer(Math.floor(connection.door.clock.wall_ms() / 1000));
   },
 } as const satisfies CommandSpec;
 
@@ -96,7 +96,7 @@ export const save = {
   complexity: 'O(1)',
   arity: 1,
   flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
-  answer: (_session: ClientSession, _request: Request, reply: ReplyWriter): void => reply.ok(),
+  answer: (_connection: ClientConnection, _request: Request, reply: ReplyWriter): void => reply.ok(),
 } as const satisfies CommandSpec;
 
 const ALREADY_SAVED = 'Background saving is not needed: every acknowledged write is on disk';
@@ -109,7 +109,7 @@ export const bgsave = {
   complexity: 'O(1)',
   arity: -1,
   flags: ['admin', 'noscript', 'no_async_loading'],
-  answer: (_session: ClientSession, _request: Request, reply: ReplyWriter): void => reply.status(ALREADY_SAVED),
+  answer: (_connection: ClientConnection, _request: Request, reply: ReplyWriter): void => reply.status(ALREADY_SAVED),
 } as const satisfies CommandSpec;
 
 export const bgrewriteaof = {
@@ -120,7 +120,7 @@ export const bgrewriteaof = {
   complexity: 'O(1)',
   arity: 1,
   flags: ['admin', 'noscript', 'no_async_loading'],
-  answer: (_session: ClientSession, _request: Request, reply: ReplyWriter): void =>
+  answer: (_connection: ClientConnection, _request: Request, reply: ReplyWriter): void =>
     reply.status('Background append only file rewriting is not needed: the log is recycled by itself'),
 } as const satisfies CommandSpec;
 
@@ -143,8 +143,8 @@ export const lolwut = {
   summary: 'Draws the meeting.',
   arity: -1,
   flags: ['readonly', 'fast'],
-  answer(session: ClientSession, request: Request, reply: ReplyWriter): void {
+  answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
     if (request.count > 1 && request.word(1) === 'VERSION' && request.count < 3) throw replyError(ErrorText.syntax);
-    reply.verbatim(drawing(session.door.topology.view().nodes.length));
+    reply.verbatim(drawing(connection.door.topology.view().nodes.length));
   },
 } as const satisfies CommandSpec;

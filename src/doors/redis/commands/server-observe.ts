@@ -8,9 +8,9 @@ import { type Answer, serverSubcommand } from './server-subcommand.ts';
 
 const administrative: readonly CommandFlag[] = ['admin', 'loading', 'stale'];
 
-const emptyArray: Answer = (_session, _request, reply) => reply.array(0);
-const zero: Answer = (_session, _request, reply) => reply.integer(0);
-const ok: Answer = (_session, _request, reply) => reply.ok();
+const emptyArray: Answer = (_connection, _request, reply) => reply.array(0);
+const zero: Answer = (_connection, _request, reply) => reply.integer(0);
+const ok: Answer = (_connection, _request, reply) => reply.ok();
 const NO_LOG = 'Slow commands are not logged here: the node has histograms in its Prometheus metrics.';
 
 export const slowlog = {
@@ -23,7 +23,7 @@ export const slowlog = {
   flags: [],
   note: NO_LOG,
   subcommands: [
-    serverSubcommand('GET', '2.2.12', -2, 'Always empty.', administrative, (_session, request, reply) => {
+    serverSubcommand('GET', '2.2.12', -2, 'Always empty.', administrative, (_connection, request, reply) => {
       if (request.count > 3) throw replyError(ErrorText.syntax);
       if (request.count === 3) {
         const count = request.integer(2);
@@ -79,13 +79,13 @@ export const latency = {
       2,
       'Tells where latency is measured.',
       administrative,
-      (_session, _request, reply) => reply.verbatim(`${NO_LATENCY}\n`),
+      (_connection, _request, reply) => reply.verbatim(`${NO_LATENCY}\n`),
     ),
-    serverSubcommand('GRAPH', '2.8.13', 3, 'No samples.', administrative, (_session, request) => {
+    serverSubcommand('GRAPH', '2.8.13', 3, 'No samples.', administrative, (_connection, request) => {
       throw replyError(`ERR No samples available for event '${request.string(2)}'`);
     }),
     helpCommand('LATENCY', 'server', '2.8.13', ['DOCTOR', NO_LATENCY], ['LATEST', 'Always empty.']),
-    serverSubcommand('HISTOGRAM', '7.0.0', -2, 'Always empty.', administrative, (_session, _request, reply) =>
+    serverSubcommand('HISTOGRAM', '7.0.0', -2, 'Always empty.', administrative, (_connection, _request, reply) =>
       reply.map(0),
     ),
     serverSubcommand('HISTORY', '2.8.13', 3, 'Always empty.', administrative, emptyArray),
@@ -94,7 +94,7 @@ export const latency = {
   ],
 } as const satisfies CommandSpec;
 
-const memoryStats: Answer = (session, _request, reply) => {
+const memoryStats: Answer = (connection, _request, reply) => {
   const memory = memoryNow();
   const pairs: readonly (readonly [string, number])[] = [
     ['peak.allocated', memory.peak],
@@ -102,7 +102,10 @@ const memoryStats: Answer = (session, _request, reply) => {
     ['startup.allocated', 0],
     ['replication.backlog', 0],
     ['clients.slaves', 0],
-    ['clients.normal', session.door.clients.all().reduce((sum, each) => sum + each.inputBytes + each.outputBytes, 0)],
+    [
+      'clients.normal',
+      connection.door.clients.all().reduce((sum, each) => sum + each.inputBytes + each.outputBytes, 0),
+    ],
     ['aof.buffer', 0],
     ['overhead.total', memory.heap],
     ['dataset.bytes', memory.used - memory.heap],
@@ -128,7 +131,7 @@ export const memory = {
   arity: -2,
   flags: [],
   subcommands: [
-    serverSubcommand('DOCTOR', '4.0.0', 2, 'Tells where memory is measured.', [], (_session, _request, reply) =>
+    serverSubcommand('DOCTOR', '4.0.0', 2, 'Tells where memory is measured.', [], (_connection, _request, reply) =>
       reply.verbatim("The node's memory is in its Prometheus metrics; user data lies in its store, not in memory.\n"),
     ),
     helpCommand(
@@ -138,7 +141,7 @@ export const memory = {
       ['USAGE <key> [SAMPLES <count>]', 'Estimate the bytes that a key takes on each replica.'],
       ['STATS', "Tell about the node's memory."],
     ),
-    serverSubcommand('MALLOC-STATS', '4.0.0', 2, 'The allocator tells nothing.', [], (_session, _request, reply) =>
+    serverSubcommand('MALLOC-STATS', '4.0.0', 2, 'The allocator tells nothing.', [], (_connection, _request, reply) =>
       reply.verbatim('Stats not supported for the current allocator'),
     ),
     serverSubcommand('PURGE', '4.0.0', 2, 'Nothing to do.', [], ok),

@@ -1,10 +1,10 @@
 /** A subcommand of the server group that answers from the node's own state, without a key. */
 import type { CommandFlag, CommandSpec } from '../command-spec.ts';
+import type { ClientConnection } from '../connection-view.ts';
 import type { ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import type { ClientSession } from '../session-view.ts';
 
-export type Answer = (session: ClientSession, request: Request, reply: ReplyWriter) => void;
+export type Answer = (connection: ClientConnection, request: Request, reply: ReplyWriter) => void;
 
 export function serverSubcommand(
   name: string,

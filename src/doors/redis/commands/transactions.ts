@@ -1,4 +1,4 @@
-/** MULTI and its kind: the session carries them out (transaction-state.ts). */
+/** MULTI and its kind: the connection carries them out (transaction-state.ts). */
 import { allKeys, type CommandSpec } from '../command-spec.ts';
 
 const shared = { group: 'transactions', categories: ['transaction'], control: true } as const;

@@ -11,10 +11,10 @@ import { formatDouble } from '../number-format.ts';
 import { Constant, ReplyForm, type ReplyHolder, ReplyWriter } from '../reply-writer.ts';
 import { Request } from '../request.ts';
 import { CROSS_SLOT, commonSlot, hasKeysIn } from '../routing.ts';
+import { runForScript } from './connection-commands.ts';
 import { LuaType } from './lua/exports.ts';
 import type { LuaMachine } from './lua/machine.ts';
 import { pushError, pushReply } from './reply-to-lua.ts';
-import { runForScript } from './session-commands.ts';
 
 const Refusal = {
   noCommand: 'ERR Please specify at least one argument for this redis lib call',

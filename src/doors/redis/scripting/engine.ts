@@ -27,7 +27,7 @@ const INSTRUCTIONS = 100_000;
 /** Lua's memory does not shrink: above this it is given back as a whole. */
 const MEMORY_KEPT_MAX = 64 * 1_048_576;
 
-export interface EngineHost {
+export interface EngineContext {
   readonly table: CommandTable;
   readonly logger: Logger;
   readonly clock: Clock;
@@ -55,7 +55,7 @@ export class ScriptEngine {
   /** True for good when a script did not come to its end. */
   isRunning = false;
   #isTooLarge = false;
-  readonly #host: EngineHost;
+  readonly #host: EngineContext;
   readonly #caller: CommandCaller;
   readonly #random = new ScriptRandom();
   #json: JsonSettings = newJsonSettings();
@@ -69,7 +69,7 @@ export class ScriptEngine {
   readonly #register: number;
   #registered: LoadedFunction[] = [];
 
-  constructor(host: EngineHost) {
+  constructor(host: EngineContext) {
     this.#host = host;
     const { machine } = this;
     const { lua, state } = machine;

@@ -4,7 +4,7 @@ import type { Permissions } from '../acl/permissions.ts';
 import type { CommandContext, ScriptRunner } from '../context.ts';
 import { ErrorText, ReplyError, replyError } from '../errors.ts';
 import { Request } from '../request.ts';
-import { type EngineHost, ScriptEngine } from './engine.ts';
+import { type EngineContext, ScriptEngine } from './engine.ts';
 import { FunctionStore, type LibraryRecord } from './function-store.ts';
 import { type LoadedFunction, readLibraryHead } from './library-loader.ts';
 import { sha1Hex } from './redis-library.ts';
@@ -17,7 +17,7 @@ interface Compiled {
   readonly isReadOnly: boolean | undefined;
 }
 
-export interface ScriptsHost extends EngineHost {
+export interface ScriptsContext extends EngineContext {
   readonly catalog: Catalog;
   /** Null: everything. */
   readonly permissionsOf: (user: string) => Permissions | null | undefined;
@@ -32,13 +32,13 @@ export const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 export class Scripts implements ScriptRunner {
   readonly store: ScriptStore;
   readonly functions: FunctionStore;
-  readonly #host: ScriptsHost;
+  readonly #host: ScriptsContext;
   #engine: ScriptEngine | undefined;
   /** By hash, of the engine that there is. */
   readonly #compiled = new Map<string, Compiled>();
   readonly #libraries = new Map<string, { record: LibraryRecord; functions: readonly LoadedFunction[] }>();
 
-  constructor(host: ScriptsHost) {
+  constructor(host: ScriptsContext) {
     this.#host = host;
     this.functions = new FunctionStore(host.catalog);
     this.store = new ScriptStore(host.catalog, host.clock, () => this.#dropForgotten());

@@ -25,10 +25,10 @@ export interface DoorServices {
   readonly logger: Logger;
   readonly prng: Prng;
   readonly configuration: Configuration;
-  readonly clients: ClientRegistry<ClientSession>;
+  readonly clients: ClientRegistry<ClientConnection>;
   readonly statistics: DoorStatistics;
-  readonly acl: Acl<ClientSession>;
-  readonly table: CommandTable<ClientSession>;
+  readonly acl: Acl<ClientConnection>;
+  readonly table: CommandTable<ClientConnection>;
   readonly topology: Topology;
   readonly executor: Executor;
   readonly scripts: Scripts;
@@ -44,7 +44,7 @@ export interface DoorServices {
 
 export type ReplyMode = 'on' | 'off' | 'skip';
 
-export interface ClientSession {
+export interface ClientConnection {
   readonly id: number;
   readonly kind: PortKind;
   readonly door: DoorServices;

@@ -1,24 +1,24 @@
 /**
  * Removes the elements of collections that no key names any more, in slices. DEL of a collection of any size, and whatever
- * replaces one, writes one entry into the trash and is done; the entry survives restarts, changes of leader and snapshots
- * like all else, and goes with the last element. Nothing is ever added below an id in the trash, and a key that is made
+ * replaces one, writes one entry into the reclaim queue and is done; the entry survives restarts, changes of leader and snapshots
+ * like all else, and goes with the last element. Nothing is ever added below an id in the reclaim queue, and a key that is made
  * again has another id, so a slice needs to know nothing of keys. Called by background.ts.
  */
 import type { Transaction } from '../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../common/background.ts';
 import {
   afterPrefix,
-  collectionIdOfTrashKey,
+  collectionIdOfReclaimKey,
   elementPrefix,
-  slotOfTrashKey,
-  trashRangeEnd,
-  trashRangeStart,
+  reclaimRangeEnd,
+  reclaimRangeStart,
+  slotOfReclaimKey,
 } from './key-layout.ts';
 
 /** A slice: small enough to be one entry in the log among others. */
 export const SLICE_ELEMENTS = 500;
 
-export class TrashSweep implements Sweep {
+export class ReclaimSweep implements Sweep {
   readonly #tablet: TabletRange;
   /**
    * How far the collection in hand has been removed, so that no slice looks again at what earlier ones removed: until the
@@ -35,14 +35,14 @@ export class TrashSweep implements Sweep {
   run(transaction: Transaction): void {
     const { slotFirst, slotLast } = this.#tablet;
     let entry: string | undefined;
-    transaction.scan(trashRangeStart(slotFirst), trashRangeEnd(slotLast), false, (key) => {
+    transaction.scan(reclaimRangeStart(slotFirst), reclaimRangeEnd(slotLast), false, (key) => {
       entry = key;
       return false;
     });
     this.#found = entry !== undefined;
     this.#next = undefined;
     if (entry === undefined) return;
-    const prefix = elementPrefix(slotOfTrashKey(entry), collectionIdOfTrashKey(entry));
+    const prefix = elementPrefix(slotOfReclaimKey(entry), collectionIdOfReclaimKey(entry));
     const from = this.#done?.prefix === prefix ? this.#done.from : prefix;
     const keys: string[] = [];
     transaction.scan(from, afterPrefix(prefix), false, (key) => keys.push(key) < SLICE_ELEMENTS);

@@ -14,6 +14,7 @@ import type { AclLogEntry } from './acl/acl-log.ts';
 import type { Denial, Permissions } from './acl/permissions.ts';
 import { type Command, CommandKind } from './command-table.ts';
 import { clientLine } from './commands/client-line.ts';
+import type { ClientConnection, DoorServices, PortKind, ReplyMode } from './connection-view.ts';
 import { arityText, clientErrorText, ErrorText, oneLine, unknownCommandText, unknownSubcommandText } from './errors.ts';
 import { startSplit } from './fan-out.ts';
 import { infoText } from './info.ts';
@@ -26,11 +27,10 @@ import { Constant, ReplyForm, type ReplyWriter } from './reply-writer.ts';
 import { Request } from './request.ts';
 import { ProtocolError, RespParser } from './resp-parser.ts';
 import { CROSS_SLOT, commonSlot, hasKeysIn } from './routing.ts';
-import type { ClientSession, DoorServices, PortKind, ReplyMode } from './session-view.ts';
-import { type TransactionHost, TransactionState } from './transaction-state.ts';
+import { type TransactionContext, TransactionState } from './transaction-state.ts';
 import type { TurnBudget, Waiter } from './turn-budget.ts';
 
-type SessionCommand = Command<ClientSession>;
+type ConnectionCommand = Command<ClientConnection>;
 
 /** A command becomes one log entry, which has to fit into one frame between nodes (1 GiB): the largest value, and its key. */
 const REQUEST_BYTES_MAX = 513 * 1_048_576;
@@ -41,7 +41,7 @@ export const IN_FLIGHT_MAX = 16_384;
 export const IN_FLIGHT_BYTES_MAX = 64 * 1_048_576;
 
 /** What all connections of a door share. */
-export interface ConnectionHost {
+export interface ConnectionContext {
   readonly door: DoorServices;
   readonly output: OutputAssembler;
   readonly turn: TurnBudget;
@@ -61,7 +61,7 @@ function notWhileListeningText(name: string): string {
   return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
 }
 
-export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener {
+export class Connection implements TransactionContext, ReplyOwner, Waiter, Listener {
   readonly id: number;
   readonly kind: PortKind;
   readonly door: DoorServices;
@@ -90,7 +90,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
   /** Set while it is in the door's list of connections to flush. */
   flushPending = false;
 
-  readonly #host: ConnectionHost;
+  readonly #host: ConnectionContext;
   readonly #socket: Socket;
   readonly #parser: RespParser;
   readonly #transaction: TransactionState;
@@ -118,7 +118,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
   #closing = false;
   #closed = false;
 
-  constructor(host: ConnectionHost, socket: Socket, kind: PortKind, now_ms: number) {
+  constructor(host: ConnectionContext, socket: Socket, kind: PortKind, now_ms: number) {
     this.#host = host;
     this.door = host.door;
     this.#socket = socket;
@@ -310,7 +310,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
     this.destroy();
   }
 
-  refusalOf(command: SessionCommand, request: Request): string | undefined {
+  refusalOf(command: ConnectionCommand, request: Request): string | undefined {
     const denial = this.#permissions === null ? null : this.#permissions.check(command, request);
     if (denial === null) return undefined;
     this.noteDenial(denial.reason, denial.object);
@@ -318,7 +318,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
   }
 
   /** Clients ask INFO whether they have to wait. It tells no more than that: nobody has logged in. */
-  #answerWhileLoading(command: SessionCommand): void {
+  #answerWhileLoading(command: ConnectionCommand): void {
     if (command.fullName === 'info') this.replyBytes(bulkOf(infoText(this, ['persistence'], undefined)));
     else {
       this.replyError(this.door.topology.view().clusterId === '' ? ErrorText.noCluster : ErrorText.loading);
@@ -338,7 +338,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
     this.replyError(text);
   }
 
-  #refuseArity(command: SessionCommand): void {
+  #refuseArity(command: ConnectionCommand): void {
     const text = arityText(command.fullName);
     if (command.fullName !== 'exec') {
       this.#refuse(text);
@@ -349,13 +349,13 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
     this.replyError(`EXECABORT Transaction discarded because of: ${text.slice('ERR '.length)}`);
   }
 
-  #isPausedFor(command: SessionCommand): boolean {
+  #isPausedFor(command: ConnectionCommand): boolean {
     const mode = this.door.clients.pauseMode;
     if (mode === 'none' || command.fullName.startsWith('client|')) return false;
     return mode === 'all' || command.isWrite || command.fullName === 'exec';
   }
 
-  #perform(command: SessionCommand, request: Request): void {
+  #perform(command: ConnectionCommand, request: Request): void {
     if (command.kind === CommandKind.keyed) this.#submit(command, request);
     else if (command.kind === CommandKind.here) this.#answer(command, request);
     else if (command.kind === CommandKind.later) this.#start(command, request);
@@ -364,7 +364,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
     else this.replyError(arityText(command.fullName));
   }
 
-  #submit(command: SessionCommand, request: Request): void {
+  #submit(command: ConnectionCommand, request: Request): void {
     if (request.weight() > REQUEST_BYTES_MAX) {
       this.#refuse(
         `ERR the command has ${request.weight()} bytes, the limit is ${REQUEST_BYTES_MAX}; nothing was executed`,
@@ -396,7 +396,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
   }
 
   /** A script may run on another node, and what it does there is what its user may do. */
-  withRights(command: SessionCommand, request: Request): Request {
+  withRights(command: ConnectionCommand, request: Request): Request {
     if (!command.isScript || this.#permissions === null) return request;
     return Request.from(['@ASUSER', Buffer.from(this.user, 'utf8'), ...request.rest(0)]);
   }
@@ -407,7 +407,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
     return topology.tabletOf(slot)?.leader !== topology.view().self;
   }
 
-  #answer(command: SessionCommand, request: Request): void {
+  #answer(command: ConnectionCommand, request: Request): void {
     const writer = this.#host.writer;
     const reply = this.newReply(0);
     writer.begin(this.resp3);
@@ -419,7 +419,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
   }
 
   /** Runs a command that this node answers itself and writes its reply, or its error. */
-  answerInto(command: SessionCommand, request: Request, writer: ReplyWriter): void {
+  answerInto(command: ConnectionCommand, request: Request, writer: ReplyWriter): void {
     const mark = writer.mark();
     try {
       command.spec.answer?.(this, request, writer);
@@ -431,7 +431,7 @@ export class Connection implements TransactionHost, ReplyOwner, Waiter, Listener
     }
   }
 
-  #start(command: SessionCommand, request: Request): void {
+  #start(command: ConnectionCommand, request: Request): void {
     const reply = this.newReply(request.weight());
     try {
       command.spec.start?.(this, request, reply);

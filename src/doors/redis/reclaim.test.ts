@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { startDoors, type TestDoors } from './door.test-support.ts';
-import { trashRangeEnd, trashRangeStart } from './key-layout.ts';
+import { reclaimRangeEnd, reclaimRangeStart } from './key-layout.ts';
 import type { RawClient } from './raw-client.test-support.ts';
-import { SLICE_ELEMENTS, TrashSweep } from './trash.ts';
+import { ReclaimSweep, SLICE_ELEMENTS } from './reclaim.ts';
 
 let doors: TestDoors;
 let client: RawClient;
@@ -27,25 +27,25 @@ async function fill(name: string, key: string, count: number): Promise<void> {
   }
 }
 
-function stored(): { elements: number; trash: number; all: number } {
+function stored(): { elements: number; reclaim: number; all: number } {
   const keys = doors.cluster.map.keys();
   return {
     elements: keys.filter((key) => key.charCodeAt(3) === 0 && key[6] === 'e').length,
-    trash: keys.filter((key) => key >= trashRangeStart(0) && key < trashRangeEnd(16_383)).length,
+    reclaim: keys.filter((key) => key >= reclaimRangeStart(0) && key < reclaimRangeEnd(16_383)).length,
     all: keys.length,
   };
 }
 
 /** Runs slices until nothing is left; returns how many there were and the most keys that one removed. */
 function sweep(): { slices: number; largest: number } {
-  const trash = new TrashSweep({ slotFirst: 0, slotLast: 16_383 });
+  const reclaim = new ReclaimSweep({ slotFirst: 0, slotLast: 16_383 });
   let slices = 0;
   let largest = 0;
   for (let more = true; more; slices += 1) {
     const before = doors.cluster.map.size;
-    trash.run(doors.cluster.transaction());
+    reclaim.run(doors.cluster.transaction());
     largest = Math.max(largest, before - doors.cluster.map.size);
-    more = trash.settle(true);
+    more = reclaim.settle(true);
   }
   return { slices, largest };
 }
@@ -57,7 +57,7 @@ describe('a large collection that is gone', () => {
     const { map } = doors.cluster;
     const before = map.size;
     expect(await client.line('DEL k')).toBe(1);
-    // Metadata and count are gone, the trash entry is new: nothing else was touched.
+    // Metadata and count are gone, the reclaim entry is new: nothing else was touched.
     expect(before - map.size).toBe(1);
     expect(await client.line('EXISTS k')).toBe(0);
     expect(await client.line('DBSIZE')).toBe(0);
@@ -89,17 +89,17 @@ describe('a large collection that is gone', () => {
     await client.line('SET {k}other x');
     await fill('SADD', '{k}', 1_000);
     await client.line(line);
-    expect(stored().trash).toBe(1);
+    expect(stored().reclaim).toBe(1);
     sweep();
-    const { elements, trash } = stored();
-    expect(trash).toBe(0);
+    const { elements, reclaim } = stored();
+    expect(reclaim).toBe(0);
     expect(elements >= left && elements <= left + 20).toBe(true);
   });
 
   test('keeps its elements when it is renamed, and has its own when it is copied', async () => {
     await fill('ZADD', '{k}1', 1_000);
     await client.line('RENAME {k}1 {k}2');
-    expect(stored().trash).toBe(0);
+    expect(stored().reclaim).toBe(0);
     await client.line('COPY {k}2 {k}3');
     await client.line('ZREMRANGEBYRANK {k}2 0 9');
     await client.line('DEL {k}2');
@@ -109,7 +109,7 @@ describe('a large collection that is gone', () => {
     expect(await client.line('ZRANGE {k}3 500 501')).toEqual(['m500', 'm501']);
   });
 
-  test('goes at once with FLUSHALL, trash included', async () => {
+  test('goes at once with FLUSHALL, the reclaim queue included', async () => {
     await fill('SADD', 'k', 500);
     await fill('SADD', 'j', 500);
     await client.line('DEL j');
@@ -120,24 +120,24 @@ describe('a large collection that is gone', () => {
   test('is looked at from its start after a slice whose outcome is not known', async () => {
     await fill('SADD', 'k', 2_000);
     await client.line('DEL k');
-    const trash = new TrashSweep({ slotFirst: 0, slotLast: 16_383 });
-    trash.run(doors.cluster.transaction());
-    expect(trash.settle(true)).toBe(true);
-    trash.run({
+    const reclaim = new ReclaimSweep({ slotFirst: 0, slotLast: 16_383 });
+    reclaim.run(doors.cluster.transaction());
+    expect(reclaim.settle(true)).toBe(true);
+    reclaim.run({
       ...silent(),
       scan: (lo, hi, reverse, visit) => doors.cluster.transaction().scan(lo, hi, reverse, visit),
     });
-    expect(trash.settle(false)).toBe(false);
+    expect(reclaim.settle(false)).toBe(false);
     while (true) {
-      trash.run(doors.cluster.transaction());
-      if (!trash.settle(true)) break;
+      reclaim.run(doors.cluster.transaction());
+      if (!reclaim.settle(true)) break;
     }
     expect(doors.cluster.map.size).toBe(0);
   });
 });
 
 /** A transaction whose writes are lost. */
-function silent(): Parameters<TrashSweep['run']>[0] {
+function silent(): Parameters<ReclaimSweep['run']>[0] {
   return {
     now_ms: 0,
     term: 1,
