@@ -53,7 +53,7 @@ import { buildView } from './view-builder.ts';
 export type { ClusterOptions, Self } from './membership/cluster-options.ts';
 
 const DIRECTOR_INTERVAL_MS = 50;
-const STEWARD_INTERVAL_MS = 250;
+const DUTIES_INTERVAL_MS = 250;
 const ANNOUNCE_INTERVAL_MS = 1_000;
 /** A node that comes back is needed soon, and a refused or failed connection attempt costs little. */
 const RECONNECT_MS_MAX = 250;
@@ -71,7 +71,7 @@ export class Cluster implements Router {
   readonly #metadata: MetadataGroup;
   readonly #leaders: LeaderTable;
   readonly #slots: SlotRouter;
-  readonly #places = new SlotTable();
+  readonly #slotTable = new SlotTable();
   readonly #catalog: ClusterCatalog;
   /** Users of all doors. */
   readonly access: AccessControl;
@@ -504,7 +504,7 @@ export class Cluster implements Router {
     this.#catalog.refresh();
     this.#timers.push(
       clock.every(DIRECTOR_INTERVAL_MS, () => this.#direct()),
-      clock.every(STEWARD_INTERVAL_MS, () => this.#doDuties()),
+      clock.every(DUTIES_INTERVAL_MS, () => this.#doDuties()),
       clock.every(ANNOUNCE_INTERVAL_MS, () => this.#news.announce()),
       clock.every(SEARCH_INTERVAL_MS, () => this.#search.tick(this.#transport.isComplete)),
     );
@@ -567,7 +567,7 @@ export class Cluster implements Router {
     if (state.cluster !== null) this.#identity.forgetFirstAccess();
     this.#removal.metadataChanged(state);
     this.#syncReplicas();
-    this.#slots.setPlaces(this.#places.of(this.metadata, this.#host));
+    this.#slots.setPlaces(this.#slotTable.of(this.metadata, this.#host));
     this.#viewChanged();
   }
 
@@ -579,7 +579,7 @@ export class Cluster implements Router {
       this.#identity.current.node,
       () => this.metadata,
       () => {
-        this.#slots.setPlaces(this.#places.of(this.metadata, this.#host));
+        this.#slots.setPlaces(this.#slotTable.of(this.metadata, this.#host));
         this.#viewChanged();
       },
     );

@@ -24,7 +24,7 @@ export interface Membership {
   readonly isStrict?: boolean;
 }
 
-export interface EntranceOptions {
+export interface JoiningOptions {
   readonly clock: Clock;
   readonly prng: Prng;
   readonly logger: Logger;
@@ -40,13 +40,13 @@ export interface EntranceOptions {
 }
 
 export class Joining {
-  readonly #options: EntranceOptions;
+  readonly #options: JoiningOptions;
   #timer: Timer | null = null;
   #forming: Promise<void> | null = null;
   /** By seed, so that what lasts is said once. */
   readonly #refusals = new Map<string, string>();
 
-  constructor(options: EntranceOptions) {
+  constructor(options: JoiningOptions) {
     this.#options = options;
   }
 

@@ -5,7 +5,7 @@
  * is there: when somebody calls who says that it is a member and whom this node does not know, and while a member is missing.
  */
 
-import type { HostPort } from '../transport/peer-places.ts';
+import type { HostPort } from '../transport/peer-addresses.ts';
 import type { NodeId } from '../view.ts';
 import type { ClusterReply, Seed } from './cluster-messages.ts';
 

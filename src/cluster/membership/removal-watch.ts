@@ -6,7 +6,7 @@
 import { removedError } from '../metadata/membership-changes.ts';
 import type { Metadata } from '../metadata/metadata.ts';
 import { Verdict } from '../transport/handshake.ts';
-import type { HostPort } from '../transport/peer-places.ts';
+import type { HostPort } from '../transport/peer-addresses.ts';
 import { type ClusterReply, errorOf, type HelloRequest } from './cluster-messages.ts';
 import type { IdentityKeeper } from './identity-keeper.ts';
 

@@ -9,7 +9,7 @@ import { BulkReceiver } from './bulk.ts';
 import { serveGuest } from './guest.ts';
 import { commonVersion, encodeAnswer, HandshakeReader, type Hello, HelloKind, Verdict } from './handshake.ts';
 import type { PeerLink } from './peer.ts';
-import { decodePlace } from './peer-places.ts';
+import { decodeAddress } from './peer-addresses.ts';
 import { AcceptedTunnel } from './tunnel.ts';
 import type { BulkHandler, NodeIdentity, StreamOwner } from './types.ts';
 
@@ -142,7 +142,7 @@ export class Acceptor {
     else {
       this.#forget(connection, timer);
       this.#answer(connection, hello, ACCEPTED);
-      link.adopt(connection, decodePlace(hello.extra));
+      link.adopt(connection, decodeAddress(hello.extra));
     }
   }
 

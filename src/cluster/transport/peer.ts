@@ -31,7 +31,7 @@ import {
   Verdict,
 } from './handshake.ts';
 import { LinkOutput } from './output.ts';
-import { encodePlace, type HostPort, PeerPlaces } from './peer-places.ts';
+import { encodeAddress, type HostPort, PeerAddresses } from './peer-addresses.ts';
 import { type NodeIdentity, PING_CHANNEL, type TransportOptions, type TransportWorld } from './types.ts';
 
 const EMPTY = Buffer.alloc(0);
@@ -73,7 +73,7 @@ export interface LinkStats {
 export class PeerLink {
   readonly node: NodeId;
   readonly #owner: LinkOwner;
-  readonly #places: PeerPlaces;
+  readonly #addresses: PeerAddresses;
   /** Newest incarnation seen, 0 for none, and the process that showed it, 0 while unknown. */
   #epoch = 0;
   #process = 0;
@@ -106,22 +106,22 @@ export class PeerLink {
   constructor(owner: LinkOwner, node: NodeId, host: string, port: number) {
     this.#owner = owner;
     this.node = node;
-    this.#places = new PeerPlaces(host, port);
+    this.#addresses = new PeerAddresses(host, port);
   }
 
   /** Where the peer is, as far as this node knows. */
   get place(): HostPort {
-    return this.#places.best;
+    return this.#addresses.best;
   }
 
   /** As `place`, for datagrams: without a name that would have to be looked up. */
   get numericPlace(): HostPort {
-    return this.#places.numeric;
+    return this.#addresses.numeric;
   }
 
   /** Where it is looked for at the moment. */
   get triedPlace(): HostPort {
-    return this.#places.current;
+    return this.#addresses.current;
   }
 
   get epoch(): number {
@@ -216,7 +216,7 @@ export class PeerLink {
     if (this.#closed || this.#outgoing !== null || identity === null || owner.isBlocked(this.node)) return;
     this.#dialTimer?.cancel();
     const { network, clock } = owner.world;
-    const { host, port } = this.#places.current;
+    const { host, port } = this.#addresses.current;
     const connection = network.connect(host, port);
     const reader = HandshakeReader.forAnswer();
     this.#outgoing = connection;
@@ -235,7 +235,7 @@ export class PeerLink {
           epoch: identity.epoch,
           process: owner.process,
           to: this.node,
-          extra: encodePlace(identity.place),
+          extra: encodeAddress(identity.place),
         }),
       );
     };
@@ -272,7 +272,7 @@ export class PeerLink {
     this.#dialTimer?.cancel();
     this.#dialTimer = null;
     this.#accepted = true;
-    this.#places.answered(connection.remoteIp);
+    this.#addresses.answered(connection.remoteIp);
     if (this.#flaps === 0) this.#attempts = 0;
     this.#loneIntervals = 0;
     this.#upIfComplete();
@@ -284,7 +284,7 @@ export class PeerLink {
     connection.destroy();
     this.#dialLater();
     this.#owner.linkRefused(this, reason, verdict);
-    this.#places.failed();
+    this.#addresses.failed();
   }
 
   #outgoingClosed(connection: Connection, error: Error | null): void {
@@ -293,7 +293,7 @@ export class PeerLink {
     if (!wasAccepted) {
       const isPassing = error !== null && 'code' in error && error.code === 'ECONNREFUSED';
       this.#reportTrouble(error === null ? 'closed during the handshake' : error.message, isPassing);
-      this.#places.failed();
+      this.#addresses.failed();
     }
     this.#dropOutgoing();
     this.#goDown(error === null ? 'the peer closed the connection' : error.message);
@@ -314,7 +314,7 @@ export class PeerLink {
 
   /** One line per kind of trouble, not one per attempt. */
   #reportTrouble(text: string, isPassing: boolean): void {
-    const place = this.#places.current;
+    const place = this.#addresses.current;
     if (text === place.trouble && this.#attempts !== PASSING_ATTEMPTS) return;
     place.trouble = text;
     const { logger } = this.#owner.world;
@@ -360,7 +360,7 @@ export class PeerLink {
       this.#goDown(error === null ? 'the peer closed the connection' : error.message);
       if (wasUp) this.#dialLater();
     };
-    if (place !== null && !this.#accepted && this.#places.prefer(place)) this.#dropOutgoing();
+    if (place !== null && !this.#accepted && this.#addresses.prefer(place)) this.#dropOutgoing();
     this.#upIfComplete();
     // The peer is there: no reason to wait for the end of a back-off. But two nodes that answer each other's dials at once can
     // keep accepting connections that the other has given up by then, in step, for ever; waiting for different times
@@ -411,7 +411,7 @@ export class PeerLink {
     this.#up = false;
     this.#dropOutgoing();
     this.#dropIncoming();
-    this.#places.current.trouble = reason;
+    this.#addresses.current.trouble = reason;
     this.#owner.world.logger.info({ peer: this.node, reason }, 'peer: connection lost');
     this.#owner.linkDown(this);
   }
@@ -484,8 +484,8 @@ export class PeerLink {
 
   /** Somebody says that the peer is there. While it answers elsewhere that is only remembered. */
   lookAt(host: string, port: number): void {
-    if (!this.#places.add(host, port) || this.#accepted) return;
-    this.#places.prefer({ host, port });
+    if (!this.#addresses.add(host, port) || this.#accepted) return;
+    this.#addresses.prefer({ host, port });
     this.#dropOutgoing();
     this.dial();
   }

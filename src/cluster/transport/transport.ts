@@ -26,7 +26,7 @@ import {
   type Verdict,
 } from './handshake.ts';
 import { type LinkStats, PeerLink } from './peer.ts';
-import type { HostPort } from './peer-places.ts';
+import type { HostPort } from './peer-addresses.ts';
 import { type AcceptedTunnel, closedConnection, DialledTunnel } from './tunnel.ts';
 import {
   type BulkHandler,

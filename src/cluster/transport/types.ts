@@ -4,7 +4,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Connection, Network } from '../../base/network.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { NodeId } from '../view.ts';
-import type { HostPort } from './peer-places.ts';
+import type { HostPort } from './peer-addresses.ts';
 
 /** Channels of frames between members. 0 and those from 240 on belong to the transport. */
 export const Channel = {

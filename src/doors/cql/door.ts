@@ -16,7 +16,7 @@ import { Opcode } from './protocol/messages.ts';
 import type { SchemaRegistry } from './schema/schema-registry.ts';
 import type { ClientView, PreparedView } from './schema/system/context.ts';
 import { Connection } from './session/connection.ts';
-import type { ConnectionHost, DoorStatistics } from './session/connection-host.ts';
+import type { ConnectionContext, DoorStatistics } from './session/connection-context.ts';
 import type { StatementEngine } from './session/engine.ts';
 import { NodeEvents } from './session/node-events.ts';
 import { writeError } from './session/responses.ts';
@@ -64,7 +64,7 @@ export class CqlDoor {
     bytesOut: 0,
   };
   readonly #options: CqlDoorOptions;
-  readonly #host: ConnectionHost<Connection>;
+  readonly #host: ConnectionContext<Connection>;
   readonly #connections = new Set<Connection>();
   readonly #events: NodeEvents;
   readonly #toFlush: Connection[] = [];

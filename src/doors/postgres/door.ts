@@ -28,7 +28,7 @@ import type { GatewayControl, PostgresServers } from './servers.ts';
 import type { ClientSession } from './session/client-session.ts';
 import { Listeners } from './session/listeners.ts';
 import { Login } from './session/login.ts';
-import type { LoginHost, SocketUpgrade } from './session/login-host.ts';
+import type { LoginContext, SocketUpgrade } from './session/login-context.ts';
 import { PreparedStatements } from './session/prepared-statements.ts';
 import type { SessionSettings } from './session/settings.ts';
 import { type GatewayStatistics, newStatistics } from './statistics.ts';
@@ -70,7 +70,7 @@ const Ask = { cancel: 1, leave: 2, renew: 3, roles: ASK_ROLES, count: 5, spare: 
 const NODE_BITS = 11;
 const SESSION_BITS = 20;
 
-export class PostgresDoor implements LoginHost, GatewayControl {
+export class PostgresDoor implements LoginContext, GatewayControl {
   readonly statistics: GatewayStatistics = newStatistics();
   readonly servers: PostgresServers;
   readonly routes: Routes;

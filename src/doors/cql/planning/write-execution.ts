@@ -1,6 +1,6 @@
 /** One execution of writes: mutations of one tablet in one operation, conditions with their result, batches over several tablets. */
 import { type CqlError, ErrorCode, invalidRequest, isChangedMeanwhile } from '../errors.ts';
-import { Ending } from '../routing/row-host.ts';
+import { Ending } from '../routing/row-context.ts';
 import { RowOperation, type RowOwner, unknownOutcome } from '../routing/row-operation.ts';
 import type { RowServices } from '../routing/row-services.ts';
 import type { Conditions, RowCondition, RowMutation, RowWrite } from '../rows/commands.ts';

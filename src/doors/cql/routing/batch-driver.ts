@@ -5,7 +5,7 @@ import { CodecError } from '../rows/byte-codec.ts';
 import { AGE_UNKNOWN, type BatchName, type BatchPart, type BatchWritePart, type RowWrite } from '../rows/commands.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
 import { decodeParts } from './batch-log.ts';
-import { type BatchDone, Ending, type LoggedBatch, type RowHost } from './row-host.ts';
+import { type BatchDone, Ending, type LoggedBatch, type RowContext } from './row-context.ts';
 import { RowOperation, type RowOwner } from './row-operation.ts';
 
 /** Between attempts at a part whose tablet cannot be reached. */
@@ -23,10 +23,10 @@ interface NumberedPart extends BatchWritePart {
 }
 
 export class BatchDriver {
-  readonly #services: RowHost;
+  readonly #services: RowContext;
   readonly #running = new Map<string, RunningBatch>();
 
-  constructor(services: RowHost) {
+  constructor(services: RowContext) {
     this.#services = services;
   }
 
@@ -122,7 +122,7 @@ class PartCommand implements BatchPart {
 }
 
 class RunningBatch implements RowOwner {
-  readonly #services: RowHost;
+  readonly #services: RowContext;
   readonly #batch: BatchName;
   readonly #parts: readonly NumberedPart[];
   readonly #age: BatchAge | null;
@@ -137,7 +137,7 @@ class RunningBatch implements RowOwner {
   #isGivenUp = false;
 
   constructor(
-    services: RowHost,
+    services: RowContext,
     batch: BatchName,
     parts: readonly NumberedPart[],
     age: BatchAge | null,

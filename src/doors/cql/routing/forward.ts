@@ -2,7 +2,7 @@
  * Row commands that this node sends to a tablet's leader on another node.
  *
  * Request:  version u8 (1) | slot u16 | schema version that it was planned with u48 | command (rows/command-codec.ts)
- * Reply:    ending u8 (row-host.ts) | `done`: page or result (rows/result-codec.ts); `refused`: code u16, text
+ * Reply:    ending u8 (row-context.ts) | `done`: page or result (rows/result-codec.ts); `refused`: code u16, text
  *
  * The leader waits until it has applied that schema version.
  */
@@ -15,7 +15,7 @@ import { decodeCommand, encodeCommand } from '../rows/command-codec.ts';
 import type { RowCommand, RowWrite } from '../rows/commands.ts';
 import { encodePage, encodeWriteResult } from '../rows/result-codec.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
-import { Ending, type ForwardableOperation, type RowHost } from './row-host.ts';
+import { Ending, type ForwardableOperation, type RowContext } from './row-context.ts';
 import { RowOperation, type RowOwner } from './row-operation.ts';
 
 const VERSION = 1;
@@ -24,9 +24,9 @@ const HEADER_BYTES = 9;
 const SCHEMA_DELAY_MS = 5;
 
 export class Forwarder {
-  readonly #services: RowHost;
+  readonly #services: RowContext;
 
-  constructor(services: RowHost) {
+  constructor(services: RowContext) {
     this.#services = services;
   }
 

@@ -7,7 +7,7 @@ import { TestTable } from '../rows/rows.test-support.ts';
 import { Space, tabletHead } from '../rows/tablet-keys.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import { TestCluster } from './cluster.test-support.ts';
-import { Ending } from './row-host.ts';
+import { Ending } from './row-context.ts';
 
 let rig: SchemaRig;
 let cluster: TestCluster;

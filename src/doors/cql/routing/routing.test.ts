@@ -13,7 +13,7 @@ import { doPart } from './batch-log.ts';
 import { TestCluster } from './cluster.test-support.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import type { PagePosition } from './paged-read.ts';
-import { Ending } from './row-host.ts';
+import { Ending } from './row-context.ts';
 
 let rig: SchemaRig;
 let cluster: TestCluster;

@@ -12,7 +12,7 @@ import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
 import { writeRows } from '../rows/write.ts';
 import { beginBatch, doPart, endBatch } from './batch-log.ts';
-import { type BatchDone, Ending, type ForwardableOperation, type LoggedBatch, type RowHost } from './row-host.ts';
+import { type BatchDone, Ending, type ForwardableOperation, type LoggedBatch, type RowContext } from './row-context.ts';
 
 export interface RowOwner {
   /** `page`, `result` or `error` of the operation is set. Called once. */
@@ -36,7 +36,7 @@ export class RowOperation implements ForwardableOperation, BatchDone {
   error: CqlError | null = null;
   ending: Ending = Ending.done;
   readonly #owner: RowOwner;
-  readonly #services: RowHost;
+  readonly #services: RowContext;
   readonly isForwarded: boolean;
   /** The leader that evaluates has not applied the schema that its tablet asks for. */
   #lags = false;
@@ -46,7 +46,7 @@ export class RowOperation implements ForwardableOperation, BatchDone {
 
   /** `slot`: any slot of the tablet that the command is about. */
   constructor(
-    services: RowHost,
+    services: RowContext,
     command: RowCommand,
     slot: number,
     owner: RowOwner,

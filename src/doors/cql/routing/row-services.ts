@@ -12,7 +12,7 @@ import { decodeSurviving } from '../rows/surviving-write.ts';
 import { schemaVersionKey } from '../rows/tablet-keys.ts';
 import { BatchDriver } from './batch-driver.ts';
 import { Forwarder } from './forward.ts';
-import type { BatchDone, ForwardableOperation, LoggedBatch, RowHost } from './row-host.ts';
+import type { BatchDone, ForwardableOperation, LoggedBatch, RowContext } from './row-context.ts';
 import { type SchemaSource, TablesBySpace } from './tables.ts';
 import { TabletSlots } from './tablet-slots.ts';
 
@@ -31,7 +31,7 @@ interface Required {
   version: number;
 }
 
-export class RowServices implements RowHost {
+export class RowServices implements RowContext {
   readonly router: Router;
   readonly clock: Clock;
   readonly deadline_ms: number;

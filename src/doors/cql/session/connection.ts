@@ -22,7 +22,7 @@ import { encodeSegments } from '../protocol/segments.ts';
 import type { SchemaChange } from '../schema/schema-change.ts';
 import type { ClientView } from '../schema/system/context.ts';
 import { Answer, type AnswerOwner, type Request } from './answer.ts';
-import type { ConnectionHost } from './connection-host.ts';
+import type { ConnectionContext } from './connection-context.ts';
 import type { Requester, Statement } from './engine.ts';
 import { metadataId } from './metadata-id.ts';
 import { writeError, writePrepared, writeSchemaChange } from './responses.ts';
@@ -51,7 +51,7 @@ export class Connection implements Requester, AnswerOwner {
   readonly #opened_ms: number;
   /** Requests since it was opened. */
   requestCount = 0;
-  readonly #host: ConnectionHost<Connection>;
+  readonly #host: ConnectionContext<Connection>;
   readonly #socket: Socket;
   readonly #parser = new FrameParser();
   readonly #out = new ByteWriter();
@@ -65,7 +65,7 @@ export class Connection implements Requester, AnswerOwner {
   /** How often the request at hand was done before. */
   #attempts = 0;
 
-  constructor(host: ConnectionHost<Connection>, socket: Socket) {
+  constructor(host: ConnectionContext<Connection>, socket: Socket) {
     this.#host = host;
     this.#socket = socket;
     this.remote = socket.remoteAddress ?? '';

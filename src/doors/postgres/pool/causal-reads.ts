@@ -10,7 +10,7 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import type { PoolHost } from './pool-host.ts';
+import type { PoolContext } from './pool-context.ts';
 import { Probe } from './probe.ts';
 
 const ASK_PRIMARY = 'SELECT pg_catalog.pg_current_wal_flush_lsn()';
@@ -35,7 +35,7 @@ interface Catching {
 }
 
 export class CausalReads {
-  readonly #host: PoolHost;
+  readonly #host: PoolContext;
   readonly #clock: Clock;
   /** Reads for which the primary has not been asked yet. */
   #wishes: Wish[] = [];
@@ -46,7 +46,7 @@ export class CausalReads {
   /** Those that are asked now, or will be in a moment: each one question at a time. */
   readonly #askedStandbys = new Set<NodeId>();
 
-  constructor(host: PoolHost, clock: Clock) {
+  constructor(host: PoolContext, clock: Clock) {
     this.#host = host;
     this.#clock = clock;
   }

@@ -11,7 +11,7 @@ import type { NodeId } from '../../../cluster/view.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { SessionSettings } from '../session/settings.ts';
 import type { PoolKind, PoolMode } from './kinds.ts';
-import type { PoolHost } from './pool-host.ts';
+import type { PoolContext } from './pool-context.ts';
 import { type ClientIdentity, type ConnectionOwner, ServerConnection } from './server-connection.ts';
 
 /** A session that wants a connection. */
@@ -46,7 +46,7 @@ export class Pool implements ConnectionOwner {
   causalReads: boolean | null = null;
   /** What PostgreSQL reports to a new session with these settings. */
   welcomes = new WeakMap<SessionSettings, SessionSettings>();
-  readonly #host: PoolHost;
+  readonly #host: PoolContext;
   readonly #all = new Set<ServerConnection>();
   /** The one used last is last: a few warm ones do most of the work, and the others can be closed. */
   readonly #idle: ServerConnection[] = [];
@@ -60,7 +60,7 @@ export class Pool implements ConnectionOwner {
   /** Until then connections are closed instead of kept. */
   #leavesUntil_ms = 0;
 
-  constructor(host: PoolHost, kind: PoolKind, database: string, user: string, atStart: SessionSettings) {
+  constructor(host: PoolContext, kind: PoolKind, database: string, user: string, atStart: SessionSettings) {
     this.#host = host;
     this.kind = kind;
     this.database = database;

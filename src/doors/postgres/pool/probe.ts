@@ -1,6 +1,6 @@
 /** A connection of the gateway's own to one server, on which one small question at a time is asked. */
 import type { NodeId } from '../../../cluster/view.ts';
-import type { PoolHost } from './pool-host.ts';
+import type { PoolContext } from './pool-context.ts';
 import { type Rows, ServerConnection } from './server-connection.ts';
 
 /** The superuser that every PostgreSQL of the cluster has. */
@@ -13,7 +13,7 @@ export class Probe {
   #isOpen = false;
   #question: { readonly sql: string; readonly done: (rows: Rows | null) => void } | null = null;
 
-  constructor(host: PoolHost, node: NodeId) {
+  constructor(host: PoolContext, node: NodeId) {
     this.node = node;
     this.epoch = host.routes.epoch;
     const place = { node, epoch: this.epoch, user: USER, database: USER };

@@ -3,14 +3,14 @@
  * folder ends; so all servers of the group are asked before.
  */
 import { literal } from '../session/settings.ts';
-import type { PoolHost } from './pool-host.ts';
+import type { PoolContext } from './pool-context.ts';
 import { Probe } from './probe.ts';
 
 /** For all answers; a server that says nothing by then counts as one that cannot be asked. */
 const PATIENCE_MS = 3_000;
 
 /** `done`: what is in its way, or ''. */
-export function checkTablespace(host: PoolHost, folder: string, done: (problem: string) => void): void {
+export function checkTablespace(host: PoolContext, folder: string, done: (problem: string) => void): void {
   const { servers } = host.routes.view;
   // One server has nobody who would have to follow.
   if (servers.length < 2) {

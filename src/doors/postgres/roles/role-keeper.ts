@@ -5,7 +5,7 @@
  */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
-import type { PoolHost } from '../pool/pool-host.ts';
+import type { PoolContext } from '../pool/pool-context.ts';
 import { type Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { planRoles } from './role-plan.ts';
@@ -15,7 +15,7 @@ import { carryOut, readRoles } from './role-statements.ts';
 /** What a gateway asks the one on the primary's node. */
 export const ASK_ROLES = 4;
 
-export interface RoleKeeperHost extends PoolHost {
+export interface RoleKeeperContext extends PoolContext {
   readonly access: AccessControl;
   readonly knowsUsers: boolean;
 }
@@ -38,7 +38,7 @@ const RETRY_MS = 100;
 const PASSES_MAX = 5;
 
 export class RoleKeeper {
-  readonly #host: RoleKeeperHost;
+  readonly #host: RoleKeeperContext;
   readonly #router: Router;
   #connection: ServerConnection | null = null;
   #opened: (() => void) | null = null;
@@ -53,7 +53,7 @@ export class RoleKeeper {
   #countAt_ms = 0;
   #notBefore_ms = 0;
 
-  constructor(host: RoleKeeperHost, router: Router) {
+  constructor(host: RoleKeeperContext, router: Router) {
     this.#host = host;
     this.#router = router;
   }

@@ -6,20 +6,20 @@
  * cancelled commit that reports success is taken for one that did not wait (`takeUnseen`).
  */
 import type { ServerConnection } from '../pool/server-connection.ts';
-import type { SessionHost } from './session-host.ts';
+import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 
 /** Values of client_min_messages that keep warnings back. */
 const SILENT_LEVELS = new Set(['error', 'fatal', 'panic']);
 
 export class Cancellation {
-  readonly #host: SessionHost;
+  readonly #host: SessionContext;
   #isUnderWay = false;
   #onArrival: (() => void) | null = null;
   /** PostgreSQL would not say what the cancel has done to a commit. */
   #isUnseen = false;
 
-  constructor(host: SessionHost) {
+  constructor(host: SessionContext) {
     this.#host = host;
   }
 

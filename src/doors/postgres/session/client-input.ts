@@ -15,7 +15,7 @@ import { Client } from '../protocol/codes.ts';
 import { CONTINUATION, FrameError, FrameReader, frameSizes } from '../protocol/frame-reader.ts';
 import { READY_IDLE } from '../protocol/messages.ts';
 import type { Prepared } from './prepared-statements.ts';
-import type { SessionHost } from './session-host.ts';
+import type { SessionContext } from './session-context.ts';
 import { Taken, type TranslatedSession, Translator } from './translator.ts';
 
 /** Statements up to here are looked at; longer ones are passed on in pieces, unseen. */
@@ -64,7 +64,7 @@ export class ClientInput {
   /** When the client has sent something last. */
   lastActive_ms: number;
   readonly #session: SendingSession;
-  readonly #host: SessionHost;
+  readonly #host: SessionContext;
   readonly #socket: Socket;
   readonly #reader = new FrameReader(SIZES);
   readonly #toServer = new Burst();
@@ -79,7 +79,7 @@ export class ClientInput {
   #isPumping = false;
   #isEnded = false;
 
-  constructor(session: SendingSession, host: SessionHost, socket: Socket) {
+  constructor(session: SendingSession, host: SessionContext, socket: Socket) {
     this.#session = session;
     this.#host = host;
     this.#socket = socket;

@@ -37,7 +37,7 @@ import { ClientInput, type SendingSession } from './client-input.ts';
 import { ClientOutput } from './client-output.ts';
 import { ConnectionWait, type WaitingSession } from './connection-wait.ts';
 import type { Prepared } from './prepared-statements.ts';
-import type { SessionHost } from './session-host.ts';
+import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 import { Settling, type SettlingSession } from './settling.ts';
 import type { Welcomed } from './welcome.ts';
@@ -64,7 +64,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   readonly mode: PoolMode;
   /** What it waits to hear of (LISTEN). */
   readonly channels = new Set<string>();
-  readonly #host: SessionHost;
+  readonly #host: SessionContext;
   readonly #socket: Socket;
   readonly #wait: ConnectionWait;
   readonly #input: ClientInput;
@@ -86,7 +86,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   /** What has come behind a DISCARD ALL that has failed is taken when the client has been told of that. */
   #resumesAfterBurst = false;
 
-  constructor(host: SessionHost, start: SessionStart) {
+  constructor(host: SessionContext, start: SessionStart) {
     this.#host = host;
     this.#socket = start.socket;
     this.pool = start.pool;

@@ -9,7 +9,7 @@ import type { Pool, Waiter } from '../pool/pool.ts';
 import type { ClientIdentity, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { statementsMade } from './prepared-statements.ts';
-import type { SessionHost } from './session-host.ts';
+import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 
 /** As by the statement_timeout of whoever had the connection. */
@@ -34,7 +34,7 @@ export class ConnectionWait implements Waiter {
   /** How many named statements had been made when it began to look for a server; more than any where that is the primary. */
   asOf: number;
   readonly #session: WaitingSession;
-  readonly #host: SessionHost;
+  readonly #host: SessionContext;
   /** What the client has asked for; null for what the role or database says. */
   readonly #causalReads: boolean | null;
   #isWaiting = false;
@@ -42,7 +42,7 @@ export class ConnectionWait implements Waiter {
   #turn = 0;
   #isPreparing = false;
 
-  constructor(session: WaitingSession, host: SessionHost, causalReads: boolean | null) {
+  constructor(session: WaitingSession, host: SessionContext, causalReads: boolean | null) {
     this.#session = session;
     this.asOf = session.pool.kind === 'primary' ? Number.POSITIVE_INFINITY : 0;
     this.#host = host;

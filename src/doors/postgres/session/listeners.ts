@@ -5,7 +5,7 @@
  * A LISTEN runs where the session's transaction runs, with PostgreSQL's own rules: what it has come to is asked at the end of the
  * transaction, taken over here, and only then is the client told that it has ended. What is notified from then on is heard here.
  */
-import type { PoolHost } from '../pool/pool-host.ts';
+import type { PoolContext } from '../pool/pool-context.ts';
 import { ServerConnection } from '../pool/server-connection.ts';
 import { textAt } from '../protocol/messages.ts';
 
@@ -21,10 +21,10 @@ export interface ListeningSession {
 }
 
 export class Listeners {
-  readonly #host: PoolHost;
+  readonly #host: PoolContext;
   readonly #databases = new Map<string, DatabaseListener>();
 
-  constructor(host: PoolHost) {
+  constructor(host: PoolContext) {
     this.#host = host;
   }
 
@@ -60,7 +60,7 @@ export class Listeners {
 }
 
 class DatabaseListener {
-  readonly #host: PoolHost;
+  readonly #host: PoolContext;
   readonly #database: string;
   readonly #sessions = new Map<string, Set<ListeningSession>>();
   /** What the connection hears. */
@@ -71,7 +71,7 @@ class DatabaseListener {
   #isEnded = false;
   #retryAt_ms = 0;
 
-  constructor(host: PoolHost, database: string) {
+  constructor(host: PoolContext, database: string) {
     this.#host = host;
     this.#database = database;
   }

@@ -43,7 +43,7 @@ import {
   saslFinal,
 } from '../protocol/messages.ts';
 import { ClientSession, type SessionStart } from './client-session.ts';
-import type { LoginHost } from './login-host.ts';
+import type { LoginContext } from './login-context.ts';
 import { decoyVerifier, ScramExchange } from './scram.ts';
 import { SessionSettings } from './settings.ts';
 import { readStartup, type StartupOptions } from './startup-options.ts';
@@ -72,7 +72,7 @@ const AT_START = new Set([
 ]);
 
 export class Login {
-  readonly #host: LoginHost;
+  readonly #host: LoginContext;
   readonly #kind: PoolKind;
   #socket: Socket;
   #received: Buffer = NOTHING;
@@ -84,7 +84,7 @@ export class Login {
   #welcome: Welcome | null = null;
   readonly #deadline: Timer;
 
-  constructor(host: LoginHost, kind: PoolKind, socket: Socket) {
+  constructor(host: LoginContext, kind: PoolKind, socket: Socket) {
     this.#host = host;
     this.#kind = kind;
     this.#socket = socket;

@@ -14,7 +14,7 @@ import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import type { Cancellation } from './cancellation.ts';
 import type { ClientOutput } from './client-output.ts';
 import type { ListeningSession } from './listeners.ts';
-import type { SessionHost } from './session-host.ts';
+import type { SessionContext } from './session-context.ts';
 import { restQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
 
 /** What the listener hears is in UTF-8. A client that reads something else has to hear it on a connection of its own. */
@@ -44,7 +44,7 @@ export class Settling {
   /** What the session has set. */
   settings: SessionSettings;
   readonly #session: SettlingSession;
-  readonly #host: SessionHost;
+  readonly #host: SessionContext;
   readonly #output: ClientOutput;
   readonly #cancellation: Cancellation;
   readonly #settingsAtStart: SessionSettings;
@@ -63,7 +63,7 @@ export class Settling {
 
   constructor(
     session: SettlingSession,
-    host: SessionHost,
+    host: SessionContext,
     output: ClientOutput,
     cancellation: Cancellation,
     settings: SessionSettings,

@@ -18,7 +18,7 @@ import { effectsOf } from '../sql/effects.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { noTablespace, refusal } from './refusals.ts';
-import type { SessionHost } from './session-host.ts';
+import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 
 const HEADER_BYTES = 5;
@@ -60,7 +60,7 @@ const UNSEEN: Unnamed = { message: CLOSE_UNNAMED, isCopied: true, types: null, s
 
 export class Translator {
   readonly #session: TranslatedSession;
-  readonly #host: SessionHost;
+  readonly #host: SessionContext;
   readonly #out: Burst;
   readonly #goOn: () => void;
   /** By the client's name, a character for each of its bytes. */
@@ -76,7 +76,7 @@ export class Translator {
   #changed: Described | null = null;
 
   /** `goOn`: nothing is waited for any more, without PostgreSQL having said something. */
-  constructor(session: TranslatedSession, host: SessionHost, out: Burst, goOn: () => void) {
+  constructor(session: TranslatedSession, host: SessionContext, out: Burst, goOn: () => void) {
     this.#goOn = goOn;
     this.#session = session;
     this.#host = host;

@@ -9,7 +9,7 @@ import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { errorResponse } from '../protocol/messages.ts';
 import { ConnectionWait, type WaitingSession } from './connection-wait.ts';
-import type { SessionHost } from './session-host.ts';
+import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 
 export interface Welcomed {
@@ -33,7 +33,7 @@ export class Welcome implements WaitingSession {
   readonly #mode: PoolMode | null;
   readonly #done: WelcomeDone;
 
-  constructor(host: SessionHost, pool: Pool, settings: SessionSettings, mode: PoolMode | null, done: WelcomeDone) {
+  constructor(host: SessionContext, pool: Pool, settings: SessionSettings, mode: PoolMode | null, done: WelcomeDone) {
     this.pool = pool;
     this.settings = settings;
     this.#mode = mode;

@@ -7,7 +7,7 @@ import type { PostgresServers } from '../servers.ts';
 import type { GatewayStatistics } from '../statistics.ts';
 import type { Routes } from './routes.ts';
 
-export interface PoolHost {
+export interface PoolContext {
   readonly clock: Clock;
   readonly servers: PostgresServers;
   readonly routes: Routes;

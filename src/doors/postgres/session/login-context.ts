@@ -4,13 +4,13 @@ import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ClientSession } from './client-session.ts';
-import type { SessionHost } from './session-host.ts';
+import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 
 /** Makes a socket on which a client begins TLS a secured one, and hands that on when the handshake is over. */
 export type SocketUpgrade = (socket: Socket, onSecure: (socket: Socket) => void) => void;
 
-export interface LoginHost extends SessionHost {
+export interface LoginContext extends SessionContext {
   readonly access: AccessControl;
   /** It knows the users as they are now. */
   readonly knowsUsers: boolean;

@@ -16,7 +16,7 @@ export interface DoorStatistics {
   bytesOut: number;
 }
 
-export interface ConnectionHost<Connection> {
+export interface ConnectionContext<Connection> {
   readonly clock: Clock;
   readonly access: AccessControl;
   readonly engine: StatementEngine;

@@ -29,7 +29,7 @@ export interface BatchDone {
   batchLate(): void;
 }
 
-export interface RowHost extends LeaderAccess {
+export interface RowContext extends LeaderAccess {
   readonly slots: TabletSlots;
   readonly tables: TablesBySpace;
   isSchemaCurrent(transaction: Transaction, slotFirst: number): boolean;

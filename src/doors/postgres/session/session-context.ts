@@ -1,12 +1,12 @@
 /** What all sessions of a gateway share. */
 import type { CausalReads } from '../pool/causal-reads.ts';
-import type { PoolHost } from '../pool/pool-host.ts';
+import type { PoolContext } from '../pool/pool-context.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import type { RoleKeeper } from '../roles/role-keeper.ts';
 import type { Listeners } from './listeners.ts';
 import type { PreparedStatements } from './prepared-statements.ts';
 
-export interface SessionHost extends PoolHost {
+export interface SessionContext extends PoolContext {
   readonly prepared: PreparedStatements;
   readonly managed: ReadonlySet<string>;
   readonly causalReads: CausalReads;

@@ -18,7 +18,7 @@ const CANDIDATES_MAX = 4;
 const HOST_LENGTH_MAX = 255;
 const IPV4 = /^\d{1,3}(\.\d{1,3}){3}$/;
 
-export class PeerPlaces {
+export class PeerAddresses {
   /** Never empty. The first one is tried next, or is where the peer has answered. */
   #candidates: Candidate[];
   #reached: HostPort | null = null;
@@ -80,12 +80,12 @@ export function isSame(a: HostPort, b: HostPort): boolean {
 }
 
 /** What a node says of itself when it connects to a peer. */
-export function encodePlace(place: HostPort | undefined): Buffer {
+export function encodeAddress(place: HostPort | undefined): Buffer {
   return Buffer.from(place === undefined ? '' : JSON.stringify({ host: place.host, port: place.port }));
 }
 
 /** Null when nothing is said, as by nodes of 0.1.0, or nothing that could be an address. */
-export function decodePlace(bytes: Buffer): HostPort | null {
+export function decodeAddress(bytes: Buffer): HostPort | null {
   if (bytes.length === 0 || bytes.length > 2 * HOST_LENGTH_MAX) return null;
   try {
     const { host, port } = JSON.parse(bytes.toString('utf8')) as Partial<HostPort>;
