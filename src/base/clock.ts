@@ -7,6 +7,8 @@ export interface Clock {
   monotonic_ms(): number;
   /** Milliseconds since 1970-01-01 UTC. May jump both ways. */
   wall_ms(): number;
+  /** Grows by the time for which the machine is suspended, where the system tells. Coarse, and slow to read. */
+  slept_ms?(): number;
   /** Calls `callback` once, at least `delay_ms` from now. */
   after(delay_ms: number, callback: () => void): Timer;
   /** Calls `callback` every `interval_ms`; a late call is not made up for. */

@@ -19,6 +19,7 @@ import { AccessControl } from './access/access-control.ts';
 import type { InitialAccess } from './access/access-records.ts';
 import { keepsPeopleOut } from './access/first-users.ts';
 import { type Catalog, ClusterCatalog } from './catalog/catalog.ts';
+import { ClusterClock } from './cluster-clock.ts';
 import { Administration, isSameNode } from './membership/administration.ts';
 import type { Seed } from './membership/cluster-messages.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
@@ -73,6 +74,8 @@ export class Cluster implements Router {
   readonly #slots: SlotRouter;
   readonly #slotTable = new SlotTable();
   readonly #catalog: ClusterCatalog;
+  /** The time by which data expires; doors tell no other. */
+  readonly clock: ClusterClock;
   /** Users of all doors. */
   readonly access: AccessControl;
   readonly #metadataController: MetadataController;
@@ -121,6 +124,8 @@ export class Cluster implements Router {
       { reconnect_ms_max: RECONNECT_MS_MAX },
     );
     this.#calls = new PeerCalls(this.#transport, logger);
+    const peers = (): NodeId[] => this.#transport.peers().map(({ node }) => node);
+    this.clock = new ClusterClock({ machine: clock, calls: this.#calls, peers, logger });
     this.#metadata = new MetadataGroup(
       () => this.#host,
       (state) => this.#metadataChanged(state),
@@ -152,7 +157,7 @@ export class Cluster implements Router {
       calls: this.#calls,
       patience_ms: options.requestTimeout_ms,
     });
-    this.access = new AccessControl({ catalog: this.#catalog, clock, logger });
+    this.access = new AccessControl({ catalog: this.#catalog, clock: this.clock, logger });
     const hasUsers = (): boolean =>
       keepsPeopleOut({ authentication: this.access.isRequired, roles: this.access.roles.values() });
     this.#metadataController = new MetadataController(this.#metadata, logger);
@@ -452,7 +457,7 @@ export class Cluster implements Router {
     const storage = this.#storage;
     assert(storage !== null, 'storage is open before the node enters its cluster');
     const host = makeHost({
-      options: this.#options,
+      options: { ...this.#options, clock: this.clock },
       identity: this.#identity.current,
       storage,
       transport: this.#transport,
@@ -503,6 +508,7 @@ export class Cluster implements Router {
     this.#metadata.refresh();
     this.#catalog.refresh();
     this.#timers.push(
+      this.clock.start(),
       clock.every(DIRECTOR_INTERVAL_MS, () => this.#direct()),
       clock.every(DUTIES_INTERVAL_MS, () => this.#doDuties()),
       clock.every(ANNOUNCE_INTERVAL_MS, () => this.#news.announce()),
@@ -630,6 +636,7 @@ export class Cluster implements Router {
 
   #peerUp(node: NodeId): void {
     this.#calls.peerUp(node);
+    this.clock.compare();
     this.#watch.connected(node);
     // It may have been found at another address than the one that was known.
     this.#tellLiveness();

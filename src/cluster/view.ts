@@ -108,4 +108,5 @@ export const Service = {
   postgresGateway: 5,
   postgresGroup: 6,
   redisPubSub: 7,
+  clock: 12,
 } as const;

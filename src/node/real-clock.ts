@@ -5,6 +5,7 @@
  *
  * Timers keep the process alive until they are cancelled: a node that has work planned must not end by itself.
  */
+import { uptime } from 'node:os';
 import type { Clock, Timer } from '../base/clock.ts';
 
 export class RealClock implements Clock {
@@ -22,6 +23,10 @@ export class RealClock implements Clock {
 
   wall_ms(): number {
     return Date.now() + this.#wallShift_ms;
+  }
+
+  slept_ms(): number {
+    return uptime() * 1_000 - this.monotonic_ms();
   }
 
   /** Fault injection: the wall clock jumps, as when somebody sets it. */

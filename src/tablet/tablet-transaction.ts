@@ -11,6 +11,9 @@ import { Outcome, RefusedError, type Transaction } from './operation.ts';
 /** An entry has to fit into one frame between nodes (1 GiB), behind the smaller ones that are in it already. */
 export const ENTRY_BYTES_MAX = 1008 * 1_048_576;
 
+/** Time waits so long for a clock that stepped back. After a larger step it goes back, too, or nothing would expire meanwhile. */
+const STANDSTILL_MS_MAX = 1_000;
+
 /** One per tablet, used for every operation in turn. */
 export class LeaderTransaction implements Transaction {
   now_ms = 0;
@@ -45,9 +48,8 @@ export class LeaderTransaction implements Transaction {
 
   /** Where there is a `refusal`, the first write throws it, and what only reads is served. */
   begin(refusal: Outcome = Outcome.done): void {
-    // Wall clocks may step back; what users see as time within one term must not.
     const wall = this.#clock.wall_ms();
-    if (wall > this.now_ms) this.now_ms = Math.floor(wall);
+    if (wall > this.now_ms || wall < this.now_ms - STANDSTILL_MS_MAX) this.now_ms = Math.floor(wall);
     this.sequence += 1;
     this.wrote = false;
     this.#active = true;

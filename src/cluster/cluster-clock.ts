@@ -1,0 +1,171 @@
+/**
+ * The time of day by which data expires: the machine's own while that agrees with the cluster, else that of a majority of the
+ * machines. Expiry cannot be undone, so no single clock is trusted with it (docs/internals/clocks.md).
+ *
+ *   1. When the machine's wall clock is stepped, time goes on by the monotonic clock. The step counts once it has lasted
+ *      `STEP_PATIENCE_MS`, or at once when the machine is known to have slept for that long.
+ *   2. Time is corrected only as far as a majority of the members' clocks is certainly ahead of it, or certainly behind.
+ *   3. Nodes report their machine's clock, never the corrected time: an error does not outlive the clock that made it.
+ *
+ * Leases do not use this clock. Liveness has to see the steps that are hidden here.
+ */
+import type { Clock, Timer } from '../base/clock.ts';
+import type { Logger } from '../base/log.ts';
+import type { PeerCalls } from './transport/calls.ts';
+import { type NodeId, Service } from './view.ts';
+
+const COMPARE_INTERVAL_MS = 1_000;
+/** A smaller change of the wall clock against the monotonic one is followed as it comes. */
+const STEP_MS_MIN = 100;
+export const STEP_PATIENCE_MS = 5_000;
+/** A machine that is further from the majority is corrected, until it is within half of this again. */
+export const SKEW_MS_MAX = 250;
+/** Some systems count their uptime in whole seconds. */
+const UPTIME_ERROR_MS = 2_000;
+const NOTHING = new Uint8Array(0);
+
+export interface ClusterClockOptions {
+  readonly machine: Clock;
+  readonly calls: Pick<PeerCalls, 'call' | 'serve'>;
+  /** The other members, dead or alive. */
+  readonly peers: () => readonly NodeId[];
+  readonly logger: Logger;
+}
+
+/** How far a member's clock is ahead of this machine's. It was read at some moment between request and reply. */
+interface Reading {
+  readonly least_ms: number;
+  readonly most_ms: number;
+}
+
+export class ClusterClock implements Clock {
+  readonly #options: ClusterClockOptions;
+  readonly #machine: Clock;
+  #lastWall_ms: number;
+  /** Wall clock minus monotonic clock at the last look. */
+  #offset_ms: number;
+  #slept_ms: number;
+  /** The sum of the steps that do not count yet. */
+  #step_ms = 0;
+  #steppedAt_ms = 0;
+  #correction_ms = 0;
+  /** Of the comparison under way. Replaced to discard the replies that are still to come. */
+  #readings: Reading[] = [];
+
+  constructor(options: ClusterClockOptions) {
+    const { machine, calls } = options;
+    this.#options = options;
+    this.#machine = machine;
+    this.#lastWall_ms = machine.wall_ms();
+    this.#offset_ms = this.#lastWall_ms - machine.monotonic_ms();
+    this.#slept_ms = machine.slept_ms?.() ?? 0;
+    calls.serve(Service.clock, (_from, _request, respond) => {
+      const reply = Buffer.allocUnsafe(8);
+      reply.writeDoubleLE(this.#steady_ms());
+      respond(reply);
+    });
+  }
+
+  start(): Timer {
+    return this.every(COMPARE_INTERVAL_MS, () => this.compare());
+  }
+
+  wall_ms(): number {
+    return this.#steady_ms() + this.#correction_ms;
+  }
+
+  /** How far the machine's clock is ahead of the time in use; 0 while they agree. */
+  get machineAhead_ms(): number {
+    return this.#step_ms - this.#correction_ms;
+  }
+
+  monotonic_ms(): number {
+    return this.#machine.monotonic_ms();
+  }
+
+  after(delay_ms: number, callback: () => void): Timer {
+    return this.#machine.after(delay_ms, callback);
+  }
+
+  every(interval_ms: number, callback: () => void): Timer {
+    return this.#machine.every(interval_ms, callback);
+  }
+
+  endOfTurn(callback: () => void): void {
+    this.#machine.endOfTurn(callback);
+  }
+
+  /** Asks all members for their clocks. Also called when one connects, so that a node knows the time before it leads. */
+  compare(): void {
+    this.#acceptLastingStep();
+    const asked_ms = this.#steady_ms();
+    const peers = this.#options.peers();
+    const majority = Math.floor((peers.length + 1) / 2) + 1;
+    const readings: Reading[] = [{ least_ms: 0, most_ms: 0 }];
+    this.#readings = readings;
+    this.#follow(majority);
+    for (const peer of peers) {
+      this.#options.calls.call(peer, Service.clock, NOTHING, (reply) => {
+        const answered_ms = this.#steady_ms();
+        const told_ms = reply?.length === 8 ? reply.readDoubleLE() : Number.NaN;
+        if (readings !== this.#readings || !Number.isFinite(told_ms)) return;
+        readings.push({ least_ms: told_ms - answered_ms, most_ms: told_ms - asked_ms });
+        this.#follow(majority);
+      });
+    }
+  }
+
+  /** The machine's wall clock without the steps that do not count yet. */
+  #steady_ms(): number {
+    const wall_ms = this.#machine.wall_ms();
+    // Every operation asks; the second clock is read once a millisecond.
+    if (wall_ms !== this.#lastWall_ms) {
+      this.#lastWall_ms = wall_ms;
+      const offset_ms = wall_ms - this.#machine.monotonic_ms();
+      if (Math.abs(offset_ms - this.#offset_ms) < STEP_MS_MIN) this.#offset_ms = offset_ms;
+      else this.#noteStep();
+    }
+    return this.#lastWall_ms - this.#step_ms;
+  }
+
+  #noteStep(): void {
+    // Read again: the thread may just not have been scheduled between the two clocks.
+    this.#lastWall_ms = this.#machine.wall_ms();
+    const now_ms = this.#machine.monotonic_ms();
+    const by_ms = Math.round(this.#lastWall_ms - now_ms - this.#offset_ms);
+    this.#offset_ms = this.#lastWall_ms - now_ms;
+    if (Math.abs(by_ms) < STEP_MS_MIN) return;
+    this.#readings = [];
+    const sleep_ms = (this.#machine.slept_ms?.() ?? 0) - this.#slept_ms;
+    this.#slept_ms += sleep_ms;
+    if (Math.abs(by_ms - sleep_ms) < Math.min(UPTIME_ERROR_MS, by_ms / 2)) return;
+    this.#options.logger.warn({ by_ms }, 'the clock of this machine has jumped; expiry does not follow it yet');
+    this.#steppedAt_ms = now_ms;
+    this.#step_ms += by_ms;
+    if (Math.abs(this.#step_ms) < STEP_MS_MIN) this.#step_ms = 0;
+  }
+
+  /** The step becomes this machine's vote. Time stays as it is until a majority votes alike. */
+  #acceptLastingStep(): void {
+    this.#steady_ms();
+    if (this.monotonic_ms() - this.#steppedAt_ms < STEP_PATIENCE_MS) return;
+    this.#correction_ms -= this.#step_ms;
+    this.#step_ms = 0;
+  }
+
+  #follow(majority: number): void {
+    const least_ms = this.#readings.map((reading) => reading.least_ms).sort((a, b) => b - a)[majority - 1];
+    const most_ms = this.#readings.map((reading) => reading.most_ms).sort((a, b) => a - b)[majority - 1];
+    if (least_ms === undefined || most_ms === undefined) return;
+    const before_ms = this.#correction_ms;
+    const wanted_ms = Math.round(Math.min(Math.max(before_ms, least_ms), most_ms));
+    const tolerance_ms = before_ms === 0 ? SKEW_MS_MAX : SKEW_MS_MAX / 2;
+    this.#correction_ms = Math.abs(wanted_ms) > tolerance_ms ? wanted_ms : 0;
+    const by_ms = this.#correction_ms - before_ms;
+    if (Math.abs(by_ms) <= SKEW_MS_MAX) return;
+    this.#options.logger.warn(
+      { by_ms, machineAhead_ms: this.machineAhead_ms },
+      'the time for expiry was set to that of most machines; check their time service',
+    );
+  }
+}

@@ -1,0 +1,42 @@
+import { createCluster } from 'folkmoot/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import { until } from './support/command.ts';
+import { RespClient } from './support/resp-client.ts';
+
+const HOUR_MS = 3_600_000;
+const PATIENCE_MS = 60_000;
+
+test('expiry goes on when a clock that was ahead for long is put right', async () => {
+  const cluster = await createCluster({ nodes: 1, tablets: 1, options: { postgres: 'off' } });
+  onTestFinished(() => cluster.close());
+  const node = await cluster.leaderOf('session');
+  const client = new RespClient({ host: node.host, port: node.ports.redis }, PATIENCE_MS);
+  onTestFinished(() => client.close());
+  const left_ms = async (): Promise<number> => Number(await client.command('PTTL', 'session'));
+  await client.command('SET', 'session', 'anna', 'PX', String(3 * HOUR_MS));
+
+  await cluster.shiftClock(node, 2 * HOUR_MS);
+  await until('the only clock is followed', async () => (await left_ms()) <= HOUR_MS, PATIENCE_MS);
+  await cluster.shiftClock(node, -2 * HOUR_MS);
+  await until('it is followed back', async () => (await left_ms()) > 2 * HOUR_MS, PATIENCE_MS);
+
+  await client.command('SET', 'lock', 'anna', 'PX', '100');
+  await until('the lock expires', async () => (await client.command('GET', 'lock')) === null, PATIENCE_MS);
+});
+
+test('a leader whose clock is an hour ahead expires nothing early, and nothing late', async () => {
+  const cluster = await createCluster({ tablets: 1, options: { postgres: 'off', 'request-timeout-ms': 30_000 } });
+  onTestFinished(() => cluster.close());
+  const node = await cluster.leaderOf('session');
+  const client = new RespClient({ host: node.host, port: node.ports.redisSingle }, PATIENCE_MS);
+  onTestFinished(() => client.close());
+  expect(await client.command('SET', 'session', 'anna', 'PX', String(HOUR_MS / 2))).toBe('OK');
+
+  await cluster.shiftClock(node, HOUR_MS);
+  expect(await client.command('GET', 'session')).toBe('anna');
+  await client.command('SET', 'lock', 'anna', 'PX', '500');
+  await cluster.shiftClock(node, -HOUR_MS);
+
+  await until('the lock expires', async () => (await client.command('GET', 'lock')) === null, PATIENCE_MS);
+  expect(await client.command('GET', 'session')).toBe('anna');
+});
