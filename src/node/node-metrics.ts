@@ -2,20 +2,21 @@
 import type { Metrics, Sample } from '../base/metrics.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Liveness } from '../cluster/liveness/liveness.ts';
-import type { CqlDoor } from '../doors/cql/door.ts';
-import type { RedisDoor } from '../doors/redis/door.ts';
+import type { Door } from '../doors/common/door.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { clusterStatus } from './cluster-status-of.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
 
-export interface Doors {
-  readonly redis: RedisDoor;
-  readonly cql: CqlDoor;
-}
-
-export function registerNodeMetrics(metrics: Metrics, cluster: Cluster, doors: Doors, liveness: Liveness): void {
-  registerRedis(metrics, doors.redis);
-  registerCql(metrics, doors.cql);
+export function registerNodeMetrics(
+  metrics: Metrics,
+  cluster: Cluster,
+  doors: readonly Door[],
+  liveness: Liveness,
+): void {
+  metrics.gauges('folkmoot_door_open', '1 while the door lets clients in', ['door'], () =>
+    doors.map(({ name, state }) => ({ labels: { door: name }, value: state === 'serving' ? 1 : 0 })),
+  );
+  for (const door of doors) door.registerMetrics(metrics);
   registerTablets(metrics, cluster);
   registerStorage(metrics, cluster);
   registerLiveness(metrics, liveness);
@@ -52,54 +53,6 @@ export function registerPostgresMetrics(metrics: Metrics, group: PostgresGroup):
     ['server'],
     servers(({ replayedLsn }) => Number(replayedLsn)),
   );
-}
-
-function registerRedis(metrics: Metrics, door: RedisDoor): void {
-  const of = door.statistics;
-  metrics.counter('folkmoot_redis_commands_total', 'Redis commands taken', () => of.commandsProcessed);
-  metrics.counter('folkmoot_redis_connections_total', 'Redis connections accepted', () => of.connectionsReceived);
-  metrics.counter(
-    'folkmoot_redis_connections_rejected_total',
-    'Redis connections refused because there were too many',
-    () => of.connectionsRejected,
-  );
-  metrics.gauge('folkmoot_redis_connections', 'Redis connections open', () => door.clients.size);
-  metrics.counter('folkmoot_redis_error_replies_total', 'Error replies', () => of.errorReplies);
-  metrics.counter('folkmoot_redis_moved_replies_total', 'MOVED replies', () => of.movedReplies);
-  metrics.counter('folkmoot_redis_forwarded_total', 'Commands sent on to another node', () => of.forwardedOut);
-  metrics.counter(
-    'folkmoot_redis_unknown_outcomes_total',
-    'Replies that said: outcome unknown',
-    () => of.unknownOutcomes,
-  );
-  metrics.counter('folkmoot_redis_input_bytes_total', 'Bytes read from Redis clients', () => of.bytesIn);
-  metrics.counter('folkmoot_redis_output_bytes_total', 'Bytes written to Redis clients', () => of.bytesOut);
-  metrics.counter(
-    'folkmoot_redis_expired_keys_total',
-    'Keys removed because their time was over',
-    () => of.expiredKeys,
-  );
-}
-
-function registerCql(metrics: Metrics, door: CqlDoor): void {
-  const of = door.statistics;
-  metrics.counter('folkmoot_cql_requests_total', 'Requests of Cassandra clients taken', () => of.requests);
-  metrics.counter('folkmoot_cql_prepared_total', 'Statements prepared', () => of.prepared);
-  metrics.counter('folkmoot_cql_errors_total', 'Requests answered with an error', () => of.errors);
-  metrics.counter(
-    'folkmoot_cql_unknown_outcomes_total',
-    'Requests answered with a time-out: outcome unknown',
-    () => of.unknownOutcomes,
-  );
-  metrics.counter('folkmoot_cql_connections_total', 'Cassandra connections accepted', () => of.connectionsReceived);
-  metrics.counter(
-    'folkmoot_cql_connections_rejected_total',
-    'Cassandra connections refused because there were too many',
-    () => of.connectionsRejected,
-  );
-  metrics.gauge('folkmoot_cql_connections', 'Cassandra connections open', () => door.connections);
-  metrics.counter('folkmoot_cql_input_bytes_total', 'Bytes read from Cassandra clients', () => of.bytesIn);
-  metrics.counter('folkmoot_cql_output_bytes_total', 'Bytes written to Cassandra clients', () => of.bytesOut);
 }
 
 function registerTablets(metrics: Metrics, cluster: Cluster): void {

@@ -13,6 +13,7 @@ import { PrometheusMetrics } from '../admin/prometheus.ts';
 import { FolkmootError, folderError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { AddressError } from '../base/network.ts';
+import { NO_PORTS } from '../base/ports.ts';
 import { Prng } from '../base/prng.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
@@ -22,17 +23,15 @@ import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import { ProvingNetwork } from '../cluster/transport/proving-network.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
-import type { CqlDoor } from '../doors/cql/door.ts';
-import { makeCqlDoor } from '../doors/cql/make-door.ts';
-import { PostgresDoor } from '../doors/postgres/door.ts';
-import { registerGatewayMetrics } from '../doors/postgres/metrics.ts';
-import { RedisDoor } from '../doors/redis/door.ts';
+import type { Door } from '../doors/common/door.ts';
+import type { PostgresDoor } from '../doors/postgres/door.ts';
 import { GROUP_KEY, GROUP_SECTION, type GroupRecord } from '../pg/group/group-record.ts';
 import { type LocalOptions, PostgresGroup } from '../pg/group/postgres-group.ts';
 import { refuseRemoval } from '../pg/group/removal.ts';
 import { Wal } from '../storage/wal.ts';
 import { adminUsers } from './admin-users.ts';
 import { clusterStatus } from './cluster-status-of.ts';
+import { makeDoors } from './doors.ts';
 import { decideAccess } from './first-access.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
 import type { NodeApi, NodeOptions } from './node-api.ts';
@@ -44,7 +43,7 @@ import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
 import { RealNetwork } from './real-network.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
-import { doorServerFactory, upgradeFor } from './tls/door-server.ts';
+import { doorServerFactory } from './tls/door-server.ts';
 import { TlsNetwork } from './tls/peer-network.ts';
 import { checkedSecret, SecretFile } from './tls/secret-file.ts';
 import { WatchedDisk } from './watched-disk.ts';
@@ -68,14 +67,14 @@ export class Node implements NodeApi, AdminSource {
   readonly #metrics: PrometheusMetrics;
   readonly #liveness: Liveness;
   readonly #cluster: Cluster;
-  readonly #door: RedisDoor;
-  readonly #cql: CqlDoor;
+  readonly #doors: readonly Door[];
   readonly #group: PostgresGroup;
   readonly #postgres: PostgresDoor;
   #local: LocalOptions | null = null;
   readonly #admin: AdminServer;
   #lock: FolderLock | null = null;
   #listening: Promise<void> | null = null;
+  #learningUsers: Promise<void> | null = null;
   #stopped = false;
   #draining = false;
   #hasIdentity = false;
@@ -137,40 +136,6 @@ export class Node implements NodeApi, AdminSource {
       failed: (error) => this.#fail(error),
       removed: (error) => this.#noteRemoved(error),
     });
-    this.#door = new RedisDoor({
-      router: this.#cluster,
-      access: this.#cluster.access,
-      catalog: this.#cluster.catalog,
-      catchUp: () => this.#cluster.catalog.catchUp(ACCESS_SECTION),
-      clock,
-      logger,
-      createServer: doorServerFactory(
-        certificates,
-        !options.plainClients,
-        Buffer.from('-ERR this port takes TLS only\r\n'),
-      ),
-      host: options.host,
-      clusterPort: options.ports.redis,
-      singlePort: options.ports.redisSingle,
-      deadline_ms: options.requestTimeout_ms,
-      configuration: {
-        'proto-max-bulk-len': String(options.bulkLength_bytes_max),
-        maxclients: String(options.clients_max),
-      },
-      seed: prng.uint32(),
-    });
-    this.#cql = makeCqlDoor({
-      router: this.#cluster,
-      catalog: this.#cluster.catalog,
-      access: this.#cluster.access,
-      clock,
-      logger,
-      createServer: doorServerFactory(certificates, !options.plainClients),
-      host: options.host,
-      port: options.ports.cql,
-      clients_max: options.clients_max,
-      deadline_ms: options.requestTimeout_ms,
-    });
     this.#group = new PostgresGroup({
       cluster: this.#cluster,
       clock,
@@ -179,20 +144,21 @@ export class Node implements NodeApi, AdminSource {
       supportFor: (node) => this.#liveness.supportFor(node),
       mayVote: () => this.#liveness.mayVote(),
     });
-    this.#postgres = new PostgresDoor({
-      servers: this.#group,
-      router: this.#cluster,
-      access: this.#cluster.access,
+    const { doors, gateway } = makeDoors({
+      options,
+      cluster: this.#cluster,
+      group: this.#group,
       clock,
-      logger,
-      host: options.host,
-      port: options.ports.postgres,
-      readPort: options.ports.postgresRead,
-      clients_max: options.clients_max,
-      secure: certificates === null ? null : upgradeFor(certificates),
-      tlsRequired: certificates !== null && !options.plainClients,
+      prng,
+      certificates,
       knowsUsers: () => this.#knowsUsers,
+      findPostgres: async () => {
+        this.#local = await openPostgres(options, logger);
+        return this.#local !== null;
+      },
     });
+    this.#doors = doors;
+    this.#postgres = gateway;
     this.#group.gateway = this.#postgres;
     this.#cluster.administration.guardRemoval(GROUP_SECTION, (records, node, stays) =>
       refuseRemoval((records.get(GROUP_KEY) as GroupRecord | undefined) ?? null, node, stays),
@@ -219,10 +185,9 @@ export class Node implements NodeApi, AdminSource {
       ),
       logger,
     });
-    registerNodeMetrics(this.#metrics, this.#cluster, { redis: this.#door, cql: this.#cql }, this.#liveness);
+    registerNodeMetrics(this.#metrics, this.#cluster, doors, this.#liveness);
     registerPostgresMetrics(this.#metrics, this.#group);
     if (certificates !== null) registerCertificateMetrics(this.#metrics, certificates);
-    registerGatewayMetrics(this.#metrics, this.#postgres);
   }
 
   async start(): Promise<void> {
@@ -237,8 +202,8 @@ export class Node implements NodeApi, AdminSource {
         throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
       await this.#sleep(POLL_MS);
     }
-    await this.#door.whenServing();
-    await this.#cql.whenCurrent();
+    await this.#learningUsers;
+    for (const door of this.#doors) await door.whenServing();
     await this.#untilPostgresServes();
     this.#ready = true;
   }
@@ -268,11 +233,7 @@ export class Node implements NodeApi, AdminSource {
     await this.#cluster.drain(this.#options.drainTimeout_ms);
     // Clients that know the cluster are told where the leaders are now, instead of finding a closed connection.
     await this.#sleep(GRACE_MS);
-    await Promise.all([
-      this.#door.drain(this.#options.drainTimeout_ms),
-      this.#cql.drain(this.#options.drainTimeout_ms),
-      this.#postgres.drain(this.#options.drainTimeout_ms),
-    ]);
+    await Promise.all(this.#doors.map((door) => door.drain(this.#options.drainTimeout_ms)));
     // A peer that had not heard yet may have handed something back meanwhile.
     await this.#cluster.drain(this.#options.drainTimeout_ms);
   }
@@ -297,11 +258,11 @@ export class Node implements NodeApi, AdminSource {
   #postgresSuccessor(): NodeId {
     const { record } = this.#group;
     if (record === null || record.primary !== this.#cluster.identity.node || record.voters.length < 2) return 0;
-    const heirs = this.#group
+    const successors = this.#group
       .view()
       .servers.filter(({ node, role, isAlive }) => role === 'standby' && isAlive && !this.#cluster.isDrained(node))
       .sort((a, b) => Number(b.replayedLsn - a.replayedLsn));
-    if (heirs[0] !== undefined) return heirs[0].node;
+    if (successors[0] !== undefined) return successors[0].node;
     throw new FolkmootError(
       'CONFLICT',
       'no other node can become the primary of PostgreSQL: none follows this one that is not drained',
@@ -312,9 +273,7 @@ export class Node implements NodeApi, AdminSource {
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
-    await this.#door.stop();
-    await this.#cql.stop();
-    await this.#postgres.stop();
+    for (const door of this.#doors) await door.stop();
     await this.#group.stop();
     await this.#cluster.stop();
     await this.#admin.stop();
@@ -400,39 +359,16 @@ export class Node implements NodeApi, AdminSource {
   }
 
   async #listen(): Promise<void> {
-    const { host, ports, dataFolder, zone } = this.#options;
+    const { ports, dataFolder, zone } = this.#options;
     this.#lock = await lockFolder(dataFolder);
     try {
       await closeToOthers(dataFolder, this.#log);
-      await this.#door.start().catch((error: unknown) => {
-        const port = portInError(error) ?? ports.redis;
-        throw listenError(error, host, port, port === ports.redis ? 'redis-port' : 'redis-single-port');
-      });
-      await this.#cql.start().catch((error: unknown) => {
-        throw listenError(error, host, ports.cql, 'cql-port');
-      });
-      this.#local = await openPostgres(this.#options, this.#log);
-      if (this.#local !== null) {
-        await this.#postgres.start().catch((error: unknown) => {
-          const port = portInError(error) ?? ports.postgres;
-          throw listenError(error, host, port, port === ports.postgres ? 'postgres-port' : 'postgres-read-port');
-        });
-      }
+      for (const door of this.#doors) await door.start();
       await this.#admin.start();
-      void this.#cql.whenCurrent().then(() => {
-        // Also called when the door ends, whatever was missed.
-        this.#knowsUsers = !this.#stopped;
-      });
+      this.#learningUsers = this.#learnUsers();
       this.#certificates?.watch(this.#clock);
-      const open = {
-        redis: this.#door.clusterPort,
-        redisSingle: this.#door.singlePort,
-        cql: this.#cql.port,
-        postgres: this.#postgres.port,
-        postgresRead: this.#postgres.readPort,
-        admin: this.#admin.port,
-        peer: ports.peer,
-      };
+      const open = { ...NO_PORTS, admin: this.#admin.port, peer: ports.peer };
+      for (const door of this.#doors) Object.assign(open, door.ports);
       await this.#cluster.listen({
         token: randomBytes(16).toString('hex'),
         redisId: randomBytes(20).toString('hex'),
@@ -449,6 +385,12 @@ export class Node implements NodeApi, AdminSource {
       await this.stop().catch((second: unknown) => this.#log.warn({ error: second }, 'stopping after a failed start'));
       throw failure;
     }
+  }
+
+  /** A node that was away may know users that are gone, so it checks no password before it has caught up. */
+  async #learnUsers(): Promise<void> {
+    while (!this.#stopped && !(await this.#cluster.catalog.catchUp(ACCESS_SECTION))) await this.#sleep(POLL_MS);
+    this.#knowsUsers = !this.#stopped;
   }
 
   async #openStorage(prng: Prng, canRebuild: boolean): Promise<OpenedStorage> {
@@ -569,10 +511,6 @@ function parseMember(member: string, port: number): { host: string; port: number
     throw new FolkmootError('OPTION_INVALID', `${member} is not host or host:port`, 'Correct --join.');
   }
   return { host: host.replace(/^\[|\]$/g, ''), port: match?.[2] === undefined ? port : Number(match[2]) };
-}
-
-function portInError(error: unknown): number | undefined {
-  return error instanceof Error && 'port' in error && typeof error.port === 'number' ? error.port : undefined;
 }
 
 /** The error in words for an operator, with its cure. */

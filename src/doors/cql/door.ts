@@ -1,15 +1,17 @@
 /**
  * The Cassandra door of a node: one port, everything from socket bytes to statements and back.
- *
- * Life-cycle, called by the node: `start` opens the port; `drain` takes no more connections and lets those there finish what they asked
- * for; `stop` closes everything.
  */
-import { createServer as createPlainServer, type Server, type ServerOpts, type Socket } from 'node:net';
-import type { Clock, Timer } from '../../base/clock.ts';
-import type { Logger } from '../../base/log.ts';
+import type { Socket } from 'node:net';
+import type { Timer } from '../../base/clock.ts';
+import type { Metrics } from '../../base/metrics.ts';
+import type { NodePorts } from '../../base/ports.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import type { Router } from '../../cluster/view.ts';
+import type { Door, DoorState } from '../common/door.ts';
+import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
+import { FlushQueue } from '../common/flush-queue.ts';
 import { CqlError, ErrorCode } from './errors.ts';
+import { registerCqlMetrics } from './metrics.ts';
 import { ByteWriter } from './protocol/byte-writer.ts';
 import { VERSION_MAX, writeFrame } from './protocol/frames.ts';
 import { Opcode } from './protocol/messages.ts';
@@ -22,7 +24,7 @@ import { NodeEvents } from './session/node-events.ts';
 import { writeError } from './session/responses.ts';
 import { PreparedStatements } from './session/statements.ts';
 
-export interface CqlDoorOptions {
+export interface CqlDoorOptions extends ListenOptions {
   readonly router: Router;
   readonly access: AccessControl;
   readonly schema: SchemaRegistry;
@@ -31,14 +33,9 @@ export interface CqlDoorOptions {
   readonly background: { start(): void; stop(): void };
   /** Whether this node has learned what schema and users were when it was asked; false when nobody could say. */
   readonly catchUp: () => Promise<boolean>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly host: string;
   /** 0 takes any free one. */
   readonly port: number;
   readonly clients_max: number;
-  /** Makes the listening side; plain TCP when left out. */
-  readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => Server;
 }
 
 const SUPPORTED = {
@@ -46,13 +43,13 @@ const SUPPORTED = {
   COMPRESSION: ['lz4', 'snappy'],
   PROTOCOL_VERSIONS: ['3/v3', '4/v4', '5/v5'],
 };
-const DRAIN_CHECK_MS = 20;
 /** A connection that nobody uses takes a place; drivers start up within milliseconds, log-ins may be slowed down. */
 const START_UP_PATIENCE_MS = 30_000;
 const START_UP_CHECK_MS = 1_000;
 const CATCH_UP_RETRY_MS = 20;
 
-export class CqlDoor {
+export class CqlDoor implements Door {
+  readonly name = 'cql';
   readonly statistics: DoorStatistics = {
     connectionsReceived: 0,
     connectionsRejected: 0,
@@ -64,12 +61,10 @@ export class CqlDoor {
     bytesOut: 0,
   };
   readonly #options: CqlDoorOptions;
-  readonly #host: ConnectionContext<Connection>;
+  readonly #context: ConnectionContext<Connection>;
   readonly #connections = new Set<Connection>();
   readonly #events: NodeEvents;
-  readonly #toFlush: Connection[] = [];
-  #flushScheduled = false;
-  #server: Server | undefined;
+  readonly #ports: DoorPorts;
   #unwatch: (() => void)[] = [];
   #startUps: Timer | undefined;
   #stopped = false;
@@ -81,8 +76,10 @@ export class CqlDoor {
 
   constructor(options: CqlDoorOptions) {
     this.#options = options;
+    this.#ports = new DoorPorts(options);
     const { clock, access, engine, router } = options;
-    this.#host = {
+    const flushes = new FlushQueue(clock);
+    this.#context = {
       clock,
       access,
       engine,
@@ -90,7 +87,7 @@ export class CqlDoor {
       statistics: this.statistics,
       supported: SUPPORTED,
       isCurrent: () => this.#isCurrent,
-      flushLater: (connection) => this.#flushLater(connection),
+      flushLater: (connection) => flushes.add(connection),
       closed: (connection) => this.#connections.delete(connection),
     };
     this.#events = new NodeEvents(router, () => this.#connections);
@@ -98,13 +95,12 @@ export class CqlDoor {
 
   /** The port that is open; 0 when closed. */
   get port(): number {
-    const address = this.#server?.address();
-    return typeof address === 'object' && address !== null ? address.port : 0;
+    return this.ports.cql ?? 0;
   }
 
   /** For tables of the system. */
   prepared(): Iterable<PreparedView> {
-    return this.#host.statements.prepared();
+    return this.#context.statements.prepared();
   }
 
   /** For tables of the system. */
@@ -116,10 +112,21 @@ export class CqlDoor {
     return this.#connections.size;
   }
 
-  /** Rejects with Node's error (EADDRINUSE ...). */
+  get ports(): Partial<NodePorts> {
+    return this.#ports.open;
+  }
+
+  get state(): DoorState {
+    return this.#ports.state(this.#isCurrent);
+  }
+
+  registerMetrics(metrics: Metrics): void {
+    registerCqlMetrics(metrics, this);
+  }
+
   async start(): Promise<void> {
-    const { host, port, schema, clock } = this.#options;
-    this.#server = await this.#listen(host, port);
+    const { port, schema, clock } = this.#options;
+    await this.#ports.listen('cql', port, (socket) => this.#accept(socket));
     this.#unwatch = [
       schema.watch((change) => {
         for (const connection of this.#connections) {
@@ -137,7 +144,7 @@ export class CqlDoor {
   }
 
   /** Until then a node that was away knows an old schema, or none, and connections are refused. Ends with the door, too. */
-  whenCurrent(): Promise<void> {
+  whenServing(): Promise<void> {
     return this.#current;
   }
 
@@ -153,15 +160,8 @@ export class CqlDoor {
   }
 
   async drain(patience_ms: number): Promise<void> {
-    const { clock } = this.#options;
-    this.#server?.close();
     for (const connection of this.#connections) connection.closeAfterReplies();
-    const end_ms = clock.monotonic_ms() + patience_ms;
-    while (this.#connections.size > 0 && clock.monotonic_ms() < end_ms) {
-      await new Promise<void>((resolve) => {
-        clock.after(DRAIN_CHECK_MS, resolve);
-      });
-    }
+    await this.#ports.drain(patience_ms, () => this.#connections.size === 0);
   }
 
   async stop(): Promise<void> {
@@ -171,48 +171,18 @@ export class CqlDoor {
     this.#stopped = true;
     for (const end of this.#unwatch.splice(0)) end();
     for (const connection of this.#connections) connection.destroy();
-    const server = this.#server;
-    await new Promise<void>((resolve) => {
-      if (server?.listening !== true) resolve();
-      else server.close(() => resolve());
-    });
-  }
-
-  #listen(host: string, port: number): Promise<Server> {
-    const { createServer = createPlainServer, logger } = this.#options;
-    return new Promise((resolve, reject) => {
-      const server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
-      server.once('error', reject);
-      server.listen({ host, port, backlog: 1_024 }, () => {
-        server.off('error', reject);
-        server.on('error', (error) => logger.error({ error: error.message }, 'cql port failed'));
-        resolve(server);
-      });
-    });
+    await this.#ports.close();
   }
 
   #accept(socket: Socket): void {
     this.statistics.connectionsReceived += 1;
     if (this.#connections.size >= this.#options.clients_max) {
       this.statistics.connectionsRejected += 1;
-      socket.on('error', () => undefined);
-      socket.end(tooManyClients(), () => socket.destroy());
+      turnAway(socket, tooManyClients());
       return;
     }
-    this.#connections.add(new Connection(this.#host, socket));
+    this.#connections.add(new Connection(this.#context, socket));
   }
-
-  #flushLater(connection: Connection): void {
-    this.#toFlush.push(connection);
-    if (this.#flushScheduled) return;
-    this.#flushScheduled = true;
-    this.#options.clock.endOfTurn(this.#flushAll);
-  }
-
-  readonly #flushAll = (): void => {
-    this.#flushScheduled = false;
-    for (const connection of this.#toFlush.splice(0)) connection.flush();
-  };
 }
 
 function tooManyClients(): Buffer {

@@ -1,19 +1,21 @@
 /**
  * The PostgreSQL door of a node: the gateway between clients and the PostgreSQL servers of the cluster. Two ports: one to the primary,
  * one to those who may be read.
- *
- * Life-cycle, called by the node: `start` opens the ports; `drain` takes no more clients and lets those there finish their transactions;
- * `stop` closes everything.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
-import { createServer, type Server, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
+import type { Metrics } from '../../base/metrics.ts';
+import type { NodePorts } from '../../base/ports.ts';
 import { MANAGED_SETTINGS, SHARED_SETTINGS } from '../../base/postgres-settings.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { type NodeId, type Router, Service } from '../../cluster/view.ts';
+import type { Door, DoorState } from '../common/door.ts';
+import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { roleRemoved, tooManyClients } from './errors.ts';
 import { DEFAULT_LIMITS, type GatewayLimits } from './limits.ts';
+import { registerGatewayMetrics } from './metrics.ts';
 import { CausalReads } from './pool/causal-reads.ts';
 import type { PoolKind } from './pool/kinds.ts';
 import { Pool } from './pool/pool.ts';
@@ -33,13 +35,10 @@ import { PreparedStatements } from './session/prepared-statements.ts';
 import type { SessionSettings } from './session/settings.ts';
 import { type GatewayStatistics, newStatistics } from './statistics.ts';
 
-export interface PostgresDoorOptions {
+export interface PostgresDoorOptions extends ListenOptions {
   readonly servers: PostgresServers;
   readonly router: Router;
   readonly access: AccessControl;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly host: string;
   /** To the primary; 0 takes any free one. */
   readonly port: number;
   /** To standbys; 0 takes any free one. */
@@ -54,6 +53,8 @@ export interface PostgresDoorOptions {
   readonly managedSettings?: ReadonlySet<string>;
   /** Whether the node knows the users as they are now; nobody is let in before. Left out: always. */
   readonly knowsUsers?: () => boolean;
+  /** Asked once, by `start`: the ports stay closed on a node without PostgreSQL. Left out: they are opened. */
+  readonly findServer?: () => Promise<boolean>;
 }
 
 const NOT_BY_SQL: ReadonlySet<string> = new Set([...MANAGED_SETTINGS, ...SHARED_SETTINGS]);
@@ -61,7 +62,6 @@ const SWEEP_MS = 100;
 /** Connections to a server for others, where one pool may have more than all should. */
 const BESIDE_POOL = 10;
 const CANCEL_MS = 3_000;
-const DRAIN_CHECK_MS = 20;
 /** For superusers, when all other places are taken. */
 const RESERVED_CLIENTS = 3;
 /** The first byte of what gateways ask each other. */
@@ -70,7 +70,8 @@ const Ask = { cancel: 1, leave: 2, renew: 3, roles: ASK_ROLES, count: 5, spare: 
 const NODE_BITS = 11;
 const SESSION_BITS = 20;
 
-export class PostgresDoor implements LoginContext, GatewayControl {
+export class PostgresDoor implements Door, LoginContext, GatewayControl {
+  readonly name = 'postgres';
   readonly statistics: GatewayStatistics = newStatistics();
   readonly servers: PostgresServers;
   readonly routes: Routes;
@@ -97,12 +98,13 @@ export class PostgresDoor implements LoginContext, GatewayControl {
   readonly #users = new Map<string, string | null>();
   readonly #quiescing = new Set<() => void>();
   #sessionCount = randomBytes(4).readUInt32LE(0);
-  #ports: { readonly kind: PoolKind; readonly server: Server }[] = [];
+  readonly #ports: DoorPorts;
   #sweeping: Timer | undefined;
   #unwatch: () => void = () => undefined;
 
   constructor(options: PostgresDoorOptions) {
     this.#options = options;
+    this.#ports = new DoorPorts(options, { pauseOnConnect: true });
     const { router, servers, clock } = options;
     this.servers = servers;
     this.routes = new Routes(servers, () => router.view().self);
@@ -143,12 +145,12 @@ export class PostgresDoor implements LoginContext, GatewayControl {
 
   /** The port to the primary that is open; 0 when closed. */
   get port(): number {
-    return this.#portOf('primary');
+    return this.ports.postgres ?? 0;
   }
 
   /** The port to standbys. */
   get readPort(): number {
-    return this.#portOf('read');
+    return this.ports.postgresRead ?? 0;
   }
 
   get clients(): number {
@@ -160,11 +162,23 @@ export class PostgresDoor implements LoginContext, GatewayControl {
     return [...this.#pools.values()].map((pool) => poolRow(pool, this.#sessions.values(), this.now_ms));
   }
 
-  /** Rejects with Node's error (EADDRINUSE ...). */
+  get ports(): Partial<NodePorts> {
+    return this.#ports.open;
+  }
+
+  get state(): DoorState {
+    return this.#ports.state(this.knowsUsers);
+  }
+
+  registerMetrics(metrics: Metrics): void {
+    registerGatewayMetrics(metrics, this);
+  }
+
   async start(): Promise<void> {
     const { port, readPort, servers, clock } = this.#options;
-    this.#ports.push({ kind: 'primary', server: await this.#listen(port, 'primary') });
-    this.#ports.push({ kind: 'read', server: await this.#listen(readPort, 'read') });
+    if ((await this.#options.findServer?.()) === false) return;
+    await this.#ports.listen('postgres', port, (socket) => this.#accept(socket, 'primary'));
+    await this.#ports.listen('postgresRead', readPort, (socket) => this.#accept(socket, 'read'));
     const unwatchServers = servers.watch(() => this.#routesChanged());
     const unwatchUsers = this.access.watch(() => this.#usersChanged());
     this.#unwatch = () => {
@@ -174,18 +188,17 @@ export class PostgresDoor implements LoginContext, GatewayControl {
     this.#sweeping = clock.every(SWEEP_MS, () => this.#sweep());
   }
 
+  /** The gateway has no state of its own to catch up with. */
+  whenServing(): Promise<void> {
+    return Promise.resolve();
+  }
+
   async drain(patience_ms: number): Promise<void> {
-    const { clock } = this.#options;
     this.isDraining = true;
-    for (const { server } of this.#ports) server.close();
-    const end_ms = clock.monotonic_ms() + patience_ms;
-    while (clock.monotonic_ms() < end_ms) {
+    await this.#ports.drain(patience_ms, () => {
       for (const session of [...this.#sessions.values()]) session.endWhenIdle();
-      if (this.#sessions.size === 0) return;
-      await new Promise<void>((resolve) => {
-        clock.after(DRAIN_CHECK_MS, resolve);
-      });
-    }
+      return this.#sessions.size === 0;
+    });
   }
 
   async stop(): Promise<void> {
@@ -198,7 +211,7 @@ export class PostgresDoor implements LoginContext, GatewayControl {
     this.listeners.end();
     this.roles.end();
     for (const pool of this.#pools.values()) pool.end();
-    await Promise.all(this.#ports.map(({ server }) => closed(server)));
+    await this.#ports.close();
   }
 
   // --- GatewayControl
@@ -419,32 +432,13 @@ export class PostgresDoor implements LoginContext, GatewayControl {
 
   // --- inside
 
-  #portOf(kind: PoolKind): number {
-    const address = this.#ports.find((port) => port.kind === kind)?.server.address();
-    return typeof address === 'object' && address !== null ? address.port : 0;
-  }
-
-  #listen(port: number, kind: PoolKind): Promise<Server> {
-    const { host, logger } = this.#options;
-    return new Promise((resolve, reject) => {
-      const server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.#accept(socket, kind));
-      server.once('error', reject);
-      server.listen({ host, port, backlog: 1_024 }, () => {
-        server.off('error', reject);
-        server.on('error', (error) => logger.error({ error: error.message }, 'postgres port failed'));
-        resolve(server);
-      });
-    });
-  }
-
   #accept(socket: Socket, kind: PoolKind): void {
     this.statistics.clientsReceived += 1;
     // Those who have not logged in are bounded, too; a few more may try, since superusers are told apart only then.
     const places = this.#options.clients_max + RESERVED_CLIENTS;
     if (this.isDraining || this.#sessions.size >= places || this.#logins.size >= places) {
       this.statistics.clientsRejected += 1;
-      socket.on('error', () => undefined);
-      socket.end(errorResponse(tooManyClients()), () => socket.destroy());
+      turnAway(socket, errorResponse(tooManyClients()));
       return;
     }
     this.#logins.add(new Login(this, kind, socket));
@@ -494,11 +488,4 @@ export class PostgresDoor implements LoginContext, GatewayControl {
     this.listeners.sweep();
     this.roles.sweep();
   }
-}
-
-function closed(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    if (server.listening) server.close(() => resolve());
-    else resolve();
-  });
 }

@@ -1,9 +1,15 @@
 /** What `/metrics` says about a gateway. */
 import type { Metrics, Sample } from '../../base/metrics.ts';
-import type { PostgresDoor } from './door.ts';
 import type { PoolRow } from './pool/pool-rows.ts';
+import type { GatewayStatistics } from './statistics.ts';
 
-export function registerGatewayMetrics(metrics: Metrics, door: PostgresDoor): void {
+interface Measured {
+  readonly statistics: GatewayStatistics;
+  readonly clients: number;
+  poolRows(): PoolRow[];
+}
+
+export function registerGatewayMetrics(metrics: Metrics, door: Measured): void {
   const of = door.statistics;
   const counter = (name: string, help: string, read: () => number): void =>
     metrics.counter(`folkmoot_postgres_gateway_${name}_total`, help, read);

@@ -1,18 +1,19 @@
 /**
  * The Redis door of a node: the two ports, everything from socket bytes to `router.submit` and back.
- *
- * Life-cycle, called by the node: `start` opens the ports; `drain` stops taking connections and lets those there finish
- * what they asked for; `stop` closes everything. Each may be called once, in this order; `stop` also without `drain`.
  */
 import { randomBytes } from 'node:crypto';
-import { createServer as createPlainServer, type Server, type ServerOpts, type Socket } from 'node:net';
-import type { Clock, Timer } from '../../base/clock.ts';
-import type { Logger } from '../../base/log.ts';
+import type { Socket } from 'node:net';
+import type { Timer } from '../../base/clock.ts';
+import type { Metrics } from '../../base/metrics.ts';
+import type { NodePorts } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
 import { CALL_BYTES_MAX } from '../../cluster/transport/calls.ts';
 import type { Router } from '../../cluster/view.ts';
+import type { Door, DoorState } from '../common/door.ts';
+import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
+import { FlushQueue } from '../common/flush-queue.ts';
 import { Acl } from './acl/acl.ts';
 import { RedisBackground } from './background.ts';
 import { ClientRegistry } from './client-registry.ts';
@@ -23,6 +24,7 @@ import { Connection, type ConnectionContext } from './connection.ts';
 import type { ClientConnection, DoorServices, PortKind } from './connection-view.ts';
 import { ErrorText } from './errors.ts';
 import { Forwarder } from './forward.ts';
+import { registerRedisMetrics } from './metrics.ts';
 import { Executor } from './operation.ts';
 import { OutputAssembler } from './output.ts';
 import { PubSub } from './pubsub/pubsub.ts';
@@ -33,19 +35,13 @@ import { DoorStatistics } from './statistics.ts';
 import { Topology } from './topology.ts';
 import { TurnBudget } from './turn-budget.ts';
 
-export interface RedisDoorOptions {
+export interface RedisDoorOptions extends ListenOptions {
   readonly router: Router;
   readonly access: AccessControl;
   /** For the scripts and functions that all nodes know. */
   readonly catalog: Catalog;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Makes the listening side; plain TCP when left out. */
-  readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => Server;
   /** Resolves with true when this node knows the users as they are now; with false when it has to be asked again. */
   readonly catchUp: () => Promise<boolean>;
-  /** Address to listen on. */
-  readonly host: string;
   /** Redis Cluster port; 0 takes any free one, undefined leaves it closed. */
   readonly clusterPort: number | undefined;
   /** Single-endpoint port; 0 takes any free one, undefined leaves it closed. */
@@ -66,9 +62,9 @@ export const DEADLINE_MS_DEFAULT = 5_000;
 const IDLE_CHECK_MS = 1_000;
 /** Who has not logged in by then takes a place for nothing. */
 const LOGIN_PATIENCE_MS = 60_000;
-const DRAIN_CHECK_MS = 20;
 
-export class RedisDoor {
+export class RedisDoor implements Door {
+  readonly name = 'redis';
   readonly statistics = new DoorStatistics();
   readonly clients: ClientRegistry<ClientConnection>;
   readonly #options: RedisDoorOptions;
@@ -78,16 +74,15 @@ export class RedisDoor {
   readonly #startUp: StartUp;
   readonly #opened = new Set<PortKind>();
   readonly #connections = new Set<Connection>();
-  readonly #toFlush: Connection[] = [];
-  #flushScheduled = false;
-  #cluster: Server | undefined;
-  #single: Server | undefined;
+  readonly #ports: DoorPorts;
   #idleTimer: Timer | undefined;
   #unwatch: () => void = () => undefined;
 
   constructor(options: RedisDoorOptions) {
     const { router, clock, logger } = options;
     this.#options = options;
+    // Half open: a client that sends commands and then closes its side still gets the replies.
+    this.#ports = new DoorPorts(options, { allowHalfOpen: true });
     const configuration = new Configuration(options.configuration);
     const table = new CommandTable<ClientConnection>(commandSpecs);
     const topology = new Topology(router);
@@ -147,12 +142,13 @@ export class RedisDoor {
       startedWall_ms: clock.wall_ms(),
       ports: () => ({ cluster: this.clusterPort, single: this.singlePort }),
     };
+    const flushes = new FlushQueue(clock);
     this.#host = {
       door: this.#services,
       output: new OutputAssembler(),
       writer: new ReplyWriter(),
       turn,
-      flushLater: (connection) => this.#flushLater(connection),
+      flushLater: (connection) => flushes.add(connection),
       closed: (connection) => this.#closed(connection),
     };
     this.#background = new RedisBackground(this.#services);
@@ -167,23 +163,31 @@ export class RedisDoor {
 
   /** The port that is open, also when any free one was asked for; 0 when closed. */
   get clusterPort(): number {
-    return portOf(this.#cluster);
+    return this.ports.redis ?? 0;
   }
 
   get singlePort(): number {
-    return portOf(this.#single);
+    return this.ports.redisSingle ?? 0;
   }
 
-  /** Opens the ports. Rejects with Node's error (EADDRINUSE ...) when one cannot be opened; then none is. */
+  get ports(): Partial<NodePorts> {
+    return this.#ports.open;
+  }
+
+  get state(): DoorState {
+    return this.#ports.state(this.#opened.has('cluster') && this.#opened.has('single'));
+  }
+
+  registerMetrics(metrics: Metrics): void {
+    registerRedisMetrics(metrics, this);
+  }
+
   async start(): Promise<void> {
-    const { host, clusterPort, singlePort } = this.#options;
-    try {
-      if (clusterPort !== undefined) this.#cluster = await this.#listen('cluster', host, clusterPort);
-      if (singlePort !== undefined) this.#single = await this.#listen('single', host, singlePort);
-    } catch (error) {
-      await this.stop();
-      throw error;
-    }
+    const { clusterPort, singlePort } = this.#options;
+    if (clusterPort !== undefined)
+      await this.#ports.listen('redis', clusterPort, (socket) => this.#accept('cluster', socket));
+    if (singlePort !== undefined)
+      await this.#ports.listen('redisSingle', singlePort, (socket) => this.#accept('single', socket));
     this.#unwatch = this.#options.access.watch(() => {
       for (const connection of this.#connections) connection.accessChanged();
     });
@@ -205,17 +209,9 @@ export class RedisDoor {
 
   /** Takes no new connections, answers what was asked, then closes; gives up after `patience_ms`. */
   async drain(patience_ms = 5_000): Promise<void> {
-    const { clock } = this.#services;
-    this.#cluster?.close();
-    this.#single?.close();
     this.#background.stop();
     for (const connection of this.#connections) connection.closeAfterReplies();
-    const end_ms = clock.monotonic_ms() + patience_ms;
-    while (this.#connections.size > 0 && clock.monotonic_ms() < end_ms) {
-      await new Promise<void>((resolve) => {
-        clock.after(DRAIN_CHECK_MS, resolve);
-      });
-    }
+    await this.#ports.drain(patience_ms, () => this.#connections.size === 0);
   }
 
   /** Closes everything at once. */
@@ -226,38 +222,14 @@ export class RedisDoor {
     this.#idleTimer?.cancel();
     this.#unwatch();
     for (const connection of this.#connections) connection.destroy();
-    const servers = [this.#cluster, this.#single];
-    await Promise.all(
-      servers.map(
-        (server) =>
-          new Promise<void>((resolve) => {
-            if (server?.listening !== true) resolve();
-            else server.close(() => resolve());
-          }),
-      ),
-    );
-  }
-
-  #listen(kind: PortKind, host: string, port: number): Promise<Server> {
-    return new Promise((resolve, reject) => {
-      // Half open: who sends commands and then closes its side still gets the replies.
-      const { createServer = createPlainServer } = this.#options;
-      const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => this.#accept(kind, socket));
-      server.once('error', reject);
-      server.listen({ host, port, backlog: 1_024 }, () => {
-        server.off('error', reject);
-        server.on('error', (error) => this.#options.logger.error({ error: error.message }, 'redis port failed'));
-        resolve(server);
-      });
-    });
+    await this.#ports.close();
   }
 
   #accept(kind: PortKind, socket: Socket): void {
     this.statistics.connectionsReceived += 1;
     if (this.#connections.size >= this.#services.configuration.clients_max) {
       this.statistics.connectionsRejected += 1;
-      socket.on('error', () => undefined);
-      socket.end(`-${ErrorText.maxClients}\r\n`, () => socket.destroy());
+      turnAway(socket, `-${ErrorText.maxClients}\r\n`);
       return;
     }
     const connection = new Connection(this.#host, socket, kind, this.#services.clock.wall_ms());
@@ -270,20 +242,6 @@ export class RedisDoor {
     this.#connections.delete(connection);
     this.clients.remove(connection);
   }
-
-  #flushLater(connection: Connection): void {
-    this.#toFlush.push(connection);
-    if (this.#flushScheduled) return;
-    this.#flushScheduled = true;
-    this.#services.clock.endOfTurn(this.#flushAll);
-  }
-
-  // One function for all turns: a closure for each is what hot paths avoid.
-  readonly #flushAll = (): void => {
-    this.#flushScheduled = false;
-    const list = this.#toFlush.splice(0);
-    for (const connection of list) connection.flush();
-  };
 
   #closeIdle(): void {
     const monotonic_ms = this.#services.clock.monotonic_ms();
@@ -298,9 +256,4 @@ export class RedisDoor {
         connection.destroy();
     }
   }
-}
-
-function portOf(server: Server | undefined): number {
-  const address = server?.address();
-  return typeof address === 'object' && address !== null ? address.port : 0;
 }

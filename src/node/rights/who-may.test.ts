@@ -176,7 +176,7 @@ describe('statements of CQL', { timeout: TIME_MS }, () => {
   test('while the node starts, and by nobody', async () => {
     await expect(connect('admin')).rejects.toMatchObject({ message: expect.stringContaining('All host') });
     users.catalog.isCurrent = true;
-    await door.whenCurrent();
+    await door.whenServing();
     await expect(connect('admin', 'wrong')).rejects.toMatchObject({ message: expect.stringContaining('All host') });
   });
 

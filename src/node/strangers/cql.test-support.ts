@@ -67,7 +67,7 @@ export async function cqlSurface(): Promise<Surface> {
   const users = await withUsers('right');
   const port = new MemoryPort();
   const door = await openCql(users, port);
-  await door.whenCurrent();
+  await door.whenServing();
   return {
     name: 'cql',
     dialogues: DIALOGUES,

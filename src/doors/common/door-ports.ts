@@ -1,0 +1,91 @@
+/** The listening side of a door: opens its ports, turns connections away, drains and closes. */
+import { createServer as createPlainServer, type Server, type ServerOpts, type Socket } from 'node:net';
+import type { Clock } from '../../base/clock.ts';
+import { listenError } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
+import { type NodePorts, PORTS, type PortName } from '../../base/ports.ts';
+import type { DoorState } from './door.ts';
+
+export interface ListenOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The address to listen on. */
+  readonly host: string;
+  /** Makes the listening side; plain TCP when left out. */
+  readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => Server;
+}
+
+const BACKLOG = 1_024;
+const DRAIN_CHECK_MS = 20;
+
+export class DoorPorts {
+  readonly #options: ListenOptions;
+  readonly #socketOptions: ServerOpts;
+  readonly #servers = new Map<PortName, Server>();
+  #isDraining = false;
+
+  constructor(options: ListenOptions, socketOptions: ServerOpts = {}) {
+    this.#options = options;
+    this.#socketOptions = { noDelay: true, ...socketOptions };
+  }
+
+  /** The ports that accept connections, with the numbers that the system gave them. */
+  get open(): Partial<NodePorts> {
+    const ports: Partial<Record<PortName, number>> = {};
+    for (const [name, server] of this.#servers) {
+      const address = server.address();
+      if (typeof address === 'object' && address !== null) ports[name] = address.port;
+    }
+    return ports;
+  }
+
+  state(hasCaughtUp: boolean): DoorState {
+    if (this.#servers.size === 0) return 'closed';
+    if (this.#isDraining) return 'draining';
+    return hasCaughtUp ? 'serving' : 'starting';
+  }
+
+  /** Port 0 takes any free one. A failure closes the door's other ports, too. */
+  async listen(name: PortName, port: number, accept: (socket: Socket) => void): Promise<void> {
+    const { createServer = createPlainServer, host, logger } = this.#options;
+    const server = createServer(this.#socketOptions, accept);
+    try {
+      await new Promise<void>((resolve, reject) => {
+        server.once('error', reject);
+        server.listen({ host, port, backlog: BACKLOG }, resolve);
+      });
+    } catch (error) {
+      // Not awaited: a client of another port may be connected already, until the door is stopped.
+      void this.close();
+      throw listenError(error, host, port, PORTS[name].option);
+    }
+    server.on('error', (error) => logger.error({ error: error.message }, `${name} port failed`));
+    this.#servers.set(name, server);
+  }
+
+  /** Stops accepting, then polls `isEmpty` until it is true or the time is up. */
+  async drain(patience_ms: number, isEmpty: () => boolean): Promise<void> {
+    const { clock } = this.#options;
+    this.#isDraining = true;
+    for (const server of this.#servers.values()) server.close();
+    const end_ms = clock.monotonic_ms() + patience_ms;
+    while (!isEmpty() && clock.monotonic_ms() < end_ms) {
+      await new Promise<void>((resolve) => {
+        clock.after(DRAIN_CHECK_MS, resolve);
+      });
+    }
+  }
+
+  /** The door ends its connections first: a server is closed only when they are. */
+  async close(): Promise<void> {
+    const listening = [...this.#servers.values()].filter((server) => server.listening);
+    this.#servers.clear();
+    await Promise.all(listening.map((server) => new Promise((resolve) => server.close(resolve))));
+  }
+}
+
+/** Sends a refusal in the words of the door's protocol and closes the connection. */
+export function turnAway(socket: Socket, refusal: string | Uint8Array): void {
+  socket.on('error', () => undefined);
+  socket.end(refusal, () => socket.destroy());
+}

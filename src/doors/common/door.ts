@@ -1,0 +1,24 @@
+/** The contract between a node and its doors. `node/doors.ts` lists them; the node treats them all alike. */
+import type { Metrics } from '../../base/metrics.ts';
+import type { NodePorts } from '../../base/ports.ts';
+
+/** `starting`: the ports are open, but clients are turned away until the node has caught up with the cluster. */
+export type DoorState = 'closed' | 'starting' | 'serving' | 'draining';
+
+/** The node calls `start`, `drain` and `stop` at most once each, in this order. `stop` may come without the others. */
+export interface Door {
+  /** Labels the door in metrics. */
+  readonly name: string;
+  readonly state: DoorState;
+  /** The ports that are open, by their names in `base/ports.ts`. */
+  readonly ports: Partial<NodePorts>;
+  /** Opens the ports. Rejects with a `FolkmootError` that names the port and its option; then none stays open. */
+  start(): Promise<void>;
+  /** Resolves when the door has nothing left to catch up with, or has been stopped. */
+  whenServing(): Promise<void>;
+  /** Accepts no more connections and lets the open ones finish their work, for at most `patience_ms`. */
+  drain(patience_ms: number): Promise<void>;
+  /** Closes everything at once. */
+  stop(): Promise<void>;
+  registerMetrics(metrics: Metrics): void;
+}

@@ -1,0 +1,101 @@
+/** The doors of a node. A new door is a folder in `doors/`, its ports in `base/ports.ts`, and an entry in this list. */
+import type { Clock } from '../base/clock.ts';
+import type { Prng } from '../base/prng.ts';
+import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { Door } from '../doors/common/door.ts';
+import { makeCqlDoor } from '../doors/cql/make-door.ts';
+import { PostgresDoor } from '../doors/postgres/door.ts';
+import { RedisDoor } from '../doors/redis/door.ts';
+import type { PostgresGroup } from '../pg/group/postgres-group.ts';
+import type { NodeOptions } from './node-api.ts';
+import type { CertificateFiles } from './tls/certificate-files.ts';
+import { doorServerFactory, upgradeFor } from './tls/door-server.ts';
+
+/** What the node gives to its doors. */
+export interface DoorParts {
+  readonly options: NodeOptions;
+  readonly cluster: Cluster;
+  readonly group: PostgresGroup;
+  readonly clock: Clock;
+  readonly prng: Prng;
+  readonly certificates: CertificateFiles | null;
+  readonly knowsUsers: () => boolean;
+  /** Prepares this node's PostgreSQL server; false when it has none. */
+  readonly findPostgres: () => Promise<boolean>;
+}
+
+/** `gateway` is one of `doors`; the PostgreSQL group needs it for switchovers, and the admin port for its pools. */
+export function makeDoors(parts: DoorParts): { readonly doors: readonly Door[]; readonly gateway: PostgresDoor } {
+  const gateway = postgresDoor(parts);
+  return { doors: [redisDoor(parts), cqlDoor(parts), gateway], gateway };
+}
+
+function redisDoor({ options, cluster, clock, certificates, prng }: DoorParts): Door {
+  const { logger } = options;
+  return new RedisDoor({
+    router: cluster,
+    access: cluster.access,
+    catalog: cluster.catalog,
+    catchUp: () => cluster.catalog.catchUp(ACCESS_SECTION),
+    clock,
+    logger,
+    createServer: doorServerFactory(
+      certificates,
+      !options.plainClients,
+      Buffer.from('-ERR this port takes TLS only\r\n'),
+    ),
+    host: options.host,
+    clusterPort: options.ports.redis,
+    singlePort: options.ports.redisSingle,
+    deadline_ms: options.requestTimeout_ms,
+    configuration: {
+      'proto-max-bulk-len': String(options.bulkLength_bytes_max),
+      maxclients: String(options.clients_max),
+    },
+    seed: prng.uint32(),
+  });
+}
+
+function cqlDoor({ options, cluster, clock, certificates }: DoorParts): Door {
+  const { logger } = options;
+  return makeCqlDoor({
+    router: cluster,
+    catalog: cluster.catalog,
+    access: cluster.access,
+    clock,
+    logger,
+    createServer: doorServerFactory(certificates, !options.plainClients),
+    host: options.host,
+    port: options.ports.cql,
+    clients_max: options.clients_max,
+    deadline_ms: options.requestTimeout_ms,
+  });
+}
+
+function postgresDoor({
+  options,
+  cluster,
+  clock,
+  certificates,
+  group,
+  knowsUsers,
+  findPostgres,
+}: DoorParts): PostgresDoor {
+  const { logger } = options;
+  return new PostgresDoor({
+    servers: group,
+    router: cluster,
+    access: cluster.access,
+    clock,
+    logger,
+    host: options.host,
+    port: options.ports.postgres,
+    readPort: options.ports.postgresRead,
+    clients_max: options.clients_max,
+    secure: certificates === null ? null : upgradeFor(certificates),
+    tlsRequired: certificates !== null && !options.plainClients,
+    knowsUsers,
+    findServer: findPostgres,
+  });
+}
