@@ -11,6 +11,8 @@
  *
  * Version log: 1, first.
  */
+
+import { growBuffer } from '../base/grow-buffer.ts';
 import { INSERTION_BYTES_MIN, type Insertion } from '../base/insertions.ts';
 import type { Entry, EntryType, Message, MessageType, SnapshotMeta } from '../raft/types.ts';
 import { decodeConfState, encodeConfState } from './conf-state-codec.ts';
@@ -105,9 +107,7 @@ export class RaftFrameWriter {
   #reserve(size: number): void {
     const needed = this.#length + size;
     if (needed <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2));
-    this.#buffer.copy(grown, 0, 0, this.#length);
-    this.#buffer = grown;
+    this.#buffer = growBuffer(this.#buffer, this.#length, needed);
   }
 }
 

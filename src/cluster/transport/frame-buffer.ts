@@ -8,6 +8,7 @@
  * to where they end. `bytes` is another object after every call that can grow it.
  */
 import { assert } from '../../base/assert.ts';
+import { growBuffer } from '../../base/grow-buffer.ts';
 import { type Insertion, piecesOf } from '../../base/insertions.ts';
 
 export const FRAME_HEADER_BYTES = 5;
@@ -132,11 +133,6 @@ export class FrameBuffer {
   }
 
   #grow(needed: number): void {
-    // Doubling wastes as much as it holds; beyond 64 MB a quarter more is enough to keep the copying linear.
-    const size = this.bytes.length;
-    const grown = size < 64 * 1024 * 1024 ? size * 2 : Math.ceil(size * 1.25);
-    const bytes = Buffer.allocUnsafeSlow(Math.max(needed, grown));
-    bytes.set(this.bytes.subarray(0, this.length));
-    this.bytes = bytes;
+    this.bytes = growBuffer(this.bytes, this.length, needed);
   }
 }

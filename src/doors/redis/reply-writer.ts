@@ -7,6 +7,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/copy-bytes.ts';
+import { growBuffer } from '../../base/grow-buffer.ts';
 import { DECIMAL_DIGITS_MAX, putDecimal } from './decimal.ts';
 import { oneLine, ReplyTooLongError } from './errors.ts';
 import { formatDouble } from './number-format.ts';
@@ -337,9 +338,7 @@ export class ReplyWriter implements ReplyHolder {
     const needed = this.#length + length;
     if (needed <= this.#buffer.length) return;
     if (needed > REPLY_BYTES_MAX) throw new ReplyTooLongError('a reply is longer than a buffer');
-    const grown = Buffer.allocUnsafeSlow(Math.min(Math.max(needed, this.#buffer.length * 2), REPLY_BYTES_MAX));
-    this.#buffer.copy(grown, 0, 0, this.#length);
-    this.#buffer = grown;
+    this.#buffer = growBuffer(this.#buffer, this.#length, needed, REPLY_BYTES_MAX);
   }
 }
 

@@ -1,4 +1,6 @@
 /** Writes the notations of the native protocol (section 3 of its specification) into one buffer that grows. */
+
+import { growBuffer } from '../../../base/grow-buffer.ts';
 import type { Cell } from '../types/composite.ts';
 import type { DataType } from '../types/data-type.ts';
 import { optionBytes } from '../types/option.ts';
@@ -138,8 +140,6 @@ export class ByteWriter {
 
   #room(size: number): void {
     if (this.length + size <= this.#bytes.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(this.#firstBytes, this.#bytes.length * 2, this.length + size));
-    this.#bytes.copy(grown, 0, 0, this.length);
-    this.#bytes = grown;
+    this.#bytes = growBuffer(this.#bytes, this.length, Math.max(this.#firstBytes, this.length + size));
   }
 }

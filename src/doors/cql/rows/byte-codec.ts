@@ -1,4 +1,6 @@
 /** Writing and reading the byte format of row commands: numbers big-endian, a length before everything that varies. */
+
+import { growBuffer } from '../../../base/grow-buffer.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Cell } from '../types/composite.ts';
 
@@ -11,7 +13,7 @@ export class CodecError extends Error {
 }
 
 export class CommandWriter {
-  #bytes = Buffer.allocUnsafe(4 * 1024);
+  #bytes: Buffer = Buffer.allocUnsafe(4 * 1024);
   #size = 0;
 
   begin(): void {
@@ -86,9 +88,7 @@ export class CommandWriter {
   #room(length: number): void {
     const end = this.#size + length;
     if (end <= this.#bytes.length) return;
-    const larger = Buffer.allocUnsafe(Math.max(end, 2 * this.#bytes.length));
-    this.#bytes.copy(larger, 0, 0, this.#size);
-    this.#bytes = larger;
+    this.#bytes = growBuffer(this.#bytes, this.#size, end);
   }
 }
 

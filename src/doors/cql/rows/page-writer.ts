@@ -1,5 +1,6 @@
 /** Collects the rows of a page as the protocol has them. One of these is used again and again; `take` gives away a copy. */
 import { copyBytes } from '../../../base/copy-bytes.ts';
+import { growBuffer } from '../../../base/grow-buffer.ts';
 import type { Position, RowPage, Stamp } from './commands.ts';
 import { writeStamp } from './row-value.ts';
 
@@ -11,7 +12,7 @@ const NO_BYTES = Buffer.alloc(0);
 export class PageWriter {
   rowCount = 0;
   size = 0;
-  #bytes = Buffer.allocUnsafe(BYTES_AT_FIRST);
+  #bytes: Buffer = Buffer.allocUnsafe(BYTES_AT_FIRST);
 
   begin(): void {
     this.rowCount = 0;
@@ -72,8 +73,6 @@ export class PageWriter {
   #room(length: number): void {
     const end = this.size + length;
     if (end <= this.#bytes.length) return;
-    const larger = Buffer.allocUnsafe(Math.max(end, 2 * this.#bytes.length));
-    this.#bytes.copy(larger, 0, 0, this.size);
-    this.#bytes = larger;
+    this.#bytes = growBuffer(this.#bytes, this.size, end);
   }
 }

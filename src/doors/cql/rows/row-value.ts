@@ -17,6 +17,7 @@
 
 import { assert } from '../../../base/assert.ts';
 import { copyBytes } from '../../../base/copy-bytes.ts';
+import { growBuffer } from '../../../base/grow-buffer.ts';
 import type { Stamp } from './commands.ts';
 
 const ROW = 1;
@@ -158,7 +159,7 @@ export class RowEncoder {
   readonly #stamps: Stamp[] = [];
   readonly #ends: number[] = [];
   #times = 0;
-  #cells = Buffer.allocUnsafe(16 * 1024);
+  #cells: Buffer = Buffer.allocUnsafe(16 * 1024);
   #size = 0;
   #soonest_ms = 0;
   marker = -1;
@@ -233,9 +234,7 @@ export class RowEncoder {
   }
 
   #grow(size: number): void {
-    const larger = Buffer.allocUnsafe(Math.max(size, 2 * this.#cells.length));
-    this.#cells.copy(larger, 0, 0, this.#size);
-    this.#cells = larger;
+    this.#cells = growBuffer(this.#cells, this.#size, size);
   }
 }
 

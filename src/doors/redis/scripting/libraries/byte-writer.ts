@@ -1,6 +1,7 @@
 /** Bytes that are made one after the other, for what libraries encode. */
+import { growBuffer } from '../../../../base/grow-buffer.ts';
 export class ByteWriter {
-  #buffer = Buffer.allocUnsafe(256);
+  #buffer: Buffer = Buffer.allocUnsafe(256);
   length = 0;
 
   get buffer(): Buffer {
@@ -12,9 +13,7 @@ export class ByteWriter {
     const at = this.length;
     this.length += bytes;
     if (this.length > this.#buffer.length) {
-      const grown = Buffer.allocUnsafe(Math.max(this.length, this.#buffer.length * 2));
-      this.#buffer.copy(grown, 0, 0, at);
-      this.#buffer = grown;
+      this.#buffer = growBuffer(this.#buffer, at, this.length);
     }
     return at;
   }
