@@ -1,9 +1,15 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
 import { describe, expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { binaries, isAlive, needsPostgres, PATIENCE, systemUser, until, useServers } from './postgres.test-support.ts';
 import { PostgresServer } from './postgres-server.ts';
+
+/** As root in a container with Docker's default capabilities. */
+const NO_PTRACE = ['--bounding-set=-sys_ptrace', '--inh-caps=-sys_ptrace'];
+const canDropRights = systemUser !== null && spawnSync('setpriv', [...NO_PTRACE, 'true']).status === 0;
 
 describe.skipIf(binaries === null)(`fencing a real PostgreSQL server${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
@@ -31,6 +37,22 @@ describe.skipIf(binaries === null)(`fencing a real PostgreSQL server${needsPostg
     await server.fence();
     expect(pids.filter(isAlive)).toEqual([]);
     expect(server.state).toBe('stopped');
+  });
+
+  test.skipIf(!canDropRights)('a root that may not look into the processes of other users ends them, too', async () => {
+    const [server, other] = [await rig.primary('a'), await rig.primary('b')];
+    const pids = await busy(server);
+    const sql = "SELECT current_setting('data_directory'), current_setting('cluster_name')";
+    const [[dataFolder, clusterName] = []] = await server.query(sql);
+    const contents = `require('./processes.ts').endProcesses(${JSON.stringify({ dataFolder, clusterName })})`;
+    const outfile = join(rig.folder, 'fence.cjs');
+    const resolveDir = fileURLToPath(new URL('.', import.meta.url));
+    await build({ stdin: { contents, resolveDir }, bundle: true, platform: 'node', outfile });
+    // A stopped postmaster ends none of its children, and this process does nothing until the other one is done.
+    process.kill(server.pid, 'SIGSTOP');
+    expect(spawnSync('setpriv', [...NO_PTRACE, process.execPath, outfile]).status).toBe(0);
+    await expect.poll(() => pids.filter(isAlive), { timeout: 30_000 }).toEqual([]);
+    expect(await other.query('SELECT 1')).toEqual([['1']]);
   });
 
   test('a process that is stopped and cannot see a signal is killed', async () => {

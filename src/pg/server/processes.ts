@@ -1,11 +1,12 @@
 /**
  * The processes of one PostgreSQL server, whoever their parent is: a postmaster that was killed leaves children behind that go on for seconds
  * and can acknowledge a commit, so fencing means that none of them is left. They are told by their name and by their working
- * directory, which is the data folder. (macOS shows no working directories; there they are told by their title, which begins with
- * the cluster's name, and the postmaster by its command line.)
+ * directory, which is the data folder. Where that is hidden (on macOS, and from a root without CAP_SYS_PTRACE, as in Docker)
+ * they are told by their title, which begins with the cluster's name, and the postmaster by its command line.
  */
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { errnoOf } from '../../base/errors.ts';
 
 /** Which server: its data folder without symbolic links in it, and its `cluster_name`. */
 export interface ServerMark {
@@ -19,13 +20,13 @@ const QUIT_PATIENCE_MS = 200;
 const LOOK_INTERVAL_MS = 4;
 
 export async function processesOf(mark: ServerMark): Promise<number[]> {
-  return HAS_PROC ? listByFolder(mark.dataFolder) : listByTitle(mark);
+  return HAS_PROC ? listInProc(mark) : listByTitle(mark);
 }
 
 /** The titles of the server's processes ("postgres: folkmoot-1a2b: walreceiver streaming 0/3000060"); none on macOS. */
 export function titlesOf(mark: ServerMark): string[] {
   if (!HAS_PROC) return [];
-  return listByFolder(mark.dataFolder).map((pid) => textOf(`/proc/${pid}/cmdline`).replaceAll('\0', ' ').trim());
+  return listInProc(mark).map((pid) => textOf(`/proc/${pid}/cmdline`).replaceAll('\0', ' ').trim());
 }
 
 /**
@@ -52,7 +53,7 @@ async function endListed(mark: ServerMark, listed: readonly number[], patience_m
 
 /** Which of these processes are there still. Looks only at them: to list all processes of a large machine takes a while. */
 async function leftOf(mark: ServerMark, pids: readonly number[]): Promise<readonly number[]> {
-  if (HAS_PROC) return pids.filter((pid) => isOf(mark.dataFolder, String(pid)));
+  if (HAS_PROC) return pids.filter((pid) => isOf(mark, String(pid)));
   const all = await processesOf(mark);
   return pids.filter((pid) => all.includes(pid));
 }
@@ -71,34 +72,37 @@ function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
   }
 }
 
-/** A zombie has no working directory any more, so it is not listed: it does nothing. */
-function listByFolder(dataFolder: string): number[] {
+/** A zombie has no working directory or title any more, so it is not listed: it does nothing. */
+function listInProc(mark: ServerMark): number[] {
   const pids: number[] = [];
   for (const name of readdirSync('/proc')) {
     const first = name.charCodeAt(0);
     if (first < 0x31 || first > 0x39) continue;
-    if (isOf(dataFolder, name)) pids.push(Number(name));
+    if (isOf(mark, name)) pids.push(Number(name));
   }
   return pids;
 }
 
-function isOf(dataFolder: string, pid: string): boolean {
+function isOf(mark: ServerMark, pid: string): boolean {
   if (textOf(`/proc/${pid}/comm`) !== 'postgres\n') return false;
-  const folder = folderOf(pid);
-  return folder === dataFolder || folder === `${dataFolder} (deleted)`;
+  try {
+    const folder = readlinkSync(`/proc/${pid}/cwd`);
+    return folder === mark.dataFolder || folder === `${mark.dataFolder} (deleted)`;
+  } catch (error) {
+    // Only root runs a server as another user. What is hidden from anybody else is somebody else's.
+    return errnoOf(error) === 'EACCES' && process.getuid?.() === 0 && hasTitleOf(mark, pid);
+  }
 }
 
-function folderOf(pid: string): string {
-  try {
-    return readlinkSync(`/proc/${pid}/cwd`);
-  } catch {
-    return '';
-  }
+/** A child has the postmaster's command line until it sets its title. */
+function hasTitleOf({ dataFolder, clusterName }: ServerMark, pid: string): boolean {
+  const title = textOf(`/proc/${pid}/cmdline`);
+  return title.startsWith(`postgres: ${clusterName}:`) || title.includes(`\0-D\0${dataFolder}\0`);
 }
 
 function textOf(path: string): string {
   try {
-    return readFileSync(path, 'latin1');
+    return readFileSync(path, 'utf8');
   } catch {
     return '';
   }
