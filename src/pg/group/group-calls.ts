@@ -32,6 +32,8 @@ export type GroupCall =
   | { readonly type: 'checkpoint' }
   /** Before a switchover from the primary of that epoch to this node. Answered at once. */
   | { readonly type: 'prepare'; readonly epoch: number }
+  /** Before a major upgrade: `{ yes }` or `{ problem }`. Not a type of its own, since 0.1.0 fails on unknown ones. */
+  | { readonly type: 'prepare'; readonly epoch: 0; readonly version: number }
   /** Whether the primary takes a setting, with those that there are. Answer: `{ afterRestart }`, `{ problem }`, or nothing. */
   | { readonly type: 'try'; readonly name: string; readonly value: string | null }
   /** Its data is to be replaced by a copy of the primary's. Answer: `{ yes }` or `{ problem }`. */

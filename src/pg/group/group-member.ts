@@ -17,6 +17,7 @@ import type { GroupRequest } from './group-rules.ts';
 import { whyNotReplaced } from './last-copy.ts';
 import { copied, mayAnswerEmpty, nextStep, ruleOf, type ServerView, type Step } from './member.ts';
 import { MemberStateFile } from './member-state-file.ts';
+import { upgradeDue } from './upgrade.ts';
 
 export interface GroupMemberOptions {
   readonly clock: Clock;
@@ -72,6 +73,7 @@ export class GroupMember {
   #timeline = 0;
   #fork = 0n;
   #systemIdentifier = '';
+  #upgradeProblem = '';
   #rule = '';
   /** Of the primary that it was, once that was shut down in order. */
   #ended: { readonly epoch: number; readonly lastRecord: bigint } | null = null;
@@ -344,7 +346,11 @@ export class GroupMember {
     const followAs = (as: string) => (as === '' ? null : { applicationName: as, socketFolder });
     switch (step.do) {
       case 'tell':
-        this.#options.tell(step.request);
+        this.#options.tell(
+          step.request.type === 'promoted'
+            ? { ...step.request, version: server.majorVersion, upgradeProblem: this.#upgradeProblem }
+            : step.request,
+        );
         return;
       case 'demand':
         this.#options.demand(step.of, record.epoch);
@@ -368,6 +374,10 @@ export class GroupMember {
       case 'promote':
         return this.#reign(step.epoch, async () => {
           this.#timeline = (await server.promote()).timeline;
+          if (upgradeDue(record) !== 0) {
+            this.#upgradeProblem = await server.upgrade(upgradeDue(record));
+            this.#timeline = (await server.position()).timeline;
+          }
           this.#fork = await server.forkOf(this.#timeline);
         });
       case 'inaugurate':

@@ -5,6 +5,7 @@
 import type { NodeId } from '../../cluster/view.ts';
 import type { MemberReport } from './group-calls.ts';
 import { type GroupRecord, pledgesNeeded } from './group-record.ts';
+import { upgradeDue } from './upgrade.ts';
 
 export interface ServerPicture {
   readonly node: NodeId;
@@ -85,6 +86,9 @@ function stateOf({ record, isOff, isAlive, mayServe }: PictureInput): Pick<Group
       : { availability: 'switching', reason: 'another server is about to become primary' };
   }
   if (!hasServed) return { availability: 'starting', reason: `the group is ${phase}` };
+  if (phase !== 'recruiting' && upgradeDue(record) !== 0) {
+    return { availability: 'failing-over', reason: `the group is being upgraded to PostgreSQL ${upgradeDue(record)}` };
+  }
   if (phase !== 'recruiting') return { availability: 'failing-over', reason: `node ${primary} becomes primary` };
   const needed = pledgesNeeded(record);
   const { pledges } = record;

@@ -80,6 +80,12 @@ export interface GroupRecord {
   /** Settings of PostgreSQL that users have made, the same on all servers. */
   readonly settings: Readonly<Record<string, string>>;
   readonly overrides: readonly Override[];
+  /** The major version of PostgreSQL; older software does not record it. */
+  readonly version?: number;
+  /** The last major upgrade that was asked for (upgrade.ts), and why it failed if it did. */
+  readonly upgrade?: { readonly epoch: number; readonly version: number; readonly problem: string };
+  /** The system identifier of today's data, once an upgrade was asked for. */
+  readonly dataIdentifier?: string;
 }
 
 /** The most voters that a group is formed with. */

@@ -20,6 +20,7 @@ import {
   VOTERS_MAX,
   type Voter,
 } from './group-record.ts';
+import { beginUpgrade, type PromotedData, withData } from './upgrade.ts';
 
 export type GroupRequest =
   /** From the metadata group's leader, when it is clear which nodes have PostgreSQL. */
@@ -35,18 +36,18 @@ export type GroupRequest =
   | { readonly type: 'released'; readonly epoch: number; readonly node: NodeId }
   | ({ readonly type: 'pledge'; readonly epoch: number } & Pledge)
   /** From the chosen node: it takes writes, which nobody may send yet. `parent`: the epoch that its data was of. */
-  | {
+  | ({
       readonly type: 'promoted';
       readonly epoch: number;
       readonly node: NodeId;
       readonly timeline: number;
       readonly fork: string;
       readonly parent: number;
-      readonly systemIdentifier: string;
-    }
+    } & PromotedData)
   | { readonly type: 'open'; readonly epoch: number; readonly node: NodeId }
   /** From an operator or a node that stops: another primary, the best one for target 0. */
   | { readonly type: 'switchover'; readonly epoch: number; readonly target: NodeId }
+  | { readonly type: 'upgrade'; readonly epoch: number; readonly version: number }
   | { readonly type: 'set'; readonly name: string; readonly value: string | null }
   /** From an operator, who has been asked twice: goes on with those that have pledged. */
   | { readonly type: 'override'; readonly epoch: number };
@@ -60,6 +61,7 @@ export function changeGroup(
   if (request.type === 'form') return record ?? form(request.voters);
   if (record === null) return 'there is no group of PostgreSQL servers yet';
   if (request.type === 'set') return withSetting(record, request.name, request.value);
+  if (request.type === 'upgrade') return beginUpgrade(record, request.epoch, request.version);
   if (request.epoch !== record.epoch) return stale(record, request);
   switch (request.type) {
     case 'suspect':
@@ -189,13 +191,14 @@ function comparePledges({ target, deposed }: GroupRecord, a: Pledge, b: Pledge):
 }
 
 function promoted(record: GroupRecord, request: GroupRequest & { readonly type: 'promoted' }): GroupRecord {
-  const { node, epoch, timeline, fork, parent, systemIdentifier } = request;
+  const { node, epoch, timeline, fork, parent } = request;
   const isExpected = record.phase === 'promoting' || record.phase === 'forming';
   if (!isExpected || node !== record.primary) return record;
+  const next = withData(record, request);
   // Reigns that nobody's data comes from (promoted, and lost before anybody followed) are no part of the history.
-  const ancestors = record.chain.filter((reign) => reign.epoch <= parent);
+  const ancestors = next.chain.filter((reign) => reign.epoch <= parent);
   const chain = [...ancestors, { epoch, timeline, fork }].slice(-CHAIN_MAX);
-  return { ...record, phase: 'opening', lastRecord: '', chain, systemIdentifier };
+  return { ...next, phase: 'opening', lastRecord: '', chain };
 }
 
 function switchover(record: GroupRecord, target: NodeId): GroupRecord | string {

@@ -39,6 +39,7 @@ import { LogRetention } from './log-retention.ts';
 import { PrimaryLease } from './primary-lease.ts';
 import { joinWhenPrimary, StandbySocket } from './standby-socket.ts';
 import { Suspicion } from './suspicion.ts';
+import { upgradeObstacle } from './upgrade.ts';
 
 /** What the group needs of the cluster beside calls. */
 export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'> {
@@ -273,6 +274,18 @@ export class PostgresGroup {
     throw new FolkmootError('CONFLICT', answer?.problem ?? `node ${node} does not answer`, 'See folkmoot pg status.');
   }
 
+  /** Begins a major upgrade. Resolves with the epoch in which it is tried. */
+  async upgrade(version: number): Promise<number> {
+    const ask = (node: NodeId) => this.#ask(node, { type: 'prepare', epoch: 0, version });
+    const obstacle = await upgradeObstacle(this.#options.cluster.view().nodes, ask);
+    if (obstacle !== '') {
+      throw new FolkmootError('CONFLICT', obstacle, 'Every node must be up and have the programs of both versions.');
+    }
+    const epoch = this.record?.epoch ?? 0;
+    await this.#change({ type: 'upgrade', epoch, version });
+    return epoch + 1;
+  }
+
   async override(epoch: number): Promise<void> {
     await this.#change({ type: 'override', epoch });
   }
@@ -392,6 +405,10 @@ export class PostgresGroup {
         await this.#member?.checkpoint();
         return {};
       case 'prepare':
+        if ('version' in call) {
+          const problem = (await this.#local?.server.upgradeObstacle(call.version)) ?? '';
+          return problem === '' ? { yes: true } : { problem };
+        }
         this.#member?.prepare(call.epoch);
         return {};
       case 'try':

@@ -25,8 +25,8 @@ export interface BackupOptions {
   /** Where the contents of the source's tablespaces go, a folder each. */
   readonly tablespaces: string;
   readonly user: SystemUser | null;
-  /** Of our own programs: another one cannot use the copy. */
-  readonly majorVersion: number;
+  /** The major version of the programs that would be used for a copy of that version: another one cannot use it. */
+  readonly ownVersionFor: (source: number) => Promise<number>;
   readonly signal: AbortSignal;
   /** Hears about how many bytes there will be, and how many the disk has free, before the first one is written. */
   readonly onSize: (bytes: number, free: number) => Promise<void>;
@@ -49,7 +49,7 @@ export async function receiveBackup(options: BackupOptions): Promise<void> {
   try {
     const client = await WireClient.open(connect(), { user: 'postgres', replication: 'true', application_name: label });
     try {
-      checkVersion(client.majorVersion, options.majorVersion);
+      checkVersion(client.majorVersion, await options.ownVersionFor(client.majorVersion));
       signal.throwIfAborted();
       const log = await LogStream.open({ ...options, stream: connect() });
       try {

@@ -35,7 +35,7 @@ export class Configuration {
   readonly #user: SystemUser | null;
   readonly #context: SettingContext;
   /** The folder of PostgreSQL's libraries; null when it is not known. */
-  readonly #libraries: string | null;
+  #libraries: string | null;
   #conninfo = '';
   #synchronous = '';
 
@@ -90,6 +90,11 @@ export class Configuration {
   /** Of the program `pg_rewind`, which starts PostgreSQL for itself. */
   rewindArgument(): string {
     return `--config-file=${this.#path('postgresql.conf')}`;
+  }
+
+  /** The server runs with other programs from now on. */
+  async useLibrariesOf(binaries: Binaries): Promise<void> {
+    this.#libraries = await findLibraries(binaries);
   }
 
   async setFollow(follow: Follow | null): Promise<void> {

@@ -126,6 +126,15 @@ export interface LocalServer {
   position(): Promise<Position>;
   /** Resolves when it takes writes, with the new timeline. */
   promote(): Promise<Position>;
+  /** Of the programs that it runs with. */
+  readonly majorVersion: number;
+  /** Why it cannot be upgraded to that major version; '' when it can. */
+  upgradeObstacle(version: number): Promise<string>;
+  /**
+   * Of a primary that serves nobody. Resolves when it is primary again: of the new version with '', or of the old one with
+   * the reason.
+   */
+  upgrade(version: number): Promise<string>;
   /** Where that timeline forked off its parent. Throws NOT_FOUND when this server does not know it. */
   forkOf(timeline: number): Promise<bigint>;
   /** The timelines before that one, oldest first, each with where it was left. Empty for the first timeline. */

@@ -36,6 +36,7 @@ import {
   syncTree,
 } from './folders.ts';
 import { Guardian } from './guardian.ts';
+import { InstalledVersions } from './installed-versions.ts';
 import {
   type Ancestor,
   type Follow,
@@ -47,6 +48,7 @@ import {
   type Row,
   type ServerState,
 } from './local-server.ts';
+import { LEFT_BEHIND, upgradeData } from './major-upgrade.ts';
 import { Operations, untilSome } from './operations.ts';
 import { Postmaster, pidFileOf } from './postmaster.ts';
 import { endProcesses, type ServerMark, titlesOf } from './processes.ts';
@@ -86,6 +88,8 @@ export interface PostgresServerOptions {
   /** Of this server alone; made when it is not there. */
   readonly folder: string;
   readonly binaries: Binaries;
+  /** The option --postgres-bin, for the programs of other major versions. */
+  readonly binaryFolders?: string | undefined;
   /** As whom it runs; null when this process is not root. */
   readonly user: SystemUser | null;
   readonly logger: Logger;
@@ -99,7 +103,9 @@ interface Running {
 
 export class PostgresServer implements LocalServer {
   readonly #folders: ServerFolders;
-  readonly #binaries: Binaries;
+  readonly #versions: InstalledVersions;
+  /** Those that fit the data. */
+  #binaries: Binaries;
   readonly #user: SystemUser | null;
   readonly #logger: Logger;
   readonly #mark: ServerMark;
@@ -136,6 +142,7 @@ export class PostgresServer implements LocalServer {
     state: ServerState,
   ) {
     this.#binaries = options.binaries;
+    this.#versions = new InstalledVersions(options.binaries, { folder: options.binaryFolders, user: options.user });
     this.#user = options.user;
     this.#logger = options.logger;
     this.#folders = folders;
@@ -146,6 +153,10 @@ export class PostgresServer implements LocalServer {
 
   get state(): ServerState {
     return this.#state;
+  }
+
+  get majorVersion(): number {
+    return this.#binaries.majorVersion;
   }
 
   get failure(): string {
@@ -207,7 +218,7 @@ export class PostgresServer implements LocalServer {
         folder: this.#folders.part,
         tablespaces,
         user: this.#user,
-        majorVersion: this.#binaries.majorVersion,
+        ownVersionFor: async (source) => ((await this.#versions.find(source)) ?? this.#binaries).majorVersion,
         signal,
         onProgress,
         onSize: async (bytes, free) => {
@@ -328,6 +339,28 @@ export class PostgresServer implements LocalServer {
       sessions.endReplication();
       this.#become('primary');
       return primaryPosition(sessions);
+    });
+  }
+
+  upgradeObstacle(version: number): Promise<string> {
+    return this.#versions.upgradeObstacle(this.#folders.data, version);
+  }
+
+  upgrade(version: number): Promise<string> {
+    return this.#operations.run(async (signal) => {
+      const { sessions } = this.#mustRunAs('primary');
+      const to = await this.#versions.find(version);
+      if (to === null) return `PostgreSQL ${version} was not found`;
+      const leftBehind = (await sessions.once(LEFT_BEHIND))[0]?.[0] ?? '';
+      await this.#shutDown();
+      const place = { folders: this.#folders, clusterName: this.#mark.clusterName, user: this.#user };
+      const problem = await upgradeData({ ...place, from: this.#binaries, to, leftBehind, signal }).then(
+        () => '',
+        (error: Error) => error.message,
+      );
+      await (problem === '' ? replaceData(this.#folders) : rm(this.#folders.part, { recursive: true, force: true }));
+      await this.#start('primary', signal);
+      return problem;
     });
   }
 
@@ -519,6 +552,9 @@ export class PostgresServer implements LocalServer {
 
   async #launch(as: 'standby' | 'primary', signal: AbortSignal, isAlone: boolean): Promise<Running> {
     await endProcesses(this.#mark);
+    const binaries = (await this.#versions.forData(this.#folders.data)) ?? this.#binaries;
+    if (binaries !== this.#binaries) await this.#configuration.useLibrariesOf(binaries);
+    this.#binaries = binaries;
     // Its number may belong to another process by now, and PostgreSQL would not start.
     await rm(pidFileOf(this.#folders), { force: true });
     // Temporary folders are cleaned by systems, and `remove` does it too.
