@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
+import { build } from 'rolldown';
 import { describe, expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { binaries, isAlive, needsPostgres, PATIENCE, systemUser, until, useServers } from './postgres.test-support.ts';
@@ -44,13 +44,13 @@ describe.skipIf(binaries === null)(`fencing a real PostgreSQL server${needsPostg
     const pids = await busy(server);
     const sql = "SELECT current_setting('data_directory'), current_setting('cluster_name')";
     const [[dataFolder, clusterName] = []] = await server.query(sql);
-    const contents = `require('./processes.ts').endProcesses(${JSON.stringify({ dataFolder, clusterName })})`;
-    const outfile = join(rig.folder, 'fence.cjs');
-    const resolveDir = fileURLToPath(new URL('.', import.meta.url));
-    await build({ stdin: { contents, resolveDir }, bundle: true, platform: 'node', outfile });
+    const input = fileURLToPath(new URL('processes.ts', import.meta.url));
+    const file = join(rig.folder, 'processes.cjs');
+    await build({ input, platform: 'node', output: { file, format: 'cjs' } });
+    const script = `require(${JSON.stringify(file)}).endProcesses(${JSON.stringify({ dataFolder, clusterName })})`;
     // A stopped postmaster ends none of its children, and this process does nothing until the other one is done.
     process.kill(server.pid, 'SIGSTOP');
-    expect(spawnSync('setpriv', [...NO_PTRACE, process.execPath, outfile]).status).toBe(0);
+    expect(spawnSync('setpriv', [...NO_PTRACE, process.execPath, '-e', script]).status).toBe(0);
     await expect.poll(() => pids.filter(isAlive), { timeout: 30_000 }).toEqual([]);
     expect(await other.query('SELECT 1')).toEqual([['1']]);
   });
