@@ -30,6 +30,13 @@ export const removeCommand: Command = {
       }
       if (performance.now() > end_ms) {
         const left = now.tablets.filter(({ replicas }) => replicas.includes(node.id)).length;
+        if (left === 0 && now.postgres?.servers.some((server) => server.node === node.id)) {
+          throw new FolkmootError(
+            'TIMED_OUT',
+            `${node.name} is still being removed: the PostgreSQL group still counts on it`,
+            'It goes on by itself; folkmoot pg status shows what the servers are doing.',
+          );
+        }
         throw new FolkmootError(
           'TIMED_OUT',
           `${node.name} is still being removed: ${left} tablets still count on it`,

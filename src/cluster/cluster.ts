@@ -160,7 +160,9 @@ export class Cluster implements Router {
     this.access = new AccessControl({ catalog: this.#catalog, clock: this.clock, logger });
     const hasUsers = (): boolean =>
       keepsPeopleOut({ authentication: this.access.isRequired, roles: this.access.roles.values() });
-    this.#metadataController = new MetadataController(this.#metadata, logger);
+    this.#metadataController = new MetadataController(this.#metadata, logger, (transaction, node) =>
+      this.#administration.isNeeded(transaction, node),
+    );
     this.#localReplicas = new LocalReplicas(logger, options.failed);
     this.#administration = new Administration({
       clock,

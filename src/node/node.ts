@@ -25,9 +25,9 @@ import { ProvingNetwork } from '../cluster/transport/proving-network.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { PostgresDoor } from '../doors/postgres/door.ts';
-import { GROUP_KEY, GROUP_SECTION, type GroupRecord } from '../pg/group/group-record.ts';
+import { GROUP_SECTION } from '../pg/group/group-record.ts';
 import { type LocalOptions, PostgresGroup } from '../pg/group/postgres-group.ts';
-import { refuseRemoval } from '../pg/group/removal.ts';
+import { groupRemovalGuard } from '../pg/group/removal.ts';
 import { Wal } from '../storage/wal.ts';
 import { adminUsers } from './admin-users.ts';
 import { clusterStatus } from './cluster-status-of.ts';
@@ -160,9 +160,7 @@ export class Node implements NodeApi, AdminSource {
     this.#doors = doors;
     this.#postgres = gateway;
     this.#group.gateway = this.#postgres;
-    this.#cluster.administration.guardRemoval(GROUP_SECTION, (records, node, stays) =>
-      refuseRemoval((records.get(GROUP_KEY) as GroupRecord | undefined) ?? null, node, stays),
-    );
+    this.#cluster.administration.guardRemoval(GROUP_SECTION, groupRemovalGuard);
     this.#admin = new AdminServer({
       host: options.host,
       port: options.ports.admin,

@@ -10,7 +10,6 @@ import { membersOf } from '../../tablet/conf-state-codec.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { type CatalogRecords, TransactionRecords } from '../catalog/catalog-store.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
 import {
   addedReplica,
@@ -57,6 +56,7 @@ import {
 } from './cluster-messages.ts';
 import type { Identity } from './identity.ts';
 import { samePorts } from './node-ports.ts';
+import { type RemovalGuard, RemovalGuards } from './removal-guards.ts';
 
 const GUEST_TIMEOUT_MS = 2_000;
 const RETRY_MS = 50;
@@ -67,16 +67,6 @@ const strangerTo = (member: string): string =>
   `the nodes of this cluster know a secret, and this one does not: copy the file peer-secret from the data folder of ${member} into this node's; it is taken over within seconds`;
 
 const GUEST_REQUESTS: ReadonlySet<ClusterRequest['type']> = new Set(['hello', 'join', 'rebuildNode']);
-
-/**
- * What a section of the catalog says to the removal of a node, on the leader of the metadata group: throws to refuse. `stays`: whether a node
- * is alive and not to be removed, too.
- */
-export type RemovalGuard = (
-  records: Pick<CatalogRecords, 'get'>,
-  node: NodeId,
-  stays: (node: NodeId) => boolean,
-) => void;
 
 type OperatorRequest = ReplicaRequest | TransferRequest | RemoveNodeRequest;
 type MetadataRequest = Exclude<ClusterRequest, HelloRequest | TransferRequest>;
@@ -103,7 +93,7 @@ export interface AdministrationOptions {
 export class Administration {
   readonly #options: AdministrationOptions;
   #confirming = new Set<TabletId>();
-  readonly #removalGuards = new Map<string, RemovalGuard>();
+  readonly #removalGuards = new RemovalGuards();
   #moving = false;
 
   constructor(options: AdministrationOptions) {
@@ -117,7 +107,12 @@ export class Administration {
 
   /** Has a section of the catalog asked before a node is removed. */
   guardRemoval(section: string, guard: RemovalGuard): void {
-    this.#removalGuards.set(section, guard);
+    this.#removalGuards.add(section, guard);
+  }
+
+  /** Whether a section of the catalog still depends on a node that is being removed. */
+  isNeeded(transaction: Transaction, node: NodeId): boolean {
+    return this.#removalGuards.needs(transaction, node);
   }
 
   /** A process that is not a member asks. */
@@ -269,7 +264,7 @@ export class Administration {
         await metadata.write((transaction, state) => {
           if (request.isForced !== true) this.#askGuards(transaction, state, request.node);
           const voters = (host()?.get(METADATA_TABLET)?.confState.voters ?? []).map(nodeOf);
-          beginRemoval(transaction, state, request.node, isAlive, voters);
+          beginRemoval(transaction, state, request.node, isAlive, voters, request.isForced);
         });
         logger.info({ member: request.node }, 'a node is being removed');
         return reply({});
@@ -281,13 +276,7 @@ export class Administration {
   #askGuards(transaction: Transaction, { nodes }: Metadata, node: NodeId): void {
     const isMember = (other: NodeId): boolean => nodes.has(other) && nodes.get(other)?.leaving !== true;
     if (!isMember(node)) return;
-    for (const [section, guard] of this.#removalGuards) {
-      guard(
-        new TransactionRecords(transaction, section),
-        node,
-        (other) => isMember(other) && this.#options.isAlive(other),
-      );
-    }
+    this.#removalGuards.check(transaction, node, { stays: isMember, isAlive: this.#options.isAlive });
   }
 
   async #rebuildNode(request: RebuildNodeRequest): Promise<ClusterReply> {

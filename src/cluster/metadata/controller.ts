@@ -5,21 +5,27 @@
  */
 import type { Logger } from '../../base/log.ts';
 import { type ConfChange, ConfChangeType, type ReplicaId, Role } from '../../raft/types.ts';
+import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { NodeId } from '../view.ts';
 import type { MetadataGroup } from './group.ts';
 import { finishRemoval, leavingNode, metadataReplica, replaceLost } from './membership-changes.ts';
-import { type Metadata, putCluster, putTablet } from './metadata.ts';
+import { type Metadata, type NodeRecord, putCluster, putTablet } from './metadata.ts';
 import { metadataVoters, placeTablet, slotsOf } from './placement.ts';
 import { hasAnswered, isCaughtUp, isMajorityAtHand } from './replica-progress.ts';
+
+/** Whether a section of the catalog still depends on a node that is being removed. */
+type IsNeeded = (transaction: Transaction, node: NodeId) => boolean;
 
 export class MetadataController {
   readonly #metadata: MetadataGroup;
   readonly #log: Logger;
+  readonly #isNeeded: IsNeeded;
   #busy = false;
 
-  constructor(metadata: MetadataGroup, logger: Logger) {
+  constructor(metadata: MetadataGroup, logger: Logger, isNeeded: IsNeeded = () => false) {
+    this.#isNeeded = isNeeded;
     this.#metadata = metadata;
     this.#log = logger;
   }
@@ -68,14 +74,17 @@ export class MetadataController {
 
   /** Gives new replicas in place of lost ones, and lets go of nodes that have nothing any more and that no group needs. */
   #manageNodes(group: Tablet, state: Metadata, alive: (node: NodeId) => boolean): void {
-    const votes = (node: NodeId): boolean => votesIn(group, node);
-    if (replaceLost(state, alive) === null && leavingNode(state, votes) === undefined) return;
+    let mayLeave = false;
+    group.readLocal((transaction) => {
+      mayLeave = this.#leaver(group, transaction, state) !== undefined;
+    });
+    if (replaceLost(state, alive) === null && !mayLeave) return;
     this.#busy = true;
     this.#metadata
       .write((transaction, newest) => {
         const replaced = replaceLost(newest, alive);
         if (replaced !== null) putTablet(transaction, replaced);
-        const left = leavingNode(newest, votes);
+        const left = this.#leaver(group, transaction, newest);
         if (left !== undefined) finishRemoval(transaction, left);
         return left;
       })
@@ -88,6 +97,12 @@ export class MetadataController {
       .finally(() => {
         this.#busy = false;
       });
+  }
+
+  #leaver(group: Tablet, transaction: Transaction, state: Metadata): NodeRecord | undefined {
+    const isHeld = (node: NodeId): boolean =>
+      state.nodes.get(node)?.isForcedOut !== true && this.#isNeeded(transaction, node);
+    return leavingNode(state, (node) => votesIn(group, node) || isHeld(node));
   }
 
   /**

@@ -178,17 +178,21 @@ export function beginRemoval(
   node: NodeId,
   alive: (node: NodeId) => boolean,
   voters: readonly NodeId[],
+  isForced = false,
 ): void {
   const record = state.nodes.get(node);
   if (record === undefined) {
     const text = state.removed.has(node) ? `node ${node} has been removed already` : `there is no node ${node}`;
     throw new FolkmootError('NOT_FOUND', text, 'See folkmoot status.');
   }
-  if (record.leaving === true) return;
+  const leaving = { ...record, leaving: true, ...(isForced ? { isForcedOut: true } : {}) };
+  if (record.leaving === true) {
+    if (isForced) putNode(transaction, leaving);
+    return;
+  }
   if (state.nodes.size === 1) {
     throw new FolkmootError('CONFLICT', `node ${node} is the only one of the cluster`, 'Let another node join first.');
   }
-  const leaving = { ...record, leaving: true };
   const tablets = new Map(state.tablets);
   const nodes = new Map(state.nodes).set(node, leaving);
   const changes: TabletRecord[] = [];
@@ -244,11 +248,11 @@ function moved(record: TabletRecord, node: NodeId, heir: NodeId | undefined): Ta
   return withReplica(without, heir, position < 0 ? undefined : position);
 }
 
-/** A node that is to leave, has no part in any tablet any more and no vote in the metadata group. */
-export function leavingNode(state: Metadata, votes: (node: NodeId) => boolean): NodeRecord | undefined {
+/** A node that is to leave, has no part in any tablet any more and is not needed otherwise. */
+export function leavingNode(state: Metadata, isNeeded: (node: NodeId) => boolean): NodeRecord | undefined {
   const tablets = [...state.tablets.values()];
   for (const record of state.nodes.values()) {
-    const isFree = record.leaving === true && !votes(record.id);
+    const isFree = record.leaving === true && !isNeeded(record.id);
     if (isFree && !tablets.some((tablet) => isMember(tablet, record.id))) return record;
   }
   return undefined;

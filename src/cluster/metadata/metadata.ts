@@ -52,6 +52,8 @@ export interface NodeRecord {
   readonly rebuildEpoch?: number;
   /** The node is to be removed: its replicas are being moved. */
   readonly leaving?: boolean;
+  /** Its removal does not wait for sections of the catalog that depend on it. */
+  readonly isForcedOut?: boolean;
 }
 
 /** What is kept of a node that was removed, so that it is told so and its id is never given out again. */

@@ -3,8 +3,19 @@
  * of one that leaves stays empty, so too many of them must not go.
  */
 import { FolkmootError } from '../../base/errors.ts';
+import type { RemovalGuard } from '../../cluster/membership/removal-guards.ts';
 import type { NodeId } from '../../cluster/view.ts';
-import { type GroupRecord, pledgesNeeded } from './group-record.ts';
+import { GROUP_KEY, type GroupRecord, pledgesNeeded } from './group-record.ts';
+
+export const groupRemovalGuard: RemovalGuard = {
+  check: (records, node, { stays, isAlive }) =>
+    refuseRemoval(
+      (records.get(GROUP_KEY) as GroupRecord | undefined) ?? null,
+      node,
+      (other) => stays(other) && isAlive(other),
+    ),
+  needs: () => false,
+};
 
 /** Throws when too few servers would be left without `node`. `stays`: whether a node is alive and not to be removed, too. */
 export function refuseRemoval(record: GroupRecord | null, node: NodeId, stays: (node: NodeId) => boolean): void {

@@ -1,0 +1,39 @@
+/** The say that sections of the catalog have in the removal of a node. They are asked on the metadata leader. */
+import type { Transaction } from '../../tablet/operation.ts';
+import { type CatalogRecords, TransactionRecords } from '../catalog/catalog-store.ts';
+import type { NodeId } from '../view.ts';
+
+type Records = Pick<CatalogRecords, 'get'>;
+
+export interface NodeStanding {
+  /** The node belongs to the cluster and is not being removed. */
+  readonly stays: (node: NodeId) => boolean;
+  readonly isAlive: (node: NodeId) => boolean;
+}
+
+export interface RemovalGuard {
+  /** Before a removal begins. Throws to refuse it. */
+  check(records: Records, node: NodeId, standing: NodeStanding): void;
+  /** A node that is being removed stays in the cluster as long as this is true. */
+  needs(records: Records, node: NodeId): boolean;
+}
+
+export class RemovalGuards {
+  readonly #guards = new Map<string, RemovalGuard>();
+
+  add(section: string, guard: RemovalGuard): void {
+    this.#guards.set(section, guard);
+  }
+
+  check(transaction: Transaction, node: NodeId, standing: NodeStanding): void {
+    for (const [section, guard] of this.#guards) {
+      guard.check(new TransactionRecords(transaction, section), node, standing);
+    }
+  }
+
+  needs(transaction: Transaction, node: NodeId): boolean {
+    return [...this.#guards].some(([section, guard]) =>
+      guard.needs(new TransactionRecords(transaction, section), node),
+    );
+  }
+}
