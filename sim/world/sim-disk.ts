@@ -1,7 +1,8 @@
 /**
  * The disk of a simulated machine. What a call does to the platter happens at one moment of simulated time, whatever has become of
  * the process by then; its answer goes to the process when that runs. A crash leaves each 512-byte sector of a write under way
- * as it was, as it should be, or (without power) garbled, and each other call done or not done.
+ * as it was, as it should be, or (without power) garbled, and each other call done or not done. The kernel writes whole blocks, so
+ * the other sectors of a write's first block may be garbled, too.
  */
 import type { Disk, DiskFile } from '../../src/base/disk.ts';
 import type { Prng } from '../../src/base/prng.ts';
@@ -13,6 +14,7 @@ export interface DiskShape {
   /** What a durable write takes: from, and up to so much more. */
   readonly sync_ms: number;
   readonly syncJitter_ms: number;
+  readonly block_bytes: number;
 }
 
 /** Told what has become durable, for oracles. */
@@ -49,6 +51,8 @@ export class SimDisk {
   readonly #prng: Prng;
   readonly #shape: DiskShape;
   #pending = new Set<PendingCall>();
+  /** A write that has failed can be read all the same, from the cache. This takes it away again. */
+  #dropCache: (() => void) | null = null;
 
   constructor(scheduler: Scheduler, prng: Prng, shape: DiskShape) {
     this.#scheduler = scheduler;
@@ -89,6 +93,7 @@ export class SimDisk {
 
   /** The process that uses the disk is gone; without `power` what it was writing may be garbled. */
   crash(power: boolean): void {
+    if (power) this.#dropCache?.();
     const pending = this.#pending;
     this.#pending = new Set();
     for (const call of pending) {
@@ -121,13 +126,15 @@ export class SimDisk {
     if (file.writing !== null) throw new Error('two durable writes at once on one file');
     if (position + data.length > file.data.length) throw new Error('a durable write beyond the end of the file');
     this.onChange?.();
+    this.#dropCache?.();
     const copy = Buffer.from(data);
     const event = this.#scheduler.plan(this.#latency_ms(), EventKind.disk, null, () => {
       file.writing = null;
-      if (this.failWrites > 0) {
+      // A process that is killed before it hears of the failure cannot erase what the cache keeps (docs/evidence.md).
+      if (this.failWrites > 0 && !lane.frozen) {
         this.failWrites -= 1;
         this.failed = true;
-        this.#tear(path, file, position, copy, false);
+        this.#cacheOnly(file, position, copy);
         this.#scheduler.enter(EventKind.disk, lane, () => done(failure('EIO')));
         return;
       }
@@ -137,6 +144,15 @@ export class SimDisk {
       this.#scheduler.enter(EventKind.disk, lane, () => done(null));
     });
     file.writing = { position, data: copy, event };
+  }
+
+  #cacheOnly(file: SimFile, position: number, data: Buffer): void {
+    const before = Buffer.from(file.data.subarray(position, position + data.length));
+    data.copy(file.data, position);
+    this.#dropCache = () => {
+      this.#dropCache = null;
+      before.copy(file.data, position);
+    };
   }
 
   #tear(path: string, file: SimFile, position: number, data: Buffer, power: boolean): void {
@@ -151,6 +167,9 @@ export class SimDisk {
       else if (power && manner !== 1 && prng.chance(0.1)) {
         for (let i = 0; i < part.length; i += 1) file.data[position + at + i] = prng.below(256);
       }
+    }
+    for (let at = position - (position % this.#shape.block_bytes); power && at < position; at += SECTOR_BYTES) {
+      if (prng.chance(0.3)) file.data.fill(prng.below(256), at, at + SECTOR_BYTES);
     }
     this.observer?.torn(path, position, data.length, file.data);
   }

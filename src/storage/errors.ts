@@ -109,3 +109,8 @@ export function isDiskFull(error: unknown): boolean {
   const code = (error as { code?: unknown } | null)?.code;
   return code === 'ENOSPC' || code === 'EDQUOT';
 }
+
+/** Log and store wait for room, and say this only to a node that stops: its next start does what was left undone. */
+export function gaveUpWaitingForRoom(error: unknown): boolean {
+  return error instanceof WalFullError || error instanceof StoreFullError;
+}

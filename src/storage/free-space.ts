@@ -14,12 +14,16 @@ export interface FreeSpace {
   readonly copiesOnWrite: boolean;
 }
 
+const UNKNOWN: FreeSpace = { bytes: Number.POSITIVE_INFINITY, copiesOnWrite: false };
+
 export async function freeSpace(folder: string): Promise<FreeSpace> {
   try {
-    const { bavail, bsize, type } = await statfs(folder);
+    const { bavail, blocks, bsize, type } = await statfs(folder);
+    // ramfs, tmpfs without a limit and many FUSE file systems count no blocks at all.
+    if (blocks === 0) return UNKNOWN;
     return { bytes: Math.max(0, bavail * bsize - SPACE_LEFT_BYTES), copiesOnWrite: COPYING.has(type >>> 0) };
   } catch {
-    return { bytes: Number.POSITIVE_INFINITY, copiesOnWrite: false };
+    return UNKNOWN;
   }
 }
 

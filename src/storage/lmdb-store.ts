@@ -49,6 +49,7 @@ const MAP_BYTES = 1024 ** 4;
 /** Kernels for small ARM machines give a process 256 or 512 GiB of addresses, and a limit may give less. */
 const MAP_BYTES_MIN = 64 * 1024 ** 3;
 const ENOMEM = 12;
+const EIO = 5;
 /** No key is below it. */
 const LOWEST_KEY: ByteKey = '\0';
 const CRC_BYTES = 4;
@@ -175,7 +176,8 @@ export class LmdbStore implements OrderedStore {
         throw error;
       }
     } catch (error) {
-      throw new StoreOpenError(`${options.path}/${FILE_NAME}`, isLmdbDamage(error) ? asDamage(error) : error);
+      const isDamage = isLmdbDamage(error) || isUnreadable(error);
+      throw new StoreOpenError(`${options.path}/${FILE_NAME}`, isDamage ? asDamage(error) : error);
     }
   }
 
@@ -302,7 +304,7 @@ export class LmdbStore implements OrderedStore {
     }
   }
 
-  /** One transaction; resolves when it is visible. */
+  /** One transaction; lmdb-js resolves it when it is visible and synced. */
   async #transaction(changes: readonly StoreChange[]): Promise<void> {
     let size = 0;
     for (const { key, source, from, to } of changes) {
@@ -461,6 +463,12 @@ function pack(block: Buffer, start: number, key: ByteKey, source: Uint8Array, fr
 /** LMDB's own words for a file that is not what it wrote. */
 function isLmdbDamage(error: unknown): boolean {
   return /MDB_(CORRUPTED|PAGE_NOTFOUND|INVALID|BAD_TXN|PANIC)/.test(messageOf(error));
+}
+
+/** A bad sector gives an error, not wrong bytes. Node.js names it, lmdb-js gives its number. */
+function isUnreadable(error: unknown): boolean {
+  const { code } = error as { code?: unknown };
+  return code === 'EIO' || code === EIO;
 }
 
 function asDamage(error: unknown): DamagedError {

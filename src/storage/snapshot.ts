@@ -40,7 +40,7 @@ export interface SnapshotTotals {
 export interface SnapshotChunk {
   /** From 0, without gaps. */
   readonly number: number;
-  /** The sender's applied index when the chunk was read. */
+  /** The newest entry whose writes the chunk may show. */
   readonly appliedIndex: number;
   readonly entries: readonly (readonly [ByteKey, Buffer])[];
   /** Null but for the last chunk. */
@@ -99,7 +99,8 @@ export class SnapshotReader {
     };
   }
 
-  next(): Buffer {
+  /** `consistentIndex`: the state may show entries up to this one, although they have not been applied to it yet. */
+  next(consistentIndex = 0): Buffer {
     assert(!this.#done, 'no chunk comes after the last one');
     const entries: (readonly [ByteKey, Buffer])[] = [];
     let bytes = 0;
@@ -124,7 +125,9 @@ export class SnapshotReader {
     this.#entries += entries.length;
     this.#bytes += bytes;
     const totals = this.#done ? { entries: this.#entries, bytes: this.#bytes } : null;
-    const chunk = encodeSnapshotChunk(this.#chunks, this.#overlay.appliedIndex, entries, totals);
+    assert(this.#overlay.appliedIndex >= this.startIndex, 'a state does not go back while it is read');
+    const newestIndex = Math.max(this.#overlay.appliedIndex, consistentIndex);
+    const chunk = encodeSnapshotChunk(this.#chunks, newestIndex, entries, totals);
     this.#chunks += 1;
     return chunk;
   }

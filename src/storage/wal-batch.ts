@@ -9,16 +9,24 @@ import { assert } from '../base/assert.ts';
 import { INSERTION_BYTES_MIN, type Insertion, piecesOf } from '../base/insertions.ts';
 import {
   BATCH_HEADER_BYTES,
+  BLOCK_BYTES,
+  FILLER_GROUP,
   padded,
   putBatchHeader,
   putUint53,
   RECORD_HEADER_BYTES,
+  RecordKind,
   SECTOR_BYTES,
 } from './wal-format.ts';
 
 const INITIAL_BYTES = 256 * 1024;
 /** A larger buffer is given back after its batch. */
 const KEPT_BYTES = 4 * 1024 * 1024;
+/** By the number of sectors, less one: data that makes a record of just so many. */
+const FILLERS = Array.from(
+  { length: BLOCK_BYTES / SECTOR_BYTES },
+  (_, i) => new Uint8Array((i + 1) * SECTOR_BYTES - RECORD_HEADER_BYTES),
+);
 
 export class WalBatch {
   records = 0;
@@ -67,6 +75,15 @@ export class WalBatch {
     } else buffer.set(data, dataAt);
     this.#end = end;
     this.records += 1;
+  }
+
+  /** Makes the batch, which is to be written at `position`, end where a block ends. */
+  fillBlock(position: number, blockBytes: number): void {
+    const used = (position + this.paddedBytes) % blockBytes;
+    if (used === 0) return;
+    const filler = FILLERS[(blockBytes - used) / SECTOR_BYTES - 1];
+    assert(filler !== undefined, 'batches and blocks are whole sectors');
+    this.add(RecordKind.removeGroup, 0, FILLER_GROUP, 0, 0, filler);
   }
 
   /** Writes the header; `crc` is the batch's then. */

@@ -23,8 +23,9 @@
  * The checkpoint repeats, for every group, its last hard state, log base and released index as they are after the
  * segment's first batch. It counts only when it belongs to the oldest segment, where nothing older says them.
  *
- * Batches begin on 512 bytes so that no sector that holds durable bytes is written again: a write that is cut off by a
- * loss of power may leave its own sectors in any state, but not those of the batch before.
+ * A write that is cut off by a loss of power may leave its own blocks in any state, so no block that holds durable bytes is
+ * written again. The kernel writes whole blocks of the file system, not sectors: a batch is filled up to the end of its block
+ * by a record that removes `FILLER_GROUP`, which means nothing to a reader of any version.
  *
  * Version log: 1 = first.
  */
@@ -36,6 +37,9 @@ import { StorageVersionError } from './errors.ts';
 
 export const SEGMENT_VERSION = 1;
 export const SECTOR_BYTES = 512;
+export const BLOCK_BYTES = 4_096;
+/** No tablet has this number. */
+export const FILLER_GROUP = 0xffff_ffff;
 export const SEGMENT_HEADER_BYTES = 64;
 export const SECOND_HEADER_AT = 4_096;
 export const CHECKPOINT_AT = 8_192;

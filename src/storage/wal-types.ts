@@ -13,6 +13,8 @@ export interface WalOptions {
   readonly prng: Prng;
   /** Size of a segment; a batch that does not fit gets a larger one of its own. */
   readonly segmentBytes?: number;
+  /** The least that the disk writes at once; a divisor of `BLOCK_BYTES`, which is the default. */
+  readonly blockBytes?: number;
   /** Segments that are kept for use again; more are removed. */
   readonly spareSegmentsMax?: number;
 }

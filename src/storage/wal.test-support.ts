@@ -4,6 +4,7 @@ import { Prng } from '../base/prng.ts';
 import type { Entry } from '../raft/types.ts';
 import type { MemoryDisk } from './memory-disk.test-support.ts';
 import { Wal, type WalRecovery } from './wal.ts';
+import { SECTOR_BYTES } from './wal-format.ts';
 
 export const FOLDER = '/data/wal';
 export const SMALL_SEGMENT = 64 * 1024;
@@ -16,13 +17,19 @@ export interface OpenedWal {
   durable(): Promise<void>;
 }
 
-export async function openWal(disk: MemoryDisk, seed = 1, segmentBytes = SMALL_SEGMENT): Promise<OpenedWal> {
+export async function openWal(
+  disk: MemoryDisk,
+  seed = 1,
+  segmentBytes = SMALL_SEGMENT,
+  blockBytes = SECTOR_BYTES,
+): Promise<OpenedWal> {
   const { wal, recovery } = await Wal.open({
     disk,
     folder: FOLDER,
     logger: silentLogger,
     prng: new Prng(seed),
     segmentBytes,
+    blockBytes,
   });
   const errors: Error[] = [];
   let waiting: { number: number; resolve: () => void }[] = [];

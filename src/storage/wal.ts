@@ -19,7 +19,15 @@ import type { Prng } from '../base/prng.ts';
 import type { Entry, HardState, LogIndex, Term } from '../raft/types.ts';
 import { isDiskFull, WalFullError, WalWriteError } from './errors.ts';
 import { WalBatch } from './wal-batch.ts';
-import { CHECKPOINT_AT, padded, putSegmentHeader, putUint53, RecordKind, segmentName } from './wal-format.ts';
+import {
+  BLOCK_BYTES,
+  CHECKPOINT_AT,
+  padded,
+  putSegmentHeader,
+  putUint53,
+  RecordKind,
+  segmentName,
+} from './wal-format.ts';
 import { type GroupState, WalGroupTable } from './wal-group-table.ts';
 import { recoverLog } from './wal-recovery.ts';
 import { WalSegment, WalSegments } from './wal-segments.ts';
@@ -41,6 +49,10 @@ export class Wal {
   onDurable: (batch: number) => void = () => undefined;
   /** Called once. The host ends the process. */
   onError: (error: Error) => void = () => undefined;
+  /** Called whenever `isStalled` has become true. */
+  onStalled: () => void = () => undefined;
+  readonly segmentBytes: number;
+  readonly #blockBytes: number;
   readonly #segments: WalSegments;
   readonly #logger: Logger;
   readonly #prng: Prng;
@@ -133,6 +145,9 @@ export class Wal {
     files: WalSegment[],
     tail: { salt: number; position: number; previousCrc: number; nextSequence: number },
   ) {
+    this.segmentBytes = options.segmentBytes ?? WAL_SEGMENT_BYTES;
+    this.#blockBytes = options.blockBytes ?? BLOCK_BYTES;
+    assert(BLOCK_BYTES % this.#blockBytes === 0, 'a segment is whole blocks');
     this.#segments = segments;
     this.#logger = options.logger;
     this.#prng = options.prng;
@@ -172,6 +187,7 @@ export class Wal {
 
   /** What can still be appended without asking the disk for room. */
   get roomBytes(): number {
+    if (this.#roomError !== null) return 0;
     const file = this.#files[this.#files.length - 1];
     const left = file === undefined ? 0 : file.file.size - this.#position;
     return Math.max(0, left + this.#segments.preparedBytes - this.openBytes);
@@ -292,6 +308,7 @@ export class Wal {
 
   #startWrite(): void {
     if (this.#state === State.failed) return;
+    assert(this.#writing === null, 'one write of the log is in flight');
     const batch = this.#open;
     this.#flushRequested = false;
     this.#settled = false;
@@ -301,10 +318,13 @@ export class Wal {
     this.#open = this.#spare;
 
     const file = this.#files[this.#files.length - 1];
-    if (file === undefined || this.#position + batch.paddedBytes > file.file.size) {
+    const end = Math.ceil((this.#position + batch.paddedBytes) / this.#blockBytes) * this.#blockBytes;
+    // A log of version 0.1 may end in the middle of a block.
+    if (file === undefined || end > file.file.size || this.#position % this.#blockBytes !== 0) {
       this.#rotate(batch);
       return;
     }
+    batch.fillBlock(this.#position, this.#blockBytes);
     this.#previousCrc = batch.close(this.#salt, this.#previousCrc, this.#writingSequence, this.#writingSequence - 1);
     this.#writingAt = this.#position;
     this.#writingHead = null;
@@ -313,6 +333,7 @@ export class Wal {
   }
 
   #write({ file }: WalSegment, batch: WalBatch): void {
+    assert(this.#position % this.#blockBytes === 0, 'a write of the log shares no block with the next');
     const head = this.#writingHead;
     const pieces = head === null ? batch.pieces() : [head, ...batch.pieces()];
     file.writeDurably(this.#writingAt, pieces, this.#onWritten);
@@ -325,7 +346,8 @@ export class Wal {
     const lastIndexes = this.#groups.entriesSince(this.#files[this.#files.length - 1]?.firstSequence ?? 0);
     const firstSequence = this.#writingSequence;
     const batchAt = CHECKPOINT_AT + padded(checkpoint.length);
-    const bytesNeeded = Math.ceil((batchAt + batch.paddedBytes) / 4_096) * 4_096;
+    batch.fillBlock(batchAt, this.#blockBytes);
+    const bytesNeeded = Math.ceil((batchAt + batch.paddedBytes) / BLOCK_BYTES) * BLOCK_BYTES;
 
     const begin = (next: { number: number; file: WalSegment['file'] }): void => {
       const full = this.#files[this.#files.length - 1];
@@ -377,6 +399,7 @@ export class Wal {
     this.#roomError = error;
     this.#whenRoom = again;
     this.#becomeIdle();
+    this.onStalled();
   }
 
   #written(error: Error | null): void {
@@ -389,13 +412,14 @@ export class Wal {
       // byte to the last, so that it does not matter what the kernel has forgotten of it.
       if (isDiskFull(error)) {
         this.#waitForRoom(new WalFullError(path, batch.paddedBytes, error), () => this.#write(file, batch));
-      } else this.#fail(new WalWriteError(path, error));
+      } else this.#eraseAndFail(file, new WalWriteError(path, error));
       return;
     }
     if (this.#roomError !== null) {
       this.#roomError = null;
       this.#logger.info({}, 'the write-ahead log goes on: there is room on the disk again');
     }
+    assert(this.#writingSequence === this.#durableBatch + 1, 'batches become durable in their order');
     this.#durableBatch = this.#writingSequence;
     // Only now: that the next segment's file exists proves to recovery that this one was begun.
     if (this.#writingSequence === this.#files[this.#files.length - 1]?.firstSequence) this.#segments.begun();
@@ -407,6 +431,16 @@ export class Wal {
     this.onDurable(this.#durableBatch);
     this.#recycle();
     if (this.#writing === null) this.#becomeIdle();
+  }
+
+  /**
+   * Linux keeps the pages of a failed write in its cache as clean ones: the next process would read the batch, take it for durable,
+   * and lose it with the power. Zeros get into the cache even if their write fails, too. Writing the last batch again at every
+   * start would put an acknowledged one at risk.
+   */
+  #eraseAndFail({ file }: WalSegment, error: Error): void {
+    const bytes = Math.min(this.#position - this.#writingAt, CHECKPOINT_AT);
+    file.writeDurably(this.#writingAt, [Buffer.alloc(bytes)], () => this.#fail(error));
   }
 
   #fail(error: Error): void {
