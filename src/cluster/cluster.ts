@@ -367,6 +367,7 @@ export class Cluster implements Router {
     for (const timer of this.#timers) timer.cancel();
     this.#timers = [];
     this.#slots.drain();
+    this.#host?.waitNoMore();
     await this.#localReplicas.idle();
     if (this.#host !== null) await this.#host.stop();
     await this.#identity.settled();

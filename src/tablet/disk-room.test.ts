@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { StoreFullError } from '../storage/errors.ts';
 import { get, Outcome, put, Rig, type Station, turns } from './host-rig.test-support.ts';
 
 const VALUE = 'v'.repeat(800);
@@ -80,4 +81,60 @@ it('drops what a follower has no room for, and has it caught up later', async ()
   small.disk.capacity = Number.POSITIVE_INFINITY;
   await rig.until(() => rig.appliedAt(3, 'k399')?.startsWith('399:') === true);
   expect(small.host.fullReason).toBe('');
+});
+
+async function alone(): Promise<{ rig: Rig; station: Station }> {
+  const rig = new Rig(1);
+  await rig.found([1]);
+  return { rig, station: await rig.elect(1) };
+}
+
+/** As a full file system that copies what it writes: a prepared segment is no room. */
+function refuseWrites({ disk }: Station): void {
+  Object.defineProperty(disk, 'failNextWrite', { get: () => 'ENOSPC', set: () => undefined });
+}
+
+it('keeps room in the log of a full follower for its votes', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  fill(small);
+  small.store.write = () => new Promise(() => undefined);
+  for (let n = 0; n < 300; n++) await rig.run(leader, put(`k${n}`, 'v'));
+  rig.crash(1);
+  await rig.until(() => rig.station(2).tablet.raft.isLeader);
+  expect(small.wal?.isStalled).toBe(false);
+});
+
+it('answers writes that were taken just before the log found no room', async () => {
+  const { rig, station } = await alone();
+  refuseWrites(station);
+  station.tablet.submit(put('a', '1'));
+  await rig.until(() => station.wal?.isStalled === true);
+  expect((await rig.run(station, put('b', '2'))).outcome).toBe(Outcome.unknown);
+});
+
+it('stops when the last flush finds no room in the log', async () => {
+  const { rig, station } = await alone();
+  await rig.run(station, put('a', '1'));
+  refuseWrites(station);
+  let stopped = false;
+  void station.host.stop().then(() => {
+    stopped = true;
+  });
+  await rig.until(() => stopped);
+  expect([station.wal?.isStalled, station.failures]).toEqual([true, []]);
+});
+
+it('stops while a flush waits for room in the store', async () => {
+  const { rig, station } = await alone();
+  station.store.write = () =>
+    new Promise((_, reject) => {
+      Object.assign(station.store, { waitNoMore: () => reject(new StoreFullError('memory', 1)) });
+    });
+  await rig.run(station, put('a', '1'));
+  await rig.until(() => 'waitNoMore' in station.store);
+  await station.host.stop();
+  expect(station.failures).toEqual([]);
 });

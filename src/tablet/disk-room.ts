@@ -70,9 +70,10 @@ export class DiskRoom {
       this.#refused = { bytes, look: this.#looks };
       return false;
     }
-    if (!this.isFull) return true;
-    const { roomBytes } = this.#options.wal;
-    return roomBytes - bytes >= Math.min(LOG_RESERVE_BYTES_MAX, roomBytes / 4);
+    // The empty entry with which a term begins is what the reserve is for: without it the new leader serves no reads.
+    if (!this.isFull || bytes === 0) return true;
+    const { roomBytes, segmentBytes } = this.#options.wal;
+    return roomBytes - bytes >= Math.min(LOG_RESERVE_BYTES_MAX, segmentBytes / 4);
   }
 
   #look(): void {

@@ -4,7 +4,7 @@
  * docs/internals/damage.md.
  */
 import type { Logger } from '../base/log.ts';
-import type { DamagedError } from '../storage/errors.ts';
+import { type DamagedError, gaveUpWaitingForRoom } from '../storage/errors.ts';
 import type { ByteKey, OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
 import type { LostReplica } from './damage.ts';
@@ -106,6 +106,7 @@ export class LostReplicas {
     this.#ailing.delete(tablet);
     this.#lose(tablet, reason);
     this.#write([tablet.id]).catch((error: unknown) => {
+      if (gaveUpWaitingForRoom(error)) return;
       this.#options.events.failed(error instanceof Error ? error : new Error(String(error)));
     });
   }

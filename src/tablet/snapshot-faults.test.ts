@@ -1,7 +1,8 @@
 /** Snapshots while something else happens to the replicas: what was acknowledged stays, and somebody leads. */
 import { expect, it } from 'vitest';
+import { newMessage } from '../raft/messages.ts';
 import { ConfChangeType, MessageType, Role } from '../raft/types.ts';
-import { get, Outcome, type Probe, put, Rig, type Station, TABLET, turns } from './host-rig.test-support.ts';
+import { get, Outcome, Probe, put, Rig, type Station, TABLET, turns } from './host-rig.test-support.ts';
 import { RaftFrameWriter, readRaftFrame } from './raft-frame.ts';
 import { replicaId } from './replica-id.ts';
 import { SNAPSHOT_WANTED } from './snapshot-traffic.ts';
@@ -266,4 +267,65 @@ it('a replica that has voted in a later term while it had no state gets a snapsh
   await rig.until(() => !two.tablet.installing);
   await rig.until(() => one.tablet.serving || two.tablet.serving);
   expect((await rig.run(rig.leader(), put('later', 'v'))).outcome).toBe(Outcome.done);
+});
+
+/** Node 1 leads, and node 3, which is down, will need a snapshot. */
+async function threeOfWhichOneIsBehind(): Promise<Rig> {
+  const rig = new Rig(3, { retainedLogBytes: 1, flushInterval_ms: 20 });
+  await rig.found([1, 2, 3]);
+  await rig.elect(1);
+  rig.crash(3);
+  await writeMuch(rig);
+  return rig;
+}
+
+it('the snapshot of a leader that has fallen silent does not hold up that of its successor', async () => {
+  const rig = await threeOfWhichOneIsBehind();
+  rig.chunkDelay_ms = (from) => (from === 1 ? 60_000 : 1);
+  await rig.start(rig.station(3));
+  await rig.until(() => rig.station(3).tablet.installing);
+  rig.partition([1], [2, 3]);
+  await rig.until(() => rig.station(2).tablet.serving, 2_000);
+});
+
+it('a snapshot of a mixture is known as one by its receiver', async () => {
+  const rig = await threeOfWhichOneIsBehind();
+  const { tablet } = rig.station(1);
+  // As a new leader that has had a snapshot itself, and needs the receiver to commit what that showed.
+  tablet.consistentIndex = tablet.raft.lastIndex + 5;
+  await rig.start(rig.station(3));
+  await rig.until(() => rig.station(3).host.counters.snapshotsInstalled === 1);
+  expect(rig.station(3).tablet.consistentIndex).toBe(tablet.consistentIndex);
+});
+
+it('a mixture stays known as one when a crash cuts off a flush of it', async () => {
+  const rig = await threeOfWhichOneIsBehind();
+  const two = rig.station(2);
+  const consistentIndex = two.tablet.raft.lastIndex + 5;
+  two.tablet.consistentIndex = consistentIndex;
+  const write = two.store.write.bind(two.store);
+  two.store.write = (ranges, entries, trailer) => {
+    if (ranges.length === 0) return write(ranges, entries, trailer);
+    rig.crash(2);
+    return new Promise(() => undefined);
+  };
+  rig.leader().tablet.submit(new Probe((transaction) => void transaction.deleteRange('k1', 'k2')));
+  await rig.until(() => !two.isUp);
+  await rig.start(two);
+  expect(two.tablet.consistentIndex).toBe(consistentIndex);
+});
+
+it('a leader that is sent a snapshot in the turn in which it was to send one sends none', async () => {
+  const rig = await threeOfWhichOneIsBehind();
+  const { tablet, host } = rig.station(1);
+  const { raft, replica, confState } = tablet;
+  await rig.start(rig.station(3));
+  raft.step(newMessage(MessageType.heartbeatResponse, replicaId(3, 1), replica, raft.term));
+  const offer = newMessage(MessageType.snapshot, replicaId(2, 1), replica, raft.term + 1);
+  offer.snapshot = { index: raft.lastIndex + 10, term: offer.term, confState };
+  const header = new RaftFrameWriter();
+  header.add(TABLET, offer);
+  expect(host.receiveSnapshot(2, Buffer.from(header.bytes()))).not.toBeNull();
+  await moments(rig, 1);
+  expect(rig.snapshotsOpened).toBe(0);
 });

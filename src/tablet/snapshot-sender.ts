@@ -46,7 +46,8 @@ export class SnapshotSender {
 
   /** Takes a snapshot message from Raft. Reports once, when the other side has installed the content or it failed. */
   start(tablet: Tablet, message: Message): void {
-    if (message.snapshot === null) return;
+    // Raft may have asked for it in the very turn in which this replica was deposed by a snapshot of its successor.
+    if (message.snapshot === null || tablet.installing) return;
     const known = (transfer: Transfer): boolean => transfer.tablet === tablet && transfer.message.to === message.to;
     if (this.#running.some(known) || this.#queue.some(known)) return;
     this.#queue.push({ tablet, message, index: message.snapshot.index, stream: null });
@@ -107,6 +108,7 @@ export class SnapshotSender {
     this.#log.info({ tablet: tablet.id, to: nodeOf(message.to), index: transfer.index }, 'sending a snapshot');
     transfer.stream = stream;
     this.#running.push(transfer);
+    assert(transfer.index <= tablet.overlay.appliedIndex, 'a snapshot has all that its index says');
     const reader = new SnapshotReader(tablet.overlay, ranges);
     stream.onClosed = (complete) => this.#closed(transfer, complete);
     const pump = (): void => {
@@ -118,7 +120,7 @@ export class SnapshotSender {
       }
       let chunk: Buffer;
       try {
-        chunk = reader.next();
+        chunk = reader.next(tablet.consistentIndex);
       } catch (error) {
         if (!(error instanceof DamagedError)) throw error;
         this.#damaged(tablet, error);

@@ -1,10 +1,11 @@
 /** Snapshots between the replicas of this node and others: who gets a whole state, and how one is taken in. */
+import { assert } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import { type Message, MessageType, type SnapshotMeta } from '../raft/types.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
 import { encodeConfState, membersOf } from './conf-state-codec.ts';
-import type { SnapshotSink } from './peer-link.ts';
+import type { SnapshotSink, SupportSource } from './peer-link.ts';
 import { readRaftFrame } from './raft-frame.ts';
 import { nodeOf } from './replica-id.ts';
 import { SnapshotInstaller } from './snapshot-installer.ts';
@@ -27,6 +28,7 @@ export interface SnapshotTrafficOptions {
   readonly turns: TurnDriver;
   readonly flusher: StoreFlusher;
   readonly senders: SnapshotSender;
+  readonly support: SupportSource;
   readonly events: TabletHostEvents;
   readonly counters: HostCounters;
   readonly logger: Logger;
@@ -35,8 +37,8 @@ export interface SnapshotTrafficOptions {
 export class SnapshotTraffic {
   readonly #options: SnapshotTrafficOptions;
   readonly #log: Logger;
-  /** Installs under way, by tablet. */
-  readonly #receivers = new Map<number, SnapshotInstaller>();
+  /** Installs under way, by tablet, each with the node that sends. */
+  readonly #receivers = new Map<number, { readonly installer: SnapshotInstaller; readonly sender: number }>();
   readonly #rebuilding = new Set<number>();
 
   constructor(options: SnapshotTrafficOptions) {
@@ -73,7 +75,7 @@ export class SnapshotTraffic {
 
   /** The replica is removed. */
   abort(tablet: number): void {
-    this.#receivers.get(tablet)?.abort();
+    this.#receivers.get(tablet)?.installer.abort();
   }
 
   #beginInstall(tablet: Tablet, message: Message, snapshot: SnapshotMeta): SnapshotSink | null {
@@ -90,6 +92,7 @@ export class SnapshotTraffic {
     tablet.abandon();
     // Whoever offers it leads: this replica leads no more, and stands by that one.
     tablet.raft.step({ ...message, snapshot: null });
+    assert(!tablet.raft.isLeader, 'a leader keeps its state');
     turns.markDirty(tablet);
     const receiver = new SnapshotInstaller({
       store,
@@ -115,7 +118,7 @@ export class SnapshotTraffic {
       },
       logger: this.#log,
     });
-    this.#receivers.set(tablet.id, receiver);
+    this.#receivers.set(tablet.id, { installer: receiver, sender: nodeOf(message.from) });
     return receiver;
   }
 
@@ -123,6 +126,7 @@ export class SnapshotTraffic {
     const { wal, tablets, turns, flusher, counters, events } = this.#options;
     if (tablets.get(tablet.id) !== tablet) return;
     const { index, term, confState } = snapshot;
+    assert(tablet.overlay.appliedIndex === index, 'nothing is applied while a snapshot is installed');
     // The same Raft goes on: it knows the term, the vote, whom it stands by, and what of the log was acknowledged.
     if (tablet.raft.replaceState(snapshot)) {
       wal.appendSnapshotBase(tablet.id, index, term, encodeConfState(confState));
@@ -154,8 +158,14 @@ export class SnapshotTraffic {
       this.#options.turns.markDirty(tablet);
       return;
     }
-    if (this.#receivers.has(tablet.id)) return;
     if (message.type !== MessageType.append && message.type !== MessageType.heartbeat) return;
+    const receiver = this.#receivers.get(tablet.id);
+    if (receiver !== undefined) {
+      const { installer, sender } = receiver;
+      if (sender === nodeOf(message.from) || this.#options.support.supportFrom(sender) !== 0) return;
+      // The stream of a node that has fallen silent stays open for many seconds, and its successor may need this replica to commit.
+      installer.abort();
+    }
     // A new leader may know less of what is committed than this replica does, and need just this one to find out. Leaders of 0.1 look
     // at the hint only, and send no state of less; what the log has behind it is kept, so it need not be in there.
     const refusal: Message = {

@@ -7,7 +7,7 @@
  */
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
-import { StoreFullError } from '../storage/errors.ts';
+import { gaveUpWaitingForRoom } from '../storage/errors.ts';
 import {
   type ByteKey,
   type KeyRange,
@@ -56,7 +56,9 @@ export class StoreFlusher {
   readonly #flushedMeta = new Map<number, TabletMeta>();
   readonly #flushedAt_ms = new Map<number, number>();
   readonly #pace: WritePace;
+  /** Stays true when a flush has failed. */
   #flushing = false;
+  #isStopped = false;
   /** What the tablets hold in memory because the store does not have it yet, as of the last look. */
   waitingBytes = 0;
 
@@ -119,7 +121,7 @@ export class StoreFlusher {
   }
 
   #flushInBackground(): void {
-    if (this.#flushing) return;
+    if (this.#flushing || this.#isStopped) return;
     const { clock, tablets, flushInterval_ms, flushChangesMax, limits, queue, failed } = this.#options;
     const now_ms = clock.monotonic_ms();
     const due: Tablet[] = [];
@@ -139,7 +141,7 @@ export class StoreFlusher {
     if (due.length === 0) return;
     this.#flushing = true;
     queue
-      .run(() => this.flush(due))
+      .run(() => this.#flush(due))
       .then(
         () => {
           this.#flushing = false;
@@ -147,14 +149,22 @@ export class StoreFlusher {
           this.#flushInBackground();
         },
         (error: unknown) => {
-          // Only while the node stops: the log has it.
-          if (!(error instanceof StoreFullError)) failed(error instanceof Error ? error : new Error(String(error)));
+          if (!gaveUpWaitingForRoom(error)) failed(error instanceof Error ? error : new Error(String(error)));
         },
       );
   }
 
+  /** The last flush of a node that stops. There is none after one that has failed: the log has what is missing. */
+  async flushAll(): Promise<void> {
+    const { queue, tablets } = this.#options;
+    this.#isStopped = true;
+    await queue.run(async () => {
+      if (!this.#flushing) await this.#flush(tablets.values());
+    });
+  }
+
   /** Moves what is applied into the store, with each tablet's applied index in the same transaction. Run in the queue. */
-  async flush(tablets: Iterable<Tablet>): Promise<void> {
+  async #flush(tablets: Iterable<Tablet>): Promise<void> {
     const { wal, store, counters, whenDurable } = this.#options;
     const flushed: { tablet: Tablet; set: FlushSet | null; meta: TabletMeta }[] = [];
     const before: [ByteKey, Uint8Array][] = [];
@@ -169,6 +179,7 @@ export class StoreFlusher {
       if (index === this.#flushedMeta.get(tablet.id)?.appliedIndex) continue;
       const set = tablet.overlay.beginFlush();
       if (set !== null) {
+        assert(set.throughIndex === index, 'the index that is stored is that of the data');
         sets.push(set);
         for (const range of set.ranges) ranges.push(range);
         changes += set.entryCount;
@@ -203,6 +214,7 @@ export class StoreFlusher {
   #compact(tablet: Tablet, flushedIndex: number): void {
     const through = this.#retention.get(tablet.id)?.flushed(flushedIndex) ?? 0;
     const index = Math.min(through, this.#options.neededFrom(tablet.id));
+    assert(index <= flushedIndex, 'the log keeps what the store does not have');
     if (index >= tablet.raft.firstIndex) tablet.raft.compact(index);
   }
 
@@ -210,7 +222,10 @@ export class StoreFlusher {
   #metaDuringFlush(tablet: Tablet): Buffer {
     const flushed = this.#flushedMeta.get(tablet.id);
     assert(flushed !== undefined, 'a replica has been in the store since it was made');
-    return encodeTabletMeta({ ...flushed, consistentIndex: tablet.raft.appliedIndex });
+    assert(flushed.appliedIndex < tablet.raft.appliedIndex, 'the store never goes back');
+    // After a snapshot, or a flush that was cut off, the store is a mixture already, and may be one of later entries.
+    const consistentIndex = Math.max(tablet.raft.appliedIndex, tablet.consistentIndex);
+    return encodeTabletMeta({ ...flushed, consistentIndex });
   }
 }
 

@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import { newMessage } from '../raft/messages.ts';
 import { type Message, MessageType, type ReplicaId, Role } from '../raft/types.ts';
-import { type DamagedError, StoreFullError } from '../storage/errors.ts';
+import { type DamagedError, gaveUpWaitingForRoom } from '../storage/errors.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
 import { encodeConfState, membersOf } from './conf-state-codec.ts';
 import { type LostReplica, lostReplicas } from './damage.ts';
@@ -103,6 +103,7 @@ export class TabletHost {
       turns,
       flusher,
       senders,
+      support: options.support,
       events,
       counters,
       logger,
@@ -140,16 +141,16 @@ export class TabletHost {
     for (const tablet of this.#tablets.values()) tablet.abandon();
     this.#turns.runCompletions();
     this.#senders.abortAll();
-    const { wal, store } = this.#options;
-    // What finds no room on the disk any more is in the log. Who waits for a log that waits itself would wait for ever.
-    store.waitNoMore?.();
-    if (wal.isStalled) return;
-    await this.#storeQueue.idle();
-    await this.#storeQueue
-      .run(() => this.#flusher.flush(this.#tablets.values()))
-      .catch((error: unknown) => {
-        if (!(error instanceof StoreFullError)) throw error;
-      });
+    this.waitNoMore();
+    await this.#flusher.flushAll().catch((error: unknown) => {
+      if (!gaveUpWaitingForRoom(error)) throw error;
+    });
+  }
+
+  /** The node is about to stop: whatever waits for room on the disk, now or later, rejects instead. */
+  waitNoMore(): void {
+    this.#options.store.waitNoMore?.();
+    this.#turns.waitNoMore();
   }
 
   /** Why this node takes no writes: its disk is full. Empty while it is not. */
@@ -173,7 +174,7 @@ export class TabletHost {
       nodeOf(replica) === node ? this.#room.isFull : this.#fullNodes.has(nodeOf(replica));
     const hasMajority = (voters: readonly ReplicaId[]): boolean =>
       voters.length === 0 || voters.filter((voter) => !isFull(voter)).length * 2 > voters.length;
-    const logHasRoom = this.#room.takes(0);
+    const logHasRoom = this.#room.takes(1);
     for (const tablet of this.#tablets.values()) {
       const { voters, votersOutgoing } = tablet.confState;
       const isAgreed = isWaitedFor(tablet.id) || (hasMajority(voters) && hasMajority(votersOutgoing));
@@ -385,6 +386,7 @@ export class TabletHost {
   }
 
   #add(id: number, replica: ReplicaId, state: RaftState, meta: TabletMeta): Tablet {
+    assert(!this.#tablets.has(id) && !this.lost.has(id), 'a replica takes the place of no other');
     const tablet = this.#factory.tablet(id, replica, state);
     this.#tablets.set(id, tablet);
     this.#flusher.add(tablet, meta);

@@ -131,6 +131,8 @@ export class Tablet {
   #askedReads: ConfirmedRead[] = [];
   /** Reads that saw a write in flight while there was no lease; they run again when that may have changed. */
   #deferredReads: TabletOperation[] = [];
+  /** Sequence of the newest batch when `expire` ran last. */
+  #sequenceAtTick = 0;
   #readContext = 0;
   #termStartIndex = 0;
   #leading = false;
@@ -351,6 +353,8 @@ export class Tablet {
     if (!this.installing) this.#applyAll(ready.committedEntries);
     for (const state of ready.readStates) this.#readConfirmed(state.context);
     if (this.#leading && !this.#serving && this.raft.appliedIndex >= this.#termStartIndex) {
+      assert(!this.installing && this.raft.appliedIndex >= this.consistentIndex, 'a leader serves a whole state');
+      assert(this.appliedTerm === this.raft.term, 'a leader serves when it has applied an entry of its own term');
       this.#serving = true;
       this.#host.leadershipChanged(this);
     }
@@ -366,6 +370,8 @@ export class Tablet {
 
   /** After a snapshot: the log begins anew, what was in flight will never be heard of. */
   restored(index: number, term: number, confState: ConfState): void {
+    assert(this.installing && !this.#leading, 'a state is replaced while nothing is served from it');
+    assert(term >= this.appliedTerm, 'a snapshot is no older than the state that it replaces');
     this.appliedTerm = term;
     this.confState = confState;
     for (const [orphanIndex, orphans] of this.#orphans) {
@@ -383,6 +389,7 @@ export class Tablet {
 
   /** Gives up waiting for what is too old. Called at every tick. */
   expire(now_ms: number): void {
+    this.#sealIfOverdue();
     const oldest_ms = now_ms - this.#limits.requestTimeout_ms;
     for (let i = this.#inFlightHead; i < this.#inFlight.length; i++) {
       const proposal = this.#proposal(i);
@@ -408,6 +415,16 @@ export class Tablet {
     }
   }
 
+  /** A batch waits for the disk to be free, but not for one that is full or hangs: only what is proposed can commit or expire. */
+  #sealIfOverdue(): void {
+    const sequence = this.#transaction.batchSequence;
+    if (this.hasOpenBatch && sequence === this.#sequenceAtTick) {
+      this.seal();
+      this.#host.markDirty(this);
+    }
+    this.#sequenceAtTick = sequence;
+  }
+
   /**
    * Stops serving for good. What was evaluated and not proposed is dropped, the half transaction that met the damage included;
    * what is in the log may still be committed by whoever leads next.
@@ -428,6 +445,8 @@ export class Tablet {
 
   #apply(entry: Entry): void {
     const index = entry.index;
+    assert(index === this.overlay.appliedIndex + 1, 'entries are applied without a gap');
+    assert(entry.term >= this.appliedTerm, 'the terms of applied entries ascend');
     if (entry.type === EntryType.confChange) {
       this.confState = this.raft.applyConfChange(decodeConfChange(entry.data));
       this.overlay.applyNothing(index);
@@ -466,6 +485,7 @@ export class Tablet {
     const leading = this.raft.role === Role.leader;
     if (leading && (!this.#leading || this.#transaction.term !== this.raft.term)) {
       if (this.#leading) this.#stepDown();
+      assert(this.#inFlight.length === 0 && !this.hasOpenBatch, 'a term begins with nothing evaluated');
       this.#leading = true;
       this.#termStartIndex = this.raft.lastIndex;
       this.#transaction.beginTerm(this.raft.term);
@@ -587,6 +607,7 @@ export class Tablet {
     this.#inFlightBytes -= this.#proposal(this.#inFlightHead).bytes;
     this.#inFlightHead += 1;
     if (this.#inFlightHead === this.#inFlight.length) {
+      assert(this.#inFlightBytes === 0, 'no bytes are in flight without a proposal');
       this.#inFlight.length = 0;
       this.#inFlightHead = 0;
     } else if (this.#inFlightHead >= 1024) {

@@ -63,7 +63,8 @@ export class TurnDriver implements TabletHostLink {
   #scheduled = false;
   #waiting: Waiting[] = [];
   #waitingHead = 0;
-  #waiters: { batch: number; resolve: () => void }[] = [];
+  #waiters: { batch: number; resolve: () => void; reject: (error: Error | null) => void }[] = [];
+  #waitsForRoom = true;
   #completions: TabletOperation[] = [];
   #outcomes: Outcome[] = [];
   /** Answers that are held back, by the timer that will give them. */
@@ -83,6 +84,7 @@ export class TurnDriver implements TabletHostLink {
     this.#commitNews = new CommitNews(options.clock, (tablet) => this.markDirty(tablet));
     this.#damaged = options.damaged;
     options.wal.onDurable = (batch) => this.#walDurable(batch);
+    options.wal.onStalled = () => this.#rejectIfStalled();
   }
 
   /** No more turns. What is to be completed is completed by `runCompletions`. */
@@ -138,7 +140,21 @@ export class TurnDriver implements TabletHostLink {
   /** For work outside the hot path that has to come after a WAL batch. */
   whenDurable(batch: number): Promise<void> {
     if (this.#wal.durableBatch >= batch) return Promise.resolve();
-    return new Promise((resolve) => this.#waiters.push({ batch, resolve }));
+    return new Promise((resolve, reject) => {
+      this.#waiters.push({ batch, resolve, reject });
+      this.#rejectIfStalled();
+    });
+  }
+
+  /** From now on `whenDurable` rejects with `WalFullError` where it would wait for room on the disk. */
+  waitNoMore(): void {
+    this.#waitsForRoom = false;
+    this.#rejectIfStalled();
+  }
+
+  #rejectIfStalled(): void {
+    if (this.#waitsForRoom || !this.#wal.isStalled) return;
+    for (const { reject } of this.#waiters.splice(0)) reject(this.#wal.spaceError);
   }
 
   send(tablet: Tablet, message: Message): void {
@@ -199,6 +215,8 @@ export class TurnDriver implements TabletHostLink {
     const wal = this.#wal;
     const ready: Ready = raft.ready();
     assert(ready.snapshot === null, 'snapshots are installed below Raft, not through it');
+    assert(ready.mustSync || ready.entries.length === 0, 'entries are synced');
+    assert(ready.mustSync || ready.messagesAfterAppend.length === 0, 'a message that waits has a write to wait for');
     if (ready.hardState !== null) wal.appendHardState(tablet.id, ready.hardState);
     if (ready.entries.length > 0) {
       let bytes = 0;

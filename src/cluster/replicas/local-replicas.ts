@@ -1,6 +1,7 @@
 /** Makes and removes this node's replicas as the metadata says, one after the other. */
 import type { Logger } from '../../base/log.ts';
 import type { ReplicaId } from '../../raft/types.ts';
+import { gaveUpWaitingForRoom } from '../../storage/errors.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { NewReplica, TabletHost } from '../../tablet/tablet-host.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
@@ -25,7 +26,7 @@ export class LocalReplicas {
     this.#tail = this.#tail.then(() => {
       this.#queued = false;
       return this.#run(host, self, metadata(), changed).catch((error: unknown) => {
-        this.#failed(error instanceof Error ? error : new Error(String(error)));
+        if (!gaveUpWaitingForRoom(error)) this.#failed(error instanceof Error ? error : new Error(String(error)));
       });
     });
   }

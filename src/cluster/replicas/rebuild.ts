@@ -5,6 +5,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { type ErrorCode, FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
+import { gaveUpWaitingForRoom } from '../../storage/errors.ts';
 import type { OrderedStore } from '../../storage/ordered-store.ts';
 import { generationOf, nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
@@ -88,7 +89,9 @@ export class Rebuild {
     if (!this.#isDamaged) this.#isSound.clear();
     for (const [tablet, { replica }] of host()?.lost ?? []) {
       if (tablet === METADATA_TABLET) {
-        this.restoreMetadata().catch((error: unknown) => failed(asError(error)));
+        this.restoreMetadata().catch((error: unknown) => {
+          if (!gaveUpWaitingForRoom(error)) failed(asError(error));
+        });
         continue;
       }
       const record = metadata().tablets.get(tablet);
