@@ -1,4 +1,4 @@
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { listenForStop } from './stop-signals.ts';
 
 const streams = [process.stdin, process.stdout, process.stderr];
@@ -26,4 +26,16 @@ test.each([
   const stop = listenForStop(['SIGHUP']);
   for (const listener of process.listeners('SIGHUP')) if (!listeners.includes(listener)) listener('SIGHUP');
   expect(stop.asked).toBe(isHeard);
+});
+
+test('SIGTERM never cuts the handover short, however often it comes; a later Ctrl-C does', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const stop = listenForStop(['SIGHUP']);
+  const hear = process.listeners('SIGHUP').at(-1);
+  for (const signal of ['SIGTERM', 'SIGTERM', 'SIGTERM', 'SIGINT'] as const) {
+    hear?.(signal);
+    vi.advanceTimersByTime(2_000);
+  }
+  expect([await stop.first, await stop.second]).toEqual(['SIGTERM', 'SIGINT']);
 });

@@ -2,7 +2,8 @@
  * The signals that ask a process to end, as people and supervisors send them.
  *
  * `timeout`, systemd and `kill -- -PGID` reach a whole process group, so a process gets the same request twice within
- * milliseconds: from them, and from its parent. Only one that comes clearly later is somebody who will not wait.
+ * milliseconds: from them, and from its parent. Supervisors also repeat SIGTERM, and have SIGKILL for when they will
+ * wait no longer. Only a Ctrl-C that comes clearly later is somebody in a hurry.
  */
 
 /** Further requests within this time are the first one, heard again. */
@@ -12,7 +13,7 @@ export interface StopSignals {
   readonly asked: boolean;
   /** Resolves at the first request: end in order. */
   readonly first: Promise<NodeJS.Signals>;
-  /** Resolves when somebody asks again later: end now. */
+  /** Resolves when somebody presses Ctrl-C again later: end now. */
   readonly second: Promise<NodeJS.Signals>;
 }
 
@@ -31,7 +32,7 @@ export function listenForStop(signals: readonly NodeJS.Signals[]): StopSignals {
     if (firstAt_ms === undefined) {
       firstAt_ms = now_ms;
       tellFirst(signal);
-    } else if (now_ms - firstAt_ms > SAME_REQUEST_MS) tellSecond(signal);
+    } else if (signal === 'SIGINT' && now_ms - firstAt_ms > SAME_REQUEST_MS) tellSecond(signal);
   };
   for (const signal of signals) process.on(signal, hear);
   return {

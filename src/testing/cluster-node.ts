@@ -2,6 +2,7 @@
 import { AdminClient, type AdminLogin } from '../admin/admin-client.ts';
 import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
 import type { NodePorts } from '../cluster/view.ts';
+import type { NodeAddress } from '../node/launch/addresses.ts';
 import type { ChildNode } from '../node/launch/child-node.ts';
 
 const ADMIN_TIMEOUT_MS = 3_000;
@@ -29,7 +30,8 @@ export interface ClusterNode {
 /** The node with its process; only the cluster sees this side of it. */
 export class TestNode implements ClusterNode {
   readonly child: ChildNode;
-  readonly admin: AdminClient;
+  readonly #ca: Buffer | undefined;
+  admin: AdminClient;
   id = 0;
   /** True while its admin port can be asked: not yet while it starts. */
   listening = false;
@@ -41,9 +43,25 @@ export class TestNode implements ClusterNode {
   /** `ca`: of a cluster with certificates. */
   constructor(child: ChildNode, ca?: Buffer) {
     this.child = child;
+    this.#ca = ca;
+    this.admin = this.#adminClient();
+  }
+
+  /** For its next start. */
+  moveTo(address: NodeAddress): void {
+    this.child.options = { ...this.child.options, launcher: [], ...address };
+    this.admin = this.#adminClient();
+  }
+
+  #adminClient(): AdminClient {
     // One of the users that local clusters begin with; asked for where a node is in a network of its own.
     const login = (): AdminLogin => ({ user: LOCAL_SUPERUSERS[0], password: LOCAL_SUPERUSERS[0] });
-    this.admin = new AdminClient({ host: this.host, port: this.ports.admin, ca, login }, ADMIN_TIMEOUT_MS);
+    return new AdminClient({ host: this.host, port: this.ports.admin, ca: this.#ca, login }, ADMIN_TIMEOUT_MS);
+  }
+
+  get address(): NodeAddress {
+    const { host, ports, launcher = [] } = this.child.options;
+    return { host, ports, launcher };
   }
 
   get name(): string {

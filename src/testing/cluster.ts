@@ -43,6 +43,13 @@ export interface WaitOptions {
   readonly what?: string;
 }
 
+export interface StartOptions {
+  /** False: resolve when the node's ports are bound, without waiting until it serves. */
+  readonly ready?: boolean;
+  /** A command that runs the node's command, for this start only: `['prlimit', '--nofile=256']`. */
+  readonly launcher?: readonly string[];
+}
+
 /** A running cluster and what can be done to it. Methods that take a node wait until it is done. */
 export interface Cluster {
   /** With `tls`: the file of the certificate that clients have to trust, else undefined. */
@@ -55,9 +62,11 @@ export interface Cluster {
   /** SIGTERM: the node hands its leadership over and ends. Rejects when it does not end cleanly. */
   stop(node: ClusterNode): Promise<void>;
   /** Starts a node that does not run; resolves when it serves, or when its ports are bound with `ready: false`. */
-  start(node: ClusterNode, options?: { readonly ready?: boolean }): Promise<void>;
+  start(node: ClusterNode, options?: StartOptions): Promise<void>;
   /** Stops the node when it runs, and starts it. */
   restart(node: ClusterNode): Promise<void>;
+  /** Gives nodes that do not run other addresses: the first an unused one, each further node that of the one before it. */
+  changeAddresses(...nodes: readonly ClusterNode[]): void;
   /** SIGSTOP: the process stands still while its connections stay open. */
   pause(node: ClusterNode): void;
   /** SIGCONT. */
@@ -201,12 +210,12 @@ class TestCluster implements Cluster {
     throw new FolkmootError('NODE_ENDED', `${node.name} ended ${how}:\n${node.logTail()}`, 'Its log says why.');
   }
 
-  async start(node: ClusterNode, options: { readonly ready?: boolean } = {}): Promise<void> {
+  async start(node: ClusterNode, options: StartOptions = {}): Promise<void> {
     const own = this.#own(node);
     // It would write into a folder that is being removed.
     if (this.#isClosed) throw new FolkmootError('CONFLICT', 'the cluster has been closed', 'Create another one.');
     own.listening = false;
-    own.child.spawn();
+    own.child.spawn(options.launcher);
     await this.#inTime(own, own.child.listening());
     own.listening = true;
     // Whatever was cut while it started.
@@ -217,6 +226,20 @@ class TestCluster implements Cluster {
   async restart(node: ClusterNode): Promise<void> {
     if (node.running) await this.stop(node);
     await this.start(node);
+  }
+
+  changeAddresses(...nodes: readonly ClusterNode[]): void {
+    const running = nodes.find((node) => this.#own(node).running);
+    if (running !== undefined) throw new FolkmootError('CONFLICT', `${running.name} runs`, 'Stop or kill it first.');
+    for (const node of nodes) {
+      const { address } = this.#own(node);
+      this.#own(node).moveTo(this.#takeAddress());
+      this.#spare.unshift(address);
+    }
+    for (const { child, host } of this.#nodes) {
+      const kept = child.options.flags.filter((flag) => !/^--(join|tls-dir)=/.test(flag));
+      child.options = { ...child.options, flags: [...this.#flagsAt(host), ...kept] };
+    }
   }
 
   pause(node: ClusterNode): void {
@@ -326,13 +349,9 @@ class TestCluster implements Cluster {
   }
 
   async addNode(): Promise<ClusterNode> {
-    const address = this.#spare.shift();
-    if (address === undefined)
-      throw new RangeError(`no address is left: a test cluster takes ${SPARE_NODES} further nodes at most`);
+    const address = this.#takeAddress();
     const name = `node-${++this.#named}`;
-    const members = this.#nodes.map(({ host, ports }) => `${host}:${ports.peer}`).join(',');
-    const certificates = this.#certificates === null ? [] : [`--tls-dir=${join(this.#certificates, address.host)}`];
-    const flags = [`--join=${members}`, ...certificates, ...this.#flags()];
+    const flags = [...this.#flagsAt(address.host), ...this.#flags()];
     const { logFolder } = this.#options;
     const child = new ChildNode({
       ...address,
@@ -363,8 +382,7 @@ class TestCluster implements Cluster {
     await own.child.kill();
     this.#nodes.splice(this.#nodes.indexOf(own), 1);
     this.#removed.push(own);
-    const { launcher } = own.child.options;
-    this.#spare.unshift({ host: own.host, ports: own.ports, ...(launcher === undefined ? {} : { launcher }) });
+    this.#spare.unshift(own.address);
   }
 
   async close(): Promise<void> {
@@ -377,6 +395,19 @@ class TestCluster implements Cluster {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #takeAddress(): NodeAddress {
+    const address = this.#spare.shift();
+    if (address !== undefined) return address;
+    throw new RangeError(`no address is left: a test cluster takes ${SPARE_NODES} further nodes at most`);
+  }
+
+  /** The flags that depend on where a node and the others are. */
+  #flagsAt(host: string): string[] {
+    const members = this.#nodes.map((node) => `${node.host}:${node.ports.peer}`).join(',');
+    const certificates = this.#certificates === null ? [] : [`--tls-dir=${join(this.#certificates, host)}`];
+    return [`--join=${members}`, ...certificates];
   }
 
   #flags(): string[] {

@@ -14,7 +14,7 @@
  */
 export type { ClusterStatus, NodeStatus, TabletStatus } from '../admin/cluster-status.ts';
 export { FolkmootError } from '../base/errors.ts';
-export { type Cluster, type ClusterOptions, createCluster, type WaitOptions } from './cluster.ts';
+export { type Cluster, type ClusterOptions, createCluster, type StartOptions, type WaitOptions } from './cluster.ts';
 export type { ClusterNode } from './cluster-node.ts';
 export {
   type CheckOptions,

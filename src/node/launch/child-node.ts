@@ -40,7 +40,8 @@ interface Run {
 }
 
 export class ChildNode {
-  readonly options: ChildNodeOptions;
+  /** Read at each start. */
+  options: ChildNodeOptions;
   #run: Run | undefined;
   #paused = false;
   #ending = false;
@@ -79,11 +80,11 @@ export class ChildNode {
     return this.#log.slice(-lines).join('\n');
   }
 
-  /** Starts the process, and does not wait for it: see `listening` and `ready`. */
-  spawn(): void {
+  /** Starts the process, and does not wait for it: see `listening` and `ready`. `within`: a launcher for this start only. */
+  spawn(within: readonly string[] = []): void {
     assert(!this.running, 'a node runs once at a time');
     const { host, ports, name, dataFolder, flags, log, launcher = [] } = this.options;
-    const [program = process.execPath, ...before] = [...launcher, process.execPath];
+    const [program = process.execPath, ...before] = [...launcher, ...within, process.execPath];
     const child = spawn(
       program,
       [

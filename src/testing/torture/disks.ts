@@ -31,11 +31,6 @@ export class Disks {
     return this.#folders.includes(dataFolder);
   }
 
-  /** True of a node's last words when it ended because its disk was full. */
-  excuses(crash: string): boolean {
-    return /the disk is full|No space left on device|Input\/output error/.test(crash);
-  }
-
   /** Takes all the space that is left below a node's folder. */
   async fill(dataFolder: string): Promise<void> {
     const { bavail, bsize } = await statfs(dataFolder);

@@ -22,6 +22,8 @@ export interface FaultContext {
   /** The node of the plan with this place in the order. */
   node(place: number): ClusterNode;
   say(text: string): void;
+  /** For what can only be undone when the disruptions that overlap this one are over. */
+  afterwards(work: () => Promise<void>): void;
 }
 
 /** Begins it, and resolves with how to undo it. Rejects only when the cluster or a node does what it must not. */

@@ -56,6 +56,8 @@ export class Load {
   readonly wrongReplies: string[] = [];
   /** Why operations were not done or remained open, and how often. */
   readonly reasons = new Map<string, number>();
+  /** By door: when the newest write began that it has acknowledged. */
+  readonly written_ms: Map<Door, number>;
   readonly #options: LoadOptions;
   readonly #hotOperations = new Map<string, number>();
   #running: Promise<void>[] = [];
@@ -64,6 +66,7 @@ export class Load {
 
   constructor(options: LoadOptions) {
     this.#options = options;
+    this.written_ms = new Map(options.clients.map(({ door }) => [door, 0]));
     this.recorder = new HistoryRecorder((key) => workloadNamed(key).model);
   }
 
@@ -124,12 +127,14 @@ export class Load {
     const { now, meter } = this.#options;
     const tally = this.#tally(`${workload.name} ${door}`);
     tally.operations += 1;
-    const handle = this.recorder.invoke(process, key, input, now());
+    const begin_ms = now();
+    const handle = this.recorder.invoke(process, key, input, begin_ms);
     try {
       const output = await workload.perform(session, key, input);
       this.recorder.ok(handle, now(), output);
       if (workload.isWrite(input)) {
         tally.acknowledged += 1;
+        this.written_ms.set(door, Math.max(begin_ms, this.written_ms.get(door) ?? 0));
         meter.acknowledge(now());
       }
       return { output };

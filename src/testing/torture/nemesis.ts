@@ -6,8 +6,9 @@ import type { ClusterNode } from '../cluster-node.ts';
 import type { ClientCuts } from './client-cuts.ts';
 import type { Disks } from './disks.ts';
 import { carryOut } from './faults/all.ts';
-import type { Disruption, FaultKind } from './plan.ts';
+import { type Disruption, FAULTS, type FaultKind, type FaultSpec } from './plan.ts';
 import { Reach } from './reach.ts';
+import type { Recovery } from './recovery.ts';
 import type { Wire } from './wire.ts';
 
 export interface NemesisOptions {
@@ -16,6 +17,7 @@ export interface NemesisOptions {
   readonly clientCuts: ClientCuts;
   /** Disks that can be filled, when there are some. */
   readonly disks: Disks | undefined;
+  readonly recovery: Recovery;
   readonly plan: readonly Disruption[];
   /** Keys in use, for disruptions that look for a leader. */
   readonly keys: () => readonly string[];
@@ -31,6 +33,7 @@ export class Nemesis {
   readonly counts = new Map<FaultKind, number>();
   readonly #options: NemesisOptions;
   readonly #reach: Reach;
+  readonly #afterwards: (() => Promise<void>)[] = [];
   #stopping = false;
   #wake: () => void = () => undefined;
   #done: Promise<void> = Promise.resolve();
@@ -55,15 +58,17 @@ export class Nemesis {
 
   /** Disruptions whose times overlap run side by side; a later one waits for those before to be over. */
   async #run(): Promise<void> {
-    let running: Promise<void>[] = [];
+    const running: Promise<void>[] = [];
     const failures: unknown[] = [];
+    const settle = async (): Promise<void> => {
+      await Promise.all(running.splice(0));
+      if (failures.length > 0) throw failures[0];
+      for (const work of this.#afterwards.splice(0)) await work();
+    };
     for (const [index, disruption] of this.#options.plan.entries()) {
       const before = this.#options.plan[index - 1];
       const overlaps = before !== undefined && before.begin_ms + before.duration_ms > disruption.begin_ms;
-      if (!overlaps) {
-        await Promise.all(running);
-        running = [];
-      }
+      if (!overlaps) await settle();
       await this.#until(disruption.begin_ms);
       if (this.#stopping || failures.length > 0) break;
       const failed = (error: unknown): void => {
@@ -71,8 +76,7 @@ export class Nemesis {
       };
       running.push(this.#disrupt(disruption).catch(failed));
     }
-    await Promise.all(running);
-    if (failures.length > 0) throw failures[0];
+    await settle();
   }
 
   async #disrupt(disruption: Disruption): Promise<void> {
@@ -92,9 +96,12 @@ export class Nemesis {
       key: inUse[draw % Math.max(1, inUse.length)],
       node: (place) => cluster.nodes[order[place % order.length] ?? 0] as ClusterNode,
       say,
+      afterwards: (work) => this.#afterwards.push(work),
     });
     await this.#until(now() + disruption.duration_ms);
     await undo();
+    const spec: FaultSpec = FAULTS[kind];
+    if (spec.isTimed) this.#afterwards.push(() => this.#options.recovery.after(kind));
   }
 
   /** Nodes that were added after the plan was made come in where the draw says. */

@@ -18,7 +18,9 @@ export interface FaultSpec {
   readonly concern: 'processes' | 'network' | 'members' | 'disk' | 'clients' | 'clocks' | 'schema';
   readonly nodes_min: number;
   /** Means that only some runs have. */
-  readonly needs?: 'disks';
+  readonly needs?: 'disks' | 'containers';
+  /** Every door has to serve again before the next disruption; the others may hit a cluster that still recovers. */
+  readonly isTimed?: true;
 }
 
 /** Times suit the default lease of 600 ms: long enough for an election, and so short that many fit into a minute. */
@@ -43,7 +45,7 @@ export const FAULTS = {
     concern: 'processes',
     nodes_min: 1,
   },
-  restart: { what: 'SIGTERM and start', duration_ms: [0, 500], concern: 'processes', nodes_min: 1 },
+  restart: { what: 'SIGTERM and start', duration_ms: [0, 500], concern: 'processes', nodes_min: 1, isTimed: true },
   isolate: { what: 'one node cut off', duration_ms: [1_000, 5_000], concern: 'network', nodes_min: 2 },
   halves: {
     what: 'two halves that cannot reach each other',
@@ -75,6 +77,7 @@ export const FAULTS = {
     concern: 'disk',
     nodes_min: 3,
     needs: 'disks',
+    isTimed: true,
   },
   corrupt: {
     what: 'bytes of the log or the store of one node changed while it is down',
@@ -106,12 +109,42 @@ export const FAULTS = {
     duration_ms: [200, 3_000],
     concern: 'clocks',
     nodes_min: 1,
+    isTimed: true,
   },
   schema: {
     what: 'an index and a column made and dropped, at the Cassandra door',
     duration_ms: [200, 2_000],
     concern: 'schema',
     nodes_min: 1,
+  },
+  address: {
+    what: 'one node comes back at another address',
+    duration_ms: [200, 1_000],
+    concern: 'members',
+    nodes_min: 1,
+    isTimed: true,
+  },
+  'address-all': {
+    what: 'all nodes come back at other addresses',
+    duration_ms: [200, 1_000],
+    concern: 'members',
+    nodes_min: 2,
+    isTimed: true,
+  },
+  container: {
+    what: 'one node restarted with another host name and other process ids',
+    duration_ms: [1_000, 3_000],
+    concern: 'members',
+    nodes_min: 1,
+    needs: 'containers',
+    isTimed: true,
+  },
+  'signal-group': {
+    what: 'SIGTERM, repeated, to a node and all its processes',
+    duration_ms: [0, 500],
+    concern: 'processes',
+    nodes_min: 1,
+    isTimed: true,
   },
 } as const satisfies Record<string, FaultSpec>;
 

@@ -16,6 +16,7 @@ const report: TortureReport = {
   keys: 99,
   replicaReads: 297,
   gaps: { total_ms: 4_321.5, withMajority_ms: 765.4 },
+  recoveries: new Map([['address', { door: 'postgres', duration_ms: 1_500 }]]),
   elections: 31,
   faults: new Map([
     ['kill', 2],
@@ -35,6 +36,7 @@ test('a report has every number, what was left out and the seed', () => {
     '6,789',
     '99 keys',
     '765 ms',
+    '1,500 ms after address',
     '4,322 ms',
     'kill 2, pause 1',
     'ring',

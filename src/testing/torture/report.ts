@@ -3,6 +3,7 @@
 import type { Door, Tally } from './load.ts';
 import type { Gaps } from './meter.ts';
 import type { FaultKind } from './plan.ts';
+import { RECOVERY_MS_MAX, type Slowest } from './recovery.ts';
 
 /**
  * `valid`: every answer has an explanation, and nothing is missing. `violation`: not so. `unknown`: the search for an
@@ -29,6 +30,8 @@ export interface TortureReport {
   /** Reads of single replicas at the end that were compared with what leaders said. */
   readonly replicaReads: number;
   readonly gaps: Gaps;
+  /** By kind of disruption: the longest time from its end until every door had acknowledged a write. */
+  readonly recoveries: ReadonlyMap<string, Slowest>;
   /** Terms that all tablets have gone through. */
   readonly elections: number;
   /** How often each kind of disruption was carried out. */
@@ -56,6 +59,10 @@ export function reportLines(report: TortureReport): string[] {
     `lost          ${count(report.lost)}; ${count(report.duplicated)} twice, ${count(report.undead)} refused and there all the same, ${count(report.torn)} torn`,
     `replicas      ${count(report.replicaReads)} reads of single replicas compared`,
     `longest gap   ${count(Math.round(gaps.withMajority_ms))} ms with a majority up, ${count(Math.round(gaps.total_ms))} ms in total`,
+    ...[...report.recoveries].map(
+      ([kind, { door, duration_ms }]) =>
+        `served again  ${count(Math.round(duration_ms))} ms after ${kind} at most (last: ${door} port); the bound is ${count(RECOVERY_MS_MAX)} ms`,
+    ),
     ...reasonLines(report.reasons),
     `elections     ${count(report.elections)}`,
     `disruptions   ${disruptions === '' ? 'none' : disruptions}`,

@@ -14,6 +14,7 @@ import { type Cluster, createCluster } from '../cluster.ts';
 import type { Verdict as CheckVerdict } from '../linearizability/checker.ts';
 import type { History } from '../linearizability/history.ts';
 import { ClientCuts } from './client-cuts.ts';
+import { hasContainers } from './containers.ts';
 import { type CqlLine, CqlSession, connectCql } from './cql-session.ts';
 import { Disks } from './disks.ts';
 import { type Judgement, judge } from './judge.ts';
@@ -23,6 +24,7 @@ import { Meter } from './meter.ts';
 import { Nemesis } from './nemesis.ts';
 import { FAULT_KINDS, FAULTS, type FaultKind, type FaultSpec, planDisruptions } from './plan.ts';
 import { connectPostgres, type PostgresLine, PostgresSession } from './postgres-session.ts';
+import { Recovery } from './recovery.ts';
 import type { ReportRow, TortureReport } from './report.ts';
 import { type Sabotage, sabotaged, sabotagedCql, sabotagedPostgres } from './sabotage.ts';
 import { compareIndex } from './schema-check.ts';
@@ -164,7 +166,8 @@ class Run {
     await this.#makeTables();
     const before = await this.#terms();
     const load = this.#makeLoad(workloads);
-    const nemesis = this.#makeNemesis(load, faults);
+    const recovery = new Recovery(load.written_ms, () => this.#now());
+    const nemesis = this.#makeNemesis(load, recovery, faults);
     const ticker = setInterval(() => this.#say(load, undefined), PROGRESS_MS);
     try {
       load.start();
@@ -178,6 +181,7 @@ class Run {
       return this.#judge({
         load,
         nemesis,
+        recovery,
         disturbed: faults.length > 0,
         leftOut,
         seconds,
@@ -219,6 +223,7 @@ class Run {
   #judge(run: {
     readonly load: Load;
     readonly nemesis: Nemesis;
+    readonly recovery: Recovery;
     /** Whether it was to be disturbed at all. */
     readonly disturbed: boolean;
     readonly leftOut: readonly string[];
@@ -230,9 +235,7 @@ class Run {
     const history = load.recorder.history();
     const judgement = judge(history, workloadNamed);
     const { lost, duplicated, undead, torn, findings, anomalies, keys } = judgement;
-    const crashes = this.#cluster.nodes.flatMap(({ crashes }) =>
-      crashes.filter((text) => this.#disks?.excuses(text) !== true),
-    );
+    const crashes = this.#cluster.nodes.flatMap(({ crashes }) => crashes);
     const problems = [...crashes, ...this.#problems, ...load.wrongReplies.map((text) => `wrong reply: ${text}`)];
     if (lost.length > 0) problems.push(`lost: ${lost.slice(0, SHOWN).join('; ')}`);
     if (duplicated.length > 0) problems.push(`there twice: ${duplicated.slice(0, SHOWN).join('; ')}`);
@@ -265,6 +268,7 @@ class Run {
       keys,
       replicaReads: run.replicaReads,
       gaps: this.#meter.gaps(),
+      recoveries: run.recovery.slowest,
       elections: run.elections,
       faults: nemesis.counts,
       problems,
@@ -275,6 +279,7 @@ class Run {
 
   #whyNot(spec: FaultSpec): string | undefined {
     if (spec.nodes_min > this.#options.nodes) return `it takes ${spec.nodes_min} nodes`;
+    if (spec.needs === 'containers' && !hasContainers()) return 'it takes Linux, and the right to make namespaces';
     if (spec.needs === 'disks' && this.#disks === undefined) return 'it takes root, and npm run torture';
     return undefined;
   }
@@ -302,7 +307,7 @@ class Run {
     const clients: LoadClient[] = [];
     for (const workload of workloads) {
       for (const door of DOORS[workload.protocol]) {
-        for (let n = 0; n < each; n++) {
+        for (let n = 0; n < Math.min(each, workload.clients_max ?? each); n++) {
           clients.push({
             workload,
             door,
@@ -317,13 +322,14 @@ class Run {
     return new Load({ clients, meter: this.#meter, hotKeys: HOT_KEYS, pace_ms, now: () => this.#now() });
   }
 
-  #makeNemesis(load: Load, kinds: readonly FaultKind[]): Nemesis {
+  #makeNemesis(load: Load, recovery: Recovery, kinds: readonly FaultKind[]): Nemesis {
     const { seed, nodes, seconds } = this.#options;
     return new Nemesis({
       cluster: this.#cluster,
       wire: this.#wire,
       clientCuts: this.#clientCuts,
       disks: this.#disks,
+      recovery,
       plan: planDisruptions({ seed, nodes, duration_ms: seconds * 1_000, kinds }),
       keys: () => load.hotKeys(),
       say: (text) => this.#say(load, text),

@@ -4,6 +4,7 @@ import type { FaultKind } from '../plan.ts';
 import { clients } from './clients.ts';
 import { clock } from './clocks.ts';
 import { corrupt, diskFull } from './disk.ts';
+import { address, addressAll, container, signalGroup } from './machines.ts';
 import { move, remove, transfer } from './members.ts';
 import { bridge, halves, isolate, oneWay, ring } from './network.ts';
 import { kill, killAll, killLeader, pause, pauseLeader, restart } from './processes.ts';
@@ -29,4 +30,8 @@ export const carryOut: Readonly<Record<FaultKind, Fault>> = {
   clients,
   clock,
   schema,
+  address,
+  'address-all': addressAll,
+  container,
+  'signal-group': signalGroup,
 };

@@ -1,19 +1,31 @@
-/** Wall clocks that jump. Nothing that is promised rests on them but when keys expire. */
+/** Wall clocks that jump. Neither leases nor expiry may follow one of them (workloads/life-cycle.ts). */
 import type { Fault } from '../fault.ts';
 
 /** From below what the watch of the clocks notices to a day, both ways. */
 const JUMPS_MS = [40, 300, 5_000, 3_600_000, 86_400_000];
 
-export const clock: Fault = async ({ cluster, disruption, node, say }) => {
+export const clock: Fault = async ({ cluster, disruption, node, say, afterwards }) => {
   const victim = node(0);
+  const { pid } = victim;
   const { draw } = disruption;
   const by_ms = (JUMPS_MS[draw % JUMPS_MS.length] ?? 0) * (draw % 2 === 0 ? 1 : -1);
-  const jump = async (jump_ms: number): Promise<void> => {
-    if (!victim.running || victim.paused) return;
+  /** False when it is not known to be done: the node may be paused, about to end, or start only now. */
+  const jump = async (jump_ms: number): Promise<boolean> => {
+    if (!victim.running || victim.paused || victim.pid !== pid) return false;
     say(`clock of ${victim.name} jumps by ${jump_ms} ms`);
-    // It may be about to end, or start only now: then it has no clock to be set.
-    await cluster.shiftClock(victim, jump_ms).catch((error: unknown) => say(`not set: ${String(error)}`));
+    return cluster.shiftClock(victim, jump_ms).then(
+      () => true,
+      () => false,
+    );
   };
-  await jump(by_ms);
-  return () => jump(-by_ms);
+  const hasJumped = await jump(by_ms);
+  return async () => {
+    if (hasJumped && (await jump(-by_ms))) return;
+    // Clocks that stay wrong would add up to a majority, which is believed. A new process has the right time.
+    afterwards(async () => {
+      if (victim.pid !== pid) return;
+      say(`${victim.name} is restarted to put its clock right`);
+      await cluster.restart(victim);
+    });
+  };
 };

@@ -5,8 +5,8 @@ import { Prng } from '../../../base/prng.ts';
 import type { Fault } from '../fault.ts';
 import { untilInPlace } from '../last-reads.ts';
 
-/** The node may go on, refuse, or end; with space it must serve again. */
-export const diskFull: Fault = async ({ cluster, disks, reach, node, say }) => {
+/** The node may refuse writes, but not end; with space it must serve again. */
+export const diskFull: Fault = async ({ disks, reach, node, say }) => {
   const victim = node(0);
   if (disks === undefined || !disks.has(victim.dataFolder)) return async () => undefined;
   say(`disk of ${victim.name} is full`);
@@ -14,7 +14,6 @@ export const diskFull: Fault = async ({ cluster, disks, reach, node, say }) => {
   await disks.fill(victim.dataFolder);
   return async () => {
     await disks.free(victim.dataFolder);
-    if (!victim.running) await cluster.start(victim, { ready: false });
     reach.setUp([victim], true);
     say(`${victim.name} has space again`);
   };

@@ -33,6 +33,9 @@ export const move: Fault = async ({ cluster, disruption, added, say }) => {
   say(`replica of tablet ${tablet.id} from ${from.name} to ${to.name}`);
   await cluster.changeReplicas(tablet.id, { add: to });
   return async () => {
+    // The balancer may have come first, and has taken another replica away then.
+    const { replicas } = (await cluster.status()).tablets[draw % tablets.length] as TabletStatus;
+    if (replicas.length <= tablet.replicas.length) return;
     await cluster.changeReplicas(tablet.id, { remove: from });
     say(`replica of tablet ${tablet.id} moved`);
   };

@@ -6,7 +6,9 @@ import { counterWorkload } from './counter.ts';
 import { cqlCounterWorkload } from './cql-counter.ts';
 import { cqlBatchWorkload, cqlListWorkload, cqlLoggedBatchWorkload } from './cql-lists.ts';
 import { cqlNewestWorkload } from './cql-newest.ts';
+import { cqlRangesWorkload } from './cql-ranges.ts';
 import { cqlOnceWorkload, cqlRegisterWorkload } from './cql-registers.ts';
+import { largeHashWorkload, largeSortedSetWorkload } from './large-collections.ts';
 import { lockWorkload } from './lock.ts';
 import { onceWorkload } from './once.ts';
 import {
@@ -28,6 +30,8 @@ export const WORKLOADS: readonly Workload[] = [
   setWorkload,
   sortedSetWorkload,
   hashWorkload,
+  largeHashWorkload,
+  largeSortedSetWorkload,
   onceWorkload,
   cqlRegisterWorkload,
   cqlCounterWorkload,
@@ -35,6 +39,7 @@ export const WORKLOADS: readonly Workload[] = [
   cqlBatchWorkload,
   cqlLoggedBatchWorkload,
   cqlNewestWorkload,
+  cqlRangesWorkload,
   cqlOnceWorkload,
   postgresRegisterWorkload,
   postgresCounterWorkload,
