@@ -11,6 +11,8 @@ import { accessRequest } from './first-access.ts';
 import { readyLine } from './ready-line.ts';
 import { listenForStop, type StopSignals } from './stop-signals.ts';
 
+/** PostgreSQL, tablets, connections: one that uses up its time must not cost the next one its turn. */
+const DRAIN_STAGES = 3;
 /** Over the drain's own time: closing connections, the last flush. */
 const STOP_MARGIN_MS = 15_000;
 
@@ -84,7 +86,7 @@ async function serve(node: NodeApi, context: CommandContext, logger: RootLogger)
   return 'serving';
 }
 
-/** Resolves at the first request to end; who asks again later does not want to wait. */
+/** Resolves at the first request to end; who presses Ctrl-C again later does not want to wait. */
 async function toldToStop(context: CommandContext, logger: RootLogger): Promise<'stop'> {
   const { options } = context;
   let stop: StopSignals;
@@ -115,7 +117,7 @@ async function reload(context: CommandContext, logger: RootLogger): Promise<void
 }
 
 async function stopNode(node: NodeApi, options: OptionValues, logger: RootLogger): Promise<void> {
-  const drain_ms = options['drain-timeout-ms'];
+  const drain_ms = DRAIN_STAGES * options['drain-timeout-ms'];
   const watchdog = setTimeout(() => {
     logger.error({}, 'the node does not stop; ending the process');
     process.exit(ExitCode.failed);

@@ -123,6 +123,11 @@ function registerStorage(metrics: Metrics, cluster: Cluster): void {
     'Size of the store on disk',
     () => cluster.storage?.store.sizeBytes() ?? 0,
   );
+  metrics.gauge(
+    'folkmoot_clock_offset_seconds',
+    'How far the clock of this machine is ahead of the time by which data expires',
+    () => cluster.clock.machineAhead_ms / 1_000,
+  );
   metrics.gauge('folkmoot_disk_full', '1 while the disk of this node has no room and it takes no writes', () =>
     (cluster.host?.fullReason ?? '') === '' ? 0 : 1,
   );

@@ -8,6 +8,7 @@ const run = promisify(execFile);
 
 /** PostgreSQL alone takes a tenth of it, and its log grows. */
 const SIZE_MB = 1_024;
+const BLOCK = Buffer.alloc(1_024 * 1_024, 1);
 const BALLAST = 'ballast';
 
 export class Disks {
@@ -34,15 +35,13 @@ export class Disks {
   /** Takes all the space that is left below a node's folder. */
   async fill(dataFolder: string): Promise<void> {
     const { bavail, bsize } = await statfs(dataFolder);
-    const block = Buffer.alloc(1_024 * 1_024, 1);
     const path = join(dataFolder, BALLAST);
-    for (let left = bavail * bsize; left > 0; left -= block.length) {
-      try {
-        await writeFile(path, block.subarray(0, Math.min(left, block.length)), { flag: 'a' });
-      } catch {
-        // It is full: that is what was wanted.
-        return;
-      }
+    // Most of it in one call. That is all or nothing, so it leaves room for what the node writes meanwhile.
+    await run('fallocate', ['-l', String(bavail * bsize - 32 * BLOCK.length), path]).catch(() => undefined);
+    try {
+      for (;;) await writeFile(path, BLOCK, { flag: 'a' });
+    } catch {
+      // It is full: that is what was wanted.
     }
   }
 
