@@ -23,7 +23,7 @@ import type { StoreQueue } from './store-queue.ts';
 import type { Tablet, TabletLimits } from './tablet.ts';
 import type { HostCounters } from './tablet-host-options.ts';
 import { encodeTabletMeta, logWitness, metaKey, metaOf, type TabletMeta } from './tablet-meta.ts';
-import { WritePace } from './write-pace.ts';
+import { NODE_TABLETS, WritePace } from './write-pace.ts';
 
 /** In so many parts of the flush interval is looked which tablets are due. */
 const FLUSH_ROUNDS = 20;
@@ -43,6 +43,8 @@ export interface StoreFlusherOptions {
   readonly flushChangesMax: number;
   readonly retainedLogBytes: number;
   readonly limits: Pick<TabletLimits, 'overlayBytesMax'>;
+  /** Of the tablet that has the metadata, which is small and must go on. */
+  readonly isWaitedFor: (tablet: number) => boolean;
   readonly whenDurable: (walBatch: number) => Promise<void>;
   /** The log of the tablet must be kept after this index. */
   readonly neededFrom: (tablet: number) => number;
@@ -61,6 +63,8 @@ export class StoreFlusher {
   #isStopped = false;
   /** What the tablets hold in memory because the store does not have it yet, as of the last look. */
   waitingBytes = 0;
+  /** Followers take no entries. Only their own memory counts: that of leaders may wait for the followers of other nodes. */
+  isBehindLeaders = false;
 
   constructor(options: StoreFlusherOptions) {
     this.#options = options;
@@ -80,16 +84,23 @@ export class StoreFlusher {
   }
 
   #setPace(): void {
-    const { tablets } = this.#options;
+    const { tablets, limits } = this.#options;
+    const nodeBytesMax = NODE_TABLETS * limits.overlayBytesMax;
+    let followed = 0;
     let all = 0;
     let most = 0;
-    for (const { overlay } of tablets.values()) {
+    for (const { overlay, raft } of tablets.values()) {
+      if (!raft.isLeader) followed += overlay.bytes;
       all += overlay.bytes;
       most = Math.max(most, overlay.bytes);
     }
     this.waitingBytes = all;
     this.#pace.note(all, most);
-    for (const tablet of tablets.values()) tablet.writeDelay_ms = this.#pace.delay_ms;
+    this.isBehindLeaders = followed > nodeBytesMax;
+    for (const tablet of tablets.values()) {
+      tablet.writeDelay_ms = this.#pace.delay_ms;
+      tablet.hasMemory = all <= nodeBytesMax || this.#options.isWaitedFor(tablet.id);
+    }
   }
 
   /** A replica is there from now on; the store says `meta` of it. */
@@ -126,13 +137,15 @@ export class StoreFlusher {
     const now_ms = clock.monotonic_ms();
     const due: Tablet[] = [];
     let changes = 0;
+    // Many tablets with a little each fill the memory, too.
+    const isPressed = this.waitingBytes >= limits.overlayBytesMax;
     // Those with the most first: under a load that never ends the others would not get their turn.
     const bySize = [...tablets.values()].sort((a, b) => b.overlay.bytes - a.overlay.bytes);
     for (const tablet of bySize) {
       const count = tablet.overlay.cellCount;
       const since_ms = this.#flushedAt_ms.get(tablet.id) ?? 0;
       const isLarge = count >= flushChangesMax || tablet.overlay.bytes >= limits.overlayBytesMax * LARGE_PART;
-      if (now_ms - since_ms < flushInterval_ms && !isLarge) continue;
+      if (now_ms - since_ms < flushInterval_ms && !isLarge && !isPressed) continue;
       if (due.length > 0 && changes + count > flushChangesMax) continue;
       changes += count;
       this.#flushedAt_ms.set(tablet.id, now_ms);

@@ -183,6 +183,11 @@ export class TabletHost {
     }
   }
 
+  #takes({ hasMemory }: Tablet, bytes: number): boolean {
+    const lacksMemory = bytes > 0 && !hasMemory && this.#flusher.isBehindLeaders;
+    return !lacksMemory && this.#room.takes(bytes);
+  }
+
   get(tablet: number): Tablet | undefined {
     return this.#tablets.get(tablet);
   }
@@ -285,7 +290,7 @@ export class TabletHost {
         return;
       }
       // Sent again with the next heartbeats, and written when there is room.
-      if (message.type === MessageType.append && !this.#room.takes(bytesOf(message))) return;
+      if (message.type === MessageType.append && !this.#takes(tablet, bytesOf(message))) return;
       tablet.raft.step(message);
       this.markDirty(tablet);
     });

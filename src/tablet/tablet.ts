@@ -104,6 +104,8 @@ export class Tablet {
   dirty = false;
   /** False while the disks of too many replicas are full: writes are refused. */
   hasRoom = true;
+  /** False while all tablets of this node together hold too much for the store: writes are refused. */
+  hasMemory = true;
   /** The largest entry that this node's disk has room for. */
   entryBytesMax = Number.POSITIVE_INFINITY;
   /** So long answers to writes are held back, because the store is slower than those who write. */
@@ -245,7 +247,7 @@ export class Tablet {
     const { batch } = this.#transaction;
     const inFlightBytes = this.#inFlightBytes + (batch === null ? 0 : batch.bytes);
     const isOver = inFlightBytes > this.#limits.inFlightBytesMax || this.overlay.bytes > this.#limits.overlayBytesMax;
-    return isOver ? Outcome.overloaded : Outcome.done;
+    return isOver || !this.hasMemory ? Outcome.overloaded : Outcome.done;
   }
 
   /** Serves a read from what is applied here, however old; false when this replica's state is not fit to be read. */

@@ -9,7 +9,7 @@ const FREE_PART = 0.25;
 /** Reached where the limit is, and never passed: one large value can be several limits, and clients do not wait for minutes. */
 const DELAY_MS_MAX = 4_000;
 /** The limit of the node, in limits of a tablet: the store serves all of them. */
-const NODE_TABLETS = 4;
+export const NODE_TABLETS = 4;
 /** It rises at once and falls in steps: a flush lets go of much, and soon there will be as much again. */
 const FALL = 0.05;
 

@@ -14,7 +14,6 @@ const RAFT_HEARTBEAT_TICKS = 10;
 const FLUSH_CHANGES_MAX = 32_000;
 /** For one tablet: past it writes are refused with TRYAGAIN until the store has caught up. */
 const OVERLAY_BYTES_MAX = 256 * 1024 * 1024;
-const RETAINED_LOG_BYTES = 128 * 1024 * 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
 /**
  * The log ended in a write that was cut off, or whose last batch is damaged: they look the same (storage/wal-recovery.ts). A
@@ -38,6 +37,7 @@ export function makeHost(from: {
 }): TabletHost {
   const { options, identity, storage, transport } = from;
   const { wal, recovery, store } = storage;
+  const { overlayBytesMax = OVERLAY_BYTES_MAX } = options;
   // A first life has promised nothing. A later one waits until what the one before may have promised is over.
   const promise_ms = options.supportDuration_ms * (1 + CLOCK_DRIFT);
   const isTorn = recovery.tornTail && identity.voters.length > 1;
@@ -62,12 +62,12 @@ export function makeHost(from: {
     isWaitedFor: (tablet) => tablet === METADATA_TABLET,
     flushInterval_ms: options.flushInterval_ms,
     flushChangesMax: FLUSH_CHANGES_MAX,
-    retainedLogBytes: options.retainedLogBytes ?? RETAINED_LOG_BYTES,
+    retainedLogBytes: options.retainedLogBytes ?? overlayBytesMax / 2,
     readCacheBytes: options.readCacheBytes,
     limits: {
       batchBytesMax: BATCH_BYTES_MAX,
       inFlightBytesMax: options.inFlightBytesMax,
-      overlayBytesMax: OVERLAY_BYTES_MAX,
+      overlayBytesMax,
       requestTimeout_ms: options.requestTimeout_ms,
     },
     events: {

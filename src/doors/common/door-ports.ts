@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { listenError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import { type NodePorts, PORTS, type PortName } from '../../base/ports.ts';
+import type { ConnectionBudget } from './connection-budget.ts';
 import type { DoorState } from './door.ts';
 
 export interface ListenOptions {
@@ -11,6 +12,8 @@ export interface ListenOptions {
   readonly logger: Logger;
   /** The address to listen on. */
   readonly host: string;
+  /** Shared by the doors of a node; no limit when left out. */
+  readonly budget?: ConnectionBudget;
   /** Makes the listening side; plain TCP when left out. */
   readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => Server;
 }
@@ -39,6 +42,11 @@ export class DoorPorts {
     return ports;
   }
 
+  /** The process has no file to spare for another client. */
+  get isOutOfFiles(): boolean {
+    return this.#options.budget?.isSpent === true;
+  }
+
   state(hasCaughtUp: boolean): DoorState {
     if (this.#servers.size === 0) return 'closed';
     if (this.#isDraining) return 'draining';
@@ -49,6 +57,7 @@ export class DoorPorts {
   async listen(name: PortName, port: number, accept: (socket: Socket) => void): Promise<void> {
     const { createServer = createPlainServer, host, logger } = this.#options;
     const server = createServer(this.#socketOptions, accept);
+    server.on('connection', (socket) => this.#options.budget?.charge(socket));
     try {
       await new Promise<void>((resolve, reject) => {
         server.once('error', reject);
