@@ -30,6 +30,7 @@ import { Joining, type Membership } from './membership/joining.ts';
 import { MemberSearch } from './membership/member-search.ts';
 import { RemovalWatch } from './membership/removal-watch.ts';
 import { SecretWatch } from './membership/secret-watch.ts';
+import { BALANCE_AFTER_MS, Balancer } from './metadata/balancer.ts';
 import { MetadataController } from './metadata/controller.ts';
 import { MetadataGroup } from './metadata/group.ts';
 import { EMPTY_METADATA, FIRST_NODE, METADATA_FOUNDERS, METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
@@ -79,6 +80,7 @@ export class Cluster implements Router {
   /** Users of all doors. */
   readonly access: AccessControl;
   readonly #metadataController: MetadataController;
+  readonly #balancer: Balancer;
   readonly #administration: Administration;
   readonly #duties: TabletDuties;
   readonly #localReplicas: LocalReplicas;
@@ -163,6 +165,13 @@ export class Cluster implements Router {
     this.#metadataController = new MetadataController(this.#metadata, logger, (transaction, node) =>
       this.#administration.isNeeded(transaction, node),
     );
+    this.#balancer = new Balancer({
+      clock,
+      logger,
+      metadata: this.#metadata,
+      isFit: (node) => this.isAlive(node) && !this.isDrained(node) && !this.isFull(node),
+      after_ms: options.balanceAfter_ms ?? BALANCE_AFTER_MS,
+    });
     this.#localReplicas = new LocalReplicas(logger, options.failed);
     this.#administration = new Administration({
       clock,
@@ -674,6 +683,7 @@ export class Cluster implements Router {
     const record = this.metadata.nodes.get(this.#identity.current.node);
     if (record !== undefined && !this.#news.draining) this.#administration.move(record, this.#self);
     this.#duties.step();
+    this.#balancer.step();
     this.#rebuild.step();
   }
 }

@@ -2,6 +2,7 @@
  * Requests about the cluster itself: joining, moving replicas and leaders. Each is carried out by whoever leads what it is about;
  * any other node passes it on once.
  */
+
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
@@ -10,6 +11,7 @@ import { membersOf } from '../../tablet/conf-state-codec.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
+import { pinned } from '../metadata/balance.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
 import {
   addedReplica,
@@ -185,8 +187,14 @@ export class Administration {
     return this.#answer(request, true);
   }
 
-  /** Makes `node` the leader of the tablet; resolves when it is. */
+  /** Makes `node` the leader of the tablet, and the one that leadership returns to; resolves when it is. */
   async transfer(tablet: TabletId, node: NodeId): Promise<void> {
+    if (tablet !== METADATA_TABLET && this.#options.isAlive(node)) {
+      // A leader of 0.1 does not know the request, and what is wrong with tablet or node is said below.
+      await this.request({ type: 'chooseLeader', tablet, node }).catch((error: unknown) =>
+        this.#options.logger.warn({ tablet, error: String(error) }, 'the chosen leader was not recorded'),
+      );
+    }
     await this.request({ type: 'transfer', tablet, node });
     const { clock, leaderOf } = this.#options;
     const deadline_ms = clock.monotonic_ms() + TRANSFER_TIMEOUT_MS;
@@ -366,7 +374,7 @@ export class Administration {
     if (tablet === undefined || !tablet.raft.isLeader) return this.#passOn(request.tablet, request, mayPassOn);
     const to = tablet.confState.voters.find((replica) => nodeOf(replica) === request.node);
     if (to === undefined) throw new Error(`node ${request.node} has no voting replica of tablet ${request.tablet}`);
-    if (to === tablet.replica) return reply({});
+    if (to === tablet.replica || to === tablet.raft.transferee) return reply({});
     if (!tablet.raft.transferLeader(to)) throw new Error('the tablet cannot be handed over now; try again');
     this.#options.host()?.markDirty(tablet);
     return reply({});
@@ -392,9 +400,10 @@ function changed(state: Metadata, record: TabletRecord, request: ReplicaRequest)
     return isCurrent ? { ...record, confirmed: record.replicas } : record;
   }
   if (request.type === 'addReplica') {
-    return addedReplica(state, record, node);
+    return pinned(state, addedReplica(state, record, node));
   }
   if (!has) throw new Error(`node ${node} has no replica of tablet ${record.id}`);
+  if (request.type === 'chooseLeader') return pinned(state, { ...record, chosenLeader: node });
   if (record.replicas.length === 1) throw new Error(`node ${node} has the only replica of tablet ${record.id}`);
-  return withoutNode(record, node);
+  return pinned(state, withoutNode(record, node));
 }

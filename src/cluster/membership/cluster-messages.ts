@@ -34,7 +34,7 @@ export interface HelloRequest {
 
 /** Asks the leader of the metadata group for a change. */
 export interface ReplicaRequest {
-  readonly type: 'addReplica' | 'removeReplica' | 'confirm';
+  readonly type: 'addReplica' | 'removeReplica' | 'chooseLeader' | 'confirm';
   readonly tablet: TabletId;
   readonly node: NodeId;
   /** confirm: the members that were reached. */
@@ -176,6 +176,7 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
         : null;
     case 'addReplica':
     case 'removeReplica':
+    case 'chooseLeader':
     case 'transfer':
       return isId(value['tablet']) && isId(value['node']) ? (value as unknown as ReplicaRequest) : null;
     case 'rebuildNode':

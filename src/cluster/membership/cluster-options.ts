@@ -43,6 +43,10 @@ export interface ClusterOptions {
   readonly readCacheBytes: number;
   /** Memory for log entries that the store already holds; a follower that needs older ones gets a snapshot. */
   readonly retainedLogBytes?: number;
+  /** Memory for one tablet's changes that the store does not have yet; all tablets together get four times as much. */
+  readonly overlayBytesMax?: number | undefined;
+  /** How long the cluster has to be calm before replicas and leaders are spread evenly; 0 for never. */
+  readonly balanceAfter_ms?: number | undefined;
   /** The node must end: its disk or one of its invariants failed. */
   readonly failed: (error: Error) => void;
   /** The cluster has taken this node off its list: the node is to be stopped. May be called more than once. */

@@ -199,7 +199,8 @@ export function beginRemoval(
   const bad: TabletRecord[] = [];
   for (const tablet of state.tablets.values()) {
     if (!isMember(tablet, node)) continue;
-    const after = moved(tablet, node, freeNode({ nodes, tablets }, tablet, alive));
+    const isMovingAway = !hasReplica(tablet, node) && !awaitingNodes(tablet).includes(node);
+    const after = isMovingAway ? tablet : moved(tablet, node, freeNode({ nodes, tablets }, tablet, alive));
     if (!canRemove(tablet, after, alive)) bad.push(tablet);
     tablets.set(tablet.id, after);
     changes.push(after);

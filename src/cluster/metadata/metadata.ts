@@ -83,6 +83,10 @@ export interface TabletRecord {
   readonly rebuilding?: Readonly<Record<string, number>>;
   /** Replicas that were given up with a removed node because no other one was free; made up for when there is one. */
   readonly vacant?: number;
+  /** The node that an operator has made the leader; it is preferred to the first of `replicas`. */
+  readonly chosenLeader?: NodeId | undefined;
+  /** The `membershipVersion` at which an operator has last placed a replica or the leader (balance.ts). */
+  readonly pinnedAt?: number;
 }
 
 export interface Metadata {

@@ -7,6 +7,7 @@ import type { Logger } from '../../base/log.ts';
 import { type ConfChange, ConfChangeType, type ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
+import { preferredLeader } from '../metadata/balance.ts';
 import { isConfirmed } from '../metadata/membership-changes.ts';
 import type { TabletRecord } from '../metadata/metadata.ts';
 import { isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
@@ -73,7 +74,7 @@ export class TabletMembers {
 
   /** Gives leadership to the preferred leader. True when a transfer was started. */
   returnLeadership(tablet: Tablet, record: TabletRecord): boolean {
-    const preferred = record.replicas[0];
+    const preferred = preferredLeader(record);
     if (preferred === undefined || preferred === tablet.replica || tablet.raft.transferee !== 0) return false;
     if (!tablet.confState.voters.includes(preferred)) return false;
     if (this.#aliveFor_ms(nodeOf(preferred)) < STEADY_MS || !isCaughtUp(tablet.raft, preferred)) return false;
