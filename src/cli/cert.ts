@@ -10,6 +10,10 @@ export const certCommand: Command = {
   folkmoot cert --dir=certs --hosts=10.0.0.1,10.0.0.2,10.0.0.3
   folkmoot start --tls-dir=certs/10.0.0.1 ...
 
+When a machine is lost, revoke its certificates, and copy the new folders to all other nodes within an hour:
+
+  folkmoot cert --dir=certs --hosts=10.0.0.1,10.0.0.2 --revoke=10.0.0.3
+
 Keep ca.key somewhere safe: nodes do not need it.`,
   async run({ options, print }) {
     if (options.hosts.length === 0) {
@@ -20,7 +24,12 @@ Keep ca.key somewhere safe: nodes do not need it.`,
       );
     }
     const { makeCertificates } = await import('../node/tls/make-certificates.ts');
-    const folders = await makeCertificates({ folder: options.dir, hosts: options.hosts, days: options.days });
+    const folders = await makeCertificates({
+      folder: options.dir,
+      hosts: options.hosts,
+      days: options.days,
+      revoke: options.revoke,
+    });
     for (const folder of folders) print(folder);
     return ExitCode.ok;
   },

@@ -22,6 +22,17 @@ export const COMMAND_OPTIONS = {
     reloadable: false,
     flagOnly: true,
   },
+  revoke: {
+    group: 'Command',
+    type: 'list',
+    default: [],
+    placeholder: 'HOST,...',
+    description:
+      'Hosts whose certificates so far are to count no more. Name all nodes that stay in --hosts: they get a new `peers.key`.',
+    commands: ['cert'],
+    reloadable: false,
+    flagOnly: true,
+  },
   days: {
     group: 'Command',
     type: 'integer',

@@ -80,7 +80,7 @@ export class LivenessCore {
   readonly #memory: LivenessMemory;
   readonly #world: LivenessCoreWorld;
   readonly #clusterId: Buffer;
-  #sealKey: Buffer;
+  #sealKeys: readonly Buffer[];
   #isSealRequired = true;
   /** Peers that were removed are kept: their promises go on, and so do their generations when they come back. */
   readonly #states = new Map<NodeId, PeerState>();
@@ -105,7 +105,7 @@ export class LivenessCore {
     this.#identity = identity;
     this.#options = options;
     this.#clusterId = Buffer.from(identity.clusterId, 'hex');
-    this.#sealKey = Buffer.from(options.sealKey, 'hex');
+    this.#sealKeys = [Buffer.from(options.sealKey, 'hex')];
     assert(this.#clusterId.length === 16, 'a cluster id is 32 hexadecimal digits');
   }
 
@@ -127,8 +127,8 @@ export class LivenessCore {
     this.#peerNodes = nodes;
   }
 
-  setSeal({ key, isRequired }: Seal): void {
-    this.#sealKey = Buffer.from(key, 'hex');
+  setSeal({ key, earlierKeys = [], isRequired }: Seal): void {
+    this.#sealKeys = [key, ...earlierKeys].map((each) => Buffer.from(each, 'hex'));
     this.#isSealRequired = isRequired;
   }
 
@@ -154,7 +154,7 @@ export class LivenessCore {
       out.sequence = peer.sequence;
       // Read again per peer: sending to the ones before took time, and rule 3 counts from here.
       out.sentAt_us = Math.floor(this.#world.now_ms() * 1000);
-      this.#world.send(peer.node, encodeDatagram(out, this.#clusterId, this.#sealKey));
+      this.#send(peer.node);
     }
   }
 
@@ -179,7 +179,7 @@ export class LivenessCore {
 
   receive(bytes: Buffer): void {
     const datagram = this.#in;
-    const check = decodeDatagram(bytes, this.#clusterId, datagram, this.#isSealRequired ? this.#sealKey : undefined);
+    const check = this.#decode(bytes);
     if (check === DatagramCheck.malformed) {
       this.#malformed++;
       return;
@@ -236,6 +236,18 @@ export class LivenessCore {
     };
   }
 
+  #send(node: NodeId): void {
+    for (const key of this.#sealKeys) this.#world.send(node, encodeDatagram(this.#out, this.#clusterId, key));
+  }
+
+  #decode(bytes: Buffer): DatagramCheck {
+    for (const key of this.#sealKeys) {
+      const check = decodeDatagram(bytes, this.#clusterId, this.#in, this.#isSealRequired ? key : undefined);
+      if (check !== DatagramCheck.badSeal) return check;
+    }
+    return DatagramCheck.badSeal;
+  }
+
   /** As B. */
   #heartbeat(peer: PeerState): void {
     const datagram = this.#in;
@@ -269,7 +281,7 @@ export class LivenessCore {
     out.supportedEpoch = peer.epoch;
     out.generation = peer.generation;
     out.promise_ms = this.#options.promise_ms;
-    this.#world.send(peer.node, encodeDatagram(out, this.#clusterId, this.#sealKey));
+    this.#send(peer.node);
   }
 
   /** As A. */

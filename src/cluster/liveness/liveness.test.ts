@@ -515,6 +515,23 @@ describe('datagrams', () => {
     expect(a.liveness.supportFrom(2)).toBe(0);
   });
 
+  it('get a new key on one node after the other without a break of support', async () => {
+    const [a, b] = await pair();
+    const [old, key] = ['07'.repeat(32), '08'.repeat(32)];
+    const support = (): number[] => [a.liveness.supportFrom(2), b.liveness.supportFrom(1)];
+    for (const { liveness } of [a, b]) liveness.setSeal({ key: old, isRequired: true });
+    base.advance(5_000);
+    const before = support();
+    expect(before).not.toContain(0);
+    for (const earlierKeys of [[old], []]) {
+      for (const { liveness } of [a, b]) {
+        liveness.setSeal({ key, earlierKeys, isRequired: true });
+        base.advance(5_000);
+        expect(support()).toEqual(before);
+      }
+    }
+  });
+
   it('that are cut, strange or random are counted and dropped', async () => {
     const [, b] = await pair();
     const before = b.liveness.stats();

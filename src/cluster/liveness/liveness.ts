@@ -61,6 +61,8 @@ export interface LivenessPeer {
 export interface Seal {
   /** Hexadecimal; empty: none. */
   readonly key: string;
+  /** Keys that some nodes may still go by: each datagram is sent under these as well, and taken under any. */
+  readonly earlierKeys?: readonly string[];
   /** False while some nodes do not know the key yet: then datagrams count that are not sealed, or with another one. */
   readonly isRequired: boolean;
 }

@@ -121,6 +121,10 @@ export class LivenessMain implements Liveness {
     this.#engine.setPeers(list, seal);
   }
 
+  setSeal(seal: Seal): void {
+    this.setPeers(this.#peers, seal);
+  }
+
   supportFor(node: NodeId): number {
     if (node === this.#self) return this.#selfGeneration;
     const words = this.#words.get(node);

@@ -51,6 +51,8 @@ export class SecretWatch {
   readonly #options: SecretWatchOptions;
   #timer: Timer | null = null;
   #looking = false;
+  /** What was taken from the file; null while there was nothing, and where the secret came another way. */
+  #stored: string | null = null;
   #trouble = '';
   #hasWarned = false;
 
@@ -62,10 +64,7 @@ export class SecretWatch {
   async begin(identity: Identity): Promise<void> {
     const { secret, secretSource, clock } = this.#options;
     if (secret === undefined) return;
-    if (!secret.isKnown) {
-      const stored = await secretSource?.read();
-      if (stored) secret.take(stored);
-    }
+    await this.#takeStored(secret);
     secret.use();
     if (identity.isStrict === true) {
       if (!secret.isKnown) throw lostSecret(secretSource?.path ?? 'peer-secret');
@@ -111,13 +110,22 @@ export class SecretWatch {
       });
   }
 
+  /** Whether the file has a new secret. It is read until the cluster is strict: a wrong one may be copied first. */
+  async #takeStored(secret: ClusterSecret): Promise<boolean> {
+    if (secret.isKnown && this.#stored === null) return false;
+    const stored = await this.#options.secretSource?.read();
+    if (!stored || stored === this.#stored || secret.isStrict) return false;
+    this.#stored = stored;
+    secret.take(stored);
+    return true;
+  }
+
   async #step(secret: ClusterSecret): Promise<void> {
-    if (!secret.isKnown) {
-      const stored = await this.#options.secretSource?.read();
-      if (stored) {
-        secret.take(stored);
-        this.#options.logger.info({}, "this node knows the cluster's secret now");
-      } else await this.#makeForOthers();
+    if (await this.#takeStored(secret)) {
+      this.#options.logger.info({}, "this node knows the cluster's secret now");
+      this.#options.sealChanged();
+    } else if (!secret.isKnown) {
+      await this.#makeForOthers();
       this.#options.sealChanged();
     } else if (secret.isUsed) await this.#askMembers(secret);
     // Not in the step that took it: nobody may ask for seals before this node's datagrams have them.

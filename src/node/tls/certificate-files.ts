@@ -2,6 +2,7 @@
  * The certificates of a node: a folder with `ca.crt`, `node.crt`, `node.key` and `peers.key`, as `folkmoot cert` makes it. Read at
  * the start, and again whenever one of the files has changed; what cannot be used then is reported, and what was in use stays.
  */
+
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,12 +10,16 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
+import type { Seal } from '../../cluster/liveness/liveness.ts';
+import { isRevoked, REVOKED_FILE, type Revocations, readRevocations } from './revocations.ts';
 
 const FILES = ['ca.crt', 'node.crt', 'node.key', 'peers.key'] as const;
 const LOOK_INTERVAL_MS = 2_000;
 const DAY_MS = 86_400_000;
 /** From then on a log line a day says that the certificates end, which those of one `folkmoot cert` do on all nodes at once. */
 const WARNING_DAYS = 30;
+/** How long a replaced `peers.key` still counts: the time that an operator has to bring the new one to every node. */
+const KEY_OVERLAP_MS = 3_600_000;
 /** Of the subject of certificates of nodes: a client's certificate is of the same authority and must not pass for a node's. */
 export const NODE_UNIT = 'folkmoot-node';
 
@@ -24,6 +29,8 @@ export interface NodeCertificates {
   readonly key: Buffer;
   /** Seals the datagrams of liveness; the same on all nodes of the cluster. */
   readonly peersKey: Buffer;
+  readonly revocations: Revocations;
+  /** The end of the node's certificate or the authority's, whichever comes first. */
   readonly expires: Date;
 }
 
@@ -35,6 +42,8 @@ export class CertificateFiles {
   #server: SecureContext;
   #timer: Timer | null = null;
   #warnedOf_days = Number.POSITIVE_INFINITY;
+  /** Replaced keys of datagrams, hexadecimal, with the monotonic time until which they count. */
+  readonly #earlierKeys = new Map<string, number>();
   readonly #listeners = new Set<() => void>();
 
   /** Throws TLS_UNUSABLE. */
@@ -55,7 +64,15 @@ export class CertificateFiles {
     return this.#server;
   }
 
-  /** Calls `listener` after other certificates have been taken over. */
+  get seal(): Seal {
+    return {
+      key: this.#current.peersKey.toString('hex'),
+      earlierKeys: [...this.#earlierKeys.keys()],
+      isRequired: true,
+    };
+  }
+
+  /** Calls `listener` after `current` or `seal` has changed. */
   onChange(listener: () => void): void {
     this.#listeners.add(listener);
   }
@@ -63,7 +80,8 @@ export class CertificateFiles {
   watch(clock: Clock): void {
     this.#warnOfEnd(clock);
     this.#timer = clock.every(LOOK_INTERVAL_MS, () => {
-      this.#look();
+      this.#look(clock.monotonic_ms());
+      this.#forgetKeys(clock.monotonic_ms());
       this.#warnOfEnd(clock);
     });
   }
@@ -74,16 +92,31 @@ export class CertificateFiles {
 
   #warnOfEnd(clock: Clock): void {
     const { expires } = this.#current;
-    const days = Math.max(0, Math.floor((expires.getTime() - clock.wall_ms()) / DAY_MS));
+    const days = Math.floor((expires.getTime() - clock.wall_ms()) / DAY_MS);
     if (days >= WARNING_DAYS || days === this.#warnedOf_days) return;
     this.#warnedOf_days = days;
+    if (days < 0) {
+      this.#log.error(
+        { expires: expires.toISOString() },
+        'the certificate of this node has expired, so new connections fail: run `folkmoot cert` again in its folder',
+      );
+      return;
+    }
     this.#log.warn(
       { expires: expires.toISOString(), days },
       'the certificate of this node ends soon, and with it every connection: run `folkmoot cert` again in its folder',
     );
   }
 
-  #look(): void {
+  #forgetKeys(now_ms: number): void {
+    for (const [key, until_ms] of this.#earlierKeys) {
+      if (now_ms < until_ms) continue;
+      this.#earlierKeys.delete(key);
+      for (const listener of this.#listeners) listener();
+    }
+  }
+
+  #look(now_ms: number): void {
     try {
       const stamp = stampOf(this.#folder);
       if (stamp === this.#stamp) return;
@@ -91,6 +124,7 @@ export class CertificateFiles {
       this.#stamp = stamp;
       const read = readCertificates(this.#folder);
       this.#server = doorContext(read);
+      if (!read.peersKey.equals(this.#current.peersKey)) this.#earlierKeys.set(this.seal.key, now_ms + KEY_OVERLAP_MS);
       this.#current = read;
     } catch (error) {
       this.#log.error({ error: messageOf(error) }, 'new certificates were not taken over; those in use stay');
@@ -106,15 +140,18 @@ function doorContext({ certificate, key }: NodeCertificates): SecureContext {
 }
 
 function stampOf(folder: string): string {
-  return FILES.map((name) => {
-    try {
-      const { mtimeMs, size, ino } = statSync(join(folder, name));
-      return `${mtimeMs} ${size} ${ino}`;
-    } catch {
-      // Reading it says what is wrong.
-      return '-';
-    }
-  }).join(' ');
+  return [...FILES, REVOKED_FILE]
+    .map((name) => {
+      try {
+        // Also moved by chown and chmod, which mend a file that could not be read.
+        const { ctimeMs, size, ino } = statSync(join(folder, name));
+        return `${ctimeMs} ${size} ${ino}`;
+      } catch {
+        // Reading it says what is wrong.
+        return '-';
+      }
+    })
+    .join(' ');
 }
 
 /** Checks everything that would otherwise show in the middle of a handshake. Throws TLS_UNUSABLE. */
@@ -175,7 +212,12 @@ export function readCertificates(folder: string): NodeCertificates {
       `${join(folder, 'peers.key')} is not 64 hexadecimal digits`,
       'Put back what `folkmoot cert` has made.',
     );
-  return { ca, certificate, key, peersKey: secret, expires: new Date(own.validTo) };
+  const revocations = readRevocations(folder);
+  if (isRevoked(own.toLegacyObject(), revocations)) {
+    throw unusable(`${join(folder, 'node.crt')} is revoked`, 'Make a new one with `folkmoot cert --hosts=...`.');
+  }
+  const expires = new Date(Math.min(Date.parse(own.validTo), Date.parse(authority.validTo)));
+  return { ca, certificate, key, peersKey: secret, revocations, expires };
 }
 
 function readIn(folder: string, name: string): Buffer {

@@ -2,13 +2,17 @@
  * The listening side of a door, with TLS where the node has certificates. One port takes both: the first byte tells a TLS handshake
  * (16) from everything that the doors' protocols begin with. Without certificates this is a plain server and costs nothing.
  */
+
 import { createServer, type Server, type ServerOpts, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { Lobby } from '../../base/lobby.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 
 const TLS_HANDSHAKE = 0x16;
 /** From the first packet to the end of the handshake. */
-const HANDSHAKE_TIMEOUT_MS = 10_000;
+export const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** A door's own limit counts connections only from when it gets them. */
+const HANDSHAKES_MAX = 4_096;
 
 export type SocketServerFactory = (options: ServerOpts, onSocket: (socket: Socket) => void) => Server;
 
@@ -22,8 +26,17 @@ export function doorServerFactory(
   refusal: Buffer | null = null,
 ): SocketServerFactory {
   if (certificates === null) return (options, onSocket) => createServer(options, onSocket);
-  return (options, onSocket) =>
+  const lobby = new Lobby<Socket>();
+  return (options, onOpen) =>
     createServer(options, (socket) => {
+      const address = socket.remoteAddress ?? '';
+      if (lobby.size >= HANDSHAKES_MAX) lobby.makeRoomFor(address);
+      lobby.enter(socket, address);
+      socket.once('close', () => lobby.leave(socket));
+      const onSocket = (open: Socket): void => {
+        lobby.leave(socket);
+        onOpen(open);
+      };
       socket.on('error', ignore);
       const deadline = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS);
       socket.once('close', () => clearTimeout(deadline));

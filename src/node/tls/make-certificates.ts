@@ -1,4 +1,5 @@
 /** Makes the certificates of a cluster: an authority, one certificate a node, one for clients. What is there already stays. */
+import { readRevocations, writeRevocations } from './revocations.ts';
 import 'reflect-metadata';
 import { randomBytes, webcrypto } from 'node:crypto';
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -12,11 +13,14 @@ export interface CertificateRequest {
   readonly folder: string;
   /** Addresses and names of nodes; each gets a folder of its own. */
   readonly hosts: readonly string[];
+  /** Hosts whose certificates so far are to count no more. */
+  readonly revoke?: readonly string[];
   /** How long certificates of nodes and clients are valid. */
   readonly days: number;
 }
 
 const CA_DAYS = 3_650;
+const CA_NAME = 'CN=Folkmoot cluster';
 const DAY_MS = 86_400_000;
 /** Clocks of other machines may be behind. */
 const BACKDATED_MS = 3_600_000;
@@ -28,31 +32,66 @@ interface Authority {
 }
 
 /** Returns the folders that were written, that of clients last. */
-export async function makeCertificates({ folder, hosts, days }: CertificateRequest): Promise<string[]> {
+export async function makeCertificates({ folder, hosts, days, revoke = [] }: CertificateRequest): Promise<string[]> {
   x509.cryptoProvider.set(webcrypto);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const authority = (await readAuthority(folder)) ?? (await makeAuthority(folder));
-  const secret = secretOf(folder);
+  const revocations = readRevocations(folder);
+  for (const host of revoke) revocations.set(host, newestBeginning_ms(folder, host));
+  const authority = await authorityFor(folder, days);
+  writeRevocations(folder, revocations);
+  // Whoever has the certificate has the key beside it, too.
+  const secret = secretOf(folder, revoke.length > 0);
+  const now_ms = Date.now() - BACKDATED_MS;
   const written: string[] = [];
   for (const host of hosts) {
-    const target = join(folder, host.replaceAll(':', '_'));
+    const target = folderOf(folder, host);
     mkdirSync(target, { recursive: true, mode: 0o700 });
     const names = [...new Set([host, 'localhost', '127.0.0.1', '::1'])];
-    await issue(authority, target, 'node', `CN=${host}, OU=${NODE_UNIT}`, names, days);
+    // Certificates count in seconds.
+    const from_ms = Math.max(now_ms, (revocations.get(host) ?? 0) + 1_000);
+    await issue(authority, target, 'node', `CN=${host}, OU=${NODE_UNIT}`, names, { from_ms, days });
+    writeRevocations(target, revocations);
     writeFileSync(join(target, 'peers.key'), secret, { mode: 0o600 });
     written.push(target);
   }
   const clients = join(folder, 'client');
   mkdirSync(clients, { recursive: true, mode: 0o700 });
-  await issue(authority, clients, 'client', 'CN=client, OU=folkmoot-client', [], days);
+  await issue(authority, clients, 'client', 'CN=client, OU=folkmoot-client', [], { from_ms: now_ms, days });
   return [...written, clients];
 }
 
-async function makeAuthority(folder: string): Promise<Authority> {
-  const keys = await generateKeys();
+function folderOf(folder: string, host: string): string {
+  return join(folder, host.replaceAll(':', '_'));
+}
+
+/** No certificate that the host has been given begins later. */
+function newestBeginning_ms(folder: string, host: string): number {
+  const file = join(folderOf(folder, host), 'node.crt');
+  if (!existsSync(file)) {
+    const cure =
+      'Name the host as it was named in --hosts. If its folder was moved away, make it again with --hosts first.';
+    throw new FolkmootError('OPTION_INVALID', `there is no ${file} to revoke`, cure);
+  }
+  return Math.max(Date.now() - BACKDATED_MS, new x509.X509Certificate(readFileSync(file, 'utf8')).notBefore.getTime());
+}
+
+/** One of ours that would end too early is prolonged. It keeps name and key, so old and new certificates pass under both. */
+async function authorityFor(folder: string, days: number): Promise<Authority> {
+  const found = await readAuthority(folder);
+  if (found === null) {
+    const keys = await generateKeys();
+    writeSecret(join(folder, 'ca.key'), await privateKeyText(keys.privateKey));
+    return makeAuthority(folder, `${CA_NAME} ${randomBytes(4).toString('hex')}`, keys);
+  }
+  const { subject, notAfter, publicKey } = found.certificate;
+  if (notAfter.getTime() >= Date.now() + days * DAY_MS || !subject.startsWith(CA_NAME)) return found;
+  return makeAuthority(folder, subject, { privateKey: found.key, publicKey: await publicKey.export() });
+}
+
+async function makeAuthority(folder: string, name: string, keys: webcrypto.CryptoKeyPair): Promise<Authority> {
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: serial(),
-    name: `CN=Folkmoot cluster ${randomBytes(4).toString('hex')}`,
+    name,
     notBefore: new Date(Date.now() - BACKDATED_MS),
     notAfter: new Date(Date.now() + CA_DAYS * DAY_MS),
     signingAlgorithm: ALGORITHM,
@@ -63,7 +102,6 @@ async function makeAuthority(folder: string): Promise<Authority> {
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  writeSecret(join(folder, 'ca.key'), await privateKeyText(keys.privateKey));
   writeFileSync(join(folder, 'ca.crt'), `${certificate.toString('pem')}\n`);
   return { certificate, key: keys.privateKey };
 }
@@ -90,7 +128,7 @@ async function issue(
   name: 'node' | 'client',
   subject: string,
   names: readonly string[],
-  days: number,
+  { from_ms, days }: { from_ms: number; days: number },
 ): Promise<void> {
   const keys = await generateKeys();
   const usages =
@@ -105,7 +143,7 @@ async function issue(
     serialNumber: serial(),
     subject,
     issuer: authority.certificate.subject,
-    notBefore: new Date(Date.now() - BACKDATED_MS),
+    notBefore: new Date(from_ms),
     notAfter: new Date(Math.min(Date.now() + days * DAY_MS, authority.certificate.notAfter.getTime())),
     signingAlgorithm: ALGORITHM,
     publicKey: keys.publicKey,
@@ -133,9 +171,9 @@ async function privateKeyText(key: webcrypto.CryptoKey): Promise<string> {
 }
 
 /** Of the cluster, for the datagrams between its nodes. */
-function secretOf(folder: string): string {
+function secretOf(folder: string, isNew: boolean): string {
   const file = join(folder, 'peers.key');
-  if (existsSync(file)) return readFileSync(file, 'utf8');
+  if (!isNew && existsSync(file)) return readFileSync(file, 'utf8');
   const secret = `${randomBytes(32).toString('hex')}\n`;
   writeSecret(file, secret);
   return secret;

@@ -3,25 +3,42 @@
  * one can neither join nor listen. The name in the certificate is not compared with the address: any node of the cluster may be
  * anywhere, and its identity is what the handshake of the transport says.
  */
+
 import { createServer, type Server, type TLSSocket, connect as tlsConnect } from 'node:tls';
 import { AddressError, type Connection, formatAddress, type Listener, type Network } from '../../base/network.ts';
 import { ServerListener, SocketConnection } from '../real-network.ts';
 import { sharedLookup } from '../shared-lookup.ts';
 import { type CertificateFiles, NODE_UNIT } from './certificate-files.ts';
+import { HANDSHAKE_TIMEOUT_MS } from './door-server.ts';
+import { type Issued, isRevoked } from './revocations.ts';
 
 export class TlsNetwork implements Network {
   readonly #certificates: CertificateFiles;
+  /** Open connections, with the certificate of the other side. */
+  readonly #open = new Map<TLSSocket, Issued>();
 
   constructor(certificates: CertificateFiles) {
     this.#certificates = certificates;
+    certificates.onChange(() => {
+      for (const [socket, issued] of this.#open) {
+        if (isRevoked(issued, certificates.current.revocations)) socket.destroy();
+      }
+    });
   }
 
   listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener> {
     return new Promise((resolve, reject) => {
       const server: Server = createServer(
-        { ...this.#credentials(), requestCert: true, rejectUnauthorized: true, noDelay: true, keepAlive: true },
+        {
+          ...this.#credentials(),
+          requestCert: true,
+          rejectUnauthorized: true,
+          noDelay: true,
+          keepAlive: true,
+          handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+        },
         (socket) => {
-          if (!isNode(socket)) {
+          if (!this.#admit(socket)) {
             socket.destroy();
             return;
           }
@@ -57,9 +74,19 @@ export class TlsNetwork implements Network {
     socket.setNoDelay(true);
     socket.setKeepAlive(true, 30_000);
     socket.once('secureConnect', () => {
-      if (!isNode(socket)) socket.destroy(new Error('the certificate of the other side is not that of a node'));
+      if (!this.#admit(socket))
+        socket.destroy(new Error('the certificate of the other side is revoked, or not that of a node'));
     });
     return new NodeConnection(socket, formatAddress(host, port), 'secureConnect');
+  }
+
+  #admit(socket: TLSSocket): boolean {
+    const issued = socket.getPeerCertificate();
+    if (!socket.authorized || issued.subject?.OU !== NODE_UNIT) return false;
+    if (isRevoked(issued, this.#certificates.current.revocations)) return false;
+    this.#open.set(socket, issued);
+    socket.once('close', () => this.#open.delete(socket));
+    return true;
   }
 
   #credentials() {
@@ -71,9 +98,4 @@ export class TlsNetwork implements Network {
 /** Its owner hears nothing before the certificate of the other side is known to be a node's. */
 class NodeConnection extends SocketConnection {
   readonly isProven = true;
-}
-
-function isNode(socket: TLSSocket): boolean {
-  const { OU } = socket.getPeerCertificate().subject ?? {};
-  return socket.authorized && OU === NODE_UNIT;
 }

@@ -1,7 +1,9 @@
 /** The secret that nodes without certificates share, as a file in the data folder that only the node's user can read. */
+
 import { randomBytes } from 'node:crypto';
 import { chmod, open, readFile, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { decodeText } from '../../base/decode-text.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import type { SecretSource } from '../../cluster/membership/secret-watch.ts';
 import { SECRET_LENGTH_MIN } from '../../cluster/transport/cluster-secret.ts';
@@ -22,7 +24,7 @@ export class SecretFile implements SecretSource {
   async read(): Promise<string | null> {
     try {
       if (((await stat(this.path)).mode & OF_OTHERS) !== 0) await chmod(this.path, PRIVATE);
-      return checkedSecret((await readFile(this.path, 'utf8')).trim(), this.path);
+      return checkedSecret(decodeText(await readFile(this.path)), this.path);
     } catch (error) {
       if (errnoOf(error) === 'ENOENT') return null;
       if (errnoOf(error) !== 'EACCES' && errnoOf(error) !== 'EPERM') throw error;
@@ -58,8 +60,9 @@ export class SecretFile implements SecretSource {
   }
 }
 
-/** Throws OPTION_INVALID for one that could be guessed. */
-export function checkedSecret(secret: string, where: string): string {
+/** Without white space around it, which a file and a variable made from one differ in. Throws OPTION_INVALID for one that could be guessed. */
+export function checkedSecret(given: string, where: string): string {
+  const secret = given.trim();
   if (secret.length >= SECRET_LENGTH_MIN) return secret;
   throw new FolkmootError(
     'OPTION_INVALID',

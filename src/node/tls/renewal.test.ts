@@ -1,0 +1,67 @@
+import { X509Certificate } from 'node:crypto';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { silentLogger } from '../../base/log.ts';
+import { ManualClock } from '../../cluster/transport/world.test-support.ts';
+import { CertificateFiles, readCertificates } from './certificate-files.ts';
+import { makeCertificates } from './make-certificates.ts';
+import { TlsNetwork } from './peer-network.ts';
+
+const DAY_MS = 86_400_000;
+let folder: string;
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'folkmoot-tls-'));
+  await makeCertificates({ folder, hosts: ['a', 'b'], days: 90 });
+});
+afterEach(() => {
+  vi.useRealTimers();
+  rmSync(folder, { recursive: true });
+});
+
+const filesOf = (name: string): CertificateFiles => new CertificateFiles(join(folder, name), silentLogger);
+
+test('a revoked certificate loses its connections and gets no more; a new one of the same host does', async () => {
+  cpSync(join(folder, 'b'), join(folder, 'lost'), { recursive: true });
+  const [clock, files] = [new ManualClock(), filesOf('a')];
+  files.watch(clock);
+  const listener = await new TlsNetwork(files).listen('127.0.0.1', 0, (connection) =>
+    connection.write(Buffer.from('welcome')),
+  );
+  onTestFinished(() => void listener.close());
+  const dial = (name: string): (() => Promise<string>) => {
+    const connection = new TlsNetwork(filesOf(name)).connect('127.0.0.1', listener.port);
+    onTestFinished(() => connection.destroy());
+    return () =>
+      new Promise((resolve) => {
+        connection.onData = (chunk) => resolve(String(chunk));
+        connection.onClose = () => resolve('closed');
+      });
+  };
+  const next = dial('lost');
+  expect(await next()).toBe('welcome');
+  const oldKey = files.seal.key;
+
+  await expect(makeCertificates({ folder, hosts: ['a'], days: 90, revoke: ['c'] })).rejects.toThrow('to revoke');
+  await makeCertificates({ folder, hosts: ['a', 'b'], days: 90, revoke: ['b'] });
+  const end = next();
+  clock.advance(2_000);
+  expect(await end).toBe('closed');
+  expect(await dial('lost')()).toBe('closed');
+  expect(await dial('b')()).toBe('welcome');
+
+  expect(files.seal).toMatchObject({ key: filesOf('b').seal.key, earlierKeys: [oldKey] });
+  clock.advance(3_602_000);
+  expect(files.seal.earlierKeys).toEqual([]);
+});
+
+test('an authority near its end is prolonged, and nodes that have the old one trust the new certificates', async () => {
+  const old = new X509Certificate(readCertificates(join(folder, 'a')).ca);
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 3_640 * DAY_MS });
+  await makeCertificates({ folder, hosts: ['a'], days: 90 });
+  const { certificate, expires } = readCertificates(join(folder, 'a'));
+  expect(Math.round((expires.getTime() - Date.now()) / DAY_MS)).toBe(90);
+  const renewed = new X509Certificate(certificate);
+  expect(renewed.checkIssued(old) && renewed.verify(old.publicKey)).toBe(true);
+});
