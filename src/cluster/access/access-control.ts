@@ -2,14 +2,17 @@
  * Users, as every door asks for them: who somebody is, and what they may do. Answers come from this node's own memory; changes go
  * through the catalog and are true on every live node when they are answered.
  */
+
 import { createHmac, randomBytes } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { ACCESS_SECTION, type AccessExchange, exchangeRoles, readRoles, readSettings } from './access-records.ts';
+import { DecoySecret } from './decoy-secret.ts';
 import { LoginThrottle } from './login-throttle.ts';
 import { isHashed } from './password-hashes.ts';
 import { type Permission, type Resource, type Role, resourceChain } from './role.ts';
+import { withConsequences } from './role-invariants.ts';
 import { isPasswordOf, makeVerifier, type ScramVerifier } from './scram.ts';
 
 /** `throttled`: too many wrong passwords came from there; this one was not looked at. */
@@ -25,6 +28,7 @@ export interface AccessOptions {
 }
 
 export class AccessControl {
+  readonly decoySecret: DecoySecret;
   readonly #options: AccessOptions;
   readonly #throttle: LoginThrottle;
   #roles: ReadonlyMap<string, Role> = new Map();
@@ -37,6 +41,7 @@ export class AccessControl {
 
   constructor(options: AccessOptions) {
     this.#options = options;
+    this.decoySecret = new DecoySecret(options.catalog);
     this.#throttle = new LoginThrottle(options.clock);
     options.catalog.serve(ACCESS_SECTION, exchangeRoles);
   }
@@ -65,16 +70,15 @@ export class AccessControl {
 
   /** `from`: the client's address without its port. The password is never kept nor logged. */
   async authenticate(name: string, password: string, from: string): Promise<LoginResult> {
-    const { logger } = this.#options;
     const guess = this.#guessOf(name, password, from);
     if (this.#throttle.isKnownWrong(guess)) {
-      logger.warn({ user: shownName(name), from }, 'a log-in was refused, with the same password as before');
+      this.#warn(name, from, 'a log-in was refused, with the same password as before');
       return 'wrong';
     }
     const running = this.#checks.get(guess);
     if (running !== undefined) return await running;
     if (!this.#throttle.isOpen(name, from)) {
-      logger.warn({ user: shownName(name), from }, 'a log-in was not looked at: too many failed from there');
+      this.#warn(name, from, 'a log-in was not looked at: too many failed from there');
       return 'throttled';
     }
     this.#throttle.count(name, from);
@@ -83,7 +87,7 @@ export class AccessControl {
     const result = await check;
     if (result === 'wrong') {
       this.#throttle.rememberWrong(guess);
-      logger.warn({ user: shownName(name), from }, 'a log-in was refused');
+      this.#warn(name, from, 'a log-in was refused');
     } else {
       this.#throttle.takeBack(name, from);
       this.#throttle.succeeded(name, from);
@@ -94,12 +98,28 @@ export class AccessControl {
   async #check(name: string, password: string): Promise<Role | 'wrong'> {
     const role = this.roles.get(name);
     if (role?.login && (isHashed(role, password) || (await this.#isRight(role.passwords, password)))) {
-      const { validUntil_ms = Number.POSITIVE_INFINITY } = role;
-      if (this.#options.clock.wall_ms() < validUntil_ms) return role;
+      // It was changed or removed while the password was looked at.
+      if (this.roles.get(name) !== role) return await this.#check(name, password);
+      if (this.mayLogIn(role)) return role;
     }
     // A name that nobody has must not be told from a wrong password, by the time that the answer takes either.
     if (!role?.login || role.passwords.length === 0) await this.#isRight([await this.#decoyVerifier()], password);
     return 'wrong';
+  }
+
+  /** Whether the right password lets it in now. */
+  mayLogIn({ login, validUntil_ms = Number.POSITIVE_INFINITY }: Role): boolean {
+    return login && this.#options.clock.wall_ms() < validUntil_ms;
+  }
+
+  /** Whether the role that somebody has logged in as is gone, also when there is another one of its name by now. */
+  isRemoved({ name, id }: Role): boolean {
+    const role = this.roles.get(name);
+    return role === undefined || role.id !== id;
+  }
+
+  #warn(name: string, from: string, text: string): void {
+    if (this.#throttle.takeLogLine(from)) this.#options.logger.warn({ user: shownName(name), from }, text);
   }
 
   /** Stands for a password of a user from an address, as long as no role has changed; tells nobody else anything about it. */
@@ -109,7 +129,7 @@ export class AccessControl {
   }
 
   /** For a door that checks passwords itself (SCRAM): whether it may go on now. Asked again before it looks at what the client has sent. */
-  mayTry(from: string, name = ''): boolean {
+  mayTry(from: string, name: string): boolean {
     return this.#throttle.isOpen(name, from);
   }
 
@@ -121,7 +141,7 @@ export class AccessControl {
   /** For a door that checks passwords itself: somebody was refused. */
   noteFailure(name: string, from: string): void {
     this.#throttle.count(name, from);
-    this.#options.logger.warn({ user: shownName(name), from }, 'a log-in was refused');
+    this.#warn(name, from, 'a log-in was refused');
   }
 
   /** The role itself and all that it is a member of, directly or not. Empty when there is no such role. */
@@ -145,11 +165,11 @@ export class AccessControl {
 
   /**
    * Whether `name` may make, change or remove the role `other`: superusers are changed by superusers only. `postgres` is one in
-   * PostgreSQL, whatever its role says.
+   * PostgreSQL, whatever its role says, and so are its members.
    */
   mayChange(name: string, other: string): boolean {
     if (!this.isRequired || this.isSuperuser(name)) return true;
-    return other !== POSTGRES_SUPERUSER && !this.isSuperuser(other);
+    return other !== POSTGRES_SUPERUSER && !this.rolesOf(other).has(POSTGRES_SUPERUSER) && !this.isSuperuser(other);
   }
 
   /** Whether the role, or one that it is a member of, has the permission on the resource or on what it lies in. */
@@ -163,12 +183,12 @@ export class AccessControl {
     return false;
   }
 
-  /** Changes roles. Rejects with what `edit` throws, or as `Catalog.change` does. */
+  /** Changes roles, and what follows from that (role-invariants.ts). Rejects with what either throws, or as `Catalog.change` does. */
   async change(edit: RoleEdit): Promise<void> {
     const { catalog, clock } = this.#options;
     for (;;) {
       const { version } = catalog.section(ACCESS_SECTION);
-      const exchanges = edit(this.roles);
+      const exchanges = withConsequences(edit(this.roles), this.roles);
       if (exchanges.length === 0) return;
       if ((await catalog.change(ACCESS_SECTION, exchanges)) === true) return;
       // Somebody else was faster, and this node will hear of it soon if it has not yet.
@@ -180,7 +200,8 @@ export class AccessControl {
 
   #refresh(): void {
     const { version, records } = this.#options.catalog.section(ACCESS_SECTION);
-    if (version === this.#version) return;
+    // A replica that is rebuilt begins with no records, which would read as a cluster that asks nobody.
+    if (version <= this.#version) return;
     this.#version = version;
     this.#roles = readRoles(records);
     this.#isRequired = readSettings(records).authentication;

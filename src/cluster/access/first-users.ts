@@ -32,7 +32,10 @@ export async function localAccess(): Promise<InitialAccess> {
 /** Whether users keep anybody out: with `localAccess` whoever can connect may do everything, as a fresh Redis has it. */
 export function keepsPeopleOut({ authentication, roles }: { authentication: boolean; roles: Iterable<Role> }): boolean {
   if (!authentication) return false;
-  for (const { login, redis } of roles) if (login && redis?.noPassword && redis.rules.includes('+@all')) return false;
+  for (const { login, redis } of roles) {
+    // What takes commands away again stands behind `+@all`.
+    if (login && redis?.noPassword && redis.rules.includes('~*') && redis.rules.at(-1) === '+@all') return false;
+  }
   return true;
 }
 

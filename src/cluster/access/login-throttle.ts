@@ -18,6 +18,7 @@ interface Allowance {
 const STRANGER: Allowance = { inARow: 10, perSecond: 1 };
 const KNOWN: Allowance = { inARow: 100, perSecond: 10 };
 const ADDRESS: Allowance = { inARow: 100, perSecond: 10 };
+const LOG_LINES: Allowance = { inARow: 100, perSecond: 1 };
 /** Remembered of each kind; past it the oldest is forgotten. An attacker with more addresses than this is beyond such means. */
 const REMEMBERED_MAX = 10_000;
 const NAME_LENGTH_MAX = 64;
@@ -25,12 +26,14 @@ const NAME_LENGTH_MAX = 64;
 export class LoginThrottle {
   readonly #pairs: Buckets;
   readonly #addresses: Buckets;
+  readonly #logLines: Buckets;
   /** Users with an address from which they have logged in. */
   readonly #known = new Recent<true>();
   readonly #wrong = new Recent<true>();
 
   constructor(clock: Clock) {
     this.#pairs = new Buckets(clock);
+    this.#logLines = new Buckets(clock);
     this.#addresses = new Buckets(clock);
   }
 
@@ -52,6 +55,13 @@ export class LoginThrottle {
   takeBack(user: string, address: string): void {
     this.#pairs.takeBack(pairOf(user, address));
     this.#addresses.takeBack(address);
+  }
+
+  /** Whether one more refusal of the address is logged: being refused costs its sender next to nothing. */
+  takeLogLine(address: string): boolean {
+    if (!this.#logLines.hasRoom(address, LOG_LINES)) return false;
+    this.#logLines.add(address, LOG_LINES);
+    return true;
   }
 
   succeeded(user: string, address: string): void {

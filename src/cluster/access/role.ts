@@ -26,6 +26,8 @@ export interface PasswordHashes {
 
 export interface Role {
   readonly name: string;
+  /** Tells it from earlier roles of its name. The first users of a cluster and roles made by version 0.1 have none. */
+  readonly id?: string;
   readonly superuser: boolean;
   readonly login: boolean;
   /** Any of them opens the doors; the newest is last and is the one that PostgreSQL clients use. */
@@ -57,8 +59,20 @@ export function newRole(name: string, fields: Partial<Omit<Role, 'name'>> = {}):
   };
 }
 
+const ROLE_PREFIX = 'roles/';
+
+export function roleResource(name: string): Resource {
+  return ROLE_PREFIX + name;
+}
+
+/** The name of the role that the resource is; undefined for others. It may have slashes in it. */
+export function roleIn(resource: Resource): string | undefined {
+  return resource.startsWith(ROLE_PREFIX) ? resource.slice(ROLE_PREFIX.length) : undefined;
+}
+
 /** The resource itself, then what it lies in: a permission on any of them will do. */
 export function resourceChain(resource: Resource): Resource[] {
+  if (resource.startsWith(ROLE_PREFIX)) return [resource, 'roles'];
   const chain: Resource[] = [];
   for (let end = resource.length; end > 0; end = resource.lastIndexOf('/', end - 1)) chain.push(resource.slice(0, end));
   return chain;

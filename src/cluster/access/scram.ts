@@ -48,7 +48,9 @@ export function verifierText(verifier: ScramVerifier): string {
 
 /** Null when the text is no verifier. */
 export function parseVerifier(text: string): ScramVerifier | null {
-  const match = /^SCRAM-SHA-256\$(\d{1,7}):([A-Za-z0-9+/=]+)\$([A-Za-z0-9+/=]{44}):([A-Za-z0-9+/=]{44})$/.exec(text);
+  const match = /^SCRAM-SHA-256\$([1-9]\d{0,6}):([A-Za-z0-9+/=]+)\$([A-Za-z0-9+/]{43}=):([A-Za-z0-9+/]{43}=)$/.exec(
+    text,
+  );
   if (match === null) return null;
   const [, iterations, salt, storedKey, serverKey] = match as unknown as [string, string, string, string, string];
   return { iterations: Number(iterations), salt, storedKey, serverKey };
@@ -64,7 +66,18 @@ function verifierOf(salted: Buffer, salt: Buffer, iterations: number): ScramVeri
   };
 }
 
+/** The last in line of those that cost more than ours. One for the process, as the pool of threads is. */
+let costly: Promise<unknown> = Promise.resolve();
+
+/** Users may bring verifiers that take seconds. Those get one thread of the pool, which also writes to the disk. */
 function saltedPassword(password: string, salt: Buffer, iterations: number): Promise<Buffer> {
+  if (iterations <= SCRAM_ITERATIONS) return deriveKey(password, salt, iterations);
+  const key = costly.then(() => deriveKey(password, salt, iterations));
+  costly = key.catch(() => undefined);
+  return key;
+}
+
+function deriveKey(password: string, salt: Buffer, iterations: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     pbkdf2(password, salt, iterations, KEY_BYTES, 'sha256', (error, key) => {
       if (error === null) resolve(key);

@@ -50,14 +50,7 @@ function editOf(change: UserChange, access: AccessControl): RoleEdit {
         return [{ name: change.name, before, after: withPasswords(before, [verifierOf(change.verifier)], []) }];
       };
     case 'remove':
-      return (roles) => {
-        const { name } = change;
-        const members = [...roles.values()].filter(({ memberOf }) => memberOf.includes(name));
-        return [
-          { name, before: find(roles, name), after: null },
-          ...members.map((before) => ({ name: before.name, before, after: without(before, name) })),
-        ];
-      };
+      return (roles) => [{ name: change.name, before: find(roles, change.name), after: null }];
     case 'grant':
       return (roles) => {
         const { name, role } = change;

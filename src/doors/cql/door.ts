@@ -1,8 +1,10 @@
 /**
  * The Cassandra door of a node: one port, everything from socket bytes to statements and back.
  */
+
 import type { Socket } from 'node:net';
 import type { Timer } from '../../base/clock.ts';
+import { Lobby } from '../../base/lobby.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
@@ -85,6 +87,7 @@ export class CqlDoor implements Door {
       engine,
       statements: new PreparedStatements(engine),
       statistics: this.statistics,
+      lobby: new Lobby(),
       supported: SUPPORTED,
       isCurrent: () => this.#isCurrent,
       flushLater: (connection) => flushes.add(connection),
@@ -134,6 +137,9 @@ export class CqlDoor implements Door {
         }
       }),
       schema.follow(),
+      this.#options.access.watch(() => {
+        for (const connection of this.#connections) connection.accessChanged();
+      }),
     ];
     this.#events.start(clock);
     this.#startUps = clock.every(START_UP_CHECK_MS, () => {
@@ -176,7 +182,10 @@ export class CqlDoor implements Door {
 
   #accept(socket: Socket): void {
     this.statistics.connectionsReceived += 1;
-    if (this.#connections.size >= this.#options.clients_max) {
+    if (
+      this.#connections.size >= this.#options.clients_max &&
+      !this.#context.lobby.makeRoomFor(socket.remoteAddress ?? '')
+    ) {
       this.statistics.connectionsRejected += 1;
       turnAway(socket, tooManyClients());
       return;

@@ -40,8 +40,9 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
   });
   const engine = new Engine({ router, access, catalog, schema, rows, clock, logger, system });
   const background = new RowBackground(rows, catalog, logger);
+  // The first node is recorded together with the first users.
   const catchUp = async (): Promise<boolean> =>
-    (await catalog.catchUp(CQL_SECTION)) && (await catalog.catchUp(ACCESS_SECTION));
+    router.view().nodes.length > 0 && (await catalog.catchUp(CQL_SECTION)) && (await catalog.catchUp(ACCESS_SECTION));
   const door = new CqlDoor({ ...options, schema, engine, background, catchUp });
   return door;
 }

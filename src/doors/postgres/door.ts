@@ -2,9 +2,11 @@
  * The PostgreSQL door of a node: the gateway between clients and the PostgreSQL servers of the cluster. Two ports: one to the primary,
  * one to those who may be read.
  */
+
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.ts';
+import { Lobby } from '../../base/lobby.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
@@ -73,6 +75,7 @@ const SESSION_BITS = 20;
 export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly name = 'postgres';
   readonly statistics: GatewayStatistics = newStatistics();
+  readonly lobby = new Lobby();
   readonly servers: PostgresServers;
   readonly routes: Routes;
   readonly limits: GatewayLimits;
@@ -436,6 +439,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.statistics.clientsReceived += 1;
     // Those who have not logged in are bounded, too; a few more may try, since superusers are told apart only then.
     const places = this.#options.clients_max + RESERVED_CLIENTS;
+    if (this.#logins.size >= places) this.lobby.makeRoomFor(socket.remoteAddress ?? '');
     if (this.isDraining || this.#sessions.size >= places || this.#logins.size >= places) {
       this.statistics.clientsRejected += 1;
       turnAway(socket, errorResponse(tooManyClients()));

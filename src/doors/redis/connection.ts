@@ -8,7 +8,10 @@
  * 3. When the door has made enough large replies in this turn of the event loop, no request is taken until the next one.
  * 4. While `#holds` is above zero (WATCH under way, CLIENT PAUSE) no request is taken, so what follows sees its effect.
  */
+
 import type { Socket } from 'node:net';
+import type { Lobby } from '../../base/lobby.ts';
+import type { Role } from '../../cluster/access/role.ts';
 import { DEFAULT_REDIS_USER } from './acl/acl.ts';
 import type { AclLogEntry } from './acl/acl-log.ts';
 import type { Denial, Permissions } from './acl/permissions.ts';
@@ -43,6 +46,7 @@ export const IN_FLIGHT_BYTES_MAX = 64 * 1_048_576;
 /** What all connections of a door share. */
 export interface ConnectionContext {
   readonly door: DoorServices;
+  readonly lobby: Lobby<Connection>;
   readonly output: OutputAssembler;
   readonly turn: TurnBudget;
   /** For replies of commands that this node answers itself. */
@@ -94,6 +98,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   readonly #socket: Socket;
   readonly #parser: RespParser;
   readonly #transaction: TransactionState;
+  /** As it was at the log-in; the default user may have none. */
+  #role: Role | undefined;
   /** Null: whatever there is. */
   #permissions: Permissions | null = null;
   /** Undefined as long as it has never listened to anything. */
@@ -592,7 +598,11 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.authenticated = true;
     this.strangerSince_ms = Number.POSITIVE_INFINITY;
     this.#parser.isStranger = false;
-    this.#permissions = this.door.acl.permissionsOf(name) ?? null;
+    this.#host.lobby.leave(this);
+    this.#role = this.door.acl.access.roles.get(name);
+    const permissions = this.door.acl.permissionsOf(name);
+    if (permissions === undefined) this.closeAfterReplies();
+    else this.#permissions = permissions;
   }
 
   /** Roles have changed. A user who is gone has nothing left to do here. */
@@ -601,7 +611,9 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       this.#beNobody();
       return;
     }
-    const permissions = this.door.acl.permissionsOf(this.user);
+    const { acl } = this.door;
+    const isRemoved = this.#role !== undefined && acl.access.isRemoved(this.#role);
+    const permissions = isRemoved ? undefined : acl.permissionsOf(this.user);
     if (permissions === undefined || this.#subscriptions?.areAllowed(permissions) === false) this.closeAfterReplies();
     else this.#permissions = permissions;
   }
@@ -610,6 +622,9 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.user = DEFAULT_REDIS_USER;
     this.authenticated = this.door.acl.isOpen;
     this.#parser.isStranger = !this.authenticated;
+    this.#role = undefined;
+    if (this.authenticated) this.#host.lobby.leave(this);
+    else this.#host.lobby.enter(this, this.remoteHost);
     if (this.authenticated || this.isLoading) this.strangerSince_ms = Number.POSITIVE_INFINITY;
     else this.strangerSince_ms = Math.min(this.strangerSince_ms, this.door.clock.monotonic_ms());
     this.#permissions = this.door.acl.permissionsOf(DEFAULT_REDIS_USER) ?? null;
@@ -641,6 +656,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.#closing = true;
     this.#transaction.reset();
     this.#subscriptions?.leaveAll();
+    this.#host.lobby.leave(this);
     this.#host.closed(this);
   }
 }

@@ -1,9 +1,11 @@
 /**
  * The Redis door of a node: the two ports, everything from socket bytes to `router.submit` and back.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Timer } from '../../base/clock.ts';
+import { Lobby } from '../../base/lobby.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
@@ -145,6 +147,7 @@ export class RedisDoor implements Door {
     const flushes = new FlushQueue(clock);
     this.#host = {
       door: this.#services,
+      lobby: new Lobby(),
       output: new OutputAssembler(),
       writer: new ReplyWriter(),
       turn,
@@ -227,7 +230,10 @@ export class RedisDoor implements Door {
 
   #accept(kind: PortKind, socket: Socket): void {
     this.statistics.connectionsReceived += 1;
-    if (this.#connections.size >= this.#services.configuration.clients_max) {
+    if (
+      this.#connections.size >= this.#services.configuration.clients_max &&
+      !this.#host.lobby.makeRoomFor(socket.remoteAddress ?? '')
+    ) {
       this.statistics.connectionsRejected += 1;
       turnAway(socket, `-${ErrorText.maxClients}\r\n`);
       return;

@@ -1,6 +1,6 @@
 /** What a statement needs permission for, and whether who asks has it. */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
-import type { Permission } from '../../../cluster/access/role.ts';
+import { type Permission, roleIn } from '../../../cluster/access/role.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
 import type { QualifiedName, Resource, Statement } from '../language/ast.ts';
 import type { Schema } from '../schema/model.ts';
@@ -104,7 +104,7 @@ function indexedTable(index: QualifiedName, keyspace: string | null, schema: Sch
 /** As Cassandra shows resources: `<table shop.orders>`. */
 export function resourceText(resource: string): string {
   const [kind, keyspace, name] = resource.split('/');
-  if (kind === 'roles') return keyspace === undefined ? '<all roles>' : `<role ${keyspace}>`;
+  if (kind === 'roles') return keyspace === undefined ? '<all roles>' : `<role ${roleIn(resource)}>`;
   if (kind === 'functions') {
     if (keyspace === undefined) return '<all functions>';
     return name === undefined ? `<all functions in ${keyspace}>` : `<function ${keyspace}.${name}>`;

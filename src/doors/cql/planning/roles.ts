@@ -1,7 +1,10 @@
 /** CREATE, ALTER, DROP and LIST ROLE and USER, GRANT and REVOKE: over the cluster's users, which serve all doors. */
+
+import { FolkmootError } from '../../../base/errors.ts';
 import type { AccessControl, RoleEdit } from '../../../cluster/access/access-control.ts';
-import { newRole, PERMISSIONS, type Permission, type Role } from '../../../cluster/access/role.ts';
+import { newRole, PERMISSIONS, type Permission, type Role, roleIn } from '../../../cluster/access/role.ts';
 import { makeVerifier } from '../../../cluster/access/scram.ts';
+import { CatalogUnavailable, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type {
   AlterRole,
@@ -81,7 +84,7 @@ export function executeRoleStatement(
       return;
     case 'alterRole':
       checkAlter(statement, asking);
-      tell(alterRole(statement, access), sink);
+      tell(alterRole(statement, asking), sink);
       return;
     case 'dropRole':
       if (statement.role === requester.user) throw invalidRequest('Cannot DROP primary role for current login');
@@ -105,11 +108,21 @@ export function executeRoleStatement(
 function tell(change: Promise<void>, sink: ResultSink): void {
   change.then(
     () => sink.done(),
-    (error: unknown) => {
-      if (error instanceof CqlError) sink.error(error);
-      else sink.error(new CqlError(ErrorCode.serverError, error instanceof Error ? error.message : String(error)));
-    },
+    (error: unknown) => sink.error(errorOfChange(error)),
   );
+}
+
+function errorOfChange(error: unknown): CqlError {
+  if (error instanceof CqlError) return error;
+  const text = error instanceof Error ? error.message : String(error);
+  if (error instanceof FolkmootError && error.code === 'BAD_REQUEST') return invalidRequest(text);
+  // Not a server error, after which some drivers send the statement to the next node.
+  if (error instanceof CatalogUnknown) {
+    return new CqlError(ErrorCode.writeTimeout, `The change of roles may or may not have happened: ${text}`, {
+      writeType: 'SIMPLE',
+    });
+  }
+  return new CqlError(error instanceof CatalogUnavailable ? ErrorCode.unavailable : ErrorCode.serverError, text);
 }
 
 /** Who asks, and what they may do. Where nobody has to say who they are, everything. */
@@ -185,9 +198,12 @@ function checkAlter({ role, options }: AlterRole, asking: Asking): void {
   asking.mustBeAbleToChange(role);
 }
 
-async function alterRole({ role, ifExists, options }: AlterRole, access: AccessControl): Promise<void> {
+async function alterRole(statement: AlterRole, asking: Asking): Promise<void> {
+  const { role, ifExists, options } = statement;
   const passwords = await passwordsOf(options);
-  await access.change((roles) => {
+  await asking.access.change((roles) => {
+    // The role may have become a superuser meanwhile.
+    checkAlter(statement, asking);
     const before = roles.get(role);
     if (before === undefined) {
       if (ifExists) return [];
@@ -219,15 +235,7 @@ function dropRole({ role, ifExists }: DropRole): RoleEdit {
       if (ifExists) return [];
       throw invalidRequest(`${role} doesn't exist`);
     }
-    const members = [...roles.values()].filter(({ memberOf }) => memberOf.includes(role));
-    return [
-      { name: role, before, after: null },
-      ...members.map((member) => ({
-        name: member.name,
-        before: member,
-        after: { ...member, memberOf: member.memberOf.filter((name) => name !== role) },
-      })),
-    ];
+    return [{ name: role, before, after: null }];
   };
 }
 
@@ -286,7 +294,7 @@ function changePermissions(
 function checkResource(resource: string, schema: Schema, access: AccessControl): void {
   const [kind, first, second] = resource.split('/');
   if (kind === 'mbeans') throw invalidRequest('There are no MBeans here');
-  if (kind === 'roles' && first !== undefined && !access.roles.has(first))
+  if (kind === 'roles' && first !== undefined && !access.roles.has(roleIn(resource) ?? ''))
     throw invalidRequest(`${resourceText(resource)} doesn't exist`);
   if ((kind !== 'data' && kind !== 'functions') || first === undefined) return;
   const keyspace = schema.keyspaces.get(first);

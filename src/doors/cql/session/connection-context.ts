@@ -1,5 +1,7 @@
 /** What all connections of a door share. */
+
 import type { Clock } from '../../../base/clock.ts';
+import type { Lobby } from '../../../base/lobby.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { StatementEngine } from './engine.ts';
 import type { PreparedStatements } from './statements.ts';
@@ -19,6 +21,7 @@ export interface DoorStatistics {
 export interface ConnectionContext<Connection> {
   readonly clock: Clock;
   readonly access: AccessControl;
+  readonly lobby: Lobby<{ destroy(): void }>;
   readonly engine: StatementEngine;
   readonly statements: PreparedStatements;
   readonly statistics: DoorStatistics;

@@ -10,8 +10,10 @@
  * 2. At most REQUESTS_MAX requests are unanswered; past that the socket is paused.
  * 3. What is written within one turn of the event loop leaves with one write.
  */
+
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import type { Role } from '../../../cluster/access/role.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { ByteReader, ProtocolError } from '../protocol/byte-reader.ts';
@@ -30,6 +32,7 @@ import { writeError, writePrepared, writeSchemaChange } from './responses.ts';
 const REQUESTS_MAX = 8_192;
 /** Bytes that wait to be sent; past it no more requests are taken. */
 const OUTPUT_BYTES_MAX = 64 * 1_024 * 1_024;
+const STRANGER_OUTPUT_BYTES_MAX = 128 * 1_024;
 /** What the schema has changed under is done again for about two seconds. */
 const REPEATS_MAX = 100;
 const REPEAT_DELAY_MS = 20;
@@ -57,6 +60,8 @@ export class Connection implements Requester, AnswerOwner {
   readonly #out = new ByteWriter();
   readonly #events = new Set<EventType>();
   #state: 'new' | 'authenticating' | 'ready' = 'new';
+  /** As it was at the log-in. */
+  #role: Role | undefined;
   #requests = 0;
   #paused = false;
   #isTaking = false;
@@ -73,6 +78,7 @@ export class Connection implements Requester, AnswerOwner {
     this.local = socket.localAddress ?? '';
     this.#opened_ms = host.clock.monotonic_ms();
     this.#parser.isStranger = true;
+    if (host.access.isRequired) host.lobby.enter(this, this.remote);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('error', () => this.destroy());
@@ -107,6 +113,11 @@ export class Connection implements Requester, AnswerOwner {
     this.destroy();
   }
 
+  /** Roles have changed. Rights go by name, so a session of a removed user would have those of the next one. */
+  accessChanged(): void {
+    if (this.#role !== undefined && this.#host.access.isRemoved(this.#role)) this.closeAfterReplies();
+  }
+
   isRegistered(event: EventType): boolean {
     return this.#state === 'ready' && this.#events.has(event);
   }
@@ -121,7 +132,10 @@ export class Connection implements Requester, AnswerOwner {
   }
 
   #isFull(): boolean {
-    return this.#requests >= REQUESTS_MAX || this.#socket.writableLength + this.#out.length > OUTPUT_BYTES_MAX;
+    const output_bytes = this.#socket.writableLength + this.#out.length;
+    // One password at a time.
+    if (this.#state !== 'ready') return this.#requests > 0 || output_bytes > STRANGER_OUTPUT_BYTES_MAX;
+    return this.#requests >= REQUESTS_MAX || output_bytes > OUTPUT_BYTES_MAX;
   }
 
   /** Does what was asked, as far as there is room for answers. What is answered at once calls it again: the loop goes on then. */
@@ -286,6 +300,8 @@ export class Connection implements Requester, AnswerOwner {
         this.#requests -= 1;
         if (typeof result === 'object') {
           this.user = user;
+          this.#role = result;
+          this.#host.lobby.leave(this);
           this.#state = 'ready';
           this.#parser.isStranger = false;
           this.#respond(stream, Opcode.authSuccess, (writer) => writer.int(-1));
@@ -448,6 +464,7 @@ export class Connection implements Requester, AnswerOwner {
     this.flushPending = false;
     this.#write();
     this.#endIfDue();
+    if (this.#paused) this.#take();
   }
 
   #write(): void {
@@ -480,6 +497,7 @@ export class Connection implements Requester, AnswerOwner {
     if (this.#closed) return;
     this.#closed = true;
     this.#closing = true;
+    this.#host.lobby.leave(this);
     this.#host.closed(this);
   }
 }

@@ -1,5 +1,7 @@
 /** What log-ins need of the gateway. */
+
 import type { Socket } from 'node:net';
+import type { Lobby } from '../../../base/lobby.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
@@ -12,6 +14,7 @@ export type SocketUpgrade = (socket: Socket, onSecure: (socket: Socket) => void)
 
 export interface LoginContext extends SessionContext {
   readonly access: AccessControl;
+  readonly lobby: Lobby<{ destroy(): void }>;
   /** It knows the users as they are now. */
   readonly knowsUsers: boolean;
   /** Null without certificates. */

@@ -11,7 +11,7 @@ import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Timer } from '../../../base/clock.ts';
 import type { Role } from '../../../cluster/access/role.ts';
-import { SCRAM_ITERATIONS } from '../../../cluster/access/scram.ts';
+import { SCRAM_ITERATIONS, type ScramVerifier } from '../../../cluster/access/scram.ts';
 import {
   type Failure,
   noUserName,
@@ -56,8 +56,6 @@ const KEY_BYTES = 4;
 /** From 3.2 on. */
 const LONG_KEY_BYTES = 32;
 const NOTHING = Buffer.alloc(0);
-/** Salts of names that nobody has. */
-const DECOY_SECRET = randomBytes(32);
 
 /** Settings that a session cannot have later; clients that want the same ones share connections. */
 const AT_START = new Set([
@@ -74,6 +72,7 @@ const AT_START = new Set([
 export class Login {
   readonly #host: LoginContext;
   readonly #kind: PoolKind;
+  readonly #from: string;
   #socket: Socket;
   #received: Buffer = NOTHING;
   #state: 'packet' | 'upgrading' | 'scram' | 'proof' | 'starting' | 'done' = 'packet';
@@ -81,6 +80,8 @@ export class Login {
   #options: StartupOptions | null = null;
   #minor = 0;
   #exchange: ScramExchange | null = null;
+  /** What the exchange goes by; undefined where that is a decoy. */
+  #verifier: ScramVerifier | undefined;
   #welcome: Welcome | null = null;
   readonly #deadline: Timer;
 
@@ -88,6 +89,8 @@ export class Login {
     this.#host = host;
     this.#kind = kind;
     this.#socket = socket;
+    this.#from = socket.remoteAddress ?? '';
+    host.lobby.enter(this, this.#from);
     this.#deadline = host.clock.after(host.limits.startup_ms, () => this.#refuse(startupTimeout()));
     this.#listen();
   }
@@ -223,12 +226,19 @@ export class Login {
       this.#begin([AUTHENTICATION_OK]);
       return;
     }
-    const role = access.roles.get(options.user);
-    const isOver = this.#host.clock.wall_ms() >= (role?.validUntil_ms ?? Number.POSITIVE_INFINITY);
-    const verifier = role?.login === true && !isOver ? role.passwords.at(-1) : undefined;
-    this.#exchange = new ScramExchange(verifier ?? decoyVerifier(DECOY_SECRET, options.user, SCRAM_ITERATIONS));
+    this.#verifier = this.#verifierOf(options.user);
+    this.#exchange = new ScramExchange(
+      this.#verifier ?? decoyVerifier(access.decoySecret.bytes(), options.user, SCRAM_ITERATIONS),
+    );
     this.#state = 'scram';
     this.#socket.write(AUTHENTICATION_SCRAM);
+  }
+
+  /** Undefined for who may not log in now. */
+  #verifierOf(user: string): ScramVerifier | undefined {
+    const { access } = this.#host;
+    const role = access.roles.get(user);
+    return role !== undefined && access.mayLogIn(role) ? role.passwords.at(-1) : undefined;
   }
 
   #objection(options: StartupOptions | null): Failure | null {
@@ -238,7 +248,7 @@ export class Login {
     if (options.user === '') return noUserName();
     if (options.isReplication) return replicationRefused();
     if (options.settings.has('synchronous_commit')) return settingRefused('synchronous_commit');
-    if (!this.#host.access.mayTry(this.#socket.remoteAddress ?? '')) return throttled();
+    if (!this.#host.access.mayTry(this.#from, options.user)) return throttled();
     return null;
   }
 
@@ -258,14 +268,25 @@ export class Login {
       }
       return;
     }
-    const answer = exchange.finish(body.toString('utf8'));
-    if (answer !== null) {
+    this.#checkProof(exchange, body.toString('utf8'));
+  }
+
+  /** The client chooses when it sends this: other guesses may have failed since it began, and the role may have changed. */
+  #checkProof(exchange: ScramExchange, proof: string): void {
+    const { access, statistics } = this.#host;
+    const user = this.#options?.user ?? '';
+    if (!access.mayTry(this.#from, user)) {
+      this.#refuse(throttled());
+      return;
+    }
+    const answer = exchange.finish(proof);
+    if (answer !== null && this.#verifierOf(user)?.storedKey === this.#verifier?.storedKey) {
+      access.noteSuccess(user, this.#from);
       this.#begin([saslFinal(answer), AUTHENTICATION_OK]);
       return;
     }
-    const user = this.#options?.user ?? '';
-    this.#host.statistics.loginsFailed += 1;
-    this.#host.access.noteFailure(user, this.#socket.remoteAddress ?? '');
+    statistics.loginsFailed += 1;
+    access.noteFailure(user, this.#from);
     this.#refuse(passwordFailed(user));
   }
 
@@ -279,6 +300,7 @@ export class Login {
       return;
     }
     this.#state = 'starting';
+    this.#host.lobby.leave(this);
     const role = this.#host.access.roles.get(user);
     const goOn = (): void => this.#checkLimit(role, words, options);
     if (role === undefined || role.postgres !== undefined) goOn();
@@ -354,6 +376,7 @@ export class Login {
     if (this.#state === 'done') return;
     this.#state = 'done';
     this.#deadline.cancel();
+    this.#host.lobby.leave(this);
     this.#host.loginEnded(this);
   }
 }

@@ -51,7 +51,7 @@ export class Acl<Connection> {
 
   user(name: string): AclUser | undefined {
     const role = this.access.roles.get(name);
-    if (role !== undefined) return userOfRole(role, this.knows);
+    if (role !== undefined) return userOfRole(role, this.access.isSuperuser(name), this.knows);
     if (name !== DEFAULT_REDIS_USER) return undefined;
     return this.access.isRequired ? NEW_USER : { ...FULL_USER, noPassword: true };
   }
@@ -88,6 +88,8 @@ export class Acl<Connection> {
   }
 
   needsNoPassword(name: string): boolean {
+    const role = this.access.roles.get(name);
+    if (role !== undefined && !this.access.mayLogIn(role)) return false;
     const user = this.user(name);
     return user?.enabled === true && user.noPassword;
   }
@@ -110,13 +112,16 @@ export class Acl<Connection> {
       const before = roles.get(name) ?? null;
       let role = before ?? newRole(name);
       let user = this.user(name) ?? NEW_USER;
+      const implied = before?.redis === null ? rulesOf(user).join(' ') : null;
       for (const { rule, step } of steps) {
         [role, user] = inWords(rule, () => {
           if (step.type === 'edit') return [role, step.edit(user)];
           return [changePasswords(step, role, before, given), userAfter(step, user)];
         });
       }
-      const redis = { noPassword: user.noPassword, rules: rulesOf(user) };
+      // What a superuser may do as such is not written down, or it would outlast being one.
+      const isImplied = !user.noPassword && rulesOf(user).join(' ') === implied;
+      const redis = isImplied ? null : { noPassword: user.noPassword, rules: rulesOf(user) };
       return [{ name, before, after: { ...role, login: user.enabled, redis } }];
     });
   }

@@ -4,7 +4,7 @@ import type { Command } from '../command-table.ts';
 import { globMatches } from '../glob.ts';
 import type { Request } from '../request.ts';
 import { flagsOf, isRead, isWrite } from './command-access.ts';
-import type { AclUser, KeyPattern } from './rules.ts';
+import { type AclUser, asBytes, type KeyPattern } from './rules.ts';
 
 /** What was refused: the command, or the key or channel named in `object`. */
 export interface Denial {
@@ -46,7 +46,8 @@ export class Permissions {
         else allowed.delete(command);
       }
     }
-    return new Permissions(allowed, allKeys ? null : user.keys, allChannels ? null : user.channels);
+    const keys = user.keys.map((key) => ({ ...key, pattern: asBytes(key.pattern) }));
+    return new Permissions(allowed, allKeys ? null : keys, allChannels ? null : user.channels.map(asBytes));
   }
 
   /** Null when the request may go on. */

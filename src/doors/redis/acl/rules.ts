@@ -47,7 +47,7 @@ export class AclRuleError extends Error {
 
 /** Throws AclRuleError with the reason, in Redis's words. */
 export function parseRule(rule: string, knows: KnowsCommand): AclStep {
-  const word = WORDS[rule.toLowerCase()];
+  const word = Object.hasOwn(WORDS, rule.toLowerCase()) ? WORDS[rule.toLowerCase()] : undefined;
   if (word !== undefined) return word;
   const rest = rule.slice(1);
   switch (rule[0]) {
@@ -75,6 +75,11 @@ export function parseRule(rule: string, knows: KnowsCommand): AclStep {
   }
 }
 
+/** Names and rules are kept as text; keys, channels and replies have one character for each byte. */
+export function asBytes(text: string): string {
+  return Buffer.from(text, 'utf8').toString('latin1');
+}
+
 /** The rules of a user as ACL LIST prints them, without passwords and without on and off. */
 export function rulesOf(user: AclUser): string[] {
   const keys = user.keys.map(({ pattern, read, write }) => {
@@ -86,9 +91,9 @@ export function rulesOf(user: AclUser): string[] {
 }
 
 /** `knows` as for `parseRule`: rules about commands that this version does not have are left out. */
-export function userOfRole(role: Role, knows: KnowsCommand): AclUser {
+export function userOfRole(role: Role, isSuperuser: boolean, knows: KnowsCommand): AclUser {
   if (role.redis === null)
-    return role.superuser ? { ...FULL_USER, enabled: role.login } : { ...NEW_USER, enabled: role.login };
+    return isSuperuser ? { ...FULL_USER, enabled: role.login } : { ...NEW_USER, enabled: role.login };
   let user: AclUser = { ...NEW_USER, enabled: role.login, noPassword: role.redis.noPassword };
   for (const rule of role.redis.rules) {
     try {

@@ -1,13 +1,14 @@
 /** ACL: the users of the cluster as the Redis door sees them, and the categories of commands. */
 
+import { CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
-import { rulesOf } from '../acl/rules.ts';
+import { asBytes, rulesOf } from '../acl/rules.ts';
 import { ACL_CATEGORIES, aclCategories } from '../command-reply.ts';
 import type { CommandFlag, CommandSpec } from '../command-spec.ts';
 import type { Command } from '../command-table.ts';
 import type { ClientConnection } from '../connection-view.ts';
-import { ReplyError, replyError } from '../errors.ts';
+import { ErrorText, ReplyError, replyError } from '../errors.ts';
 import { helpCommand } from '../help.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { Constant, type ReplyWriter } from '../reply-writer.ts';
@@ -51,14 +52,16 @@ function change(
       run(connection, request)
         .then(
           (count) => pending.finishWith(count === null ? Constant.ok : Buffer.from(`:${count}\r\n`)),
-          (error: unknown) =>
-            pending.finishError(
-              error instanceof ReplyError ? error.message : `ERR ${String((error as Error).message)}`,
-            ),
+          (error: unknown) => pending.finishError(failureText(error)),
         )
         .finally(() => connection.release());
     },
   };
+}
+
+function failureText(error: unknown): string {
+  if (error instanceof CatalogUnknown) return ErrorText.unknownOutcome;
+  return asBytes(error instanceof ReplyError ? error.message : `ERR ${String((error as Error).message)}`);
 }
 
 const cat: Answer = (connection, request, reply) => {
@@ -89,13 +92,13 @@ const list: Answer = (connection, _request, reply) => {
     if (user === undefined) continue;
     const passwords = acl.passwordsOf(name).map((digits) => `#${digits}`);
     const words = [user.enabled ? 'on' : 'off', ...(user.noPassword ? ['nopass'] : []), ...passwords, ...rulesOf(user)];
-    reply.text(`user ${name} ${words.join(' ')}`);
+    reply.text(asBytes(`user ${name} ${words.join(' ')}`));
   }
 };
 
 const getUser: Answer = (connection, request, reply) => {
   const { acl } = connection.door;
-  const name = request.string(2);
+  const name = request.bytes(2).toString('utf8');
   const user = acl.user(name);
   if (user === undefined) {
     reply.null();
@@ -118,7 +121,7 @@ const getUser: Answer = (connection, request, reply) => {
   };
   for (const [field, text] of Object.entries(texts)) {
     reply.text(field);
-    reply.text(text);
+    reply.text(asBytes(text));
   }
   reply.text('selectors');
   reply.array(0);
@@ -137,8 +140,8 @@ const generatePassword: Answer = (connection, request, reply) => {
 
 const dryRun: Answer = (connection, request, reply) => {
   const { acl, table } = connection.door;
-  const name = request.string(2);
-  if (acl.user(name) === undefined) throw replyError(`ERR User '${name}' not found`);
+  const name = request.bytes(2).toString('utf8');
+  if (acl.user(name) === undefined) throw replyError(`ERR User '${request.string(2)}' not found`);
   const asked = new Request(
     request.buffer,
     request.rest(3).flatMap((part) => placeOf(request.buffer, part)),
@@ -183,7 +186,7 @@ function writeLogEntry(reply: ReplyWriter, entry: AclLogEntry, now_ms: number): 
     ['reason', entry.reason],
     ['context', entry.context],
     ['object', entry.object],
-    ['username', entry.username],
+    ['username', asBytes(entry.username)],
     ['age-seconds', String(Math.max(0, now_ms - entry.created_ms) / 1_000)],
     ['client-info', entry.client],
   ] as const) {
@@ -211,7 +214,7 @@ export const acl = {
   flags: [],
   subcommands: [
     serverSubcommand('CAT', '6.0.0', -2, 'Lists categories, or the commands of one.', plain, cat),
-    change('DELUSER', -3, 'Removes users, from all doors.', (connection, request) => {
+    change('DELUSER', -3, 'Removes users, from all doors.', async (connection, request) => {
       const names = request.rest(2).map((name) => name.toString('utf8'));
       if (names.includes(DEFAULT_REDIS_USER)) throw replyError("ERR The 'default' user cannot be removed");
       return connection.door.acl.deleteUsers(connection.user, names);
@@ -253,11 +256,11 @@ export const acl = {
       (connection, _request, reply) => {
         const names = connection.door.acl.names();
         reply.array(names.length);
-        for (const name of names) reply.text(name);
+        for (const name of names) reply.text(asBytes(name));
       },
     ),
     serverSubcommand('WHOAMI', '6.0.0', 2, 'Returns the name of this user.', plain, (connection, _request, reply) =>
-      reply.text(connection.user),
+      reply.text(asBytes(connection.user)),
     ),
   ],
 } as const satisfies CommandSpec;
