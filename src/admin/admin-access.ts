@@ -1,16 +1,22 @@
 /**
- * Who may use the admin port. Some paths are for everybody who reaches it (routes.ts says whom each is for). Whoever is on this machine may
- * do everything, as somebody who could as well stop the node. From elsewhere, where the cluster has users, one of them has to log in (HTTP
- * Basic).
+ * Who may use the admin port. Some paths are for everybody who reaches it (routes.ts says whom each is for). For the
+ * others a caller is, in this order:
  *
- * Browsers need more: a page of any site can have its name point to this port (DNS rebinding) and then passes for a page of the
- * node's own, on this machine. What it cannot do is send another name as `Host`, so a request under a name that is not the
- * node's comes from nobody who is known.
+ * 1. on this machine with the node's token (admin-token.ts);
+ * 2. on this machine under a name of the node, and trusted as far as `--admin-trust` says;
+ * 3. a user of the cluster (HTTP Basic), or anybody under a name of the node where the cluster has no users.
  */
 import type { IncomingMessage } from 'node:http';
-import { isIP } from 'node:net';
+import type { Socket } from 'node:net';
 import { FolkmootError } from '../base/errors.ts';
+import { isLoopback } from '../base/loopback.ts';
+import type { AdminToken } from './admin-token.ts';
+import { isBrowser, isOwnName, refuseOtherOrigins } from './browsers.ts';
 import { accessTo, type RouteAccess } from './routes.ts';
+import { isWithinMachine, ownerOfPeer, plainAddress } from './socket-owner.ts';
+
+/** Who on this machine needs neither password nor token; the option `admin-trust` says what each means. */
+export type AdminTrust = 'loopback' | 'owner' | 'none';
 
 export type AdminLogin = 'superuser' | 'user' | 'wrong' | 'throttled';
 
@@ -22,18 +28,29 @@ export interface AdminUsers {
   login(name: string, password: string, from: string): Promise<AdminLogin>;
 }
 
-/** Rejects with FORBIDDEN, UNAUTHORIZED or NOT_READY unless the request may be answered. `names`: those of this node. */
-export async function admit(
-  request: IncomingMessage,
-  path: string,
-  users: AdminUsers,
-  names: ReadonlySet<string>,
-): Promise<void> {
-  if (request.method === 'POST') refuseOtherOrigins(request);
-  const access = accessTo(request.method ?? '', path);
+export interface AdminPolicy {
+  readonly users: AdminUsers;
+  /** By which this node is known, beside its addresses: lower case. */
+  readonly names: ReadonlySet<string>;
+  /** `loopback` when left out. */
+  readonly trust?: AdminTrust | undefined;
+  readonly token?: AdminToken;
+}
+
+/** Rejects with FORBIDDEN, UNAUTHORIZED or NOT_READY unless the request may be answered. */
+export async function admit(request: IncomingMessage, path: string, policy: AdminPolicy): Promise<void> {
+  const { headers, method = '', socket } = request;
+  const { users, names, token, trust = 'loopback' } = policy;
+  if (method === 'POST') refuseOtherOrigins(headers);
+  const access = accessTo(method, path);
   if (access === 'everybody') return;
-  const isNamed = isOwnName(request.headers.host, names);
-  if (isNamed && isFromHere(request)) return;
+  const isNamed = isOwnName(headers, names);
+  if (access === 'scraper' && (isNamed || !isBrowser(headers))) return;
+  if (isWithinMachine(socket)) {
+    const bearer = /^bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1];
+    if (bearer !== undefined && token?.matches(bearer)) return;
+    if (isNamed && (await isTrusted(socket, access, trust))) return;
+  }
   const isRequired = users.isRequired();
   if (isRequired === null) {
     throw new FolkmootError('NOT_READY', 'this node does not know the users yet', 'Try again in a moment.');
@@ -48,13 +65,24 @@ export async function admit(
   }
 }
 
+async function isTrusted(socket: Socket, access: RouteAccess, trust: AdminTrust): Promise<boolean> {
+  if (trust === 'none') return false;
+  if (trust === 'loopback') {
+    if (access === 'user') return true;
+    if (access === 'superuser' && isLoopback(plainAddress(socket.localAddress))) return true;
+  }
+  // These two can read the token anyway.
+  const account = await ownerOfPeer(socket);
+  return account === 0 || account === process.getuid?.();
+}
+
 async function logIn(request: IncomingMessage, users: AdminUsers, access: RouteAccess): Promise<void> {
   const given = credentialsOf(request.headers.authorization);
   if (given === null) throw unauthorized('this port asks who you are');
-  const login = await users.login(given.name, given.password, addressOf(request));
+  const login = await users.login(given.name, given.password, plainAddress(request.socket.remoteAddress));
   if (login === 'wrong') throw unauthorized('wrong name or password');
   if (login === 'throttled') throw unauthorized('too many wrong passwords came from this address');
-  if (access === 'superuser' && login !== 'superuser') {
+  if ((access === 'superuser' || access === 'owner') && login !== 'superuser') {
     throw new FolkmootError('FORBIDDEN', `"${given.name}" is no superuser`, 'Changes are for superusers.');
   }
 }
@@ -69,34 +97,4 @@ function credentialsOf(header: string | undefined): { name: string; password: st
   const text = Buffer.from(match[1] as string, 'base64').toString('utf8');
   const colon = text.indexOf(':');
   return colon < 0 ? null : { name: text.slice(0, colon), password: text.slice(colon + 1) };
-}
-
-/** An address is nobody's name: no page can be had under it but the one that is there. Only old, simple clients name no host at all. */
-function isOwnName(header: string | undefined, names: ReadonlySet<string>): boolean {
-  if (header === undefined) return true;
-  const host = header.replace(/:\d*$/, '').toLowerCase();
-  return host === 'localhost' || names.has(host) || isIP(host.replace(/^\[(.*)\]$/, '$1')) !== 0;
-}
-
-/** Over loopback, or from an address of this machine to itself. */
-function isFromHere({ socket }: IncomingMessage): boolean {
-  const from = plain(socket.remoteAddress);
-  return from === '::1' || /^127\./.test(from) || (from !== '' && from === plain(socket.localAddress));
-}
-
-function addressOf({ socket }: IncomingMessage): string {
-  return plain(socket.remoteAddress);
-}
-
-/** IPv4 as such, also where the socket takes both. */
-function plain(address: string | undefined): string {
-  return (address ?? '').replace(/^::ffff:/i, '');
-}
-
-/** Browsers send `Origin` with every POST; command-line tools and scripts send none. */
-function refuseOtherOrigins(request: IncomingMessage): void {
-  const origin = request.headers.origin;
-  if (origin === undefined) return;
-  if (URL.canParse(origin) && new URL(origin).host === request.headers.host) return;
-  throw new FolkmootError('FORBIDDEN', 'the request comes from a page of another origin', 'Use `folkmoot` or curl.');
 }

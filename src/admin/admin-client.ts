@@ -1,10 +1,13 @@
 /** Asks a node's admin port; used by the command line and by `folkmoot/testing`. */
-import { request } from 'node:http';
+
+import { type IncomingMessage, request } from 'node:http';
 import { request as secureRequest } from 'node:https';
 import { isIP } from 'node:net';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
 import type { FirstAccess } from './admin-source.ts';
+import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
 import type { ClusterStatus } from './cluster-status.ts';
+import { isWithinMachine, plainAddress } from './socket-owner.ts';
 
 export interface AdminLogin {
   readonly user: string;
@@ -18,6 +21,13 @@ export interface AdminAddress {
   readonly ca?: Buffer | undefined;
   /** Asked once, when the port wants to know who asks; null when nobody can say. */
   readonly login?: (() => AdminLogin | null | Promise<AdminLogin | null>) | undefined;
+}
+
+interface Reply {
+  readonly status: number;
+  readonly text: string;
+  /** A port of this machine has done nothing, and says where its token is. */
+  readonly tokenHint: { readonly header: string; readonly from: Endpoint } | null;
 }
 
 const REPLY_BYTES_MAX = 64 * 1_024 * 1_024;
@@ -78,6 +88,9 @@ export class AdminClient {
   async call(method: 'GET' | 'POST', path: string, body?: unknown): Promise<unknown> {
     const { host, port } = this.#address;
     let reply = await this.#exchange(method, path, body);
+    // Not kept: the node's next start makes another one.
+    const token = reply.tokenHint && (await findToken(reply.tokenHint.header, reply.tokenHint.from));
+    if (token !== null) reply = await this.#exchange(method, path, body, `Bearer ${token}`);
     if (reply.status === 401 && (await this.#logIn())) reply = await this.#exchange(method, path, body);
     let parsed: unknown;
     try {
@@ -103,12 +116,12 @@ export class AdminClient {
     return true;
   }
 
-  #exchange(method: string, path: string, body: unknown): Promise<{ status: number; text: string }> {
+  #exchange(method: string, path: string, body: unknown, authorization = this.#authorization): Promise<Reply> {
     const { host, port, ca } = this.#address;
     const payload = body === undefined ? undefined : JSON.stringify(body);
     // Pages of browsers cannot say so; what was typed in front of a terminal needs no name that the node knows.
     const headers: Record<string, string | number> = { Host: `localhost:${port}` };
-    if (this.#authorization !== undefined) headers['Authorization'] = this.#authorization;
+    if (authorization !== undefined) headers['Authorization'] = authorization;
     if (payload !== undefined) {
       headers['Content-Type'] = 'application/json';
       headers['Content-Length'] = Buffer.byteLength(payload);
@@ -141,6 +154,7 @@ export class AdminClient {
       };
       outgoing.on('error', fail);
       outgoing.on('response', (incoming) => {
+        const tokenHint = tokenHintOf(incoming);
         const chunks: Buffer[] = [];
         let length = 0;
         incoming.on('data', (chunk: Buffer) => {
@@ -151,7 +165,7 @@ export class AdminClient {
         incoming.on('error', fail);
         incoming.on('end', () => {
           clearTimeout(deadline);
-          resolve({ status: incoming.statusCode ?? 0, text: Buffer.concat(chunks).toString('utf8') });
+          resolve({ status: incoming.statusCode ?? 0, text: Buffer.concat(chunks).toString('utf8'), tokenHint });
         });
       });
       outgoing.end(payload);
@@ -159,12 +173,20 @@ export class AdminClient {
   }
 }
 
+function tokenHintOf({ headers, socket }: IncomingMessage): Reply['tokenHint'] {
+  const header = headers[TOKEN_FILE_HEADER];
+  if (typeof header !== 'string' || !isWithinMachine(socket)) return null;
+  return { header, from: { address: plainAddress(socket.remoteAddress), port: socket.remotePort ?? 0 } };
+}
+
 function unreachable(error: unknown, host: string, port: number): FolkmootError {
   const reason = errnoOf(error) === 'ECONNREFUSED' ? 'nothing listens there' : messageOf(error);
   return new FolkmootError(
     'NODE_UNREACHABLE',
     `cannot reach the admin port ${host}:${port}: ${reason}`,
-    'Start the node, or name another one with --host and --admin-port.',
+    errnoOf(error) === 'ECONNRESET'
+      ? 'If the node has certificates, its port speaks TLS: give --ca. Otherwise see its log.'
+      : 'Start the node, or name another one with --host and --admin-port.',
     { cause: error },
   );
 }

@@ -1,12 +1,19 @@
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { request } from 'node:http';
-import { connect } from 'node:net';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { FolkmootError } from '../base/errors.ts';
 import { silentLogger } from '../base/log.ts';
 import type { AdminUsers } from './admin-access.ts';
 import { AdminClient } from './admin-client.ts';
-import { AdminServer } from './admin-server.ts';
+import { AdminServer, type AdminServerOptions } from './admin-server.ts';
 import type { AdminSource } from './admin-source.ts';
+import { AdminToken, findToken } from './admin-token.ts';
 import type { ClusterStatus } from './cluster-status.ts';
 
 const ports = {
@@ -94,7 +101,7 @@ const users: AdminUsers = {
 
 const servers: AdminServer[] = [];
 
-async function serve(faultInjection = true, port = 0): Promise<AdminServer> {
+async function serve(faultInjection = true, port = 0, more: Partial<AdminServerOptions> = {}): Promise<AdminServer> {
   const server = new AdminServer({
     host: '127.0.0.1',
     port,
@@ -103,6 +110,7 @@ async function serve(faultInjection = true, port = 0): Promise<AdminServer> {
     users,
     names: new Set(['node-1', 'db.example']),
     logger: silentLogger,
+    ...more,
   });
   servers.push(server);
   await server.start();
@@ -322,6 +330,47 @@ describe('who may ask', () => {
     expect(calls).toEqual([]);
   });
 
+  test('metrics are not for a page whose name points to the port', async () => {
+    const { port } = await serve();
+    const browser = { 'User-Agent': 'Mozilla/5.0', 'Accept-Language': 'en' };
+    expect((await ask(port, 'GET', '/metrics', undefined, { ...foreign, ...browser })).status).toBe(403);
+    expect((await ask(port, 'GET', '/metrics', undefined, browser)).status).toBe(200);
+  });
+
+  // Only root can be somebody else.
+  test.skipIf(process.getuid?.() !== 0 || !existsSync('/proc/net/tcp')).each([
+    ['loopback', '200 200 401', 200],
+    ['owner', '401 401 401', 200],
+    ['none', '401 401 401', 401],
+  ] as const)('--admin-trust=%s: another account gets %s for status, drain and users', async (trust, other, own) => {
+    required = true;
+    const { port } = await serve(true, 0, { trust });
+    const script = `for asked in 'GET /api/status' 'POST /api/drain' 'GET /api/users'; do
+      exec 3<>/dev/tcp/127.0.0.1/${port}; printf '%s HTTP/1.0\\r\\n\\r\\n' "$asked" >&3; read -r _ code _ <&3; echo $code
+    done`;
+    const { stdout } = await promisify(execFile)('/bin/bash', ['-c', script], { uid: 65_534, gid: 65_534, cwd: '/' });
+    expect(stdout.trim().replaceAll('\n', ' ')).toBe(other);
+    expect((await ask(port, 'GET', '/api/users')).status).toBe(own);
+  });
+
+  test.each([true, null])('the command finds the token, and shows it to its port alone (users: %s)', async (known) => {
+    required = known;
+    const folder = mkdtempSync(join(tmpdir(), 'folkmoot-tökén-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const token = new AdminToken(folder);
+    const server = await serve(true, 0, { trust: 'none', token });
+    const { port } = server;
+    expect(statSync(token.path).mode & 0o777).toBe(0o600);
+    const wrong = { Authorization: `Bearer 0${readFileSync(token.path, 'utf8').trim()}` };
+    expect((await ask(port, 'POST', '/api/drain', '{}', wrong)).status).toBe(known ? 401 : 503);
+    await new AdminClient({ host: '127.0.0.1', port }, 20_000).drain();
+    expect(calls).toEqual(['drain']);
+    expect(await findToken(token.path, { address: '127.0.0.1', port: port + 1 })).toBeNull();
+    expect(await findToken(token.path, { address: '127.0.0.2', port })).toBeNull();
+    await server.stop();
+    expect(existsSync(token.path)).toBe(false);
+  });
+
   test('a user looks, a superuser changes', async () => {
     required = true;
     const { port } = await serve();
@@ -332,6 +381,23 @@ describe('who may ask', () => {
     expect((await ask(port, 'POST', '/api/drain', '{}', as('admin', 'right'))).status).toBe(200);
     expect(calls).toEqual(['drain']);
   });
+});
+
+test('connections that say nothing lock nobody out, and are closed', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  // As in a node, which hands the sockets over.
+  const { port } = await serve(true, 0, { createServer });
+  const closed: Promise<unknown>[] = [];
+  for (let count = 0; count < 260; count += 1) {
+    const socket = connect(port, '127.0.0.1').resume();
+    closed.push(once(socket, 'close'));
+    await once(socket, 'connect');
+  }
+  expect((await ask(port, 'GET', '/healthz')).status).toBe(200);
+  await closed[0];
+  vi.advanceTimersByTime(10_000);
+  await Promise.all(closed);
 });
 
 test('what is no HTTP gets a 400 and the server goes on', async () => {

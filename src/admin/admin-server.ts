@@ -5,15 +5,20 @@
  *
  * Life: `start` binds the port (before the cluster is formed, so that `init` can be asked for), `stop` closes it.
  */
+
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, ServerOpts, Socket, Server as SocketServer } from 'node:net';
 import { describeError, FolkmootError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
-import { type AdminUsers, admit } from './admin-access.ts';
+import { type AdminPolicy, admit } from './admin-access.ts';
+import { AdminConnections } from './admin-connections.ts';
 import type { AdminSource } from './admin-source.ts';
+import { TOKEN_FILE_HEADER } from './admin-token.ts';
+import { isOwnName } from './browsers.ts';
 import { findRoute, type Route } from './routes.ts';
+import { isWithinMachine } from './socket-owner.ts';
 
-export interface AdminServerOptions {
+export interface AdminServerOptions extends AdminPolicy {
   readonly host: string;
   /** 0 asks the system for a free one, see `port`. */
   readonly port: number;
@@ -21,54 +26,51 @@ export interface AdminServerOptions {
   /** Makes the listening side; plain TCP when left out. */
   readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => SocketServer;
   readonly source: AdminSource;
-  readonly users: AdminUsers;
-  /** By which this node is known, beside its addresses: lower case. */
-  readonly names: ReadonlySet<string>;
   readonly logger: Logger;
 }
 
 const BODY_BYTES_MAX = 64 * 1_024;
-const CONNECTIONS_MAX = 256;
-const REQUEST_TIMEOUT_MS = 10_000;
 
 export class AdminServer {
   readonly #options: AdminServerOptions;
   readonly #server: Server;
+  readonly #connections = new AdminConnections();
   /** Listens, and hands its connections to `#server`. */
   readonly #listener: Server | SocketServer;
 
   constructor(options: AdminServerOptions) {
     this.#options = options;
-    this.#server = createServer(
-      { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS, maxHeaderSize: 16 * 1_024 },
-      (request, response) => {
-        this.#answer(request, response).catch((error: unknown) => {
-          options.logger.debug({ error }, 'an admin request broke off');
-          response.destroy();
-        });
-      },
-    );
+    this.#server = createServer({ maxHeaderSize: 16 * 1_024 }, (request, response) => {
+      this.#answer(request, response).catch((error: unknown) => {
+        options.logger.debug({ error }, 'an admin request broke off');
+        response.destroy();
+      });
+    });
     const { createServer: createListener } = options;
     this.#listener =
       createListener === undefined
         ? this.#server
         : createListener({}, (socket) => this.#server.emit('connection', socket));
-    this.#listener.maxConnections = CONNECTIONS_MAX;
+    this.#server.on('connection', (socket) => this.#connections.add(socket));
     this.#server.on('clientError', (_error, socket) => {
       if (socket.writable) socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n');
     });
   }
 
   /** Rejects with PORT_TAKEN, PORT_REFUSED or ADDRESS_UNAVAILABLE. */
-  start(): Promise<void> {
-    const { host, port } = this.#options;
-    return new Promise((resolve, reject) => {
+  async start(): Promise<void> {
+    const { host, port, token, logger } = this.#options;
+    await new Promise<void>((resolve, reject) => {
       this.#listener.once('error', (error) => reject(listenError(error, host, port, 'admin-port')));
       this.#listener.listen({ host, port }, () => {
         this.#listener.removeAllListeners('error');
         this.#listener.on('error', (error) => this.#options.logger.error({ error }, 'admin port failed'));
         resolve();
       });
+    });
+    // A node starts on a full disk, too.
+    await token?.issue(this.#listener.address() as AddressInfo).catch((error: unknown) => {
+      logger.warn({ error: String(error) }, 'the admin port has no token until the next start: log in as a user');
     });
   }
 
@@ -78,20 +80,26 @@ export class AdminServer {
   }
 
   /** Ends open connections as well: a scrape that hangs must not keep the process. */
-  stop(): Promise<void> {
-    return new Promise((resolve) => {
+  async stop(): Promise<void> {
+    const { token, logger } = this.#options;
+    await token?.withdraw().catch((error: unknown) => logger.debug({ error }, 'a token that opens nothing is left'));
+    await new Promise<void>((resolve) => {
       this.#listener.close(() => resolve());
-      this.#server.closeAllConnections();
+      this.#connections.closeAll();
     });
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    let isAdmitted = false;
     try {
       const path = (request.url ?? '/').split('?', 1)[0] ?? '/';
-      await admit(request, path, this.#options.users, this.#options.names);
+      await admit(request, path, this.#options);
+      isAdmitted = true;
       const { route, parameters } = this.#route(request, path);
       const body = request.method === 'POST' ? await readBody(request) : {};
-      const reply = await route.answer(this.#options.source, { parameters, body });
+      const reply = await this.#connections.keepDuring(request.socket, () =>
+        route.answer(this.#options.source, { parameters, body }),
+      );
       send(request, response, reply.status, reply.type, reply.body);
     } catch (error) {
       const { code, text, cure } = describeError(error);
@@ -100,10 +108,17 @@ export class AdminServer {
       const status = known ? error.kind.http : 500;
       const retriable = known && error.kind.retriable;
       if (status === 401) response.setHeader('WWW-Authenticate', 'Basic realm="folkmoot", charset="UTF-8"');
+      if (!isAdmitted) this.#nameTokenFile(request, response);
       if (status === 413) response.setHeader('Connection', 'close');
       const body = JSON.stringify({ error: { code, cause: text, cure, retriable } });
       send(request, response, status, 'application/json', `${body}\n`);
     }
+  }
+
+  #nameTokenFile({ socket, headers }: IncomingMessage, response: ServerResponse): void {
+    const { token, names } = this.#options;
+    if (token === undefined || !isWithinMachine(socket) || !isOwnName(headers, names)) return;
+    response.setHeader(TOKEN_FILE_HEADER, encodeURIComponent(token.path));
   }
 
   #route(request: IncomingMessage, path: string): { route: Route; parameters: Readonly<Record<string, string>> } {

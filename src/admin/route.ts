@@ -13,10 +13,15 @@ export interface RouteReply {
 }
 
 /**
- * Whom a path is for, where the cluster has users and who asks is elsewhere: everybody who reaches the port, every user of the cluster, or
- * superusers. Whoever is on the node's machine may do everything (admin-access.ts).
+ * Whom a path is for where the cluster has users (admin-access.ts).
+ *
+ *   everybody   who reaches the port
+ *   scraper     the same, but for browsers under a name that is not the node's
+ *   user        every user of the cluster
+ *   superuser   superusers
+ *   owner       superusers; it leads to the data, so being on loopback is never enough
  */
-export type RouteAccess = 'everybody' | 'user' | 'superuser';
+export type RouteAccess = 'everybody' | 'scraper' | 'user' | 'superuser' | 'owner';
 
 export interface Route {
   readonly method: 'GET' | 'POST';

@@ -34,7 +34,7 @@ export const ROUTES: readonly Route[] = [
   },
   {
     method: 'GET',
-    access: 'everybody',
+    access: 'scraper',
     path: '/metrics',
     summary: 'Metrics in the text format of Prometheus.',
     answer: async (source) => ({

@@ -6,14 +6,14 @@ import type { Route, RouteRequest } from './route.ts';
 export const USER_ROUTES: readonly Route[] = [
   {
     method: 'GET',
-    access: 'superuser',
+    access: 'owner',
     path: '/api/users',
     summary: 'The roles of the cluster: who may log in, who is a superuser, who is a member of what.',
     answer: (source) => reply(source.users()),
   },
   {
     method: 'POST',
-    access: 'superuser',
+    access: 'owner',
     path: '/api/users',
     summary:
       '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`; also `passwd`, `remove`, `grant` and `revoke` (`"role"`).',

@@ -82,8 +82,10 @@ ${table(['request', 'for', 'remarks'], [...Object.values(PACKET_ACCESS), ...REFU
 
 const WHO: Readonly<Record<RouteAccess, string>> = {
   everybody: 'everybody',
+  scraper: "everybody; browsers only under one of the node's names",
   user: 'every user',
   superuser: 'superusers',
+  owner: 'superusers; being on loopback is not enough',
 };
 
 function adminSection(): string {
@@ -94,7 +96,7 @@ function adminSection(): string {
   ]);
   return `## Admin port
 
-Whoever is on the node's own machine may do everything. From elsewhere:
+[security.md](security.md#the-admin-port) says who on the node's own machine needs no log-in.
 
 ${table(['path', 'for', 'only'], rows)}`;
 }

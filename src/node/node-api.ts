@@ -2,6 +2,7 @@
  * What a node takes and offers. `node.ts` implements it; the command line, `folkmoot/testing` and programs that embed a
  * node are written against it.
  */
+import type { AdminTrust } from '../admin/admin-access.ts';
 import type { FirstAccess } from '../admin/admin-source.ts';
 import type { ClusterStatus, HealthReport } from '../admin/cluster-status.ts';
 import type { Logger } from '../base/log.ts';
@@ -49,6 +50,8 @@ export interface NodeOptions {
   readonly plainClients: boolean;
   /** Names of the admin port beside the node's own, for HTTP clients that do not log in. */
   readonly adminNames?: readonly string[] | undefined;
+  /** Who on this machine uses the admin port without logging in; `loopback` when left out. */
+  readonly adminTrust?: AdminTrust | undefined;
   /** Serve `POST /api/faults/*`. For tests only. */
   readonly faultInjection: boolean;
   /** Number of tablets to form the cluster with; 0 chooses. */

@@ -8,6 +8,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { AdminServer } from '../admin/admin-server.ts';
 import type { AdminSource, FirstAccess } from '../admin/admin-source.ts';
+import { AdminToken } from '../admin/admin-token.ts';
 import type { ClusterStatus, HealthReport } from '../admin/cluster-status.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
 import { FolkmootError, folderError, listenError } from '../base/errors.ts';
@@ -18,7 +19,6 @@ import { Prng } from '../base/prng.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { Cluster } from '../cluster/cluster.ts';
-import type { Liveness } from '../cluster/liveness/liveness.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import { ProvingNetwork } from '../cluster/transport/proving-network.ts';
@@ -65,7 +65,7 @@ export class Node implements NodeApi, AdminSource {
   readonly #certificates: CertificateFiles | null;
   readonly #secretFile: SecretFile;
   readonly #metrics: PrometheusMetrics;
-  readonly #liveness: Liveness;
+  readonly #liveness: WorkerLiveness;
   readonly #cluster: Cluster;
   readonly #doors: readonly Door[];
   readonly #group: PostgresGroup;
@@ -101,8 +101,9 @@ export class Node implements NodeApi, AdminSource {
     this.#liveness = new WorkerLiveness(clock, {
       heartbeat_interval_ms: options.heartbeatInterval_ms,
       promise_ms: options.supportDuration_ms,
-      sealKey: certificates?.current.peersKey.toString('hex') ?? '',
+      sealKey: certificates?.seal.key ?? '',
     });
+    certificates?.onChange(() => this.#liveness.setSeal(certificates.seal));
     this.#liveness.onFailed = (error) => this.#fail(error);
     const prng = new Prng(seed);
     this.#secretFile = new SecretFile(options.dataFolder);
@@ -167,6 +168,8 @@ export class Node implements NodeApi, AdminSource {
       faultInjection: options.faultInjection,
       createServer: doorServerFactory(certificates, !options.plainClients),
       source: this,
+      trust: options.adminTrust,
+      token: new AdminToken(options.dataFolder),
       users: adminUsers(this.#cluster.access, () => ({
         hasIdentity: this.#hasIdentity,
         clusterId: this.#cluster.identity.clusterId,
@@ -387,8 +390,12 @@ export class Node implements NodeApi, AdminSource {
 
   /** A node that was away may know users that are gone, so it checks no password before it has caught up. */
   async #learnUsers(): Promise<void> {
+    // The first node is recorded together with the first users.
+    while (!this.#stopped && this.#cluster.view().nodes.length === 0) await this.#sleep(POLL_MS);
     while (!this.#stopped && !(await this.#cluster.catalog.catchUp(ACCESS_SECTION))) await this.#sleep(POLL_MS);
     this.#knowsUsers = !this.#stopped;
+    const { access } = this.#cluster;
+    if (this.#knowsUsers && access.isRequired) await access.decoySecret.agree();
   }
 
   async #openStorage(prng: Prng, canRebuild: boolean): Promise<OpenedStorage> {

@@ -73,6 +73,7 @@ export function nodeOptionsFrom(
     tlsFolder: values['tls-dir'],
     peerSecret: values['peer-secret'],
     plainClients: values['client-tls'] === 'optional',
+    adminTrust: values['admin-trust'] as NodeOptions['adminTrust'],
     adminNames: values['admin-names'],
     faultInjection: values.faults,
     tablets: values.tablets,

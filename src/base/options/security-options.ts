@@ -94,8 +94,7 @@ export const SECURITY_OPTIONS = {
     type: 'string',
     default: undefined,
     placeholder: 'NAME',
-    description:
-      'Who asks: a user of the cluster, where a node on another machine wants to know. Changes are for superusers.',
+    description: 'Who asks: a user of the cluster, where the node wants to know. Changes are for superusers.',
     commands: CLIENT,
     reloadable: false,
   },
@@ -125,6 +124,17 @@ export const SECURITY_OPTIONS = {
     placeholder: 'NAME,...',
     description:
       'Names, beside its own and its addresses, under which browsers and other HTTP clients may ask the admin port without logging in, such as that of a proxy.',
+    commands: LOCAL,
+    reloadable: false,
+  },
+  'admin-trust': {
+    group: 'Security',
+    type: 'choice',
+    default: 'loopback',
+    choices: ['loopback', 'owner', 'none'],
+    placeholder: 'WHO',
+    description:
+      "Who on this machine uses the admin port without a password or the token. `none`: nobody; choose it behind a proxy. `owner`: root and the node's own account. `loopback`: other accounts, too, may read, and over loopback change everything but users.",
     commands: LOCAL,
     reloadable: false,
   },

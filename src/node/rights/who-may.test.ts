@@ -47,6 +47,7 @@ function refusalIn(reply: string): string {
   if (reply.startsWith('-LOADING ')) return 'LOADING';
   if (reply.startsWith('-NOAUTH Authentication required')) return 'NOAUTH';
   if (!reply.startsWith('-NOPERM ')) return '';
+  if (reply.includes('channels used as arguments')) return 'NOPERM channels';
   return reply.includes('keys used as arguments') ? 'NOPERM keys' : 'NOPERM command';
 }
 
@@ -104,9 +105,13 @@ describe('commands of Redis', { timeout: TIME_MS }, () => {
   });
 
   test('by a user with rights to some keys', async () => {
-    const wanted = expected((_access, hasKeys) => (hasKeys ? 'NOPERM keys' : ''));
+    const wanted = expected((access, hasKeys) => (hasKeys && access !== 'channels' ? 'NOPERM keys' : ''));
+    const own = expected(() => '');
+    for (const { fullName, spec } of commands) {
+      if (spec.channels !== undefined) for (const each of [wanted, own]) each.set(fullName, 'NOPERM channels');
+    }
     expect(await refusals('some', 'other')).toEqual(wanted);
-    expect(await refusals('some', 'app:1')).toEqual(expected(() => ''));
+    expect(await refusals('some', 'app:1')).toEqual(own);
   });
 
   test('by a superuser', async () => {
@@ -236,10 +241,10 @@ describe('paths of the admin port', { timeout: TIME_MS }, () => {
   const REFUSALS = [401, 403, 503];
 
   test.each([
-    ['while the node starts', 'admin', { everybody: 0, user: 503, superuser: 503 }],
-    ['by nobody', null, { everybody: 0, user: 401, superuser: 401 }],
-    ['by a user', 'some', { everybody: 0, user: 0, superuser: 403 }],
-    ['by a superuser', 'admin', { everybody: 0, user: 0, superuser: 0 }],
+    ['while the node starts', 'admin', { everybody: 0, scraper: 0, user: 503, superuser: 503, owner: 503 }],
+    ['by nobody', null, { everybody: 0, scraper: 0, user: 401, superuser: 401, owner: 401 }],
+    ['by a user', 'some', { everybody: 0, scraper: 0, user: 0, superuser: 403, owner: 403 }],
+    ['by a superuser', 'admin', { everybody: 0, scraper: 0, user: 0, superuser: 0, owner: 0 }],
   ] as const)('%s', async (when, user, expected) => {
     users.catalog.isCurrent = when !== 'while the node starts';
     for (const route of ROUTES) {

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { connect, createServer, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { ownerOfPeer } from './socket-owner.ts';
 
@@ -33,5 +34,16 @@ test.skipIf(!existsSync('/proc/net/tcp')).each([
   }
   own.destroy();
   for (const socket of sockets) socket.destroy();
+  server.close();
+});
+
+test('who has sent a request and closed the connection does not pass for root', async () => {
+  const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1', () => client.destroy());
+  const [socket] = (await once(server, 'connection')) as [Socket];
+  await once(socket.resume(), 'end');
+  expect(await ownerOfPeer(socket)).toBeNull();
+  socket.destroy();
   server.close();
 });
