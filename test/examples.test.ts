@@ -1,14 +1,21 @@
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Cluster, createCluster } from 'folkmoot/testing';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { PortName } from '../src/base/ports.ts';
+import { hasPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
+import { needs, works } from './support/programs.ts';
+
+const EXAMPLES = fileURLToPath(new URL('../examples', import.meta.url));
 
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
-});
+  cluster = await createCluster({ nodes: 3, options: { postgres: hasPostgres ? 'on' : 'off' }, startTimeout_ms: 120_000 });
+  if (hasPostgres) await cluster.waitFor(({ postgres }) => postgres?.availability === 'serving');
+}, 180_000);
 
 afterAll(() => cluster.close());
 
@@ -51,4 +58,45 @@ test('the rate limiter counts each visitor for itself', async () => {
     'request 1 of bob: welcome',
     'ann may come back within the minute: true',
   ]);
+});
+
+describe('getting started', () => {
+  const GO_PACKAGES = '/usr/share/gocode';
+  const JARS = 'java/target/dependency';
+  // Debian's Go and its packages, without modules: that needs no network, and its standard library comes compiled.
+  const env = { ...process.env, GO111MODULE: 'off', GOPATH: GO_PACKAGES, GOFLAGS: '' };
+
+  /** The command that runs a source file, or null where language or driver is missing. */
+  type Runner = readonly [string, ...string[]] | null;
+  const node: Runner = [process.execPath];
+  const java: Runner = existsSync(`${EXAMPLES}/${JARS}`) ? ['java', '-XX:TieredStopAtLevel=1', '-cp', `${JARS}/*`] : null;
+  const python = (driver: string): Runner => (works('/usr/bin/python3', '-c', `import ${driver}`) ? ['/usr/bin/python3'] : null);
+  const goProgram = ['/usr/bin/go', 'go'].find((path) => works(path, 'version'));
+  const go = (driver: string): Runner =>
+    goProgram !== undefined && existsSync(`${GO_PACKAGES}/src/github.com/${driver}`) ? [goProgram, 'run'] : null;
+
+  const programs: readonly (readonly [string, PortName, Runner])[] = [
+    ['node/redis.js', 'redis', node],
+    ['node/cql.js', 'cql', node],
+    ['node/postgres.js', 'postgres', node],
+    ['python/hello_redis.py', 'redis', python('redis')],
+    ['python/hello_cql.py', 'cql', python('cassandra')],
+    ['python/hello_postgres.py', 'postgres', python('psycopg')],
+    ['java/HelloRedis.java', 'redis', java],
+    ['java/HelloCql.java', 'cql', java],
+    ['java/HelloPostgres.java', 'postgres', java],
+    ['go/redis/main.go', 'redisSingle', go('gomodule/redigo')],
+    ['go/cql/main.go', 'cql', go('gocql/gocql')],
+    ['go/postgres/main.go', 'postgres', go('lib/pq')],
+  ];
+  for (const [file, port, runner] of programs) {
+    const canRun = runner !== null && (port !== 'postgres' || hasPostgres);
+    test.skipIf(!canRun)(`${file} reads what it wrote${needs(canRun, 'what .ci/run installs')}`, async () => {
+      const [program = '', ...args] = runner ?? [];
+      const address = `${cluster.nodes[0]?.host}:${cluster.nodes[0]?.ports[port]}`;
+      const options = { cwd: EXAMPLES, env, timeout: 230_000 };
+      const { stdout } = await promisify(execFile)(program, [...args, file, address], options);
+      expect(stdout).toBe('Oulu\n');
+    }, 240_000);
+  }
 });

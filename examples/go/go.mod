@@ -1,0 +1,15 @@
+module example/hello
+
+go 1.19
+
+require (
+	github.com/gocql/gocql v1.3.2
+	github.com/gomodule/redigo v1.8.9
+	github.com/lib/pq v1.10.7
+)
+
+require (
+	github.com/golang/snappy v0.0.3 // indirect
+	github.com/hailocab/go-hostpool v0.0.0-20160125115350-e80d13ce29ed // indirect
+	gopkg.in/inf.v0 v0.9.1 // indirect
+)

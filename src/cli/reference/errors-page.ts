@@ -1,0 +1,57 @@
+/** docs/reference/errors.md, from the table of errors. */
+import { ERRORS, type ErrorCode } from '../../base/errors.ts';
+import { code, page, paragraph, table } from './markdown.ts';
+
+/** The general cure of each code. The error itself carries the particular one. */
+const CURES: Readonly<Record<ErrorCode, string>> = {
+  OUTCOME_UNKNOWN: 'Check whether it took effect before you repeat it, unless it is idempotent.',
+  UNAVAILABLE: 'Bring a majority of the nodes back; `folkmoot status` shows which are missing.',
+  OVERLOADED: 'Back off and retry.',
+  TOO_MANY_CLIENTS: 'Close connections, or raise `--max-clients`.',
+  TOO_LARGE: 'Send less at a time.',
+  CROSS_SLOT: 'Give the keys a common hash tag.',
+  DRAINING: 'Use another node.',
+  NOT_FORMED: 'Run `folkmoot init` once.',
+  NOT_READY: 'Wait for `/readyz`, which lists the reasons.',
+  ALREADY_FORMED: 'Nothing to do. Further nodes join with `start --join`.',
+  BAD_REQUEST: 'Correct the field that the message names.',
+  UNAUTHORIZED: 'Log in with `--user`.',
+  FORBIDDEN: 'Log in as a superuser.',
+  NOT_FOUND: 'Check the name or id against `folkmoot status`, `tablets` or `user list`.',
+  METHOD_NOT_ALLOWED: 'Use the method in the [admin API](admin-api.md).',
+  CONFLICT: 'Resolve what the message names, often a missing node or a change in progress.',
+  INTERNAL: 'Run again with `--log-level=debug` and report the output.',
+  OPTION_INVALID: 'Correct the flag, variable or config entry that the message names.',
+  OPTION_UNKNOWN: 'Check the spelling in [Configuration](../configuration.md).',
+  CONFIG_FILE: 'Point `--config` at a readable file with one JSON object.',
+  PORT_TAKEN: 'Stop that process, or choose another port.',
+  PORT_REFUSED: 'Choose a port above 1023.',
+  ADDRESS_UNAVAILABLE: 'Set `--listen` to an address of this machine.',
+  FOLDER_UNUSABLE: 'Set `--data` to a folder that this user owns.',
+  FOLDER_IN_USE: 'Stop that process. Each node needs its own folder.',
+  FOLDER_OF_OTHER_NODE: 'Start the node on its own folder, or on an empty one.',
+  FOLDER_OF_OTHER_CLUSTER: 'Check `--data` and `--join`.',
+  FOLDER_TOO_NEW: 'Run the newer version.',
+  FOLDER_NODE_COUNT: 'Use the same `--nodes` as before, or another folder.',
+  DISK_FULL: 'Free space or enlarge the disk.',
+  DISK_FAILED: 'Check the disk, or [replace the node](../operations.md#replace-a-dead-machine).',
+  UNRECOVERABLE: 'Keep all files, and read [Damage](../internals/damage.md).',
+  NODE_REMOVED: 'Start on an empty folder to join as a new node.',
+  TLS_UNUSABLE: 'Run `folkmoot cert` again and copy the whole folder of this node.',
+  DATA_DAMAGED: '[Replace the node](../operations.md#replace-a-dead-machine); its peers have the data.',
+  WRONG_CLUSTER: 'Check the addresses in `--join`.',
+  WRONG_VERSION: 'Finish the [upgrade](../operations.md#restart-and-upgrade), one version at a time.',
+  NODE_UNREACHABLE: 'Check that it runs, and `--host`, `--admin-port` and `--ca`.',
+  NODE_ENDED: 'Read the end of its log.',
+  TIMED_OUT: 'Check `folkmoot status`: a change may still be in progress.',
+};
+
+export function errorsPage(): string {
+  const rows = Object.entries(ERRORS).map(([name, { http, text }]) => [code(name), String(http), text, CURES[name as ErrorCode]]);
+  return page(
+    'Errors',
+    'src/base/errors.ts and src/cli/reference/errors-page.ts',
+    paragraph('These are the codes of the admin API and of `FolkmootError`. The command line prints the same errors as two lines: cause and cure. Database clients get errors of their own protocol: see [Redis](../doors/redis.md), [Cassandra](../doors/cql.md) and [PostgreSQL](../doors/postgres.md).'),
+    table(['code', 'HTTP', 'cause', 'cure'], rows),
+  );
+}

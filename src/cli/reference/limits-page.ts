@@ -1,0 +1,56 @@
+/** docs/reference/limits.md, from the options and constants that enforce the limits. */
+import { optionList } from '../../base/options.ts';
+import { NESTING_MAX } from '../../doors/cql/language/token-stream.ts';
+import { FRAME_BYTES_MAX } from '../../doors/cql/protocol/frames.ts';
+import { ROW_KEY_BYTES_MAX } from '../../doors/cql/rows/layout.ts';
+import { WRITE_BYTES_MAX } from '../../doors/cql/rows/write.ts';
+import { NAME_LENGTH_MAX } from '../../doors/cql/schema/ddl-keyspaces.ts';
+import { COLUMNS_MAX } from '../../doors/cql/schema/ddl-tables.ts';
+import { DEFAULT_LIMITS } from '../../doors/postgres/limits.ts';
+import { COPY_BYTES_MAX } from '../../doors/redis/collections/copy.ts';
+import { USER_KEY_BYTES_MAX } from '../../doors/redis/key-layout.ts';
+import { MEMORY_BYTES_MAX } from '../../doors/redis/scripting/lua/machine.ts';
+import { ENTRY_BYTES_MAX } from '../../tablet/tablet-transaction.ts';
+import { code, page, table } from './markdown.ts';
+
+const MIB = 1024 * 1024;
+
+export function limitsPage(): string {
+  const settings = optionList.flatMap(([name, spec]) => {
+    if (spec.group !== 'Limits' || spec.hidden === true || (spec.type !== 'bytes' && spec.type !== 'integer')) return [];
+    const show = spec.type === 'bytes' ? bytes : count;
+    return [[code(`--${name}`), show(spec.default), show(spec.max), spec.description]];
+  });
+  return page(
+    'Numeric limits',
+    'the constants that src/cli/reference/limits-page.ts imports',
+    '[Limits](../LIMITS.md) says what Folkmoot does not do, and which sizes were tested.',
+    '## Set by options',
+    table(['option', 'default', 'maximum', 'meaning'], settings),
+    '## Built in',
+    table(
+      ['what', 'limit'],
+      [
+        ['Redis and CQL: one log entry', bytes(ENTRY_BYTES_MAX)],
+        ['Redis: a key', bytes(USER_KEY_BYTES_MAX)],
+        ['Redis: a collection that is copied', bytes(COPY_BYTES_MAX)],
+        ['Redis: memory of Lua', bytes(MEMORY_BYTES_MAX)],
+        ['CQL: a frame', bytes(FRAME_BYTES_MAX)],
+        ['CQL: the values of one write', bytes(WRITE_BYTES_MAX)],
+        ['CQL: a primary key as stored', bytes(ROW_KEY_BYTES_MAX)],
+        ['CQL: characters in a keyspace name', count(NAME_LENGTH_MAX)],
+        ['CQL: columns of a table', count(COLUMNS_MAX)],
+        ['CQL: nesting in a statement', count(NESTING_MAX)],
+        ['PostgreSQL: named statements of a session', count(DEFAULT_LIMITS.statements_max)],
+      ],
+    ),
+  );
+}
+
+function count(value: number): string {
+  return value.toLocaleString('en-US');
+}
+
+function bytes(value: number): string {
+  return value > 0 && value % MIB === 0 ? `${count(value / MIB)} MiB` : `${count(value)} bytes`;
+}
