@@ -4,6 +4,7 @@
  * spends on a transaction, and how many transactions there are.
  */
 import { execFile } from 'node:child_process';
+import { rawFolder } from './raw-folder.ts';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -79,7 +80,7 @@ async function main(): Promise<void> {
   else {
     mkdirSync(out, { recursive: true });
     writeFileSync(
-      join(out, 'postgres.json'),
+      join(rawFolder(root, out), 'postgres.json'),
       `${JSON.stringify({ format: 1, machine, versions, settings, rounds }, undefined, 1)}\n`,
     );
     writeFileSync(join(out, 'postgres.md'), text);

@@ -3,6 +3,7 @@
  * What is measured, and how the result is to be read, is said in the report that this writes (docs/performance/redis.md).
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { rawFolder } from './raw-folder.ts';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { pause } from './load/run.ts';
@@ -236,7 +237,7 @@ function write(): void {
   }
   mkdirSync(out, { recursive: true });
   const name = suite === 'types' ? 'redis-types' : 'redis';
-  writeFileSync(join(out, `${name}.json`), `${JSON.stringify(results, shortened, 1)}\n`);
+  writeFileSync(join(rawFolder(root, out), `${name}.json`), `${JSON.stringify(results, shortened, 1)}\n`);
   writeFileSync(join(out, `${name}.md`), text);
   say(`written: ${join(out, `${name}.md`)}`);
 }

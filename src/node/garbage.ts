@@ -2,6 +2,9 @@
  * How much garbage V8 lets lie before it marks its heap, which costs the event loop 5 to 25 ms. It goes by a multiple of what is alive, about
  * 20 MB in a node, so values of 10 MB, whose memory counts, made it mark for every 25 MB of them. Here that is ALLOWED_BYTES, which is also
  * the most that V8 allows for buffers. Only for a process that is a node's alone: V8 has one rule for all.
+ *
+ * Rejected: SharedArrayBuffer, which V8 does not count (shorter pauses, half as much memory again); `--single-threaded-gc`
+ * (small commands cost 5 to 25 % more CPU); other sizes of semi-spaces or of V8's thread pool (no effect).
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
