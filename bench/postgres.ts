@@ -4,7 +4,6 @@
  * spends on a transaction, and how many transactions there are.
  */
 import { execFile } from 'node:child_process';
-import { rawFolder } from './raw-folder.ts';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -13,6 +12,7 @@ import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
 import { cpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { type PostgresRound, postgresReport } from './postgres-report.ts';
+import { rawFolder } from './raw-folder.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { PostgresServers, postgresProgram, type Way } from './servers/postgres.ts';
 

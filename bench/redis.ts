@@ -3,7 +3,6 @@
  * What is measured, and how the result is to be read, is said in the report that this writes (docs/performance/redis.md).
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { rawFolder } from './raw-folder.ts';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { pause } from './load/run.ts';
@@ -15,6 +14,7 @@ import { fillForRedisBenchmark, runRedisBenchmark } from './measure/redis-benchm
 import { startFolkmoot, startRedisCluster } from './measure/startup.ts';
 import { TYPE_FILLS, TYPE_POINTS } from './measure/type-points.ts';
 import { Flags } from './options.ts';
+import { rawFolder } from './raw-folder.ts';
 import { reportText } from './report.ts';
 import type { Results } from './results.ts';
 import { endServersWithThisProcess } from './servers/child.ts';

@@ -13,7 +13,11 @@ const EXAMPLES = fileURLToPath(new URL('../examples', import.meta.url));
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3, options: { postgres: hasPostgres ? 'on' : 'off' }, startTimeout_ms: 120_000 });
+  cluster = await createCluster({
+    nodes: 3,
+    options: { postgres: hasPostgres ? 'on' : 'off' },
+    startTimeout_ms: 120_000,
+  });
   if (hasPostgres) await cluster.waitFor(({ postgres }) => postgres?.availability === 'serving');
 }, 180_000);
 
@@ -69,8 +73,11 @@ describe('getting started', () => {
   /** The command that runs a source file, or null where language or driver is missing. */
   type Runner = readonly [string, ...string[]] | null;
   const node: Runner = [process.execPath];
-  const java: Runner = existsSync(`${EXAMPLES}/${JARS}`) ? ['java', '-XX:TieredStopAtLevel=1', '-cp', `${JARS}/*`] : null;
-  const python = (driver: string): Runner => (works('/usr/bin/python3', '-c', `import ${driver}`) ? ['/usr/bin/python3'] : null);
+  const java: Runner = existsSync(`${EXAMPLES}/${JARS}`)
+    ? ['java', '-XX:TieredStopAtLevel=1', '-cp', `${JARS}/*`]
+    : null;
+  const python = (driver: string): Runner =>
+    works('/usr/bin/python3', '-c', `import ${driver}`) ? ['/usr/bin/python3'] : null;
   const goProgram = ['/usr/bin/go', 'go'].find((path) => works(path, 'version'));
   const go = (driver: string): Runner =>
     goProgram !== undefined && existsSync(`${GO_PACKAGES}/src/github.com/${driver}`) ? [goProgram, 'run'] : null;
@@ -91,12 +98,16 @@ describe('getting started', () => {
   ];
   for (const [file, port, runner] of programs) {
     const canRun = runner !== null && (port !== 'postgres' || hasPostgres);
-    test.skipIf(!canRun)(`${file} reads what it wrote${needs(canRun, 'what .ci/run installs')}`, async () => {
-      const [program = '', ...args] = runner ?? [];
-      const address = `${cluster.nodes[0]?.host}:${cluster.nodes[0]?.ports[port]}`;
-      const options = { cwd: EXAMPLES, env, timeout: 230_000 };
-      const { stdout } = await promisify(execFile)(program, [...args, file, address], options);
-      expect(stdout).toBe('Oulu\n');
-    }, 240_000);
+    test.skipIf(!canRun)(
+      `${file} reads what it wrote${needs(canRun, 'what .ci/run installs')}`,
+      async () => {
+        const [program = '', ...args] = runner ?? [];
+        const address = `${cluster.nodes[0]?.host}:${cluster.nodes[0]?.ports[port]}`;
+        const options = { cwd: EXAMPLES, env, timeout: 230_000 };
+        const { stdout } = await promisify(execFile)(program, [...args, file, address], options);
+        expect(stdout).toBe('Oulu\n');
+      },
+      240_000,
+    );
   }
 });

@@ -6,6 +6,7 @@
 import { crc32 } from 'node:zlib';
 import { arrivalChecksumOf } from '../base/arrival-checksums.ts';
 import { assert } from '../base/assert.ts';
+import { growBuffer } from '../base/grow-buffer.ts';
 import { INSERTION_BYTES_MIN, type Insertion, piecesOf } from '../base/insertions.ts';
 import {
   BATCH_HEADER_BYTES,
@@ -30,7 +31,7 @@ const FILLERS = Array.from(
 
 export class WalBatch {
   records = 0;
-  #buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
+  #buffer: Buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   #end = BATCH_HEADER_BYTES;
   #insertions: Insertion[] = [];
   #insertedBytes = 0;
@@ -111,8 +112,6 @@ export class WalBatch {
   }
 
   #grow(needed: number): void {
-    const larger = Buffer.allocUnsafeSlow(Math.max(needed, this.#buffer.length * 2));
-    this.#buffer.copy(larger, 0, 0, this.#end);
-    this.#buffer = larger;
+    this.#buffer = growBuffer(this.#buffer, this.#end, needed);
   }
 }

@@ -7,12 +7,16 @@ export function adminPage(): string {
   const routes = (isFault: boolean): string =>
     table(
       ['request', 'open to', 'body and effect'],
-      ROUTES.filter(({ faultInjection = false }) => faultInjection === isFault).map(({ method, path, access, summary }) => [code(`${method} ${path}`), access, summary]),
+      ROUTES.filter(({ faultInjection = false }) => faultInjection === isFault).map(
+        ({ method, path, access, summary }) => [code(`${method} ${path}`), access, summary],
+      ),
     );
   return page(
     'Admin API',
     'src/admin/routes.ts',
-    paragraph(`Every node serves HTTP on its admin port (${PORTS.admin.default}), or HTTPS if it has certificates. Bodies are JSON. A failed request is answered with an [error code](errors.md), the cause and the cure. [Security](../security.md) explains how to log in.`),
+    paragraph(
+      `Every node serves HTTP on its admin port (${PORTS.admin.default}), or HTTPS if it has certificates. Bodies are JSON. A failed request is answered with an [error code](errors.md), the cause and the cure. [Security](../security.md) explains how to log in.`,
+    ),
     routes(false),
     '## Fault injection',
     'Only nodes that were started [for tests](../testing.md) have these paths.',

@@ -7,11 +7,18 @@ export function commandsPage(): string {
   return page(
     'Command line',
     'src/cli/',
-    table(['command', 'purpose'], COMMANDS.map(({ name, summary }) => [`[${name}](#${name})`, summary])),
-    paragraph('Exit codes: 0 success, 1 failure, 2 wrong command line, 3 no verdict (`verify`). The options are described in [Configuration](../configuration.md).'),
+    table(
+      ['command', 'purpose'],
+      COMMANDS.map(({ name, summary }) => [`[${name}](#${name})`, summary]),
+    ),
+    paragraph(
+      'Exit codes: 0 success, 1 failure, 2 wrong command line, 3 no verdict (`verify`). The options are described in [Configuration](../configuration.md).',
+    ),
     ...COMMANDS.flatMap(({ name, argument, details }) => {
       const usage = `folkmoot ${name} [options]${argument === undefined ? '' : ` <${argument.name}>`}`;
-      const flags = optionsOf(name).filter(([, spec]) => spec.hidden !== true).map(([option]) => code(`--${option}`));
+      const flags = optionsOf(name)
+        .filter(([, spec]) => spec.hidden !== true)
+        .map(([option]) => code(`--${option}`));
       return [`## ${name}`, fenced('text', `${usage}\n\n${details}`), paragraph(`Options: ${flags.join(', ')}.`)];
     }),
   );

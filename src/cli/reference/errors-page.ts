@@ -47,11 +47,18 @@ const CURES: Readonly<Record<ErrorCode, string>> = {
 };
 
 export function errorsPage(): string {
-  const rows = Object.entries(ERRORS).map(([name, { http, text }]) => [code(name), String(http), text, CURES[name as ErrorCode]]);
+  const rows = Object.entries(ERRORS).map(([name, { http, text }]) => [
+    code(name),
+    String(http),
+    text,
+    CURES[name as ErrorCode],
+  ]);
   return page(
     'Errors',
     'src/base/errors.ts and src/cli/reference/errors-page.ts',
-    paragraph('These are the codes of the admin API and of `FolkmootError`. The command line prints the same errors as two lines: cause and cure. Database clients get errors of their own protocol: see [Redis](../doors/redis.md), [Cassandra](../doors/cql.md) and [PostgreSQL](../doors/postgres.md).'),
+    paragraph(
+      'These are the codes of the admin API and of `FolkmootError`. The command line prints the same errors as two lines: cause and cure. Database clients get errors of their own protocol: see [Redis](../doors/redis.md), [Cassandra](../doors/cql.md) and [PostgreSQL](../doors/postgres.md).',
+    ),
     table(['code', 'HTTP', 'cause', 'cure'], rows),
   );
 }

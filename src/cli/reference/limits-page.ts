@@ -17,7 +17,8 @@ const MIB = 1024 * 1024;
 
 export function limitsPage(): string {
   const settings = optionList.flatMap(([name, spec]) => {
-    if (spec.group !== 'Limits' || spec.hidden === true || (spec.type !== 'bytes' && spec.type !== 'integer')) return [];
+    if (spec.group !== 'Limits' || spec.hidden === true || (spec.type !== 'bytes' && spec.type !== 'integer'))
+      return [];
     const show = spec.type === 'bytes' ? bytes : count;
     return [[code(`--${name}`), show(spec.default), show(spec.max), spec.description]];
   });

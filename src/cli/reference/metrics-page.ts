@@ -16,7 +16,9 @@ export function metricsPage(metrics: readonly MetricDescription[]): string {
   return page(
     'Metrics',
     'the metrics that a node registers',
-    paragraph('`GET /metrics` on the admin port returns these, and the usual `process_*` and `nodejs_*` metrics, in the Prometheus text format. Every sample has the label `node`. [Operations](../operations.md#monitoring) suggests alerts.'),
+    paragraph(
+      '`GET /metrics` on the admin port returns these, and the usual `process_*` and `nodejs_*` metrics, in the Prometheus text format. Every sample has the label `node`. [Operations](../operations.md#monitoring) suggests alerts.',
+    ),
     table(['name', 'type', 'labels', 'meaning'], rows),
   );
 }

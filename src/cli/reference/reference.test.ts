@@ -23,19 +23,28 @@ test.each([
   await expect(write()).toMatchFileSnapshot(`${DOCS}/reference/${name}.md`);
 });
 
-test.each(['redis', 'cql', 'postgres'])('docs/getting-started/%s.md shows the programs that are tested', async (door) => {
-  const path = `${DOCS}/getting-started/${door}.md`;
-  const read = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8');
-  const listing = /(<!-- (examples\/\S+) -->\n```\w+\n).*?```/gs;
-  expect(read(path).match(listing)).toHaveLength(4);
-  const text = read(path).replace(listing, (_all, head, file) => `${head}${read(`${DOCS}/../${file}`)}\`\`\``);
-  await expect(text).toMatchFileSnapshot(path);
-});
+test.each(['redis', 'cql', 'postgres'])(
+  'docs/getting-started/%s.md shows the programs that are tested',
+  async (door) => {
+    const path = `${DOCS}/getting-started/${door}.md`;
+    const read = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8');
+    const listing = /(<!-- (examples\/\S+) -->\n```\w+\n).*?```/gs;
+    expect(read(path).match(listing)).toHaveLength(4);
+    const text = read(path).replace(listing, (_all, head, file) => `${head}${read(`${DOCS}/../${file}`)}\`\`\``);
+    await expect(text).toMatchFileSnapshot(path);
+  },
+);
 
 /** Watches a node being put together. A scrape would not do: it names no labels of a metric without samples. */
 function registeredMetrics(): MetricDescription[] {
   onTestFinished(() => void vi.restoreAllMocks());
-  const kinds = [['counter', 'counter'], ['counters', 'counter'], ['gauge', 'gauge'], ['gauges', 'gauge'], ['histogram', 'histogram']] as const;
+  const kinds = [
+    ['counter', 'counter'],
+    ['counters', 'counter'],
+    ['gauge', 'gauge'],
+    ['gauges', 'gauge'],
+    ['histogram', 'histogram'],
+  ] as const;
   const spies = kinds.map(([method, type]) => ({ type, spy: vi.spyOn(PrometheusMetrics.prototype, method) }));
   new Node(completeNodeOptions({ dataFolder: 'never-opened' }));
   registerCertificateMetrics(new PrometheusMetrics(), {} as CertificateFiles);
