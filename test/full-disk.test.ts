@@ -4,7 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { fill, free } from './support/ballast.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
@@ -62,23 +62,6 @@ async function clusterOnSmallDisks(nodes: number): Promise<Cluster> {
   });
 }
 
-/** The node's disk as its process sees it. */
-function ballastOf(node: ClusterNode): string {
-  return join(`/proc/${node.pid}/root`, node.dataFolder, 'ballast');
-}
-
-async function fill(node: ClusterNode): Promise<void> {
-  const file = await open(ballastOf(node), 'w');
-  const block = Buffer.alloc(1 << 20, 1);
-  try {
-    for (;;) await file.write(block);
-  } catch {
-    // It is full: that is what was wanted.
-  } finally {
-    await file.close();
-  }
-}
-
 async function untilWritten(load: Load, count: number): Promise<void> {
   while (load.count('acknowledged') < count) await new Promise((resolve) => setTimeout(resolve, 50));
 }
@@ -112,7 +95,7 @@ test.runIf(canMount)(
     const ready = await fetch(`http://${first.host}:${first.ports.admin}/readyz`);
     expect([ready.status, await ready.text()]).toEqual([200, expect.stringContaining('the disk is full on node-1')]);
 
-    for (const node of running.nodes) rmSync(ballastOf(node));
+    for (const node of running.nodes) free(node);
     await load.untilAcknowledged(tablets, performance.now());
     await load.stop();
     client.close();
@@ -145,7 +128,7 @@ test.runIf(canMount)(
       what: 'other leaders',
     });
     await load.untilAcknowledged(tablets, performance.now());
-    rmSync(ballastOf(victim));
+    free(victim);
     await load.stop();
     await untilReplicated(running, 60_000);
     const verdict = await verify(running, load.writes);

@@ -20,6 +20,8 @@ export interface MemberReport {
   readonly stall?: string;
   /** Of one that needs a copy and has no room for it beside its data; left out by all others, and by older software. */
   readonly held?: Held;
+  /** Its disk has too little room (disk-guard.ts); left out by older software. */
+  readonly isFull?: boolean;
 }
 
 export type GroupCall =

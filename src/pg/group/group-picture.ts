@@ -3,6 +3,7 @@
  * know: node/ puts the two together.
  */
 import type { NodeId } from '../../cluster/view.ts';
+import { lacksRoom } from './disk-guard.ts';
 import type { MemberReport } from './group-calls.ts';
 import { type GroupRecord, pledgesNeeded } from './group-record.ts';
 import { upgradeDue } from './upgrade.ts';
@@ -24,6 +25,8 @@ export interface GroupPicture {
   readonly primary: NodeId;
   readonly upcoming: NodeId;
   readonly servers: readonly ServerPicture[];
+  /** Writes are refused, because disks are full. */
+  readonly isFull: boolean;
   /** Equal when nothing has changed but how far servers are. */
   readonly essence: string;
   /** Equal when nothing has changed. */
@@ -48,10 +51,18 @@ export function pictureOf(input: PictureInput): GroupPicture {
   const epoch = record?.epoch ?? 0;
   const primary = isWritten ? (record?.primary ?? 0) : 0;
   const upcoming = record?.phase === 'opening' ? record.primary : 0;
+  const isFull = record !== null &&
+    lacksRoom(record, (node) => (input.isAlive(node) ? input.report(node)?.isFull === true : undefined));
   const roles = servers.map(({ node, name, role, isAlive }) => `${node} ${name} ${role} ${isAlive}`);
-  const essence = [availability, reason, epoch, primary, upcoming, ...roles].join('; ');
+  const essence = [availability, reason, epoch, primary, upcoming, isFull, ...roles].join('; ');
   const places = servers.map(({ replayedLsn, note }) => `${replayedLsn} ${note}`);
-  return { availability, reason, epoch, primary, upcoming, servers, essence, text: [essence, ...places].join('; ') };
+  return { availability, reason, epoch, primary, upcoming, servers, isFull, essence, text: [essence, ...places].join('; ') };
+}
+
+/** Whether the server of `self` serves while that of another living node is not up yet. */
+export function awaitsStandby({ availability, servers }: GroupPicture, self: NodeId): boolean {
+  const counts = servers.some(({ node, role }) => node === self && role !== 'down');
+  return availability === 'serving' && counts && servers.some(({ role, isAlive }) => isAlive && role === 'down');
 }
 
 function serverOf({ isAlive, nameOf, report }: PictureInput, record: GroupRecord, node: NodeId): ServerPicture {
@@ -62,7 +73,7 @@ function serverOf({ isAlive, nameOf, report }: PictureInput, record: GroupRecord
     role: said === null ? 'down' : roleNow(record, node, said.role),
     isAlive: isAlive(node),
     replayedLsn: BigInt(said?.replayed ?? 0),
-    note: said?.note ?? 'not heard of',
+    note: said?.isFull === true ? `disk full; ${said.note}` : (said?.note ?? 'not heard of'),
   };
 }
 

@@ -77,3 +77,10 @@ test('a disk that fills up while a standby is away gets room back from the log',
   await settled();
   expect(kept.at(-1)).toBe(2048);
 });
+
+test('a disk that is smaller than the default is not filled with log either', async () => {
+  const { retention, kept, settled } = rig(900);
+  retention.look(0, {}, report('primary', 10), []);
+  await settled();
+  expect(kept).toEqual([256]);
+});

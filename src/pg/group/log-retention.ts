@@ -13,6 +13,8 @@ const MEBIBYTE = 1024 * 1024;
 /** Of settings.ts, in MiB. */
 const KEEP_MB = 1024;
 const BOUND_MB = 8 * 1024;
+/** The default gives way down to this; what a user has set does not. */
+const SMALL_DISK_KEEP_MB = 64;
 const LOOK_MS = 500;
 /** Less is kept only when less has been enough for so long: a standby that comes and goes changes nothing. */
 const LOWER_MS = 60_000;
@@ -59,7 +61,7 @@ export class LogRetention {
 
   async #keep(wanted_mb: number, settings: Readonly<Record<string, string>>): Promise<void> {
     const room_mb = Math.floor((await this.#server.roomForLog()) / MEBIBYTE / 2);
-    const floor_mb = floorOf(settings);
+    const floor_mb = megabytesOf(settings['wal_keep_size'], SMALL_DISK_KEEP_MB);
     let kept_mb = wanted_mb;
     while (kept_mb > room_mb && kept_mb > floor_mb) kept_mb = Math.max(floor_mb, Math.floor(kept_mb / 2));
     // When the disk has more room later, more is asked for again.

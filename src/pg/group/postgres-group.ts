@@ -20,10 +20,11 @@ import type { LocalServer } from '../server/local-server.ts';
 import { refusalOf } from '../server/user-settings.ts';
 import { CommitWatch } from './commit-watch.ts';
 import { ConnectionStream, join } from './connection-stream.ts';
+import { DiskGuard } from './disk-guard.ts';
 import { GatewayTunnels } from './gateway-tunnels.ts';
 import { type GroupAnswer, type GroupCall, GroupCalls, type MemberReport } from './group-calls.ts';
 import { GroupMember } from './group-member.ts';
-import { type GroupPicture, pictureOf, type ServerPicture } from './group-picture.ts';
+import { awaitsStandby, type GroupPicture, pictureOf, type ServerPicture } from './group-picture.ts';
 import {
   GROUP_KEY,
   GROUP_SECTION,
@@ -110,6 +111,7 @@ export class PostgresGroup {
   #socket: StandbySocket | null = null;
   #retention: LogRetention | null = null;
   #commitWatch: CommitWatch | null = null;
+  #diskGuard: DiskGuard | null = null;
   #picture: GroupPicture | null = null;
   #unwatch: () => void = () => undefined;
 
@@ -292,6 +294,7 @@ export class PostgresGroup {
 
   /** Before a stop in order: if this node's server is primary, another one becomes it. */
   async handOver(patience_ms: number): Promise<void> {
+    await this.#untilOthersFollow(patience_ms / 2);
     const record = this.record;
     const isPrimary = record !== null && record.primary === this.#self && record.phase === 'serving';
     if (!isPrimary || record.voters.length < 2) return;
@@ -311,6 +314,15 @@ export class PostgresGroup {
     timer?.cancel();
   }
 
+  /** In a rolling restart the node before this one is ready a little earlier than its server, which commits are about to need. */
+  async #untilOthersFollow(patience_ms: number): Promise<void> {
+    const { clock } = this.#options;
+    const end_ms = clock.monotonic_ms() + patience_ms;
+    while (clock.monotonic_ms() < end_ms && awaitsStandby(this.view(), this.#self)) {
+      await new Promise<void>((resolve) => clock.after(TICK_MS, resolve));
+    }
+  }
+
   // The server of this node.
 
   async #startLocal(local: LocalOptions): Promise<void> {
@@ -327,6 +339,7 @@ export class PostgresGroup {
     await socket.start();
     this.#socket = socket;
     this.#retention = new LogRetention(local.server, this.#log);
+    this.#diskGuard = new DiskGuard(local.server, local.folder, this.#log);
     this.#commitWatch = new CommitWatch(local.server);
     this.#member = await GroupMember.open({
       clock,
@@ -499,14 +512,32 @@ export class PostgresGroup {
   }
 
   #sendReports(): void {
-    const member = this.#member;
-    if (member === null) return;
-    const report = this.#withStall(member.report());
+    const own = this.#ownReport();
+    if (own === null) return;
+    const report = this.#withStall(own);
     this.#reports.set(this.#self, report);
     this.#keepLog(report);
+    this.#diskGuard?.look(this.view().isFull);
+    if (report.isFull === true) this.#leaveFullDisk();
     for (const { id, alive, connected } of this.#options.cluster.view().nodes) {
       if (id !== this.#self && alive && connected) this.#calls.ask(id, { type: 'report', report }, () => undefined);
     }
+  }
+
+  #ownReport(): MemberReport | null {
+    const report = this.#member?.report() ?? null;
+    return report !== null && this.#diskGuard?.isFull === true ? { ...report, isFull: true } : report;
+  }
+
+  /** A primary without room hands over when the others can commit without it. */
+  #leaveFullDisk(): void {
+    const { record } = this;
+    if (record?.primary !== this.#self || record.phase !== 'serving') return;
+    const [heir, ...others] = this.view().servers.filter(
+      ({ node, role }) => role === 'standby' && this.#reports.get(node)?.isFull !== true,
+    );
+    if (heir === undefined || others.length < record.k) return;
+    this.#tell({ type: 'switchover', epoch: record.epoch, target: heir.node });
   }
 
   #withStall(report: MemberReport): MemberReport {
@@ -566,7 +597,7 @@ export class PostgresGroup {
       isOff: this.#local === null,
       isAlive: (node) => this.#isAlive(node),
       nameOf: (node) => nodes.find(({ id }) => id === node)?.name ?? `node ${node}`,
-      report: (node) => (node === this.#self ? this.#member?.report() : this.#reports.get(node)) ?? null,
+      report: (node) => (node === this.#self ? this.#ownReport() : this.#reports.get(node)) ?? null,
       mayServe: this.#mayServe(),
     });
   }

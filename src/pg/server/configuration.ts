@@ -6,6 +6,7 @@
  *   users.conf        what users set
  *   required.conf     what a standby must have more of than users have set (required-settings.ts)
  *   log.conf          how much log is kept for standbys; a hint, so it need not be durable
+ *   room.conf         whether transactions are read-only for lack of room; emptied when the node starts
  *   following.conf    whom it follows; written at each start, so it need not be durable
  *   synchronous.conf  whom a commit waits for
  *   pg_hba.conf, pg_ident.conf
@@ -26,7 +27,7 @@ import type { SystemUser } from './system-user.ts';
 import { refusalOf, withoutRefused } from './user-settings.ts';
 
 const HBA = 'local all all trust\nlocal replication all trust\n';
-const MAIN = ['defaults', 'users', 'required', 'log', 'following', 'synchronous']
+const MAIN = ['defaults', 'users', 'required', 'log', 'room', 'following', 'synchronous']
   .map((name) => `include '${name}.conf'\n`)
   .join('');
 
@@ -150,6 +151,11 @@ export class Configuration {
     return true;
   }
 
+  setReadOnly(isReadOnly: boolean): Promise<void> {
+    const text = isReadOnly ? settingLine('default_transaction_read_only', 'on') : '';
+    return replaceFile(this.#path('room.conf'), text, this.#user, { isDurable: false });
+  }
+
   async users(): Promise<string> {
     return readFile(this.usersFile, 'utf8');
   }
@@ -176,6 +182,7 @@ export class Configuration {
         defaults += `# ${setting.why}\n${settingLine(setting.name, settingValue(setting, this.#context))}`;
       }
     }
+    await this.setReadOnly(false);
     await this.#write('postgresql.conf', MAIN);
     await this.#write('defaults.conf', defaults);
     await this.#write('pg_hba.conf', HBA);

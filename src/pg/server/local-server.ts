@@ -175,6 +175,8 @@ export interface LocalServer {
   endOutgrown(): Promise<void>;
   /** Keeps that many bytes of the newest log for standbys, also over restarts. */
   keepLog(bytes: number): Promise<void>;
+  /** Clients' transactions are read-only unless they say otherwise, for lack of room on disks. */
+  setReadOnly(isReadOnly: boolean): Promise<void>;
   /** How many bytes the log could have if it had the disk for itself and what is on it now. */
   roomForLog(): Promise<number>;
 

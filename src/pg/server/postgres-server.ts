@@ -463,6 +463,13 @@ export class PostgresServer implements LocalServer {
     });
   }
 
+  setReadOnly(isReadOnly: boolean): Promise<void> {
+    return this.#operations.run(async () => {
+      await this.#configuration.setReadOnly(isReadOnly);
+      if (this.#running !== null) await this.#signalReload();
+    });
+  }
+
   async roomForLog(): Promise<number> {
     const { bavail, bsize } = await statfs(this.#folders.root);
     return bavail * bsize + (await logBytes(this.#folders));
