@@ -4,12 +4,12 @@
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { fill, free } from './support/ballast.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterEach, expect, test } from 'vitest';
 import { freeAddresses } from '../src/node/launch/addresses.ts';
+import { fill, free } from './support/ballast.ts';
 import { Load, print, untilReplicated, verify } from './support/load.ts';
 import { ErrorReply, RespClient } from './support/resp-client.ts';
 

@@ -67,6 +67,10 @@ export class AdminClient {
     await this.call('POST', '/api/faults/block', { nodes, deafTo });
   }
 
+  async setDiskFull(full: boolean): Promise<void> {
+    await this.call('POST', '/api/faults/disk', { full });
+  }
+
   async shiftClock(by_ms: number): Promise<void> {
     await this.call('POST', '/api/faults/clock', { by_ms });
   }

@@ -84,6 +84,7 @@ const source: AdminSource = {
   postgresOverride: async (epoch) => {
     calls.push(`override ${epoch}`);
   },
+  setDiskFull: () => undefined,
   shiftClock: (by_ms) => {
     calls.push(`clock ${by_ms}`);
   },
@@ -233,6 +234,7 @@ describe('what can be done', () => {
     ['/api/faults/block', '{"nodes":[0]}', 400, '"nodes" is not a list of node ids'],
     ['/api/faults/block', '{"nodes":[],"deafTo":1}', 400, '"deafTo" is not a list of node ids'],
     ['/api/faults/block', '{"nodes":2}', 400, '"nodes" is not a list of node ids'],
+    ['/api/faults/disk', '{"full":1}', 400, '"full" is neither true nor false'],
     ['/api/faults/clock', '{"by_ms":"5"}', 400, '"by_ms" is not a whole number'],
     ['/api/drain', '{', 400, 'the body is not JSON'],
     ['/api/drain', '[]', 400, 'the body is not a JSON object'],

@@ -58,4 +58,6 @@ export interface AdminSource {
   postgresOverride(epoch: number): Promise<void>;
   /** The node's wall clock jumps, forward or back. */
   shiftClock(by_ms: number): void;
+  /** Fault injection: the node finds no room on its disk. */
+  setDiskFull(isFull: boolean): void;
 }

@@ -244,6 +244,20 @@ export const ROUTES: readonly Route[] = [
       return json(200, { by_ms });
     },
   },
+  {
+    method: 'POST',
+    access: 'superuser',
+    path: '/api/faults/disk',
+    summary: '`{"full": true}`: the node finds no room on its disk, until `false` or a restart.',
+    faultInjection: true,
+    answer: (source, { body: { full } }) => {
+      if (typeof full !== 'boolean') {
+        throw new FolkmootError('BAD_REQUEST', '"full" is neither true nor false', 'Send {"full": true}.');
+      }
+      source.setDiskFull(full);
+      return json(200, { full });
+    },
+  },
 ];
 
 function firstAccess({ auth = 'auto', superuser }: RouteRequest['body']): FirstAccess {

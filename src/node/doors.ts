@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Prng } from '../base/prng.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import type { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
 import { makeCqlDoor } from '../doors/cql/make-door.ts';
 import { PostgresDoor } from '../doors/postgres/door.ts';
@@ -18,6 +19,7 @@ export interface DoorParts {
   readonly cluster: Cluster;
   readonly group: PostgresGroup;
   readonly clock: Clock;
+  readonly budget: ConnectionBudget;
   readonly prng: Prng;
   readonly certificates: CertificateFiles | null;
   readonly knowsUsers: () => boolean;
@@ -31,7 +33,7 @@ export function makeDoors(parts: DoorParts): { readonly doors: readonly Door[]; 
   return { doors: [redisDoor(parts), cqlDoor(parts), gateway], gateway };
 }
 
-function redisDoor({ options, cluster, clock, certificates, prng }: DoorParts): Door {
+function redisDoor({ options, budget, cluster, clock, certificates, prng }: DoorParts): Door {
   const { logger } = options;
   return new RedisDoor({
     router: cluster,
@@ -45,6 +47,7 @@ function redisDoor({ options, cluster, clock, certificates, prng }: DoorParts): 
       !options.plainClients,
       Buffer.from('-ERR this port takes TLS only\r\n'),
     ),
+    budget,
     host: options.host,
     clusterPort: options.ports.redis,
     singlePort: options.ports.redisSingle,
@@ -57,7 +60,7 @@ function redisDoor({ options, cluster, clock, certificates, prng }: DoorParts): 
   });
 }
 
-function cqlDoor({ options, cluster, clock, certificates }: DoorParts): Door {
+function cqlDoor({ options, budget, cluster, clock, certificates }: DoorParts): Door {
   const { logger } = options;
   return makeCqlDoor({
     router: cluster,
@@ -66,6 +69,7 @@ function cqlDoor({ options, cluster, clock, certificates }: DoorParts): Door {
     clock,
     logger,
     createServer: doorServerFactory(certificates, !options.plainClients),
+    budget,
     host: options.host,
     port: options.ports.cql,
     clients_max: options.clients_max,
@@ -75,6 +79,7 @@ function cqlDoor({ options, cluster, clock, certificates }: DoorParts): Door {
 
 function postgresDoor({
   options,
+  budget,
   cluster,
   clock,
   certificates,
@@ -89,6 +94,7 @@ function postgresDoor({
     access: cluster.access,
     clock,
     logger,
+    budget,
     host: options.host,
     port: options.ports.postgres,
     readPort: options.ports.postgresRead,

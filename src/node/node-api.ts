@@ -78,6 +78,10 @@ export interface NodeOptions {
   readonly inflight_bytes_max: number;
   /** Memory for values that were read from the store lately. */
   readonly readCache_bytes: number;
+  /** Memory for one tablet's changes that the store does not have yet; follows the machine's memory when left out. */
+  readonly unflushed_bytes_max?: number;
+  /** How long all nodes have to be up before replicas and leaders are spread evenly; 0 for never, 30 s when left out. */
+  readonly balanceAfter_ms?: number;
 }
 
 /** The life of a node: `start`, later `drain`, at the end `stop`. A stopped node is not started again; make a new one. */

@@ -23,17 +23,20 @@ import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import { ProvingNetwork } from '../cluster/transport/proving-network.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
+import { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { PostgresDoor } from '../doors/postgres/door.ts';
 import { GROUP_SECTION } from '../pg/group/group-record.ts';
 import { type LocalOptions, PostgresGroup } from '../pg/group/postgres-group.ts';
 import { groupRemovalGuard } from '../pg/group/removal.ts';
+import { pretendFull } from '../storage/free-space.ts';
 import { Wal } from '../storage/wal.ts';
 import { adminUsers } from './admin-users.ts';
 import { clusterStatus } from './cluster-status-of.ts';
 import { makeDoors } from './doors.ts';
 import { decideAccess } from './first-access.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
+import { clientFiles_max, fittedToMemory, memoryLimit_bytes } from './machine-limits.ts';
 import type { NodeApi, NodeOptions } from './node-api.ts';
 import { registerCertificateMetrics, registerNodeMetrics, registerPostgresMetrics } from './node-metrics.ts';
 import { openStore } from './open-store.ts';
@@ -87,7 +90,8 @@ export class Node implements NodeApi, AdminSource {
     this.#tellRemoved = resolve;
   });
 
-  constructor(options: NodeOptions) {
+  constructor(asked: NodeOptions) {
+    const options = fittedToMemory(asked, memoryLimit_bytes());
     this.#options = options;
     this.#log = options.logger;
     // The process may be older than this object; what an earlier life promised ran out counted from its end.
@@ -133,6 +137,8 @@ export class Node implements NodeApi, AdminSource {
       flushInterval_ms: options.flushInterval_ms,
       requestTimeout_ms: options.requestTimeout_ms,
       inFlightBytesMax: options.inflight_bytes_max,
+      overlayBytesMax: options.unflushed_bytes_max,
+      balanceAfter_ms: options.balanceAfter_ms,
       readCacheBytes: options.readCache_bytes,
       failed: (error) => this.#fail(error),
       removed: (error) => this.#noteRemoved(error),
@@ -149,7 +155,8 @@ export class Node implements NodeApi, AdminSource {
       options,
       cluster: this.#cluster,
       group: this.#group,
-      clock,
+      clock: this.#cluster.clock,
+      budget: new ConnectionBudget(clientFiles_max(), logger),
       prng,
       certificates,
       knowsUsers: () => this.#knowsUsers,
@@ -349,6 +356,10 @@ export class Node implements NodeApi, AdminSource {
 
   postgresOverride(epoch: number): Promise<void> {
     return this.#group.override(epoch);
+  }
+
+  setDiskFull(isFull: boolean): void {
+    pretendFull(this.#options.dataFolder, isFull);
   }
 
   shiftClock(by_ms: number): void {

@@ -86,6 +86,7 @@ export function nodeOptionsFrom(
     walSegment_bytes: values['wal-segment-bytes'],
     requestTimeout_ms: values['request-timeout-ms'],
     drainTimeout_ms: values['drain-timeout-ms'],
+    balanceAfter_ms: values['balance-after-ms'],
     clients_max: values['max-clients'],
     bulkLength_bytes_max: values['proto-max-bulk-len'],
     inflight_bytes_max: values['max-inflight-bytes'],

@@ -1,5 +1,6 @@
 /** How much can still be written to the file system that a folder is on. */
 import { statfs } from 'node:fs/promises';
+import { resolve, sep } from 'node:path';
 
 /** btrfs, ZFS, bcachefs: what is written again needs new blocks, so that a file of zeros reserves nothing. */
 const COPYING: ReadonlySet<number> = new Set([0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e]);
@@ -16,7 +17,17 @@ export interface FreeSpace {
 
 const UNKNOWN: FreeSpace = { bytes: Number.POSITIVE_INFINITY, copiesOnWrite: false };
 
+/** Absolute, each with a separator at its end. */
+const pretendedFull = new Set<string>();
+
+/** Fault injection: `freeSpace` finds no room in the folder and below it. */
+export function pretendFull(folder: string, isFull: boolean): void {
+  if (isFull) pretendedFull.add(resolve(folder) + sep);
+  else pretendedFull.delete(resolve(folder) + sep);
+}
+
 export async function freeSpace(folder: string): Promise<FreeSpace> {
+  for (const full of pretendedFull) if ((resolve(folder) + sep).startsWith(full)) return { ...UNKNOWN, bytes: 0 };
   try {
     const { bavail, blocks, bsize, type } = await statfs(folder);
     // ramfs, tmpfs without a limit and many FUSE file systems count no blocks at all.

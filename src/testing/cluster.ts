@@ -88,6 +88,8 @@ export interface Cluster {
   heal(): Promise<void>;
   /** The wall clock of the node's process jumps, forward or back. It is right again when the node is restarted. */
   shiftClock(node: ClusterNode, by_ms: number): Promise<void>;
+  /** The node finds no room on its disk, until `false` or a restart. Nothing is really filled. */
+  setDiskFull(node: ClusterNode, isFull: boolean): Promise<void>;
 
   /** The node that leads the tablet of a Redis key; waits while there is none. */
   leaderOf(key: string, options?: WaitOptions): Promise<ClusterNode>;
@@ -111,7 +113,7 @@ export interface Cluster {
    * process ends. The next `addNode` takes over its address. Its data folder stays.
    */
   removeNode(node: ClusterNode, options?: WaitOptions): Promise<void>;
-  /** Starts a further node that joins the cluster. It holds replicas when they are given to it. */
+  /** Starts a further node that joins the cluster. It gets its share of the replicas after `balance-after-ms`. */
   addNode(): Promise<ClusterNode>;
 
   /** Ends every process and removes the temporary folder. May be called twice. */
@@ -283,6 +285,10 @@ class TestCluster implements Cluster {
 
   async shiftClock(node: ClusterNode, by_ms: number): Promise<void> {
     await this.#own(node).admin.shiftClock(by_ms);
+  }
+
+  async setDiskFull(node: ClusterNode, isFull: boolean): Promise<void> {
+    await this.#own(node).admin.setDiskFull(isFull);
   }
 
   async leaderOf(key: string, options: WaitOptions = {}): Promise<ClusterNode> {

@@ -47,6 +47,18 @@ export const CLUSTER_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  'balance-after-ms': {
+    group: 'Cluster',
+    type: 'integer',
+    default: 30_000,
+    min: 0,
+    max: 86_400_000,
+    placeholder: 'MS',
+    description:
+      'Replicas and leaders are spread evenly once all nodes have been up for so long; 0 for never. Give all nodes the same value.',
+    commands: LOCAL,
+    reloadable: false,
+  },
   'auto-init': {
     group: 'Cluster',
     type: 'boolean',

@@ -440,7 +440,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     // Those who have not logged in are bounded, too; a few more may try, since superusers are told apart only then.
     const places = this.#options.clients_max + RESERVED_CLIENTS;
     if (this.#logins.size >= places) this.lobby.makeRoomFor(socket.remoteAddress ?? '');
-    if (this.isDraining || this.#sessions.size >= places || this.#logins.size >= places) {
+    if (this.isDraining || this.#ports.isOutOfFiles || this.#sessions.size >= places || this.#logins.size >= places) {
       this.statistics.clientsRejected += 1;
       turnAway(socket, errorResponse(tooManyClients()));
       return;

@@ -51,12 +51,23 @@ export function pictureOf(input: PictureInput): GroupPicture {
   const epoch = record?.epoch ?? 0;
   const primary = isWritten ? (record?.primary ?? 0) : 0;
   const upcoming = record?.phase === 'opening' ? record.primary : 0;
-  const isFull = record !== null &&
+  const isFull =
+    record !== null &&
     lacksRoom(record, (node) => (input.isAlive(node) ? input.report(node)?.isFull === true : undefined));
   const roles = servers.map(({ node, name, role, isAlive }) => `${node} ${name} ${role} ${isAlive}`);
   const essence = [availability, reason, epoch, primary, upcoming, isFull, ...roles].join('; ');
   const places = servers.map(({ replayedLsn, note }) => `${replayedLsn} ${note}`);
-  return { availability, reason, epoch, primary, upcoming, servers, isFull, essence, text: [essence, ...places].join('; ') };
+  return {
+    availability,
+    reason,
+    epoch,
+    primary,
+    upcoming,
+    servers,
+    isFull,
+    essence,
+    text: [essence, ...places].join('; '),
+  };
 }
 
 /** Whether the server of `self` serves while that of another living node is not up yet. */

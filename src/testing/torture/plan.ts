@@ -18,7 +18,7 @@ export interface FaultSpec {
   readonly concern: 'processes' | 'network' | 'members' | 'disk' | 'clients' | 'clocks' | 'schema';
   readonly nodes_min: number;
   /** Means that only some runs have. */
-  readonly needs?: 'disks' | 'containers';
+  readonly needs?: 'containers';
   /** Every door has to serve again before the next disruption; the others may hit a cluster that still recovers. */
   readonly isTimed?: true;
 }
@@ -72,11 +72,10 @@ export const FAULTS = {
     nodes_min: 2,
   },
   'disk-full': {
-    what: 'no space left on the disk of one node',
+    what: 'no space left on the disk of one node, or of all',
     duration_ms: [1_000, 4_000],
     concern: 'disk',
-    nodes_min: 3,
-    needs: 'disks',
+    nodes_min: 1,
     isTimed: true,
   },
   corrupt: {

@@ -45,7 +45,7 @@ export interface TortureOptions {
   readonly clients?: number;
   /** Makes the clients lie about one thing, to see that the run finds out. */
   readonly sabotage?: Sabotage;
-  /** Mounts a small disk for each node, so that disks can be full; root only. */
+  /** Mounts a small disk for each node, so that disks are really filled; root only. */
   readonly disks?: boolean;
   /** A network that the system cuts, and its addresses; nodes cut it themselves when left out. */
   readonly network?: { readonly addresses: readonly NodeAddress[]; readonly wire: Wire };
@@ -280,7 +280,6 @@ class Run {
   #whyNot(spec: FaultSpec): string | undefined {
     if (spec.nodes_min > this.#options.nodes) return `it takes ${spec.nodes_min} nodes`;
     if (spec.needs === 'containers' && !hasContainers()) return 'it takes Linux, and the right to make namespaces';
-    if (spec.needs === 'disks' && this.#disks === undefined) return 'it takes root, and npm run torture';
     return undefined;
   }
 

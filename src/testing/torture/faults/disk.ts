@@ -2,22 +2,32 @@
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Prng } from '../../../base/prng.ts';
-import type { Fault } from '../fault.ts';
+import type { ClusterNode } from '../../cluster-node.ts';
+import type { Fault, FaultContext } from '../fault.ts';
 import { untilInPlace } from '../last-reads.ts';
+import { RECOVERY_MS_MAX } from '../recovery.ts';
 
-/** The node may refuse writes, but not end; with space it must serve again. */
-export const diskFull: Fault = async ({ disks, reach, node, say }) => {
-  const victim = node(0);
-  if (disks === undefined || !disks.has(victim.dataFolder)) return async () => undefined;
-  say(`disk of ${victim.name} is full`);
-  reach.setUp([victim], false);
-  await disks.fill(victim.dataFolder);
+/** One disk, or all. Nodes may refuse writes, but not end; with space they must serve again. */
+export const diskFull: Fault = async (context) => {
+  const { cluster, disruption, reach, node, say } = context;
+  const victims = disruption.draw % 3 === 0 ? [...cluster.nodes] : [node(0)];
+  const names = victims.map(({ name }) => name).join(', ');
+  await untilInPlace(cluster);
+  say(`disk full on ${names}`);
+  reach.setUp(victims, false);
+  await Promise.all(victims.map((victim) => setFull(context, victim, true)));
   return async () => {
-    await disks.free(victim.dataFolder);
-    reach.setUp([victim], true);
-    say(`${victim.name} has space again`);
+    await Promise.all(victims.map((victim) => setFull(context, victim, false)));
+    reach.setUp(victims, true);
+    say(`space again on ${names}`);
   };
 };
+
+/** A node without a small disk of its own is told that it has no room. */
+async function setFull({ cluster, disks }: FaultContext, node: ClusterNode, isFull: boolean): Promise<void> {
+  if (disks?.has(node.dataFolder)) await (isFull ? disks.fill(node.dataFolder) : disks.free(node.dataFolder));
+  else await cluster.waitFor(() => cluster.setDiskFull(node, isFull).then(() => true), { timeout_ms: RECOVERY_MS_MAX });
+}
 
 /** Bytes of one file that are changed, each at a place of its own. */
 const CHANGES = 3;
