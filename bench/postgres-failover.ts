@@ -33,7 +33,7 @@ class Writers {
   isStopped = false;
   #last_ms = performance.now();
   #next = 1;
-  /** Of `goHome`. */
+  /** The state of `goHome`. */
   #homecoming = 0;
   readonly #cluster: Cluster;
   readonly ended: Promise<unknown>;

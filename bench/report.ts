@@ -83,7 +83,7 @@ function loadSection({ points }: Results): string {
   replica's disk, because a pass of the event loop writes and syncs the log before it sends the acknowledgement (seen with
   strace: read, write to the log, fdatasync, REPLCONF ACK). What Redis does not give in exchange: a write whose WAIT fell
   short is not undone, and a failover may promote the replica that did not have it.
-* **GET** is linearizable on Folkmoot. On Redis it is a read of the primary, which asks nobody whether it still is one.
+* **GET** is linearizable on Folkmoot. On Redis it is a read of the primary, which does not check whether it still is one.
 * A client is a cluster client: one connection to each server that serves slots, one request, or one pipeline to one server,
   at a time. Redis is spared snapshots and rewrites of its log during the measurement.
 * While Redis is measured, Folkmoot's nodes are stopped, because they use some CPU when idle (heartbeats, ticks); an idle

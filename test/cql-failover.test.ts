@@ -14,7 +14,7 @@ let cluster: Cluster;
 let client: cassandra.Client;
 
 beforeAll(async () => {
-  // Seldom flushes: what a killed node has on disk is old.
+  // Infrequent flushes: what a killed node has on disk is old.
   cluster = await createCluster({ nodes: 3, options: { 'flush-interval-ms': 10_000 } });
   client = new cassandra.Client({
     contactPoints: cluster.nodes.map(({ host }) => host),

@@ -17,7 +17,7 @@ afterEach(killCommands);
 for (const line of LINES) {
   const program = fileURLToPath(new URL(`../node_modules/node-${line}/bin/node`, import.meta.url));
   const missing = existsSync(program) ? '' : ' (skipped: not installed)';
-  test.skipIf(missing !== '')(`three nodes serve over TLS and end in order on Node.js ${line}${missing}`, async () => {
+  test.skipIf(missing !== '')(`three nodes serve over TLS and end cleanly on Node.js ${line}${missing}`, async () => {
     const folder = await mkdtemp(join(tmpdir(), 'folkmoot-node-'));
     const ports = await freePorts(3);
     try {

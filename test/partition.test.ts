@@ -4,7 +4,7 @@ import { print, untilReplicated } from './support/load.ts';
 import { ErrorReply, NoReply, type Reply, RespClient } from './support/resp-client.ts';
 
 const KEY = '{register}';
-/** Of a request that finds no leader; short, because here that is what is asked for. */
+/** The time-out of a request that finds no leader; short, because here that is what is asked for. */
 const REQUEST_TIMEOUT_MS = 1_500;
 
 let cluster: Cluster;

@@ -159,7 +159,7 @@ describe.skipIf(!hasPostgres)(`the PostgreSQL group${needsPostgres}`, () => {
     expect([...writers.errors]).toEqual([]);
   });
 
-  disturb('a node that is stopped in order hands over first', async (primary) => {
+  disturb('a node that is stopped cleanly hands over first', async (primary) => {
     const before = await epoch();
     await cluster.stop(primary);
     const group = await groupOf(cluster);

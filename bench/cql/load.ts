@@ -42,7 +42,7 @@ export interface LoadSettings {
   readonly window_ms: number;
 }
 
-/** Of each node. */
+/** The connections to each node. */
 type Connections = readonly (readonly BenchClient[])[];
 type Ids = Readonly<Record<CqlPoint, Buffer>>;
 

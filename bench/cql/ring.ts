@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { BenchClient } from './client.ts';
 
-/** Of the built package: the hash is the same on both sides. */
+/** The token module of the built package: the hash is the same on both sides. */
 interface TokenModule {
   tokenOf(key: Uint8Array): { readonly high: number; readonly low: number };
 }

@@ -30,11 +30,11 @@ export function monotonic_us(): number {
   return Number(process.hrtime.bigint() / 1_000n);
 }
 
-/** Of the main thread; worker threads write files of their own, with another thread id in the name. */
+/** The profile of the main thread; worker threads write files of their own, with another thread id in the name. */
 export function readProfile(folder: string, span: Span): SelfTimes {
   // CPU.<date>.<time>.<pid>.<thread id>.<sequence>.cpuprofile
   const name = readdirSync(folder).find((file) => /^CPU\.\d+\.\d+\.\d+\.0\.\d+\.cpuprofile$/.test(file));
-  if (name === undefined) throw new Error(`no CPU profile in ${folder}: did the node end in order?`);
+  if (name === undefined) throw new Error(`no CPU profile in ${folder}: did the node end cleanly?`);
   return selfTimes(JSON.parse(readFileSync(join(folder, name), 'utf8')) as CpuProfile, span);
 }
 

@@ -70,7 +70,7 @@ export interface NodeStatus {
   readonly diskFull?: boolean;
   /** Goes up with every start of the node. */
   readonly epoch?: number;
-  /** Of the node that answered only. */
+  /** Given for the node that answered only. */
   readonly uptime_s?: number;
 }
 

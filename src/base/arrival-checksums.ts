@@ -33,7 +33,7 @@ export class ArrivalChecksums {
     known.set(memory.buffer, this);
   }
 
-  /** Of data that begins in what was added, or before it; undefined when it ends elsewhere. */
+  /** The checksum of data that begins in what was added, or before it; undefined when it ends elsewhere. */
   of(data: Uint8Array): number | undefined {
     const memory = this.#memory as Buffer;
     const from = data.byteOffset - memory.byteOffset;

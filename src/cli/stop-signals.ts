@@ -11,7 +11,7 @@ const SAME_REQUEST_MS = 1_000;
 
 export interface StopSignals {
   readonly asked: boolean;
-  /** Resolves at the first request: end in order. */
+  /** Resolves at the first request: end cleanly. */
   readonly first: Promise<NodeJS.Signals>;
   /** Resolves when somebody presses Ctrl-C again later: end now. */
   readonly second: Promise<NodeJS.Signals>;

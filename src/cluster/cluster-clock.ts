@@ -49,7 +49,7 @@ export class ClusterClock implements Clock {
   #step_ms = 0;
   #steppedAt_ms = 0;
   #correction_ms = 0;
-  /** Of the comparison under way. Replaced to discard the replies that are still to come. */
+  /** The readings of the comparison under way. Replaced to discard the replies that are still to come. */
   #readings: Reading[] = [];
 
   constructor(options: ClusterClockOptions) {

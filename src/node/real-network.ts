@@ -70,7 +70,7 @@ export class SocketConnection implements Connection {
   readonly #socket: Socket;
   #error: Error | null = null;
   #wantsDrain = false;
-  /** Of large writes, and what was written after them. */
+  /** Slices of large writes, and what was written after them. */
   readonly #slices: Uint8Array[] = [];
   #slicedBytes = 0;
   #isSliceDue = false;

@@ -506,7 +506,7 @@ export class SimCluster {
     }
   }
 
-  /** Of every entry committed in an earlier term; a leader of an old term may still come to be, and to nothing. */
+  /** Checks every entry committed in an earlier term; a leader of an old term may still come to be, and to nothing. */
   #checkLeaderCompleteness(node: SimNode, term: number): void {
     for (let index = this.committed.length - 1; index > node.logBase; index--) {
       if ((this.#committedIn[index] ?? 0) >= term) continue;

@@ -88,7 +88,7 @@ type ValueBlock = Buffer & { start?: number; end?: number };
  */
 const SHARED_VALUES = { decoder: { decode: (bytes: Buffer) => bytes }, decoderCopies: true } as const;
 
-/** Of what `getStats` gives. */
+/** A part of what `getStats` gives. */
 interface StoreStats {
   readonly pageSize: number;
   readonly lastPageNumber: number;

@@ -196,7 +196,10 @@ export class Overlay {
     return new MergedCells(this, young.ordered(lo, hi), older, range);
   }
 
-  /** Of what is applied, here or in the store; a key that was deleted since the last flush counts as there. */
+  /**
+   * The first key of what is applied, here or in the store; a key that was deleted since the last flush counts as
+   * there.
+   */
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {
     if (lo >= hi) return undefined;
     let first = this.#store.firstKey(lo, hi);
@@ -264,7 +267,7 @@ export class Overlay {
       if (value === null) {
         young.setDeleted(cell);
       } else {
-        // Of the log entry, which stays anyway: then the value that the operation made can go.
+        // A part of the log entry, which stays anyway: then the value that the operation made can go.
         const from = starts[i] as number;
         young.setApplied(cell, data, from, from + value.length);
       }
@@ -377,7 +380,7 @@ export class FlushSet {
     return this.#cells.size;
   }
 
-  /** Of its keys and values, rather more than less. */
+  /** The size of its keys and values, rather more than less. */
   get bytes(): number {
     return this.#cells.bytes;
   }

@@ -12,7 +12,7 @@ const RUN_CHANGES = 4_096;
 /** Changes whose keys begin alike. */
 interface Slot {
   readonly prefix: number;
-  /** Of at most RUN_CHANGES; all but the last are in order. */
+  /** Runs of at most RUN_CHANGES; all but the last are in order. */
   readonly runs: StoreChange[][];
 }
 

@@ -15,9 +15,9 @@ const LOOK_INTERVAL_MS = 250;
 const RETRY_LOOKS = 4;
 /** Once full, a disk must have so much more than is needed: what frees a little takes it again. */
 const MARGIN_BYTES = 8 * 1024 * 1024;
-/** Of what was needed, with each look. */
+/** The decay of what was needed, with each look. */
 const FALL = 0.95;
-/** Of the log, for votes, terms and whatever else must not wait. */
+/** The reserve of the log, for votes, terms and whatever else must not wait. */
 const LOG_RESERVE_BYTES_MAX = 4 * 1024 * 1024;
 /** An entry of more may need a file of its own in the log, and then its place in the store. */
 const LARGE_BYTES = 1024 * 1024;

@@ -12,7 +12,7 @@ export interface RaftState {
   readonly applied: number;
 }
 
-/** Of a replica that has never been: one of the founders, or one that waits for a snapshot. */
+/** The state of a replica that has never been: one of the founders, or one that waits for a snapshot. */
 export function newState(founders: readonly ReplicaId[] | null): RaftState {
   const confState = { ...EMPTY_CONF_STATE, voters: founders ?? [] };
   // A founder's log starts after an imaginary first entry that named the members (raft/config.ts, `snapshot`).

@@ -2,7 +2,7 @@
  * Moves what is applied from the overlays into the store, and lets go of the log that is not needed any more.
  *
  * Tablets take turns: those that have waited for `flushInterval_ms` and those with many changes. One tablet's keys are
- * neighbours in the store, so a tablet that is flushed seldom and with many changes copies far fewer pages for each than all
+ * neighbours in the store, so a tablet that is flushed rarely and with many changes copies far fewer pages for each than all
  * tablets flushed together and often. What one round takes is bounded, because it is work of the main thread between two turns.
  */
 import { assert } from '../base/assert.ts';

@@ -469,7 +469,7 @@ describe('membership', () => {
     await rig.pass(5_000);
     const [second, third] = [rig.station(2), rig.station(3)];
     expect([second, third].map(({ tablet }) => tablet.raft.promisedTo)).toEqual([replicaId(1, 1), replicaId(1, 1)]);
-    // Of a leader that is named they think nothing bad.
+    // About a leader that is named they think nothing bad.
     for (const { host } of [second, third]) host.heardLed(1, new Set([TABLET]));
     await rig.pass(1_000);
     expect(second.tablet.raft.promisedTo).toBe(replicaId(1, 1));

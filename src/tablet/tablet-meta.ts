@@ -39,7 +39,7 @@ export interface TabletMeta {
   readonly logFollows: boolean;
 }
 
-/** Of a replica that is sound and whole. */
+/** The flags of a replica that is sound and whole. */
 export const SOUND = { installing: false, damaged: false, logFollows: false } as const;
 
 export const META_LO: ByteKey = '\xff\xff\xff\xff';

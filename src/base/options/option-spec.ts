@@ -46,7 +46,7 @@ export type OptionSpec = OptionBase &
   );
 
 export const START: readonly CommandName[] = ['start'];
-/** Of a node that is started by itself, or by `up`. */
+/** Options of a node that is started by itself, or by `up`. */
 export const LOCAL: readonly CommandName[] = ['up', 'start'];
-/** Of commands that ask a running node. */
+/** Options of commands that ask a running node. */
 export const CLIENT: readonly CommandName[] = ['init', 'status', 'tablets', 'drain', 'remove', 'pg', 'user'];

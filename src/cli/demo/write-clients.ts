@@ -12,7 +12,7 @@ export interface WriteClient {
   close(): void;
 }
 
-/** Of local clusters. */
+/** The user of local clusters. */
 export const CQL_USER = { user: 'cassandra', password: 'cassandra' };
 export const POSTGRES_USER = { user: 'postgres', password: 'postgres', database: 'postgres' };
 const TABLE = 'demo.writes';

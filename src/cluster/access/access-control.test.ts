@@ -170,7 +170,7 @@ describe('changes', () => {
     expect(looked).toBeGreaterThanOrEqual(2);
   });
 
-  test('a cluster asks nobody who they are until it is told to begin with users', async () => {
+  test('a cluster has no authentication until it is told to begin with users', async () => {
     expect(access.isRequired).toBe(false);
     const first = await localAccess();
     catalog.serve(ACCESS_SECTION, (_request, records) => putInitialAccess(records, first));

@@ -57,7 +57,7 @@ export interface LivenessPeer {
   readonly port: number;
 }
 
-/** Of the datagrams, so that nobody else can promise anything in a node's name. */
+/** The authentication of the datagrams, so that nobody else can promise anything in a node's name. */
 export interface Seal {
   /** Hexadecimal; empty: none. */
   readonly key: string;
@@ -70,7 +70,7 @@ export interface Seal {
 export interface LivenessChange {
   /** This node supports `node` now. */
   readonly supported: boolean;
-  /** Of that support, 0 for none. */
+  /** The generation of that support, 0 for none. */
   readonly generation: number;
   /** Newest incarnation of `node` seen, 0 for none. */
   readonly epoch: number;
@@ -79,10 +79,10 @@ export interface LivenessChange {
 export interface LivenessPeerStats {
   readonly node: NodeId;
   readonly epoch: number;
-  /** Of the support that this node gives, 0 for none; and how often it began anew. */
+  /** The generation of the support that this node gives, 0 for none; and how often it began anew. */
   readonly generationFor: number;
   readonly breaks: number;
-  /** Of the last support received; it may have expired. */
+  /** The generation of the last support received; it may have expired. */
   readonly generationFrom: number;
   /** Last round trip, and the longest in the last second or so. 0 before the first. */
   readonly rtt_ms: number;

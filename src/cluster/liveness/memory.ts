@@ -74,7 +74,7 @@ export class LivenessMemory {
   readonly shared: SharedArrayBuffer;
   readonly #words: Int32Array;
 
-  /** Of a new process, or, in the worker, the one that main made. */
+  /** The memory of a new process, or, in the worker, the one that main made. */
   constructor(shared?: SharedArrayBuffer) {
     const bytes = (LIVENESS_PEERS_MAX + 1) * WORDS_PER_SLOT * 4;
     this.shared = shared ?? new SharedArrayBuffer(bytes);

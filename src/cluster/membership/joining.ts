@@ -50,7 +50,7 @@ export class Joining {
     this.#options = options;
   }
 
-  /** Forms a new cluster with this node as its first; without `access` it asks nobody who they are. Rejects when this node or one of its seeds belongs to one already. */
+  /** Forms a new cluster with this node as its first; without `access` it has no authentication. Rejects when this node or one of its seeds belongs to one already. */
   form(access?: InitialAccess): Promise<void> {
     this.#forming ??= this.#form(access).finally(() => {
       this.#forming = null;

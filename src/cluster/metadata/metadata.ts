@@ -46,7 +46,7 @@ export interface NodeRecord {
   readonly announced?: Announced | undefined;
   /** Drawn by the joining process, so that a repeated request finds the node it has made already. */
   readonly token: string;
-  /** Of the node's replica of the metadata group; 1 when left out. */
+  /** The generation of the node's replica of the metadata group; 1 when left out. */
   readonly metadataGeneration?: number;
   /** The life of the node that last said that it has lost everything. */
   readonly rebuildEpoch?: number;

@@ -10,7 +10,7 @@ import { openSnapshot } from './snapshot-link.ts';
 
 /** Raft's own heartbeats only carry what was lost on the way; liveness has a stream of its own. */
 const RAFT_HEARTBEAT_TICKS = 10;
-/** Memory for what is not flushed yet, and the main thread's time for one flush (docs/adr/0007-seldom-flushes.md). */
+/** Memory for what is not flushed yet, and the main thread's time for one flush (docs/internals/design.md). */
 const FLUSH_CHANGES_MAX = 32_000;
 /** For one tablet: past it writes are refused with TRYAGAIN until the store has caught up. */
 const OVERLAY_BYTES_MAX = 256 * 1024 * 1024;

@@ -41,7 +41,7 @@ export class ClusterSecret {
     return this.#isStrict;
   }
 
-  /** Of the datagrams of liveness, hexadecimal; empty while the secret is not known. */
+  /** The key of the datagrams of liveness, hexadecimal; empty while the secret is not known. */
   get sealKey(): string {
     return this.#sealKey;
   }

@@ -18,7 +18,7 @@ export interface PostgresView {
   readonly availability: Availability;
   /** Says in one line why it is not serving, and the cure; '' when it is. */
   readonly reason: string;
-  /** Of the reign; goes up with every promotion. */
+  /** The primary's epoch; goes up with every promotion. */
   readonly epoch: number;
   /** 0 while nobody may be written to: statements wait. */
   readonly primary: NodeId;

@@ -14,7 +14,7 @@ export function putDecimal(target: Uint8Array, at: number, value: number): numbe
   return end;
 }
 
-/** Of the largest number that is exact. */
+/** The digits of the largest number that is exact. */
 export const DECIMAL_DIGITS_MAX = 16;
 const ZERO = 0x30;
 

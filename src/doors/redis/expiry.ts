@@ -66,7 +66,7 @@ function findDue(
 
 const keyspace = new Keyspace();
 
-/** Of the door's settings. */
+/** A part of the door's settings. */
 interface ExpirySwitch {
   /** DEBUG SET-ACTIVE-EXPIRE: while it is off, only reads remove what has expired. */
   readonly activeExpire: boolean;

@@ -27,7 +27,7 @@ export interface ParserLimits {
 
 /** Redis: INT_MAX; this serves every real client. */
 export const MULTIBULK_LENGTH_MAX = 1_048_576;
-/** Of who has not logged in, as in Redis: enough to do so. */
+/** The limit for a client that has not logged in, as in Redis: enough to do so. */
 const STRANGER_ARGUMENTS_MAX = 10;
 const STRANGER_BYTES_MAX = 16_384;
 export const INLINE_BYTES_MAX = 65_536;
@@ -59,7 +59,7 @@ export class RespParser {
   #missing = -1;
   /** Length of the bulk string whose header was read; -1 when a header is next. */
   #bulkLength = -1;
-  /** Of the large bulk string under way, once it is collected: there is room before it then. */
+  /** The checksums of the large bulk string under way, once it is collected: there is room before it then. */
   #checksums: ArrivalChecksums | null = null;
   #offsets: number[] = [];
   /** The client has to log in first. */

@@ -26,7 +26,7 @@ export class Search {
   readonly #surface: Surface;
   #sent: Buffer[] = [];
   #problem = '';
-  /** Of the seed that took the most of the processor. */
+  /** The seed that took the most of the processor. */
   slowest = { seed: 0, cpu_ms: 0 };
 
   /** Answers that nobody has had yet. */

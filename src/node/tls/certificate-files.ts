@@ -20,7 +20,10 @@ const DAY_MS = 86_400_000;
 const WARNING_DAYS = 30;
 /** How long a replaced `peers.key` still counts: the time that an operator has to bring the new one to every node. */
 const KEY_OVERLAP_MS = 3_600_000;
-/** Of the subject of certificates of nodes: a client's certificate is of the same authority and must not pass for a node's. */
+/**
+ * The unit in the subject of certificates of nodes: a client's certificate is of the same authority and must not pass
+ * for a node's.
+ */
 export const NODE_UNIT = 'folkmoot-node';
 
 export interface NodeCertificates {

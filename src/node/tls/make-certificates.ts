@@ -170,7 +170,7 @@ async function privateKeyText(key: webcrypto.CryptoKey): Promise<string> {
   return `${x509.PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', key), 'PRIVATE KEY')}\n`;
 }
 
-/** Of the cluster, for the datagrams between its nodes. */
+/** The secret of the cluster, for the datagrams between its nodes. */
 function secretOf(folder: string, isNew: boolean): string {
   const file = join(folder, 'peers.key');
   if (!isNew && existsSync(file)) return readFileSync(file, 'utf8');

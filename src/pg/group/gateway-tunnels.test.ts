@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { GatewayTunnels } from './gateway-tunnels.ts';
 
-test('the connections of a node end when it is held for dead, and only those', () => {
+test('the connections of a node end when it is considered dead, and only those', () => {
   const tunnels = new GatewayTunnels();
   const [one, two] = [new PassThrough(), new PassThrough()];
   tunnels.add(1, one);

@@ -1,6 +1,6 @@
 /**
  * The connections of other nodes' gateways to the server of this one. A node that stands still or has lost its power closes none of them, and
- * PostgreSQL would keep the locks of its clients for ever: so they end when the node is held for dead.
+ * PostgreSQL would keep the locks of its clients for ever: so they end when the node is considered dead.
  */
 import type { Duplex } from 'node:stream';
 import type { NodeId } from '../../cluster/view.ts';

@@ -34,7 +34,7 @@ test('what only the primary has besides is not deleted', () => {
   expect(mayGiveUp(2, '10', down())).toBe(false);
   expect(mayGiveUp(2, '10', standby('9'))).toBe(false);
   expect(mayGiveUp(2, '10', standby('10'))).toBe(true);
-  // Of another history.
+  // Data of another history.
   expect(mayGiveUp(2, '10', down({ epoch: 0, lsn: '20' }))).toBe(false);
 });
 

@@ -91,7 +91,7 @@ test('whose primary cannot be reached is let go, and so is who is kept at the en
   await socket.start();
 });
 
-test('what a primary that was shut down in order still sends is let through, and who comes anew waits for the next one', async () => {
+test('what a primary that was shut down cleanly still sends is let through, and who comes anew waits for the next one', async () => {
   socket.lead(1);
   const client = await standby();
   client.write('one');

@@ -69,7 +69,7 @@ export class StandbySocket {
     this.#kept.clear();
   }
 
-  /** The primary was shut down in order: what it still sends is let through. New connections wait for the next one. */
+  /** The primary was shut down cleanly: what it still sends is let through. New connections wait for the next one. */
   letEnd(): void {
     this.#primary = 0;
     for (const [socket, { hasAnswered }] of this.#sockets) if (!hasAnswered) socket.destroy();

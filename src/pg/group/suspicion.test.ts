@@ -35,7 +35,7 @@ test('a wanted primary that lives and does not answer is not waited for without 
   expect(request).not.toBeNull();
   record = changed(record, request as GroupRequest);
   expect(record).toMatchObject({ phase: 'promoting', primary: 3 });
-  // Nobody who lives is held for dead later.
+  // Nobody who lives is considered dead later.
   expect(look(100_000)).toBeNull();
 });
 

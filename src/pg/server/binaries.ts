@@ -35,7 +35,7 @@ export interface BinaryWishes {
   readonly path?: string;
   /** Where Debian's packages put them; one folder a version. */
   readonly systemFolder?: string;
-  /** Of the server: what is in it can be used by one major version alone. */
+  /** The folder of the server: what is in it can be used by one major version alone. */
   readonly dataFolder?: string;
   /** This major version, whatever the data is of. */
   readonly version?: number;

@@ -11,7 +11,7 @@ import { errnoOf } from '../../base/errors.ts';
 const CONTROL_BYTES = 512;
 const STATE_AT = 16;
 const CHECKPOINT_AT = 32;
-/** DB_SHUTDOWNED: a primary has ended in order. */
+/** DB_SHUTDOWNED: a primary has ended cleanly. */
 const SHUT_DOWN = 1;
 /** minRecoveryPoint and its timeline. */
 const REPLAYED_AT = 136;
@@ -31,7 +31,7 @@ export async function readSystemIdentifier(dataFolder: string): Promise<string |
 }
 
 /**
- * Of a primary that was shut down in order: where its last record begins, the checkpoint of that shutdown, after which it has written
+ * Of a primary that was shut down cleanly: where its last record begins, the checkpoint of that shutdown, after which it has written
  * nothing. Null while it runs, and when it has ended otherwise. Says so before the processes have gone that send the log to standbys.
  */
 export async function readShutdown(dataFolder: string): Promise<bigint | null> {
@@ -42,7 +42,7 @@ export async function readShutdown(dataFolder: string): Promise<bigint | null> {
 }
 
 /**
- * Of a standby that was shut down in order: the end of what it has replayed, if there was no newer checkpoint in that than when it started; else
+ * Of a standby that was shut down cleanly: the end of what it has replayed, if there was no newer checkpoint in that than when it started; else
  * somewhere before. Null when it has ended otherwise.
  */
 export async function readReplayed(dataFolder: string): Promise<{ lsn: bigint; timeline: number } | null> {

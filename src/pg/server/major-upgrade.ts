@@ -40,7 +40,7 @@ export const LEFT_BEHIND = `SELECT string_agg(format(
 const TETHERED = 'exec 3<&0; { read -r line <&3; kill -KILL 0; } >/dev/null 2>&1 & "$@" </dev/null 2>&1';
 const REASON_CHARS_MAX = 600;
 
-/** The old server was shut down in order as a primary. Resolves when `data.part/` is complete and durable. */
+/** The old server was shut down cleanly as a primary. Resolves when `data.part/` is complete and durable. */
 export async function upgradeData(options: UpgradeOptions): Promise<void> {
   const { to, folders, clusterName, user, signal } = options;
   await rm(folders.part, { recursive: true, force: true });

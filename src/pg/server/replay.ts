@@ -13,7 +13,7 @@ const RETRY_CYCLE_MS = 20;
 /** From then on, sessions that may hold up the replay are ended. */
 const REPLAY_PATIENCE_MS = 250;
 
-/** Of a server that has been promoted or was always a primary. */
+/** The position of a server that has been promoted or was always a primary. */
 export async function primaryPosition(sessions: Sessions): Promise<Position> {
   const [row = []] = await sessions.look(
     'SELECT pg_current_wal_flush_lsn(), substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8)',

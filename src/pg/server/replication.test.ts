@@ -197,7 +197,7 @@ describe.skipIf(binaries === null)(`replication of real PostgreSQL servers${need
     'a diverged old primary follows after a rewind, without the rows that nobody else had (needs pg_rewind)',
     async () => {
       const { old, primary } = await diverged();
-      // It has been looked at as a standby, and has not stopped in order.
+      // It has been looked at as a standby, and has not stopped cleanly.
       await old.startStandby(null);
       await old.fence();
       expect(await old.rewind(primary.socketFolder)).toBe(true);

@@ -7,7 +7,7 @@ export interface TarEntry {
   /** Relative, without `.` and `..`. */
   readonly path: string;
   readonly bytes: number;
-  /** Of a link. */
+  /** The target of a link. */
   readonly target: string;
 }
 
@@ -30,7 +30,7 @@ export class TarReader {
   readonly #sink: TarSink;
   readonly #header = Buffer.alloc(BLOCK_BYTES);
   #headerBytes = 0;
-  /** Of the file that is being read. */
+  /** The remaining bytes of the file that is being read. */
   #left = 0;
   #padding = 0;
   #isInFile = false;

@@ -31,7 +31,7 @@ export type StartupParameters = Readonly<Record<string, string>>;
 export class WireClient {
   readonly #stream: Duplex;
   readonly #reader = new MessageReader();
-  /** Of the server, as it told at startup: server_version and others. */
+  /** The parameters of the server, as it told at startup: server_version and others. */
   readonly #parameters = new Map<string, string>();
   readonly #unread: Message[] = [];
   #unreadBytes = 0;

@@ -20,7 +20,10 @@ const HEAD_BYTES = 5;
 export class MessageReader {
   #pieces: Buffer[] = [];
   #bytes = 0;
-  /** Of the message that has begun, head included; its head at least is missing as long as this is `HEAD_BYTES`. */
+  /**
+   * The size of the message that has begun, head included; its head at least is missing as long as this is
+   * `HEAD_BYTES`.
+   */
   #wanted = HEAD_BYTES;
 
   /** Throws when it cannot be the protocol. */

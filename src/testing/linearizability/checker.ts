@@ -48,7 +48,7 @@ export interface HistoryResult {
   readonly verdict: Verdict;
   /** In order of the keys' first operations, without keys of transactions. */
   readonly keys: readonly KeyResult[];
-  /** Of the transactions of the history, all of which are checked together (`list-append/`). */
+  /** The anomalies of the transactions of the history, all of which are checked together (`list-append/`). */
   readonly anomalies: readonly Anomaly[];
 }
 

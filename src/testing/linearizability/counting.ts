@@ -67,7 +67,7 @@ export interface ElementCount {
   /** There, though nobody added them, or only operations that failed did. */
   readonly phantom: readonly Value[];
   readonly acknowledged: number;
-  /** Of unknown outcome; both are right, there or not. */
+  /** Operations of unknown outcome; both are right, there or not. */
   readonly unknown: number;
 }
 

@@ -52,7 +52,7 @@ export class PostgresConnection {
   readonly #reader = new MessageReader();
   readonly #scram: ScramClient;
   readonly #waiting: Waiter[] = [];
-  /** Of what is sent before the server is ready. */
+  /** A queue of what is sent before the server is ready. */
   #early: Buffer[] | null = [];
   readonly #watch: NodeJS.Timeout | undefined;
   #lost: ConnectionLost | undefined;

@@ -150,7 +150,7 @@ function traceKey(key: string, operations: readonly Operation[], workload: Workl
   }
 }
 
-/** Of a counter only the sum is known: at least what was acknowledged, at most that and what is unknown. */
+/** For a counter only the sum is known: at least what was acknowledged, at most that and what is unknown. */
 function countKey(key: string, operations: readonly Operation[], workload: Workload, traces: Traces): void {
   if (workload.model !== 'counter') return;
   const last = lastRead(operations, workload);

@@ -17,10 +17,10 @@ export interface Draw {
   readonly seen: unknown;
 }
 
-/** Of every `Draw.token`: fixed, so that a string made of them can be taken apart. */
+/** The length of every `Draw.token`: fixed, so that a string made of them can be taken apart. */
 export const TOKEN_LENGTH = 8;
 
-/** Of some door. */
+/** A session of some door. */
 export type AnySession = Session | CqlSession | PostgresSession;
 
 export type Protocol = 'redis' | 'cql' | 'postgres';

@@ -31,7 +31,7 @@ const TYPES = [
   ],
   ...['frozen<pair>'],
 ];
-/** Of types that may be ordered. */
+/** Names of types that may be ordered. */
 const KEYS = ['int', 'text', 'decimal', 'varint', 'timeuuid', 'inet', 'frozen<list<varint>>', 'tuple<int, text>'];
 
 let door: TestDoor;

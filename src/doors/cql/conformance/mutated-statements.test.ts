@@ -9,7 +9,7 @@ import { readScript, runStep } from './script.test-support.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
 
 const SEED = Number(process.env['SEED'] ?? 1);
-/** Of each statement. */
+/** Mutations of each statement. */
 const MUTATIONS = Number(process.env['MUTATIONS'] ?? 1);
 
 const folder = new URL('scripts/', import.meta.url);

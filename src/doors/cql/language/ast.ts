@@ -441,7 +441,7 @@ export interface Use {
 
 // Statements on the schema
 
-/** Of constants the raw text: `WITH a = 1` and `WITH a = '1'` say the same. */
+/** Constants are kept as the raw text: `WITH a = 1` and `WITH a = '1'` say the same. */
 export type Properties = ReadonlyMap<string, PropertyValue>;
 export type PropertyValue = string | ReadonlyMap<string, string>;
 

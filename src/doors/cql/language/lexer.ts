@@ -115,7 +115,7 @@ export class Tokens {
   kinds: TokenKind[] = [];
   starts: number[] = [];
   ends: number[] = [];
-  /** Of words: in lower case. */
+  /** The words, in lower case. */
   words: string[] = [];
   #error: CqlSyntaxError | undefined;
 

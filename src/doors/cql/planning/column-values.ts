@@ -4,7 +4,7 @@ import type { Column } from '../schema/model.ts';
 import type { Cell } from '../types/composite.ts';
 import { type Evaluable, type Evaluation, UNSET } from '../types/value.ts';
 
-/** Of a column of the primary key, which always has one. */
+/** The value of a column of the primary key, which always has one. */
 export function keyValue(column: Column, value: Evaluable, at: Evaluation): Buffer {
   const cell = value.evaluate(at);
   if (cell === UNSET) throw invalidRequest(`Invalid unset value for column ${column.name}`);

@@ -21,7 +21,7 @@ const NO_ROW = -2;
 
 export interface PagingState {
   readonly position: PagePosition;
-  /** Of the LIMIT. */
+  /** What is left of the LIMIT. */
   readonly left: number;
 }
 

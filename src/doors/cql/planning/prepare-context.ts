@@ -19,7 +19,7 @@ export class PrepareContext {
   readonly keyspace: string | null;
   readonly #names: readonly (string | undefined)[];
   readonly #variables: (ColumnSpec | undefined)[];
-  /** Of the partition key of the table that the statement is about. */
+  /** The types of the partition key of the table that the statement is about. */
   #tokenTypes: readonly DataType[] | undefined;
 
   /** Throws CqlError. */

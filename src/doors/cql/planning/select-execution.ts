@@ -54,14 +54,14 @@ export class SelectExecution {
   readonly #reads: readonly RowRead[];
   #left: number;
   readonly #writer = new ResultWriter();
-  // Of groups.
+  // The current group.
   #group: Group | null = null;
-  /** Of its first row, for the order of groups. */
+  /** The sort keys of its first row, for the order of groups. */
   #groupOrder: readonly Cell[] = [];
   #groupKey: readonly Cell[] | null = null;
-  /** Of the partition at hand that are given out. */
+  /** The groups of the partition at hand that are given out. */
   #partitionGroups = 0;
-  // Of rows that are put in order.
+  // Keys and values of rows that are put in order.
   readonly #sorted: { readonly keys: readonly Cell[]; readonly values: readonly Cell[] }[] = [];
   #plain: Buffer[] = [];
   #plainRows = 0;

@@ -115,7 +115,7 @@ export function batchWrites(
   }));
 }
 
-/** Of all statements of a batch together: they are on one partition. */
+/** The conditions of all statements of a batch together: they are on one partition. */
 export function batchConditions(planned: readonly PlannedMutation[]): Conditions | null {
   const conditions = conditionsOf(planned);
   if (conditions === null) return null;
@@ -128,7 +128,7 @@ export function batchConditions(planned: readonly PlannedMutation[]): Conditions
   return { ...conditions, projection: Projection.ofColumns(shown) };
 }
 
-/** Of one statement, or the first one's projection for all. */
+/** The conditions of one statement, or the first one's projection for all. */
 export function conditionsOf(planned: readonly PlannedMutation[]): Conditions | null {
   // Nearly every statement: nothing is made for it.
   if (planned.length === 1) return planned[0]?.conditions ?? null;
@@ -147,7 +147,7 @@ export function conditionsOf(planned: readonly PlannedMutation[]): Conditions | 
   return { ...first, rows };
 }
 
-/** Of one row a batch asks one kind of thing: nothing is and is not there. */
+/** About one row a batch asks one kind of thing: nothing is and is not there. */
 function refuseMixed(rows: readonly RowCondition[]): void {
   const kinds = new Map<string | null, string>();
   for (const { clustering, existence } of rows) {

@@ -8,7 +8,7 @@ import { optionBytes } from '../types/option.ts';
 const FIRST_BYTES = 4_096;
 const NOTHING = Buffer.alloc(0);
 const STRING_BYTES_MAX = 0xffff;
-/** Of one unit of a JavaScript string. */
+/** The longest encoding of one unit of a JavaScript string. */
 const UTF8_BYTES_MAX = 3;
 
 export class ByteWriter {

@@ -11,7 +11,7 @@ import { decodeSegment } from './segments.ts';
 export const HEADER_BYTES = 9;
 /** Cassandra's default for native_transport_max_frame_size is 16 MiB; statements with large values need more here. */
 export const FRAME_BYTES_MAX = 256 * 1024 * 1024;
-/** Of who has not logged in: options of a driver, a name and a password. */
+/** The limit for a client that has not logged in: options of a driver, a name and a password. */
 const STRANGER_BYTES_MAX = 128 * 1024;
 export const VERSION_MIN = 3;
 export const VERSION_MAX = 5;
@@ -46,7 +46,7 @@ export class FrameParser {
   readonly #held = new ByteQueue();
   /** Out of segments. */
   readonly #inner = new ByteQueue();
-  /** Of the frame whose beginning is there: no look is taken before it may be whole. */
+  /** The size of the frame whose beginning is there: no look is taken before it may be whole. */
   #awaited = HEADER_BYTES;
 
   get heldBytes(): number {

@@ -39,7 +39,7 @@ export const Consistency = {
 export interface QueryOptions {
   readonly consistency: number;
   readonly values: readonly Value[];
-  /** Of `values`, where the client names them. */
+  /** The names of `values`, where the client names them. */
   readonly names: readonly string[] | null;
   readonly skipMetadata: boolean;
   /** Rows of a page; 0: all. */

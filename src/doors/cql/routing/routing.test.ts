@@ -395,7 +395,7 @@ describe('a logged batch', () => {
     const notes = [...store.entries().keys()].filter((key) =>
       key.startsWith(`\0\0\0${String.fromCharCode(Space.appliedBatches)}`),
     );
-    // Of the last part, and of what is not open any more.
+    // Notes of the last part, and of what is not open any more.
     expect(notes.length).toBe(2);
     for (const n of [1, 50, 100, 101]) expect(send(n, 1)).toBe(false);
   });

@@ -53,7 +53,7 @@ function currentRows(transaction: Transaction, { rows, projection }: Conditions)
     shown.add(clustering);
     if (enter(transaction, clustering)) view.write(projection, page);
   }
-  // Of a partition without these rows its static columns are shown, if they have been looked at: with its first row, where keys are shown.
+  // For a partition without these rows its static columns are shown, if they have been looked at: with its first row, where keys are shown.
   const hasStatics = projection.wanted.some(({ column }) => column.kind === 'static');
   if (page.rowCount === 0 && hasStatics && enter(transaction, null)) {
     if (!projection.hasClustering || !enterFirst(transaction)) enter(transaction, null);

@@ -27,7 +27,7 @@ export interface Item {
   readonly kind: ItemKind;
   readonly what: Wanted['what'];
   readonly column: Column;
-  /** Of a column that is not part of the key. */
+  /** The id of a column that is not part of the key. */
   readonly id: number;
   readonly position: number;
 }

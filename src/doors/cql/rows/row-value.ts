@@ -40,18 +40,18 @@ export function isElementValue(bytes: Buffer): boolean {
 export class StoredRow {
   bytes: Buffer = EMPTY;
   mayHaveElements = false;
-  /** Of the row's entry in the expiry index; 0: it has none. */
+  /** The time of the row's entry in the expiry index; 0: it has none. */
   entry_ms = 0;
   /** Index of the marker's time, -1 without a marker. */
   marker = -1;
   timeCount = 0;
   cellCount = 0;
-  /** Of each time: */
+  /** For each time: */
   readonly stamps: Stamp[] = [];
   /** 0: it does not expire. */
   readonly ends_ms: number[] = [];
   readonly explicit: boolean[] = [];
-  /** Of each cell: its column, its time, and where its length and value begin. */
+  /** For each cell: its column, its time, and where its length and value begin. */
   readonly columns: number[] = [];
   readonly times: number[] = [];
   readonly places: number[] = [];

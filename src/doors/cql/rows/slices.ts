@@ -8,7 +8,7 @@ import { partsEqualTo } from '../types/key-format.ts';
 import type { Slice } from './commands.ts';
 import { clusteringKey, clusteringPart } from './layout.ts';
 
-/** Of the clustering columns that follow those which are equal. */
+/** A bound of the clustering columns that follow those which are equal. */
 export interface Bound {
   readonly values: readonly Buffer[];
   readonly isInclusive: boolean;

@@ -27,9 +27,9 @@ export interface RowPlace {
   /** What the row's keys begin with. */
   key: ByteKey;
   table: Table;
-  /** Of the tablet. */
+  /** The first slot of the tablet. */
   slotFirst: number;
-  /** Of the batch that the write is a part of, when it comes late (write-rules.ts). */
+  /** The age of the batch that the write is a part of, when it comes late (write-rules.ts). */
   age_ms?: number;
   /** Set when something stayed that is newer than the batch. */
   hasYielded?: boolean;

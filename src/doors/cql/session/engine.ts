@@ -31,7 +31,7 @@ export interface Requester {
   /** Empty while nobody has to say who they are. */
   readonly user: string;
   readonly version: number;
-  /** Of STARTUP: DRIVER_NAME. */
+  /** From STARTUP: DRIVER_NAME. */
   readonly driver: string;
   /** The client's address. */
   readonly remote: string;

@@ -5,7 +5,7 @@ import type { ColumnSpec } from './engine.ts';
 const METADATA_IDS = new WeakMap<readonly ColumnSpec[], Buffer>();
 const NO_METADATA_ID = createHash('md5').update('').digest();
 
-/** Of the columns of a result: another one when they change. */
+/** The id of the columns of a result: another one when they change. */
 export function metadataId(columns: readonly ColumnSpec[] | null): Buffer {
   if (columns === null) return NO_METADATA_ID;
   let id = METADATA_IDS.get(columns);

@@ -47,7 +47,7 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
   return stripZeros(divideAt(a, b, scale));
 }
 
-/** Of a quotient with this scale; halves go away from zero, or to the even digit. */
+/** Computes a quotient with this scale; halves go away from zero, or to the even digit. */
 export function divideAt(a: Decimal, b: Decimal, scale: number, halfToEven = false): Decimal {
   const shift = scale - (a.scale - b.scale);
   const dividend = shift > 0 ? a.unscaled * powerOfTen(shift) : a.unscaled;

@@ -5,11 +5,11 @@ import { type DataType, typeText } from './data-type.ts';
 
 /** Where functions that are not determined by their arguments get their answer from. One for each execution of a statement. */
 export interface FunctionEnvironment {
-  /** Of the execution: the same for all its calls. */
+  /** The time of the execution: the same for all its calls. */
   readonly now_ms: number;
-  /** Of version 1, later than all that were made before on this node. */
+  /** A UUID of version 1, later than all that were made before on this node. */
   timeUuid(): Buffer;
-  /** Of version 4. */
+  /** A UUID of version 4. */
   randomUuid(): Buffer;
 }
 

@@ -231,7 +231,7 @@ export function toDecimal(value: CqlNumber): Decimal {
   return decimalOfDouble(value);
 }
 
-/** Of the digits that Java writes for it: with one zero behind the point where there is no fraction. */
+/** The decimal of the digits that Java writes for it: with one zero behind the point where there is no fraction. */
 function decimalOfDouble(value: number): Decimal {
   const decimal = parseDecimal(doubleText(value));
   return decimal ?? unreachable('a finite number has a text');

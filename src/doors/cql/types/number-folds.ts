@@ -15,7 +15,7 @@ import type { Decimal } from './numbers.ts';
 /** One value after the other; nulls and empty values do not count. */
 export interface Fold {
   add(value: Cell): void;
-  /** Of none it is zero. */
+  /** Without values it is zero. */
   result(): Buffer;
 }
 

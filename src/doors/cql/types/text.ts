@@ -44,7 +44,7 @@ export function literalText(type: DataType, value: Cell): string {
   }
 }
 
-/** Of other types the empty value has no literal. */
+/** In other types the empty value has no literal. */
 const HAS_EMPTY_LITERAL: ReadonlySet<NativeName> = new Set(['ascii', 'text', 'blob']);
 const QUOTED: ReadonlySet<NativeName> = new Set(['ascii', 'text', 'inet', 'timestamp', 'date', 'time']);
 

@@ -35,7 +35,7 @@ function inLong(value: bigint): bigint | undefined {
   return BigInt.asIntN(64, value) === value ? value : undefined;
 }
 
-/** Of those names that mean the same everywhere. */
+/** The offset of those names that mean the same everywhere. */
 function minutesOfZone(zone: string): number | undefined {
   const match = /^([+-])(\d{2}):?(\d{2})?$/.exec(zone);
   if (match === null) return /^(z|utc|gmt|ut)$/i.test(zone) ? 0 : undefined;

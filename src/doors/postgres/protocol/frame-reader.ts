@@ -12,7 +12,7 @@
 export const CONTINUATION = 0;
 const HEADER_BYTES = 5;
 
-/** Of each type: the size up to which a message is given out whole, or -1 for types that nobody may send. */
+/** For each type: the size up to which a message is given out whole, or -1 for types that nobody may send. */
 export type FrameSizes = Int32Array;
 
 export class FrameError extends Error {
@@ -24,7 +24,7 @@ const NOTHING = Buffer.alloc(0);
 export class FrameReader {
   chunk: Buffer = NOTHING;
   type = CONTINUATION;
-  /** Of the message, its header included, within `chunk`. */
+  /** The bounds of the message, its header included, within `chunk`. */
   start = 0;
   end = 0;
   /** Bytes of the message that are not in `chunk` up to `end`. */

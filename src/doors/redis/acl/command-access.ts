@@ -77,7 +77,7 @@ export function isWrite(flag: KeyFlag): boolean {
   return flag === 'insert' || flag === 'update' || flag === 'delete';
 }
 
-/** Of a command that does less with its key than it could, by its options. */
+/** The flags of a command that does less with its key than it could, by its options. */
 export function flagsOf(command: Command, flags: readonly KeyFlag[], request: Request): readonly KeyFlag[] {
   if (!flags.includes('variable_flags')) return flags;
   const words = request.rest(2).map((word) => word.latin1Slice().toUpperCase());

@@ -29,7 +29,7 @@ export class IndexTree {
   last: string | undefined;
   /** Undefined when it is not that of any metadata value (yet). */
   stamp: string | undefined;
-  /** Of all nodes that were read, and so many of them as the cache has counted. */
+  /** The entries of all nodes that were read, and so many of them as the cache has counted. */
   entries = 1;
   counted = 0;
 
@@ -45,7 +45,7 @@ export class IndexCache {
   /** By what names the collection. When the young trees are half of what there may be, they become the old ones. */
   #young = new Map<string, IndexTree>();
   #old = new Map<string, IndexTree>();
-  /** Of the young ones. */
+  /** The entries of the young ones. */
   #entries = 0;
   readonly #youngEntries_max: number;
 

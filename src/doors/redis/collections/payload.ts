@@ -51,7 +51,7 @@ export function bodyStart(value: Buffer): number {
   return payloadStart(value) + (hasFlag(value, ValueFlag.fieldsExpire) ? 1 + NEXT_BYTES : 1);
 }
 
-/** Of a value with the flag elementsOutside. */
+/** The collection id of a value with the flag elementsOutside. */
 export function collectionIdOf(value: Buffer): string {
   const at = bodyStart(value);
   return value.latin1Slice(at, at + COLLECTION_ID_BYTES);

@@ -121,7 +121,7 @@ export const geosearchstore = {
   run: (context: CommandContext): void => runSearch(context, { kind: 'searchStore', canStore: false }, 2),
 } as const satisfies CommandSpec;
 
-/** Of the old commands: STORE key and STOREDIST key. */
+/** The destination keys of the old commands: STORE key and STOREDIST key. */
 function storeKeys(request: Request): OptionKey[] {
   const found: OptionKey[] = [];
   for (let index = 5; index + 1 < request.count; index += 1) {

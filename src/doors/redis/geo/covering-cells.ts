@@ -81,7 +81,7 @@ export function coveringCells(shape: Shape): Cell[] {
   const area = areaOf(middle);
   const bounds = boundsOf(shape);
   for (const [east, north] of NEIGHBOURS) {
-    // Of the four largest cells each is needed: a shape may reach round the world.
+    // Among the four largest cells each is needed: a shape may reach round the world.
     const isOutside =
       step >= 2 &&
       ((north < 0 && area.south < bounds.south) ||

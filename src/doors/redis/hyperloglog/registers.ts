@@ -31,7 +31,7 @@ function markOfHash({ high, low }: Hash64): Mark {
   return { index, value: zeros + 1 };
 }
 
-/** Of a number that is not 0. */
+/** For a number that is not 0. */
 function trailingZeros(word: number): number {
   return 31 - Math.clz32(word & -word);
 }

@@ -11,7 +11,7 @@ import type { Kind } from './kinds.ts';
 type Counts = Readonly<Record<Kind, Map<string, number>>>;
 
 export interface Neighbour {
-  /** Of which life of the node this is. */
+  /** Tells which life of the node this is. */
   readonly life: string;
   readonly counts: Counts;
 }

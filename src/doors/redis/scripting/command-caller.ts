@@ -45,7 +45,7 @@ export class CommandCaller implements ReplyHolder {
   readonly #reply = new ReplyWriter();
   readonly #checkTime: () => void;
   #calls = 0;
-  /** Of the script that runs. */
+  /** The context of the script that runs. */
   #context: CommandContext | undefined;
   #permissions: Permissions | null = null;
   #isReadOnly = false;

@@ -64,7 +64,7 @@ function changeLibraries(request: unknown, records: CatalogRecords): null {
 
 export class FunctionStore {
   readonly #catalog: Catalog;
-  /** Of the records that the map was made of. */
+  /** The records that the map was made of. */
   #records: ReadonlyMap<string, unknown> | undefined;
   #byFunction = new Map<string, LibraryRecord>();
 

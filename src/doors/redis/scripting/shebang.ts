@@ -22,7 +22,7 @@ export function readShebang(text: Buffer, invalid: string): Shebang | undefined 
 
 export const FUNCTION_FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'] as const;
 
-/** Of a script: whether it says that it only reads; undefined when it says nothing at all. */
+/** For a script: whether it says that it only reads; undefined when it says nothing at all. */
 export function scriptSaysReadOnly(text: Buffer): { readonly isReadOnly: boolean | undefined; readonly end: number } {
   const shebang = readShebang(text, 'ERR Invalid script shebang');
   if (shebang === undefined) return { isReadOnly: undefined, end: 0 };

@@ -15,7 +15,7 @@ const REPLAY_MS_MAX = 300;
 const COPY_LACKS_MAX = 200;
 const STOP_PATIENCE_MS = 5_000;
 const LONG_REPLAY_MS_MAX = 5_000;
-/** Of the broken rule. */
+/** The limit of the broken rule. */
 const START_LIMIT_MS = 1_000;
 
 export interface SimMembersOptions {

@@ -58,7 +58,7 @@ export class SimReplication {
     if (!node.isRefused && isBeginning(server.log, primary.server.log)) this.#send(primary, node);
   }
 
-  /** A primary that is shut down in order sends all that it has, to those that can still take it. */
+  /** A primary that is shut down cleanly sends all that it has, to those that can still take it. */
   sendRest(primary: SimNode): void {
     const { clock, nodes } = this.#options;
     const source = primary.server;

@@ -43,7 +43,7 @@ export class SimServer {
   fork = 0;
   rule: { readonly names: readonly string[]; readonly k: number } = { names: [], k: 0 };
   firstRecord = -1;
-  /** Of a primary that was shut down in order; null for every other one. */
+  /** The last record of a primary that was shut down cleanly; null for every other one. */
   lastRecord: { readonly epoch: number; readonly lsn: number } | null = null;
   readonly replicas = new Set<Replica>();
   readonly #options: SimServerOptions;

@@ -159,7 +159,7 @@ function prepareWrites(candidates: readonly ListCandidate[]): ListCandidate[] {
   return prepared;
 }
 
-/** Of the values that operations of unknown outcome write. */
+/** The occurrences of the values that operations of unknown outcome write. */
 function occurrencesOf(candidates: readonly ListCandidate[]): Map<Value, Occurrence> {
   const occurrences = new Map<Value, Occurrence>();
   for (const candidate of candidates) {

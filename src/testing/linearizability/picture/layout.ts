@@ -5,7 +5,7 @@ export const ROW_HEIGHT = 34;
 export const LANE_GAP = 10;
 const MIN_GAP = 14;
 const POINT_WIDTH = 26;
-/** Of the font of the labels, on average; and what else a bar needs. */
+/** The width in the font of the labels, on average; and what else a bar needs. */
 export const CHARACTER_WIDTH = 7.3;
 const MAX_LABEL = 34;
 const LABEL_PADDING = 18;

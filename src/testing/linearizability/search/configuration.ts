@@ -24,7 +24,7 @@ export class Configuration<State, Input, Output> {
   readonly #model: Model<State, Input, Output>;
   /** In order of call; numbered from 0. */
   readonly required: readonly Candidate<Input, Output>[];
-  /** Of the required operations that are not placed. */
+  /** The events of the required operations that are not placed. */
   readonly events: EventList;
   readonly groups: OptionalGroups<Candidate<Input, Output>>;
   readonly #placed: WindowedSet;

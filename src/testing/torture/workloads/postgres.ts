@@ -138,7 +138,7 @@ async function readRegister(session: PostgresSession, key: string): Promise<stri
   return cell(await session.execute(`SELECT v FROM ${REGISTERS} WHERE k = ${literal(key)}`));
 }
 
-/** Of a result with at most one row of one column. */
+/** The value of a result with at most one row of one column. */
 function cell(rows: readonly PostgresRow[]): string | null {
   if (rows.length > 1) throw new WrongReply(`at most one row was expected, not ${rows.length}`);
   return rows[0]?.[0] ?? null;

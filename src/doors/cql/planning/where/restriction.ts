@@ -9,7 +9,7 @@ export interface Restriction {
   /** Several only for IN and bounds over columns in brackets; `=` is one restriction for each of them. */
   readonly columns: readonly Column[];
   readonly operator: Operator | 'token';
-  /** Of `token`. */
+  /** The comparison of `token`. */
   readonly comparison: Comparison;
   /** A value for each column; for IN any number of times. */
   readonly values: readonly (readonly Evaluable[])[];
@@ -17,7 +17,7 @@ export interface Restriction {
   readonly list: Evaluable | null;
   /** The columns were written in brackets, even if there is one. */
   readonly isTuple: boolean;
-  /** Of an element of a map. */
+  /** The key of an element of a map. */
   readonly key: Evaluable | null;
   /** As it was written. */
   readonly text: string;

@@ -9,7 +9,7 @@ export const SYSTEM_KEYSPACES: ReadonlySet<string> = new Set([
   'system_virtual_schema',
 ]);
 
-/** Of those the ones that each node of Cassandra has for itself. */
+/** The system keyspaces that each node of Cassandra has for itself. */
 export const LOCAL_KEYSPACES: ReadonlySet<string> = new Set([
   'system',
   'system_schema',
@@ -17,5 +17,8 @@ export const LOCAL_KEYSPACES: ReadonlySet<string> = new Set([
   'system_virtual_schema',
 ]);
 
-/** Of those the ones that are in no table of `system_schema`, as in Cassandra: drivers look for them in `system_virtual_schema`. */
+/**
+ * The system keyspaces that are in no table of `system_schema`, as in Cassandra: drivers look for them in
+ * `system_virtual_schema`.
+ */
 export const VIRTUAL_KEYSPACES: ReadonlySet<string> = new Set(['system_views', 'system_virtual_schema']);

@@ -10,7 +10,7 @@ import { jsonText } from '../text.ts';
 import { UNSET } from '../value.ts';
 import { makeExpression } from './make-expression.ts';
 
-/** Of a type, a term for a column `c` of it: the value as JSON, or the error, that Apache Cassandra 5.0.2 gives. */
+/** For a type, a term for a column `c` of it: the value as JSON, or the error, that Apache Cassandra 5.0.2 gives. */
 const VECTORS = JSON.parse(readFileSync(new URL('../testdata/terms.json', import.meta.url), 'utf8')) as [
   type: string,
   term: string,

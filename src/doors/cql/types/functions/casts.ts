@@ -56,7 +56,7 @@ function numeric(from: NumericName, to: NumericName): ScalarFunction {
   });
 }
 
-/** Of the digits that a float is written with, which are fewer than those of the same double. */
+/** The decimal of the digits that a float is written with, which are fewer than those of the same double. */
 function decimalOfFloat(value: CqlNumber): Decimal {
   return parseDecimal(floatText(value as number)) ?? toDecimal(value);
 }

@@ -15,7 +15,7 @@ export function makeFunction(
   return { keyspace: 'system', name, argumentTypes, returnType, isPure, run };
 }
 
-/** Of native types, and null for null; `run` gets the arguments that are none. */
+/** A function of native types, and null for null; `run` gets the arguments that are none. */
 export function nativeFunction(
   name: string,
   argumentTypes: readonly NativeName[],

@@ -215,7 +215,7 @@ export class JsonDecoder {
     return at + (isPair ? 12 : 6);
   }
 
-  /** Of the escape at `at`; NaN when there is none. */
+  /** The code unit of the escape at `at`; NaN when there is none. */
   #codeUnit(at: number): number {
     const digits = /^\\u([0-9a-fA-F]{4})$/.exec(this.#text.toString('latin1', at, at + 6));
     return digits === null ? Number.NaN : Number.parseInt(digits[1] as string, 16);

@@ -11,7 +11,7 @@ const SIZE_MAX = 2 ** 31 - 1;
 
 interface Item {
   readonly letter: string;
-  /** Of `c0` and `s`: found with the value. */
+  /** For `c0` and `s`: found with the value. */
   readonly size: number;
   /** Bytes before it that only align it. */
   readonly padding: number;

@@ -8,7 +8,7 @@ export interface TableShape {
   readonly greatest: number;
 }
 
-/** Of the table on the top of the stack. */
+/** The shape of the table on the top of the stack. */
 export function shapeOfTable(machine: LuaMachine, state: number): TableShape {
   const { lua } = machine;
   let count = 0;
