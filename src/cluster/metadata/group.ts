@@ -5,7 +5,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { DamagedError } from '../../storage/errors.ts';
-import { Outcome, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
+import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { EMPTY_METADATA, METADATA_TABLET, type Metadata, readMetadata } from './metadata.ts';
 
@@ -93,8 +93,8 @@ class MetadataChange<T> implements TabletOperation {
     try {
       this.#result = { value: this.#change(transaction) };
     } catch (error) {
-      // That is no refusal: the replica has to be given up.
-      if (error instanceof DamagedError) throw error;
+      // These are the tablet's: it gives the replica up, or takes back the half of the change that is written.
+      if (error instanceof DamagedError || error instanceof RefusedError) throw error;
       this.#error = error;
     }
   }
