@@ -2,10 +2,12 @@
 import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { type Arguments, HELP, parseArguments } from './arguments.ts';
+import { focusNameOf } from './focus.ts';
 import { runSeeds } from './many-seeds.ts';
 import { failureReport, summaryOf } from './report.ts';
 import { type RunResult, runSeed } from './run.ts';
 import { shrink } from './shrink.ts';
+import { coverageReport } from './transitions/coverage.ts';
 
 interface PinnedSeed {
   readonly seed: number;
@@ -25,9 +27,9 @@ async function main(): Promise<number> {
   if (options.seed !== null) return await one(options, options.seed);
   const from = options.from ?? randomInt(SEED_BOUND);
   const fresh = Array.from({ length: options.seeds }, (_, i) => (from + i) % SEED_BOUND);
-  // A range that was asked for by number is all that is run.
-  const pinned = options.from === null ? pinnedSeeds().map(({ seed }) => seed) : [];
-  return await many(options, [...pinned, ...fresh]);
+  const pinned = options.pinned || options.from === null ? pinnedSeeds().map(({ seed }) => seed) : [];
+  const isWanted = (seed: number): boolean => options.focus === undefined || focusNameOf(seed) === options.focus;
+  return await many(options, [...new Set([...pinned, ...fresh])].filter(isWanted));
 }
 
 async function one(options: Arguments, seed: number): Promise<number> {
@@ -54,12 +56,14 @@ async function many(options: Arguments, seeds: readonly number[]): Promise<numbe
   let ended = 0;
   let isInterrupted = false;
   const results: RunResult[] = [];
+  const covered = new Set<string>();
   const isOver = (): boolean => isInterrupted || (options.first && failed > 0);
   // A long run may be ended at any time: it says where it was, and another one goes on from there.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => (isInterrupted = true));
   await runSeeds(seeds, options.jobs, isOver, (result) => {
     events += result.events;
     acknowledged += result.acknowledged;
+    for (const pair of result.covered) covered.add(pair);
     ended += 1;
     if (ended % PROGRESS_SEEDS === 0 && ended < seeds.length)
       console.log(`${ended} of ${seeds.length}, ${failed} failed`);
@@ -72,6 +76,7 @@ async function many(options: Arguments, seeds: readonly number[]): Promise<numbe
   if (options.twice) {
     for (const result of results) if (!(await isRepeated(result))) failed += 1;
   }
+  console.log(coverageReport(covered));
   // They are given out in order, and those that had begun have ended.
   if (ended < seeds.length) console.log(`interrupted; the next seed is ${seeds[ended]}`);
   console.log(`${ended} seeds, ${failed} failed; ${acknowledged} operations acknowledged; ${took_s.toFixed(1)} s`);

@@ -1,4 +1,6 @@
 /** Ways to break the code on purpose: each is a textual edit of a copy of the sources. sim/mutations.md says what each stands for. */
+import type { FocusName } from './focus.ts';
+
 export interface Edit {
   readonly file: string;
   readonly find: string;
@@ -7,6 +9,8 @@ export interface Edit {
 
 export interface Mutation {
   readonly name: string;
+  /** To save time only the seeds that are about this are tried. */
+  readonly focus?: FocusName;
   readonly edits: readonly Edit[];
 }
 
@@ -18,10 +22,12 @@ const FOLLOWING = 'src/raft/following.ts';
 export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'acknowledge-before-fsync',
+    focus: 'disks',
     edits: [{ file: TURN, find: 'if (waiting.walBatch > durable) break;', replace: 'void durable;' }],
   },
   {
     name: 'learners-count-for-commits',
+    focus: 'members',
     edits: [
       {
         file: 'src/raft/tracker.ts',
@@ -33,6 +39,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'vote-sent-before-sync',
+    focus: 'leaders',
     edits: [
       {
         file: 'src/raft/election.ts',
@@ -43,6 +50,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'reads-before-first-commit-of-term',
+    focus: 'leaders',
     edits: [
       {
         file: TABLET,
@@ -59,14 +67,17 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'reads-without-lease',
+    focus: 'leaders',
     edits: [{ file: TABLET, find: '} else if (this.raft.hasLease()) {', replace: '} else if (this.serving) {' }],
   },
   {
     name: 'serving-before-replay',
+    focus: 'disks',
     edits: [{ file: RECOVERED, find: 'entries, applied: index };', replace: 'entries, applied: hardState.commit };' }],
   },
   {
     name: 'applied-index-not-with-the-data',
+    focus: 'disks',
     edits: [
       {
         file: 'src/tablet/store-flusher.ts',
@@ -77,6 +88,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'refused-although-proposed',
+    focus: 'leaders',
     edits: [
       {
         file: TABLET,
@@ -87,6 +99,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'entries-applied-twice',
+    focus: 'disks',
     edits: [
       {
         file: RECOVERED,
@@ -98,6 +111,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'torn-batch-accepted',
+    focus: 'disks',
     edits: [
       {
         file: 'src/storage/wal-format.ts',
@@ -108,6 +122,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'unknown-told-as-refused',
+    focus: 'snapshots',
     edits: [
       {
         file: TABLET,
@@ -119,6 +134,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'wiped-before-marked',
+    focus: 'snapshots',
     edits: [
       {
         file: 'src/tablet/snapshot-installer.ts',
@@ -130,6 +146,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'votes-in-spite-of-promises',
+    focus: 'leaders',
     edits: [
       {
         file: 'src/raft/election.ts',
@@ -140,6 +157,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'votes-too-early-after-a-restart',
+    focus: 'leaders',
     edits: [
       {
         file: 'src/tablet/tablet-host.ts',
@@ -150,6 +168,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'snapshot-drops-the-log',
+    focus: 'snapshots',
     edits: [
       {
         file: FOLLOWING,
@@ -165,6 +184,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'promise-forgotten-by-a-snapshot',
+    focus: 'snapshots',
     edits: [
       {
         file: FOLLOWING,
@@ -175,14 +195,17 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'snapshot-outlives-its-sender',
+    focus: 'snapshots',
     edits: [{ file: 'src/tablet/tablet-host.ts', find: '    this.#senders.abort(tablet);\n', replace: '' }],
   },
   {
     name: 'no-new-term-after-a-transfer',
+    focus: 'leaders',
     edits: [{ file: 'src/raft/raft.ts', find: '    renewLeadership(core);', replace: '    void renewLeadership;' }],
   },
   {
     name: 'node-goes-while-it-votes',
+    focus: 'members',
     edits: [
       {
         file: 'src/cluster/metadata/controller.ts',
@@ -193,6 +216,206 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'forgotten-when-deposed-twice',
+    focus: 'leaders',
     edits: [{ file: TABLET, find: 'else older.push(proposal);', replace: 'else older[0] = proposal;' }],
+  },
+  {
+    name: 'votes-for-a-shorter-log',
+    focus: 'leaders',
+    edits: [
+      {
+        file: 'src/raft/election.ts',
+        find: 'free && core.log.isUpToDate(message.index, message.logTerm)',
+        replace: 'free',
+      },
+    ],
+  },
+  {
+    name: 'votes-twice-in-a-term',
+    focus: 'leaders',
+    edits: [
+      { file: 'src/raft/election.ts', find: '(core.vote === 0 && core.leader === 0)', replace: 'core.leader === 0' },
+    ],
+  },
+  {
+    name: 'leader-counts-its-unsynced-log',
+    focus: 'disks',
+    edits: [
+      {
+        file: 'src/raft/replication.ts',
+        find: 'self.maybeUpdate(core.log.stable)',
+        replace: 'self.maybeUpdate(core.log.lastIndex)',
+      },
+    ],
+  },
+  {
+    name: 'appends-without-a-match',
+    focus: 'leaders',
+    edits: [
+      {
+        file: FOLLOWING,
+        find: 'log.termAt(message.index) !== message.logTerm',
+        replace: 'message.index > log.lastIndex',
+      },
+    ],
+  },
+  {
+    name: 'joint-commit-by-one-half',
+    focus: 'members',
+    edits: [
+      {
+        file: 'src/raft/tracker.ts',
+        find: 'Math.min(this.#majorityMatch(this.#incoming), this.#majorityMatch(this.#outgoing))',
+        replace: 'this.#majorityMatch(this.isJoint ? this.#outgoing : this.#incoming)',
+      },
+    ],
+  },
+  {
+    name: 'lease-after-timeout-now',
+    focus: 'leaders',
+    edits: [{ file: 'src/raft/support.ts', find: 'if (core.timeoutNowSent) return false;', replace: '' }],
+  },
+  {
+    name: 'lease-outlives-support',
+    focus: 'leaders',
+    edits: [
+      { file: 'src/raft/support.ts', find: ' && progress.fortified === support.supportFrom(progress.id)', replace: '' },
+    ],
+  },
+  {
+    name: 'reads-what-is-not-committed',
+    focus: 'leaders',
+    edits: [{ file: TABLET, find: 'if (dependsOn !== 0) {', replace: 'if (dependsOn < 0) {' }],
+  },
+  {
+    name: 'overwritten-told-as-done',
+    focus: 'leaders',
+    edits: [
+      { file: TABLET, find: 'orphan.term === entry.term ? Outcome.done : Outcome.notLeader', replace: 'Outcome.done' },
+    ],
+  },
+  {
+    name: 'entry-longer-than-a-frame',
+    focus: 'disks',
+    edits: [{ file: 'src/tablet/tablet-transaction.ts', find: 'batch.bytes > ENTRY_BYTES_MAX', replace: 'false' }],
+  },
+  {
+    name: 'mixture-is-read',
+    focus: 'snapshots',
+    edits: [
+      {
+        file: TABLET,
+        find: ' || this.raft.appliedIndex < this.consistentIndex) return false;',
+        replace: ') return false;',
+      },
+    ],
+  },
+  {
+    name: 'flush-not-marked-as-mixture',
+    focus: 'disks',
+    edits: [
+      { file: 'src/tablet/store-flusher.ts', find: 'if (!isOne) await store.write([], [], before);', replace: '' },
+    ],
+  },
+  {
+    name: 'store-ahead-of-the-log',
+    focus: 'disks',
+    edits: [{ file: 'src/tablet/store-flusher.ts', find: 'await whenDurable(wal.flush());', replace: '' }],
+  },
+  {
+    name: 'flushes-after-a-failed-flush',
+    focus: 'disks',
+    edits: [{ file: 'src/tablet/store-flusher.ts', find: 'if (!this.#flushing) await', replace: 'await' }],
+  },
+  {
+    name: 'snapshot-keeps-old-keys',
+    focus: 'snapshots',
+    edits: [{ file: 'src/tablet/snapshot-installer.ts', find: 'await store.write(wiped, [], []);', replace: '' }],
+  },
+  {
+    name: 'install-forgotten-at-a-restart',
+    focus: 'snapshots',
+    edits: [{ file: 'src/tablet/tablet-host.ts', find: 'tablet.installing = meta.installing;', replace: '' }],
+  },
+  {
+    name: 'no-votes-while-installing',
+    focus: 'snapshots',
+    edits: [
+      {
+        file: 'src/tablet/tablet-host.ts',
+        find: 'tablet.installing && !isAboutElections(message)',
+        replace: 'tablet.installing',
+      },
+    ],
+  },
+  {
+    name: 'snapshot-only-from-a-serving-leader',
+    focus: 'snapshots',
+    edits: [
+      {
+        file: 'src/tablet/snapshot-traffic.ts',
+        find: 'if (!raft.isLeader || tablet.damaged',
+        replace: 'if (!tablet.serving || tablet.damaged',
+      },
+    ],
+  },
+  {
+    name: 'waits-for-a-silent-sender',
+    focus: 'snapshots',
+    edits: [{ file: 'src/tablet/snapshot-traffic.ts', find: '      installer.abort();', replace: '      return;' }],
+  },
+  {
+    name: 'durable-blocks-written-again',
+    focus: 'disks',
+    edits: [{ file: 'src/storage/wal.ts', find: 'options.blockBytes ?? BLOCK_BYTES', replace: '512' }],
+  },
+  {
+    name: 'failed-write-stays-in-the-cache',
+    focus: 'disks',
+    edits: [{ file: 'src/storage/wal.ts', find: 'this.#eraseAndFail(file, new', replace: 'this.#fail(new' }],
+  },
+  {
+    name: 'full-disk-ends-the-node',
+    focus: 'disks',
+    edits: [{ file: 'src/storage/wal.ts', find: 'if (isDiskFull(error)) {', replace: 'if (false) {' }],
+  },
+  {
+    name: 'needed-segment-recycled',
+    focus: 'disks',
+    edits: [{ file: 'src/storage/wal.ts', find: 'if (this.#groups.isNeeded(oldest)) return;', replace: '' }],
+  },
+  {
+    name: 'damage-taken-for-a-torn-tail',
+    focus: 'disks',
+    edits: [{ file: 'src/storage/wal-recovery.ts', find: 'if (later === null) break;', replace: 'break;' }],
+  },
+  {
+    name: 'range-delete-forgotten-in-a-flush',
+    focus: 'disks',
+    edits: [
+      { file: 'src/tablet/store-flusher.ts', find: 'for (const range of set.ranges) ranges.push(range);', replace: '' },
+    ],
+  },
+  {
+    name: 'member-goes-before-the-others-know',
+    focus: 'members',
+    edits: [
+      {
+        file: 'src/cluster/replicas/tablet-members.ts',
+        find: 'isConfirmed(record) || this.#isKnown(tablet)',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    name: 'replica-deleted-while-it-votes',
+    focus: 'members',
+    edits: [
+      {
+        file: 'src/cluster/replicas/local-replicas.ts',
+        find: 'record.replicas.includes(replica) || record.confirmed.includes(replica)',
+        replace: 'record.replicas.includes(replica)',
+      },
+    ],
   },
 ];

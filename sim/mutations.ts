@@ -2,7 +2,7 @@
  * Breaks a copy of the sources in one way after the other and counts how many seeds it takes until a run fails. A mutation that no
  * seed catches says that an oracle or a fault is missing. The shipped sources are never touched.
  *
- *   npm run sim:mutations [-- NAME ...] [--seeds=300]
+ *   npm run sim:mutations [-- NAME ...] [--seeds=2000] [--jobs=2]
  */
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ import { MUTATIONS, type Mutation } from './mutation-list.ts';
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const FIRST_SEED = 1;
 
-function tryMutation(mutation: Mutation, seeds: number): string {
+function tryMutation(mutation: Mutation, seeds: number, jobs: string): string {
   const copy = mkdtempSync(join(tmpdir(), 'folkmoot-mutation-'));
   try {
     for (const part of ['src', 'sim', 'package.json', 'tsconfig.json', 'tsconfig.build.json']) {
@@ -38,10 +38,11 @@ function tryMutation(mutation: Mutation, seeds: number): string {
     }
     // What a mutation leaves unused is no error that matters here; it compiles all the same.
     const compiler = join(ROOT, 'node_modules/@typescript/native/bin/tsc');
-    spawnSync(process.execPath, [compiler, '-p', 'sim/tsconfig.json'], { cwd: copy });
+    spawnSync(process.execPath, [compiler, '-p', 'sim/tsconfig.json', '--noCheck'], { cwd: copy });
+    const focus = mutation.focus === undefined ? [] : [`--focus=${mutation.focus}`];
     const run = spawnSync(
       process.execPath,
-      ['sim/dist/sim/main.js', `--from=${FIRST_SEED}`, `--seeds=${seeds}`, '--first'],
+      ['sim/dist/sim/main.js', `--from=${FIRST_SEED}`, `--seeds=${seeds}`, '--first', `--jobs=${jobs}`, ...focus],
       { cwd: copy, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 },
     );
     const failure = /^Seed (\d+) failed.*\n(.*)/m.exec(run.stdout);
@@ -54,13 +55,13 @@ function tryMutation(mutation: Mutation, seeds: number): string {
 
 const { values, positionals } = parseArgs({
   args: process.argv.slice(2),
-  options: { seeds: { type: 'string', default: '400' } },
+  options: { seeds: { type: 'string', default: '2000' }, jobs: { type: 'string', default: '2' } },
   allowPositionals: true,
 });
 let missed = 0;
 for (const mutation of MUTATIONS) {
   if (positionals.length > 0 && !positionals.includes(mutation.name)) continue;
-  const verdict = tryMutation(mutation, Number(values.seeds));
+  const verdict = tryMutation(mutation, Number(values.seeds), values.jobs);
   if (!verdict.startsWith('caught')) missed += 1;
   console.log(`${mutation.name.padEnd(36)} ${verdict}`);
 }

@@ -8,9 +8,10 @@ import { SimWorld } from './cluster/sim-world.ts';
 import type { Fault } from './faults/fault.ts';
 import { Injector } from './faults/injector.ts';
 import { describeFault, drawSchedule } from './faults/schedule.ts';
+import { focusOf } from './focus.ts';
 import { Client } from './load/client.ts';
 import type { SlotOperation } from './load/slot-operation.ts';
-import { canDoWithout, describeReplicas, whyNotConverged } from './oracles/convergence.ts';
+import { canDoWithout, describeReplicas, whyLeaderless, whyNotConverged } from './oracles/convergence.ts';
 import { Violation } from './oracles/violation.ts';
 import { applySizes, drawSwarm, type Swarm } from './swarm.ts';
 import { requireMicrotaskCheckpoint } from './world/microtasks.ts';
@@ -18,6 +19,8 @@ import { EventKind } from './world/scheduler.ts';
 
 /** How long a cluster may take until it has converged, in simulated time. */
 const CONVERGENCE_MS = 40_000;
+/** Less than the time after which the stream of a silent node is given up. */
+const ELECTION_MS = 20_000;
 const POLL_MS = 100;
 const LAST_PATIENCE_MS = 20_000;
 
@@ -38,6 +41,8 @@ export interface RunResult {
   readonly operations: number;
   readonly acknowledged: number;
   readonly stateChecks: number;
+  /** Pairs of transition and circumstance (transitions/coverage.ts). */
+  readonly covered: readonly string[];
   readonly swarm: Swarm;
   readonly schedule: readonly Fault[];
 }
@@ -76,8 +81,9 @@ class Run {
   constructor(options: RunOptions) {
     this.#options = options;
     const prng = new Prng(options.seed);
-    const swarm = drawSwarm(prng.fork());
-    const drawn = drawSchedule(prng.fork(), swarm);
+    const focus = focusOf(options.seed);
+    const swarm = drawSwarm(prng.fork(), focus.shape);
+    const drawn = drawSchedule(prng.fork(), swarm, focus);
     applySizes(swarm);
     this.#schedule = options.schedule ?? drawn;
     this.#prng = prng.fork();
@@ -111,6 +117,7 @@ class Run {
       operations,
       acknowledged,
       stateChecks: raft.stateChecks,
+      covered: [...this.#world.covered],
       swarm,
       schedule: this.#schedule,
     };
@@ -122,11 +129,17 @@ class Run {
     world.start();
     this.#injector.start();
     world.run(swarm.faultsFrom_ms + swarm.safety_ms);
+    const { vanished } = this.#injector;
+    if (vanished !== null) {
+      this.#injector.heal(new Set([vanished.number]));
+      this.#converge(`machine ${vanished.number} has vanished`, whyLeaderless, ELECTION_MS);
+    }
     this.#injector.heal(new Set());
     this.#converge('everything has healed');
     world.loadIsOver = true;
     this.#askEverySlot();
     this.#converge('the load is over');
+    world.checkAnswers();
     const down = this.#minority();
     if (down.size > 0) {
       this.#injector.heal(down);
@@ -136,17 +149,17 @@ class Run {
     world.checkAll();
   }
 
-  #converge(after: string): void {
+  #converge(after: string, whyNot = whyNotConverged, limit_ms = CONVERGENCE_MS): void {
     const world = this.#world;
-    const deadline_ms = world.scheduler.now_ms + CONVERGENCE_MS;
+    const deadline_ms = world.scheduler.now_ms + limit_ms;
     // While clients write, replicas are never all alike: the load goes on for a second, then stops.
     world.run(world.scheduler.now_ms + 1_000);
     world.loadIsOver = true;
     for (;;) {
-      const why = whyNotConverged(world);
+      const why = whyNot(world);
       if (why === null) return;
       if (world.scheduler.now_ms > deadline_ms) {
-        throw new Violation('no-convergence', `${CONVERGENCE_MS} ms after ${after}: ${why}`);
+        throw new Violation('no-convergence', `${limit_ms} ms after ${after}: ${why}`);
       }
       world.run(world.scheduler.now_ms + POLL_MS);
     }

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Prng } from '../src/base/prng.ts';
 import { drawSchedule } from './faults/schedule.ts';
+import { focusOf } from './focus.ts';
 import { MUTATIONS } from './mutation-list.ts';
 import { runSeed } from './run.ts';
 import { shrink } from './shrink.ts';
@@ -37,8 +38,8 @@ test('leaving faults out changes the run and nothing of the swarm', async () => 
 test('schedules are made before the run and lie in the time of the safety phase', () => {
   for (let seed = 1; seed <= 200; seed += 1) {
     const prng = new Prng(seed);
-    const swarm = drawSwarm(prng.fork());
-    for (const fault of drawSchedule(prng.fork(), swarm)) {
+    const swarm = drawSwarm(prng.fork(), focusOf(seed).shape);
+    for (const fault of drawSchedule(prng.fork(), swarm, focusOf(seed))) {
       expect(fault.at_ms).toBeGreaterThanOrEqual(swarm.faultsFrom_ms);
       expect(fault.at_ms).toBeLessThan(swarm.faultsFrom_ms + swarm.safety_ms);
       expect(fault.machine).toBeLessThanOrEqual(swarm.nodes);

@@ -33,28 +33,34 @@ export function moveSenderOnce(injector: Injector, fault: Fault): void {
       if (!process.alive || !tablet.installing || injector.healed) return;
       injector.freeze([process.main, process.worker], 3_000 + fault.for_ms);
       world.loadIsOver = true;
-      moveLeader(injector, tablet.id);
+      moveReplica(injector, tablet.id);
     });
     return true;
   });
 }
 
-function leaderOf({ world }: Injector, tablet: number): NodeProcess | undefined {
-  const leader = world.machines.find(({ process }) => process?.cluster.host?.get(tablet)?.serving);
-  return leader?.process ?? undefined;
+/** The leader loses its power for good while a voter takes the next snapshot. */
+export function vanishWhileSending(injector: Injector, fault: Fault): void {
+  injector.world.transitionWatchers.add((transition, tablet) => {
+    if (transition !== 'installBegun' || !tablet.confState.voters.includes(tablet.replica)) return false;
+    const leader = injector.world.leaderOf(tablet.id);
+    if (leader !== undefined) injector.step(fault.amount % 10, () => injector.vanish(leader.machine));
+    return true;
+  });
 }
 
 /** One that has no replica of the tablet. */
 function freeNode(injector: Injector, tablet: number): number | undefined {
-  const metadata = leaderOf(injector, tablet)?.cluster.metadata;
+  const metadata = injector.world.leaderOf(tablet)?.cluster.metadata;
   const holders = metadata?.tablets.get(tablet)?.replicas.map(nodeOf);
   if (metadata === undefined || holders === undefined) return undefined;
   for (const { id, leaving } of metadata.nodes.values()) if (leaving !== true && !holders.includes(id)) return id;
   return undefined;
 }
 
-function moveLeader(injector: Injector, tablet: number): void {
-  const process = leaderOf(injector, tablet);
+/** Moves the replica of node `from`, or that of the leader, to a node that has none. */
+export function moveReplica(injector: Injector, tablet: number, from?: number): void {
+  const process = injector.world.leaderOf(tablet);
   const node = freeNode(injector, tablet);
   if (process === undefined || node === undefined) return;
   const { administration, identity } = process.cluster;
@@ -62,7 +68,7 @@ function moveLeader(injector: Injector, tablet: number): void {
   injector.world.scheduler.enter(EventKind.fault, process.main, () => {
     administration
       .request({ type: 'addReplica', tablet, node })
-      .then(() => administration.request({ type: 'removeReplica', tablet, node: identity.node }))
+      .then(() => administration.request({ type: 'removeReplica', tablet, node: from ?? identity.node }))
       .then(ignore, ignore);
   });
 }
@@ -80,7 +86,7 @@ export function forsakeOnce(injector: Injector, fault: Fault): void {
     for (const tablet of begun) {
       if (tablet.installing || process.cluster.host?.get(tablet.id) !== tablet) continue;
       begun.delete(tablet);
-      const leader = leaderOf(injector, tablet.id)?.machine.number;
+      const leader = injector.world.leaderOf(tablet.id)?.machine.number;
       if (leader === undefined || !tablet.confState.voters.includes(tablet.replica)) continue;
       world.scheduler.plan(0, EventKind.fault, null, () => {
         if (!injector.healed) forsake(injector, leader, process.machine.number, FORSAKEN_MS + fault.for_ms);
@@ -92,15 +98,9 @@ export function forsakeOnce(injector: Injector, fault: Fault): void {
 }
 
 function forsake(injector: Injector, leader: number, follower: number, for_ms: number): void {
-  const { links, machines } = injector.world;
-  const streams = [
-    [leader, follower],
-    [follower, leader],
-  ] as const;
-  for (const [from, to] of streams) links.clog(from, to);
-  injector.later(for_ms, () => {
-    for (const [from, to] of streams) links.unclog(from, to);
-  });
+  const { machines } = injector.world;
+  injector.clog(leader, follower, for_ms);
+  injector.clog(follower, leader, for_ms);
   const others = machines.map(({ number }) => number).filter((other) => other !== leader && other !== follower);
   const directions = others.flatMap((other): [number, number][] => [
     [other, leader],

@@ -44,7 +44,8 @@ export class Client {
 
   #next(): void {
     const { scheduler, swarm } = this.#world;
-    scheduler.plan(this.#prng.fraction() * 2 * swarm.think_ms, EventKind.client, null, () => {
+    const rest_ms = Math.max(0, this.#world.loadRestsUntil_ms - scheduler.now_ms);
+    scheduler.plan(rest_ms + this.#prng.fraction() * 2 * swarm.think_ms, EventKind.client, null, () => {
       if (this.#world.loadIsOver) return;
       const { slots } = this.#world;
       const slot = this.#prng.pick(slots);

@@ -15,6 +15,7 @@ export interface DiskShape {
   readonly sync_ms: number;
   readonly syncJitter_ms: number;
   readonly block_bytes: number;
+  readonly copiesOnWrite: boolean;
 }
 
 /** Told what has become durable, for oracles. */
@@ -39,7 +40,7 @@ export class SimDisk {
   observer: DiskObserver | null = null;
   /** Called before each call that changes something: crash points. */
   onChange: (() => void) | null = null;
-  capacity_bytes = Number.POSITIVE_INFINITY;
+  isFull = false;
   /** Durable writes that are to fail with EIO. */
   failWrites = 0;
   /** A fault of this disk was met by a process; the process may end by it. */
@@ -130,6 +131,10 @@ export class SimDisk {
     const copy = Buffer.from(data);
     const event = this.#scheduler.plan(this.#latency_ms(), EventKind.disk, null, () => {
       file.writing = null;
+      if (this.isFull && this.#shape.copiesOnWrite) {
+        this.#scheduler.enter(EventKind.disk, lane, () => done(failure('ENOSPC')));
+        return;
+      }
       // A process that is killed before it hears of the failure cannot erase what the cache keeps (docs/evidence.md).
       if (this.failWrites > 0 && !lane.frozen) {
         this.failWrites -= 1;
@@ -229,12 +234,7 @@ export class SimDisk {
 
   #create(path: string, size: number): void {
     if (this.files.has(path)) throw failure('EEXIST');
-    let used_bytes = 0;
-    for (const file of this.files.values()) used_bytes += file.data.length;
-    if (used_bytes + size > this.capacity_bytes) {
-      this.failed = true;
-      throw failure('ENOSPC');
-    }
+    if (this.isFull) throw failure('ENOSPC');
     this.files.set(path, { data: Buffer.alloc(size), writing: null });
   }
 

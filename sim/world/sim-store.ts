@@ -4,7 +4,7 @@
  * never behind the last one that `write` vouched for, and never to a part of one.
  */
 import type { Prng } from '../../src/base/prng.ts';
-import { StoreDamagedError } from '../../src/storage/errors.ts';
+import { StoreDamagedError, StoreFullError } from '../../src/storage/errors.ts';
 import type { ByteKey, KeyRange, OrderedStore, StoreChange, Visitor } from '../../src/storage/ordered-store.ts';
 import { EventKind, type Lane, type Scheduler } from './scheduler.ts';
 import { SortedKeys } from './sorted-keys.ts';
@@ -19,7 +19,15 @@ export interface StoreShape {
   readonly changes_max: number;
 }
 
+/** How the store of one process waits for room. */
+interface Room {
+  error: Error | null;
+  isWaitedFor: boolean;
+  tryAgain: () => void;
+}
+
 export class SimStore {
+  isFull = false;
   onChange: (() => void) | null = null;
   stalledUntil_ms = 0;
   readonly #scheduler: Scheduler;
@@ -62,7 +70,17 @@ export class SimStore {
   }
 
   forProcess(lane: Lane): OrderedStore {
+    const room: Room = { error: null, isWaitedFor: true, tryAgain: () => undefined };
     return {
+      get spaceError() {
+        return room.error;
+      },
+      tryAgain: () => room.tryAgain(),
+      waitNoMore: () => {
+        room.isWaitedFor = false;
+        room.tryAgain();
+      },
+      freeBytes: () => Promise.resolve(this.isFull ? 0 : Number.POSITIVE_INFINITY),
       damagedKeys: [...this.#unreadable],
       get: (key) => {
         this.#check(key);
@@ -73,7 +91,7 @@ export class SimStore {
       firstKey: (lo, hi) => this.#visible.range(lo, hi, 1)[0],
       count: (lo, hi) => this.#visible.range(lo, hi, Number.MAX_SAFE_INTEGER).length,
       keyAt: (lo, hi, index) => this.#visible.range(lo, hi, index + 1)[index],
-      write: (ranges, entries, trailer) => this.#write(lane, ranges, [...entries], trailer),
+      write: (ranges, entries, trailer) => this.#write(lane, room, ranges, [...entries], trailer),
       sizeBytes: () => 0,
       close: () => Promise.resolve(),
     };
@@ -90,6 +108,7 @@ export class SimStore {
 
   async #write(
     lane: Lane,
+    room: Room,
     ranges: readonly KeyRange[],
     entries: readonly StoreChange[],
     trailer: readonly Change[],
@@ -101,6 +120,7 @@ export class SimStore {
         if (keys.length === 0) break;
         await this.#transaction(
           lane,
+          room,
           keys.map((key) => [key, null] as const),
         );
       }
@@ -112,19 +132,27 @@ export class SimStore {
       .sort(byKey);
     let at = 0;
     for (; changes.length - at > changes_max; at += changes_max) {
-      await this.#transaction(lane, changes.slice(at, at + changes_max));
+      await this.#transaction(lane, room, changes.slice(at, at + changes_max));
     }
     const last = changes.slice(at);
     for (const [key, value] of trailer) last.push([key, value === null ? null : Buffer.from(value)]);
-    if (last.length > 0) await this.#transaction(lane, last);
+    if (last.length > 0) await this.#transaction(lane, room, last);
     const count = this.#transactions.length;
     await this.#pass(lane, flush_ms, () => {
       for (const flushed of this.#transactions.splice(0, count)) this.#makeDurable(flushed);
     });
   }
 
-  #transaction(lane: Lane, changes: readonly Change[]): Promise<void> {
-    return this.#pass(lane, this.#shape.commit_ms, () => {
+  async #transaction(lane: Lane, room: Room, changes: readonly Change[]): Promise<void> {
+    while (this.isFull) {
+      room.error = new StoreFullError('of the simulation', changes.length);
+      if (!room.isWaitedFor) throw room.error;
+      await new Promise<void>((resolve) => {
+        room.tryAgain = resolve;
+      });
+    }
+    room.error = null;
+    await this.#pass(lane, this.#shape.commit_ms, () => {
       this.#transactions.push(changes);
       for (const [key, value] of changes) {
         this.#unreadable.delete(key);

@@ -9,7 +9,12 @@ import type { Overlay, PendingBatch } from '../storage/overlay.ts';
 import { Outcome, RefusedError, type Transaction } from './operation.ts';
 
 /** An entry has to fit into one frame between nodes (1 GiB), behind the smaller ones that are in it already. */
-export const ENTRY_BYTES_MAX = 1008 * 1_048_576;
+export let ENTRY_BYTES_MAX = 1008 * 1_048_576;
+
+/** For the simulator, whose frames are short enough to be outgrown. */
+export function limitEntries(bytes: number): void {
+  ENTRY_BYTES_MAX = bytes;
+}
 
 /** Time waits so long for a clock that stepped back. After a larger step it goes back, too, or nothing would expire meanwhile. */
 const STANDSTILL_MS_MAX = 1_000;

@@ -1,0 +1,125 @@
+/** Faults of several steps around the leader of one tablet. Other faults go on meanwhile, so any step may come to nothing. */
+import { Outcome } from '../../src/tablet/operation.ts';
+import { nodeOf } from '../../src/tablet/replica-id.ts';
+import type { Tablet } from '../../src/tablet/tablet.ts';
+import type { Machine } from '../cluster/machine.ts';
+import type { NodeProcess } from '../cluster/node-process.ts';
+import type { SimWorld } from '../cluster/sim-world.ts';
+import { ClientAttempt } from '../load/client.ts';
+import { encodeVersion, type SlotOperation, slotPrefix, versionKey } from '../load/slot-operation.ts';
+import { FRAME_BYTES_MAX } from '../swarm.ts';
+import { EventKind } from '../world/scheduler.ts';
+import type { Fault } from './fault.ts';
+import type { Injector } from './injector.ts';
+import { moveReplica } from './install-events.ts';
+
+const BURST_WRITES = 20;
+const BURST_STEP_MS = 5;
+const OVERSIZED = Buffer.alloc(FRAME_BYTES_MAX + 1);
+
+/** A slot that is in use, with the replica that serves it. */
+interface Target {
+  readonly slot: number;
+  readonly process: NodeProcess;
+  readonly tablet: Tablet;
+}
+
+const FAULTS = { lagAndBreak, deposeTwice, oversizedWrite, vanishAfterChange };
+
+export function strikeLeader(injector: Injector, kind: keyof typeof FAULTS, fault: Fault): void {
+  const { slots, machines } = injector.world;
+  const slot = slots[fault.amount % slots.length] as number;
+  for (const { process } of machines) {
+    if (process === null) continue;
+    for (const { id, slotFirst, slotLast } of process.cluster.metadata.tablets.values()) {
+      const tablet = process.cluster.host?.get(id);
+      if (slot < slotFirst || slot > slotLast || tablet?.serving !== true) continue;
+      FAULTS[kind](injector, { slot, process, tablet }, fault);
+      return;
+    }
+  }
+}
+
+/**
+ * A follower's disk lags until the leader's log no longer reaches back to what it has confirmed. Then the other disks lag, too, and
+ * its connection breaks: it is offered a snapshot that ends before entries which only its acknowledgement commits.
+ */
+function lagAndBreak(injector: Injector, target: Target, { for_ms, amount }: Fault): void {
+  const { world } = injector;
+  const [slow, ...others] = followersOf(world, target.tablet);
+  if (slow === undefined) return;
+  const lag_ms = 400 + for_ms;
+  injector.stallDisk(slow, lag_ms + 100 + (amount % 300));
+  injector.step(lag_ms - 50, () => {
+    for (const other of others) injector.stallDisk(other, 600);
+    burst(injector, target);
+  });
+  injector.step(lag_ms, () => world.network.breakConnections(target.process.machine.number, slow.number));
+}
+
+/** A leader is cut off with writes in flight, leads again before its log has grown past them, and is cut off once more. */
+function deposeTwice(injector: Injector, target: Target, { for_ms }: Fault): void {
+  const { world } = injector;
+  const { process, tablet } = target;
+  const cut_ms = world.swarm.supportDuration_ms + 700 + for_ms;
+  const depose = (): void => {
+    injector.isolate(process.machine.number, cut_ms);
+    burst(injector, target);
+  };
+  if (world.scheduler.now_ms < world.loadRestsUntil_ms) return;
+  world.loadRestsUntil_ms = world.scheduler.now_ms + cut_ms + 1_000;
+  depose();
+  injector.step(cut_ms + 400, () => {
+    const heir = world.leaderOf(tablet.id);
+    if (heir === undefined || heir === process) return;
+    world.scheduler.enter(EventKind.fault, heir.main, () => {
+      heir.cluster.host?.get(tablet.id)?.transferLeadership(tablet.replica);
+    });
+    injector.step(200, depose);
+  });
+}
+
+/** Writes more than a frame between nodes takes. What it has written before that must never be seen. */
+function oversizedWrite({ world }: Injector, { slot, process, tablet }: Target): void {
+  world.scheduler.enter(EventKind.fault, process.main, () =>
+    tablet.submit({
+      execute: (transaction) => {
+        transaction.put(versionKey(slot), encodeVersion({ number: -1, attempt: -1 }));
+        transaction.put(`${slotPrefix(slot)}z`, OVERSIZED);
+      },
+      complete: (outcome) => {
+        if (outcome === Outcome.done) world.fail('oversized-write', 'a write longer than a frame was acknowledged');
+      },
+    }),
+  );
+}
+
+/** A follower is moved. The voters that stay do not hear that the change is complete, and soon afterwards the leader is gone. */
+function vanishAfterChange(injector: Injector, { process, tablet }: Target): void {
+  const { world } = injector;
+  const [moved] = followersOf(world, tablet);
+  if (moved === undefined) return;
+  moveReplica(injector, tablet.id, moved.nodeId);
+  world.transitionWatchers.add((transition, replica) => {
+    if (transition !== 'jointLeft' || replica !== tablet) return false;
+    for (const { number } of followersOf(world, tablet)) injector.clog(process.machine.number, number, 1_000);
+    injector.step(800, () => injector.vanish(process.machine));
+    return true;
+  });
+}
+
+function followersOf({ machines }: SimWorld, { confState, replica }: Tablet): Machine[] {
+  const nodes = confState.voters.filter((voter) => voter !== replica).map(nodeOf);
+  return machines.filter(({ nodeId }) => nodes.includes(nodeId));
+}
+
+/** Writes of clients that do not wait for each other. */
+function burst(injector: Injector, { slot, process }: Target): void {
+  const { world } = injector;
+  const operation: SlotOperation = { kind: 'add', key: 0, other: 0, value: '', reverse: false };
+  for (let i = 0; i < BURST_WRITES; i += 1) {
+    injector.step(i * BURST_STEP_MS, () => {
+      new ClientAttempt(world, slot, operation, process.machine.number, world.swarm.clientTimeout_ms, () => undefined);
+    });
+  }
+}

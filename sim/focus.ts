@@ -1,0 +1,88 @@
+/**
+ * What a seed is about. Rare states need several things at once (a short log, a slow follower, a spare node), which independent draws
+ * bring together in hardly any seed: so most seeds have a shape that favours one part of the system, and the faults that stir it.
+ */
+import type { Prng } from '../src/base/prng.ts';
+import type { FaultKind } from './faults/fault.ts';
+import type { Swarm } from './swarm.ts';
+
+export const FOCUS_NAMES = ['anything', 'snapshots', 'members', 'leaders', 'disks'] as const;
+export type FocusName = (typeof FOCUS_NAMES)[number];
+
+export interface Focus {
+  /** Takes the place of what was drawn. */
+  readonly shape: (prng: Prng) => Partial<Swarm>;
+  /** Each is on in half of the seeds, each of the others in `otherShare` of them. */
+  readonly kinds: readonly FaultKind[];
+  readonly otherShare: number;
+}
+
+export function focusOf(seed: number): Focus {
+  return FOCUSES[focusNameOf(seed)];
+}
+
+export function focusNameOf(seed: number): FocusName {
+  return FOCUS_NAMES[seed % FOCUS_NAMES.length] as FocusName;
+}
+
+/** Few tablets under a light load: faults meet the group that matters, and a seed is cheap. */
+function small(prng: Prng, sizes: readonly number[]): Partial<Swarm> {
+  const nodes = prng.pick(sizes);
+  return {
+    nodes,
+    replicationFactor: Math.min(nodes, 3),
+    tablets: prng.pick([1, 1, 2]),
+    clients: 2 + prng.below(3),
+    think_ms: prng.pick([20, 50]),
+    clientTimeout_ms: prng.pick([100, 500]),
+    piece_bytes: 0,
+    faultsFrom_ms: 1_500,
+    safety_ms: 8_000,
+  };
+}
+
+const FOCUSES: Readonly<Record<FocusName, Focus>> = {
+  anything: { shape: () => ({}), kinds: [], otherShare: 0.35 },
+  snapshots: {
+    shape: (prng) => ({
+      ...small(prng, [3, 3, 4]),
+      retainedLogBytes: 1_024,
+      flushInterval_ms: prng.pick([100, 300]),
+      chunkEntries: 2,
+      storeChanges: prng.pick([2, 20]),
+      slotsPerTablet: 3,
+      keysPerSlot: 6,
+      readShare: 0.1,
+      latency_ms: 0.2,
+      jitter_ms: prng.pick([0, 1]),
+      window_bytes: prng.pick([200, 200, 4 * 1024]),
+      bulk_bytes_per_second: prng.pick([4_000, 64 * 1024 * 1024]),
+      messagesInflight: prng.pick([2, 256]),
+    }),
+    kinds: [
+      'clog',
+      'crash',
+      'lagAndBreak',
+      'moveSender',
+      'forsakeInstalled',
+      'crashWhileInstalling',
+      'vanishWhileSending',
+    ],
+    otherShare: 0.06,
+  },
+  members: {
+    shape: (prng) => small(prng, [2, 3, 4, 5, 5]),
+    kinds: ['moveReplica', 'removeNode', 'addNode', 'vanishAfterChange', 'partitionOne', 'diskStall'],
+    otherShare: 0.06,
+  },
+  leaders: {
+    shape: (prng) => ({ ...small(prng, [3, 3, 3, 5]), requestTimeout_ms: prng.pick([500, 5_000, 5_000]) }),
+    kinds: ['transfer', 'deposeTwice', 'partitionOne', 'partitionBridge', 'pause', 'workerStall', 'crash'],
+    otherShare: 0.06,
+  },
+  disks: {
+    shape: (prng) => small(prng, [1, 3, 3]),
+    kinds: ['crashAtChange', 'powerCutAll', 'diskError', 'diskFull', 'diskStall', 'drain', 'oversizedWrite'],
+    otherShare: 0.06,
+  },
+};
