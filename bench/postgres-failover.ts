@@ -12,7 +12,10 @@ import { Flags } from './options.ts';
 const flags = Flags.parse('Measures the outage of writes to PostgreSQL.', {
   rounds: { default: '20', help: 'of each kind' },
   writers: { default: '6', help: 'clients that write' },
-  kinds: { default: 'postgres,node,pause,switchover', help: 'what happens' },
+  kinds: {
+    default: 'postgres,node,pause,switchover',
+    help: 'what happens; also: rolling, a restart of each node in turn',
+  },
   out: { default: '', help: 'a file for the results as JSON' },
   logs: { default: '', help: 'a folder that exists, for the logs of the nodes' },
 });
@@ -148,6 +151,7 @@ function report(rounds: readonly Round[], acknowledged: number, lost: readonly n
 
 async function disturb(kind: string, primary: ClusterNode): Promise<void> {
   if (kind === 'node') await cluster.kill(primary);
+  else if (kind === 'rolling') for (const node of cluster.nodes) await cluster.restart(node);
   else if (kind === 'pause') cluster.pause(primary);
   else if (kind === 'postgres') {
     const file = join(primary.dataFolder, 'postgres', 'data', 'postmaster.pid');

@@ -1,11 +1,11 @@
 /** Clients in front of a port mapping: unmodified drivers that know one mapped address find all nodes by theirs. */
-import type { Server } from 'node:net';
 import cassandra from 'cassandra-driver';
 import { Cluster } from 'ioredis';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
 import { until } from './support/command.ts';
-import { forward } from './support/forwarder.ts';
+import { forward, forwardDatagrams } from './support/forwarder.ts';
+import { needs, run, works } from './support/programs.ts';
 import { ErrorReply, RespClient } from './support/resp-client.ts';
 import { StartedNodes } from './support/started-nodes.ts';
 
@@ -15,7 +15,7 @@ let nodes: StartedNodes;
 let inside: NodeAddress[];
 /** Where clients reach them: other hosts and other ports. */
 let outside: NodeAddress[];
-const forwarders: Server[] = [];
+const forwarders: { close(): void }[] = [];
 
 function start(node: number, members: readonly NodeAddress[]): Promise<void> {
   const { host, ports } = outside[node] as NodeAddress;
@@ -24,6 +24,8 @@ function start(node: number, members: readonly NodeAddress[]): Promise<void> {
     `--announce-redis-port=${ports.redis}`,
     `--announce-cql-port=${ports.cql}`,
     `--announce-admin-port=${ports.admin}`,
+    // The second one is behind the mapping for its peers, too.
+    ...(node === 1 ? [`--announce-peer-port=${ports.peer}`] : []),
   ];
   return nodes.start(node, inside[node] as NodeAddress, members, ...announce).ready(PATIENCE_MS);
 }
@@ -33,12 +35,13 @@ beforeAll(async () => {
   outside = await freeAddresses(3);
   for (const [node, { host, ports }] of outside.entries()) {
     const target = inside[node] as NodeAddress;
-    for (const door of ['redis', 'cql', 'admin'] as const) {
+    for (const door of ['redis', 'cql', 'admin', 'peer'] as const) {
       forwarders.push(await forward({ host, port: ports[door] }, { host: target.host, port: target.ports[door] }));
     }
+    forwarders.push(await forwardDatagrams({ host, port: ports.peer }, { host: target.host, port: target.ports.peer }));
   }
-  nodes = await StartedNodes.make('--tablets=6', '--postgres=off');
-  const founders = inside.slice(0, 2);
+  nodes = await StartedNodes.make('--tablets=6', '--postgres=off', '--balance-after-ms=0');
+  const founders = [inside[0], outside[1]] as NodeAddress[];
   await Promise.all(founders.map((_, node) => start(node, founders)));
 }, PATIENCE_MS);
 
@@ -65,9 +68,38 @@ test('ioredis is told of mapped addresses only, by slots and by MOVED', { timeou
   expect([...moved]).toEqual([mapped[1]]);
   const text = String(await client.command('CLUSTER', 'NODES'));
   for (const address of mapped) expect(text).toContain(` ${address}@`);
+  expect(text).toContain(`${mapped[1]}@${second.ports.peer} `);
   expect(JSON.stringify(await client.command('CLUSTER', 'SHARDS'))).not.toContain(inside[0]?.host);
   client.close();
 });
+
+const PYTHON = '/usr/bin/python3';
+const hasPython = works(PYTHON, '-c', 'import redis, cassandra');
+const PROGRAM = `
+import sys, redis, cassandra.cluster
+host, redis_port, cql_port = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
+keys = redis.RedisCluster(host=host, port=redis_port)
+assert all(keys.set(f'python:{n}', n) for n in range(50))
+print(*sorted(node.name for node in keys.get_nodes()))
+with cassandra.cluster.Cluster([host], port=cql_port, protocol_version=4, connect_timeout=60, control_connection_timeout=60) as rows:
+    pools = rows.connect(wait_for_all_pools=True).get_pool_state()
+    print(*sorted(str(node.endpoint) for node in pools))
+`;
+
+test.runIf(hasPython)(
+  `the drivers for Python connect to all mapped addresses${needs(hasPython, 'python3-redis and python3-cassandra')}`,
+  async () => {
+    const [{ host, ports }] = outside as [NodeAddress];
+    const mapped = (door: 'redis' | 'cql'): string =>
+      outside
+        .slice(0, 2)
+        .map((node) => `${node.host}:${node.ports[door]}`)
+        .sort()
+        .join(' ');
+    const { stdout, stderr } = await run(PYTHON, ['-c', PROGRAM, host, String(ports.redis), String(ports.cql)]);
+    expect(stdout, stderr).toBe(`${mapped('redis')}\n${mapped('cql')}\n`);
+  },
+);
 
 test("Cassandra's driver finds them by tables and by events", { timeout: 2 * PATIENCE_MS }, async () => {
   const [first] = outside as [NodeAddress];

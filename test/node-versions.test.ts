@@ -8,32 +8,53 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { createClient } from 'redis';
 import { afterEach, expect, test } from 'vitest';
-import { freePorts, killCommands, portFlags, RunningCommand } from './support/command.ts';
+import { folkmoot, freePorts, killCommands, portFlags, RunningCommand } from './support/command.ts';
 
 const LINES = [22, 24, 26];
 
 afterEach(killCommands);
 
-for (const line of LINES) {
+for (const [line, tls] of LINES.flatMap((line) => [[line, true] as const, [line, false] as const])) {
   const program = fileURLToPath(new URL(`../node_modules/node-${line}/bin/node`, import.meta.url));
   const missing = existsSync(program) ? '' : ' (skipped: not installed)';
-  test.skipIf(missing !== '')(`three nodes serve over TLS and end cleanly on Node.js ${line}${missing}`, async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'folkmoot-node-'));
-    const ports = await freePorts(3);
-    try {
-      const args = ['up', `--data=${join(folder, 'data')}`, '--tls', '--postgres=off', ...portFlags(ports)];
-      const cluster = new RunningCommand(args, {}, [program]);
-      await cluster.ready(60_000);
-      const ca = await readFile(join(folder, 'data', 'certs', 'ca.crt'));
-      const client = createClient({ socket: { host: '127.0.0.2', port: ports.redisSingle, tls: true, ca } });
-      await client.connect();
-      expect(await client.set('line', line)).toBe('OK');
-      expect(await client.get('line')).toBe(String(line));
-      client.destroy();
-      cluster.signal('SIGTERM');
-      expect(await cluster.ended).toMatchObject({ code: 0, signal: null });
-    } finally {
-      await rm(folder, { recursive: true, force: true });
-    }
-  });
+  test.skipIf(missing !== '')(
+    `three nodes serve ${tls ? 'with' : 'without'} TLS and end cleanly on Node.js ${line}${missing}`,
+    async () => {
+      const folder = await mkdtemp(join(tmpdir(), 'folkmoot-node-'));
+      const ports = await freePorts(3);
+      try {
+        const args = [
+          'up',
+          `--data=${join(folder, 'data')}`,
+          ...(tls ? ['--tls'] : []),
+          '--postgres=off',
+          ...portFlags(ports),
+        ];
+        const cluster = new RunningCommand(args, {}, [program]);
+        await cluster.ready(60_000);
+        await cluster.printed(/admin=/);
+        expect(cluster.stdout).toContain(tls ? 'admin=https://' : 'admin=http://');
+        const ca = join(folder, 'data', 'certs', 'ca.crt');
+        const address = { host: '127.0.0.2', port: ports.redisSingle };
+        const client = createClient({ socket: tls ? { ...address, tls, ca: await readFile(ca) } : address });
+        await client.connect();
+        expect(await client.set('line', line)).toBe('OK');
+        expect(await client.get('line')).toBe(String(line));
+        client.destroy();
+        // The command asks the first node, and then the second one itself.
+        const undone = await folkmoot(
+          'drain',
+          'node-2',
+          '--undo',
+          `--admin-port=${ports.admin}`,
+          ...(tls ? [`--ca=${ca}`] : []),
+        );
+        expect(undone).toMatchObject({ code: 0, stderr: '' });
+        cluster.signal('SIGTERM');
+        expect(await cluster.ended).toMatchObject({ code: 0, signal: null });
+      } finally {
+        await rm(folder, { recursive: true, force: true });
+      }
+    },
+  );
 }

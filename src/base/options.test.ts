@@ -51,6 +51,7 @@ describe('the option table', () => {
       'announce-postgres-port',
       'announce-postgres-read-port',
       'announce-admin-port',
+      'announce-peer-port',
       'join',
       'auto-init',
       'superuser',

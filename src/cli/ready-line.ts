@@ -2,10 +2,10 @@
 import { portList } from '../base/ports.ts';
 import type { NodeAddress } from '../node/launch/addresses.ts';
 
-export function readyLine(what: string, nodes: readonly NodeAddress[]): string {
+export function readyLine(what: string, nodes: readonly NodeAddress[], hasTls: boolean): string {
   const open = portList.filter(([name]) => name !== 'peer' && nodes.some(({ ports }) => ports[name] !== 0));
   const places = open.map(([name, { option }]) => {
-    const scheme = name === 'admin' ? 'http://' : '';
+    const scheme = name === 'admin' ? `${hasTls ? 'https' : 'http'}://` : '';
     const places = nodes.map(({ host, ports }) => `${scheme}${bracketed(host)}:${ports[name]}`);
     return `${option.replace(/-port$/, '')}=${places.join(',')}`;
   });

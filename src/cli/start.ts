@@ -74,13 +74,17 @@ async function serve(node: NodeApi, context: CommandContext, logger: RootLogger)
   );
   await started;
   const { self, nodes } = node.status();
-  const line = readyLine(nodeName(options), [
-    {
-      host: options.listen,
-      // As the cluster knows them: a door may have stayed closed.
-      ports: nodes.find(({ id }) => id === self)?.ports ?? portsFrom(options),
-    },
-  ]);
+  const line = readyLine(
+    nodeName(options),
+    [
+      {
+        host: options.listen,
+        // As the cluster knows them: a door may have stayed closed.
+        ports: nodes.find(({ id }) => id === self)?.ports ?? portsFrom(options),
+      },
+    ],
+    options['tls-dir'] !== undefined,
+  );
   context.print(line);
   await report({ type: 'ready', line });
   return 'serving';

@@ -47,7 +47,7 @@ async function runUp(given: CommandContext): Promise<ExitCode> {
     if (folder.temporary) logger.info({ folder: folder.path }, 'temporary data folder, removed at the end; see --data');
     await Promise.race([startAll(nodes), stop.first]);
     if (!stop.asked) {
-      context.print(readyLine(options.nodes === 1 ? '1 node' : `${options.nodes} nodes`, addresses));
+      context.print(readyLine(options.nodes === 1 ? '1 node' : `${options.nodes} nodes`, addresses, options.tls));
       if (options.auth !== 'off')
         context.print(`users ${LOCAL_SUPERUSERS.join(', ')}: the password is the name; Redis clients need none`);
       if (certificates !== null) context.print(`TLS: clients trust ${join(certificates, 'ca.crt')}`);

@@ -94,6 +94,8 @@ export class Cluster implements Router {
   readonly #search: MemberSearch;
   readonly #secrets: SecretWatch;
   #self: Self = { token: '', redisId: '', name: '', host: '', zone: '', ports: NO_PORTS };
+  /** Behind a port mapping it is not the peer port of `#self`. */
+  #listenPort = 0;
   #host: TabletHost | null = null;
   #storage: OpenedStorage | null = null;
   #timers: Timer[] = [];
@@ -242,7 +244,8 @@ export class Cluster implements Router {
   async listen(self: Self): Promise<void> {
     // Bound before anything is written: a port that is taken must leave no trace.
     const { port } = await this.#transport.start(this.#options.listenHost ?? self.host, self.ports.peer);
-    this.#self = { ...self, ports: { ...self.ports, peer: port } };
+    this.#listenPort = port;
+    this.#self = { ...self, ports: { ...self.ports, peer: self.announced?.ports.peer || port } };
     await this.#identity.beginLife(self.token);
     await this.#secrets.begin(this.#identity.current);
     this.#self = { ...this.#self, token: this.#identity.current.token };
@@ -505,7 +508,7 @@ export class Cluster implements Router {
     const place = { host: self.host, port: self.ports.peer };
     this.#transport.setIdentity({ clusterId, nodeId: node, epoch, place });
     const listenHost = this.#options.listenHost ?? self.host;
-    const live = liveness.start({ node, epoch, clusterId, host: listenHost, port: self.ports.peer });
+    const live = liveness.start({ node, epoch, clusterId, host: listenHost, port: this.#listenPort });
     if (isDamaged) {
       await this.#rebuild.restoreMetadata();
       if (this.#stopped) return;

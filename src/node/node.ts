@@ -465,7 +465,7 @@ export class Node implements NodeApi, AdminSource {
     const { join: members, ports } = this.#options;
     const host = addressOf(this.#options);
     const first = parseMember(members[0] ?? host, ports.peer);
-    if (first.host !== host || first.port !== ports.peer) return;
+    if (first.host !== host || first.port !== (this.#options.announce?.ports?.peer ?? ports.peer)) return;
     while (this.#cluster.identity.node === 0 && !this.#stopped) {
       if (await this.#cluster.seedsAreReadyToForm()) {
         await this.#form(this.#options.access);
@@ -509,7 +509,8 @@ function nameOf(options: NodeOptions): string {
 
 /** Where other nodes find this one. That it listens at all addresses does not say which one they can reach. */
 function addressOf({ host, announce }: NodeOptions): string {
-  return host === '0.0.0.0' || host === '::' ? (announce?.host ?? host) : host;
+  const isMapped = host === '0.0.0.0' || host === '::' || announce?.ports?.peer !== undefined;
+  return isMapped ? (announce?.host ?? host) : host;
 }
 
 /** A door that is closed here is closed there, too. */

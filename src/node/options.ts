@@ -95,7 +95,7 @@ export function nodeOptionsFrom(
 }
 
 function announceFrom(values: OptionValues): Announce | undefined {
-  const announced = portsBy(({ option }) => (option === 'peer-port' ? 0 : values[`announce-${option}`]));
+  const announced = portsBy(({ option }) => values[`announce-${option}`]);
   const ports = Object.fromEntries(Object.entries(announced).filter(([, port]) => port !== 0));
   return values.announce === undefined && Object.keys(ports).length === 0
     ? undefined

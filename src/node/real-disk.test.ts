@@ -9,12 +9,15 @@ import { Wal } from '../storage/wal.ts';
 import { RealDisk } from './real-disk.ts';
 
 let folder = '';
+/** From Node.js 25 on, a file that is left to the garbage collector ends the process. */
+const abandoned: Wal[] = [];
 
 beforeEach(() => {
   folder = fs.mkdtempSync(join(tmpdir(), 'folkmoot-disk-'));
 });
 
-afterEach(() => {
+afterEach(async () => {
+  await Promise.allSettled(abandoned.splice(0).map((wal) => wal.close()));
   vi.restoreAllMocks();
   fs.rmSync(folder, { recursive: true, force: true });
 });
@@ -164,6 +167,7 @@ describe.each([true, false])('the real disk (O_DSYNC: %s)', (useDsync) => {
       });
       // Every other life ends without saying so.
       if (life % 2 === 0) await wal.close();
+      else abandoned.push(wal);
     }
     expect((await disk.list(join(folder, 'wal'))).length).toBeLessThan(9);
   });

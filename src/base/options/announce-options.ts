@@ -16,7 +16,6 @@ function announcedPort(option: PortOption) {
   } as const satisfies OptionSpec;
 }
 
-/** Peers find each other by what they listen on. */
 const ANNOUNCED_PORTS = Object.fromEntries(
   portList.filter(([name]) => name !== 'peer').map(([, { option }]) => [`announce-${option}`, announcedPort(option)]),
 ) as Record<`announce-${Exclude<PortOption, 'peer-port'>}`, ReturnType<typeof announcedPort>>;
@@ -28,9 +27,14 @@ export const ANNOUNCE_OPTIONS = {
     default: undefined,
     placeholder: 'HOST',
     description:
-      'The address that clients are told, where they cannot reach --listen: in front of a container network or a port mapping. The nodes go on using --listen among themselves, unless that is 0.0.0.0 or ::. Left out: --listen.',
+      'The address that clients are told, where they cannot reach --listen: in front of a container network or a port mapping. The nodes go on using --listen among themselves, unless that is 0.0.0.0 or ::, or --announce-peer-port is given. Left out: --listen.',
     commands: START,
     reloadable: false,
   },
   ...ANNOUNCED_PORTS,
+  'announce-peer-port': {
+    ...announcedPort('peer-port'),
+    description:
+      'Other nodes reach --peer-port at --announce and this port, by TCP and UDP; --join names the same. 0: no mapping.',
+  },
 } as const satisfies Record<string, OptionSpec>;

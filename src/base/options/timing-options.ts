@@ -78,7 +78,8 @@ export const TIMING_OPTIONS = {
     min: 0,
     max: 600_000,
     placeholder: 'MS',
-    description: 'How long a node that is told to stop tries to hand its leadership over.',
+    description:
+      'How long a node that is told to stop spends on each of: handing over PostgreSQL, handing over tablets, closing connections.',
     commands: LOCAL,
     reloadable: false,
   },

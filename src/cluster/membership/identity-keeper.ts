@@ -29,7 +29,8 @@ export class IdentityKeeper {
   /** Resolves when the change is durable. */
   change(change: Partial<Identity>): Promise<void> {
     this.#identity = { ...this.#identity, ...change };
-    this.#saving = this.#saving.then(() => saveIdentity(this.#disk, this.#folder, this.#identity));
+    // One that failed, as on a full disk, must not fail all that follow.
+    this.#saving = this.settled().then(() => saveIdentity(this.#disk, this.#folder, this.#identity));
     return this.#saving;
   }
 

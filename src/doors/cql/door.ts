@@ -183,7 +183,7 @@ export class CqlDoor implements Door {
   #accept(socket: Socket): void {
     this.statistics.connectionsReceived += 1;
     if (
-      this.#connections.size >= this.#options.clients_max &&
+      (this.#connections.size >= this.#options.clients_max || this.#ports.isOutOfFiles) &&
       !this.#context.lobby.makeRoomFor(socket.remoteAddress ?? '')
     ) {
       this.statistics.connectionsRejected += 1;

@@ -1,0 +1,70 @@
+import { spawnSync } from 'node:child_process';
+import { connect } from 'node:net';
+import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import { freeAddresses } from '../src/node/launch/addresses.ts';
+import { until } from './support/command.ts';
+import { RespClient } from './support/resp-client.ts';
+
+const MIB = 1_024 * 1_024;
+const PATIENCE_MS = 60_000;
+const hasPrlimit = spawnSync('prlimit', ['--version']).status === 0;
+
+async function nodeUnder(...launcher: string[]): Promise<{ node: ClusterNode; client: RespClient }> {
+  const cluster = await createCluster({
+    nodes: 1,
+    addresses: (await freeAddresses(1)).map((address) => ({ ...address, launcher })),
+    options: { postgres: 'off', 'wal-segment-bytes': MIB, 'request-timeout-ms': PATIENCE_MS },
+  });
+  onTestFinished(() => cluster.close());
+  const [node] = cluster.nodes as [ClusterNode];
+  const client = new RespClient({ host: node.host, port: node.ports.redisSingle }, PATIENCE_MS);
+  onTestFinished(() => client.close());
+  await client.command('PING');
+  return { node, client };
+}
+
+test.runIf(hasPrlimit)(
+  'with few files and 512 GiB of addresses, clients are refused before the log lacks a file',
+  async () => {
+    const { node, client } = await nodeUnder('prlimit', '--nofile=256', `--as=${2 ** 39}`);
+    let heard = '';
+    const open = (port: number) =>
+      connect(port, node.host)
+        .on('error', () => undefined)
+        .on('data', (bytes) => {
+          heard += bytes.toString('latin1');
+        });
+    const crowd = [node.ports.redis, node.ports.cql].flatMap((port) => Array.from({ length: 200 }, () => open(port)));
+    await until(
+      'refusals',
+      () => /max number of clients/.test(heard) && /limit of connections/.test(heard),
+      PATIENCE_MS,
+    );
+    // Each of these needs another file of the log.
+    for (let n = 0; n < 6; n++) expect(await client.command('SET', `key:${n}`, 'v'.repeat(MIB))).toBe('OK');
+    expect(node.logTail(50)).toContain('limit of open files');
+
+    for (const socket of crowd) socket.destroy();
+    await until(
+      'a new client is served',
+      () => {
+        open(node.ports.redis).end('PING\r\n');
+        return heard.includes('+PONG');
+      },
+      PATIENCE_MS,
+    );
+    expect(node.crashes).toEqual([]);
+  },
+);
+
+test('with a small heap, more keys are written than fit into it', { timeout: 3 * PATIENCE_MS }, async () => {
+  const { node, client } = await nodeUnder('env', 'NODE_OPTIONS=--max-old-space-size=96');
+  const [rounds, keys] = [200, 1_000];
+  for (let round = 0; round < rounds; round++) {
+    const pairs = Array.from({ length: keys }, (_, n) => [`{${round}}${n}`.padEnd(300, '.'), 'v']);
+    expect(await client.command('MSET', ...pairs.flat())).toBe('OK');
+  }
+  expect(await client.command('DBSIZE')).toBe(rounds * keys);
+  expect(node.crashes).toEqual([]);
+});
