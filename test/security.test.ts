@@ -90,13 +90,24 @@ describe('a cluster with users', () => {
     const ports = await freePorts(1);
     const secret = join(folder, 'password');
     writeFileSync(secret, 'the first secret\n');
-    const flags = [...portFlags(ports), `--join=127.0.0.1:${ports.peer}`];
+    const flags = [
+      ...portFlags(ports),
+      `--join=127.0.0.1:${ports.peer}`,
+      '--admin-trust=none',
+      `--peer-secret=${'s'.repeat(32)}`,
+    ];
     const node = new RunningCommand(['start', `--data=${join(folder, 'data')}`, ...flags]);
     await node.printed(/waiting for `folkmoot init`/);
     const access = ['--superuser=admin', `--superuser-password-file=${secret}`];
     const { stdout } = await folkmoot('init', `--admin-port=${ports.admin}`, ...access);
     expect(stdout).toContain('its first user is admin');
     await node.ready();
+    // A secret that was given as a flag is gone from the list of processes.
+    if (process.platform === 'linux')
+      expect(readFileSync(`/proc/${node.process.pid}/cmdline`, 'latin1')).not.toContain('ssss');
+    // The command finds the token, which others have not.
+    expect((await fetch(`http://127.0.0.1:${ports.admin}/api/users`)).status).toBeGreaterThan(400);
+    expect((await folkmoot('user', 'list', `--admin-port=${ports.admin}`)).stdout).toContain('admin');
     const as = (username?: string, password?: string): Redis =>
       new Redis({
         port: ports.redisSingle,

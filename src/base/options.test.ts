@@ -58,6 +58,7 @@ describe('the option table', () => {
       'superuser-password',
       'superuser-password-file',
       'tls-dir',
+      'peer-secret',
       'local-users',
       'supervised',
     ]);

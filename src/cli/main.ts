@@ -7,6 +7,9 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   throw error;
 });
 
+// Everybody on the machine can read a command line; the title takes its place.
+if (process.argv.some((word) => /^--[a-z-]*(password|secret)(=|$)/.test(word))) process.title = 'folkmoot';
+
 const code = await runCommandLine(process.argv.slice(2), process.env, {
   out: (text) => process.stdout.write(text),
   err: (text) => process.stderr.write(text),

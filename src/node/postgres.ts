@@ -1,15 +1,17 @@
 /** The PostgreSQL server of this node, where it has one: its programs found, its folders made, nothing started. */
+
 import { createHash } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { PostgresStatus } from '../admin/cluster-status.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
+import { isLoopback } from '../base/loopback.ts';
 import { formatLsn } from '../base/postgres-lsn.ts';
 import type { LocalOptions, PostgresGroup } from '../pg/group/postgres-group.ts';
 import { findBinaries, versionOfData } from '../pg/server/binaries.ts';
 import { PostgresServer } from '../pg/server/postgres-server.ts';
-import { findSystemUser } from '../pg/server/system-user.ts';
+import { defaultAccount, findSystemUser, OWN_ACCOUNT, SHARED_ACCOUNT } from '../pg/server/system-user.ts';
 import type { NodeOptions } from './node-api.ts';
 
 /** Below the data folder; it belongs to the user of PostgreSQL. */
@@ -21,9 +23,9 @@ const SOCKET_FOLDER_BYTES_MAX = 103 - '/.s.PGSQL.5432'.length;
 export async function openPostgres(options: NodeOptions, logger: Logger): Promise<LocalOptions | null> {
   const { postgres, postgresBin, postgresUser, dataFolder } = options;
   if (postgres === 'off') return null;
-  const user = await findSystemUser(postgresUser);
   const folder = join(dataFolder, POSTGRES_FOLDER);
   const serverData = join(folder, 'data');
+  const user = await findSystemUser(postgresUser ?? (await defaultAccount(serverData)));
   const search = await findBinaries({ folder: postgresBin, user, dataFolder: serverData });
   if ('problem' in search) {
     // Without its server, the group would miss one that it counts on.
@@ -34,6 +36,12 @@ export async function openPostgres(options: NodeOptions, logger: Logger): Promis
   }
   const { binaries } = search;
   logger.info({ version: binaries.version, folder: binaries.folder }, 'PostgreSQL found');
+  if (postgresUser === undefined && user?.name === SHARED_ACCOUNT) {
+    logger[isLoopback(options.host) ? 'info' : 'warn'](
+      {},
+      `PostgreSQL runs as ${SHARED_ACCOUNT}, so other programs that do can read its data. Stop the node, run "useradd --system ${OWN_ACCOUNT}" and "chown -R --from=${SHARED_ACCOUNT} ${OWN_ACCOUNT}: ${folder}", and start it again`,
+    );
+  }
   const server = await PostgresServer.open({ folder, binaries, user, logger });
   return { server, folder, socketFolder: socketFolderIn(folder), user };
 }

@@ -77,7 +77,7 @@ export const NODE_OPTIONS = {
     default: undefined,
     placeholder: 'USER',
     description:
-      'The user of the system that PostgreSQL runs as, which must not be root. Left out: the one that the node runs as, or `nobody` when that is root.',
+      'The user of the system that PostgreSQL runs as, which must not be root. Left out: the one that the node runs as. When that is root: `folkmoot-postgres`, or `nobody` where there is no such user or the data is still that of `nobody`.',
     commands: [...LOCAL, 'demo'],
     reloadable: false,
   },

@@ -1,6 +1,6 @@
 /** The user that PostgreSQL runs as: it refuses root. */
 import { execFile } from 'node:child_process';
-import { chown } from 'node:fs/promises';
+import { chown, stat } from 'node:fs/promises';
 import { FolkmootError } from '../../base/errors.ts';
 
 export interface SystemUser {
@@ -9,8 +9,20 @@ export interface SystemUser {
   readonly gid: number;
 }
 
+/** Taken where the system has it. Not `postgres`, who owns the data of other servers on the machine. */
+export const OWN_ACCOUNT = 'folkmoot-postgres';
+/** Other daemons run as it, too. */
+export const SHARED_ACCOUNT = 'nobody';
+
+/** For a node that is not told one. Data that the shared account has made stays with it until an operator hands it over. */
+export async function defaultAccount(serverData: string, own = OWN_ACCOUNT): Promise<string> {
+  const uid = await idOf('-u', own);
+  const data = await stat(serverData).catch(() => null);
+  return uid !== null && (data === null || data.uid === uid) ? own : SHARED_ACCOUNT;
+}
+
 /** Null when this process is not root: then PostgreSQL runs as its user. `name`: of an account of this system. */
-export async function findSystemUser(name = 'nobody'): Promise<SystemUser | null> {
+export async function findSystemUser(name = SHARED_ACCOUNT): Promise<SystemUser | null> {
   if (process.getuid?.() !== 0) return null;
   // Not /etc/passwd: accounts may come from elsewhere.
   const [uid, gid] = await Promise.all([idOf('-u', name), idOf('-g', name)]);
