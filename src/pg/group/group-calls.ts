@@ -22,6 +22,8 @@ export interface MemberReport {
   readonly held?: Held;
   /** Its disk has too little room (disk-guard.ts); left out by older software. */
   readonly isFull?: boolean;
+  /** Whether it may be taken into the group. Left out by older software, which knows no changes of members. */
+  readonly mayJoin?: boolean;
 }
 
 export type GroupCall =

@@ -12,10 +12,10 @@ import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { type LocalServer, LogMissing, NoRoom } from '../server/local-server.ts';
 import type { GroupAnswer, Held, MemberReport } from './group-calls.ts';
-import { type GroupRecord, lastRecordOf, learnerName, voterName } from './group-record.ts';
+import { afterChange, type GroupRecord, lastRecordOf, learnerName, recordForLease, voterName } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 import { whyNotReplaced } from './last-copy.ts';
-import { copied, mayAnswerEmpty, nextStep, ruleOf, type ServerView, type Step } from './member.ts';
+import { copied, mayAnswerEmpty, mayJoin, nextStep, ruleOf, type ServerView, type Step } from './member.ts';
 import { MemberStateFile } from './member-state-file.ts';
 import { upgradeDue } from './upgrade.ts';
 
@@ -36,9 +36,9 @@ export interface GroupMemberOptions {
   readonly holdsLease: (record: GroupRecord) => boolean;
   readonly tell: (request: GroupRequest) => void;
   readonly demand: (node: NodeId, epoch: number) => void;
-  /** Resolves when no client's transaction runs on the primary, or the patience for that is over. */
   /** Another server than the primary has all that this one has. */
   readonly isHeldElsewhere: (record: GroupRecord, held: Held) => boolean;
+  /** Resolves when no client's transaction runs on the primary, or the patience for that is over. */
   readonly quiesce: (record: GroupRecord) => Promise<void>;
   /** Its server has been told to follow the primary of this epoch. */
   readonly hasFollowed: () => void;
@@ -79,6 +79,8 @@ export class GroupMember {
   #ended: { readonly epoch: number; readonly lastRecord: bigint } | null = null;
   /** Where the reign's first record ends; null while it is not written. */
   #firstRecord: bigint | null = null;
+  /** The barrier that this primary wrote last for a change of voters, and where it ends. */
+  #barrier: { readonly revision: number; readonly lsn: bigint } | null = null;
   #failures = 0;
   #isPartial = false;
   #isRefused = false;
@@ -128,8 +130,14 @@ export class GroupMember {
     return this.#follows === voterName(this.#options.self(), epoch);
   }
 
+  /** Whether enough voters stand by this node as primary. */
+  holdsLease(record: GroupRecord): boolean {
+    return this.#options.holdsLease(recordForLease(record, this.#barrier));
+  }
+
   report(): MemberReport {
-    const { server } = this.#options;
+    const { server, self } = this.#options;
+    const record = this.#options.record();
     const role =
       server.state === 'primary'
         ? 'primary'
@@ -140,7 +148,12 @@ export class GroupMember {
           : 'down';
     const doing = this.#step.do === 'nothing' ? this.#step.why : nameOf(this.#step);
     const note = `${doing}${this.#problem}${server.failure === '' ? '' : `; ${server.failure}`}`;
-    const report: MemberReport = { role, replayed: String(this.#replayed), note };
+    const report: MemberReport = {
+      role,
+      replayed: String(this.#replayed),
+      note,
+      mayJoin: record !== null && mayJoin(record, self(), this.#file.state),
+    };
     return this.#held === null ? report : { ...report, held: this.#held };
   }
 
@@ -255,7 +268,8 @@ export class GroupMember {
       mayVote: mayVote(),
       phaseFor_ms: this.#phaseFor(record),
       othersSuffice: othersSuffice(record),
-      holdsLease: holdsLease(record),
+      holdsLease: this.holdsLease(record),
+      holdsNextLease: holdsLease(afterChange(record)),
       preparesFor: this.#preparesFor,
     });
     this.#note(step, record);
@@ -286,6 +300,7 @@ export class GroupMember {
     if (state !== 'primary') {
       this.#reigns = 0;
       this.#firstRecord = null;
+      this.#barrier = null;
     }
     let replayed = 0n;
     let is: ServerView['is'] = 'busy';
@@ -301,6 +316,7 @@ export class GroupMember {
       replayed = now ?? 0n;
     }
     if (is === 'standby' || is === 'primary') this.#ended = null;
+    const barrier = this.#barrier;
     return {
       is,
       follows: this.#follows,
@@ -311,7 +327,11 @@ export class GroupMember {
       fork: this.#fork,
       systemIdentifier: this.#systemIdentifier,
       rule: this.#rule,
-      flushedBy: is === 'primary' && record.phase !== 'serving' ? await this.#flushedBy(record) : -1,
+      flushedBy: is === 'primary' && record.phase !== 'serving' ? await this.#flushedBy(record, this.#firstRecord) : -1,
+      barrierFlushedBy:
+        barrier !== null && barrier.revision === record.revision
+          ? await this.#flushedBy(afterChange(record), barrier.lsn)
+          : -1,
       failures: this.#failures,
       isPartial: this.#isPartial,
       isRefused: this.#isRefused && this.#follows !== '',
@@ -332,12 +352,11 @@ export class GroupMember {
     }
   }
 
-  async #flushedBy(record: GroupRecord): Promise<number> {
-    const first = this.#firstRecord;
-    if (first === null) return -1;
+  async #flushedBy(record: GroupRecord, lsn: bigint | null): Promise<number> {
+    if (lsn === null) return -1;
     const names = new Set(record.voters.map(({ node }) => voterName(node, record.epoch)));
     const replicas = await this.#options.server.replication();
-    const have = replicas.filter(({ applicationName, flushed }) => names.has(applicationName) && flushed >= first);
+    const have = replicas.filter(({ applicationName, flushed }) => names.has(applicationName) && flushed >= lsn);
     return new Set(have.map(({ applicationName }) => applicationName)).size;
   }
 
@@ -381,8 +400,14 @@ export class GroupMember {
           this.#fork = await server.forkOf(this.#timeline);
         });
       case 'inaugurate':
-        return this.#inaugurate(record);
+        this.#firstRecord = await this.#writeMark(`epoch ${record.epoch}`);
+        return;
+      case 'barrier':
+        this.#barrier = { revision: step.revision, lsn: await this.#writeMark(`members ${step.revision}`) };
+        return;
       case 'synchronous':
+        // After a failure either rule may be in force.
+        this.#rule = '';
         await server.setSynchronous(step.names, step.k);
         this.#rule = ruleOf(step.names, step.k);
         return;
@@ -436,13 +461,13 @@ export class GroupMember {
 
   /**
    * Committed without waiting for standbys: the runner has to be free for other news while they catch up, and looks itself how many of them
-   * have it.
+   * have it. Resolves with where it ends in the log.
    */
-  async #inaugurate(record: GroupRecord): Promise<void> {
+  async #writeMark(text: string): Promise<bigint> {
     const { server } = this.#options;
-    const message = `SELECT pg_logical_emit_message(true, 'folkmoot', 'epoch ${record.epoch}')`;
+    const message = `SELECT pg_logical_emit_message(true, 'folkmoot', '${text}')`;
     await server.query(`BEGIN; SET LOCAL synchronous_commit = local; ${message}; COMMIT`);
-    this.#firstRecord = (await server.position()).received;
+    return (await server.position()).received;
   }
 
   async #handOver(epoch: number): Promise<void> {
@@ -538,14 +563,14 @@ export class GroupMember {
 
   /** While a step goes on: what must not wait for its end. */
   #fenceWhatIsWrong(): void {
-    const { server, self, holdsLease } = this.#options;
+    const { server, self } = this.#options;
     const record = this.#options.record();
     if (record === null || this.#isFencing || !this.#isRunning) return;
     const isMine = record.primary === self() && record.phase !== 'recruiting' && this.#reigns === record.epoch;
     const isOpen = record.phase === 'serving' || record.phase === 'switching';
     const isWrong =
       server.state === 'primary'
-        ? !isMine || (isOpen && !holdsLease(record))
+        ? !isMine || (isOpen && !this.holdsLease(record))
         : isOfPrimary(this.#step) && this.#stepEpoch !== record.epoch;
     if (!isWrong) return;
     this.#isFencing = true;

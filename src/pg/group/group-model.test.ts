@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { Sabotage } from './model/broken-rules.test-support.ts';
-import { GroupModel } from './model/group-model.test-support.ts';
+import { GroupModel, type ModelResult } from './model/group-model.test-support.ts';
 
 const FAULTS_MS = 20_000;
 
@@ -51,11 +51,7 @@ const BROKEN: readonly [readonly Sabotage[], number, RegExp][] = [
 const SEEDS_MAX = 300;
 
 test.each(BROKEN)('without the rule against %j something goes wrong, and is noticed', (sabotage, first, violation) => {
-  const isNoticed = (seed: number): boolean =>
-    violation.test(new GroupModel(seed, sabotage).run(FAULTS_MS).violations.join('\n'));
-  let seed = first;
-  while (seed < first + SEEDS_MAX && !isNoticed(seed)) seed++;
-  expect(seed).toBeLessThan(first + SEEDS_MAX);
+  expect(isNoticed(first, (seed) => new GroupModel(seed, sabotage).run(FAULTS_MS), violation)).toBe(true);
 });
 
 test('a server that connects before it is verified counts for nothing, by its name', () => {
@@ -64,3 +60,40 @@ test('a server that connects before it is verified counts for nothing, by its na
     expect(violations, `seed ${seed}`).toEqual([]);
   }
 });
+
+describe('with operators who add, remove and lose machines, load in bulk and restart', () => {
+  const run = (seed: number, sabotage: readonly Sabotage[] = []) =>
+    new GroupModel(seed, sabotage, 1 + (seed % 3)).run(FAULTS_MS, { hasOperators: true });
+
+  test('nothing is lost, and the group ends with the members that it should have', async ({ annotate }) => {
+    let revisions = 0;
+    let healing_ms = 0;
+    for (let seed = 1; seed <= Number(process.env['GROUP_MODEL_SEEDS'] ?? 30); seed++) {
+      const result = run(seed);
+      expect(result.violations, `seed ${seed}`).toEqual([]);
+      revisions += result.revisions;
+      healing_ms = Math.max(healing_ms, result.healing_ms);
+    }
+    expect(revisions).toBeGreaterThan(100);
+    await annotate(`${revisions} changes of members; whole again within ${healing_ms} simulated ms`);
+  });
+
+  test.each<[Sabotage, number, RegExp]>([
+    ['changes-voters-at-once', 1, /an election could miss/],
+    ['completes-without-the-barrier', 7, /an election could miss/],
+    ['completes-under-the-old-rule', 2, /an election could miss/],
+    ['keeps-the-lease-of-the-old-voters', 183, /serves without the support/],
+    ['takes-late-changes', 57, /an election could miss|does not serve/],
+    ['leaves-as-a-voter', 1, /does not serve/],
+    ['removes-any-node', 1, /does not serve/],
+  ])('the mistake %s is noticed', (sabotage, first, violation) => {
+    expect(isNoticed(first, (seed) => run(seed, [sabotage]), violation)).toBe(true);
+  });
+});
+
+function isNoticed(first: number, run: (seed: number) => ModelResult, violation: RegExp): boolean {
+  for (let seed = first; seed < first + SEEDS_MAX; seed++) {
+    if (violation.test(run(seed).violations.join('\n'))) return true;
+  }
+  return false;
+}

@@ -5,7 +5,7 @@
 import type { NodeId } from '../../cluster/view.ts';
 import { lacksRoom } from './disk-guard.ts';
 import type { MemberReport } from './group-calls.ts';
-import { type GroupRecord, pledgesNeeded } from './group-record.ts';
+import { type GroupRecord, hasNode, membersOf, pledgesNeeded } from './group-record.ts';
 import { upgradeDue } from './upgrade.ts';
 
 export interface ServerPicture {
@@ -45,7 +45,7 @@ export interface PictureInput {
 
 export function pictureOf(input: PictureInput): GroupPicture {
   const { record } = input;
-  const servers = record === null ? [] : record.voters.map(({ node }) => serverOf(input, record, node));
+  const servers = record === null ? [] : membersOf(record).map(({ node }) => serverOf(input, record, node));
   const { availability, reason } = stateOf(input);
   const isWritten = availability === 'serving' || availability === 'switching';
   const epoch = record?.epoch ?? 0;
@@ -89,7 +89,13 @@ function serverOf({ isAlive, nameOf, report }: PictureInput, record: GroupRecord
 }
 
 /** What the record knows is newer than what a server has said: that may be of a time before this node stood still. */
-function roleNow({ primary, phase }: GroupRecord, node: NodeId, said: MemberReport['role']): ServerPicture['role'] {
+function roleNow(
+  { primary, phase, voters, k }: GroupRecord,
+  node: NodeId,
+  said: MemberReport['role'],
+): ServerPicture['role'] {
+  // With k = 0 a second voter is still on its way in: it need not have what was acknowledged.
+  if (node !== primary && said === 'standby' && (k === 0 || !hasNode(voters, node))) return 'learner';
   if (node !== primary) return said === 'primary' ? 'down' : said;
   const hasOpened = phase === 'serving' || phase === 'switching';
   return hasOpened && said === 'standby' ? 'primary' : said;

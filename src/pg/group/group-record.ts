@@ -11,6 +11,8 @@
  *                +------ promoting <----------+     with a new epoch, as every recruiting
  *
  * Only `serving` (and `switching`, for what has begun) lets anybody write.
+ *
+ * Version log: 1, fixed voters. 2 adds `learners`, `change` and `revision`, all optional, so version 1 is read as it is.
  */
 import type { NodeId } from '../../cluster/view.ts';
 
@@ -50,6 +52,12 @@ export interface Override {
   readonly pledged: readonly NodeId[];
 }
 
+/** The voters that the group is on its way to (membership-rules.ts). It is void in any other epoch. */
+export interface VoterChange {
+  readonly epoch: number;
+  readonly voters: readonly NodeId[];
+}
+
 export interface GroupRecord {
   readonly epoch: number;
   readonly phase: Phase;
@@ -70,6 +78,11 @@ export interface GroupRecord {
   readonly voters: readonly Voter[];
   /** How many voters beside the primary have to have a transaction before it is acknowledged. */
   readonly k: number;
+  /** Servers that follow the primary to become voters. No commit, lease or election counts them. */
+  readonly learners?: readonly Voter[];
+  readonly change?: VoterChange | null;
+  /** Goes up with every request that changes the members. */
+  readonly revision?: number;
   /** The reigns that today's data comes from, oldest first. */
   readonly chain: readonly Reign[];
   /** Whether anybody could ever write: before that nothing can be lost. */
@@ -88,7 +101,7 @@ export interface GroupRecord {
   readonly dataIdentifier?: string;
 }
 
-/** The most voters that a group is formed with. */
+/** The most voters that a group has, except during a change. */
 export const VOTERS_MAX = 3;
 /** What is further back is no longer told apart: a server from then is cloned anew. */
 export const CHAIN_MAX = 64;
@@ -142,6 +155,39 @@ export function endOfReign(chain: readonly Reign[], epoch: number): bigint | nul
   return next === undefined ? null : BigInt(next.fork);
 }
 
-export function readGroup(records: ReadonlyMap<string, unknown>): GroupRecord | null {
+export function hasNode(members: readonly Voter[], node: NodeId): boolean {
+  return members.some((member) => member.node === node);
+}
+
+export function learnersOf(record: GroupRecord): readonly Voter[] {
+  return record.learners ?? [];
+}
+
+/** Voters and learners, in order of their ids. */
+export function membersOf(record: GroupRecord): Voter[] {
+  return [...record.voters, ...learnersOf(record)].sort((a, b) => a.node - b.node);
+}
+
+export function openChange({ change, epoch }: GroupRecord): VoterChange | null {
+  return change?.epoch === epoch ? change : null;
+}
+
+/** The record as it will be when the open change is complete; the record itself when none is open. */
+export function afterChange(record: GroupRecord): GroupRecord {
+  const change = openChange(record);
+  if (change === null) return record;
+  const voters = record.voters.filter(({ node }) => change.voters.includes(node));
+  return { ...record, voters, k: acknowledgersOf(voters.length), change: null };
+}
+
+/**
+ * The record whose voters the primary's lease has to rest on. Once the primary has written the barrier of a change, that
+ * change may be complete without the primary having heard of it.
+ */
+export function recordForLease(record: GroupRecord, barrier: { readonly revision: number } | null): GroupRecord {
+  return barrier !== null && barrier.revision === record.revision ? afterChange(record) : record;
+}
+
+export function readGroup(records: Pick<ReadonlyMap<string, unknown>, 'get'>): GroupRecord | null {
   return (records.get(GROUP_KEY) as GroupRecord | undefined) ?? null;
 }

@@ -8,21 +8,27 @@
  *     data, LSN) of them; unless the primary was shut down in order for a successor: then that one is, and says itself if it does not
  *     have all that the primary had.
  *  3. `serving` follows only when k voters have the new primary's first record of its reign, which it says itself.
- *  4. k and the voters are what every acknowledged transaction was acknowledged by, or something weaker.
+ *  4. k and the voters are what every acknowledged transaction was acknowledged by, or something weaker (membership-rules.ts).
  */
+import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import {
   acknowledgersOf,
   CHAIN_MAX,
   type GroupRecord,
+  hasNode,
+  membersOf,
+  openChange,
   type Pledge,
   pledgesNeeded,
   VOTERS_MAX,
   type Voter,
 } from './group-record.ts';
+import { changeMembers, type MembershipRequest } from './membership-rules.ts';
 import { beginUpgrade, type PromotedData, withData } from './upgrade.ts';
 
 export type GroupRequest =
+  | MembershipRequest
   /** From the metadata group's leader, when it is clear which nodes have PostgreSQL. */
   | { readonly type: 'form'; readonly voters: readonly Voter[] }
   /** The leader holds the primary (or the node that was to be it) for dead. `successor` founds the group if nobody has served yet. */
@@ -60,8 +66,37 @@ export function changeGroup(
 ): GroupRecord | string | null {
   if (request.type === 'form') return record ?? form(request.voters);
   if (record === null) return 'there is no group of PostgreSQL servers yet';
+  const after = applied(record, request, now_ms);
+  if (typeof after !== 'string' && after !== record) assertTransition(record, after);
+  return after;
+}
+
+/** A record that breaks these must not be stored: every node would act on it. */
+function assertTransition(before: GroupRecord, after: GroupRecord): void {
+  const { epoch, phase, primary, voters, k } = after;
+  assert(epoch === before.epoch || epoch === before.epoch + 1, 'epochs go up one at a time');
+  assert(epoch > before.epoch || before.primary === 0 || primary === before.primary, 'an epoch has one primary');
+  assert(phase === 'recruiting' ? primary === 0 : hasNode(voters, primary), 'the primary is an elected voter');
+  assert(after.hasServed || !before.hasServed, 'a group that has served never forgets it');
+  assert(phase !== 'forming' || !after.hasServed, 'a database that was written to is never made again');
+  assert(k >= 0 && k < voters.length, 'there are enough voters to acknowledge a commit');
+  const members = membersOf(after).map(({ node }) => node);
+  assert(new Set(members).size === members.length, 'a node is a member once');
+  const incoming = openChange(after)?.voters ?? [];
+  assert(
+    incoming.every((node) => hasNode(voters, node)),
+    'elections count the voters of an open change',
+  );
+}
+
+function applied(
+  record: GroupRecord,
+  request: Exclude<GroupRequest, { type: 'form' }>,
+  now_ms: number,
+): GroupRecord | string {
   if (request.type === 'set') return withSetting(record, request.name, request.value);
   if (request.type === 'upgrade') return beginUpgrade(record, request.epoch, request.version);
+  if ('seen' in request) return changeMembers(record, request);
   if (request.epoch !== record.epoch) return stale(record, request);
   switch (request.type) {
     case 'suspect':
@@ -82,6 +117,8 @@ export function changeGroup(
       return switchover(record, request.target);
     case 'override':
       return override(record, now_ms);
+    default:
+      return 'the metadata leader has older software and does not know this request';
   }
 }
 
@@ -121,7 +158,7 @@ function suspect(record: GroupRecord, node: NodeId, successor: NodeId): GroupRec
   }
   if (node !== record.primary) return record;
   if (!record.hasServed) {
-    if (!record.voters.some((voter) => voter.node === successor)) return record;
+    if (!hasNode(record.voters, successor)) return record;
     // Nobody could write yet: what the founder has made is given up with it.
     return {
       ...record,
@@ -160,7 +197,7 @@ function handedOver(record: GroupRecord, lastRecord: string): GroupRecord {
 }
 
 function pledge(record: GroupRecord, given: Pledge): GroupRecord {
-  if (record.phase !== 'recruiting' || !record.voters.some(({ node }) => node === given.node)) return record;
+  if (record.phase !== 'recruiting' || !hasNode(record.voters, given.node)) return record;
   const others = record.pledges.filter(({ node }) => node !== given.node);
   return chosen({ ...record, pledges: [...others, given] });
 }
@@ -206,7 +243,7 @@ function switchover(record: GroupRecord, target: NodeId): GroupRecord | string {
   if (record.phase !== 'serving') return `the group is ${record.phase}; try again when it serves`;
   if (target === record.primary) return `node ${target} is the primary already`;
   if (record.voters.length < 2) return 'the group has no other server';
-  if (target !== 0 && !record.voters.some(({ node }) => node === target)) {
+  if (target !== 0 && !hasNode(record.voters, target)) {
     return `node ${target} is no server of the group`;
   }
   return { ...record, phase: 'switching', target };
@@ -228,6 +265,7 @@ function override(record: GroupRecord, now_ms: number): GroupRecord | string {
   return {
     ...decided,
     voters,
+    learners: [],
     k: acknowledgersOf(voters.length),
     overrides: [...record.overrides, entry],
   };

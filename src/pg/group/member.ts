@@ -12,21 +12,28 @@
  *     nothing can be acknowledged any more that it does not have.
  *  6. Data is given up only for a copy of a primary that is served, and a server that has given up what it may have acknowledged
  *     answers no recruiting until it has the copy.
+ *  7. The primary completes a change of voters only when its commits and its lease depend on the new voters, and enough of them have a
+ *     barrier: a record written after the last commit under the old rule.
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import {
+  afterChange,
   currentReign,
   endOfReign,
   type GroupRecord,
+  hasNode,
   lastRecordOf,
   learnerName,
+  membersOf,
+  openChange,
   type Reign,
   synchronousNames,
   voterName,
 } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 import { dataEpoch, type MemberState } from './member-state.ts';
+import { seenOf } from './membership-rules.ts';
 
 export interface MemberView {
   readonly self: NodeId;
@@ -43,6 +50,8 @@ export interface MemberView {
   readonly othersSuffice: boolean;
   /** Enough voters stand by this node as primary. */
   readonly holdsLease: boolean;
+  /** The same among the voters that an open change leads to. */
+  readonly holdsNextLease: boolean;
   /** The epoch after which this node is to be primary, for all that its operator knows; 0 for none. */
   readonly preparesFor: number;
 }
@@ -65,6 +74,8 @@ export interface ServerView {
   readonly rule: string;
   /** Of the reign's first record: how many voters have it; -1 while it is not written. */
   readonly flushedBy: number;
+  /** How many of the new voters have the barrier of the record's revision; -1 while it is not written. */
+  readonly barrierFlushedBy: number;
   /** How often in a row a standby did not start, or a rewind failed. */
   readonly failures: number;
   /** What is there is a copy that is not consistent without log that it does not have. */
@@ -94,6 +105,8 @@ export type Step =
   | { readonly do: 'promote'; readonly epoch: number }
   /** Writes the reign's first record and makes the roles. */
   | { readonly do: 'inaugurate' }
+  /** Writes the barrier of the open change of voters. */
+  | { readonly do: 'barrier'; readonly revision: number }
   /** Replaces the data by a copy of the primary's: `rewind` when the histories have a common beginning. Then starts as learner. */
   | { readonly do: 'rebuild'; readonly by: 'rewind' | 'clone' }
   /** Asks the primary that was, whose lease rests on this node too, to end at once. */
@@ -115,7 +128,7 @@ export function nextStep(view: MemberView): Step {
   if (server.is === 'primary' && !(isMine && server.reigns === record.epoch)) {
     return { do: 'fence', why: `the group is in epoch ${record.epoch}, with another primary` };
   }
-  if (!record.voters.some(({ node }) => node === self)) {
+  if (!hasNode(membersOf(record), self)) {
     return server.is === 'standby' ? { do: 'fence', why: 'the node is no server of the group' } : nothing('no member');
   }
   if (server.is === 'busy' && server.lastRecord === null) return nothing('the server is starting or stopping');
@@ -178,7 +191,19 @@ function asPrimary(view: MemberView): Step {
   }
   if (!view.holdsLease) return { do: 'fence', why: 'too few nodes stand by this one as primary' };
   if (record.phase === 'switching') return { do: 'hand-over' };
+  if (openChange(record) !== null) return changeVoters(view);
   return isRuled ? nothing('serving') : synchronous;
+}
+
+function changeVoters({ record, server, holdsNextLease }: MemberView): Step {
+  const seen = seenOf(record);
+  const rule = ruleFor(afterChange(record));
+  assert(rule.k >= record.k, 'the rule of a change is at least as strict as elections assume');
+  if (!holdsNextLease) return nothing('serving; waiting for the support of the new voters');
+  if (!hasRule(server, rule)) return rule;
+  if (server.barrierFlushedBy < 0) return { do: 'barrier', revision: seen.revision };
+  if (server.barrierFlushedBy < rule.k) return nothing('serving; waiting for the new voters to catch up');
+  return { do: 'tell', request: { type: 'complete-change', seen } };
 }
 
 /**
@@ -299,6 +324,7 @@ function asRecruit(view: MemberView): Step {
   if (server.is === 'stopped' && !isEmpty) return { do: 'start', as: '' };
   if (server.follows !== '') return { do: 'cut' };
   if (record.phase === 'promoting') return nothing('another node is being promoted');
+  if (!hasNode(record.voters, self)) return nothing('the voters elect a primary');
   if (!record.released && (supportsDeposed || !mayVote)) return { do: 'demand', of: record.deposed };
   if (record.pledges.some(({ node }) => node === self)) return nothing('waiting for the answers of the others');
   const lsn = isEmpty ? 0n : server.replayed;
@@ -325,6 +351,15 @@ function hasNothing({ server, state }: MemberView): boolean {
 /** Nothing was acknowledged because of what it has, since that was given up. */
 export function mayAnswerEmpty(state: MemberState): boolean {
   return state.voted === 0 || state.emptied > state.voted;
+}
+
+/**
+ * Whether a server may be taken into the group, which replaces its data. That data may be another database, or the only
+ * trace of transactions that an override has given up: only an operator deletes those.
+ */
+export function mayJoin(record: GroupRecord, self: NodeId, { systemIdentifier, voted }: MemberState): boolean {
+  if (systemIdentifier !== '' && systemIdentifier !== record.systemIdentifier) return false;
+  return voted === 0 || !record.overrides.some(({ epoch, pledged }) => voted < epoch && !pledged.includes(self));
 }
 
 function asStandby(view: MemberView): Step {

@@ -1,6 +1,6 @@
 /**
  * The group of PostgreSQL servers as this node takes part in it: its own server, if it has one; what the gateway sees of all of them; and,
- * on the node that leads the metadata group, the forming of the group and the replacement of a primary that is dead.
+ * on the node that leads the metadata group, the forming of the group, changes of its members and the replacement of a primary that is dead.
  *
  * Life: the constructor registers what other nodes may ask; `start` when the node belongs to a cluster; `handOver` before a stop in order;
  * `stop`.
@@ -26,10 +26,13 @@ import { type GroupAnswer, type GroupCall, GroupCalls, type MemberReport } from 
 import { GroupMember } from './group-member.ts';
 import { awaitsStandby, type GroupPicture, pictureOf, type ServerPicture } from './group-picture.ts';
 import {
+  afterChange,
   GROUP_KEY,
   GROUP_SECTION,
   type GroupRecord,
+  hasNode,
   lastRecordOf,
+  membersOf,
   pledgesNeeded,
   readGroup,
   VOTERS_MAX,
@@ -37,6 +40,7 @@ import {
 import { changeGroup, type GroupRequest } from './group-rules.ts';
 import { isHeldElsewhere } from './last-copy.ts';
 import { LogRetention } from './log-retention.ts';
+import { planMembers } from './membership-plan.ts';
 import { PrimaryLease } from './primary-lease.ts';
 import { joinWhenPrimary, StandbySocket } from './standby-socket.ts';
 import { Suspicion } from './suspicion.ts';
@@ -90,6 +94,8 @@ const QUIESCE_MS = 5_000;
 const ASK_MS = 10_000;
 /** A setting may be tried on a server that is made for it. */
 const TRY_MS = 60_000;
+/** For the switchover from a primary whose node is being removed. */
+const RELIEVE_MS = 30_000;
 const TUNNEL = 'postgres';
 /** For standbys: leads on only to a server that is no standby itself. */
 const STANDBY_TUNNEL = 'postgres-standby';
@@ -113,6 +119,7 @@ export class PostgresGroup {
   #commitWatch: CommitWatch | null = null;
   #diskGuard: DiskGuard | null = null;
   #picture: GroupPicture | null = null;
+  #isRelieving = false;
   #unwatch: () => void = () => undefined;
 
   constructor(options: GroupOptions) {
@@ -126,7 +133,7 @@ export class PostgresGroup {
         this.#calls.ask(node, { type: 'stands', epoch }, (reply) => answer(reply?.yes === true)),
     });
     cluster.catalog.serve(GROUP_SECTION, (request, records) => {
-      const before = (records.get(GROUP_KEY) as GroupRecord | undefined) ?? null;
+      const before = readGroup(records);
       const after = changeGroup(before, request as GroupRequest, records.now_ms);
       if (typeof after === 'string') throw new CatalogRefusal(after);
       if (after !== before) records.put(GROUP_KEY, after);
@@ -268,7 +275,7 @@ export class PostgresGroup {
   /** Resolves when the node has begun to replace its data. */
   async reinit(node: NodeId): Promise<void> {
     const { record } = this;
-    if (record === null || !record.voters.some((voter) => voter.node === node)) {
+    if (record === null || !hasNode(membersOf(record), node)) {
       throw new FolkmootError('NOT_FOUND', `node ${node} is no server of the group`, 'See folkmoot pg status.');
     }
     const answer = await this.#ask(node, { type: 'reinit' });
@@ -357,13 +364,7 @@ export class PostgresGroup {
       holdsLease: (record) => this.#holdsLease(record),
       tell: (request) => this.#tell(request),
       demand: (node, epoch) => this.#demand(node, epoch),
-      isHeldElsewhere: (record, held) =>
-        isHeldElsewhere(
-          record,
-          this.#self,
-          held,
-          (node) => (this.#isAlive(node) ? this.#reports.get(node) : null) ?? null,
-        ),
+      isHeldElsewhere: (record, held) => isHeldElsewhere(record, this.#self, held, (node) => this.#reportOf(node)),
       quiesce: (record) => this.#quiesceAll(record),
       hasFollowed: () => {
         socket.dropWaiting();
@@ -500,6 +501,31 @@ export class PostgresGroup {
     const now_ms = this.#options.clock.monotonic_ms();
     const request = this.#suspicion.look(now_ms, record, (node) => this.#isAlive(node));
     if (request !== null) this.#tell(request);
+    else this.#directMembers(record);
+  }
+
+  #directMembers(record: GroupRecord): void {
+    const { nodes } = this.#options.cluster.view();
+    const staying = nodes.filter(({ leaving }) => !leaving).map(({ id, name }) => ({ node: id, name }));
+    const request = planMembers({ record, staying, report: (node) => this.#reportOf(node) });
+    if (request?.type === 'switchover') void this.#relievePrimary(request.target);
+    else if (request !== null) this.#tell(request);
+  }
+
+  async #relievePrimary(target: NodeId): Promise<void> {
+    if (this.#isRelieving) return;
+    this.#isRelieving = true;
+    await this.switchover(target, RELIEVE_MS).catch((error: unknown) =>
+      this.#log.debug({ error }, 'the PostgreSQL primary of a node that is being removed has not handed over yet'),
+    );
+    this.#isRelieving = false;
+  }
+
+  /** Null for a node that is dead or has no server. */
+  #reportOf(node: NodeId): MemberReport | null {
+    // A node that was started again without the door has left its last report behind.
+    const hasServer = this.#isAlive(node) && this.#gatewayNodes().includes(node);
+    return hasServer ? (this.#reports.get(node) ?? null) : null;
   }
 
   #form(): void {
@@ -542,14 +568,17 @@ export class PostgresGroup {
 
   #withStall(report: MemberReport): MemberReport {
     const now_ms = this.#options.clock.monotonic_ms();
-    const stall = this.#commitWatch?.look(now_ms, this.record, report.role === 'primary') ?? '';
+    const { record } = this;
+    const stall = this.#commitWatch?.look(now_ms, record && afterChange(record), report.role === 'primary') ?? '';
     return stall === '' ? report : { ...report, stall };
   }
 
   #keepLog(report: MemberReport): void {
     const { record } = this;
     if (record === null) return;
-    const others = this.#othersOf(record).map((node) => this.#reports.get(node) ?? null);
+    const others = membersOf(record)
+      .filter(({ node }) => node !== this.#self)
+      .map(({ node }) => this.#reports.get(node) ?? null);
     this.#retention?.look(this.#options.clock.monotonic_ms(), record.settings, report, others);
   }
 
@@ -585,7 +614,7 @@ export class PostgresGroup {
   #mayServe(): boolean {
     const record = this.record;
     if (record === null || record.primary !== this.#self) return true;
-    return this.#member?.reigns === record.epoch && this.#holdsLease(record);
+    return this.#member?.reigns === record.epoch && this.#member.holdsLease(record);
   }
 
   #paint(): GroupPicture {

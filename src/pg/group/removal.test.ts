@@ -8,19 +8,38 @@ function groupOf(...nodes: number[]): GroupRecord {
   return changeGroup(null, { type: 'form', voters }, 0) as GroupRecord;
 }
 
-function removal(record: GroupRecord | null, node: number, gone: readonly number[] = []): () => void {
-  return () => refuseRemoval(record, node, (other) => !gone.includes(other));
+function removal(record: GroupRecord | null, node: number, dead: number[] = [], leaving: number[] = []): () => void {
+  return () =>
+    refuseRemoval(record, node, {
+      stays: (other) => !leaving.includes(other),
+      isAlive: (other) => !dead.includes(other),
+    });
 }
 
-it('lets one of three go, and no second one', () => {
-  const group = groupOf(1, 2, 3);
-  expect(removal(group, 1)).not.toThrow();
-  expect(removal(group, 2, [1])).toThrow('without node 2 1 of 3 PostgreSQL servers would be left, and 2 have to be');
-  expect(removal(group, 4, [1, 2])).not.toThrow();
+it('lets a group shrink to one server, and keeps that one', () => {
+  expect(removal(groupOf(1, 2, 3), 1)).not.toThrow();
+  expect(removal(groupOf(1, 2, 3), 2, [], [1])).not.toThrow();
+  expect(removal(groupOf(1, 2, 3), 3, [], [1, 2])).toThrow('node 3 has the last server of the PostgreSQL group');
+  expect(removal(groupOf(1), 1)).toThrow('node 1 has the last server of the PostgreSQL group');
 });
 
-it('keeps both of two, and the last copy', () => {
-  expect(removal(groupOf(1, 2), 2)).toThrow(/1 of 2/);
-  expect(removal(groupOf(1), 1)).toThrow('node 1 has the last server of the PostgreSQL group');
+it('lets a dead server go, and no living one that the majority needs', () => {
+  const group = groupOf(1, 2, 3);
+  expect(removal(group, 1, [1])).not.toThrow();
+  expect(removal(group, 2, [1])).toThrow('without node 2 1 of 3 PostgreSQL servers would be left, and 2 have to be');
+  expect(removal(groupOf(1, 2), 2, [2])).not.toThrow();
+  expect(removal(groupOf(1, 2), 2, [1])).toThrow(/0 of 2/);
+});
+
+it('keeps a dead server that may have the only copy of a commit', () => {
+  expect(removal(groupOf(1, 2, 3), 2, [1, 2], [1])).toThrow(/1 of 3/);
+});
+
+it('does not count on a server that is still on its way in', () => {
+  expect(removal({ ...groupOf(1, 2), k: 0 }, 1)).toThrow('node 1 has the last server');
+});
+
+it('has no say about other nodes', () => {
+  expect(removal(groupOf(1, 2, 3), 4, [1, 2])).not.toThrow();
   expect(removal(null, 1)).not.toThrow();
 });

@@ -1,35 +1,41 @@
 /**
- * What the group of PostgreSQL servers says to the removal of a node from the cluster. Its members are fixed when it is formed: the place
- * of one that leaves stays empty, so too many of them must not go.
+ * What the group of PostgreSQL servers says to the removal of a node from the cluster. A removal begins only if the
+ * remaining voters can work on their own, and ends only when the node is no voter any more (membership-plan.ts).
  */
 import { FolkmootError } from '../../base/errors.ts';
-import type { RemovalGuard } from '../../cluster/membership/removal-guards.ts';
+import type { NodeStanding, RemovalGuard } from '../../cluster/membership/removal-guards.ts';
 import type { NodeId } from '../../cluster/view.ts';
-import { GROUP_KEY, type GroupRecord, pledgesNeeded } from './group-record.ts';
+import { acknowledgersOf, type GroupRecord, hasNode, pledgesNeeded, readGroup } from './group-record.ts';
+
+const GIVE_UP = 'To do without the SQL databases from now on, save them with pg_dump and use --give-up-postgres.';
 
 export const groupRemovalGuard: RemovalGuard = {
-  check: (records, node, { stays, isAlive }) =>
-    refuseRemoval(
-      (records.get(GROUP_KEY) as GroupRecord | undefined) ?? null,
-      node,
-      (other) => stays(other) && isAlive(other),
-    ),
-  needs: () => false,
+  check: (records, node, standing) => refuseRemoval(readGroup(records), node, standing),
+  needs: (records, node) => hasNode(readGroup(records)?.voters ?? [], node),
 };
 
-/** Throws when too few servers would be left without `node`. `stays`: whether a node is alive and not to be removed, too. */
-export function refuseRemoval(record: GroupRecord | null, node: NodeId, stays: (node: NodeId) => boolean): void {
-  if (record === null || !record.voters.some((voter) => voter.node === node)) return;
-  const left = record.voters.filter((voter) => voter.node !== node && stays(voter.node));
-  // To acknowledge a transaction, and to find it after the primary's end.
-  const needed = Math.max(record.k + 1, pledgesNeeded(record));
-  if (left.length >= needed) return;
-  const total = record.voters.length;
+/** Throws when the removal of `node` would cost the majority or the last copy. */
+export function refuseRemoval(record: GroupRecord | null, node: NodeId, { stays, isAlive }: NodeStanding): void {
+  if (record === null || !hasNode(record.voters, node)) return;
+  const voters = record.voters.map((voter) => voter.node);
+  // With k = 0 the other voters are on their way in, and only the primary is sure to have everything.
+  const holders = record.k === 0 ? voters.filter((voter) => voter === record.primary) : voters;
+  const remaining = holders.filter((voter) => voter !== node && stays(voter));
+  if (remaining.length === 0) {
+    throw new FolkmootError(
+      'CONFLICT',
+      `node ${node} has the last server of the PostgreSQL group, and with it all SQL data`,
+      `Let another node with PostgreSQL join, and wait until folkmoot pg status shows it as a standby. ${GIVE_UP}`,
+    );
+  }
+  const left = remaining.filter(isAlive).length;
+  // The change takes a primary, which today's voters have to be able to elect.
+  const canElect = voters.filter(isAlive).length >= pledgesNeeded(record);
+  const needed = canElect ? acknowledgersOf(remaining.length) + 1 : pledgesNeeded(record);
+  if (left >= needed) return;
   throw new FolkmootError(
     'CONFLICT',
-    left.length === 0
-      ? `node ${node} has the last server of the PostgreSQL group, and with it all SQL data`
-      : `without node ${node} ${left.length} of ${total} PostgreSQL servers would be left, and ${needed} have to be`,
-    'Start the nodes of the group that are down; removed ones are not replaced there. To do without the SQL databases from now on, save them with pg_dump and use --give-up-postgres.',
+    `without node ${node} ${left} of ${voters.length} PostgreSQL servers would be left, and ${needed} have to be`,
+    `Start the nodes of the group that are down, or remove those first. ${GIVE_UP}`,
   );
 }

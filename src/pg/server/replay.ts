@@ -114,7 +114,8 @@ export async function settingIsRead(
 /**
  * After a new `synchronous_standby_names` has been read: resolves when no commit can be acknowledged by the old one. It is the WAL
  * senders that acknowledge. In each round one reads the configuration if it was told to, takes what its standby has confirmed, and sends.
- * So one that has sent something younger than the signal has only rounds with the new configuration before it.
+ * So one that has sent something younger than the signal has only rounds with the new configuration before it. One without a priority,
+ * such as that of a copy or a subscriber, acknowledges nothing and is not waited for.
  */
 export async function oldRuleIsGone(sessions: Sessions, signal: AbortSignal): Promise<void> {
   // Only what is durable here is sent; and this commit must not wait for whom the new rule names.
@@ -126,7 +127,8 @@ export async function oldRuleIsGone(sessions: Sessions, signal: AbortSignal): Pr
     async () => {
       const [counted = []] = await sessions.look(
         `SELECT count(*) FROM pg_stat_replication
-          WHERE state IN ('catchup', 'streaming') AND (sent_lsn IS NULL OR sent_lsn < '${mark}'::pg_lsn)`,
+          WHERE state IN ('catchup', 'streaming') AND sync_priority > 0
+            AND (sent_lsn IS NULL OR sent_lsn < '${mark}'::pg_lsn)`,
       );
       return counted[0] === '0' ? true : null;
     },

@@ -1,11 +1,19 @@
 /** Rules that are broken on purpose, to see that the oracles notice. Without any, everything here is as it has to be. */
-import { currentReign, type GroupRecord, voterName } from '../group-record.ts';
+import { afterChange, currentReign, type GroupRecord, voterName } from '../group-record.ts';
 import { changeGroup, type GroupRequest } from '../group-rules.ts';
+import { seenOf } from '../membership-rules.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimNetwork } from './sim-network.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';
 
 export type Sabotage =
+  | 'changes-voters-at-once'
+  | 'completes-without-the-barrier'
+  | 'completes-under-the-old-rule'
+  | 'keeps-the-lease-of-the-old-voters'
+  | 'takes-late-changes'
+  | 'leaves-as-a-voter'
+  | 'removes-any-node'
   | 'too-few-pledges'
   | 'no-epoch-in-names'
   | 'no-wait-for-lease'
@@ -43,6 +51,12 @@ export class BrokenRules {
     const { now_ms } = this.#clock;
     if (this.has('takes-over-without-the-last-record') && request.type === 'down' && request.lastRecord !== '') {
       return changeGroup(before, { ...request, lastRecord: '0' }, now_ms) as GroupRecord | string;
+    }
+    if (this.has('changes-voters-at-once') && request.type === 'begin-change') {
+      return afterChange(changeGroup(before, request, now_ms) as GroupRecord);
+    }
+    if (this.has('takes-late-changes') && 'seen' in request) {
+      return changeGroup(before, { ...request, seen: seenOf(before) }, now_ms) as GroupRecord;
     }
     if (this.has('too-few-pledges') && before.voters.length - before.k > 1) {
       const after = changeGroup({ ...before, k: before.k + 1 }, request, now_ms) as GroupRecord | string;

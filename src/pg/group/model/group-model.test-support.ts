@@ -2,13 +2,15 @@
  * The decisions of a group (`nextStep`, `changeGroup`, `PrimaryLease`) with simulated servers, on a simulated clock: nodes are killed,
  * paused and cut off, servers are killed, everything takes time, and one seed makes one run.
  *
- *   ModelClock -> SimNetwork -> SimLiveness -> SimMetadata -> SimReplication -> SimMembers -> SimClients, Nemesis
+ *   ModelClock -> SimNetwork -> SimLiveness -> SimMetadata -> SimReplication -> SimMembers -> SimClients, Nemesis -> Operators
  *
  * What is known to be wrong is found by `Oracles`; and when the faults end, the group has to serve.
  */
+import { acknowledgersOf, hasNode, VOTERS_MAX } from '../group-record.ts';
 import { BrokenRules, type Sabotage } from './broken-rules.test-support.ts';
 import { ModelClock } from './model-clock.test-support.ts';
 import { Nemesis } from './nemesis.test-support.ts';
+import { Operators } from './operators.test-support.ts';
 import { Oracles } from './oracles.test-support.ts';
 import { SimClients } from './sim-clients.test-support.ts';
 import { SimLiveness } from './sim-liveness.test-support.ts';
@@ -20,6 +22,7 @@ import { SimReplication } from './sim-replication.test-support.ts';
 import { SimServer } from './sim-server.test-support.ts';
 
 const HEARTBEAT_MS = 100;
+const CHECK_MS = 5;
 /** Enough for a few failed attempts, clones and leases. */
 const HEALING_MS = 60_000;
 
@@ -27,6 +30,10 @@ export interface ModelResult {
   readonly violations: readonly string[];
   readonly acknowledged: number;
   readonly epochs: number;
+  /** How often the members changed. */
+  readonly revisions: number;
+  /** From the end of the faults until the group was whole. */
+  readonly healing_ms: number;
   readonly outcome: string;
 }
 
@@ -40,6 +47,7 @@ export class GroupModel {
   readonly #members: SimMembers;
   readonly #clients: SimClients;
   readonly #nemesis: Nemesis;
+  readonly #operators: Operators;
 
   constructor(seed: number, sabotage: readonly Sabotage[] = [], size = 3) {
     const oracles = this.#oracles;
@@ -52,8 +60,12 @@ export class GroupModel {
       named: (name: string) => rules.named(name),
       acknowledged: oracles.noteAcknowledged.bind(oracles),
     };
-    for (let id = 1; id <= size; id++)
-      nodes.push(new SimNode(id, new SimServer(server), (node) => liveness.newLease(node)));
+    const newNode = (): SimNode => {
+      const made = new SimNode(nodes.length + 1, new SimServer(server), (node) => liveness.newLease(node));
+      nodes.push(made);
+      return made;
+    };
+    while (nodes.length < size) newNode();
     const parts = { clock, network, liveness, rules, nodes, oracles };
     const metadata = new SimMetadata({
       ...parts,
@@ -68,29 +80,50 @@ export class GroupModel {
     this.#members = members;
     this.#clients = new SimClients({ ...parts, metadata, members });
     this.#nemesis = new Nemesis({ ...parts, metadata, replication, members });
+    this.#operators = new Operators({
+      ...parts,
+      metadata,
+      replication,
+      members,
+      nemesis: this.#nemesis,
+      clients: this.#clients,
+      addNode: () => this.#start(newNode()),
+    });
   }
 
-  run(duration_ms: number): ModelResult {
+  run(duration_ms: number, { hasOperators = false } = {}): ModelResult {
     const { violations } = this.#oracles;
     for (const node of this.#nodes) this.#start(node);
     this.#nemesis.begin();
+    if (hasOperators) {
+      this.#operators.begin();
+      this.#checkQuorums();
+    }
     this.#runUntil(duration_ms);
+    this.#operators.end();
     this.#nemesis.heal();
     const end_ms = duration_ms + HEALING_MS;
     while (this.#clock.now_ms < end_ms && violations.length === 0 && !this.#serves())
       this.#runUntil(this.#clock.now_ms + 500);
     if (violations.length === 0 && !this.#serves())
       violations.push(`healed, and it does not serve: ${this.#picture()}`);
-    const { epoch, phase, primary } = this.#metadata.record;
+    const { epoch, phase, primary, revision = 0 } = this.#metadata.record;
     const { acknowledged } = this.#oracles;
     const outcome = `${epoch} ${phase} ${primary} ${acknowledged} ${this.#clock.planned}`;
-    return { violations, acknowledged, epochs: epoch, outcome };
+    return {
+      violations,
+      acknowledged,
+      epochs: epoch,
+      revisions: revision,
+      healing_ms: this.#clock.now_ms - duration_ms,
+      outcome,
+    };
   }
 
   #start(node: SimNode): void {
     this.#repeat(node, 10, 30, () => this.#members.step(node));
     this.#repeat(node, HEARTBEAT_MS, HEARTBEAT_MS + 1, () => this.#liveness.heartbeat(node));
-    this.#repeat(node, 20, 30, () => this.#metadata.suspect(node));
+    this.#repeat(node, 20, 30, () => this.#metadata.direct(node));
     this.#repeat(node, 5, 40, () => this.#metadata.deliver(node));
     this.#repeat(node, 5, 25, () => this.#replication.replicate(node));
     this.#repeat(node, 10, 80, () => this.#clients.transact(node));
@@ -101,7 +134,7 @@ export class GroupModel {
     const clock = this.#clock;
     clock.after(clock.between(min_ms, max_ms), () => {
       if (node.isUp && !node.isPaused) run();
-      this.#repeat(node, min_ms, max_ms, run);
+      if (!node.isGone) this.#repeat(node, min_ms, max_ms, run);
     });
   }
 
@@ -113,22 +146,36 @@ export class GroupModel {
     }
   }
 
+  #checkQuorums(): void {
+    const { record } = this.#metadata;
+    const liveness = this.#liveness;
+    this.#oracles.checkCopies(record, this.#nodes);
+    for (const primary of this.#nodes.filter((node) => this.#members.isOpen(node))) {
+      this.#oracles.checkLease(record, primary, (id) => {
+        const voter = this.#nodes[id - 1] as SimNode;
+        return !voter.isUp || !liveness.mayVote(voter) || liveness.supports(voter, primary.id);
+      });
+    }
+    this.#clock.after(CHECK_MS, () => this.#checkQuorums());
+  }
+
+  /** With as many voters as there can be, all of which stay and follow. */
   #serves(): boolean {
-    const { phase, primary } = this.#metadata.record;
+    const { phase, primary, voters, k } = this.#metadata.record;
     const node = this.#nodes[primary - 1];
     if (phase !== 'serving' || node === undefined || !this.#members.isOpen(node)) return false;
     const { replicas, firstRecord } = node.server;
-    return (
-      replicas.size === this.#nodes.length - 1 && this.#nodes.every(({ server }) => server.log.length >= firstRecord)
-    );
+    const staying = this.#nodes.filter(({ isLeaving, isGone }) => !isLeaving && !isGone);
+    const size = Math.min(VOTERS_MAX, staying.length);
+    const whole = staying.filter(({ id, server }) => hasNode(voters, id) && server.log.length >= firstRecord);
+    return voters.length === size && whole.length === size && k === acknowledgersOf(size) && replicas.size === size - 1;
   }
 
   #picture(): string {
-    const { epoch, phase, primary } = this.#metadata.record;
     const nodes = this.#nodes.map(({ id, server, state, version }) => {
       const { is, follows, log } = server;
       return `n${id}: ${is} ${follows} ${log.length} ${JSON.stringify(state)} ${version}`;
     });
-    return [`${epoch} ${phase} ${primary} of ${this.#metadata.versions}`, ...nodes].join('\n');
+    return [`${this.#metadata.versions}: ${JSON.stringify(this.#metadata.record)}`, ...nodes].join('\n');
   }
 }

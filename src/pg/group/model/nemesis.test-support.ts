@@ -52,7 +52,7 @@ export class Nemesis {
     const node = nodes[clock.between(0, nodes.length - 1)] as SimNode;
     const other = nodes[clock.between(0, nodes.length - 1)] as SimNode;
     const kind = clock.between(0, 8);
-    if (kind === 0) this.#kill(node, clock.between(50, 4_000));
+    if (kind === 0) this.kill(node, clock.between(50, 4_000));
     else if (kind === 1) this.#killServer(node);
     else if (kind === 2) this.#pause(node, clock.between(50, 3_000));
     else if (kind === 3) network.cut(node, other, clock.between(50, 4_000));
@@ -62,10 +62,15 @@ export class Nemesis {
     else if (kind === 6) {
       const target = clock.chance(0.5) ? other.id : 0;
       metadata.tell(node, { type: 'switchover', epoch: metadata.record.epoch, target });
-    } else if (clock.chance(0.2)) for (const each of nodes) this.#kill(each, clock.between(50, 1_000));
+    } else if (clock.chance(0.2)) for (const each of nodes) this.kill(each, clock.between(50, 1_000));
   }
 
-  #kill(node: SimNode, for_ms: number): void {
+  destroy(node: SimNode): void {
+    node.isGone = true;
+    this.kill(node, 0);
+  }
+
+  kill(node: SimNode, for_ms: number): void {
     const { clock, members, replication, nodes } = this.#options;
     if (!node.isUp) return;
     members.stopServer(node);
@@ -80,7 +85,7 @@ export class Nemesis {
 
   #restart(node: SimNode): void {
     const { clock, liveness } = this.#options;
-    if (node.isUp) return;
+    if (node.isUp || node.isGone) return;
     node.isUp = true;
     liveness.restarted(node);
     if (clock.chance(0.3)) node.version = Math.max(0, node.version - clock.between(0, 3));
@@ -112,7 +117,7 @@ export class Nemesis {
     clock.after(clock.between(promise_ms - 300, promise_ms), () => {
       if (this.#isOver) return;
       this.#isolate(node, for_ms);
-      for (const other of nodes) if (other !== node && other !== first) this.#kill(other, clock.between(20, 100));
+      for (const other of nodes) if (other !== node && other !== first) this.kill(other, clock.between(20, 100));
     });
   }
 

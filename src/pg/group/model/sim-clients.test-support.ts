@@ -42,6 +42,15 @@ export class SimClients {
     });
   }
 
+  /** More than the primary keeps log for: a standby that is behind already has to be copied. */
+  loadInBulk(entries: number): void {
+    const { members, nodes } = this.#options;
+    const server = nodes.find((node) => members.isOpen(node))?.server;
+    if (server === undefined) return;
+    server.keptFrom = server.log.length;
+    for (let count = 0; count < entries; count++) server.commit(++this.#ids);
+  }
+
   /** A transaction through the node's gateway. */
   transact(node: SimNode): void {
     const { clock, network, metadata, members, oracles, nodes } = this.#options;

@@ -1,5 +1,14 @@
 /** What nodes do with their servers: the steps that `nextStep` decides, each of which takes its time, and fencing. */
-import { currentReign, type GroupRecord, pledgesNeeded, voterName } from '../group-record.ts';
+import {
+  afterChange,
+  currentReign,
+  type GroupRecord,
+  hasNode,
+  pledgesNeeded,
+  recordForLease,
+  synchronousNames,
+  voterName,
+} from '../group-record.ts';
 import { copied, nextStep, ruleOf, type ServerView, type Step } from '../member.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
@@ -37,7 +46,7 @@ export class SimMembers {
 
   /** Whether clients are served there at this moment. */
   isOpen(node: SimNode): boolean {
-    const { metadata, liveness } = this.#options;
+    const { metadata } = this.#options;
     const record = metadata.recordOf(node);
     const { server } = node;
     return (
@@ -47,8 +56,14 @@ export class SimMembers {
       record.primary === node.id &&
       server.reigns === record.epoch &&
       (record.phase === 'serving' || record.phase === 'switching') &&
-      liveness.holdsLease(node, record)
+      this.#holdsLease(node, record)
     );
+  }
+
+  #holdsLease(node: SimNode, record: GroupRecord): boolean {
+    const { liveness, rules } = this.#options;
+    const barrier = rules.has('keeps-the-lease-of-the-old-voters') ? null : node.server.barrier;
+    return liveness.holdsLease(node, recordForLease(record, barrier));
   }
 
   stopServer(node: SimNode): void {
@@ -76,19 +91,22 @@ export class SimMembers {
       supportsDeposed: !rules.has('no-wait-for-lease') && liveness.supports(node, record.deposed),
       mayVote: rules.has('pledges-after-a-restart') || liveness.mayVote(node),
       phaseFor_ms: clock.now_ms - node.stageSince_ms,
-      othersSuffice: nodes.filter((other) => other !== node && other.isUp).length >= pledgesNeeded(record),
-      holdsLease: liveness.holdsLease(node, record),
+      othersSuffice:
+        nodes.filter((other) => other !== node && other.isUp && hasNode(record.voters, other.id)).length >=
+        pledgesNeeded(record),
+      holdsLease: this.#holdsLease(node, record),
+      holdsNextLease: liveness.holdsLease(node, afterChange(record)),
       preparesFor: 0,
     });
     this.#carryOut(node, step, record);
   }
 
   #fenceWhatIsWrong(node: SimNode, record: GroupRecord): void {
-    const { clock, liveness } = this.#options;
+    const { clock } = this.#options;
     const { server } = node;
     const isMine = record.primary === node.id && record.phase !== 'recruiting' && server.reigns === record.epoch;
     const isOpen = record.phase === 'serving' || record.phase === 'switching';
-    if (server.is !== 'primary' || (isMine && (!isOpen || liveness.holdsLease(node, record)))) return;
+    if (server.is !== 'primary' || (isMine && (!isOpen || this.#holdsLease(node, record)))) return;
     this.stopServer(node);
     node.busyUntil_ms = clock.now_ms + 20;
   }
@@ -98,6 +116,8 @@ export class SimMembers {
     const first = server.firstRecord;
     const names = new Set(record.voters.map((voter) => rules.named(voterName(voter.node, record.epoch))));
     const flushedBy = rules.has('opens-alone') ? record.k : server.flushedBy(names, first);
+    const next = afterChange(record);
+    const skipsRule = rules.has('completes-under-the-old-rule') && next !== record && record.phase === 'serving';
     return {
       is: server.is,
       follows: server.follows,
@@ -107,12 +127,20 @@ export class SimMembers {
       timeline: server.timeline,
       fork: BigInt(server.fork),
       systemIdentifier: 'model',
-      rule: ruleOf(server.rule.names, server.rule.k),
+      rule: skipsRule ? ruleOf(synchronousNames(next), next.k) : ruleOf(server.rule.names, server.rule.k),
       flushedBy: first === -1 ? -1 : flushedBy,
+      barrierFlushedBy: this.#barrierFlushedBy(server, next),
       failures: 0,
       isPartial: isPartial && !rules.has('keeps-silent-without-the-rest-of-a-copy'),
       isRefused: isRefused && server.follows !== '' && !rules.has('waits-for-log-that-is-gone'),
     };
+  }
+
+  #barrierFlushedBy(server: SimNode['server'], next: GroupRecord): number {
+    const { barrier } = server;
+    if (barrier === null || barrier.revision !== next.revision) return -1;
+    if (this.#options.rules.has('completes-without-the-barrier')) return next.k;
+    return server.flushedBy(new Set(synchronousNames(next)), barrier.lsn);
   }
 
   #carryOut(node: SimNode, step: Step, record: GroupRecord): void {
@@ -193,6 +221,9 @@ export class SimMembers {
         return;
       case 'inaugurate':
         if (server.is === 'primary') server.inaugurate(record.epoch);
+        return;
+      case 'barrier':
+        if (server.is === 'primary') server.writeBarrier(step.revision);
         return;
       case 'rebuild':
         this.#copy(node, step.by, record);

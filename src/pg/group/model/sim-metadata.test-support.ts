@@ -1,6 +1,9 @@
 /** The metadata group: the group's record, which versions of it the nodes have applied, and who suspects whom. */
-import type { GroupRecord } from '../group-record.ts';
+import type { MemberReport } from '../group-calls.ts';
+import { type GroupRecord, learnerName } from '../group-record.ts';
 import { changeGroup, type GroupRequest } from '../group-rules.ts';
+import { mayJoin } from '../member.ts';
+import { planMembers } from '../membership-plan.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimLiveness } from './sim-liveness.test-support.ts';
@@ -48,7 +51,8 @@ export class SimMetadata {
   tell(node: SimNode, request: GroupRequest): void {
     const { clock, network, rules, opened } = this.#options;
     if (network.isOffline(node) || clock.chance(0.05)) return;
-    clock.after(clock.between(1, 30), () => {
+    const isLate = 'seen' in request && clock.chance(0.2);
+    clock.after(clock.between(1, isLate ? 4_000 : 30), () => {
       const before = this.record;
       const after = rules.changeGroup(before, request);
       if (typeof after === 'string' || after === before) return;
@@ -58,14 +62,31 @@ export class SimMetadata {
   }
 
   /** As the leader of the metadata group, which is the first node that can be it. */
-  suspect(node: SimNode): void {
+  direct(node: SimNode): void {
     const { nodes, network, liveness } = this.#options;
     const leader = nodes.find(
       (other) => other.isUp && !other.isPaused && !network.isOffline(other) && liveness.mayVote(other),
     );
     const { phase, primary, target, epoch } = this.record;
     const dead = phase === 'recruiting' ? target : primary;
-    if (leader !== node || dead === 0 || dead === node.id || liveness.supports(node, dead)) return;
-    this.tell(node, { type: 'suspect', epoch, node: dead, successor: node.id });
+    if (leader !== node) return;
+    const isSuspect = dead !== 0 && dead !== node.id && !liveness.supports(node, dead);
+    const request: GroupRequest | null = isSuspect
+      ? { type: 'suspect', epoch, node: dead, successor: node.id }
+      : planMembers({
+          record: this.record,
+          staying: nodes.filter(({ isLeaving }) => !isLeaving).map(({ id }) => ({ node: id, name: `node-${id}` })),
+          report: (id) => this.#reportOf(node, id),
+        });
+    if (request !== null) this.tell(node, request);
+  }
+
+  #reportOf(leader: SimNode, id: number): MemberReport | null {
+    const { nodes, liveness } = this.#options;
+    if (id !== leader.id && !liveness.supports(leader, id)) return null;
+    const { server, state } = nodes[id - 1] as SimNode;
+    const following = server.follows === learnerName(id) ? 'learner' : 'standby';
+    const role = server.is === 'primary' ? 'primary' : server.follows === '' ? 'down' : following;
+    return { role, replayed: String(server.replayed), note: '', mayJoin: mayJoin(this.record, id, state) };
   }
 }

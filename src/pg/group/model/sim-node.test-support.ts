@@ -8,6 +8,10 @@ export class SimNode {
   readonly server: SimServer;
   isUp = true;
   isPaused = false;
+  /** An operator has asked for its removal. */
+  isLeaving = false;
+  /** It never starts again. */
+  isGone = false;
   /** The version of the record that it has applied. */
   version = 0;
   state: MemberState = NEW_MEMBER;

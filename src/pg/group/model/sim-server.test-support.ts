@@ -43,6 +43,9 @@ export class SimServer {
   fork = 0;
   rule: { readonly names: readonly string[]; readonly k: number } = { names: [], k: 0 };
   firstRecord = -1;
+  barrier: { readonly revision: number; readonly lsn: number } | null = null;
+  /** The log before this is recycled: a standby that needs it is sent nothing. */
+  keptFrom = 0;
   /** The last record of a primary that was shut down cleanly; null for every other one. */
   lastRecord: { readonly epoch: number; readonly lsn: number } | null = null;
   readonly replicas = new Set<Replica>();
@@ -62,8 +65,8 @@ export class SimServer {
   }
 
   /** Whether a standby with these files is sent anything by this server. */
-  isFollowedBy({ timelines }: SimServer): boolean {
-    return timelines.every((timeline, index) => this.timelines[index] === timeline);
+  isFollowedBy({ timelines, log }: SimServer): boolean {
+    return log.length >= this.keptFrom && timelines.every((timeline, index) => this.timelines[index] === timeline);
   }
 
   /** An empty data folder, with or without the files of a new server. */
@@ -79,6 +82,7 @@ export class SimServer {
   copyFrom(source: SimServer, missing: number): void {
     this.log = source.log.slice(0, Math.max(0, source.log.length - missing));
     this.consistentAt = source.log.length;
+    this.keptFrom = source.keptFrom;
     this.timelines = source.timelines;
     this.replayed = this.log.length;
     this.is = 'stopped';
@@ -107,16 +111,21 @@ export class SimServer {
     this.fork = this.log.length;
     this.firstRecord = -1;
     this.visible = this.log.length;
-    this.#openReign(epoch);
+    this.#writeMark(epoch);
   }
 
   /** The record of a new reign; the server opens when enough have it. */
   inaugurate(epoch: number): void {
-    this.#openReign(epoch);
+    this.#writeMark(epoch);
     this.firstRecord = this.log.length;
   }
 
-  #openReign(epoch: number): void {
+  writeBarrier(revision: number): void {
+    this.#writeMark(this.reigns);
+    this.barrier = { revision, lsn: this.log.length };
+  }
+
+  #writeMark(epoch: number): void {
     this.log.push({ id: -epoch, epoch });
   }
 
@@ -141,6 +150,7 @@ export class SimServer {
     this.follows = '';
     this.reigns = 0;
     this.firstRecord = -1;
+    this.barrier = null;
     this.replicas.clear();
     this.#waiting.length = 0;
   }

@@ -1,0 +1,84 @@
+import { expect, test } from 'vitest';
+import type { MemberReport } from './group-calls.ts';
+import { type GroupRecord, openChange, pledgesNeeded } from './group-record.ts';
+import { changeGroup, type GroupRequest } from './group-rules.ts';
+import { mayJoin } from './member.ts';
+import { NEW_MEMBER } from './member-state.ts';
+import { planMembers } from './membership-plan.ts';
+import { seenOf } from './membership-rules.ts';
+
+/** A record of version 1, as the rules of the release with fixed members wrote it. */
+const THREE = JSON.parse(
+  '{"epoch":1,"phase":"serving","primary":1,"deposed":0,"released":true,"target":0,"lastRecord":"","voters":[{"node":1,"name":"node-1"},{"node":2,"name":"node-2"},{"node":3,"name":"node-3"}],"k":1,"chain":[{"epoch":1,"timeline":1,"fork":"0"}],"hasServed":true,"systemIdentifier":"42","pledges":[],"settings":{"work_mem":"8MB"},"overrides":[]}',
+) as GroupRecord;
+
+type Reports = Readonly<Record<number, Partial<MemberReport> | null>>;
+
+/** Every server follows and has caught up, unless `reports` says otherwise. */
+function plan(record: GroupRecord, staying: readonly number[], reports: Reports = {}): GroupRequest | null {
+  return planMembers({
+    record,
+    staying: staying.map((node) => ({ node, name: `node-${node}` })),
+    report: (node) => {
+      const role = node === record.primary ? 'primary' : 'standby';
+      return reports[node] === null ? null : { role, replayed: '900000000', note: '', mayJoin: true, ...reports[node] };
+    },
+  });
+}
+
+function apply(record: GroupRecord, request: GroupRequest): GroupRecord {
+  return changeGroup(record, request, 0) as GroupRecord;
+}
+
+/** The record when the metadata leader has nothing more to ask for. */
+function planned(record: GroupRecord, staying: readonly number[], reports: Reports = {}): GroupRecord {
+  const request = plan(record, staying, reports);
+  return request === null ? record : planned(apply(record, request), staying, reports);
+}
+
+const completed = (record: GroupRecord) => apply(record, { type: 'complete-change', seen: seenOf(record) });
+const votersOf = (record: GroupRecord) => record.voters.map(({ node }) => node);
+
+test('a record of version 1 is left alone while it is whole, and a place that it left empty is filled', () => {
+  expect(plan(THREE, [1, 2, 3, 4])).toBeNull();
+  const joint = planned(THREE, [1, 2, 4], { 3: null });
+  expect([votersOf(joint), pledgesNeeded(joint)]).toEqual([[1, 2, 3, 4], 3]);
+  expect(completed(joint)).toMatchObject({ ...THREE, voters: [{ node: 1 }, { node: 2 }, { node: 4 }] });
+});
+
+test('a voter that is being removed stays until its replacement has caught up, unless it is dead', () => {
+  const waiting = planned(THREE, [1, 2, 4], { 4: { replayed: '1' } });
+  expect([waiting.learners?.length, openChange(waiting)]).toEqual([1, null]);
+  expect(votersOf(completed(planned(waiting, [1, 2, 4], { 3: null, 4: { replayed: '1' } })))).toEqual([1, 2]);
+});
+
+test('a primary that is being removed hands over first', () => {
+  expect(plan(THREE, [2, 3], { 2: { role: 'down' } })).toMatchObject({ type: 'switchover', target: 3 });
+});
+
+test('a server that was alone goes on alone when the newcomer dies on its way in', () => {
+  const joint = planned(planned(THREE, [1]), [1, 4]);
+  expect([votersOf(joint), joint.k, completed(joint).k]).toEqual([[1, 4], 0, 1]);
+  expect(votersOf(planned(joint, [1, 4], { 4: null }))).toEqual([1]);
+});
+
+test('a completion that comes late completes no other change, and none in another epoch', () => {
+  const first = planned(THREE, [1, 2]);
+  const late: GroupRequest = { type: 'complete-change', seen: seenOf(first) };
+  const second = planned(first, [1, 2, 4]);
+  expect(apply(second, late)).toBe(second);
+  const election = apply(first, { type: 'suspect', epoch: first.epoch, node: 1, successor: 2 });
+  expect(openChange(election)).toBeNull();
+  expect(apply(election, late)).toBe(election);
+});
+
+test('nothing changes under a primary with older software', () => {
+  const report = (): MemberReport => ({ role: 'primary', replayed: '1', note: '' });
+  expect(planMembers({ record: THREE, staying: THREE.voters.slice(0, 1), report })).toBeNull();
+});
+
+test('a server that an override gave up keeps its data, and so does one with another database', () => {
+  const record = { ...THREE, overrides: [{ at_ms: 0, epoch: 5, node: 1, pledged: [1] }] };
+  expect([0, 4, 5].map((voted) => mayJoin(record, 2, { ...NEW_MEMBER, voted }))).toEqual([true, false, true]);
+  expect(mayJoin(THREE, 4, { ...NEW_MEMBER, systemIdentifier: '7' })).toBe(false);
+});
