@@ -145,6 +145,13 @@ export const FAULTS = {
     nodes_min: 1,
     isTimed: true,
   },
+  'sql-operator': {
+    what: 'work on the PostgreSQL group: a machine replaced, a bulk load, a new copy, settings, restarts in turn',
+    duration_ms: [0, 200],
+    concern: 'members',
+    nodes_min: 3,
+    isTimed: true,
+  },
 } as const satisfies Record<string, FaultSpec>;
 
 export type FaultKind = keyof typeof FAULTS;

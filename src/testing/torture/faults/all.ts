@@ -9,6 +9,7 @@ import { move, remove, transfer } from './members.ts';
 import { bridge, halves, isolate, oneWay, ring } from './network.ts';
 import { kill, killAll, killLeader, pause, pauseLeader, restart } from './processes.ts';
 import { schema } from './schema.ts';
+import { sqlOperator } from './sql-operator.ts';
 
 export const carryOut: Readonly<Record<FaultKind, Fault>> = {
   kill,
@@ -34,4 +35,5 @@ export const carryOut: Readonly<Record<FaultKind, Fault>> = {
   'address-all': addressAll,
   container,
   'signal-group': signalGroup,
+  'sql-operator': sqlOperator,
 };

@@ -1,13 +1,12 @@
 /** Orders of an operator: leadership handed over, a node added or removed, replicas moved. */
 import type { TabletStatus } from '../../../admin/cluster-status.ts';
-import type { Cluster } from '../../cluster.ts';
-import type { ClusterNode } from '../../cluster-node.ts';
 import type { Fault } from '../fault.ts';
 import { untilInPlace } from '../last-reads.ts';
+import { untilGroupIsWhole } from './sql-operator.ts';
 
 /** Nodes that a run adds at most. */
 const ADDED_MAX = 2;
-const REMOVAL_TIMEOUT_MS = 60_000;
+const REMOVAL_TIMEOUT_MS = 120_000;
 
 export const transfer: Fault = async ({ cluster, key, node, say }) => {
   const target = node(0);
@@ -45,20 +44,12 @@ export const move: Fault = async ({ cluster, disruption, added, say }) => {
 export const remove: Fault = async ({ cluster, added, node, say }) => {
   await untilInPlace(cluster);
   if (added === 0) say(`${(await cluster.addNode()).name} has joined`);
-  const victim = await removable(cluster, node(0));
-  if (victim === undefined) return async () => undefined;
+  const victim = node(0);
   say(`${victim.name} is removed`);
   await cluster.removeNode(victim, { timeout_ms: REMOVAL_TIMEOUT_MS });
   return async () => {
     await untilInPlace(cluster);
+    await untilGroupIsWhole(cluster);
     say(`${victim.name} is gone, and all replicas are in place`);
   };
 };
-
-/** The members of the PostgreSQL group are fixed (docs/LIMITS.md): it outlives the loss of one for ever, not that of another one. */
-async function removable(cluster: Cluster, wanted: ClusterNode): Promise<ClusterNode | undefined> {
-  const { postgres } = await cluster.status();
-  const members = postgres?.servers.map(({ node }) => node) ?? [];
-  const isShort = members.some((id) => !cluster.nodes.some((node) => node.id === id));
-  return [wanted, ...cluster.nodes].find(({ id }) => !isShort || !members.includes(id));
-}

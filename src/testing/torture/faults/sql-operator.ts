@@ -1,0 +1,168 @@
+/**
+ * Everyday work on the group of PostgreSQL servers, under load. After each job the group has to be whole again within a
+ * bound, and the time is told. That nothing acknowledged was lost is judged at the end of the run.
+ */
+import { AdminClient } from '../../../admin/admin-client.ts';
+import type { PostgresStatus } from '../../../admin/cluster-status.ts';
+import { FolkmootError } from '../../../base/errors.ts';
+import { LOCAL_SUPERUSERS } from '../../../cluster/access/first-users.ts';
+import { VOTERS_MAX } from '../../../pg/group/group-record.ts';
+import type { Cluster } from '../../cluster.ts';
+import type { ClusterNode } from '../../cluster-node.ts';
+import type { Fault, FaultContext } from '../fault.ts';
+import { untilInPlace } from '../last-reads.ts';
+import { NotDone, OutcomeOpen } from '../outcome.ts';
+import { PostgresSession } from '../postgres-session.ts';
+
+const BOUND_MS = 120_000;
+/** With these, a load of 40 MB outruns the log that is kept, as gigabytes do with the defaults. */
+const LITTLE_LOG = { wal_keep_size: '16MB', max_slot_wal_keep_size: '16MB', max_wal_size: '32MB' };
+const BULK_LOAD = [
+  'DROP TABLE IF EXISTS torture_bulk',
+  'CREATE TABLE torture_bulk AS SELECT g, repeat(md5(g::text), 32) FROM generate_series(1, 40000) g',
+  'DROP TABLE IF EXISTS torture_bulk',
+  'CHECKPOINT',
+];
+const BAD_SETTINGS = [
+  ['shared_preload_libraries', 'pg_stat_statement'],
+  ['max_connections', '2'],
+  ['work_mem', 'plenty'],
+] as const;
+
+interface JobContext extends FaultContext {
+  /** Any server of the group. */
+  readonly server: ClusterNode;
+  readonly standby: ClusterNode;
+}
+
+const JOBS = [replaceRunning, replaceDead, loadInBulk, loadWhileAway, copyAnew, changeSettings, restartInTurn];
+
+export const sqlOperator: Fault = async (context) => {
+  const { cluster, disruption, say } = context;
+  await untilInPlace(cluster);
+  const group = await untilGroupIsWhole(cluster);
+  const servers = disruption.order
+    .map((_, place) => context.node(place))
+    .filter(({ id }) => group?.servers.some(({ node }) => node === id));
+  const [server] = servers;
+  const standby = servers.find(({ id }) => id !== group?.primary);
+  if (server === undefined || standby === undefined) return async () => say('there is no PostgreSQL to operate');
+  await JOBS[disruption.draw % JOBS.length]?.({ ...context, server, standby });
+  const ended_ms = performance.now();
+  return async () => {
+    await untilGroupIsWhole(cluster);
+    say(`SQL serves with all its servers after ${Math.round(performance.now() - ended_ms)} ms (bound: ${BOUND_MS})`);
+  };
+};
+
+/** Resolves with the group when it serves and all its places are filled; with nothing in a cluster without PostgreSQL. */
+export async function untilGroupIsWhole(cluster: Cluster): Promise<PostgresStatus | undefined> {
+  const standbys = Math.min(VOTERS_MAX, cluster.nodes.length) - 1;
+  const isWhole = ({ availability, servers }: PostgresStatus): boolean =>
+    availability === 'serving' && servers.filter(({ role }) => role === 'standby').length === standbys;
+  const options = { timeout_ms: BOUND_MS, what: 'a whole group of PostgreSQL servers' };
+  return (await cluster.waitFor(({ postgres }) => postgres === undefined || isWhole(postgres), options)).postgres;
+}
+
+async function replaceRunning({ cluster, server, say }: JobContext): Promise<void> {
+  say(`${server.name} is removed`);
+  await cluster.removeNode(server, { timeout_ms: BOUND_MS });
+  say(`${(await cluster.addNode()).name} takes its place`);
+  await untilInPlace(cluster);
+}
+
+async function replaceDead(context: JobContext): Promise<void> {
+  const { cluster, server, reach, say } = context;
+  say(`the machine of ${server.name} is lost`);
+  reach.setUp([server], false);
+  await cluster.kill(server);
+  await cluster.waitFor(
+    ({ nodes, tablets }) =>
+      nodes.every(({ id, alive }) => alive === (id !== server.id)) &&
+      tablets.every(({ leader }) => leader !== 0 && leader !== server.id),
+    { timeout_ms: BOUND_MS, what: `a cluster that works without ${server.name}` },
+  );
+  await replaceRunning(context);
+}
+
+async function loadInBulk(context: JobContext): Promise<void> {
+  const { cluster, say } = context;
+  for (const [name, value] of Object.entries(LITTLE_LOG)) await order(context, 'set', { name, value });
+  const { host, ports } = runningNode(cluster);
+  const session = new PostgresSession({
+    endpoints: () => [{ host, port: ports.postgres }],
+    prng: { pick: (list) => list[0] as never },
+    timeout_ms: BOUND_MS,
+  });
+  say('a bulk load of more than the log that is kept');
+  try {
+    for (const statement of BULK_LOAD) await session.execute(statement);
+  } catch (error) {
+    if (!(error instanceof NotDone || error instanceof OutcomeOpen)) throw error;
+    say(`not known to be done: ${error.message}`);
+  } finally {
+    session.close();
+  }
+  for (const name of Object.keys(LITTLE_LOG)) await order(context, 'set', { name, value: null });
+}
+
+function loadWhileAway(context: JobContext): Promise<void> {
+  return whileStopped(context, context.standby, () => loadInBulk(context));
+}
+
+async function copyAnew(context: JobContext): Promise<void> {
+  await order(context, 'reinit', { node: context.standby.id });
+}
+
+/** Two switchovers, so that a server that has restarted with the setting becomes primary. */
+async function changeSettings(context: JobContext): Promise<void> {
+  const { draw } = context.disruption;
+  const [name, value] = BAD_SETTINGS[draw % BAD_SETTINGS.length] ?? BAD_SETTINGS[0];
+  if (await order(context, 'set', { name, value })) throw new Error(`the setting ${name} = ${value} was accepted`);
+  await order(context, 'set', { name: 'max_connections', value: String(100 + (draw % 50)) });
+  await order(context, 'switchover', {});
+  await untilGroupIsWhole(context.cluster);
+  await order(context, 'switchover', {});
+}
+
+/** The steps of an upgrade to another minor version; the programs stay the same. */
+async function restartInTurn(context: JobContext): Promise<void> {
+  for (const node of context.cluster.nodes) {
+    await untilGroupIsWhole(context.cluster);
+    await whileStopped(context, node, async () => undefined);
+  }
+}
+
+async function whileStopped(
+  { cluster, reach, say }: JobContext,
+  node: ClusterNode,
+  work: () => Promise<void>,
+): Promise<void> {
+  say(`SIGTERM ${node.name}`);
+  reach.setUp([node], false);
+  await cluster.stop(node);
+  await work();
+  await cluster.start(node, { ready: false });
+  reach.setUp([node], true);
+  await untilInPlace(cluster);
+}
+
+/** False when it was refused, which is no defect: a busy machine may cause a failover at any time. */
+async function order({ cluster, say }: JobContext, action: string, body: Record<string, unknown>): Promise<boolean> {
+  const { host, ports } = runningNode(cluster);
+  const [user] = LOCAL_SUPERUSERS;
+  const admin = new AdminClient({ host, port: ports.admin, login: () => ({ user, password: user }) }, BOUND_MS);
+  say(`pg ${action} ${JSON.stringify(body)}`);
+  try {
+    await admin.call('POST', `/api/postgres/${action}`, body);
+    return true;
+  } catch (error) {
+    if (!(error instanceof FolkmootError)) throw error;
+    say(`refused: ${error.message}`);
+    return false;
+  }
+}
+
+function runningNode(cluster: Cluster): ClusterNode {
+  return cluster.nodes.find(({ running }) => running) as ClusterNode;
+}
