@@ -54,6 +54,7 @@ test('a voter that is being removed stays until its replacement has caught up, u
 
 test('a primary that is being removed hands over first', () => {
   expect(plan(THREE, [2, 3], { 2: { role: 'down' } })).toMatchObject({ type: 'switchover', target: 3 });
+  expect(plan(THREE, [2, 3], { 2: { isFull: true } })).toMatchObject({ type: 'switchover', target: 3 });
 });
 
 test('a server that was alone goes on alone when the newcomer dies on its way in', () => {

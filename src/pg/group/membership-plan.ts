@@ -40,7 +40,7 @@ export function planMembers(input: PlanInput): GroupRequest | null {
   const seen = seenOf(record);
   const keeping = idsOf(record.voters).filter((node) => hasNode(staying, node));
   if (!keeping.includes(record.primary) && record.phase === 'serving') {
-    const target = keeping.find((node) => isCaughtUp(input, node));
+    const target = keeping.find((node) => isFit(input, node));
     if (target !== undefined) return { type: 'switchover', epoch: record.epoch, target };
   }
   const learners = wantedLearners(input, VOTERS_MAX - keeping.length);
@@ -63,7 +63,7 @@ function wantedLearners({ record, staying, report }: PlanInput, places: number):
 function wantedVoters(input: PlanInput, keeping: readonly NodeId[]): NodeId[] {
   const { record } = input;
   const learners = idsOf(learnersOf(record));
-  const ready = learners.filter((node) => isCaughtUp(input, node));
+  const ready = learners.filter((node) => isFit(input, node));
   // With k = 0 the other voters are newcomers. One that fails on its way in must not stop a server that worked alone.
   const mayGoOnAlone = record.k === 0 && keeping.includes(record.primary);
   const kept = keeping.filter((node) => !mayGoOnAlone || isWorking(input, node));
@@ -84,10 +84,11 @@ function isWorking({ record, report }: PlanInput, node: NodeId): boolean {
   return node === record.primary || report(node)?.role === 'standby';
 }
 
-function isCaughtUp({ record, report }: PlanInput, node: NodeId): boolean {
+/** It has caught up, and has room to go on. */
+function isFit({ record, report }: PlanInput, node: NodeId): boolean {
   const standby = report(node);
   const end = BigInt(report(record.primary)?.replayed ?? 0);
-  return standby?.role === 'standby' && end - BigInt(standby.replayed) <= LAG_BYTES_MAX;
+  return standby?.role === 'standby' && standby.isFull !== true && end - BigInt(standby.replayed) <= LAG_BYTES_MAX;
 }
 
 function idsOf(members: readonly Voter[]): NodeId[] {
