@@ -5,6 +5,7 @@ import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:
 import { dirname, isAbsolute, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
+import { parseAst } from 'rolldown/parseAst';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = join(root, 'dist');
@@ -30,13 +31,25 @@ async function bundle(input, folder, format, extension) {
     platform: 'node',
     external: (id) => !id.startsWith('.') && !isAbsolute(id),
   });
-  await built.write({
+  const { output } = await built.write({
     dir: join(dist, folder),
     format,
+    // The package carries the code twice and stays below 6 MB. Nodes run from the ESM copy, which keeps its lines for
+    // stack traces; the other copy keeps only its names.
+    comments: false,
+    ...(format === 'cjs' ? { minify: { compress: false, mangle: false, codegen: { removeWhitespace: true } } } : {}),
     entryFileNames: `[name].${extension}`,
     chunkFileNames: `part-[name].${extension}`,
   });
   await built.close();
+  if (format === 'cjs') for (const { fileName, code } of output) write(join(dist, folder, fileName), inLines(code));
+}
+
+/** One line for each declaration: Node.js prints the whole source line of an uncaught error. */
+function inLines(code) {
+  return parseAst(code)
+    .body.map(({ start, end }) => `${code.slice(start, end)}\n`)
+    .join('');
 }
 
 /** The declarations that `entries` lead to, once for each kind of module: TypeScript tells the kind by the name of the file. */

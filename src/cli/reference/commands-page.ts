@@ -19,7 +19,10 @@ export function commandsPage(): string {
       const flags = optionsOf(name)
         .filter(([, spec]) => spec.hidden !== true)
         .map(([option]) => code(`--${option}`));
-      return [`## ${name}`, fenced('text', `${usage}\n\n${details}`), paragraph(`Options: ${flags.join(', ')}.`)];
+      const blocks = details
+        .split('\n\n')
+        .map((block) => (block.includes('\n') || block.startsWith(' ') ? fenced('text', block) : paragraph(block)));
+      return [`## ${name}`, fenced('text', usage), ...blocks, paragraph(`Options: ${flags.join(', ')}.`)];
     }),
   );
 }
