@@ -6,6 +6,7 @@ import { slotOfKey } from '../rows/layout.ts';
 import { TestTable } from '../rows/rows.test-support.ts';
 import { Space, tabletHead } from '../rows/tablet-keys.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
+import { SchemaRegistry } from '../schema/schema-registry.ts';
 import { TestCluster } from './cluster.test-support.ts';
 import { Ending } from './row-context.ts';
 
@@ -184,4 +185,19 @@ it('a part that was held up, and left something newer as it is, makes the outcom
   cluster.setLeader(held, 3);
   expect((await waiting).ending).toBe(Ending.unknown);
   expect(rowsOf(k).select({ columns: ['v'] })).toEqual([[2]]);
+});
+
+it('a node that has started while a dropped table was swept asks for no schema that others cannot reach', async () => {
+  await rig.run('CREATE TABLE gone (k int PRIMARY KEY)');
+  const { space } = rig.table('gone');
+  await rig.run('DROP TABLE gone');
+  rig.registry.follow();
+  await rig.change({ type: 'swept', spaces: [space], slots: [[0, 0]] });
+  const restarted = new SchemaRegistry(rig.catalog, []);
+  cluster = new TestCluster(rig, 2, 1, (node) => (node === 1 ? restarted : rig.registry));
+  await cluster.settle(3);
+  cluster.setLeader(1, 2);
+  expect((await cluster.node(2).execute(write(mutation(1, { v: 1 })), slotOf(1))).error).toBeNull();
+  // Drivers wait for all nodes to show the same.
+  expect(restarted.schema.version).toBe(rig.schema.version);
 });

@@ -417,7 +417,7 @@ test('TRUNCATE gives a table and its indexes new spaces; the old ones are swept 
     ],
   });
   expect(rig.registry.sweeps).toEqual([]);
-  expect(rig.schema).toBe(schema);
+  expect(rig.schema.keyspaces).toBe(schema.keyspaces);
 });
 
 test('what is dropped is swept: tables with their indexes, indexes, and all of a keyspace', async () => {

@@ -47,7 +47,7 @@ export class SchemaRegistry {
     catalog.serve(CQL_SECTION, serveSchema);
   }
 
-  /** Another object after every change that statements can see. */
+  /** Another object after every change; `keyspaces` only after one that statements can see. */
   get schema(): Schema {
     this.#refresh();
     return this.#schema;
@@ -86,7 +86,11 @@ export class SchemaRegistry {
     }
     const isSame = held.size === before.size && [...held].every(([name, made]) => before.get(name) === made);
     this.#held = held;
-    if (isSame) return;
+    if (isSame) {
+      // A node that starts now has this version, and nodes compare theirs: it must not depend on which ones they have seen.
+      this.#schema = { version, keyspaces: this.#schema.keyspaces };
+      return;
+    }
     const keyspaces = new Map<string, Keyspace>(this.#system.map((keyspace) => [keyspace.name, keyspace]));
     for (const [name, { keyspace }] of held) keyspaces.set(name, keyspace);
     this.#schema = { version, keyspaces };
