@@ -117,6 +117,12 @@ export function rowKey(partition: ByteKey, clustering: ByteKey | null): ByteKey 
   return clustering === null ? partition + STATIC_AREA : partition + ROW_AREA + clustering;
 }
 
+/** The order of rows in the store. It is not that of their keys' beginnings where one has a field that ALTER TYPE added. */
+export function compareRows(a: ByteKey, b: ByteKey): -1 | 0 | 1 {
+  if (a === b) return 0;
+  return a + ROW_VALUE < b + ROW_VALUE ? -1 : 1;
+}
+
 export function elementPrefix(column: number): string {
   return ELEMENT + String.fromCharCode(column >> 8, column & 0xff);
 }

@@ -42,3 +42,18 @@ test.each([
   expect(found).toBe(1);
   expect(pieces).toBe(3);
 });
+
+test.each([false, true])('no row is passed over where a piece ends between slices, backwards: %s', async (reversed) => {
+  const rig = await SchemaRig.withKeyspace();
+  await rig.run(
+    'CREATE TABLE t (p int, a int, b int, c int, v int, PRIMARY KEY (p, a, b, c)) WITH CLUSTERING ORDER BY (a ASC, b ASC, c DESC)',
+  );
+  const rows = new TestTable(new TestTablet(), rig.table('t'));
+  const int = (value: number): Buffer => toWire(Native.int, value);
+  // `a IN (...) AND (b, c) < (1, 5)` is two slices for each a; the first piece ends between those of the middle one.
+  const upper = { values: [int(1), int(5)], isInclusive: false };
+  const slices = Array.from({ length: KEYS_MAX + 1 }, (_, a) => slicesWithin(rows.table, [int(a)], null, upper)).flat();
+  rows.insert(rows.clustering(KEYS_MAX / 2, reversed ? 0 : 1, 1), { v: 7 });
+  const first = rows.page({ slices, reversed });
+  expect(first.rowCount + rows.page({ slices, reversed, after: first.last }).rowCount).toBe(1);
+});

@@ -12,10 +12,13 @@ import type { IndexSource, PartitionSource, Position, RowPage, RowRead, Slice, T
 import { entriesHead, rowOfEntry } from './index-entries.ts';
 import { keyBound } from './key-bounds.ts';
 import {
+  compareRows,
   headOfToken,
   partitionEnd,
   ROW_AREA,
   ROW_END,
+  ROW_KEY_BYTES_MAX,
+  ROW_VALUE,
   rowKey,
   SPACE_BYTES,
   STATIC_AREA,
@@ -139,7 +142,8 @@ class RowReader {
     const { reversed } = this.#read;
     const slices = this.#read.slices ?? [WHOLE_PARTITION];
     for (let i = 0; i < slices.length; i += 1) {
-      this.#readSlice(slices[reversed ? slices.length - 1 - i : i] as Slice, afterKey);
+      const at = reversed ? slices.length - 1 - i : i;
+      this.#readSlice(slices[at] as Slice, slices[at + 1], afterKey);
       if (this.#more || this.#isFull) return;
     }
     this.#endPartition();
@@ -165,18 +169,19 @@ class RowReader {
     this.#isInStatics = false;
   }
 
-  #readSlice(slice: Slice, afterKey: ByteKey | null): void {
+  /** `above`: the next one in the order of keys. */
+  #readSlice(slice: Slice, above: Slice | undefined, afterKey: ByteKey | null): void {
     const { partition } = view;
     const { reversed } = this.#read;
     const start = partition + ROW_AREA;
     if (slice.isRow) {
       const key = start + slice.lo;
-      if (afterKey === null || (reversed ? key < afterKey : key > afterKey)) this.#readRow(key);
+      if (afterKey === null || compareRows(key, afterKey) === (reversed ? -1 : 1)) this.#readRow(key);
       return;
     }
     let lo = keyBound(start + slice.lo);
     let hi = slice.hi === null ? afterPrefix(start) : keyBound(start + slice.hi);
-    if (afterKey !== null && reversed && afterKey < hi) hi = afterKey;
+    if (afterKey !== null && reversed && afterKey + ROW_VALUE < hi) hi = afterKey + ROW_VALUE;
     if (afterKey !== null && !reversed && afterKey + ROW_END > lo) lo = afterKey + ROW_END;
     if (lo >= hi || this.#isTired()) return;
     const looked = this.#looked;
@@ -189,8 +194,9 @@ class RowReader {
       this.#transaction.scan(lo, hi, false, this.#onForward);
       this.#finishRow();
     }
-    // Many slices without rows are work, too.
-    if (this.#looked === looked + 1) this.#noteLast(start + slice.lo);
+    // Many slices without rows are work, too. A read goes on from the start of one as from a row, which must not reach into the next.
+    const isLikeRow = above === undefined || slice.lo + ROW_END <= above.lo;
+    if (this.#looked === looked + 1 && isLikeRow) this.#noteLast(start + slice.lo);
   }
 
   #readRow(key: ByteKey): void {
@@ -305,6 +311,7 @@ class RowReader {
   }
 
   #noteLast(key: ByteKey): void {
+    if (key.length > ROW_KEY_BYTES_MAX) return;
     this.#last = key;
     this.#lastPartitionRows = this.#hasRows ? this.#partitionRows : -1;
   }
@@ -314,8 +321,9 @@ class RowReader {
     const { source, slices } = this.#read;
     if (slices === null || source.kind === 'partition') return true;
     const clustering = view.key.slice(view.partition.length + 1);
+    const stored = clustering + ROW_VALUE;
     return slices.some(({ lo, hi, isRow }) =>
-      isRow ? clustering === lo : lo <= clustering && (hi === null || clustering < hi),
+      isRow ? clustering === lo : lo <= stored && (hi === null || stored < hi),
     );
   }
 
@@ -391,8 +399,9 @@ class RowReader {
   }
 
   #readSlices(afterKey: ByteKey | null): void {
-    for (const slice of this.#read.slices ?? [WHOLE_PARTITION]) {
-      this.#readSlice(slice, afterKey);
+    const slices = this.#read.slices ?? [WHOLE_PARTITION];
+    for (const [at, slice] of slices.entries()) {
+      this.#readSlice(slice, slices[at + 1], afterKey);
       if (this.#more || this.#isFull) return;
     }
     this.#endPartition();

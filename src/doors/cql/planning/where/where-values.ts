@@ -2,7 +2,7 @@
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import { invalidRequest } from '../../errors.ts';
 import type { Operator, Predicate, Slice } from '../../rows/commands.ts';
-import { clusteringPart } from '../../rows/layout.ts';
+import { clusteringPart, compareRows } from '../../rows/layout.ts';
 import { type Bound, boundsOf, slicesBehind, unionOfSlices } from '../../rows/slices.ts';
 import type { Column, Table } from '../../schema/model.ts';
 import { packFields, splitCollection, splitFields } from '../../types/composite.ts';
@@ -16,15 +16,18 @@ export interface TokenRange {
   readonly last: bigint;
 }
 
+const TOKEN_MIN = -(2n ** 63n);
+
 /** The tokens that lie within all bounds. */
 export function tokenRange(tokens: readonly Restriction[], at: Evaluation): TokenRange {
-  let first = -(2n ** 63n);
+  let first = TOKEN_MIN;
   let last = 2n ** 63n - 1n;
   for (const { comparison, values } of tokens) {
     const token = comparedValue('partition key token', values[0]?.[0] as Evaluable, at).readBigInt64BE(0);
     if (comparison === '=' || comparison === '>=') first = max(first, token);
     if (comparison === '>') first = max(first, token + 1n);
-    // A token that ends all of them stands for the end, as drivers that walk the ring have it.
+    // No key has the least token: as an upper bound it is the end of the ring, as programs that walk the ring have it.
+    if (token === TOKEN_MIN && comparison !== '=') continue;
     if (comparison === '=' || comparison === '<=') last = min(last, token);
     if (comparison === '<') last = min(last, token - 1n);
   }
@@ -67,7 +70,7 @@ export function namedRows(restrictions: readonly Restriction[], at: Evaluation):
   checkCombinations(lists, 'clustering key');
   const keys = lists.reduce((begun, parts) => begun.flatMap((key) => parts.map((part) => key + part)), ['']);
   // A user type's value may begin as another one that has an added field: sorted parts alone do not make sorted keys.
-  return keys.length < 2 ? keys : keys.sort();
+  return keys.length < 2 ? keys : keys.sort(compareRows);
 }
 
 function checkCombinations(lists: readonly (readonly unknown[])[], what: string): void {
