@@ -36,7 +36,8 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     prepared: () => door.prepared(),
     clients: () => door.clients(),
     roles: () => access.roles.values(),
-    settings: () => [],
+    viewBacklog: () => rows.views.backlog(),
+settings: () => [],
   });
   const engine = new Engine({ router, access, catalog, schema, rows, clock, logger, system });
   const background = new RowBackground(rows, catalog, logger);

@@ -180,7 +180,10 @@ export class WireClient {
 }
 
 function resultLines({ opcode, body, warnings }: Answer): Page {
-  const warned = warnings.map((text) => `warning ${text}`);
+  // Cassandra says this of every view of its own.
+  const warned = warnings
+    .filter((text) => !text.startsWith('Materialized views are experimental'))
+    .map((text) => `warning ${text}`);
   if (opcode === Opcode.error) {
     const code = body.int().toString(16).padStart(4, '0');
     return { lines: [...warned, `error ${code} ${body.string()}`], pagingState: null };

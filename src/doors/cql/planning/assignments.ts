@@ -3,11 +3,11 @@ import { invalidRequest } from '../errors.ts';
 import type { Assignment, Deletion, Term } from '../language/ast.ts';
 import { printTerm } from '../language/print-expression.ts';
 import type { CollectionChange } from '../rows/commands.ts';
+import { columnOf } from '../schema/column-of.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { type Cell, splitCollection, splitFields } from '../types/composite.ts';
 import { type DataType, isCollection, isCounter, isMultiCell, Native, setOf } from '../types/data-type.ts';
 import { type Evaluable, type Evaluation, UNSET } from '../types/value.ts';
-import { columnOf } from './column-of.ts';
 import type { PrepareContext } from './prepare-context.ts';
 
 /** The values of one row's change; simple columns are in the order of the operations of the plan. */

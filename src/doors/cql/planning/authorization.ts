@@ -76,7 +76,9 @@ function resourceOf(on: Scope, statement: Statement, keyspace: string | null, sc
       return `data/${('keyspace' in statement ? statement.keyspace : (nameIn(statement)?.keyspace ?? keyspace)) ?? ''}`;
     case 'the table': {
       const name = nameIn(statement);
-      return `data/${name?.keyspace ?? keyspace ?? ''}/${name?.name ?? ''}`;
+      const own = name?.keyspace ?? keyspace ?? '';
+const table = name?.name ?? '';
+return `data/${own}/${findTable(schema, own, table)?.view?.base ?? table}`;
     }
     case 'the table of the index': {
       const index = nameIn(statement);
@@ -88,7 +90,10 @@ function resourceOf(on: Scope, statement: Statement, keyspace: string | null, sc
 
 /** What it is about, within a keyspace. */
 function nameIn(statement: Statement): QualifiedName | undefined {
-  if ('table' in statement) return statement.table;
+  // The base of a view is in the view's keyspace, whichever is in use.
+if (statement.kind === 'createView') return { ...statement.view, name: statement.table.name };
+if ('view' in statement) return statement.view;
+if ('table' in statement) return statement.table;
   if (statement.kind === 'dropIndex') return statement.index;
   return 'type' in statement && typeof statement.type === 'object' ? statement.type : undefined;
 }

@@ -1,6 +1,6 @@
 /**
  * Statements on the schema. The leader of the metadata group carries them out; they are answered when every live node can use what they have
- * made. An index over rows that were there before is built in the background: that is waited for too, within reason.
+ * made. An index or a view over rows that were there before is built in the background: that is waited for too, within reason.
  */
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
@@ -27,7 +27,11 @@ export interface SchemaChangeOptions {
 }
 
 /** Drivers give up after ten seconds or twelve. */
-const INDEX_PATIENCE_MS = 5_000;
+const BUILD_PATIENCE_MS = 5_000;
+const STILL_BUILDING = {
+  createIndex: 'The index is still being built; statements use it from the moment on when it is ready',
+  createView: 'The view is still being built; system.view_builds_in_progress shows what is left',
+};
 /** Changes nothing, and like every change is answered when all live nodes have applied those before it. */
 const NOTHING: DdlRequest = { type: 'swept', spaces: [], slots: [] };
 
@@ -75,9 +79,9 @@ async function carryOut(
   );
   if (syntax.kind === 'createKeyspace' || syntax.kind === 'alterKeyspace')
     warnOfReplication(options, change.keyspace, sink);
-  if (syntax.kind === 'createIndex') {
-    if (await isIndexBuilt(options, change.keyspace, change.name)) await options.catalog.change(CQL_SECTION, NOTHING);
-    else sink.warn('The index is still being built; statements use it from the moment on when it is ready');
+  if (syntax.kind === 'createIndex' || syntax.kind === 'createView') {
+    if (await isBuiltInTime(options, change.keyspace, change.name)) await options.catalog.change(CQL_SECTION, NOTHING);
+    else sink.warn(STILL_BUILDING[syntax.kind]);
   }
   return change;
 }
@@ -91,13 +95,16 @@ function warnOfReplication({ router, schema }: SchemaChangeOptions, name: string
 }
 
 /** False when it takes longer than anybody would wait. */
-function isIndexBuilt(
+function isBuiltInTime(
   { catalog, schema, clock }: SchemaChangeOptions,
   keyspace: string,
   name: string,
 ): Promise<boolean> {
-  const isBuilt = (): boolean =>
-    findTable(schema.schema, keyspace, name)?.indexes.every(({ isReady }) => isReady) ?? true;
+  const isBuilt = (): boolean => {
+    const table = findTable(schema.schema, keyspace, name);
+    if (table === undefined) return true;
+    return table.view === null ? table.indexes.every(({ isReady }) => isReady) : table.view.unbuilt.length === 0;
+  };
   if (isBuilt()) return Promise.resolve(true);
   return new Promise((resolve) => {
     const finish = (built: boolean): void => {
@@ -108,7 +115,7 @@ function isIndexBuilt(
     const unwatch = catalog.watch(CQL_SECTION, () => {
       if (isBuilt()) finish(true);
     });
-    const timer = clock.after(INDEX_PATIENCE_MS, () => finish(false));
+    const timer = clock.after(BUILD_PATIENCE_MS, () => finish(false));
   });
 }
 

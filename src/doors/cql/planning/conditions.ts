@@ -2,15 +2,15 @@
 
 import { invalidRequest } from '../errors.ts';
 import type { Condition, Conditions } from '../language/ast.ts';
+import { OPERATORS } from '../language/relation-operators.ts';
 import type { Operator, Predicate } from '../rows/commands.ts';
+import { columnOf } from '../schema/column-of.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { type Cell, splitCollection } from '../types/composite.ts';
 import { type DataType, isCollection, isMultiCell, listOf, Native, typeText } from '../types/data-type.ts';
 import { type Evaluable, type Evaluation, UNSET } from '../types/value.ts';
 import { fieldKey, fieldPlace } from './assignments.ts';
-import { columnOf } from './column-of.ts';
 import type { PrepareContext } from './prepare-context.ts';
-import { OPERATORS } from './relation-operators.ts';
 
 interface ColumnCondition {
   readonly column: Column;

@@ -83,6 +83,8 @@ export class Engine implements StatementEngine {
 
   #prepare(text: string, keyspace: string | null): Planned {
     const { statement, markers } = parse(text);
+    if (statement.kind === 'createView' && markers.length > 0)
+      throw invalidRequest('Bind variables are not allowed in CREATE MATERIALIZED VIEW statements');
     const context = new PrepareContext(this.#options.schema.schema, keyspace, markers);
     const plan = planOf(statement, context);
     return {

@@ -4,6 +4,7 @@ import type { Delete, Insert, InsertJson, Modification, Update, Using } from '..
 import type { Conditions, RowChange, RowMutation, Slice, Upsert } from '../rows/commands.ts';
 import { clusteringKey, type PartitionPlace, partitionPlace } from '../rows/layout.ts';
 import { Projection } from '../rows/projection.ts';
+import { columnOf } from '../schema/column-of.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { Native } from '../types/data-type.ts';
 import type { Evaluable, Evaluation } from '../types/value.ts';
@@ -15,7 +16,6 @@ import {
   type RowValues,
   setOperation,
 } from './assignments.ts';
-import { columnOf } from './column-of.ts';
 import { keyValue, stampOf, ttlOf } from './column-values.ts';
 import { ConditionPlan } from './conditions.ts';
 import { insertJsonPlan } from './insert-json.ts';
@@ -89,6 +89,7 @@ function shownColumns(table: Table, { existence, columns }: ConditionPlan): read
 
 export function planModification(statement: Modification, context: PrepareContext): ModificationPlan {
   const table = context.table(statement.table);
+  if (table.view !== null) throw invalidRequest('Cannot directly modify a materialized view');
   switch (statement.kind) {
     case 'insert':
       return new InsertPlan(table, statement, context);

@@ -3,12 +3,12 @@ import { invalidRequest } from '../errors.ts';
 import type { Ordering, Select, Selector } from '../language/ast.ts';
 import type { RowRead } from '../rows/commands.ts';
 import { partitionPlace } from '../rows/layout.ts';
+import { columnOf } from '../schema/column-of.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { compareValues } from '../types/compare.ts';
 import { Native } from '../types/data-type.ts';
 import { tokenToBigInt } from '../types/token.ts';
 import type { Evaluable, Evaluation } from '../types/value.ts';
-import { columnOf } from './column-of.ts';
 import { limitOf } from './column-values.ts';
 import type { PrepareContext } from './prepare-context.ts';
 import { Selection } from './selection.ts';
@@ -66,6 +66,7 @@ export class SelectPlan {
 
   /** Clients are told of reads that grow with the table. */
   get warning(): string | undefined {
+    if ((this.table.view?.unbuilt.length ?? 0) > 0) return 'The view is still being built, and may lack rows';
     if (!this.isGathered) return undefined;
     if (!this.where.looksAtPartitionKey) return 'Aggregation query used without partition key';
     if (this.where.hasPartitionIn) return 'Aggregation query used on multiple partition keys (IN restriction)';

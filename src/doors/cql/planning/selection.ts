@@ -6,6 +6,7 @@ import { invalidRequest } from '../errors.ts';
 import type { Call, Selectable, Selector, Term } from '../language/ast.ts';
 import { printSelectable } from '../language/print-expression.ts';
 import { Projection, type Wanted } from '../rows/projection.ts';
+import { columnOf } from '../schema/column-of.ts';
 import type { Column, Table } from '../schema/model.ts';
 import type { ColumnSpec } from '../session/engine.ts';
 import { type Assignability, assignabilityOf } from '../types/assignment.ts';
@@ -18,7 +19,6 @@ import { makeExpression, type SelectableOnly } from '../types/expressions/make-e
 import { jsonName, jsonText } from '../types/text.ts';
 import { Evaluable, type Evaluation, type Receiver, UNSET } from '../types/value.ts';
 import { type Accumulator, type Aggregate, isAggregateName, makeAggregate } from './aggregates.ts';
-import { columnOf } from './column-of.ts';
 import type { PrepareContext } from './prepare-context.ts';
 
 /** One row of an execution: its cells, by their place in the projection. */

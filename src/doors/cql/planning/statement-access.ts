@@ -44,6 +44,7 @@ const WRITING: StatementAccess = {
   ],
 };
 const REFUSED: StatementAccess = { needs: [], isRefused: true };
+const OF_BASE = 'a view has the permissions of its base table';
 const SUPERUSERS = 'superusers are changed by superusers alone';
 
 export const STATEMENT_ACCESS: Readonly<Record<Statement['kind'], StatementAccess>> = {
@@ -69,6 +70,9 @@ export const STATEMENT_ACCESS: Readonly<Record<Statement['kind'], StatementAcces
   createIndex: needs('ALTER', 'the table'),
   dropIndex: needs('ALTER', 'the table of the index'),
 
+  createView: needs('ALTER', 'the table'),
+  alterView: needs('ALTER', 'the table', OF_BASE),
+  dropView: needs('ALTER', 'the table', OF_BASE),
   createRole: needs('CREATE', 'all roles', SUPERUSERS),
   alterRole: { ...needs('ALTER', 'the role', `every user changes its own password; ${SUPERUSERS}`), isOwnFree: true },
   dropRole: needs('DROP', 'the role', SUPERUSERS),
@@ -82,9 +86,7 @@ export const STATEMENT_ACCESS: Readonly<Record<Statement['kind'], StatementAcces
 
   addIdentity: REFUSED,
   dropIdentity: REFUSED,
-  createView: REFUSED,
-  alterView: REFUSED,
-  dropView: REFUSED,
+
   createFunction: REFUSED,
   dropFunction: REFUSED,
   createAggregate: REFUSED,

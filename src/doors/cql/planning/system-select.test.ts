@@ -35,6 +35,7 @@ function read(rig: SchemaRig, text: string, from: PagePosition | null = null, li
     prepared: () => [],
     clients: () => [],
     roles: () => [],
+    viewBacklog: () => [],
     settings: () => [['tablets', '12']],
   };
   const { error, pages, rowCount, next } = readSystem(plan.reads(at), from, limit, context);

@@ -1,5 +1,5 @@
 /**
- * What the Cassandra door does on the tablets that this node leads while no client asks for it: what has expired, dropped tables, indexes
+ * What the Cassandra door does on the tablets that this node leads while no client asks for it: what has expired, dropped tables, views and indexes
  * that are being built, older keys, batches that were left behind.
  */
 import type { Logger } from '../../../base/log.ts';
@@ -15,6 +15,7 @@ import { IndexSweep } from './index-sweep.ts';
 import { KeySweep } from './key-sweep.ts';
 import type { RowServices } from './row-services.ts';
 import { News } from './schema-news.ts';
+import { BuildSweep, QueueSweep, WithViews } from './views/sweeps.ts';
 
 const PIECES_MAX = 30;
 
@@ -35,6 +36,7 @@ export class RowBackground extends Background {
   override round(): void {
     this.#swept.tell();
     this.#built.tell();
+    this.#services.views.tick();
     // A cluster that nobody uses through this door pays nothing for it.
     if (this.#services.tables.hasRows) super.round();
   }
@@ -49,10 +51,12 @@ export class RowBackground extends Background {
     );
     return [
       new BatchSweep(services, tablet),
-      new ExpirySweep(tablet, services.tables),
+      new WithViews(services, tablet, new ExpirySweep(tablet, services.tables)),
       drops,
       indexes,
-      new KeySweep(services, tablet),
+      new WithViews(services, tablet, new KeySweep(services, tablet)),
+      new QueueSweep(services, tablet),
+      new BuildSweep(services, tablet, this.#built),
     ];
   }
 }

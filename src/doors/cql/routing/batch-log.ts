@@ -113,7 +113,8 @@ function batchKey(slotFirst: number, id: ByteKey): ByteKey {
   return tabletHead(Space.batchLog, slotFirst) + id;
 }
 
-function nextId({ term, sequence }: Transaction): ByteKey {
+/** Greater than those of all transactions of the tablet before. */
+export function nextId({ term, sequence }: Transaction): ByteKey {
   const bytes = Buffer.alloc(ID_BYTES);
   bytes.writeBigUInt64BE(BigInt(term), 0);
   bytes.writeBigUInt64BE(BigInt(sequence), 8);
@@ -146,6 +147,6 @@ export function decodeParts(value: Buffer): { parts: LoggedPart[]; logged_ms: nu
   return { parts, logged_ms: reader.at < value.length ? reader.u48() : undefined };
 }
 
-function u16(value: number): string {
+export function u16(value: number): string {
   return String.fromCharCode(value >>> 8, value & 0xff);
 }

@@ -2,7 +2,7 @@
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import { expireRow } from '../rows/expire-row.ts';
-import { SPACE_BYTES } from '../rows/layout.ts';
+import { spaceOfKey } from '../rows/layout.ts';
 import { expiryBound, momentOfExpiryKey, rowOfExpiryKey } from '../rows/tablet-keys.ts';
 import type { TablesBySpace } from './tables.ts';
 
@@ -35,7 +35,7 @@ export class ExpirySweep implements Sweep {
         return;
       }
       const row = rowOfExpiryKey(entry);
-      const table = this.#tables.tableOfSpace(Buffer.from(row.slice(0, SPACE_BYTES), 'latin1').readUInt32BE(0));
+      const table = this.#tables.tableOfSpace(spaceOfKey(row));
       // Of a table that was dropped the rows go too.
       if (table === undefined) transaction.delete(entry);
       else looked += expireRow(transaction, table, row, slotFirst, momentOfExpiryKey(entry));

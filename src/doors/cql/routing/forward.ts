@@ -97,6 +97,8 @@ function schemaVersionOf(command: RowCommand): number {
       return command.parts.reduce((version, { write }) => Math.max(version, versionOf(write)), 0);
     case 'part':
       return versionOf(command.write);
+    case 'views':
+      return command.version;
     default:
       return 0;
   }

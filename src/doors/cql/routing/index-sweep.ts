@@ -124,16 +124,12 @@ export class IndexSweep implements Sweep {
     return { kind, table, index, from };
   }
 
-  #build(transaction: Transaction, { table, from }: Work): void {
+  #build(transaction: Transaction, { table, index, from }: Work): void {
     const { slotFirst, slotLast } = this.#tablet;
     if (!this.#services.isSchemaCurrent(transaction, slotFirst)) return;
     this.#services.requireSchema(transaction, slotFirst);
     const { rows, next } = walkRows(transaction, from, afterPrefix(tabletHead(table.space, slotLast)));
-    for (const key of rows) {
-      const partition = key.slice(0, partitionEnd(table, key));
-      // Entries of the table's other indexes are there already.
-      this.#keeper.replace(transaction, { key, table, slotFirst }, partition, NO_ENTRIES);
-    }
+    for (const key of rows) this.#keeper.build(transaction, { key, table, slotFirst }, index.space);
     this.#endPiece(next);
   }
 
@@ -159,5 +155,3 @@ export class IndexSweep implements Sweep {
     this.#isEnded = next === undefined;
   }
 }
-
-const NO_ENTRIES: ReadonlyMap<ByteKey, Buffer> = new Map();

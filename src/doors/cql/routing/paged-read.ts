@@ -9,7 +9,7 @@ import type { CqlError } from '../errors.ts';
 import type { IndexSource, Position, RowPage, RowRead, TokenSource } from '../rows/commands.ts';
 import { slotOfKey } from '../rows/layout.ts';
 import { PAGE_BYTES_MAX } from '../rows/read.ts';
-import { slotOfToken, tokenFromBigInt } from '../types/token.ts';
+import { firstTokenOf, slotOfToken, tokenFromBigInt } from '../types/token.ts';
 import { RowOperation, type RowOwner } from './row-operation.ts';
 import type { RowServices } from './row-services.ts';
 
@@ -243,10 +243,6 @@ export class PagedRead {
     this.#isOver = true;
     this.#owner.pageDone(this);
   }
-}
-
-function firstTokenOf(slot: number): bigint {
-  return (BigInt(slot) << 50n) - 2n ** 63n;
 }
 
 function later(a: bigint, b: bigint): bigint {

@@ -6,6 +6,7 @@ import type { CqlError } from '../errors.ts';
 import type { BatchName, BatchPart, BatchWritePart, RowCommand, RowRead, RowWrite } from '../rows/commands.ts';
 import type { TablesBySpace } from './tables.ts';
 import type { TabletSlots } from './tablet-slots.ts';
+import type { Queued } from './views/queue.ts';
 
 /** Of all doors, and `refused`: the error is the command's own, wherever it is done. */
 export const Ending = { ...LeaderEnding, refused: 5 } as const;
@@ -29,10 +30,17 @@ export interface BatchDone {
   batchLate(): void;
 }
 
+export interface ViewWaiter {
+  /** What was put into one queue has arrived, or is waited for no longer. */
+  viewsCarried(): void;
+}
+
 export interface RowContext extends LeaderAccess {
   readonly slots: TabletSlots;
   readonly tables: TablesBySpace;
+  readonly views: { carry(queued: readonly Queued[], waiter: ViewWaiter): void };
   isSchemaCurrent(transaction: Transaction, slotFirst: number): boolean;
+  requireSchema(transaction: Transaction, slotFirst: number): void;
   /** The command with its tables as they are now. Throws when something that it names is gone. */
   renewed<Command extends RowRead | RowWrite>(command: Command): Command;
   /** The same for a part of a batch that has begun: what is gone is left out. */

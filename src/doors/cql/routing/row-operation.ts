@@ -12,7 +12,16 @@ import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
 import { writeRows } from '../rows/write.ts';
 import { beginBatch, doPart, endBatch } from './batch-log.ts';
-import { type BatchDone, Ending, type ForwardableOperation, type LoggedBatch, type RowContext } from './row-context.ts';
+import {
+  type BatchDone,
+  Ending,
+  type ForwardableOperation,
+  type LoggedBatch,
+  type RowContext,
+  type ViewWaiter,
+} from './row-context.ts';
+import { applyDelivery, type Queued } from './views/queue.ts';
+import { QueuingTransaction } from './views/queuing-transaction.ts';
 
 export interface RowOwner {
   /** `page`, `result` or `error` of the operation is set. Called once. */
@@ -23,9 +32,10 @@ const DISK_FULL =
   'The disk is full on the node that leads the partition or on a majority of its replicas, so nothing was done; ' +
   'reads go on, and writes again when some space has been freed';
 
+const NOTHING_QUEUED: readonly Queued[] = [];
 const APPLIED: WriteResult = { applied: true, current: null };
 
-export class RowOperation implements ForwardableOperation, BatchDone {
+export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter {
   readonly slot: number;
   readonly staleRead: boolean;
   readonly command: RowCommand;
@@ -42,6 +52,9 @@ export class RowOperation implements ForwardableOperation, BatchDone {
   #lags = false;
   /** As it was logged. */
   #batch: LoggedBatch | null = null;
+  /** What it has queued for views in other tablets, and how many of these queues are waited for. */
+  #queued: readonly Queued[] = NOTHING_QUEUED;
+  #awaited = 0;
   retryUntil_ms = 0;
 
   /** `slot`: any slot of the tablet that the command is about. */
@@ -61,10 +74,10 @@ export class RowOperation implements ForwardableOperation, BatchDone {
     this.isForwarded = isForwarded;
   }
 
-  /** A part of a batch has its effect once, and its end makes no difference. */
+  /** A part of a batch or a delivery has its effect once, and a batch's end makes no difference. */
   get isRepeatable(): boolean {
     const { kind } = this.command;
-    return kind === 'read' || kind === 'part' || kind === 'batchEnd';
+    return kind === 'read' || kind === 'views' || kind === 'part' || kind === 'batchEnd';
   }
 
   submit(): void {
@@ -75,11 +88,15 @@ export class RowOperation implements ForwardableOperation, BatchDone {
     const { command } = this;
     const slotFirst = this.#services.slots.firstSlot(this.slot);
     this.error = null;
+    this.#queued = NOTHING_QUEUED;
     this.#batch = null;
     this.#lags = !this.staleRead && !this.#services.isSchemaCurrent(transaction, slotFirst);
     if (this.#lags) return;
     try {
-      this.#evaluate(transaction, command, slotFirst);
+      const mayChangeViews = command.kind !== 'read' && this.#services.tables.hasViews;
+      const queuing = mayChangeViews ? new QueuingTransaction(transaction, this.#services, slotFirst) : null;
+      this.#evaluate(queuing ?? transaction, command, slotFirst);
+      if (queuing !== null) this.#queued = queuing.finish();
     } catch (error) {
       if (error instanceof DamagedError) throw error;
       if (!(error instanceof CqlError)) this.#takeBack(error);
@@ -114,6 +131,10 @@ export class RowOperation implements ForwardableOperation, BatchDone {
       case 'part':
         this.result = doPart(transaction, this.#services.surviving(command), slotFirst);
         return;
+      case 'views':
+        applyDelivery(transaction, command, slotFirst, this.#services.tables);
+        this.result = APPLIED;
+        return;
       default:
         endBatch(transaction, command.batch);
         this.result = APPLIED;
@@ -128,6 +149,7 @@ export class RowOperation implements ForwardableOperation, BatchDone {
   }
 
   complete(outcome: Outcome): void {
+    if (outcome !== Outcome.done) this.#queued = NOTHING_QUEUED;
     if (outcome === Outcome.done) this.#done();
     else if (outcome === Outcome.refused) this.finish(Ending.refused);
     else if (outcome === Outcome.full) this.#endFull();
@@ -184,7 +206,14 @@ export class RowOperation implements ForwardableOperation, BatchDone {
 
   finish(ending: Ending): void {
     this.ending = ending;
-    this.#owner.rowsDone(this);
+    this.#awaited = this.#queued.length;
+    if (this.#awaited === 0) this.#owner.rowsDone(this);
+    else this.#services.views.carry(this.#queued, this);
+  }
+
+  viewsCarried(): void {
+    this.#awaited -= 1;
+    if (this.#awaited === 0) this.#owner.rowsDone(this);
   }
 }
 

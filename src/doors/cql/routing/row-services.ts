@@ -15,6 +15,7 @@ import { Forwarder } from './forward.ts';
 import type { BatchDone, ForwardableOperation, LoggedBatch, RowContext } from './row-context.ts';
 import { type SchemaSource, TablesBySpace } from './tables.ts';
 import { TabletSlots } from './tablet-slots.ts';
+import { ViewCourier } from './views/courier.ts';
 
 export interface RowServicesOptions {
   readonly router: Router;
@@ -38,6 +39,7 @@ export class RowServices implements RowContext {
   readonly slots: TabletSlots;
   readonly tables: TablesBySpace;
   readonly batches: BatchDriver;
+  readonly views: ViewCourier;
   readonly #forwarder: Forwarder;
   readonly #logger: Logger;
   readonly #required = new Map<number, Required>();
@@ -49,6 +51,7 @@ export class RowServices implements RowContext {
     this.slots = new TabletSlots(router);
     this.tables = new TablesBySpace(schema);
     this.batches = new BatchDriver(this);
+    this.views = new ViewCourier(this);
     this.#forwarder = new Forwarder(this);
     this.#logger = logger;
   }

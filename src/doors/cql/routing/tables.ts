@@ -1,7 +1,7 @@
 /** The tables of the schema by the space of their rows, as this node has applied it. */
 
 import type { TableSource } from '../rows/command-codec.ts';
-import type { Index, Schema, Table } from '../schema/model.ts';
+import type { Index, Schema, Table, View } from '../schema/model.ts';
 import type { SweepRecord } from '../schema/records.ts';
 
 /** What `SchemaRegistry` is to the rows. */
@@ -16,6 +16,11 @@ export interface TableIndex {
   readonly index: Index;
 }
 
+export interface TableView {
+  readonly table: Table;
+  readonly view: View;
+}
+
 export class TablesBySpace implements TableSource {
   readonly #source: SchemaSource;
   #schema: Schema | undefined;
@@ -23,6 +28,8 @@ export class TablesBySpace implements TableSource {
   readonly #indexes = new Map<number, TableIndex>();
   #unbuilt: TableIndex[] = [];
   #olderKeys: Table[] = [];
+  #unbuiltViews: TableView[] = [];
+  #hasViews = false;
 
   constructor(source: SchemaSource) {
     this.#source = source;
@@ -54,6 +61,16 @@ export class TablesBySpace implements TableSource {
     return this.#olderKeys;
   }
 
+  get hasViews(): boolean {
+    this.#refresh();
+    return this.#hasViews;
+  }
+
+  get unbuiltViews(): readonly TableView[] {
+    this.#refresh();
+    return this.#unbuiltViews;
+  }
+
   indexOfSpace(space: number): TableIndex | undefined {
     this.#refresh();
     return this.#indexes.get(space);
@@ -72,6 +89,8 @@ export class TablesBySpace implements TableSource {
     this.#indexes.clear();
     this.#unbuilt = [];
     this.#olderKeys = [];
+    this.#unbuiltViews = [];
+    this.#hasViews = false;
     for (const keyspace of schema.keyspaces.values()) {
       if (keyspace.kind !== 'user') continue;
       for (const table of keyspace.tables.values()) this.#add(table);
@@ -80,6 +99,11 @@ export class TablesBySpace implements TableSource {
 
   #add(table: Table): void {
     this.#tables.set(table.space, table);
+    if (table.view !== null) {
+      this.#hasViews = true;
+      return;
+    }
+    for (const view of table.views) if (view.view.unbuilt.length > 0) this.#unbuiltViews.push({ table, view });
     if (table.hasOlderKeys || mayLackEntries(table)) this.#olderKeys.push(table);
     for (const index of table.indexes) {
       this.#indexes.set(index.space, { table, index });

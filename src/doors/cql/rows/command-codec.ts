@@ -3,7 +3,7 @@
  * a column its number, so a command means the same whatever became of names; its reader has applied the schema version that it was
  * planned with, or a later one.
  *
- *   version u8 | kind u8 (read, write, batch, part, batchEnd, latePart) | the rest as the functions here have it
+ *   version u8 | kind u8 (read, write, batch, part, batchEnd, latePart, views) | the rest as the functions here have it
  *
  * A part whose batch was logged a while ago has a kind of its own: earlier versions refuse it, and get it once more without its age.
  *
@@ -18,6 +18,7 @@ import type {
   Conditions,
   IndexSource,
   Operator,
+  Parcel,
   PartitionSource,
   Position,
   Predicate,
@@ -42,7 +43,7 @@ export interface TableSource {
 }
 
 const VERSION = 1;
-const KINDS = ['read', 'write', 'batch', 'part', 'batchEnd', 'latePart'] as const;
+const KINDS = ['read', 'write', 'batch', 'part', 'batchEnd', 'latePart', 'views'] as const;
 const PARTITION_KEY = 0xfe00;
 const CLUSTERING = 0xff00;
 const LIMIT_MAX = 0xffffffff;
@@ -89,6 +90,11 @@ export function encodeCommand(command: RowCommand): Buffer {
       if (age_ms > 0) writer.u32(age_ms);
       putWrite(command.write);
       break;
+    case 'views':
+      writer.u16(command.source);
+      writer.u48(command.version);
+      putAll(command.parcels, putParcel);
+      break;
     default:
       putBatchName(command.batch);
   }
@@ -119,9 +125,20 @@ function takeCommand(reader: CommandReader, kind: (typeof KINDS)[number], tables
       const age_ms = kind === 'part' ? 0 : reader.u32();
       return { kind: 'part', batch, index, age_ms, write: takeWrite(reader, tables) };
     }
+    case 'views':
+      return { kind, source: reader.u16(), version: reader.u48(), parcels: takeAll(reader, takeParcel) };
     default:
       return { kind, batch: takeBatchName(reader) };
   }
+}
+
+function putParcel({ id, bytes }: Parcel): void {
+  writer.key(id);
+  writer.cell(bytes);
+}
+
+function takeParcel(reader: CommandReader): Parcel {
+  return { id: reader.key(), bytes: reader.buffer() };
 }
 
 function putBatchPart({ slot, write }: BatchWritePart): void {

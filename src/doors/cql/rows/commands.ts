@@ -15,7 +15,7 @@ export type Stamp = number | bigint;
 
 // Reads
 
-export type RowCommand = RowRead | RowWrite | BatchWrite | BatchPart | BatchEnd;
+export type RowCommand = RowRead | RowWrite | BatchWrite | BatchPart | BatchEnd | ViewDelivery;
 
 /** Rows of one partition, of a range of tokens, or with an entry in an index; always of one tablet. */
 export interface RowRead {
@@ -271,4 +271,19 @@ export interface BatchName {
 export interface BatchEnd {
   readonly kind: 'batchEnd';
   readonly batch: BatchName;
+}
+
+/** The oldest changes of materialized views that one tablet has queued for another one (routing/views/queue.ts). */
+export interface ViewDelivery {
+  readonly kind: 'views';
+  /** First slot of the tablet that has the queue. */
+  readonly source: number;
+  /** Of a schema that knows all views that the changes are of, or that they are gone. */
+  readonly version: number;
+  readonly parcels: readonly Parcel[];
+}
+
+export interface Parcel {
+  readonly id: ByteKey;
+  readonly bytes: Buffer;
 }

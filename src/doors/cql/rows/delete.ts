@@ -8,7 +8,7 @@ import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { Slice, Stamp } from './commands.ts';
 import { moveExpiryEntry } from './expiry.ts';
-import { type Entries, IndexKeeper } from './index-keeper.ts';
+import { type Entries, hasEntries, IndexKeeper } from './index-keeper.ts';
 import { keyBound } from './key-bounds.ts';
 import { ELEMENT, ROW_AREA, ROW_END, ROW_KEY_BYTES_MAX, ROW_VALUE, slotOfKey } from './layout.ts';
 import {
@@ -131,7 +131,8 @@ function deleteRange(
   const hasIndexes = table.indexes.length > 0;
   const maySurvive =
     stamp !== null || (place.age_ms ?? 0) > 0 || isAheadOfTime(transaction, table, slotOfKey(partition));
-  const countMax = maySurvive ? Number.POSITIVE_INFINITY : hasIndexes ? INDEXED_ROWS_MAX : ROWS_ONE_BY_ONE;
+  const isOneByOne = maySurvive || table.views.length > 0;
+  const countMax = isOneByOne ? Number.POSITIVE_INFINITY : hasIndexes ? INDEXED_ROWS_MAX : ROWS_ONE_BY_ONE;
   const rows = rowsWithin(transaction, lo, hi, countMax);
   if (rows !== null) {
     for (const key of rows) deleteIndexedRow(transaction, place, partition, key, stamp);
@@ -168,7 +169,7 @@ export function deleteIndexedRow(
   stamp: Stamp | null,
 ): void {
   place.key = key;
-  if (place.table.indexes.length === 0) {
+  if (!hasEntries(place.table)) {
     deleteRow(transaction, place, stamp);
     return;
   }

@@ -4,7 +4,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
 import type { Stamp } from './commands.ts';
 import { moveExpiryEntry } from './expiry.ts';
-import { IndexKeeper } from './index-keeper.ts';
+import { hasEntries, IndexKeeper } from './index-keeper.ts';
 import { ELEMENT, partitionEnd, ROW_END, ROW_VALUE } from './layout.ts';
 import { elementEnd_ms, isElementLive, RowEncoder, StoredRow } from './row-value.ts';
 import { expiryKey } from './tablet-keys.ts';
@@ -30,7 +30,7 @@ export function expireRow(
     transaction.delete(expiryKey(slotFirst, entry_ms, key));
     return 1;
   }
-  if (table.indexes.length === 0) return removeExpired(transaction, place);
+  if (!hasEntries(table)) return removeExpired(transaction, place);
   const partition = key.slice(0, partitionEnd(table, key));
   const before = keeper.entriesOf(transaction, place, partition);
   const looked = removeExpired(transaction, place);

@@ -58,13 +58,19 @@ export interface PartitionPlace {
 /** Where a partition is. `values`: the columns of its key, in wire format. Refuses keys that are too long for the store. */
 export function partitionPlace(table: Table, values: readonly Buffer[]): PartitionPlace {
   if (values.length === 1 && values[0]?.length === 0) throw invalidRequest('Key may not be empty');
+  const place = placeOfValues(table, values);
+  if (place.prefix.length >= ROW_KEY_BYTES_MAX) throw keyTooLong(place.prefix.length);
+  return place;
+}
+
+/** The same without any check. */
+export function placeOfValues(table: Table, values: readonly Buffer[]): PartitionPlace {
   const token = tokenOf(partitionKeyBytes(values));
   const slot = slotOfToken(token);
   let prefix = headOf(table.space, slot, token);
   for (let i = 0; i < values.length; i += 1) {
     prefix += encodeKeyPart((table.partitionKey[i] as Column).type, values[i] as Buffer);
   }
-  if (prefix.length >= ROW_KEY_BYTES_MAX) throw keyTooLong(prefix.length);
   return { slot, token, prefix };
 }
 
@@ -92,6 +98,10 @@ export function headOfToken(space: number, token: bigint): ByteKey {
 
 export function spaceBytes(space: number): ByteKey {
   return String.fromCharCode((space >>> 24) & 0xff, (space >>> 16) & 0xff, (space >>> 8) & 0xff, space & 0xff);
+}
+
+export function spaceOfKey(key: ByteKey): number {
+  return ((key.charCodeAt(0) << 24) | (key.charCodeAt(1) << 16) | (key.charCodeAt(2) << 8) | key.charCodeAt(3)) >>> 0;
 }
 
 /** The slot that a key is in. */

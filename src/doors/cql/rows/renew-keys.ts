@@ -37,11 +37,14 @@ export function renewRow(transaction: Transaction, table: Table, key: ByteKey, s
   const before = keeper.entriesOf(transaction, place, partition);
   if (key[partition.length] !== STATIC_AREA) {
     place.key = rowKey(partition, clusteringKey(table, clusteringValues(table, key, partition.length + 1)));
-    if (place.key !== key) moveRow(transaction, key, place);
+    if (place.key !== key) {
+      for (const [entry, value] of keeper.entriesOf(transaction, place, partition)) before.set(entry, value);
+      moveRow(transaction, key, place);
+    }
   }
   for (const column of [...table.statics, ...table.regulars]) renewElements(transaction, place.key, column);
   // Entries of the present values are put in any case; those of older ones are found by the index's own check.
-  for (const entry of before.keys()) transaction.delete(entry);
+  for (const entry of [...before.keys()].reverse()) transaction.delete(entry);
   keeper.replace(transaction, place, partition, NO_ENTRIES);
 }
 

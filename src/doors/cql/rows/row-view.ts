@@ -119,6 +119,8 @@ export class RowView {
   }
 
   get exists(): boolean {
+    // In a materialized view the marker alone tells (view-rows.ts).
+    if (this.table.view !== null) return this.row.hasLiveMarker(this.#now_ms);
     return this.row.hasLiveMarker(this.#now_ms) || hasLive(this.table, this.row, this.elements, this.#now_ms);
   }
 
@@ -222,7 +224,7 @@ function findSeen(row: StoredRow, column: Column, now_ms: number): number {
   return isSeen(column, row.stamps[row.times[cell] as number] as Stamp) ? cell : -1;
 }
 
-function isSeen(column: Column | undefined, stamp: Stamp): boolean {
+export function isSeen(column: Column | undefined, stamp: Stamp): boolean {
   return column !== undefined && (column.newerThan_us === undefined || stamp > column.newerThan_us);
 }
 

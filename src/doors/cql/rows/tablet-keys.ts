@@ -7,6 +7,7 @@
  *   space 19 | slot u16 | 'i' space of the index u32               an index that may have entries of rows that are gone
  *   space 19 | slot u16 | 't' space of the table u32               the greatest stamp of clients that was ahead of time, i64
  *   space 19 | slot u16 | 'k' space of the table u32               its rows have the keys that their values have now (renew-keys.ts)
+ *   space 19 | slot u16 | 'q' and 'w'                              changes of views on their way (routing/views/queue.ts)
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { SPACE_BYTES, spaceBytes } from './layout.ts';

@@ -8,10 +8,11 @@ import { invalidRequest } from '../errors.ts';
 import type { RowChange, RowMutation, RowWrite, Upsert, WriteResult } from './commands.ts';
 import { unmetConditions } from './conditions.ts';
 import { deleteIndexedRow, deletePartition, deleteSlice } from './delete.ts';
-import { IndexKeeper } from './index-keeper.ts';
+import { hasEntries, IndexKeeper } from './index-keeper.ts';
 import { keyTooLong, ROW_KEY_BYTES_MAX, rowKey } from './layout.ts';
 import { findPlace, type ListPlaces } from './list-places.ts';
 import { type RowPlace, upsertRow } from './upsert.ts';
+import { checkViewKeys } from './view-rows.ts';
 
 /** Of the values of one write; Cassandra's default too. */
 export const WRITE_BYTES_MAX = 16 * 1024 * 1024;
@@ -61,6 +62,7 @@ export function checkWrite({ mutations }: RowWrite): void {
       if (change.kind === 'deleteRow') checkKey(partition, change.clustering);
       if (change.kind !== 'upsert') continue;
       checkKey(partition, change.clustering);
+      if (table.views.length > 0) checkViewKeys(table, partition.length + (change.clustering?.length ?? 0), change);
       bytes += bytesOf(change);
       if (table.isCounter) checkAmounts(change);
     }
@@ -114,7 +116,7 @@ function change(
   switch (each.kind) {
     case 'upsert':
       place.key = rowKey(partition, each.clustering);
-      if (place.table.indexes.length === 0) upsertRow(transaction, place, each, places);
+      if (!hasEntries(place.table)) upsertRow(transaction, place, each, places);
       else {
         const before = keeper.entriesOf(transaction, place, partition);
         upsertRow(transaction, place, each, places);

@@ -1,7 +1,7 @@
 /** Parts of the schema as the statements that make them, set as Cassandra 4.1 sets them: tools compare these texts. */
 import { type DataType, quotedName, typeText } from '../types/data-type.ts';
 import { targetText } from './ddl-indexes.ts';
-import type { Column, DroppedColumn, Index, Keyspace, Table, UserTypeDefinition } from './model.ts';
+import type { Column, DroppedColumn, Index, Keyspace, Table, UserTypeDefinition, View } from './model.ts';
 import { TABLE_OPTIONS } from './options.ts';
 import { LOCATOR } from './replication.ts';
 import { dashed } from './system/cluster-tables.ts';
@@ -50,6 +50,21 @@ export function tableText(table: Table, isVirtual: boolean, withInternals: boole
   }
   const text = `CREATE TABLE ${name} (\n${definitions}\n) WITH ${options};`;
   return [text, ...dropped.flatMap((column) => dropTexts(table, column))].join('\n');
+}
+
+export function viewText(table: View): string {
+  const { keyspace, name, view, partitionKey, clustering, columns } = table;
+  const selected = view.hasAllColumns ? '*' : columns.map((column) => quotedName(column.name)).join(', ');
+  const options = optionTexts(table).filter((text) => !text.startsWith('default_time_to_live'));
+  if (clustering.length > 0) options.unshift(clusteringOrderText(clustering));
+  return [
+    `CREATE MATERIALIZED VIEW ${qualified(keyspace, name)} AS`,
+    `${INDENT}SELECT ${selected}`,
+    `${INDENT}FROM ${qualified(keyspace, view.base)}`,
+    `${INDENT}WHERE ${view.where}`,
+    `${INDENT}PRIMARY KEY (${primaryKeyText(partitionKey, clustering)})`,
+    ` WITH ${options.join(AND)};`,
+  ].join('\n');
 }
 
 function definitionsText(table: Table, dropped: readonly DroppedColumn[]): string {

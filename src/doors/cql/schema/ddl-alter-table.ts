@@ -4,8 +4,9 @@ import type { AlterTable, ColumnDefinition, Properties, TableAlteration } from '
 import { isCounter, sameType, typeText } from '../types/data-type.ts';
 import { keyspaceNameOf } from './ddl-keyspaces.ts';
 import { COLUMN_ID_MAX, COLUMNS_MAX, columnType, STATIC_WITHOUT_CLUSTERING } from './ddl-tables.ts';
+import { followBase } from './ddl-views.ts';
 import { hasTtl, tableOptions } from './options.ts';
-import { type ColumnRecord, storedType, type TableRecord, tableKey, tableRecord, typesIn } from './records.ts';
+import { type ColumnRecord, putTable, storedType, type TableRecord, tableRecord, typesIn } from './records.ts';
 import type { DdlContext, DdlReply } from './schema-change.ts';
 import { type FindsType, parseStoredType, withoutUserTypes } from './type-syntax.ts';
 
@@ -18,9 +19,12 @@ export function alterTable(statement: AlterTable, context: DdlContext): DdlReply
     if (statement.ifExists) return null;
     throw invalidRequest(`Table '${keyspace}.${name}' doesn't exist`);
   }
+  if (record.view !== undefined)
+    throw invalidRequest('Cannot use ALTER TABLE on a materialized view; use ALTER MATERIALIZED VIEW instead');
   const after = altered(record, statement.action, records.now_ms, typesIn(records));
   if (after === record) return null;
-  records.put(tableKey(keyspace, name), { ...after, version: records.nextVersion });
+  followBase(records, record, after);
+  putTable(records, after);
   return { change: 'UPDATED', target: 'TABLE', keyspace, name };
 }
 

@@ -29,6 +29,7 @@ export function createIndex(statement: CreateIndex, context: DdlContext): DdlRep
     throw invalidRequest(`Index '${statement.name}' already exists`);
   }
   if (statement.isCustom || statement.class !== undefined) checkClass(statement.class);
+  if (table.view !== undefined) throw invalidRequest("Secondary indexes on materialized views aren't supported");
   if (table.counter) {
     throw invalidRequest("Secondary indexes on counter tables aren't supported");
   }

@@ -9,12 +9,14 @@ import type { ColumnKind } from './model.ts';
 import { hasTtl, tableOptions } from './options.ts';
 import {
   type ColumnRecord,
+  putTable,
   RECORD_FORMAT,
   storedType,
   type TableRecord,
   tableKey,
   tableRecord,
   typesIn,
+  viewRecords,
 } from './records.ts';
 import type { DdlContext, DdlReply } from './schema-change.ts';
 import { VIRTUAL_KEYSPACES } from './system/names.ts';
@@ -31,11 +33,7 @@ export function createTable(statement: CreateTable, context: DdlContext): DdlRep
   const { name } = statement.table;
   if (tableRecord(records, keyspace, name) !== undefined) {
     if (statement.ifNotExists) return null;
-    throw new CqlError(
-      ErrorCode.alreadyExists,
-      `Cannot add already existing table "${name}" to keyspace "${keyspace}"`,
-      { keyspace, table: name },
-    );
+    throw tableExists(keyspace, name);
   }
   const given = idOption(statement);
   if (given !== undefined && records.entries('table/').some(([, other]) => (other as TableRecord).id === given)) {
@@ -49,12 +47,7 @@ export function createTable(statement: CreateTable, context: DdlContext): DdlRep
 /** The table that a statement describes, without a space. */
 export function newTable(statement: CreateTable, keyspace: string, id: string, find: FindsType): TableRecord {
   const { name } = statement.table;
-  if (!isValidName(name)) {
-    throw new CqlError(
-      ErrorCode.configError,
-      `${keyspace}.${name}: Table name must not be empty, more than ${NAME_LENGTH_MAX} characters long, or contain non-alphanumeric-underscore characters (got "${name}")`,
-    );
-  }
+  checkTableName(keyspace, name);
   if (statement.isCompactStorage) {
     throw invalidRequest(
       'COMPACT STORAGE tables are not supported, because rows are always stored in a compact way; leave WITH COMPACT STORAGE out',
@@ -93,6 +86,23 @@ export function newTable(statement: CreateTable, keyspace: string, id: string, f
     options,
     version: 0,
   };
+}
+
+export function tableExists(keyspace: string, name: string): CqlError {
+  return new CqlError(
+    ErrorCode.alreadyExists,
+    `Cannot add already existing table "${name}" to keyspace "${keyspace}"`,
+    { keyspace, table: name },
+  );
+}
+
+export function checkTableName(keyspace: string, name: string): void {
+  if (!isValidName(name)) {
+    throw new CqlError(
+      ErrorCode.configError,
+      `${keyspace}.${name}: Table name must not be empty, more than ${NAME_LENGTH_MAX} characters long, or contain non-alphanumeric-underscore characters (got "${name}")`,
+    );
+  }
 }
 
 function idOption(statement: CreateTable): string | undefined {
@@ -170,7 +180,7 @@ export const STATIC_WITHOUT_CLUSTERING =
 export const COLUMNS_MAX = 32_768;
 export const COLUMN_ID_MAX = 65_535;
 
-function checkKeyColumn(name: string, type: DataType, isStatic: boolean): void {
+export function checkKeyColumn(name: string, type: DataType, isStatic: boolean): void {
   if (isMultiCell(type)) {
     const what = type.kind === 'udt' ? 'user-defined' : 'collection';
     throw invalidRequest(`Invalid non-frozen ${what} type ${typeText(type)} for PRIMARY KEY column '${name}'`);
@@ -211,6 +221,11 @@ export function dropTable(statement: DropTable, context: DdlContext): DdlReply {
     if (statement.ifExists) return null;
     throw invalidRequest(`Table '${keyspace}.${name}' doesn't exist`);
   }
+  if (record.view !== undefined)
+    throw invalidRequest('Cannot use DROP TABLE on a materialized view. Please use DROP MATERIALIZED VIEW instead.');
+  const views = viewRecords(records, record).map((view) => view.name);
+  if (views.length > 0)
+    throw invalidRequest(`Cannot drop a table when materialized views still depend on it (${views.join(', ')})`);
   sweepTable(records, record);
   records.delete(tableKey(keyspace, name));
   return { change: 'DROPPED', target: 'TABLE', keyspace, name };
@@ -225,6 +240,12 @@ export function truncateTable(statement: Truncate, context: DdlContext): DdlRepl
   const keyspace = keyspaceOfName(statement.table, context);
   const record = tableRecord(records, keyspace, name);
   if (record === undefined) throw invalidRequest(`table ${name} does not exist`);
+  if (record.view !== undefined)
+    throw invalidRequest('Cannot TRUNCATE materialized view directly; must truncate base table instead');
+  for (const view of viewRecords(records, record)) {
+    sweepTable(records, view);
+    putTable(records, { ...view, space: newSpace(records), view: { ...view.view, unbuilt: [] } });
+  }
   sweepTable(records, record);
   records.put(tableKey(keyspace, name), {
     ...record,

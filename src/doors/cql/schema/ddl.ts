@@ -13,6 +13,7 @@ import { createIndex, dropIndex, markIndexBuilt } from './ddl-indexes.ts';
 import { alterKeyspace, createKeyspace, dropKeyspace } from './ddl-keyspaces.ts';
 import { createTable, dropTable, truncateTable } from './ddl-tables.ts';
 import { alterType, createType, dropType } from './ddl-types.ts';
+import { alterView, createView, dropView, markViewBuilt } from './ddl-views.ts';
 import type { SlotRange } from './model.ts';
 import { type SweepRecord, sweepKey } from './records.ts';
 import type { DdlContext, DdlReply } from './schema-change.ts';
@@ -20,7 +21,7 @@ import { withoutSlots } from './slot-ranges.ts';
 
 export type DdlRequest =
   | { readonly type: 'statement'; readonly text: string; readonly keyspace: string | null; readonly uuid: string }
-  /** Rows in these slots that were there before the indexes (named by their spaces) are in them now. */
+  /** Rows in these slots that were there before the indexes or views (named by their spaces) are in them now. */
   | { readonly type: 'indexesBuilt'; readonly spaces: readonly number[]; readonly slots: readonly SlotRange[] }
   /** In these slots nothing is left in the spaces, which are nobody's. */
   | { readonly type: 'swept'; readonly spaces: readonly number[]; readonly slots: readonly SlotRange[] };
@@ -41,7 +42,10 @@ export function serveSchema(request: unknown, records: CatalogRecords): DdlReply
         uuid: asked.uuid.replaceAll('-', '').toLowerCase(),
       });
     case 'indexesBuilt':
-      for (const space of asked.spaces) markIndexBuilt(records, space, asked.slots);
+      for (const space of asked.spaces) {
+        markIndexBuilt(records, space, asked.slots);
+        markViewBuilt(records, space, asked.slots);
+      }
       return null;
     case 'swept':
       for (const space of asked.spaces) markSwept(records, space, asked.slots);
@@ -132,10 +136,11 @@ function evaluate(statement: Statement, context: DdlContext): DdlReply {
     case 'dropIndex':
       return dropIndex(statement, context);
     case 'createView':
+      return createView(statement, context);
     case 'alterView':
-      throw invalidRequest(
-        'Materialized views are not supported, because rows of a view would live in other tablets than those of their table; write a second table in the same batch, or use an index',
-      );
+      return alterView(statement, context);
+    case 'dropView':
+      return dropView(statement, context);
     case 'createFunction':
     case 'createAggregate':
       throw invalidRequest(
@@ -143,7 +148,6 @@ function evaluate(statement: Statement, context: DdlContext): DdlReply {
       );
     case 'createTrigger':
       throw invalidRequest('Triggers are not supported, because they are written in Java, which no node runs');
-    case 'dropView':
     case 'dropFunction':
     case 'dropAggregate':
     case 'dropTrigger':

@@ -4,8 +4,9 @@ import { type CqlError, invalidRequest } from '../errors.ts';
 import type { Describe, QualifiedName } from '../language/ast.ts';
 import { type Cell, packCollection } from '../types/composite.ts';
 import { type DataType, listOf, mapOf, Native, quotedName } from '../types/data-type.ts';
-import { indexText, keyspaceText, tableText, typeDefinitionText, userTypesIn } from './create-text.ts';
+import { indexText, keyspaceText, tableText, typeDefinitionText, userTypesIn, viewText } from './create-text.ts';
 import type { Index, Keyspace, Schema, Table, UserTypeDefinition } from './model.ts';
+import { isView, type View } from './model.ts';
 import { tokensOf } from './system/tokens.ts';
 
 export interface DescribeContext {
@@ -58,7 +59,7 @@ export function describe(statement: Describe, context: DescribeContext): Descrip
 /** Something that has a name and a statement that makes it. */
 interface Element {
   readonly keyspace: string;
-  readonly type: 'keyspace' | 'table' | 'type' | 'index';
+  readonly type: 'keyspace' | 'table' | 'type' | 'index' | 'materialized_view';
   readonly name: string;
   readonly text: () => string;
 }
@@ -103,7 +104,7 @@ function everythingIn(keyspace: Keyspace, withInternals: boolean): Element[] {
   return [
     keyspaceElement(keyspace),
     ...typesOf(keyspace),
-    ...tables.flatMap((element) => [element, ...indexesOf(keyspace.tables.get(element.name) as Table)]),
+    ...tables.flatMap((element) => [element, ...dependentsOf(keyspace.tables.get(element.name) as Table)]),
   ];
 }
 
@@ -112,7 +113,10 @@ function keyspaceElement(keyspace: Keyspace): Element {
 }
 
 function tablesOf(keyspace: Keyspace, withInternals: boolean): Element[] {
-  return [...keyspace.tables.values()].sort(byName).map((table) => tableElement(keyspace, table, withInternals));
+  return [...keyspace.tables.values()]
+    .filter(({ view }) => view === null)
+    .sort(byName)
+    .map((table) => tableElement(keyspace, table, withInternals));
 }
 
 function tableElement({ kind }: Keyspace, table: Table, withInternals: boolean): Element {
@@ -120,8 +124,17 @@ function tableElement({ kind }: Keyspace, table: Table, withInternals: boolean):
   return { keyspace, type: 'table', name, text: () => tableText(table, kind === 'virtual', withInternals) };
 }
 
-function indexesOf({ indexes }: Table): Element[] {
-  return [...indexes].sort(byName).map(indexElement);
+function dependentsOf({ indexes, views }: Table): Element[] {
+  return [...indexes.toSorted(byName).map(indexElement), ...views.toSorted(byName).map(viewElement)];
+}
+
+function viewElement(view: View): Element {
+  return { keyspace: view.keyspace, type: 'materialized_view', name: view.name, text: () => viewText(view) };
+}
+
+function viewNamed({ tables }: Keyspace, name: string): Element[] | undefined {
+  const table = tables.get(name);
+  return table !== undefined && isView(table) ? [viewElement(table)] : undefined;
 }
 
 function indexElement(index: Index): Element {
@@ -158,7 +171,8 @@ function anything(target: QualifiedName, context: DescribeContext, withInternals
     if (keyspace !== undefined) return everythingIn(keyspace, withInternals);
   }
   const keyspace = named(context, target.keyspace ?? context.keyspace ?? name);
-  const found = tableAndIndexes(keyspace, name, withInternals) ?? indexNamed(keyspace, name);
+  const found =
+    tableAndDependents(keyspace, name, withInternals) ?? indexNamed(keyspace, name) ?? viewNamed(keyspace, name);
   if (found === undefined) throw invalidRequest(`'${name}' not found in keyspace '${keyspace.name}'`);
   return found;
 }
@@ -173,7 +187,7 @@ function oneOf(
   const { name } = target;
   switch (kind) {
     case 'table': {
-      const found = tableAndIndexes(keyspace, name, withInternals);
+      const found = tableAndDependents(keyspace, name, withInternals);
       if (found === undefined) throw invalidRequest(`Table '${name}' not found in keyspace '${keyspace.name}'`);
       return found;
     }
@@ -187,8 +201,11 @@ function oneOf(
       if (definition === undefined) throw missing("User defined type '%' not found in '%'", name, keyspace);
       return [typeElement(definition)];
     }
-    case 'view':
-      throw missing("Materialized view '%' not found in '%'", name, keyspace);
+    case 'view': {
+      const found = viewNamed(keyspace, name);
+      if (found === undefined) throw missing("Materialized view '%' not found in '%'", name, keyspace);
+      return found;
+    }
     case 'function':
       throw missing("User defined function '%' not found in '%'", name, keyspace);
     case 'aggregate':
@@ -200,9 +217,11 @@ function missing(said: string, name: string, keyspace: Keyspace): CqlError {
   return invalidRequest(said.replace('%', () => name).replace('%', () => keyspace.name));
 }
 
-function tableAndIndexes(keyspace: Keyspace, name: string, withInternals: boolean): Element[] | undefined {
+function tableAndDependents(keyspace: Keyspace, name: string, withInternals: boolean): Element[] | undefined {
   const table = keyspace.tables.get(name);
-  return table === undefined ? undefined : [tableElement(keyspace, table, withInternals), ...indexesOf(table)];
+  return table === undefined || isView(table)
+    ? undefined
+    : [tableElement(keyspace, table, withInternals), ...dependentsOf(table)];
 }
 
 function indexNamed({ tables }: Keyspace, name: string): Element[] | undefined {

@@ -73,6 +73,32 @@ export interface DroppedColumn {
   readonly droppedAt_us: number;
 }
 
+/** Columns of a table's key, compared as a tuple with one list of values, or for `in` with any number. */
+export interface ViewRestriction<Value = Buffer> {
+  readonly columns: readonly string[];
+  readonly operator: '=' | '<' | '<=' | '>' | '>=' | 'in' | 'contains' | 'containsKey';
+  readonly values: readonly (readonly Value[])[];
+}
+
+/** What makes a table a materialized view. Its columns have the names, and beside its key the ids, of those of its base. */
+export interface ViewDefinition<Value = Buffer> {
+  readonly base: string;
+  readonly baseId: string;
+  /** `SELECT *`: it gets the columns that its base gets. */
+  readonly hasAllColumns: boolean;
+  /** As it is shown. */
+  readonly where: string;
+  readonly filter: readonly ViewRestriction<Value>[];
+  /** Slots of the base whose rows are still to be added. */
+  readonly unbuilt: readonly SlotRange[];
+}
+
+export type View = Table & { readonly view: ViewDefinition };
+
+export function isView(table: Table): table is View {
+  return table.view !== null;
+}
+
 export interface Table {
   readonly keyspace: string;
   readonly name: string;
@@ -91,6 +117,10 @@ export interface Table {
   readonly byId: ReadonlyMap<number, Column>;
   readonly dropped: readonly DroppedColumn[];
   readonly indexes: readonly Index[];
+  /** Null unless it is a materialized view. */
+  readonly view: ViewDefinition | null;
+  /** Those whose base it is. */
+  readonly views: readonly View[];
   readonly options: TableOptions;
   readonly isCounter: boolean;
   /** Of the system: its rows are computed, and nobody changes them. */

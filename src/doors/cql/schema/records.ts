@@ -2,7 +2,7 @@
  * The schema as records of the catalog, section `cql`: `keyspace/K`, `type/K/T`, `table/K/T` and `sweep/SPACE`. JSON, and data types as
  * the text that CQL has for them.
  *
- * Format 1: the first.
+ * Format 1: the first. Fields with `?` came later, and records without them mean what they meant.
  */
 import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
 import { type DataType, typeText } from '../types/data-type.ts';
@@ -16,6 +16,8 @@ import {
   type Table,
   type TableOptions,
   type UserTypeDefinition,
+  type View,
+  type ViewDefinition,
 } from './model.ts';
 import { TABLE_OPTIONS } from './options.ts';
 import { type FindsType, parseStoredType } from './type-syntax.ts';
@@ -86,6 +88,8 @@ export interface TableRecord {
   readonly counter: boolean;
   readonly dropped: readonly DroppedColumnRecord[];
   readonly indexes: readonly IndexRecord[];
+  /** Of a materialized view; values in hexadecimal digits. */
+  readonly view?: ViewDefinition<string>;
   /** Those that were given. */
   readonly options: TableOptions;
   /** Of the section when the record was changed last. */
@@ -120,7 +124,27 @@ export function tableRecords(records: CatalogRecords, keyspace: string): TableRe
   return records.entries(`table/${keyspace}/`).map(([, record]) => record as TableRecord);
 }
 
-export function tableOf(record: TableRecord, find: FindsType): Table {
+export type ViewRecord = TableRecord & Required<Pick<TableRecord, 'view'>>;
+
+export function viewRecords(records: CatalogRecords, base: TableRecord): ViewRecord[] {
+  return tableRecords(records, base.keyspace).filter((table): table is ViewRecord => table.view?.base === base.name);
+}
+
+/** Writes it as changed in this version. A view is a part of its base, which changes with it. */
+export function putTable(records: CatalogRecords, table: TableRecord): void {
+  records.put(tableKey(table.keyspace, table.name), { ...table, version: records.nextVersion });
+  if (table.view !== undefined) putTable(records, tableRecord(records, table.keyspace, table.view.base) as TableRecord);
+}
+
+function viewOf(view: ViewDefinition<string>): ViewDefinition {
+  const filter = view.filter.map((restriction) => ({
+    ...restriction,
+    values: restriction.values.map((tuple) => tuple.map((hex) => Buffer.from(hex, 'hex'))),
+  }));
+  return { ...view, filter };
+}
+
+export function tableOf(record: TableRecord, find: FindsType, views: readonly View[] = []): Table {
   checkFormat(record.format);
   const { keyspace, name } = record;
   const column = (entry: ColumnRecord, position: number): Column => ({
@@ -151,6 +175,8 @@ export function tableOf(record: TableRecord, find: FindsType): Table {
       droppedAt_us: at_us,
     })),
     indexes: record.indexes.map((index) => ({ ...index, keyspace, table: name, isReady: index.unbuilt.length === 0 })),
+    view: record.view === undefined ? null : viewOf(record.view),
+    views,
     isCounter: record.counter,
     options: { ...TABLE_OPTIONS, ...record.options },
     version: record.version,

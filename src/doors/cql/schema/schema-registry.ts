@@ -5,6 +5,7 @@
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import { serveSchema } from './ddl.ts';
 import type { Keyspace, Schema, Table, UserTypeDefinition } from './model.ts';
+import { isView, type View } from './model.ts';
 import {
   CQL_SECTION,
   type KeyspaceRecord,
@@ -148,10 +149,16 @@ function keyspaceFrom(records: KeyspaceRecords, before: Held | undefined): Held 
   const types = sameTypes ? before.keyspace.types : typesFrom(records.types);
   const find: FindsType = (_keyspace, name) => types.get(name);
   const tables = new Map<string, Table>();
+  const made = (table: TableRecord, views: readonly View[]): Table => {
+    // The statement that changes a type or a view gives a new version to the tables that have it.
+    const isSame = before?.records.tables.get(table.name) === table;
+    return (isSame ? before.keyspace.tables.get(table.name) : undefined) ?? tableOf(table, find, views);
+  };
+  for (const [name, table] of records.tables) if (table.view !== undefined) tables.set(name, made(table, []));
+  const views = [...tables.values()].filter(isView);
   for (const [name, table] of records.tables) {
-    // The statement that changes a type gives a new version to the tables that use it.
-    const isSame = before?.records.tables.get(name) === table;
-    tables.set(name, (isSame ? before.keyspace.tables.get(name) : undefined) ?? tableOf(table, find));
+    const own = views.filter(({ view }) => view.base === name);
+    if (table.view === undefined) tables.set(name, made(table, own));
   }
   return { records, keyspace: keyspaceOf(record, tables, types) };
 }

@@ -198,3 +198,7 @@ export function tokenFromBigInt(value: bigint): Token {
   const bits = BigInt.asUintN(64, value);
   return { high: Number(bits >> 32n), low: Number(bits & 0xffffffffn) };
 }
+
+export function firstTokenOf(slot: number): bigint {
+  return (BigInt(slot) << 50n) - 2n ** 63n;
+}

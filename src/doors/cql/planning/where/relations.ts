@@ -3,13 +3,13 @@
 import { invalidRequest } from '../../errors.ts';
 import type { Relation, Term } from '../../language/ast.ts';
 import { printRelation } from '../../language/print-expression.ts';
+import { OPERATORS } from '../../language/relation-operators.ts';
 import type { Operator } from '../../rows/commands.ts';
+import { columnOf, comparedType } from '../../schema/column-of.ts';
 import type { Column, Table } from '../../schema/model.ts';
-import { type DataType, isMultiCell, listOf, Native, typeText } from '../../types/data-type.ts';
+import { isMultiCell, listOf, Native, typeText } from '../../types/data-type.ts';
 import type { Evaluable } from '../../types/value.ts';
-import { columnOf } from '../column-of.ts';
 import type { PrepareContext } from '../prepare-context.ts';
-import { OPERATORS } from '../relation-operators.ts';
 import { bracketList, bracketValues } from './brackets.ts';
 import type { Restriction, WhereUse } from './restriction.ts';
 
@@ -34,7 +34,7 @@ function restrictionsOfOne(relation: Relation, table: Table, context: PrepareCon
     case 'column': {
       const own = column(relation.column);
       const operator = OPERATORS[relation.operator];
-      const value = context.valueFor(relation.value, table, nameFor(own, operator), typeFor(own, operator));
+      const value = context.valueFor(relation.value, table, nameFor(own, operator), comparedType(own, operator));
       return [{ ...simple, columns: [own], operator, values: [[value]] }];
     }
     case 'element': {
@@ -125,26 +125,6 @@ function apart(restriction: Omit<Restriction, 'text'>): Omit<Restriction, 'text'
 function nameFor(column: Column, operator: Operator): string {
   if (operator === 'contains') return `value(${column.name})`;
   return operator === 'containsKey' ? `key(${column.name})` : column.name;
-}
-
-function typeFor({ name, type }: Column, operator: Operator): DataType {
-  if (operator === 'contains') {
-    if (type.kind === 'list' || type.kind === 'set') return type.element;
-    if (type.kind === 'map') return type.value;
-    throw invalidRequest(`Cannot use CONTAINS on non-collection column ${name}`);
-  }
-  if (operator === 'containsKey') {
-    if (type.kind === 'map') return type.key;
-    throw invalidRequest(`Cannot use CONTAINS KEY on non-map column ${name}`);
-  }
-  if (isMultiCell(type)) {
-    if (type.kind === 'udt')
-      throw invalidRequest(`Non-frozen UDT column '${name}' (${typeText(type)}) cannot be restricted by any relation`);
-    throw invalidRequest(
-      `Collection column '${name}' (${typeText(type)}) cannot be restricted by a '${operator}' relation`,
-    );
-  }
-  return type;
 }
 
 function tupleColumns(relation: Extract<Relation, { kind: 'tuple' | 'tupleIn' }>, table: Table): Column[] {

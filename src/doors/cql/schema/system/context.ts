@@ -16,6 +16,7 @@ export interface SystemContext {
   readonly replication: 'asWritten' | 'single';
   readonly prepared: () => Iterable<PreparedView>;
   readonly clients: () => Iterable<ClientView>;
+  readonly viewBacklog: () => Iterable<ViewBacklog>;
   readonly roles: () => Iterable<Role>;
   readonly settings: () => Iterable<readonly [name: string, value: string]>;
 }
@@ -36,4 +37,12 @@ export interface ClientView {
   readonly user: string | undefined;
   readonly tlsProtocol: string | undefined;
   readonly tlsCipher: string | undefined;
+}
+
+/** Changes of materialized views that wait in one tablet for another one. */
+export interface ViewBacklog {
+  readonly source: number;
+  readonly target: number;
+  /** The age of the oldest. */
+  readonly behind_ms: number;
 }

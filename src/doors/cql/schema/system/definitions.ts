@@ -130,6 +130,8 @@ export const SYSTEM_TABLES: Readonly<Record<string, readonly string[]>> = {
        protocol_version int, request_count bigint, ssl_cipher_suite text, ssl_enabled boolean, ssl_protocol text, username text,
        PRIMARY KEY (address, port)) WITH comment = 'currently connected clients'`,
     `CREATE TABLE settings (name text PRIMARY KEY, value text) WITH comment = 'current settings'`,
+    `CREATE TABLE view_backlog (from_tablet int, to_tablet int, behind_ms bigint, PRIMARY KEY (from_tablet, to_tablet))
+       WITH comment = 'undelivered changes of materialized views in the tablets that this node leads'`,
     `CREATE TABLE system_properties (name text PRIMARY KEY, value text)
        WITH comment = 'Cassandra relevant system properties'`,
   ],

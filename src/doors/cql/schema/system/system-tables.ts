@@ -8,6 +8,7 @@ import { parse } from '../../language/parse.ts';
 import type { Cell } from '../../types/composite.ts';
 import { newTable } from '../ddl-tables.ts';
 import type { Keyspace, Table } from '../model.ts';
+import { isView } from '../model.ts';
 import { tableOf } from '../records.ts';
 import { LOCAL_STRATEGY, SIMPLE_STRATEGY } from '../replication.ts';
 import { roleMemberRows, rolePermissionRows, roleRows } from './access-tables.ts';
@@ -15,6 +16,7 @@ import { encodeRow, type SystemRow } from './cells.ts';
 import { localRows, peerRows, peerRowsV2 } from './cluster-tables.ts';
 import type { SystemContext } from './context.ts';
 import { SYSTEM_TABLES } from './definitions.ts';
+import { builtViewRows, viewBacklogRows, viewBuildRows, viewRows, viewStatusRows } from './materialized-view-tables.ts';
 import { VIRTUAL_KEYSPACES } from './names.ts';
 import {
   builtIndexRows,
@@ -121,7 +123,17 @@ function sourceOf(table: Table): Source | undefined {
     case 'system_schema.keyspaces':
       return ofKeyspaces(false, (keyspace, context) => [encodeRow(table, keyspaceRow(keyspace, context))]);
     case 'system_schema.tables':
-      return ofTables(table, false, (described) => [tableRow(described)]);
+      return ofTables(table, false, (described) => (isView(described) ? [] : [tableRow(described)]));
+    case 'system_schema.views':
+      return ofTables(table, false, viewRows);
+    case 'system.built_views':
+      return each(table, builtViewRows);
+    case 'system.view_builds_in_progress':
+      return each(table, viewBuildRows);
+    case 'system_distributed.view_build_status':
+      return each(table, viewStatusRows);
+    case 'system_views.view_backlog':
+      return each(table, viewBacklogRows);
     case 'system_schema.columns':
       return ofTables(table, false, columnRows);
     case 'system_schema.dropped_columns':
