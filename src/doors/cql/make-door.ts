@@ -37,7 +37,7 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     clients: () => door.clients(),
     roles: () => access.roles.values(),
     viewBacklog: () => rows.views.backlog(),
-settings: () => [],
+    settings: () => [],
   });
   const engine = new Engine({ router, access, catalog, schema, rows, clock, logger, system });
   const background = new RowBackground(rows, catalog, logger);

@@ -4,6 +4,7 @@ import { type Permission, roleIn } from '../../../cluster/access/role.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
 import type { QualifiedName, Resource, Statement } from '../language/ast.ts';
 import type { Schema } from '../schema/model.ts';
+import { findTable } from '../schema/model.ts';
 import type { Requester } from '../session/engine.ts';
 import { type Scope, STATEMENT_ACCESS } from './statement-access.ts';
 
@@ -77,8 +78,8 @@ function resourceOf(on: Scope, statement: Statement, keyspace: string | null, sc
     case 'the table': {
       const name = nameIn(statement);
       const own = name?.keyspace ?? keyspace ?? '';
-const table = name?.name ?? '';
-return `data/${own}/${findTable(schema, own, table)?.view?.base ?? table}`;
+      const table = name?.name ?? '';
+      return `data/${own}/${findTable(schema, own, table)?.view?.base ?? table}`;
     }
     case 'the table of the index': {
       const index = nameIn(statement);
@@ -91,9 +92,9 @@ return `data/${own}/${findTable(schema, own, table)?.view?.base ?? table}`;
 /** What it is about, within a keyspace. */
 function nameIn(statement: Statement): QualifiedName | undefined {
   // The base of a view is in the view's keyspace, whichever is in use.
-if (statement.kind === 'createView') return { ...statement.view, name: statement.table.name };
-if ('view' in statement) return statement.view;
-if ('table' in statement) return statement.table;
+  if (statement.kind === 'createView') return { ...statement.view, name: statement.table.name };
+  if ('view' in statement) return statement.view;
+  if ('table' in statement) return statement.table;
   if (statement.kind === 'dropIndex') return statement.index;
   return 'type' in statement && typeof statement.type === 'object' ? statement.type : undefined;
 }

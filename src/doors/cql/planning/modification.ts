@@ -2,9 +2,10 @@
 import { invalidRequest } from '../errors.ts';
 import type { Delete, Insert, InsertJson, Modification, Update, Using } from '../language/ast.ts';
 import type { Conditions, RowChange, RowMutation, Slice, Upsert } from '../rows/commands.ts';
-import { clusteringKey, type PartitionPlace, partitionPlace } from '../rows/layout.ts';
+import { clusteringKey, LEFT_OUT, type PartitionPlace, partitionPlace } from '../rows/layout.ts';
 import { Projection } from '../rows/projection.ts';
 import { columnOf } from '../schema/column-of.ts';
+import { neededClustering } from '../schema/compact-storage.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { Native } from '../types/data-type.ts';
 import type { Evaluable, Evaluation } from '../types/value.ts';
@@ -157,6 +158,7 @@ function upsert(
 class InsertPlan extends ModificationPlan {
   readonly #partition: readonly Evaluable[];
   readonly #clustering: readonly Evaluable[] | null;
+  readonly #leftOut: string;
   readonly #changes: RowChanges;
 
   constructor(
@@ -179,10 +181,13 @@ class InsertPlan extends ModificationPlan {
       table.clustering.length > 0 &&
       operations.length > 0 &&
       operations.every(({ column }) => column.kind === 'static');
-    this.#clustering = isStaticOnly
-      ? null
-      : table.clustering.map((column) => keys.get(column) ?? missing(table.clustering, keys));
-    this.#changes = new RowChanges(operations, !isStaticOnly);
+    const needed = neededClustering(table, (column) => keys.has(column));
+    this.#clustering = isStaticOnly ? null : needed.map((column) => keys.get(column) ?? missing(needed, keys));
+    this.#leftOut = LEFT_OUT.repeat(table.clustering.length - needed.length);
+    const mandatory = table.isCompact ? table.regulars[0] : undefined;
+    if (mandatory !== undefined && operations.length === 0)
+      throw invalidRequest(`Column ${mandatory.name} is mandatory for this COMPACT STORAGE table`);
+    this.#changes = new RowChanges(operations, !isStaticOnly && mandatory === undefined);
   }
 
   override partitionValue(column: Column): Evaluable | undefined {
@@ -201,7 +206,7 @@ class InsertPlan extends ModificationPlan {
         : clusteringKey(
             table,
             this.#clustering.map((value, i) => keyValue(table.clustering[i] as Column, value, at)),
-          );
+          ) + this.#leftOut;
     const changes = this.#changes.upserts(
       clustering,
       at,
@@ -289,6 +294,7 @@ abstract class WherePlan extends ModificationPlan {
 class UpdatePlan extends WherePlan {
   readonly #changes: RowChanges;
   readonly #isStatic: boolean;
+  readonly #leftOut: string;
 
   constructor(table: Table, statement: Update, context: PrepareContext) {
     super(table, statement, context);
@@ -303,8 +309,10 @@ class UpdatePlan extends WherePlan {
     }
     this.#changes = new RowChanges(operations, false);
     this.#isStatic = this.isStaticOnly(operations);
-    if (!this.#isStatic && !this.where.isSingleRows) {
-      const missing = table.clustering.filter((column) => !this.where.isNamed(column));
+    const needed = neededClustering(table, (column) => this.where.isNamed(column));
+    this.#leftOut = LEFT_OUT.repeat(table.clustering.length - needed.length);
+    const missing = needed.filter((column) => !this.where.isNamed(column));
+    if (!this.#isStatic && missing.length > 0) {
       throw invalidRequest(`Some clustering keys are missing: ${missing.map(({ name }) => name).join(', ')}`);
     }
     this.refuseConditionalIn();
@@ -312,7 +320,7 @@ class UpdatePlan extends WherePlan {
 
   override mutations(at: Evaluation): PlannedMutation[] {
     const { table } = this;
-    const rows = this.#isStatic ? [null] : this.where.rowKeys(at);
+    const rows = this.#isStatic ? [null] : this.where.rowKeys(at, this.#leftOut);
     const ttl_s = ttlOf(this.ttl, table.defaultTtl_s, at);
     const stamp = stampOf(this.stamp, at);
     return this.places(at).places.map((place) => {

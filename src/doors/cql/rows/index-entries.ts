@@ -10,10 +10,12 @@
  * without clustering, which is not there. The first version, which does not write it, passes it over.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
+import { indexedType } from '../schema/index-kinds.ts';
 import type { Column, Index, Table } from '../schema/model.ts';
 import { packFields, splitCollection } from '../types/composite.ts';
-import { type DataType, tupleOf } from '../types/data-type.ts';
+import type { DataType } from '../types/data-type.ts';
 import { encodeKeyPart } from '../types/key-format.ts';
+import { foldText } from '../types/text-folding.ts';
 import type { Predicate } from './commands.ts';
 import { boundedPart, ROW_AREA, rowKey, SPACE_BYTES, STATIC_AREA, spaceBytes } from './layout.ts';
 import type { RowView } from './row-view.ts';
@@ -45,7 +47,7 @@ function isIndexed(view: RowView, { kind }: Column, isStatic: boolean): boolean 
 /** What is before the rows' keys in the entries that `predicate` asks for. */
 export function entriesHead(index: Index, predicate: Predicate, slotFirst: number): ByteKey {
   const { column, element } = predicate;
-  const value = predicate.values[0] as Buffer;
+  const value = foldText(predicate.values[0] as Buffer, index.folding);
   const indexed = element === null ? value : packFields([element, value]);
   return tabletHead(index.space, slotFirst) + boundedPart(encodeKeyPart(indexedType(column.type, index), indexed));
 }
@@ -70,24 +72,12 @@ function indexedParts(view: RowView, index: Index, column: Column): string[] {
   const whole = view.value(column);
   if (whole === null) return [];
   const type = indexedType(column.type, index);
-  return indexedValues(index, column.type, whole).map((value) => boundedPart(encodeKeyPart(type, value)));
+  return indexedValues(index, column.type, whole).map((value) =>
+    boundedPart(encodeKeyPart(type, foldText(value, index.folding))),
+  );
 }
 
-function indexedType(type: DataType, index: Index): DataType {
-  switch (index.kind) {
-    case 'values':
-      if (type.kind === 'map') return type.value;
-      return type.kind === 'list' || type.kind === 'set' ? type.element : type;
-    case 'keys':
-      return type.kind === 'map' ? type.key : type;
-    case 'entries':
-      return type.kind === 'map' ? tupleOf(type.key, type.value) : type;
-    default:
-      return type;
-  }
-}
-
-function indexedValues(index: Index, type: DataType, whole: Buffer): Buffer[] {
+export function indexedValues(index: Index, type: DataType, whole: Buffer): Buffer[] {
   if (index.kind === 'simple' || index.kind === 'full') return [whole];
   if (type.kind !== 'map') return splitCollection(whole);
   const parts = splitCollection(whole, 2);

@@ -12,6 +12,7 @@ import { unreachable } from '../../../base/assert.ts';
 import { type ByteKey, KEY_BYTES_MAX } from '../../../storage/ordered-store.ts';
 import { invalidRequest } from '../errors.ts';
 import type { Column, Table } from '../schema/model.ts';
+import type { Cell } from '../types/composite.ts';
 import type { DataType } from '../types/data-type.ts';
 import { encodeKeyPart, invert, KeyReader } from '../types/key-format.ts';
 import { olderForms } from '../types/older-types.ts';
@@ -109,16 +110,22 @@ export function slotOfKey(key: ByteKey): number {
   return (key.charCodeAt(4) << 8) | key.charCodeAt(5);
 }
 
+/** In place of an optional clustering column that a row leaves out, and before one that it has. */
+export const LEFT_OUT = '\x00';
+const GIVEN = '\x01';
+
 /** The part of a key for the value of a clustering column. */
-export function clusteringPart(column: Column, value: Buffer): string {
+export function clusteringPart(column: Column, value: Cell): string {
+  if (value === null) return LEFT_OUT;
   const part = encodeKeyPart(column.type, value);
-  return column.isDescending ? invert(part) : part;
+  const ordered = column.isDescending ? invert(part) : part;
+  return column.isOptional ? GIVEN + ordered : ordered;
 }
 
 /** Of the first columns of the clustering, or of all. */
-export function clusteringKey(table: Table, values: readonly Buffer[]): ByteKey {
+export function clusteringKey(table: Table, values: readonly Cell[]): ByteKey {
   let key = '';
-  for (let i = 0; i < values.length; i += 1) key += clusteringPart(table.clustering[i] as Column, values[i] as Buffer);
+  for (let i = 0; i < values.length; i += 1) key += clusteringPart(table.clustering[i] as Column, values[i] as Cell);
   return key;
 }
 
@@ -150,10 +157,13 @@ export function partitionValues(table: Table, key: ByteKey): Buffer[] {
 }
 
 /** `at`: where the clustering begins. */
-export function clusteringValues(table: Table, key: ByteKey, at: number): Buffer[] {
+export function clusteringValues(table: Table, key: ByteKey, at: number): Cell[] {
   const reader = new KeyReader(key, at);
-  if (table.hasOlderKeys) return olderClusteringValues(table, reader);
-  return table.clustering.map((column) => reader.value(column.type, column.isDescending));
+  // Tables with optional columns are younger than such keys.
+  if (table.hasOlderKeys && !table.clustering[1]?.isOptional) return olderClusteringValues(table, reader);
+  return table.clustering.map((column) =>
+    column.isOptional && key[reader.at++] === LEFT_OUT ? null : reader.value(column.type, column.isDescending),
+  );
 }
 
 const formsOf = new WeakMap<Table, readonly (readonly DataType[])[]>();

@@ -1,13 +1,30 @@
 /** Whether a row passes the filter of a read, or the conditions of IF. */
+
+import { indexFor } from '../schema/index-kinds.ts';
 import { compareValues } from '../types/compare.ts';
 import { type Cell, splitCollection, splitFields } from '../types/composite.ts';
 import { type DataType, isCollection, isMultiCell } from '../types/data-type.ts';
+import { foldText } from '../types/text-folding.ts';
 import type { Operator, Predicate } from './commands.ts';
+import { indexedValues } from './index-entries.ts';
 import type { RowView } from './row-view.ts';
 
 export function passes(view: RowView, filter: readonly Predicate[]): boolean {
-  for (let i = 0; i < filter.length; i += 1) if (!holds(view, filter[i] as Predicate)) return false;
+  for (let i = 0; i < filter.length; i += 1) if (!matches(view, filter[i] as Predicate)) return false;
   return true;
+}
+
+/** For WHERE, in which texts are compared as their index has them. */
+export function matches(view: RowView, predicate: Predicate): boolean {
+  const { column, operator, element, values } = predicate;
+  const index = indexFor(view.table, column, operator, element !== null);
+  if (index?.folding === undefined) return holds(view, predicate);
+  const whole = view.value(column);
+  const wanted = foldText(values[0] as Buffer, index.folding);
+  return (
+    whole !== null &&
+    indexedValues(index, column.type, whole).some((value) => foldText(value, index.folding).equals(wanted))
+  );
 }
 
 export function holds(view: RowView, predicate: Predicate): boolean {

@@ -26,7 +26,7 @@ import {
 } from './layout.ts';
 import { loadRow, loadStatics } from './load-row.ts';
 import { PageWriter } from './page-writer.ts';
-import { holds, passes } from './predicates.ts';
+import { matches, passes } from './predicates.ts';
 import { collectionsAmong } from './projection.ts';
 import { isElementValue } from './row-value.ts';
 import { RowView } from './row-view.ts';
@@ -391,8 +391,8 @@ class RowReader {
     }
     if (row[view.partition.length] === STATIC_AREA) {
       if (!this.#needsStatics) loadStatics(this.#transaction, view);
-      if (holds(view, predicate)) this.#readSlices(afterKey);
-    } else if (!this.#isPartitionFull() && loadRow(this.#transaction, view, row) && holds(view, predicate)) {
+      if (matches(view, predicate)) this.#readSlices(afterKey);
+    } else if (!this.#isPartitionFull() && loadRow(this.#transaction, view, row) && matches(view, predicate)) {
       this.#isOpen = true;
       this.#finishRow();
     }

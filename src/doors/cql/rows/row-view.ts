@@ -68,7 +68,7 @@ export class RowView {
   #partition = '';
   #partitionValues: readonly Buffer[] | undefined;
   #key = '';
-  #clusteringValues: readonly Buffer[] | undefined;
+  #clusteringValues: readonly Cell[] | undefined;
   readonly #assembled = new PageWriter();
   /** Ids of the columns whose elements are looked at. */
   collections: readonly number[] = [];
@@ -139,7 +139,7 @@ export class RowView {
       case 'partition_key':
         return this.partitionValues[column.position] as Buffer;
       case 'clustering':
-        return this.isStaticOnly ? null : (this.clusteringValues[column.position] as Buffer);
+        return this.isStaticOnly ? null : (this.clusteringValues[column.position] as Cell);
       case 'static':
         return this.#valueIn(this.statics, this.staticElements, column);
       default:
@@ -152,7 +152,7 @@ export class RowView {
     return this.#partitionValues;
   }
 
-  get clusteringValues(): readonly Buffer[] {
+  get clusteringValues(): readonly Cell[] {
     this.#clusteringValues ??= clusteringValues(this.table, this.#key, this.#partition.length + 1);
     return this.#clusteringValues;
   }
@@ -183,10 +183,12 @@ export class RowView {
       case ItemKind.partitionKey:
         page.cell(this.partitionValues[item.position] as Buffer);
         return;
-      case ItemKind.clustering:
-        if (this.isStaticOnly) page.null();
-        else page.cell(this.clusteringValues[item.position] as Buffer);
+      case ItemKind.clustering: {
+        const value = this.value(item.column);
+        if (value === null) page.null();
+        else page.cell(value);
         return;
+      }
       case ItemKind.static:
         this.#writeCell(this.statics, item, page);
         return;

@@ -36,6 +36,7 @@ export function indexText({ keyspace, table, name, column, kind, options }: Inde
 export function tableText(table: Table, isVirtual: boolean, withInternals: boolean): string {
   const name = qualified(table.keyspace, table.name);
   const options = [
+    ...(table.isCompact ? ['COMPACT STORAGE'] : []),
     ...(withInternals && !isVirtual ? [`ID = ${dashed(table.id)}`] : []),
     ...(table.clustering.length === 0 ? [] : [clusteringOrderText(table.clustering)]),
     ...(isVirtual ? [optionText('comment', table.options['comment'] ?? '')] : optionTexts(table)),

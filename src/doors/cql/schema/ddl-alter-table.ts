@@ -2,6 +2,7 @@
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { AlterTable, ColumnDefinition, Properties, TableAlteration } from '../language/ast.ts';
 import { isCounter, sameType, typeText } from '../types/data-type.ts';
+import { checkCompactAlteration } from './compact-storage.ts';
 import { keyspaceNameOf } from './ddl-keyspaces.ts';
 import { COLUMN_ID_MAX, COLUMNS_MAX, columnType, STATIC_WITHOUT_CLUSTERING } from './ddl-tables.ts';
 import { followBase } from './ddl-views.ts';
@@ -29,6 +30,7 @@ export function alterTable(statement: AlterTable, context: DdlContext): DdlReply
 }
 
 function altered(table: TableRecord, action: TableAlteration, now_ms: number, find: FindsType): TableRecord {
+  if (table.compact) checkCompactAlteration(table, action);
   switch (action.kind) {
     case 'add':
       return action.columns.reduce((after, column) => withColumn(after, column, action.ifNotExists, find), table);
@@ -46,6 +48,7 @@ function altered(table: TableRecord, action: TableAlteration, now_ms: number, fi
     case 'alterType':
       throw invalidRequest('Altering column types is no longer supported');
     case 'dropCompactStorage':
+      if (table.compact) return { ...table, compact: false };
       throw invalidRequest('Cannot DROP COMPACT STORAGE on table without COMPACT STORAGE');
     case 'mask':
       throw invalidRequest('Column masking is not supported, because it belongs to Cassandra 5');

@@ -3,8 +3,10 @@ import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { CreateIndex, DropIndex, IndexTarget, Properties } from '../language/ast.ts';
 import { type DataType, isCollection, isMultiCell, quotedName } from '../types/data-type.ts';
+import { checkCompactIndex } from './compact-storage.ts';
 import { keyspaceNameOf, keyspaceOfName, sweepSpace } from './ddl-keyspaces.ts';
 import { newSpace } from './ddl-tables.ts';
+import { foldingOf, indexedType, isAttachedClass } from './index-kinds.ts';
 import type { Index, SlotRange } from './model.ts';
 import {
   type ColumnRecord,
@@ -44,7 +46,12 @@ export function createIndex(statement: CreateIndex, context: DdlContext): DdlRep
   }
   const type = parseStoredType(column.type, keyspace, typesIn(records));
   const kind = indexKind(target, type);
+  if (table.compact) checkCompactIndex(table, column);
   checkTarget(kind, column, table, type);
+  const options = optionsOf(statement.properties);
+  const folding = isAttachedClass(statement.class) ? foldingOf(options, indexedType(type, { kind })) : undefined;
+  if (folding !== undefined && column.id < 0)
+    throw invalidRequest(`Cannot specify index analyzer on primary key column: ${column.name}`);
   const name = statement.name ?? freeName(records, keyspace, `${wordOf(table.name)}_${wordOf(target.column)}_idx`);
   if (!/^\w+$/.test(name)) throw new CqlError(ErrorCode.configError, `Illegal index name ${name}`);
   const { class: implementation } = statement;
@@ -61,8 +68,9 @@ export function createIndex(statement: CreateIndex, context: DdlContext): DdlRep
     kind,
     space: newSpace(records),
     unbuilt: ALL_SLOTS,
+    ...(folding === undefined ? {} : { folding }),
     options: {
-      ...optionsOf(statement.properties),
+      ...options,
       ...(implementation === undefined ? {} : { class_name: implementation }),
       target: targetText(kind, target.column),
     },
@@ -80,11 +88,10 @@ export function targetText(kind: Index['kind'], column: string): string {
   return kind === 'simple' ? quotedName(column) : `${kind}(${quotedName(column)})`;
 }
 
-/** Cassandra's storage-attached indexes answer what ordinary ones do; so they are made as ordinary ones. */
+/** Cassandra's storage-attached indexes are stored as ordinary ones. */
 function checkClass(name: string | undefined): void {
   if (name === undefined) throw invalidRequest('CUSTOM index requires specifying the index class');
-  const short = name.slice(name.lastIndexOf('.') + 1).toLowerCase();
-  if (short === 'sai' || short === 'storageattachedindex' || short === 'legacy_local_table') return;
+  if (isAttachedClass(name) || /(^|\.)legacy_local_table$/i.test(name)) return;
   throw invalidRequest(
     `Custom index class ${name} is not supported, because classes of Java cannot be loaded; leave CUSTOM and USING out`,
   );

@@ -4,6 +4,7 @@ import { TABLE_SPACE_FIRST } from '../../../cluster/routing/key-spaces.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { ColumnDefinition, CreateTable, DropTable, PrimaryKey, Truncate } from '../language/ast.ts';
 import { type DataType, isCounter, isMultiCell, typeText } from '../types/data-type.ts';
+import { madeCompact } from './compact-storage.ts';
 import { isValidName, keyspaceNameOf, keyspaceOfName, NAME_LENGTH_MAX, sweepTable } from './ddl-keyspaces.ts';
 import type { ColumnKind } from './model.ts';
 import { hasTtl, tableOptions } from './options.ts';
@@ -48,11 +49,7 @@ export function createTable(statement: CreateTable, context: DdlContext): DdlRep
 export function newTable(statement: CreateTable, keyspace: string, id: string, find: FindsType): TableRecord {
   const { name } = statement.table;
   checkTableName(keyspace, name);
-  if (statement.isCompactStorage) {
-    throw invalidRequest(
-      'COMPACT STORAGE tables are not supported, because rows are always stored in a compact way; leave WITH COMPACT STORAGE out',
-    );
-  }
+
   const options = tableOptions({}, statement.properties);
   const key = primaryKey(statement);
   const types = new Map<string, DataType>();
@@ -72,7 +69,7 @@ export function newTable(statement: CreateTable, keyspace: string, id: string, f
       throw invalidRequest('Cannot set default_time_to_live on a table with counters');
     }
   }
-  return {
+  const table: TableRecord = {
     format: RECORD_FORMAT,
     keyspace,
     name,
@@ -86,6 +83,7 @@ export function newTable(statement: CreateTable, keyspace: string, id: string, f
     options,
     version: 0,
   };
+  return statement.isCompactStorage ? madeCompact(table, types.values()) : table;
 }
 
 export function tableExists(keyspace: string, name: string): CqlError {

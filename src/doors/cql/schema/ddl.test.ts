@@ -284,8 +284,6 @@ test.each([
 });
 
 test.each([
-  'CREATE TABLE u (a int PRIMARY KEY) WITH COMPACT STORAGE',
-
   "CREATE FUNCTION f(a int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return a;'",
   'CREATE AGGREGATE g(int) SFUNC f STYPE int',
   "CREATE TRIGGER x ON t USING 'org.Trigger'",

@@ -4,6 +4,7 @@
  */
 import { type DataType, isMultiCell } from '../types/data-type.ts';
 import { mayBeShorter } from '../types/older-types.ts';
+import type { TextFolding } from '../types/text-folding.ts';
 
 export interface Schema {
   /** Version of the catalog's section: goes up with every change. */
@@ -45,6 +46,8 @@ export interface Column {
   /** Place among the partition key's or the clustering columns, else -1. */
   readonly position: number;
   readonly isDescending: boolean;
+  /** A clustering column that rows may leave out, as COMPACT STORAGE allows for all but the first. */
+  readonly isOptional?: true;
   /** The column was dropped as of this time of writing and has come back: what is older is not seen. */
   readonly newerThan_us?: number;
 }
@@ -55,6 +58,8 @@ export interface Index {
   readonly table: string;
   readonly column: string;
   readonly kind: 'simple' | 'values' | 'keys' | 'entries' | 'full';
+  /** What is done to texts before they are compared. */
+  readonly folding?: TextFolding;
   /** Of its entries. */
   readonly space: number;
   /** False while rows that were there before are being added. */
@@ -123,6 +128,8 @@ export interface Table {
   readonly views: readonly View[];
   readonly options: TableOptions;
   readonly isCounter: boolean;
+  /** COMPACT STORAGE (compact-storage.ts). */
+  readonly isCompact: boolean;
   /** Of the system: its rows are computed, and nobody changes them. */
   readonly isSystem: boolean;
   /** Seconds; 0: rows live for ever. */

@@ -6,6 +6,7 @@
  */
 import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
 import { type DataType, typeText } from '../types/data-type.ts';
+import type { TextFolding } from '../types/text-folding.ts';
 import {
   type Column,
   type ColumnKind,
@@ -50,6 +51,7 @@ export interface ColumnRecord {
   readonly type: string;
   readonly kind: ColumnKind;
   readonly descending?: boolean;
+  readonly optional?: true;
   /** As in `Column`. */
   readonly newerThan_us?: number;
 }
@@ -58,6 +60,8 @@ export interface IndexRecord {
   readonly name: string;
   readonly column: string;
   readonly kind: Index['kind'];
+  /** Absent in indexes of the first version, whatever their options say: their entries are not folded. */
+  readonly folding?: TextFolding;
   readonly space: number;
   /** Slots whose rows from before are not all in it yet; it is ready when there are none. */
   readonly unbuilt: readonly SlotRange[];
@@ -86,6 +90,7 @@ export interface TableRecord {
   readonly nextColumnId: number;
   /** Made with counters; it has no other columns ever. */
   readonly counter: boolean;
+  readonly compact?: boolean;
   readonly dropped: readonly DroppedColumnRecord[];
   readonly indexes: readonly IndexRecord[];
   /** Of a materialized view; values in hexadecimal digits. */
@@ -154,6 +159,7 @@ export function tableOf(record: TableRecord, find: FindsType, views: readonly Vi
     kind: entry.kind,
     position,
     isDescending: entry.descending === true,
+    ...(entry.optional ? { isOptional: true } : {}),
     ...(entry.newerThan_us === undefined ? {} : { newerThan_us: entry.newerThan_us }),
   });
   const ofKind = (kind: ColumnKind): Column[] =>
@@ -178,6 +184,7 @@ export function tableOf(record: TableRecord, find: FindsType, views: readonly Vi
     view: record.view === undefined ? null : viewOf(record.view),
     views,
     isCounter: record.counter,
+    isCompact: record.compact === true,
     options: { ...TABLE_OPTIONS, ...record.options },
     version: record.version,
   });

@@ -214,7 +214,7 @@ function* changesOf<Record>(
 
 /** Spaces and the building of indexes are nothing that clients know of. */
 function areSeenToDiffer(a: TableRecord, b: TableRecord): boolean {
-  const seen = ({ id, columns, dropped, options, indexes }: TableRecord): string =>
-    JSON.stringify([id, columns, dropped, options, indexes.map(({ name, options: own }) => [name, own])]);
+  const seen = ({ id, columns, dropped, options, compact, indexes }: TableRecord): string =>
+    JSON.stringify([id, compact, columns, dropped, options, indexes.map(({ name, options: own }) => [name, own])]);
   return seen(a) !== seen(b);
 }

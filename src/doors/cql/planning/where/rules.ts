@@ -11,6 +11,7 @@
  * What may be asked without ALLOW FILTERING, what excludes what, and the texts are Cassandra's.
  */
 import { invalidRequest } from '../../errors.ts';
+import { hasRanges, indexFor, isAttachedClass, serves } from '../../schema/index-kinds.ts';
 import type { Column, Index, Table } from '../../schema/model.ts';
 import type { Restriction, WhereUse } from './restriction.ts';
 
@@ -48,11 +49,12 @@ export function applyRules(table: Table, restrictions: readonly Restriction[], u
     return { tokens, partition, clustering, index: null, indexed: null, filters: [] };
   }
   // With a partition the slices are at hand, and an index on their columns would only be a way around.
-  const found = findIndex(table, partition.length > 0 ? left : [...clustering, ...left]);
+  const unplaced = partition.length > 0 ? left : [...clustering, ...left];
+  const found = findIndex(table, unplaced);
   const indexed = found?.restriction ?? null;
   const filters = left.filter((restriction) => restriction !== indexed);
   const rules = { tokens, partition, clustering, index: found?.index ?? null, indexed, filters };
-  if (!use.allowFiltering) refuseFiltering(table, rules);
+  if (!use.allowFiltering && !unplaced.every((each) => hasAttachedIndex(table, each))) refuseFiltering(table, rules);
   for (const filter of filters) checkFilter(filter);
   return rules;
 }
@@ -200,25 +202,26 @@ function findIndex(
   for (const restriction of restrictions) {
     const [column, ...others] = restriction.columns;
     if (column === undefined || others.length > 0) continue;
-    const index = table.indexes.find(
-      (candidate) => candidate.isReady && candidate.column === column.name && serves(candidate, restriction),
-    );
+    const index = indexFor(table, column, restriction.operator, restriction.key !== null);
     if (index !== undefined) return { index, restriction };
   }
   return null;
 }
 
-function serves({ kind }: Index, { operator, key }: Restriction): boolean {
-  if (key !== null) return kind === 'entries' && operator === '=';
-  switch (kind) {
-    case 'simple':
-    case 'full':
-      return operator === '=';
-    case 'values':
-      return operator === 'contains';
-    case 'keys':
-      return operator === 'containsKey';
-    case 'entries':
-      return false;
-  }
+/** Storage-attached indexes answer ranges, too, and any number of relations together. */
+function hasAttachedIndex({ indexes }: Table, restriction: Restriction): boolean {
+  const {
+    columns: [column, other],
+    operator,
+    key,
+  } = restriction;
+  if (column === undefined || other !== undefined) return false;
+  const isRange = isBound(restriction) && hasRanges(column.type);
+  return indexes.some(
+    (index) =>
+      index.isReady &&
+      index.column === column.name &&
+      isAttachedClass(index.options['class_name']) &&
+      (isRange || serves(index, operator, key !== null)),
+  );
 }

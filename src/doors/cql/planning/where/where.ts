@@ -110,8 +110,9 @@ export class Where {
     return this.#rules.indexed === null ? null : predicateOf(this.#rules.indexed, at);
   }
 
-  /** The clustering of each row, as part of a key; for those who name rows. */
-  rowKeys(at: Evaluation): ByteKey[] {
-    return namedRows(this.#rules.clustering, at);
+  /** The clustering of each row, as part of a key; for those who name rows. `rest`: of columns that are left out. */
+  rowKeys(at: Evaluation, rest = ''): ByteKey[] {
+    const keys = namedRows(this.#rules.clustering, at);
+    return rest === '' ? keys : keys.map((key) => key + rest);
   }
 }

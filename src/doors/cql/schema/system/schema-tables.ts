@@ -1,6 +1,7 @@
 /** `system_schema` and `system_virtual_schema`: how drivers learn the schema. */
-import { typeText } from '../../types/data-type.ts';
-import type { Column, Keyspace, Schema, Table } from '../model.ts';
+import { Native, typeText } from '../../types/data-type.ts';
+import { tableFlags } from '../compact-storage.ts';
+import type { Column, ColumnKind, Keyspace, Schema, Table } from '../model.ts';
 import { SIMPLE_STRATEGY } from '../replication.ts';
 import type { SystemRow } from './cells.ts';
 import { dashed } from './cluster-tables.ts';
@@ -28,7 +29,7 @@ export function tableRow(table: Table): SystemRow {
     ...table.options,
     keyspace_name: table.keyspace,
     table_name: table.name,
-    flags: table.isCounter ? ['compound', 'counter'] : ['compound'],
+    flags: tableFlags(table),
     id: dashed(table.id),
     dclocal_read_repair_chance: 0,
     read_repair_chance: 0,
@@ -53,8 +54,30 @@ export function columnRow(table: Table, column: Column): SystemRow {
   };
 }
 
-export function* columnRows(table: Table): Iterable<SystemRow> {
-  for (const column of [...table.columns].sort(byName)) yield columnRow(table, column);
+export function columnRows(table: Table): SystemRow[] {
+  const rows = table.isCompact ? compactColumnRows(table) : table.columns.map((column) => columnRow(table, column));
+  return rows.sort((a, b) => (String(a['column_name']) < String(b['column_name']) ? -1 : 1));
+}
+
+/** With the columns that Cassandra has for COMPACT STORAGE and shows to no statement: drivers count on them, and hide them again. */
+function compactColumnRows(table: Table): SystemRow[] {
+  const hidden = (names: (count: number) => string, kind: ColumnKind, type: string): SystemRow => {
+    let count = 0;
+    while (table.byName.has(names(count))) count += 1;
+    const position = kind === 'clustering' ? 0 : -1;
+    return {
+      ...columnRow(table, { id: -1, name: names(count), type: Native.blob, kind, position, isDescending: false }),
+      type,
+    };
+  };
+  const value = (type: string): SystemRow => hidden((count) => `value${count || ''}`, 'regular', type);
+  const rows = table.columns.map((column) => columnRow(table, column));
+  if (table.clustering.length > 0) return table.regulars.length > 0 ? rows : [...rows, value('empty')];
+  return [
+    ...rows.map((row) => (row['kind'] === 'regular' ? { ...row, kind: 'static' } : row)),
+    hidden((count) => `column${count + 1}`, 'clustering', 'text'),
+    value(table.isCounter ? 'counter' : 'blob'),
+  ];
 }
 
 export function* droppedColumnRows(table: Table): Iterable<SystemRow> {

@@ -1,0 +1,69 @@
+/** What an index holds, and which relations it answers. */
+
+import { invalidRequest } from '../errors.ts';
+import { type DataType, tupleOf, typeText } from '../types/data-type.ts';
+import type { TextFolding } from '../types/text-folding.ts';
+import type { Column, Index, Table } from './model.ts';
+
+/** Storage-attached (SAI). */
+export function isAttachedClass(name: string | undefined): boolean {
+  return /(^|\.)(sai|storageattachedindex)$/i.test(name ?? '');
+}
+
+/** `hasKey`: the relation is on an element of a map. */
+export function serves({ kind }: Index, operator: string, hasKey: boolean): boolean {
+  if (hasKey !== (kind === 'entries')) return false;
+  return operator === (kind === 'values' ? 'contains' : kind === 'keys' ? 'containsKey' : '=');
+}
+
+/** The index that decides what the relation means: one that folds texts before others. */
+export function indexFor({ indexes }: Table, column: Column, operator: string, hasKey: boolean): Index | undefined {
+  let found: Index | undefined;
+  for (const index of indexes) {
+    if (!index.isReady || index.column !== column.name || !serves(index, operator, hasKey)) continue;
+    if (index.folding !== undefined) return index;
+    found ??= index;
+  }
+  return found;
+}
+
+/** What the options of a storage-attached index on values of this type ask for. */
+export function foldingOf(options: Readonly<Record<string, string>>, type: DataType): TextFolding | undefined {
+  const flag = (name: string, otherwise: boolean): boolean => {
+    const text = options[name]?.toLowerCase() ?? String(otherwise);
+    if (text !== 'true' && text !== 'false')
+      throw invalidRequest(`Illegal value for boolean option '${name}': ${options[name]}`);
+    return text === 'true';
+  };
+  const folding = {
+    lowerCase: !flag('case_sensitive', true),
+    normalize: flag('normalize', false),
+    ascii: flag('ascii', false),
+  };
+  if (!Object.values(folding).includes(true)) return undefined;
+  if (!isText(type)) throw invalidRequest(`CQL type ${typeText(type)} cannot be analyzed.`);
+  return folding;
+}
+
+function isText(type: DataType): boolean {
+  return type.kind === 'native' && (type.name === 'text' || type.name === 'ascii');
+}
+
+/** Whether a storage-attached index on such values takes `<` and `>`. */
+export function hasRanges(type: DataType): boolean {
+  return type.kind === 'native' && !isText(type) && type.name !== 'boolean' && type.name !== 'uuid';
+}
+
+export function indexedType(type: DataType, index: Pick<Index, 'kind'>): DataType {
+  switch (index.kind) {
+    case 'values':
+      if (type.kind === 'map') return type.value;
+      return type.kind === 'list' || type.kind === 'set' ? type.element : type;
+    case 'keys':
+      return type.kind === 'map' ? type.key : type;
+    case 'entries':
+      return type.kind === 'map' ? tupleOf(type.key, type.value) : type;
+    default:
+      return type;
+  }
+}
