@@ -108,5 +108,6 @@ export const Service = {
   postgresGateway: 5,
   postgresGroup: 6,
   redisPubSub: 7,
+  redisBlocking: 21,
   clock: 12,
 } as const;

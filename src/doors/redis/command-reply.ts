@@ -1,6 +1,8 @@
 /** A command as COMMAND, COMMAND INFO and COMMAND DOCS tell it. */
+
 import type { CommandFlag, KeySpec } from './command-shape.ts';
 import type { Command } from './command-table.ts';
+import { writeTree } from './reply-tree.ts';
 import type { ReplyWriter } from './reply-writer.ts';
 
 export const ACL_CATEGORIES: readonly string[] = [
@@ -80,43 +82,18 @@ export function writeCommandInfo(reply: ReplyWriter, command: Command): void {
   for (const child of children) writeCommandInfo(reply, child);
 }
 
-function writePairs(reply: ReplyWriter, pairs: readonly (readonly [string, number])[]): void {
-  reply.map(pairs.length);
-  for (const [name, value] of pairs) {
-    reply.text(name);
-    reply.integer(value);
-  }
-}
-
 function writeKeySpec(reply: ReplyWriter, spec: KeySpec): void {
   reply.map(3);
   reply.text('flags');
   reply.set(spec.flags.length);
   for (const flag of spec.flags) reply.status(flag);
+  const { kind, index, first, last, step } = spec;
   reply.text('begin_search');
-  reply.map(2);
-  reply.text('type');
-  reply.text('index');
-  reply.text('spec');
-  writePairs(reply, [['index', spec.index]]);
+  if (kind === 'streams') writeTree(reply, { type: 'keyword', spec: { keyword: 'STREAMS', startfrom: index } });
+  else writeTree(reply, { type: 'index', spec: { index } });
   reply.text('find_keys');
-  reply.map(2);
-  reply.text('type');
-  reply.text(spec.kind === 'count' ? 'keynum' : 'range');
-  reply.text('spec');
-  if (spec.kind === 'count') {
-    writePairs(reply, [
-      ['keynumidx', 0],
-      ['firstkey', spec.first],
-      ['keystep', spec.step],
-    ]);
-  } else {
-    writePairs(reply, [
-      ['lastkey', spec.last],
-      ['keystep', spec.step],
-      ['limit', 0],
-    ]);
-  }
+  if (kind === 'count') writeTree(reply, { type: 'keynum', spec: { keynumidx: 0, firstkey: first, keystep: step } });
+  else writeTree(reply, { type: 'range', spec: { lastkey: last, keystep: step, limit: kind === 'streams' ? 2 : 0 } });
 }
 
 /** The name and the map that COMMAND DOCS gives for it. */

@@ -71,7 +71,8 @@ export interface KeySpec {
   readonly flags: readonly KeyFlag[];
   /** Index of the first key, or of the number of keys when `kind` is `count`. */
   readonly index: number;
-  readonly kind: 'range' | 'count';
+  /** `streams`: the first half of what follows the word STREAMS, which is at `index` or later. */
+  readonly kind: 'range' | 'count' | 'streams';
   /** For `range`: relative to the first key; negative counts from the end (-1 is the last argument). */
   readonly last: number;
   readonly step: number;
@@ -113,6 +114,8 @@ export interface CommandShape<Connection> {
    * only afterwards: without the flag `readonly` it counts as a write.
    */
   readonly isScript?: boolean;
+  /** Whether this request waits when `run` sets `context.wait`. */
+  readonly mayBlock?: (request: Request) => boolean;
   /** Which arguments are channels, from the second on: for whoever checks what a user may listen to. */
   readonly channels?: 'first' | 'all' | 'patterns';
   /** What a user should know that differs from Redis; goes into the documentation. */

@@ -25,3 +25,8 @@ export function keyRange(index: number, last: number, ...flags: readonly KeyFlag
 export function countedKeys(index: number, step: number, ...flags: readonly KeyFlag[]): KeySpec {
   return { flags, index, kind: 'count', last: 0, step, first: 1 };
 }
+
+/** The keys of XREAD and XREADGROUP. */
+export function streamKeys(index: number, ...flags: readonly KeyFlag[]): KeySpec {
+  return { flags, index, kind: 'streams', last: -1, step: 1, first: 0 };
+}

@@ -2,9 +2,11 @@
  * The commands, found by the bytes of their name. The table is open-addressed over a hash of the bytes with the case
  * folded: making a string of the name and asking a Map costs twelve times as much, for every command.
  */
+
 import { assert } from '../../base/assert.ts';
-import type { CommandShape, KeyFlag } from './command-shape.ts';
+import type { CommandShape, KeyFlag, KeySpec } from './command-shape.ts';
 import type { Request } from './request.ts';
+import { findReadOption } from './streams/read-options.ts';
 
 export const CommandKind = {
   /** `run` */
@@ -33,6 +35,7 @@ export class Command<Connection = unknown> {
   readonly isWrite: boolean;
   readonly isReadOnly: boolean;
   readonly isScript: boolean;
+  readonly mayBlock: CommandShape<Connection>['mayBlock'];
   readonly needsAuth: boolean;
   readonly noMulti: boolean;
   readonly hasKeys: boolean;
@@ -52,6 +55,7 @@ export class Command<Connection = unknown> {
     this.isReadOnly = spec.flags.includes('readonly');
     this.isScript = spec.isScript === true;
     this.isWrite = spec.flags.includes('write') || (this.isScript && !this.isReadOnly);
+    this.mayBlock = spec.mayBlock;
     this.needsAuth = !spec.flags.includes('no_auth');
     // What answers later works on several tablets: it cannot be part of a transaction on one.
     const isLater = this.kind === CommandKind.later;
@@ -77,21 +81,27 @@ export class Command<Connection = unknown> {
   keyIndexes(request: Request): { index: number; flags: readonly KeyFlag[] }[] | undefined {
     const found: { index: number; flags: readonly KeyFlag[] }[] = [];
     for (const spec of this.spec.keys ?? []) {
-      let first = spec.index;
-      let last = 0;
-      if (spec.kind === 'count') {
-        const count = first < request.count ? Number(request.string(first)) : Number.NaN;
-        if (!Number.isInteger(count) || count < 0) return undefined;
-        first += spec.first;
-        last = first + (count - 1) * spec.step;
-      } else {
-        last = spec.last < 0 ? request.count + spec.last : first + spec.last;
-      }
-      if (last >= request.count) return undefined;
+      const span = keySpan(spec, request);
+      if (span === undefined || span.last >= request.count) return undefined;
+      const { first, last } = span;
       for (let index = first; index <= last; index += spec.step) found.push({ index, flags: spec.flags });
     }
     return found;
   }
+}
+
+function keySpan(spec: KeySpec, request: Request): { first: number; last: number } | undefined {
+  if (spec.kind === 'range')
+    return { first: spec.index, last: spec.last + (spec.last < 0 ? request.count : spec.index) };
+  if (spec.kind === 'streams') {
+    const at = findReadOption(request, 'STREAMS');
+    const streams = (request.count - at - 1) / 2;
+    return at < 0 || !Number.isInteger(streams) ? undefined : { first: at + 1, last: at + streams };
+  }
+  const count = spec.index < request.count ? Number(request.string(spec.index)) : Number.NaN;
+  if (!Number.isInteger(count) || count < 0) return undefined;
+  const first = spec.index + spec.first;
+  return { first, last: first + (count - 1) * spec.step };
 }
 
 function kindOf(spec: CommandShape<unknown>): CommandKind {

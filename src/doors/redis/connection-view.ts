@@ -78,6 +78,8 @@ export interface ClientConnection {
   /** What it listens to. */
   readonly subscriptions: Subscriptions;
   readonly isListening: boolean;
+  /** The blocking command that it is in. */
+  readonly blocked: { readonly isWaiting: boolean; timeOut(): void; fail(text: string): void } | undefined;
   readonly watchedCount: number;
   readonly inFlightCount: number;
   readonly inputBytes: number;

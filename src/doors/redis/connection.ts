@@ -7,6 +7,7 @@
  * 2. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that the socket is paused.
  * 3. When the door has made enough large replies in this turn of the event loop, no request is taken until the next one.
  * 4. While `#holds` is above zero (WATCH under way, CLIENT PAUSE) no request is taken, so what follows sees its effect.
+ * 5. Nor is one taken behind a blocking command, but the socket is still read, to notice a client that leaves.
  */
 
 import type { Socket } from 'node:net';
@@ -15,6 +16,7 @@ import type { Role } from '../../cluster/access/role.ts';
 import { DEFAULT_REDIS_USER } from './acl/acl.ts';
 import type { AclLogEntry } from './acl/acl-log.ts';
 import type { Denial, Permissions } from './acl/permissions.ts';
+import { BlockedCommand } from './blocking/blocked-command.ts';
 import { type Command, CommandKind } from './command-table.ts';
 import { clientLine } from './commands/client-line.ts';
 import type { ClientConnection, DoorServices, PortKind, ReplyMode } from './connection-view.ts';
@@ -93,6 +95,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   bytesOut = 0;
   /** Set while it is in the door's list of connections to flush. */
   flushPending = false;
+  blocked: BlockedCommand | undefined;
 
   readonly #host: ConnectionContext;
   readonly #socket: Socket;
@@ -187,7 +190,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   /** It may be told while requests that have arrived still wait to be taken. */
   #onEnd(): void {
     this.#ended = true;
-    if (!this.#paused) this.closeAfterReplies();
+    this.#take();
   }
 
   /** Takes requests while there are any and the limits allow. */
@@ -196,7 +199,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.#taking = true;
     if (this.#host.turn.isSpent) this.#waitForTurn();
     try {
-      while (this.#holds === 0 && !this.#closing && !this.#isFull() && !this.#waitsForTurn) {
+      while (this.#mayTake()) {
         const request = this.#held ?? this.#parser.next();
         if (request === undefined) break;
         this.#held = undefined;
@@ -211,8 +214,17 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       this.#taking = false;
     }
     this.#regulate();
-    if (this.#ended && !this.#paused) this.#closing = true;
+    if (this.#ended) this.#endInput();
     this.flush();
+  }
+
+  #endInput(): void {
+    if (this.blocked !== undefined) this.#abandonWait();
+    else if (!this.#paused) this.#closing = true;
+  }
+
+  #mayTake(): boolean {
+    return this.#holds === 0 && this.blocked === undefined && !this.#closing && !this.#isFull() && !this.#waitsForTurn;
   }
 
   #waitForTurn(): void {
@@ -385,6 +397,10 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       } else this.replyError(ErrorText.crossSlot);
       return;
     }
+    if (command.mayBlock?.(request) === true) {
+      this.#block(command, request, slot);
+      return;
+    }
     const sent = this.withRights(command, request);
     const operation = new CommandOperation(
       this,
@@ -399,6 +415,24 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     operation.weight = request.weight();
     this.#append(operation);
     operation.submit();
+  }
+
+  #block(command: ConnectionCommand, request: Request, slot: number): void {
+    const reply = this.newReply(request.weight());
+    this.blocked = new BlockedCommand(this, command, request, slot, (bytes) => {
+      this.blocked = undefined;
+      this.lastActive_ms = this.door.clock.wall_ms();
+      if (bytes.length === 0) this.#closing = true;
+      reply.finishWith(bytes);
+      // Not at once: this may be the middle of another client's command, whose reply is in the shared writer.
+      if (!this.#taking) this.door.clock.endOfTurn(() => this.#take());
+    });
+    this.blocked.wake();
+  }
+
+  /** Closes without a reply unless an element was taken already: clients send such a command again when they reconnect. */
+  #abandonWait(): void {
+    this.blocked?.interrupt(Constant.empty);
   }
 
   /** A script may run on another node, and what it does there is what its user may do. */
@@ -616,6 +650,9 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     const permissions = isRemoved ? undefined : acl.permissionsOf(this.user);
     if (permissions === undefined || this.#subscriptions?.areAllowed(permissions) === false) this.closeAfterReplies();
     else this.#permissions = permissions;
+    const { blocked } = this;
+    const denial = blocked && this.#permissions?.check(blocked.command, blocked.request);
+    if (denial) blocked?.fail(deniedText(denial));
   }
 
   #beNobody(): void {
@@ -638,6 +675,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
 
   closeAfterReplies(): void {
     this.#closing = true;
+    this.#abandonWait();
     if (!this.#taking) this.flush();
   }
 
@@ -648,12 +686,14 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   destroy(): void {
     this.#closing = true;
     this.#socket.destroy();
+    this.#abandonWait();
   }
 
   #onClose(): void {
     if (this.#closed) return;
     this.#closed = true;
     this.#closing = true;
+    this.#abandonWait();
     this.#transaction.reset();
     this.#subscriptions?.leaveAll();
     this.#host.lobby.leave(this);

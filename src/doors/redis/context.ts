@@ -1,5 +1,8 @@
 /** What a command that runs inside a transaction may use. One object serves a whole door: commands run one at a time. */
+
 import type { Prng } from '../../base/prng.ts';
+import type { Blocking } from './blocking/blocking.ts';
+import type { Wait } from './blocking/wait.ts';
 import type { CollectionLimits } from './collections/limits.ts';
 import { ErrorText, invalidExpireText, keyTooLongText, replyError } from './errors.ts';
 import { USER_KEY_BYTES_MAX } from './key-layout.ts';
@@ -7,6 +10,7 @@ import { Keyspace } from './keyspace.ts';
 import { ReplyWriter } from './reply-writer.ts';
 import { Request } from './request.ts';
 import { slotOf } from './slot.ts';
+import { typeOf, type ValueType } from './value.ts';
 
 /** Limits that commands obey; changed by CONFIG SET. */
 export interface CommandLimits extends CollectionLimits {
@@ -72,6 +76,11 @@ export class CommandContext {
   messages: Message[] | undefined;
   /** Above -1: nothing was done, since the command belongs to this slot. */
   wantedSlot = -1;
+  readonly blocking: Pick<Blocking, 'self' | 'queues'>;
+  /** Set by a blocking command that has found nothing. */
+  wait: Wait | undefined;
+  /** This is not the first attempt of a blocking command. */
+  hasWaited = false;
 
   constructor(
     limits: CommandLimits,
@@ -79,7 +88,10 @@ export class CommandContext {
     findRunnable: (request: Request) => RunnableCommand | undefined,
     scripts: ScriptRunner,
     pubsub: Reach,
+    blocking: CommandContext['blocking'],
   ) {
+    this.blocking = blocking;
+    this.keyspace.observer = blocking.queues;
     this.pubsub = pubsub;
     this.limits = limits;
     this.prng = prng;
@@ -89,6 +101,22 @@ export class CommandContext {
 
   get now_ms(): number {
     return this.keyspace.now_ms;
+  }
+
+  /** Runs a command that a step of the door's own carries. */
+  runInner(request: Request): void {
+    const command = this.findRunnable(request);
+    if (command === undefined) throw replyError('ERR this node does not know the command yet');
+    this.request = request;
+    this.commandName = command.fullName;
+    command.run(this);
+  }
+
+  /** As `Keyspace.findType`, except that a client which waits already goes on waiting while the key has another type. */
+  findAwaited(key: string, type: ValueType): Buffer | undefined {
+    if (!this.hasWaited) return this.keyspace.findType(this.slot, key, type);
+    const value = this.keyspace.find(this.slot, key);
+    return value !== undefined && typeOf(value) === type ? value : undefined;
   }
 
   /** The user key that argument `index` is. */

@@ -15,15 +15,14 @@ test('docs/doors/redis.md is what the table of commands says (scripts/generate-r
   expect(readFileSync(page, 'utf8')).toBe(text);
 });
 
-test('every command of the data groups that do not wait, and of the groups around them, is answered in some way', () => {
+test('every command of the data groups, and of the groups around them, is answered in some way', () => {
   const names = new Set<string>();
   for (const spec of commandSpecs) {
     names.add(spec.name);
     for (const sub of spec.subcommands ?? []) names.add(`${spec.name}|${sub.name}`);
   }
   const groups = ['string', 'generic', 'hash', 'set', 'list', 'sorted_set', 'bitmap', 'hyperloglog', 'geo'];
-  groups.push('transactions', 'connection', 'server', 'cluster');
+  groups.push('stream', 'transactions', 'connection', 'server', 'cluster');
   const missing = known.filter((command) => groups.includes(command.group) && !names.has(command.name));
-  const waiting = ['BLMOVE', 'BLMPOP', 'BLPOP', 'BRPOP', 'BRPOPLPUSH', 'BZMPOP', 'BZPOPMAX', 'BZPOPMIN'];
-  expect(missing.map((command) => command.name).sort()).toEqual([...waiting, 'CLUSTERSCAN']);
+  expect(missing.map((command) => command.name).sort()).toEqual(['CLUSTERSCAN']);
 });

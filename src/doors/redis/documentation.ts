@@ -99,6 +99,12 @@ Any Redis client can use a node: RESP2 and RESP3, as Redis ${REDIS_VERSION} answ
 * SORT with BY and ALPHA leaves elements of equal weight in their order; Redis leaves it open. ALPHA compares all bytes of the
   texts; Redis, where it does not store them, those before the first zero byte, by its locale. It never changes the encoding of
   what it reads.
+* Blocked clients are served in their order of arrival at the key's leader. When the leader changes, a wait on the
+  single-endpoint port goes on unnoticed (the order is then kept among the clients of each node), and one on the cluster
+  port gets MOVED. Waking a client of another node takes a round trip, during which a newcomer can take the element.
+* A blocking pop that is under way when its leader dies has an unknown outcome, like any write. Use BLMOVE or a consumer
+  group where no element may be lost.
+* XGROUP CREATE, SETID and DESTROY count as changes of the key for WATCH.
 * A script is one transaction on one slot: it happens as a whole or not at all, also when its node dies. Keys that it does not declare have to be in
   the slot of the others; one without declared keys goes to the slot of the first key that it touches. An error in the middle leaves what was written
   before it, as in Redis.
@@ -148,7 +154,11 @@ function limits(): string {
       '32 MB (`client-output-buffer-limit pubsub`, the hard limit)',
       'closed',
     ],
-    ['wait for a leader', '5 s', '`CLUSTERDOWN no leader for slot N ...; nothing was executed`'],
+    [
+      'wait for a leader',
+      '10 s (`--request-timeout-ms`)',
+      '`CLUSTERDOWN no leader for slot N ...; nothing was executed`',
+    ],
   ];
   const lines = rows.map((row) => `| ${row.join(' | ')} |`);
   return `## Limits\n\n| what | limit | past it |\n|---|---|---|\n${lines.join('\n')}\n`;

@@ -18,6 +18,7 @@ import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts
 import { FlushQueue } from '../common/flush-queue.ts';
 import { Acl } from './acl/acl.ts';
 import { RedisBackground } from './background.ts';
+import { Blocking } from './blocking/blocking.ts';
 import { ClientRegistry } from './client-registry.ts';
 import { CommandTable } from './command-table.ts';
 import { commandSpecs } from './commands/all.ts';
@@ -102,7 +103,8 @@ export class RedisDoor implements Door {
       runTime_ms: () => configuration.scriptTime_ms,
       permissionsOf: (user) => acl.permissionsOf(user),
     });
-    const pubsub = new PubSub(router, clock, randomBytes(8).toString('hex'));
+    const life = randomBytes(8).toString('hex');
+    const pubsub = new PubSub(router, clock, life);
     const executor = new Executor({
       router,
       clock,
@@ -118,6 +120,7 @@ export class RedisDoor implements Door {
       table,
       scripts,
       pubsub,
+      blocking: new Blocking(router, topology, life),
     });
     forwarder.serve(executor);
     this.clients = new ClientRegistry<ClientConnection>(clock);
@@ -197,6 +200,7 @@ export class RedisDoor implements Door {
     void this.#startUp.run();
     this.#background.start();
     this.#services.pubsub.start();
+    this.#services.executor.blocking.start(this.#options.clock);
     this.#idleTimer = this.#services.clock.every(IDLE_CHECK_MS, () => this.#closeIdle());
   }
 
@@ -221,6 +225,7 @@ export class RedisDoor implements Door {
   async stop(): Promise<void> {
     this.#startUp.stop();
     this.#services.pubsub.stop();
+    this.#services.executor.blocking.stop();
     this.#background.stop();
     this.#idleTimer?.cancel();
     this.#unwatch();

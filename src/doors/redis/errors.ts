@@ -68,6 +68,7 @@ export const ErrorText = {
   notInMulti: 'ERR Command not allowed inside a transaction',
   stringTooLong: 'ERR string exceeds maximum allowed size (proto-max-bulk-len)',
   offsetRange: 'ERR offset is out of range',
+  timeoutNegative: 'ERR timeout is negative',
   invalidCursor: 'ERR invalid cursor',
   unknownOutcome:
     'TIMEOUT the outcome is unknown: the write may or may not have been applied, now or later; read before you try again',

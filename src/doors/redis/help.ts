@@ -24,6 +24,7 @@ export function helpCommand(
     flags: ['loading', 'stale'],
     // As in Redis.
     ...(container === 'CLIENT' || container === 'COMMAND' ? { categories: ['connection'] } : {}),
+    ...(group === 'stream' ? { categories: ['stream'] } : {}),
     answer(_connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
       reply.array(lines.length);
       for (const line of lines) reply.status(line);

@@ -62,12 +62,12 @@ function clients(connection: ClientConnection): Fields {
     ['maxclients', door.configuration.clients_max],
     ['client_recent_max_input_buffer', 0],
     ['client_recent_max_output_buffer', 0],
-    ['blocked_clients', 0],
+    ['blocked_clients', door.clients.all().filter((client) => client.blocked?.isWaiting).length],
     ['tracking_clients', 0],
     ['pubsub_clients', door.clients.all().filter((client) => client.isListening).length],
     ['watching_clients', door.clients.all().filter((client) => client.watchedCount > 0).length],
     ['clients_in_timeout_table', 0],
-    ['total_blocking_keys', 0],
+    ['total_blocking_keys', door.executor.blocking.queues.keyCount],
     ['total_blocking_keys_on_nokey', 0],
   ];
 }

@@ -52,7 +52,13 @@ const noTransaction: Transaction = {
   keyAt: () => undefined,
 };
 
+/** Is told of each write of a key's metadata, inside the transaction. Undefined: there is no entry. */
+export interface KeyObserver {
+  keyChanged(slot: number, key: string, before: Buffer | undefined, after: Buffer | undefined): void;
+}
+
 export class Keyspace {
+  observer: KeyObserver | undefined;
   readonly indexes = new IndexCache();
   #transaction: Transaction = noTransaction;
   /** The entry read last, expired or not: most writes follow a read of the same key. */
@@ -169,6 +175,7 @@ export class Keyspace {
     this.#moveMoment(KEY_MOMENTS, slot, key, raw === undefined ? 0 : expireOf(raw), expire_ms);
     this.#moveMoment(FIELD_MOMENTS, slot, key, raw === undefined ? 0 : nextExpiryOf(raw), nextExpiryOf(value));
     this.#remember(slot, key, value);
+    this.observer?.keyChanged(slot, key, raw, value);
   }
 
   /** Removes a key. True when it was there. */
@@ -194,6 +201,7 @@ export class Keyspace {
     this.#moveMoment(FIELD_MOMENTS, slot, key, nextExpiryOf(raw), 0);
     this.#changeCount(slot, -1);
     this.#remember(slot, key, undefined);
+    this.observer?.keyChanged(slot, key, raw, undefined);
   }
 
   #moveMoment(index: MomentIndex, slot: number, key: string, before_ms: number, after_ms: number): void {

@@ -3,6 +3,7 @@
  * another node (common/leader-operation.ts), and its reply put in its place. On the cluster port a client whose leader is elsewhere is
  * told MOVED instead. One object per command and nothing else, no promise and no closure.
  */
+
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -17,6 +18,7 @@ import {
   RETRY_DELAY_MS,
   tryAgain,
 } from '../common/leader-operation.ts';
+import type { Blocking } from './blocking/blocking.ts';
 import type { Command, CommandTable } from './command-table.ts';
 import {
   CommandContext,
@@ -107,6 +109,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
   submit(): void {
     if (this.command.isScript && this.#waitsForScript()) return;
     this.#executor.router.submit(this);
+    this.#executor.blocking.wakeDue();
   }
 
   /** What the client has sent behind it stays behind it. */
@@ -165,6 +168,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
     // A reply like any other, also for the node that forwarded it: whoever leads would say the same.
     else if (outcome === Outcome.refused) this.finishError(this.#refusal);
     else completeWithoutResult(this, this.#executor, outcome);
+    // For an operation that the router has kept waiting, and has run itself.
+    this.#executor.blocking.wakeDue();
   }
 
   elsewhere(node: NodeId): void {
@@ -242,6 +247,7 @@ export class Executor implements LeaderAccess {
   readonly forwarder: CommandForwarder;
   readonly scripts: ScriptRunner;
   readonly pubsub: PubSub;
+  readonly blocking: Blocking;
   readonly forwardedReplyBytes_max: number;
   readonly #logger: Logger;
   readonly #turn: TurnBudget;
@@ -261,6 +267,7 @@ export class Executor implements LeaderAccess {
     prng: Prng;
     table: CommandTable;
     scripts: ScriptRunner;
+    blocking: Blocking;
     pubsub: PubSub;
   }) {
     this.router = parts.router;
@@ -274,8 +281,9 @@ export class Executor implements LeaderAccess {
     this.#turn = parts.turn;
     this.scripts = parts.scripts;
     this.pubsub = parts.pubsub;
+    this.blocking = parts.blocking;
     const find = (request: Request): RunnableCommand | undefined => runnable(parts.table, request);
-    this.#context = new CommandContext(parts.limits, parts.prng, find, parts.scripts, parts.pubsub);
+    this.#context = new CommandContext(parts.limits, parts.prng, find, parts.scripts, parts.pubsub, parts.blocking);
   }
 
   run(operation: CommandOperation, transaction: Transaction): void {
@@ -288,6 +296,8 @@ export class Executor implements LeaderAccess {
     context.keyspace.bind(transaction);
     reply.begin(operation.resp3);
     context.user = null;
+    context.wait = undefined;
+    context.hasWaited = false;
     context.wantedSlot = -1;
     context.messages = undefined;
     operation.replyForm = ReplyForm.none;

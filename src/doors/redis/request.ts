@@ -70,6 +70,11 @@ export class Request {
     return this.string(index).toUpperCase();
   }
 
+  /** The command that begins at argument `first`. */
+  tail(first: number): Request {
+    return new Request(this.buffer, this.offsets.slice(first * 2));
+  }
+
   /** The arguments from `first` on, as views. */
   rest(first: number): Buffer[] {
     const list: Buffer[] = [];

@@ -205,6 +205,8 @@ export class TestCluster {
   nextOutcome: Outcome | undefined;
   /** Drops the reply of the next call between nodes: the request was sent. */
   loseNextReply = false;
+  /** Calls to these nodes are not sent. */
+  readonly unreachable = new Set<NodeId>();
   /** Between nodes, so far. */
   calls = 0;
   readonly #transaction: MemoryTransaction;
@@ -373,7 +375,7 @@ export class TestRouter implements Router {
     onReply: (reply: Buffer | null, sent: boolean) => void,
   ): void {
     const handler = this.#cluster.routers[node - 1]?.handler(service);
-    if (handler === undefined) {
+    if (handler === undefined || this.#cluster.unreachable.has(node)) {
       setImmediate(() => onReply(null, false));
       return;
     }

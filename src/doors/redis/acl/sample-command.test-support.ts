@@ -9,6 +9,7 @@ export function sampleOf(command: Command, key: string): string[] {
   fill(Math.abs(command.arity));
   for (const { kind, index, first, last } of command.spec.keys ?? []) {
     fill(index + 1 + (kind === 'count' ? first : Math.max(0, last)));
+    if (kind === 'streams') words.fill('GROUP', 1, index)[index] = 'STREAMS';
     if (kind === 'count') words[index] = '1';
   }
   return words;

@@ -30,6 +30,11 @@ export class ElementSpace {
     this.#transaction.delete(this.#prefix + key);
   }
 
+  /** Deletes lo <= key < hi. */
+  deleteRange(lo: string, hi: string): void {
+    this.#transaction.deleteRange(this.#prefix + lo, this.#prefix + hi);
+  }
+
   /** Visits lo <= key < hi, descending when `reverse`. */
   scan(lo: string, hi: string, reverse: boolean, visit: ElementVisitor): void {
     const prefix = this.#prefix;

@@ -1,9 +1,11 @@
 /** Every command of the door, in the order of the documentation. A new command is added to its family and to this list. */
+
 import type { CommandSpec } from '../command-spec.ts';
 import * as acl from './acl.ts';
 import * as bit from './bitmap-bit.ts';
 import * as field from './bitmap-field.ts';
 import * as bitOperation from './bitmap-operation.ts';
+import * as blocking from './blocking.ts';
 import * as client from './client.ts';
 import * as cluster from './cluster.ts';
 import * as collectionScan from './collection-scan.ts';
@@ -43,6 +45,11 @@ import * as zPop from './sorted-set-pop.ts';
 import * as zRanges from './sorted-set-ranges.ts';
 import * as zReading from './sorted-set-read.ts';
 import * as zWriting from './sorted-set-write.ts';
+import * as streamGroup from './stream-group.ts';
+import * as streamInfo from './stream-info.ts';
+import * as streamPending from './stream-pending.ts';
+import * as streamRead from './stream-read.ts';
+import * as streamWrite from './stream-write.ts';
 import * as reading from './string-get.ts';
 import * as lcs from './string-lcs.ts';
 import * as msetex from './string-msetex.ts';
@@ -86,6 +93,12 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   zPop,
   zAlgebra,
   collectionScan,
+  blocking,
+  streamWrite,
+  streamRead,
+  streamGroup,
+  streamPending,
+  streamInfo,
   transactions,
   connection,
   client,

@@ -49,6 +49,7 @@ function flagsOf(client: ClientConnection): string {
   let flags = '';
   if (client.isListening) flags += 'P';
   if (client.queuedCount >= 0) flags += 'x';
+  if (client.blocked?.isWaiting) flags += 'b';
   if (client.readOnly) flags += 'r';
   if (client.noEvict) flags += 'e';
   if (client.noTouch) flags += 'T';

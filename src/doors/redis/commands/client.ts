@@ -124,13 +124,19 @@ const trackingInfo: Answer = (_connection, _request, reply) => {
   reply.array(0);
 };
 
-const unblock: Answer = (_connection, request, reply) => {
+const unblock: Answer = (connection, request, reply) => {
   if (request.count > 4) throw replyError(ErrorText.syntax);
   if (request.count === 4 && !['TIMEOUT', 'ERROR'].includes(request.word(3))) {
     throw replyError('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   }
-  if (request.integer(2) === undefined) throw replyError(ErrorText.notInteger);
-  reply.integer(0);
+  const id = request.integer(2);
+  if (id === undefined) throw replyError(ErrorText.notInteger);
+  const { clients } = connection.door;
+  const blocked = clients.get(Number(id))?.blocked;
+  reply.integer(blocked === undefined ? 0 : 1);
+  const isError = request.count === 4 && request.word(3) === 'ERROR';
+  if (isError) blocked?.fail('UNBLOCKED client unblocked via CLIENT UNBLOCK');
+  else blocked?.timeOut();
 };
 
 export const client = {
@@ -174,6 +180,7 @@ export const client = {
       ['SETINFO (LIB-NAME|LIB-VER) <text>', 'Tell the name or version of the client library.'],
       ['SETNAME <name>', 'Name this connection.'],
       ['TRACKING (ON|OFF)', 'Not supported: OFF is accepted.'],
+      ['UNBLOCK <id> [TIMEOUT|ERROR]', 'End the wait of a blocked connection.'],
       ['UNPAUSE', 'End PAUSE.'],
     ),
     sub('ID', '5.0.0', 2, "Returns the connection's id on this node.", plain, (connection, _request, reply) =>

@@ -1,4 +1,5 @@
 /** DUMP and RESTORE, in Redis's own format (rdb/value.ts). */
+
 import { assertFitsOneCommand } from '../collections/copy.ts';
 import {
   findHash,
@@ -16,6 +17,8 @@ import type { CommandContext } from '../context.ts';
 import { replyError } from '../errors.ts';
 import { RdbError } from '../rdb/rdb-error.ts';
 import { isDump, type RdbValue, readDump, writeDump } from '../rdb/value.ts';
+import { dumpStream, restoreStream } from '../streams/dump.ts';
+import { RedisStream } from '../streams/stream.ts';
 import { hasFlag, payloadStart, typeOf, ValueFlag, ValueType } from '../value.ts';
 
 /** The whole value at a key that is there. */
@@ -48,7 +51,7 @@ function read(context: CommandContext, key: string, raw: Buffer): RdbValue {
     });
     return { type: 'list', elements };
   }
-  if (type !== ValueType.string) throw replyError('ERR values of this type cannot be dumped yet');
+  if (type === ValueType.stream) return dumpStream(new RedisStream(context, key, raw));
   return { type: 'string', value: raw.subarray(payloadStart(raw)) };
 }
 
@@ -121,6 +124,7 @@ function write(context: CommandContext, key: string, value: RdbValue, expire_ms:
 
 function build(context: CommandContext, key: string, value: Exclude<RdbValue, { type: 'string' }>) {
   const { slot } = context;
+  if (value.type === 'stream') return restoreStream(new RedisStream(context, key), value);
   if (value.type === 'list') {
     const list = newList(context, slot, key);
     list.replace(value.elements);
@@ -151,7 +155,7 @@ export const restore = {
   flags: ['write', 'denyoom'],
   categories: ['keyspace', 'dangerous'],
   keys: [oneKey(1, 'OW', 'update')],
-  note: 'Takes strings, lists, sets, sorted sets and hashes of Redis up to 7.2.',
+  note: 'Takes strings, lists, sets, sorted sets, hashes and streams of Redis up to 7.2.',
   run(context: CommandContext): void {
     const { keyspace, slot } = context;
     const options = parseOptions(context);

@@ -4,7 +4,7 @@
  */
 
 import type { CommandSpec } from '../command-spec.ts';
-import type { CommandContext, RunnableCommand } from '../context.ts';
+import type { CommandContext } from '../context.ts';
 import { ErrorText, ReplyError, replyError } from '../errors.ts';
 import { globMatches } from '../glob.ts';
 import { slotRanges } from '../key-layout.ts';
@@ -73,14 +73,9 @@ export const userStep = {
   isScript: true,
   run(context: CommandContext): void {
     const { request } = context;
-    const inner = new Request(request.buffer, request.offsets.slice(4));
-    const command = context.findRunnable(inner);
-    if (command === undefined) throw replyError('ERR this node does not know the command yet');
-    context.user = Buffer.from(request.bytes(1)).toString('utf8');
-    context.request = inner;
-    context.commandName = command.fullName;
+    context.user = request.bytes(1).toString('utf8');
     try {
-      command.run(context);
+      context.runInner(request.tail(2));
     } finally {
       context.user = null;
     }
@@ -89,25 +84,15 @@ export const userStep = {
 
 function runOne(context: CommandContext, request: Request): void {
   const { reply } = context;
-  const command = context.findRunnable(request);
   const mark = reply.beginNested();
-  if (command === undefined) reply.error('ERR this node does not know the command yet');
-  else {
-    context.request = request;
-    context.commandName = command.fullName;
-    tryRun(context, command, mark);
-  }
-  reply.endNested(mark);
-}
-
-function tryRun(context: CommandContext, command: RunnableCommand, mark: number): void {
   try {
-    command.run(context);
+    context.runInner(request);
   } catch (error) {
     if (!(error instanceof ReplyError)) throw error;
-    context.reply.rewindNested(mark);
-    context.reply.error(error.message);
+    reply.rewindNested(mark);
+    reply.error(error.message);
   }
+  reply.endNested(mark);
 }
 
 function slotArguments(context: CommandContext): { first: number; last: number } {
@@ -142,6 +127,7 @@ export const flushStep = {
   run(context: CommandContext): void {
     const { first, last } = slotArguments(context);
     for (const range of slotRanges(first, last)) context.keyspace.transaction.deleteRange(range.lo, range.hi);
+    context.blocking.queues.slotsChanged(first, last);
     context.reply.ok();
   },
 } as const satisfies CommandSpec;

@@ -63,7 +63,7 @@ export const rpushx = {
 } as const satisfies CommandSpec;
 
 /** Removes up to `count` elements from an end, writing them as an array. */
-function popMany(context: CommandContext, list: RedisList, count: number, left: boolean): void {
+export function popElements(context: CommandContext, list: RedisList, count: number, left: boolean): void {
   const { reply } = context;
   const size = list.count;
   const wanted = Math.min(count, size);
@@ -96,7 +96,7 @@ function pop(context: CommandContext, left: boolean): void {
     list.save();
     reply.text(element);
   } else if (context.number(2) === 0) reply.constant(Constant.emptyArray);
-  else popMany(context, list, context.number(2), left);
+  else popElements(context, list, context.number(2), left);
 }
 
 const popping = {
@@ -139,14 +139,14 @@ export const lmpop = {
       if (list === undefined) continue;
       reply.array(2);
       reply.text(key);
-      popMany(context, list, count, first);
+      popElements(context, list, count, first);
       return;
     }
     reply.nullArray();
   },
 } as const satisfies CommandSpec;
 
-function move(context: CommandContext, fromLeft: boolean, toLeft: boolean): void {
+export function moveElement(context: CommandContext, fromLeft: boolean, toLeft: boolean): void {
   const { reply, slot } = context;
   const target = context.key(2);
   const from = findList(context, slot, context.key(1));
@@ -163,7 +163,7 @@ function move(context: CommandContext, fromLeft: boolean, toLeft: boolean): void
 }
 
 /** True for LEFT. */
-function sideAt(context: CommandContext, index: number): boolean {
+export function sideAt(context: CommandContext, index: number): boolean {
   const word = context.request.word(index);
   if (word !== 'LEFT' && word !== 'RIGHT') context.syntaxError();
   return word === 'LEFT';
@@ -182,7 +182,7 @@ export const lmove = {
   since: '6.2.0',
   summary: 'Moves an element from an end of a list to an end of another, and returns it.',
   arity: 5,
-  run: (context: CommandContext): void => move(context, sideAt(context, 3), sideAt(context, 4)),
+  run: (context: CommandContext): void => moveElement(context, sideAt(context, 3), sideAt(context, 4)),
 } as const satisfies CommandSpec;
 
 export const rpoplpush = {
@@ -191,5 +191,5 @@ export const rpoplpush = {
   since: '1.2.0',
   summary: 'Moves an element from the end of a list to the start of another, and returns it.',
   arity: 3,
-  run: (context: CommandContext): void => move(context, false, true),
+  run: (context: CommandContext): void => moveElement(context, false, true),
 } as const satisfies CommandSpec;

@@ -9,12 +9,13 @@ export interface MultiPop {
   readonly count: number;
 }
 
-export function parseMultiPop(context: CommandContext, firstWord: string, lastWord: string): MultiPop {
+/** `at`: the index of `numkeys`. */
+export function parseMultiPop(context: CommandContext, firstWord: string, lastWord: string, at = 1): MultiPop {
   const { request } = context;
-  const numkeys = request.integer(1);
+  const numkeys = request.integer(at);
   if (numkeys === undefined || numkeys < 1n) throw replyError(ErrorText.numkeysPositive);
-  if (numkeys >= BigInt(request.count - 2)) context.syntaxError();
-  const wordIndex = 2 + Number(numkeys);
+  if (numkeys >= BigInt(request.count - at - 1)) context.syntaxError();
+  const wordIndex = at + 1 + Number(numkeys);
   const word = request.word(wordIndex);
   if (word !== firstWord && word !== lastWord) context.syntaxError();
   let count: number | undefined;
@@ -25,6 +26,6 @@ export function parseMultiPop(context: CommandContext, firstWord: string, lastWo
     count = context.number(index + 1);
   }
   const keys: string[] = [];
-  for (let index = 2; index < wordIndex; index += 1) keys.push(context.key(index));
+  for (let index = at + 1; index < wordIndex; index += 1) keys.push(context.key(index));
   return { keys, first: word === firstWord, count: count ?? 1 };
 }

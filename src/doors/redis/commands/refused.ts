@@ -13,7 +13,7 @@ function refused(
 }
 
 const REPLICATION = 'ERR replicas are placed by the cluster itself; see `folkmoot status` and `folkmoot drain`';
-const STREAM = 'ERR the replication stream of Redis is not offered; use `folkmoot backup`, or SCAN, to copy data';
+const STREAM = 'ERR the replication stream of Redis is not offered; use SCAN and DUMP to copy data';
 
 export const replicaof = refused(
   'REPLICAOF',

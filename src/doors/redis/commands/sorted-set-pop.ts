@@ -10,7 +10,12 @@ import { distinctRanks, randomCount } from './random-picks.ts';
 import { beginMembers, writeMember } from './sorted-set-reply.ts';
 
 /** Removes up to `count` members from an end and returns them, the outermost first. */
-function pop(context: CommandContext, set: RedisSortedSet, count: number, fromEnd: boolean): ScoredMember[] {
+export function popMembers(
+  context: CommandContext,
+  set: RedisSortedSet,
+  count: number,
+  fromEnd: boolean,
+): ScoredMember[] {
   const size = set.count;
   const wanted = Math.min(count, size);
   const from = fromEnd ? size - wanted : 0;
@@ -35,7 +40,7 @@ function runPop(context: CommandContext, fromEnd: boolean): void {
     reply.constant(Constant.emptyArray);
     return;
   }
-  const popped = pop(context, set, count, fromEnd);
+  const popped = popMembers(context, set, count, fromEnd);
   // One pair without a count is not wrapped, in RESP3 either.
   if (!counted) reply.array(2);
   else beginMembers(reply, popped.length, true);
@@ -72,6 +77,17 @@ export const zpopmax = {
   run: (context: CommandContext): void => runPop(context, true),
 } as const satisfies CommandSpec;
 
+export function writePopped({ reply }: CommandContext, key: string, popped: readonly ScoredMember[]): void {
+  reply.array(2);
+  reply.text(key);
+  reply.array(popped.length);
+  for (const { member, score } of popped) {
+    reply.array(2);
+    reply.text(member);
+    reply.double(score);
+  }
+}
+
 export const zmpop = {
   name: 'ZMPOP',
   group: 'sorted_set',
@@ -88,15 +104,7 @@ export const zmpop = {
     for (const key of keys) {
       const set = findSortedSet(context, slot, key);
       if (set === undefined) continue;
-      const popped = pop(context, set, count, !first);
-      reply.array(2);
-      reply.text(key);
-      reply.array(popped.length);
-      for (const { member, score } of popped) {
-        reply.array(2);
-        reply.text(member);
-        reply.double(score);
-      }
+      writePopped(context, key, popMembers(context, set, count, !first));
       return;
     }
     reply.nullArray();

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
+import { WaitQueues } from '../blocking/wait-queues.ts';
 import { Configuration } from '../configuration.ts';
 import { CommandContext } from '../context.ts';
 import { Request } from '../request.ts';
@@ -14,7 +15,14 @@ const noScripts = {
 const PALERMO = { longitude: 13.361389, latitude: 38.115556 };
 
 describe('the arguments of a search', () => {
-  const context = new CommandContext(new Configuration(), new Prng(1), () => undefined, noScripts, { reach: () => 0 });
+  const context = new CommandContext(
+    new Configuration(),
+    new Prng(1),
+    () => undefined,
+    noScripts,
+    { reach: () => 0 },
+    { self: 1, queues: new WaitQueues(() => undefined) },
+  );
   const forms: Readonly<Record<string, SearchForm>> = {
     GEOSEARCH: { kind: 'search', canStore: false },
     GEOSEARCHSTORE: { kind: 'searchStore', canStore: false },

@@ -1,7 +1,8 @@
 /** Libraries of functions as FUNCTION DUMP gives and RESTORE takes them: each its mark and its text, then version and CRC-64. */
+
+import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
 import { RdbError } from './rdb-error.ts';
 import { RdbReader } from './rdb-reader.ts';
-import { DumpWriter, TRAILER_BYTES } from './value.ts';
 
 const FUNCTION_MARK = 245;
 /** Redis 7.0's, the first that has functions. */

@@ -66,7 +66,10 @@ export function readListpack(bytes: Buffer): string[] {
   while (blob.peek() !== END) {
     const from = blob.at;
     elements.push(listpackElement(blob));
-    blob.skip(backwardsBytes(blob.at - from));
+    const length = blob.at - from;
+    // Seven bits a byte, with or without the leading zero that Redis writes for some lengths.
+    if (blob.peek() === 0) blob.skip(1);
+    blob.skip(Math.ceil((32 - Math.clz32(length)) / 7));
   }
   return elements;
 }
@@ -88,11 +91,41 @@ function listpackElement(blob: Blob): string {
   throw new RdbError('a listpack has an unknown encoding');
 }
 
+/** Redis 7.0 takes the next size one short of each power of 128 but the first. */
 function backwardsBytes(length: number): number {
   if (length <= 127) return 1;
-  if (length < 16_384) return 2;
-  if (length < 2_097_152) return 3;
-  return length < 268_435_456 ? 4 : 5;
+  if (length < 16_383) return 2;
+  if (length < 2_097_151) return 3;
+  return length < 268_435_455 ? 4 : 5;
+}
+
+export function writeListpack(items: readonly (string | bigint)[]): Buffer {
+  const parts: Buffer[] = [Buffer.alloc(6)];
+  for (const item of items) {
+    const encoded = encodeListpackItem(item);
+    const backwards = Buffer.allocUnsafe(backwardsBytes(encoded.length));
+    for (let at = backwards.length - 1, rest = encoded.length; at >= 0; at -= 1, rest >>>= 7) {
+      backwards[at] = (rest & 0x7f) | (at === 0 ? 0 : 0x80);
+    }
+    parts.push(encoded, backwards);
+  }
+  const bytes = Buffer.concat([...parts, Buffer.of(END)]);
+  bytes.writeUInt32LE(bytes.length, 0);
+  bytes.writeUInt16LE(Math.min(items.length, 0xffff), 4);
+  return bytes;
+}
+
+function encodeListpackItem(item: string | bigint): Buffer {
+  if (typeof item === 'bigint') {
+    if (item >= 0n && item < 0x80n) return Buffer.of(Number(item));
+    const bytes = Buffer.alloc(9, 0xf4);
+    bytes.writeBigInt64LE(BigInt.asIntN(64, item), 1);
+    return bytes;
+  }
+  if (item.length < 0x40) return Buffer.from(String.fromCharCode(0x80 | item.length) + item, 'latin1');
+  const bytes = Buffer.alloc(5 + item.length, 0xf0);
+  bytes.latin1Write(item, bytes.writeUInt32LE(item.length, 1));
+  return bytes;
 }
 
 /** u32 size | u32 offset of the last | u16 count | (length of the one before | encoding and data)* | 0xff */

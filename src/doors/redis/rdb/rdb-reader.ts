@@ -39,6 +39,12 @@ export class RdbReader {
     return this.#lengthAfter(first);
   }
 
+  /** As `length`, exact in all 64 bits. */
+  bigLength(): bigint {
+    if (this.#bytes[this.#at] !== 0x81) return BigInt(this.length());
+    return this.#bytes.readBigUInt64BE(this.#take(9) + 1);
+  }
+
   #lengthAfter(first: number): number {
     if (first >>> 6 === 0) return first & 0x3f;
     if (first >>> 6 === 1) return ((first & 0x3f) << 8) | this.byte();
@@ -57,13 +63,13 @@ export class RdbReader {
 
   blob(): Buffer {
     const first = this.byte();
-    if (first >>> 6 !== 3) return this.#slice(this.#lengthAfter(first));
+    if (first >>> 6 !== 3) return this.bytes(this.#lengthAfter(first));
     const special = first & 0x3f;
     if (special === Special.compressed) {
       const packed = this.length();
       const length = this.length();
       if (length > STRING_BYTES_MAX) throw new RdbError('a string is too long');
-      return decompressLzf(this.#slice(packed), length);
+      return decompressLzf(this.bytes(packed), length);
     }
     return Buffer.from(String(this.#special(special)), 'latin1');
   }
@@ -75,7 +81,7 @@ export class RdbReader {
     throw new RdbError('a string has an unknown form');
   }
 
-  #slice(length: number): Buffer {
+  bytes(length: number): Buffer {
     if (length > STRING_BYTES_MAX) throw new RdbError('a string is too long');
     const from = this.#take(length);
     return this.#bytes.subarray(from, from + length);
@@ -95,7 +101,7 @@ export class RdbReader {
     if (length === 253) return Number.NaN;
     if (length === 254) return Number.POSITIVE_INFINITY;
     if (length === 255) return Number.NEGATIVE_INFINITY;
-    const value = Number(this.#slice(length).latin1Slice());
+    const value = Number(this.bytes(length).latin1Slice());
     return length === 0 ? Number.NaN : value;
   }
 

@@ -1,24 +1,29 @@
 /**
  * Values as DUMP gives and RESTORE takes them: one value in the RDB format, then u16 version and CRC-64.
  *
- * Written are the plainest forms, which every Redis since 4.0 reads: 0 string, 1 list, 2 set, 4 hash, 5 sorted set. Only a
- * hash with fields that expire needs more, and gets Valkey 9's form 22. Read are these and all that Redis 7.0 and 7.2 write,
- * and ziplists of older ones.
+ * Written are the plainest forms, which every Redis since 4.0 reads: 0 string, 1 list, 2 set, 4 hash, 5 sorted set. A
+ * stream gets Redis 7.0's form 19, a hash with fields that expire Valkey 9's form 22. Read are these, all that Redis
+ * 7.0 and 7.2 write, and ziplists of older ones.
  */
+
 import { crc64 } from './crc64.ts';
+import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
 import { readIntset, readListpack, readZiplist } from './packed-formats.ts';
 import { RdbError } from './rdb-error.ts';
 import { RdbReader } from './rdb-reader.ts';
+import { type RdbStream, readStream, writeStream } from './stream.ts';
 
 const RDB_VERSION = 9;
+/** Redis 7.0's, for streams. */
+const RDB_VERSION_STREAMS = 10;
 /** Valkey 9's, for hashes with fields that expire. */
 const RDB_VERSION_FIELDS = 80;
 /** Redis 7.4's numbers end here; Valkey's begin at 80. */
 const READABLE_VERSIONS_MAX = 12;
-export const TRAILER_BYTES = 10;
 const NEVER = -1n;
 
 export type RdbValue =
+  | RdbStream
   | { readonly type: 'string'; readonly value: Buffer }
   | { readonly type: 'list'; readonly elements: readonly string[] }
   | { readonly type: 'set'; readonly members: ReadonlySet<string> }
@@ -37,10 +42,13 @@ const Form = {
   sortedSetZiplist: 12,
   hashZiplist: 13,
   listQuicklist: 14,
+  stream: 15,
   hashListpack: 16,
   sortedSetListpack: 17,
   listQuicklist2: 18,
+  stream2: 19,
   setListpack: 20,
+  stream3: 21,
   hashWithExpiry: 22,
 } as const;
 
@@ -82,6 +90,13 @@ function readValue(reader: RdbReader, version: number): RdbValue {
   if (form === Form.sortedSetText) return sortedSet(scored(reader, () => reader.doubleText()));
   if (form === Form.sortedSetZiplist) return sortedSet(paired(readZiplist(reader.blob())));
   if (form === Form.sortedSetListpack) return sortedSet(paired(readListpack(reader.blob())));
+  return readStream(reader, streamRevision(form));
+}
+
+function streamRevision(form: number): 1 | 2 | 3 {
+  if (form === Form.stream) return 1;
+  if (form === Form.stream2) return 2;
+  if (form === Form.stream3) return 3;
   throw new RdbError('a type that is not supported');
 }
 
@@ -169,54 +184,6 @@ function notEmpty<T>(elements: readonly T[]): readonly T[] {
 
 // ---- writing
 
-/** Collects the parts of a dump. */
-export class DumpWriter {
-  readonly #parts: Buffer[] = [];
-
-  byte(value: number): void {
-    this.#parts.push(Buffer.from([value]));
-  }
-
-  length(value: number): void {
-    if (value < 0x40) this.byte(value);
-    else if (value < 0x4000) this.#parts.push(Buffer.from([0x40 | (value >>> 8), value & 0xff]));
-    else {
-      const bytes = Buffer.from([0x80, 0, 0, 0, 0]);
-      bytes.writeUInt32BE(value, 1);
-      this.#parts.push(bytes);
-    }
-  }
-
-  blob(bytes: Buffer): void {
-    this.length(bytes.length);
-    this.#parts.push(bytes);
-  }
-
-  text(text: string): void {
-    this.blob(Buffer.from(text, 'latin1'));
-  }
-
-  double(value: number): void {
-    const bytes = Buffer.allocUnsafe(8);
-    bytes.writeDoubleLE(value);
-    this.#parts.push(bytes);
-  }
-
-  moment(value: bigint): void {
-    const bytes = Buffer.allocUnsafe(8);
-    bytes.writeBigInt64LE(value);
-    this.#parts.push(bytes);
-  }
-
-  finish(version: number): Buffer {
-    const trailer = Buffer.allocUnsafe(TRAILER_BYTES);
-    trailer.writeUInt16LE(version, 0);
-    const bytes = Buffer.concat([...this.#parts, trailer]);
-    bytes.writeBigUInt64LE(crc64(bytes.subarray(0, bytes.length - 8)), bytes.length - 8);
-    return bytes;
-  }
-}
-
 export function writeDump(value: RdbValue): Buffer {
   const writer = new DumpWriter();
   if (value.type === 'string') {
@@ -237,6 +204,10 @@ export function writeDump(value: RdbValue): Buffer {
       writer.text(member);
       writer.double(score);
     }
+  } else if (value.type === 'stream') {
+    writer.byte(Form.stream2);
+    writeStream(writer, value);
+    return writer.finish(RDB_VERSION_STREAMS);
   } else return writeHash(writer, value.fields);
   return writer.finish(RDB_VERSION);
 }

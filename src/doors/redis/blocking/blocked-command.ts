@@ -1,0 +1,170 @@
+/**
+ * A blocking command on the node of its client: a series of ordinary operations, with sleep in between.
+ *
+ *   attempt -> a reply or an error                      finished
+ *           -> a notice to wait -> woken, new leader    next attempt
+ *                               -> interrupted          finished, nothing was taken
+ *
+ * An attempt that is under way is always waited for: it may have taken an element.
+ */
+import type { Timer } from '../../../base/clock.ts';
+import type { NodeId } from '../../../cluster/view.ts';
+import type { Transaction } from '../../../tablet/operation.ts';
+import type { Command } from '../command-table.ts';
+import type { ClientConnection } from '../connection-view.ts';
+import { CommandOperation, WhenElsewhere } from '../operation.ts';
+import type { PendingReply, ReplyOwner } from '../pending-reply.ts';
+import { Constant, ReplyForm, replyBytes } from '../reply-writer.ts';
+import { Request } from '../request.ts';
+import { errorText } from '../resp-reader.ts';
+import type { Sleeper } from './blocking.ts';
+import { parseNotice, type WaitNotice } from './wait.ts';
+
+/** Timers know no longer delay: 24 days. */
+const DELAY_MS_MAX = 2_147_483_647;
+const NO_LEADER = -1;
+
+export class BlockedCommand implements ReplyOwner, Sleeper {
+  readonly command: Command;
+  readonly request: Request;
+  /** The reply that it ends with unless the attempt under way brings one. */
+  interruption: Buffer | undefined;
+  readonly #connection: ClientConnection;
+  readonly #slot: number;
+  readonly #ticket: string;
+  readonly #done: (reply: Buffer) => void;
+  #notice: WaitNotice | undefined;
+  #term = NO_LEADER;
+  #isAsleep = true;
+  /** A wake-up may overtake the notice that it belongs to. */
+  #isWoken = false;
+  #timer: Timer | undefined;
+
+  /** The first `wake` starts it. */
+  constructor(
+    connection: ClientConnection,
+    command: Command,
+    request: Request,
+    slot: number,
+    done: (reply: Buffer) => void,
+  ) {
+    this.#connection = connection;
+    this.command = command;
+    this.request = request;
+    this.#slot = slot;
+    this.#done = done;
+    this.#ticket = connection.door.executor.blocking.add(this);
+  }
+
+  /** It has found nothing at least once. */
+  get isWaiting(): boolean {
+    return this.#notice !== undefined;
+  }
+
+  wake(): void {
+    this.#isWoken = !this.#isAsleep;
+    if (this.#isWoken) return;
+    this.#isAsleep = false;
+    this.#term = this.#currentTerm();
+    const { door, resp3, kind } = this.#connection;
+    const last = this.#notice?.lastArguments ?? [];
+    const words = this.request.rest(0).slice(0, this.request.count - last.length);
+    const head = ['@BLOCK', String(door.executor.blocking.self), this.#ticket, this.isWaiting ? 'again' : 'first'];
+    const whenElsewhere = kind === 'cluster' ? WhenElsewhere.redirect : WhenElsewhere.forward;
+    const request = Request.from([...head, ...words, ...last]);
+    new Attempt(
+      this,
+      door.executor,
+      door.table.internal('@BLOCK'),
+      request,
+      this.#slot,
+      resp3,
+      false,
+      whenElsewhere,
+    ).submit();
+  }
+
+  checkLeader(): void {
+    if (this.#term !== this.#currentTerm()) this.wake();
+  }
+
+  #currentTerm(): number {
+    const { topology } = this.#connection.door;
+    const tablet = topology.tabletOf(this.#slot);
+    return tablet !== undefined && topology.isLed(tablet) ? tablet.term : NO_LEADER;
+  }
+
+  timeOut(): void {
+    this.interrupt(this.#connection.resp3 ? Constant.null3 : Constant.nullArray2);
+  }
+
+  fail(text: string): void {
+    this.interrupt(Buffer.from(`-${text}\r\n`, 'latin1'));
+  }
+
+  interrupt(reply: Buffer): void {
+    this.interruption ??= reply;
+    if (this.#isAsleep) this.#finish(reply);
+  }
+
+  /** A blocked client is held anyway. */
+  holdBehind(): boolean {
+    return true;
+  }
+
+  replyReady(attempt: PendingReply): void {
+    const reply = replyBytes(attempt);
+    const notice = parseNotice(reply);
+    if (notice === undefined) {
+      this.#finish(reply);
+      return;
+    }
+    if (!this.isWaiting && notice.timeout_ms > 0) this.#timeOutAfter(notice.timeout_ms);
+    this.#notice = notice;
+    this.#isAsleep = true;
+    if (this.interruption !== undefined) this.#finish(this.interruption);
+    else if (this.#isWoken) this.wake();
+  }
+
+  #timeOutAfter(delay_ms: number): void {
+    this.#timer = this.#connection.door.clock.after(Math.min(delay_ms, DELAY_MS_MAX), () => {
+      if (delay_ms > DELAY_MS_MAX) this.#timeOutAfter(delay_ms - DELAY_MS_MAX);
+      else this.timeOut();
+    });
+  }
+
+  #finish(reply: Buffer): void {
+    this.#isAsleep = false;
+    this.#timer?.cancel();
+    const isServed = this.interruption === undefined && errorText(reply) === undefined;
+    this.#connection.door.executor.blocking.remove(this.#ticket, isServed ? 0 : (this.#notice?.leader ?? 0));
+    this.#done(reply);
+  }
+}
+
+/** It may wait for an election. If the client leaves meanwhile, nothing is taken for it. */
+class Attempt extends CommandOperation {
+  declare readonly owner: BlockedCommand;
+
+  override get isRepeatable(): boolean {
+    return !this.owner.command.isWrite;
+  }
+
+  override execute(transaction: Transaction): void {
+    if (!this.#takeInterruption()) super.execute(transaction);
+  }
+
+  override elsewhere(node: NodeId): void {
+    if (this.#takeInterruption()) this.finish();
+    else super.elsewhere(node);
+  }
+
+  #takeInterruption(): boolean {
+    const { interruption } = this.owner;
+    if (interruption === undefined) return false;
+    this.replyForm = ReplyForm.bytes;
+    this.replyBuffer = interruption;
+    this.messages = undefined;
+    return true;
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Blocking on one node: joins its blocked clients with the wait queues of leaders, here and on other nodes
+ * (docs/internals/blocking.md).
+ *
+ * Wire (`Service.redisBlocking`, request-codec.ts): `WAKE ticket*` from a leader, `CANCEL ticket*` to it. Both are
+ * repeated until they are answered, and do no harm when they arrive twice.
+ */
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
+import { Request } from '../request.ts';
+import { decodeRequest, encodeRequest } from '../request-codec.ts';
+import type { Topology } from '../topology.ts';
+import { type Ticket, WaitQueues } from './wait-queues.ts';
+
+export interface Sleeper {
+  /** Runs the command again. */
+  wake(): void;
+  /** Does so if the leader is no longer the one that was asked. */
+  checkLeader(): void;
+}
+
+interface Signal {
+  readonly node: NodeId;
+  readonly word: 'WAKE' | 'CANCEL';
+  readonly ids: readonly string[];
+}
+
+const TICK_MS = 100;
+/** How long a woken ticket keeps its turn. */
+const TURN_TICKS_MAX = 20;
+const RECEIVED = Buffer.alloc(0);
+
+export class Blocking {
+  readonly queues = new WaitQueues((ticket) => this.#due.push(ticket));
+  readonly #router: Router;
+  readonly #topology: Topology;
+  readonly #life: string;
+  /** By ticket, in order of arrival. */
+  readonly #sleepers = new Map<string, Sleeper>();
+  readonly #due: Ticket[] = [];
+  readonly #unsent: Signal[] = [];
+  #lastTicket = 0;
+  #viewVersion = -1;
+  #isWaking = false;
+  #timer: Timer | undefined;
+
+  /** `life`: a text that no other process of the cluster has. */
+  constructor(router: Router, topology: Topology, life: string) {
+    this.#router = router;
+    this.#topology = topology;
+    this.#life = life;
+    router.serve(Service.redisBlocking, (from, bytes, respond) => {
+      respond(RECEIVED);
+      const [word, ...ids] = (decodeRequest(bytes)?.request.rest(0) ?? []).map((part) => part.latin1Slice());
+      if (word === 'WAKE' || word === 'CANCEL') this.#receive({ node: from, word, ids });
+    });
+  }
+
+  get self(): NodeId {
+    return this.#router.view().self;
+  }
+
+  start(clock: Clock): void {
+    this.#timer = clock.every(TICK_MS, () => this.#tick());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  /** Returns the id of the sleeper's ticket. */
+  add(sleeper: Sleeper): string {
+    this.#lastTicket += 1;
+    const id = `${this.#life}:${this.#lastTicket}`;
+    this.#sleepers.set(id, sleeper);
+    return id;
+  }
+
+  /** `holder`: the node that may still have the ticket in its queues; 0 for none. */
+  remove(id: string, holder: NodeId): void {
+    this.#sleepers.delete(id);
+    if (holder !== 0) this.#send({ node: holder, word: 'CANCEL', ids: [id] });
+  }
+
+  /** Called outside of transactions. Clients of this node run at once, so a pop shares the log entry of its push. */
+  wakeDue(): void {
+    if (this.#due.length === 0 || this.#isWaking) return;
+    this.#isWaking = true;
+    while (this.#due.length > 0) {
+      const byOwner = new Map<NodeId, string[]>();
+      for (const { owner, id } of this.#due.splice(0)) {
+        const ids = byOwner.get(owner);
+        if (ids === undefined) byOwner.set(owner, [id]);
+        else ids.push(id);
+      }
+      for (const [node, ids] of byOwner) this.#send({ node, word: 'WAKE', ids });
+    }
+    this.#isWaking = false;
+  }
+
+  #send(signal: Signal): void {
+    const { node, word, ids } = signal;
+    if (node === this.self) {
+      this.#receive(signal);
+      return;
+    }
+    this.#router.call(node, Service.redisBlocking, encodeRequest(Request.from([word, ...ids]), 0, false), (reply) => {
+      if (reply === null) this.#unsent.push(signal);
+    });
+  }
+
+  #receive({ node, word, ids }: Signal): void {
+    if (word === 'CANCEL') {
+      for (const id of ids) this.queues.leave(id);
+      this.wakeDue();
+      return;
+    }
+    const gone = ids.filter((id) => !this.#sleepers.has(id));
+    if (gone.length > 0) this.#send({ node, word: 'CANCEL', ids: gone });
+    for (const id of ids) this.#sleepers.get(id)?.wake();
+  }
+
+  #tick(): void {
+    const topology = this.#topology;
+    const { version, self } = topology.view();
+    if (version !== this.#viewVersion) {
+      this.#viewVersion = version;
+      this.queues.evict(({ owner, slot }) => !topology.isAlive(owner) || topology.tabletOf(slot)?.leader !== self);
+      for (const sleeper of this.#sleepers.values()) sleeper.checkLeader();
+    }
+    this.queues.tick(TURN_TICKS_MAX);
+    for (const signal of this.#unsent.splice(0)) {
+      if (topology.isAlive(signal.node)) this.#send(signal);
+      else if (topology.node(signal.node) !== undefined) this.#unsent.push(signal);
+    }
+    this.wakeDue();
+  }
+}

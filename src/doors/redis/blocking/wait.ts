@@ -1,0 +1,36 @@
+/** What a blocking command waits for, and how the leader tells the client's node that it has to wait. */
+import type { NodeId } from '../../../cluster/view.ts';
+
+/** Waiters that consume nothing, so all of them are woken at once. */
+export const READERS = 'readers';
+
+export interface Wait {
+  readonly keys: readonly string[];
+  /** Waiters on one key with the same interest compete: if the first finds nothing, neither would the others. */
+  readonly interest: string;
+  /** 0: for ever. */
+  readonly timeout_ms: number;
+  /** Replace the command's last arguments in later attempts: what `$` meant when XREAD arrived. No spaces. */
+  readonly lastArguments?: readonly string[];
+}
+
+export interface WaitNotice {
+  /** The node that holds the ticket. */
+  readonly leader: NodeId;
+  readonly timeout_ms: number;
+  readonly lastArguments: readonly string[];
+}
+
+const STATUS = 0x2b;
+
+/** The text of a status reply. No blocking command has a status reply of its own. */
+export function formatNotice(leader: NodeId, { timeout_ms, lastArguments = [] }: Wait): string {
+  return [leader, timeout_ms, ...lastArguments].join(' ');
+}
+
+/** Undefined for a reply that is meant for the client. */
+export function parseNotice(reply: Buffer): WaitNotice | undefined {
+  if (reply[0] !== STATUS) return undefined;
+  const [leader, timeout_ms, ...lastArguments] = reply.latin1Slice(1, reply.length - 2).split(' ');
+  return { leader: Number(leader), timeout_ms: Number(timeout_ms), lastArguments };
+}

@@ -1,0 +1,226 @@
+/** Streams: ranges, and reading what is new, alone or in a group. */
+import { READERS } from '../blocking/wait.ts';
+import { type CommandSpec, oneKey, streamKeys } from '../command-spec.ts';
+import type { CommandContext } from '../context.ts';
+import { ErrorText, replyError } from '../errors.ts';
+import type { Request } from '../request.ts';
+import type { ConsumerGroup } from '../streams/group.ts';
+import { formatId, ID_MAX, parseEnd, parseId, parseStart, type StreamId } from '../streams/id.ts';
+import { findReadOption, OPTION_WIDTHS } from '../streams/read-options.ts';
+import { findStream, RedisStream } from '../streams/stream.ts';
+import { ValueType } from '../value.ts';
+import {
+  type ListedEntry,
+  requireGroup,
+  seeConsumer,
+  streamCommand,
+  wasSeenLately,
+  writeEntries,
+} from './stream-shared.ts';
+
+export const xlen = {
+  ...streamCommand,
+  name: 'XLEN',
+  summary: 'Counts the entries of a stream.',
+  complexity: 'O(1)',
+  arity: 2,
+  flags: ['readonly', 'fast'],
+  keys: [oneKey(1, 'RO')],
+  run: (context: CommandContext): void => context.reply.integer(findStream(context, context.key(1))?.length ?? 0),
+} as const satisfies CommandSpec;
+
+function range(context: CommandContext, reverse: boolean): void {
+  const { request, reply } = context;
+  const start = parseStart(request.string(reverse ? 3 : 2));
+  const end = parseEnd(request.string(reverse ? 2 : 3));
+  let count = Number.POSITIVE_INFINITY;
+  for (let index = 4; index < request.count; index += 2) {
+    if (request.word(index) !== 'COUNT' || index + 1 === request.count) context.syntaxError();
+    count = context.number(index + 1);
+  }
+  const stream = findStream(context, context.key(1));
+  if (stream !== undefined && count <= 0) reply.nullArray();
+  else writeEntries(reply, stream?.range({ start, end, count, reverse }) ?? []);
+}
+
+const reading = { ...streamCommand, complexity: 'O(log M + N), N entries returned of M' } as const;
+
+export const xrange = {
+  ...reading,
+  name: 'XRANGE',
+  summary: 'Returns the entries between two ids.',
+  arity: -4,
+  flags: ['readonly'],
+  keys: [oneKey(1, 'RO', 'access')],
+  run: (context: CommandContext): void => range(context, false),
+} as const satisfies CommandSpec;
+
+export const xrevrange = {
+  ...xrange,
+  name: 'XREVRANGE',
+  summary: 'Returns the entries between two ids, the newest first.',
+  run: (context: CommandContext): void => range(context, true),
+} as const satisfies CommandSpec;
+
+interface Read {
+  count: number;
+  timeout_ms?: number;
+  group?: string;
+  consumer: string;
+  tracksPending: boolean;
+  readonly keys: string[];
+  ids: readonly string[];
+}
+
+function parseOption(context: CommandContext, read: Read, word: string, index: number): void {
+  if (word === 'COUNT') read.count = Math.max(0, context.number(index + 1)) || Number.POSITIVE_INFINITY;
+  else if (word === 'BLOCK') {
+    read.timeout_ms = context.number(index + 1, 'ERR timeout is not an integer or out of range');
+    if (read.timeout_ms < 0) throw replyError(ErrorText.timeoutNegative);
+  } else if (context.commandName === 'xread') {
+    throw replyError(`ERR The ${word} option is only supported by XREADGROUP. You called XREAD instead.`);
+  } else if (word === 'NOACK') read.tracksPending = false;
+  else {
+    read.group = context.element(index + 1);
+    read.consumer = context.element(index + 2);
+  }
+}
+
+function parseRead(context: CommandContext, newest: '$' | '>'): Read {
+  const { request, commandName } = context;
+  const read: Read = { count: Number.POSITIVE_INFINITY, consumer: '', tracksPending: true, keys: [], ids: [] };
+  let index = 1;
+  while (index < request.count && request.word(index) !== 'STREAMS') {
+    const word = request.word(index);
+    const next = index + (OPTION_WIDTHS.get(word) ?? request.count);
+    if (next > request.count) context.syntaxError();
+    parseOption(context, read, word, index);
+    index = next;
+  }
+  const streams = (request.count - index - 1) / 2;
+  if (streams <= 0) context.syntaxError();
+  if (!Number.isInteger(streams)) {
+    throw replyError(
+      `ERR Unbalanced '${commandName}' list of streams: for each stream key an ID or '${newest}' must be specified.`,
+    );
+  }
+  for (let at = 1; at <= streams; at += 1) read.keys.push(context.key(index + at));
+  read.ids = context.elements(index + 1 + streams);
+  return read;
+}
+
+type Found = [key: string, entries: readonly ListedEntry[]];
+
+function writeFound({ reply }: CommandContext, found: readonly Found[]): void {
+  if (found.length === 0) reply.nullArray();
+  else if (reply.resp3) reply.map(found.length);
+  else reply.array(found.length);
+  for (const [key, entries] of found) {
+    if (!reply.resp3) reply.array(2);
+    reply.text(key);
+    writeEntries(reply, entries);
+  }
+}
+
+function positionIn(stream: RedisStream | undefined, text: string): StreamId {
+  if (text === '>') {
+    throw replyError(
+      'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
+    );
+  }
+  return text === '$' ? (stream?.lastId ?? 0n) : parseId(text);
+}
+
+const mayBlock = (request: Request): boolean => findReadOption(request, 'BLOCK') > 0;
+
+export const xread = {
+  ...reading,
+  name: 'XREAD',
+  summary: 'Returns the entries after an id from each of several streams, or waits for some.',
+  arity: -4,
+  flags: ['readonly', 'blocking', 'movablekeys'],
+  keys: [streamKeys(1, 'RO', 'access')],
+  mayBlock,
+  run(context: CommandContext): void {
+    const { keys, ids, count, timeout_ms } = parseRead(context, '$');
+    const found: Found[] = [];
+    const positions: StreamId[] = [];
+    for (const [index, key] of keys.entries()) {
+      const raw = context.findAwaited(key, ValueType.stream);
+      const stream = raw === undefined ? undefined : new RedisStream(context, key, raw);
+      const position = positionIn(stream, ids[index] as string);
+      const entries = stream?.after(position, count) ?? [];
+      positions.push(position);
+      if (entries.length > 0) found.push([key, entries]);
+    }
+    writeFound(context, found);
+    if (found.length > 0 || timeout_ms === undefined) return;
+    context.wait = { keys, interest: READERS, timeout_ms, lastArguments: positions.map(formatId) };
+  },
+} as const satisfies CommandSpec;
+
+function deliverNew(context: CommandContext, group: ConsumerGroup, read: Read): ListedEntry[] {
+  const entries = group.stream.after(group.lastId, read.count);
+  if (entries.length === 0 && wasSeenLately(context, group, read.consumer)) return entries;
+  const consumer = seeConsumer(context, group, read.consumer);
+  for (const { id } of entries) {
+    group.advance(id);
+    if (!read.tracksPending) continue;
+    group.assign(id, consumer, context.now_ms, 1n);
+    consumer.active_ms = context.now_ms;
+  }
+  group.save();
+  return entries;
+}
+
+function deliverAgain(context: CommandContext, group: ConsumerGroup, read: Read, after: StreamId): ListedEntry[] {
+  const consumer = seeConsumer(context, group, read.consumer);
+  const entries: ListedEntry[] = [];
+  for (const { id, deliveries } of group.pendingIn({ start: after + 1n, end: ID_MAX, count: read.count }, consumer)) {
+    const value = group.stream.get(id);
+    if (value !== undefined) group.assign(id, consumer, context.now_ms, deliveries + 1n);
+    entries.push({ id, value });
+  }
+  group.save();
+  return entries;
+}
+
+/** As in Redis, the greatest id stands for `>`. */
+function groupPosition(text: string): StreamId {
+  if (text === '$') {
+    throw replyError(
+      'ERR The $ ID is meaningless in the context of XREADGROUP: use > for new entries, or an ID for pending ones',
+    );
+  }
+  return text === '>' ? ID_MAX : parseId(text);
+}
+
+export const xreadgroup = {
+  ...reading,
+  name: 'XREADGROUP',
+  summary: 'Gives a consumer entries that its group has not seen, or waits for some; or repeats its pending ones.',
+  arity: -7,
+  flags: ['write', 'blocking', 'movablekeys'],
+  keys: [streamKeys(4, 'RO', 'access')],
+  mayBlock,
+  note: "A call that finds nothing resets the consumer's idle time at most once a second.",
+  run(context: CommandContext): void {
+    const read = parseRead(context, '>');
+    const { keys, ids, group: name, timeout_ms } = read;
+    if (name === undefined) throw replyError('ERR Missing GROUP option for XREADGROUP');
+    // A key may be named twice, and must be opened once.
+    const groups = new Map<string, ConsumerGroup>();
+    const sources = keys.map((key, index) => {
+      const group = groups.get(key) ?? requireGroup(context, key, name, ' in XREADGROUP with GROUP option');
+      groups.set(key, group);
+      return { key, group, after: groupPosition(ids[index] as string) };
+    });
+    const found: Found[] = [];
+    for (const { key, group, after } of sources) {
+      const entries = after === ID_MAX ? deliverNew(context, group, read) : deliverAgain(context, group, read, after);
+      if (entries.length > 0 || after !== ID_MAX) found.push([key, entries]);
+    }
+    writeFound(context, found);
+    if (found.length === 0 && timeout_ms !== undefined) context.wait = { keys, interest: `group ${name}`, timeout_ms };
+  },
+} as const satisfies CommandSpec;

@@ -1,0 +1,209 @@
+/** Streams: adding, deleting and trimming. */
+import { type CommandSpec, oneKey } from '../command-spec.ts';
+import type { CommandContext } from '../context.ts';
+import { arityText, ErrorText, replyError } from '../errors.ts';
+import { formatId, ID_MAX, makeId, parseId, type StreamId, timeOf } from '../streams/id.ts';
+import { findStream, RedisStream } from '../streams/stream.ts';
+import { streamCommand } from './stream-shared.ts';
+
+/** `~` trims in steps of this many entries, as Redis does with its default size of nodes. */
+const TRIM_STEP = 100;
+const TRIM_LIMIT_DEFAULT = 100 * TRIM_STEP;
+
+interface Options {
+  maxLength?: number;
+  minId?: StreamId;
+  limit?: number;
+  isApproximate: boolean;
+  creates: boolean;
+  /** The first argument that is no option. */
+  end: number;
+}
+
+function notNegative(context: CommandContext, index: number, name: string): number {
+  const value = context.number(index);
+  if (value < 0) throw replyError(`ERR The ${name} argument must be >= 0.`);
+  return value;
+}
+
+const trims = ({ maxLength, minId }: Options): boolean => maxLength !== undefined || minId !== undefined;
+
+function parseThreshold(context: CommandContext, options: Options, word: string): void {
+  const { request } = context;
+  if (trims(options))
+    throw replyError('ERR syntax error, MAXLEN and MINID options at the same time are not compatible');
+  const sign = options.end + 2 < request.count ? request.string(options.end + 1) : '';
+  options.isApproximate = sign === '~';
+  options.end += sign === '~' || sign === '=' ? 2 : 1;
+  if (word === 'MAXLEN') options.maxLength = notNegative(context, options.end, word);
+  else options.minId = parseId(request.string(options.end));
+}
+
+function parseOptions(context: CommandContext, isAdd: boolean): Options {
+  const { request } = context;
+  const options: Options = { isApproximate: false, creates: true, end: 2 };
+  for (; options.end < request.count; options.end += 1) {
+    const word = request.word(options.end);
+    const hasMore = options.end + 1 < request.count;
+    if ((word === 'MAXLEN' || word === 'MINID') && hasMore) parseThreshold(context, options, word);
+    else if (word === 'LIMIT' && hasMore) {
+      options.end += 1;
+      options.limit = notNegative(context, options.end, word);
+    } else if (word === 'NOMKSTREAM' && isAdd) options.creates = false;
+    else break;
+  }
+  return options;
+}
+
+function checkOptions(options: Options, isAdd: boolean): void {
+  if (!trims(options)) {
+    if (options.limit)
+      throw replyError('ERR syntax error, LIMIT cannot be used without specifying a trimming strategy');
+    if (!isAdd) throw replyError('ERR syntax error, XTRIM must be called with a trimming strategy');
+  }
+  if (options.limit !== undefined && !options.isApproximate) {
+    throw replyError('ERR syntax error, LIMIT cannot be used without the special ~ option');
+  }
+}
+
+/** Returns how many entries it has removed. */
+function trim(stream: RedisStream, { maxLength, minId, isApproximate, limit = TRIM_LIMIT_DEFAULT }: Options): number {
+  const most = isApproximate && limit > 0 ? limit : stream.length;
+  let count = minId === undefined ? 0 : stream.countBelow(minId, most);
+  if (maxLength !== undefined) count = Math.min(Math.max(0, stream.length - maxLength), most);
+  if (isApproximate && count < stream.length) count -= count % TRIM_STEP;
+  if (count > 0) stream.trim(count);
+  return count;
+}
+
+/** The least id that the client accepts, and the part of it that may be raised. */
+interface WantedId {
+  readonly id: StreamId;
+  readonly free: 'all' | 'sequence' | 'nothing';
+}
+
+function parseWantedId(text: string, now_ms: number): WantedId {
+  if (text === '*') return { id: makeId(BigInt(now_ms), 0n), free: 'all' };
+  if (text.endsWith('-*')) return { id: parseId(`${text.slice(0, -1)}0`), free: 'sequence' };
+  return { id: parseId(text), free: 'nothing' };
+}
+
+function nextId(lastId: StreamId, { id, free }: WantedId): StreamId {
+  if (lastId === ID_MAX)
+    throw replyError('ERR The stream has exhausted the last possible ID, unable to add more items');
+  if (id > lastId) return id;
+  const next = lastId + 1n;
+  if (free === 'all' || (free === 'sequence' && timeOf(next) === timeOf(id))) return next;
+  throw replyError('ERR The ID specified in XADD is equal or smaller than the target stream top item');
+}
+
+export const xadd = {
+  ...streamCommand,
+  name: 'XADD',
+  summary: 'Appends an entry to a stream, and trims it if asked to.',
+  complexity: 'O(log M + N), N entries trimmed of M',
+  arity: -5,
+  flags: ['write', 'denyoom', 'fast'],
+  tips: ['nondeterministic_output'],
+  keys: [oneKey(1, 'RW', 'update')],
+  run(context: CommandContext): void {
+    const { request, reply } = context;
+    const options = parseOptions(context, true);
+    const wanted = parseWantedId(options.end < request.count ? request.string(options.end) : '*', context.now_ms);
+    checkOptions(options, true);
+    const fields = context.elements(options.end + 1);
+    if (fields.length === 0 || fields.length % 2 !== 0) throw replyError(arityText('xadd'));
+    if (wanted.id === 0n && wanted.free === 'nothing')
+      throw replyError('ERR The ID specified in XADD must be greater than 0-0');
+    const key = context.key(1);
+    const stream = findStream(context, key) ?? (options.creates ? new RedisStream(context, key) : undefined);
+    if (stream === undefined) {
+      reply.null();
+      return;
+    }
+    stream.append(nextId(stream.lastId, wanted), fields);
+    trim(stream, options);
+    stream.save();
+    reply.text(formatId(stream.lastId));
+  },
+} as const satisfies CommandSpec;
+
+export const xtrim = {
+  ...streamCommand,
+  name: 'XTRIM',
+  summary: 'Removes the oldest entries of a stream.',
+  complexity: 'O(N), N entries removed',
+  arity: -4,
+  flags: ['write'],
+  tips: ['nondeterministic_output'],
+  keys: [oneKey(1, 'RW', 'delete')],
+  note: `With \`~\` it removes a multiple of ${TRIM_STEP} entries, or all.`,
+  run(context: CommandContext): void {
+    const options = parseOptions(context, false);
+    if (options.end < context.request.count) context.syntaxError();
+    checkOptions(options, false);
+    const stream = findStream(context, context.key(1));
+    const count = stream === undefined ? 0 : trim(stream, options);
+    if (count > 0) stream?.save();
+    context.reply.integer(count);
+  },
+} as const satisfies CommandSpec;
+
+export const xdel = {
+  ...streamCommand,
+  name: 'XDEL',
+  summary: 'Removes entries from a stream.',
+  complexity: 'O(N log M), N entries removed of M',
+  arity: -3,
+  flags: ['write', 'fast'],
+  keys: [oneKey(1, 'RW', 'delete')],
+  run(context: CommandContext): void {
+    const stream = findStream(context, context.key(1));
+    const ids = stream === undefined ? [] : context.elements(2).map((text) => parseId(text));
+    const count = ids.filter((id) => stream?.delete(id)).length;
+    if (count > 0) stream?.save();
+    context.reply.integer(count);
+  },
+} as const satisfies CommandSpec;
+
+function parseCounters(context: CommandContext, lastId: StreamId): { added: bigint | undefined; deleted: StreamId } {
+  const { request } = context;
+  let added: bigint | undefined;
+  let deleted = 0n;
+  for (let index = 3; index < request.count; index += 2) {
+    const word = index + 1 < request.count ? request.word(index) : '';
+    if (word === 'ENTRIESADDED') added = context.integer(index + 1);
+    else if (word === 'MAXDELETEDID') deleted = parseId(request.string(index + 1));
+    else context.syntaxError();
+    if ((added ?? 0n) < 0n) throw replyError('ERR entries_added must be positive');
+    if (lastId < deleted) throw idTooSmall('the provided max_deleted_entry_id');
+  }
+  return { added, deleted };
+}
+
+const idTooSmall = (than: string): Error => replyError(`ERR The ID specified in XSETID is smaller than ${than}`);
+
+export const xsetid = {
+  ...streamCommand,
+  name: 'XSETID',
+  summary: "Sets a stream's last id and its counters.",
+  complexity: 'O(log M), M entries',
+  arity: -3,
+  flags: ['write', 'denyoom', 'fast'],
+  keys: [oneKey(1, 'RW', 'update')],
+  run(context: CommandContext): void {
+    const id = parseId(context.request.string(2));
+    const { added, deleted } = parseCounters(context, id);
+    const stream = findStream(context, context.key(1));
+    if (stream === undefined) throw replyError(ErrorText.noSuchKey);
+    if (id < (stream.lastEntry()?.id ?? 0n)) throw idTooSmall('the target stream top item');
+    if (added !== undefined && added < stream.length) {
+      throw replyError('ERR The entries_added specified in XSETID is smaller than the target stream length');
+    }
+    stream.lastId = id;
+    stream.entriesAdded = added ?? stream.entriesAdded;
+    if (deleted !== 0n) stream.maxDeletedId = deleted;
+    stream.save();
+    context.reply.ok();
+  },
+} as const satisfies CommandSpec;

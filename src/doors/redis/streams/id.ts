@@ -1,0 +1,75 @@
+/** Ids of stream entries: milliseconds and a sequence number, 64 bits each, held as one number of 128 bits. */
+import { replyError } from '../errors.ts';
+
+export type StreamId = bigint;
+
+export const ID_BYTES = 16;
+export const PART_MAX = 2n ** 64n - 1n;
+export const ID_MAX = 2n ** 128n - 1n;
+const INVALID = 'ERR Invalid stream ID specified as stream command argument';
+const TEXT_LENGTH_MAX = 127;
+/** Redis reads the parts with `strtoull`, which takes leading blanks and a plus sign. */
+const ID_TEXT = /^[ \t-\r]*\+?(\d+)(?:-[ \t-\r]*\+?(\d+))?$/;
+
+export const makeId = (time_ms: bigint, sequence: bigint): StreamId => (time_ms << 64n) | sequence;
+export const timeOf = (id: StreamId): bigint => id >> 64n;
+export const sequenceOf = (id: StreamId): bigint => id & PART_MAX;
+export const formatId = (id: StreamId): string => `${timeOf(id)}-${sequenceOf(id)}`;
+
+export function tryParseId(text: string, missingSequence = 0n): StreamId | undefined {
+  const match = text.length > TEXT_LENGTH_MAX ? null : ID_TEXT.exec(text);
+  if (match === null) return undefined;
+  const time_ms = BigInt(match[1] as string);
+  const sequence = match[2] === undefined ? missingSequence : BigInt(match[2]);
+  return time_ms > PART_MAX || sequence > PART_MAX ? undefined : makeId(time_ms, sequence);
+}
+
+export function parseId(text: string, missingSequence = 0n): StreamId {
+  const id = tryParseId(text, missingSequence);
+  if (id === undefined) throw replyError(INVALID);
+  return id;
+}
+
+/** Also takes `-` and `+`. */
+export function parseBound(text: string, missingSequence = 0n): StreamId {
+  if (text === '-') return 0n;
+  return text === '+' ? ID_MAX : parseId(text, missingSequence);
+}
+
+/** The first id of an interval; `(` excludes the one that is named. */
+export function parseStart(text: string): StreamId {
+  if (!text.startsWith('(')) return parseBound(text);
+  const id = parseId(text.slice(1));
+  if (id === ID_MAX) throw replyError('ERR invalid start ID for the interval');
+  return id + 1n;
+}
+
+export function parseEnd(text: string): StreamId {
+  if (!text.startsWith('(')) return parseBound(text, PART_MAX);
+  const id = parseId(text.slice(1), PART_MAX);
+  if (id === 0n) throw replyError('ERR invalid end ID for the interval');
+  return id - 1n;
+}
+
+export function readId(bytes: Buffer, at: number): StreamId {
+  return makeId(bytes.readBigUInt64BE(at), bytes.readBigUInt64BE(at + 8));
+}
+
+/** Returns the position behind it. */
+export function writeId(bytes: Buffer, at: number, id: StreamId): number {
+  return bytes.writeBigUInt64BE(sequenceOf(id), bytes.writeBigUInt64BE(timeOf(id), at));
+}
+
+const scratch = Buffer.alloc(ID_BYTES);
+
+/** Sixteen chars whose order is that of the ids. */
+export function idKey(id: StreamId): string {
+  writeId(scratch, 0, id);
+  return scratch.latin1Slice();
+}
+
+/** The id that a key ends with. */
+export function idOfKey(key: string): StreamId {
+  scratch.latin1Write(key.slice(-ID_BYTES));
+  return readId(scratch, 0);
+}

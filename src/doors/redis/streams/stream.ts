@@ -1,0 +1,195 @@
+/**
+ * A stream inside one transaction. It is always stored as a large collection, so DEL, RENAME, COPY and expiry need to
+ * know nothing of it; unlike the others it exists while it is empty. Version 1.
+ *
+ *   metadata   the head of a large collection (payload.ts) | first id | last id | greatest deleted id
+ *              | entries added u64 | groups created u48
+ *   'e' | id   number of fields and values u32 | the fields and values as packed texts
+ *
+ * Consumer groups lie beside the entries (group.ts). Reads start at `firstId`, never at zero: what was trimmed stays in
+ * the overlay as tombstones until the next flush.
+ */
+import { ElementSpace } from '../collections/element-space.ts';
+import {
+  bodyStart,
+  Encoding,
+  headBytes,
+  LARGE_BYTES,
+  PackedReader,
+  packedTextBytes,
+  putText,
+  readLargeHead,
+  writeHead,
+  writeLargeHead,
+} from '../collections/payload.ts';
+import type { Keyspace } from '../keyspace.ts';
+import { expireOf, headerBytes, ValueFlag, ValueType } from '../value.ts';
+import { ID_BYTES, ID_MAX, idKey, idOfKey, readId, type StreamId, writeId } from './id.ts';
+import { type Entry, type IdRange, readRange } from './id-range.ts';
+
+const ENTRIES = 'e';
+const ENTRIES_END = 'f';
+const STATE_BYTES = 3 * ID_BYTES + 8 + 6;
+const COUNT_BYTES = 4;
+/** More entries than this are trimmed by one range deletion, so that the log entry stays small. */
+const SINGLE_DELETES_MAX = 1_000;
+/** A number of entries read that cannot be told, because of deletions. */
+export const UNKNOWN = -1n;
+
+export class RedisStream {
+  readonly key: string;
+  readonly space: ElementSpace;
+  expire_ms = 0;
+  length = 0;
+  /** 0 while it is empty. */
+  firstId: StreamId = 0n;
+  lastId: StreamId = 0n;
+  maxDeletedId: StreamId = 0n;
+  entriesAdded = 0n;
+  groupsCreated = 0;
+  /** An estimate after a range deletion. */
+  #bytes = 0;
+  readonly #keyspace: Keyspace;
+  readonly #slot: number;
+  readonly #id: string;
+
+  /** Without `raw`: a new stream, which replaces whatever is at the key when it is saved. */
+  constructor({ keyspace, slot }: { keyspace: Keyspace; slot: number }, key: string, raw?: Buffer) {
+    this.key = key;
+    this.#keyspace = keyspace;
+    this.#slot = slot;
+    this.#id = raw === undefined ? keyspace.newCollectionId(slot) : this.#load(raw);
+    this.space = new ElementSpace(keyspace.transaction, slot, this.#id);
+  }
+
+  #load(raw: Buffer): string {
+    const { id, count, bytes } = readLargeHead(raw);
+    const at = bodyStart(raw) + LARGE_BYTES;
+    this.expire_ms = expireOf(raw);
+    this.length = count;
+    this.#bytes = bytes;
+    this.firstId = readId(raw, at);
+    this.lastId = readId(raw, at + ID_BYTES);
+    this.maxDeletedId = readId(raw, at + 2 * ID_BYTES);
+    this.entriesAdded = raw.readBigUInt64BE(at + 3 * ID_BYTES);
+    this.groupsCreated = raw.readUIntBE(at + 3 * ID_BYTES + 8, 6);
+    return id;
+  }
+
+  save(): void {
+    const size = headBytes(0) + LARGE_BYTES + STATE_BYTES;
+    const value = this.#keyspace.newValue(ValueType.stream, ValueFlag.elementsOutside, this.expire_ms, size);
+    let at = writeHead(value, headerBytes(this.expire_ms), Encoding.listpack, 0);
+    const bytes = this.length === 0 ? 0 : Math.max(0, this.#bytes);
+    writeLargeHead(value, at, { id: this.#id, count: this.length, bytes, levels: 0, expiring: 0 });
+    at = writeId(value, at + LARGE_BYTES, this.firstId);
+    at = writeId(value, at, this.lastId);
+    at = writeId(value, at, this.maxDeletedId);
+    value.writeUIntBE(this.groupsCreated, value.writeBigUInt64BE(this.entriesAdded, at), 6);
+    this.#keyspace.put(this.#slot, this.key, value, this.expire_ms);
+  }
+
+  /** `id` is above `lastId`. */
+  append(id: StreamId, fields: readonly string[]): void {
+    let size = COUNT_BYTES;
+    for (const text of fields) size += packedTextBytes(text);
+    const value = Buffer.allocUnsafe(size);
+    let at = value.writeUInt32BE(fields.length);
+    for (const text of fields) at = putText(value, at, text);
+    this.space.put(ENTRIES + idKey(id), value);
+    if (this.length === 0) this.firstId = id;
+    this.lastId = id;
+    this.length += 1;
+    this.entriesAdded += 1n;
+    this.#bytes += size;
+  }
+
+  get(id: StreamId): Buffer | undefined {
+    return this.space.get(ENTRIES + idKey(id));
+  }
+
+  range(range: IdRange): Entry[] {
+    if (this.length === 0 || range.start > this.lastId) return [];
+    return readRange(this.space, ENTRIES, range.start < this.firstId ? { ...range, start: this.firstId } : range);
+  }
+
+  after(id: StreamId, count: number): Entry[] {
+    return this.range({ start: id + 1n, end: ID_MAX, count });
+  }
+
+  lastEntry(): Entry | undefined {
+    return this.range({ start: 0n, end: this.lastId, count: 1, reverse: true })[0];
+  }
+
+  /** The number of entries below `id`, counted up to `limit`. */
+  countBelow(id: StreamId, limit: number): number {
+    if (this.length === 0 || id <= this.firstId) return 0;
+    if (id > this.lastId) return Math.min(this.length, limit);
+    const [lo, hi] = [ENTRIES + idKey(this.firstId), ENTRIES + idKey(id)];
+    return limit < this.length && this.space.keyAt(lo, hi, limit) !== undefined ? limit : this.space.count(lo, hi);
+  }
+
+  delete(id: StreamId): boolean {
+    const value = this.get(id);
+    if (value === undefined) return false;
+    this.#remove({ id, value });
+    if (id > this.maxDeletedId) this.maxDeletedId = id;
+    if (id === this.firstId) this.firstId = this.after(id, 1)[0]?.id ?? 0n;
+    return true;
+  }
+
+  /** Removes the oldest `count` entries, of which there are at least as many. */
+  trim(count: number): void {
+    if (count <= SINGLE_DELETES_MAX) {
+      const entries = this.after(0n, count + 1);
+      for (const entry of entries.slice(0, count)) this.#remove(entry);
+      this.firstId = entries[count]?.id ?? 0n;
+      return;
+    }
+    const lo = ENTRIES + idKey(this.firstId);
+    const kept = count === this.length ? undefined : this.space.keyAt(lo, ENTRIES_END, count);
+    this.space.deleteRange(lo, kept ?? ENTRIES_END);
+    this.#bytes -= Math.floor(this.#bytes * (count / this.length));
+    this.length -= count;
+    this.firstId = kept === undefined ? 0n : idOfKey(kept);
+  }
+
+  #remove({ id, value }: Entry): void {
+    this.space.delete(ENTRIES + idKey(id));
+    this.length -= 1;
+    this.#bytes -= value.length;
+  }
+
+  /** Whether XDEL may have left a gap at or after `id`. */
+  hasGapsFrom(id: StreamId): boolean {
+    return this.length > 0 && this.maxDeletedId >= this.firstId && this.maxDeletedId >= id;
+  }
+
+  /** How many entries were ever added up to `id`, where the counters tell; otherwise UNKNOWN. */
+  addedUpTo(id: StreamId): bigint {
+    if (this.entriesAdded === 0n) return 0n;
+    if (id > this.lastId) return UNKNOWN;
+    if (id === this.lastId || this.length === 0) return this.entriesAdded;
+    if (id > this.firstId || this.hasGapsFrom(0n)) return UNKNOWN;
+    return this.entriesAdded - BigInt(this.length) + (id === this.firstId ? 1n : 0n);
+  }
+}
+
+/** Throws WRONGTYPE when the key holds something else. */
+export function findStream(context: { keyspace: Keyspace; slot: number }, key: string): RedisStream | undefined {
+  const raw = context.keyspace.findType(context.slot, key, ValueType.stream);
+  return raw === undefined ? undefined : new RedisStream(context, key, raw);
+}
+
+/** The fields and values in an entry's value. */
+export function openFields(value: Buffer): { count: number; reader: PackedReader } {
+  return { count: value.readUInt32BE(0), reader: new PackedReader(value, COUNT_BYTES) };
+}
+
+export function fieldsOf(value: Buffer): string[] {
+  const { count, reader } = openFields(value);
+  return Array.from({ length: count }, () => {
+    reader.next();
+    return reader.text();
+  });
+}

@@ -1,0 +1,80 @@
+/** What random commands (differential/) do not reach: long streams, the clock, dumps. */
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { hasRedis, startRedis } from '../differential/redis-server.test-support.ts';
+import { comparableInfo } from '../differential/stream.test-support.ts';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import type { RawClient } from '../raw-client.test-support.ts';
+
+let doors: TestDoors;
+let client: RawClient;
+beforeEach(async () => {
+  doors = await startDoors();
+  client = await doors.single();
+});
+afterEach(() => doors.stop());
+
+const fill = (to: RawClient, count: number) =>
+  Promise.all(Array.from({ length: count }, (_, index) => to.line(`XADD s ${index + 1} f ${index}`)));
+
+test('trimming goes in steps with ~, exactly without, and leaves nothing behind', async () => {
+  await fill(client, 3_000);
+  expect(await client.line('XTRIM s MAXLEN ~ 2950')).toBe(0);
+  expect(await client.line('XTRIM s MINID ~ 251')).toBe(200);
+  expect(await client.line('XTRIM s MINID ~ 2000 LIMIT 150')).toBe(100);
+  expect(await client.line('XTRIM s MAXLEN 1234')).toBe(1_466);
+  expect(await client.line('XRANGE s - + COUNT 1')).toEqual([['1767-0', ['f', '1766']]]);
+  expect(await client.line('XTRIM s MINID 9999')).toBe(1_234);
+  // The stream's metadata, and the count of its slot.
+  expect(doors.cluster.map.size).toBe(2);
+});
+
+test('ids go up when the clock goes back', async () => {
+  const first = String(await client.line('XADD s * f v'));
+  doors.clock.offset_ms = -3_600_000;
+  expect(await client.line('XADD s * f v')).toBe(first.replace(/0$/, '1'));
+});
+
+test('a long list of pending entries is claimed page by page', async () => {
+  await fill(client, 300);
+  await client.line('XGROUP CREATE s g 0');
+  await client.line('XREADGROUP GROUP g a STREAMS s >');
+  expect(await client.line('XAUTOCLAIM s g b 3600000 - COUNT 20')).toEqual(['201-0', [], []]);
+  doors.clock.offset_ms = 7_200_000;
+  await client.line('XAUTOCLAIM s g b 3600000 - COUNT 280 JUSTID');
+  expect(await client.line('XPENDING s g')).toEqual([
+    300,
+    '1-0',
+    '300-0',
+    [
+      ['a', '20'],
+      ['b', '280'],
+    ],
+  ]);
+});
+
+test.skipIf(!hasRedis())('a stream with groups goes from redis-server to the door and back as a dump', async () => {
+  const { server, client: redis } = await startRedis();
+  onTestFinished(() => void server.kill('SIGKILL'));
+  await redis.line('CONFIG SET sanitize-dump-payload yes');
+  await fill(redis, 250);
+  // At this size a listpack changes the width of its lengths.
+  await redis.call('XADD', 's', '18446744073709551615-7', 'other', 'x'.repeat(16_378), 'n', '-5');
+  for (const line of [
+    'XGROUP CREATE s g 0',
+    'XGROUP CREATE s h 7',
+    'XREADGROUP GROUP g a COUNT 5 STREAMS s >',
+    'XCLAIM s g b 0 2',
+    'XDEL s 3 120',
+  ]) {
+    await redis.line(line);
+  }
+  const info = async (of: RawClient) => comparableInfo(await of.raw('XINFO', 'STREAM', 's', 'FULL', 'COUNT', 0));
+  const expected = await info(redis);
+  for (const [from, to] of [
+    [redis, client],
+    [client, redis],
+  ] as const) {
+    expect(await to.call('RESTORE', 's', 0, String(await from.line('DUMP s')), 'REPLACE')).toBe('OK');
+    expect(await info(to)).toBe(expected);
+  }
+});
