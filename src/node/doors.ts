@@ -11,7 +11,7 @@ import { RedisDoor } from '../doors/redis/door.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import type { NodeOptions } from './node-api.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
-import { doorServerFactory, upgradeFor } from './tls/door-server.ts';
+import { doorServerFactory, socketUpgrade } from './tls/door-server.ts';
 
 /** What the node gives to its doors. */
 export interface DoorParts {
@@ -99,7 +99,7 @@ function postgresDoor({
     port: options.ports.postgres,
     readPort: options.ports.postgresRead,
     clients_max: options.clients_max,
-    secure: certificates === null ? null : upgradeFor(certificates),
+    secure: certificates === null ? null : socketUpgrade(certificates, 'postgresql'),
     tlsRequired: certificates !== null && !options.plainClients,
     knowsUsers,
     findServer: findPostgres,

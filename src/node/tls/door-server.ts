@@ -95,16 +95,5 @@ export function secure(
   });
 }
 
-/** For protocols in which a client asks for TLS in words of its own. */
-export function upgradeFor(
-  certificates: CertificateFiles,
-): (socket: Socket, onSecure: (socket: Socket) => void) => void {
-  return (socket, onSecure) => {
-    const deadline = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS);
-    socket.once('close', () => clearTimeout(deadline));
-    secure(socket, certificates, deadline, onSecure);
-  };
-}
-
 /** A connection that breaks during its handshake is nobody's yet. */
 function ignore(): void {}
