@@ -5,6 +5,7 @@
  */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
+import { OWN_SESSION } from '../pool/own-session.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { type Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
@@ -20,15 +21,8 @@ export interface RoleKeeperContext extends PoolContext {
   readonly knowsUsers: boolean;
 }
 
-/** Neither users' settings nor their functions reach this session, which is a superuser's. */
-const SETTINGS = new Map([
-  ['application_name', 'folkmoot'],
-  ['client_encoding', 'UTF8'],
-  ['search_path', 'pg_catalog'],
-  ['default_transaction_read_only', 'off'],
-  ['statement_timeout', '0'],
-  ['lock_timeout', '0'],
-]);
+/** A role that a client's open transaction has locked is skipped. The end of that is counted, which brings a new look. */
+const SETTINGS = new Map([...OWN_SESSION, ['lock_timeout', '200ms']]);
 /** Changes of pg_authid and pg_auth_members, as far as PostgreSQL has counted them, which may take it ten seconds. */
 const COUNT_CHANGES = `SELECT sum(pg_catalog.pg_stat_get_tuples_inserted(t) + pg_catalog.pg_stat_get_tuples_updated(t)
   + pg_catalog.pg_stat_get_tuples_deleted(t)) FROM (VALUES (1260::oid), (1261::oid)) v(t)`;

@@ -44,8 +44,15 @@ export function planRoles(
   roles: ReadonlyMap<string, Role>,
 ): RolePlan {
   const byOid = new Map<string, Role>();
-  for (const role of roles.values()) if (role.postgres?.system === system) byOid.set(role.postgres.oid, role);
-  const next = new Map([...roles].filter(([, role]) => role.postgres?.system !== system));
+  const next = new Map<string, Role>();
+  // A major upgrade makes another system, in which roles keep their oids and what was agreed.
+  const agreedOids = new Set(found.filter(({ agreed }) => agreed !== null).map(({ oid }) => oid));
+  for (const role of roles.values()) {
+    const oid = role.postgres?.oid ?? '';
+    if (role.postgres?.system === system) byOid.set(oid, role);
+    else if (agreedOids.has(oid)) byOid.set(oid, { ...role, postgres: { system, oid } });
+    else next.set(role.name, role);
+  }
   const removed: FoundRole[] = [];
   const altered: { found: FoundRole; role: Role }[] = [];
   const keep = (each: FoundRole, role: Role): void => {

@@ -19,6 +19,9 @@ const NAME_BYTES_MAX = 63;
 /** Version of PostgreSQL. */
 const GRANTORS_SINCE = 160_000;
 
+/** From 16 on, whoever creates a role gets such a membership of it, which gives none of its rights. */
+const ADMIN_ONLY = '{"inherit_option": false, "set_option": false}';
+
 const IDENTIFY =
   "SELECT system_identifier, pg_catalog.current_setting('server_version_num') FROM pg_catalog.pg_control_system()";
 const READ = `SELECT r.oid, r.rolname, r.rolcanlogin, r.rolsuper, coalesce(r.rolpassword, ''),
@@ -26,7 +29,7 @@ const READ = `SELECT r.oid, r.rolname, r.rolcanlogin, r.rolsuper, coalesce(r.rol
       ELSE pg_catalog.floor(EXTRACT(epoch FROM r.rolvaliduntil) * 1000) END,
     r.rolconnlimit,
     (SELECT pg_catalog.json_agg(DISTINCT g.rolname) FROM pg_catalog.pg_auth_members m JOIN pg_catalog.pg_authid g ON g.oid = m.roleid
-      WHERE m.member = r.oid),
+      WHERE m.member = r.oid AND NOT pg_catalog.to_jsonb(m) @> '${ADMIN_ONLY}'),
     (SELECT pg_catalog.substr(s, ${AGREED.length + 2}) FROM pg_catalog.pg_db_role_setting d, pg_catalog.unnest(d.setconfig) s
       WHERE d.setrole = r.oid AND d.setdatabase = (SELECT oid FROM pg_catalog.pg_database WHERE datname = 'template0')
         AND pg_catalog.starts_with(s, '${AGREED}=')),
@@ -86,7 +89,10 @@ export async function carryOut(
     // Whoever owns something, or may do something with it, cannot be dropped.
     await query(`DROP ROLE ${quoted(found.name)}`).catch(() => run(retire(found, version)));
   }
-  for (const { found, wanted } of altered) for (const sql of changes(found, wanted, cluster, version)) await run(sql);
+  for (const { found, wanted } of altered) {
+    // A later step would record a failed one as agreed, and the old value would pass for a change by SQL.
+    for (const sql of changes(found, wanted, cluster, version)) if ((await run(sql)) === null) break;
+  }
   const oids = new Map<Role, string>();
   for (const role of created) {
     const state = { ...stateOf(role, role.superuser), memberOf: [] };
@@ -116,8 +122,9 @@ function changes({ name, state }: FoundRole, wanted: RoleState, cluster: string,
         now.memberOf.filter((each) => each !== group),
       );
   }
+  const rights = version < GRANTORS_SINCE ? '' : ' WITH SET TRUE';
   for (const group of wanted.memberOf) {
-    if (!state.memberOf.includes(group)) step(`GRANT ${quoted(group)} TO ${role}`, [...now.memberOf, group]);
+    if (!state.memberOf.includes(group)) step(`GRANT ${quoted(group)} TO ${role}${rights}`, [...now.memberOf, group]);
   }
   return statements;
 }
@@ -149,10 +156,10 @@ function revoke(group: string, member: string, version: number): string {
   const sql = `REVOKE ${quoted(group)} FROM ${quoted(member)}`;
   if (version < GRANTORS_SINCE) return sql;
   const granted = `pg_catalog.pg_auth_members WHERE roleid = ${oidOf(group)} AND member = ${oidOf(member)}`;
-  const loop = `FOR by IN SELECT grantor::pg_catalog.regrole AS name FROM ${granted} LOOP
-      EXECUTE ${text(`${sql} GRANTED BY `)} || by.name || ' CASCADE';
+  const loop = `FOR giver IN SELECT grantor::pg_catalog.regrole AS name FROM ${granted} LOOP
+      EXECUTE ${text(`${sql} GRANTED BY `)} || giver.name || ' CASCADE';
     END LOOP`;
-  return `DO ${text(`DECLARE by record; BEGIN ${loop}; END`)}`;
+  return `DO ${text(`DECLARE giver record; BEGIN ${loop}; END`)}`;
 }
 
 function oidOf(name: string): string {
