@@ -82,6 +82,13 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     return typeof (await door.access.authenticate(name, password, 'here')) === 'object';
   }
 
+  async function changeElsewhere(name: string, change: Partial<Role>): Promise<void> {
+    await door.access.change(() => [
+      { name, before: role(name) as Role, after: { ...(role(name) as Role), ...change } },
+    ]);
+    await new Promise((resolve) => door.roles.look(resolve));
+  }
+
   test('a role that SQL has made, changed and dropped is so at every door when the client is told', async () => {
     await admin.query("CREATE ROLE anna LOGIN PASSWORD 'first'");
     await (await connect('anna', 'first')).query('SELECT 1');
@@ -145,6 +152,8 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     await expect(clerk.query("ALTER ROLE boss PASSWORD 'x'")).rejects.toMatchObject({ code: '42501' });
     expect(role('boss')).toMatchObject({ superuser: false, memberOf: ['chief'] });
     await admin.query('REVOKE chief FROM boss');
+    // From PostgreSQL 16 on CREATEROLE alone is not enough.
+    await admin.query('GRANT boss TO clerk WITH ADMIN OPTION');
     await clerk.query("ALTER ROLE boss PASSWORD 'x'");
     expect(await isLet('boss', 'x')).toBe(true);
   });
@@ -171,9 +180,39 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     await connect('hilde', 'h');
   });
 
+  test('who has made a role gets none of its rights by that', async () => {
+    await admin.query("CREATE ROLE maker LOGIN CREATEROLE PASSWORD 'm'");
+    const maker = await connect('maker', 'm');
+    await maker.query('CREATE ROLE made');
+    await admin.query('ALTER ROLE made SUPERUSER');
+    expect(door.access.isSuperuser('maker')).toBe(false);
+  });
+
+  test('a membership that another door ends is gone, whoever granted it', async () => {
+    await admin.query('CREATE ROLE team; CREATE ROLE head; CREATE ROLE jana; GRANT team TO head WITH ADMIN OPTION');
+    await admin.query('GRANT team TO jana; GRANT team TO jana GRANTED BY head');
+    await changeElsewhere('jana', { memberOf: [] });
+    expect((await admin.query("SELECT pg_has_role('jana', 'team', 'member') AS is")).rows).toEqual([{ is: false }]);
+  });
+
+  test('an open transaction that has changed one role holds up no other, and undoes no change', async () => {
+    await admin.query("CREATE ROLE ida LOGIN PASSWORD 'old'; CREATE ROLE club");
+    const ida = await connect('ida', 'old');
+    await ida.query("BEGIN; ALTER ROLE ida PASSWORD 'never'");
+    await changeElsewhere('ida', { passwords: [await makeVerifier('new')], memberOf: ['club'] });
+    await admin.query('CREATE ROLE meanwhile');
+    await ida.query('ROLLBACK');
+    const isMember = async () => (await admin.query("SELECT pg_has_role('ida', 'club', 'member') AS is")).rows[0].is;
+    await expect.poll(isMember, { timeout: 60_000 }).toBe(true);
+    expect([role('meanwhile')?.name, await isLet('ida', 'new')]).toEqual(['meanwhile', true]);
+  });
+
   test('the own superuser keeps its log-in, and gets another password', async () => {
     for (const loss of ['NOLOGIN', 'NOSUPERUSER', 'RENAME TO other']) {
       await expect(admin.query(`ALTER ROLE postgres ${loss}`)).rejects.toMatchObject({ code: '55006' });
+    }
+    for (const sql of ['ALTER ROLE CURRENT_USER NOLOGIN', 'DO $$BEGIN ALTER USER postgres NOSUPERUSER; END$$']) {
+      await expect(admin.query(sql)).rejects.toMatchObject({ code: '55006' });
     }
     await expect(admin.query(`CREATE ROLE old PASSWORD 'md5${'0'.repeat(32)}'`)).rejects.toMatchObject({
       code: '0A000',

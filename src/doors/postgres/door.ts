@@ -12,7 +12,7 @@ import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
 import { MANAGED_SETTINGS, SHARED_SETTINGS } from '../../base/postgres-settings.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
-import { type NodeId, type Router, Service } from '../../cluster/view.ts';
+import { type Router, Service } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { roleRemoved, tooManyClients } from './errors.ts';
@@ -25,9 +25,11 @@ import { type PoolRow, poolRow } from './pool/pool-rows.ts';
 import { Probe } from './pool/probe.ts';
 import { Routes } from './pool/routes.ts';
 import type { ServerConnection } from './pool/server-connection.ts';
+import { ServerRoom } from './pool/server-room.ts';
 import { checkTablespace } from './pool/tablespace-check.ts';
 import { errorResponse } from './protocol/messages.ts';
 import { ASK_ROLES, RoleKeeper } from './roles/role-keeper.ts';
+import { superusersOf } from './roles/role-state.ts';
 import type { GatewayControl, PostgresServers } from './servers.ts';
 import type { ClientSession } from './session/client-session.ts';
 import { Listeners } from './session/listeners.ts';
@@ -35,6 +37,7 @@ import { Login } from './session/login.ts';
 import type { LoginContext, SocketUpgrade } from './session/login-context.ts';
 import { PreparedStatements } from './session/prepared-statements.ts';
 import type { SessionSettings } from './session/settings.ts';
+import type { Signal } from './sql/statement-effects.ts';
 import { type GatewayStatistics, newStatistics } from './statistics.ts';
 
 export interface PostgresDoorOptions extends ListenOptions {
@@ -61,13 +64,11 @@ export interface PostgresDoorOptions extends ListenOptions {
 
 const NOT_BY_SQL: ReadonlySet<string> = new Set([...MANAGED_SETTINGS, ...SHARED_SETTINGS]);
 const SWEEP_MS = 100;
-/** Connections to a server for others, where one pool may have more than all should. */
-const BESIDE_POOL = 10;
 const CANCEL_MS = 3_000;
 /** For superusers, when all other places are taken. */
 const RESERVED_CLIENTS = 3;
 /** The first byte of what gateways ask each other. */
-const Ask = { cancel: 1, leave: 2, renew: 3, roles: ASK_ROLES, count: 5, spare: 6 } as const;
+const Ask = { cancel: 1, leave: 2, renew: 3, roles: ASK_ROLES, count: 5, spare: 6, signal: 7 } as const;
 /** Bits of a process id that tell the node, and those that tell the session on it. */
 const NODE_BITS = 11;
 const SESSION_BITS = 20;
@@ -78,6 +79,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly lobby = new Lobby();
   readonly servers: PostgresServers;
   readonly routes: Routes;
+  readonly room: ServerRoom;
   readonly limits: GatewayLimits;
   readonly logger: Logger;
   readonly clock: Clock;
@@ -95,8 +97,6 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly #pools = new Map<string, Pool>();
   readonly #logins = new Set<Login>();
   readonly #sessions = new Map<number, ClientSession>();
-  /** Connections of all pools to each server. */
-  readonly #connections = new Map<NodeId, number>();
   /** Who has sessions, and which role of PostgreSQL that was; '' while it is not known, null for none of the cluster. */
   readonly #users = new Map<string, string | null>();
   readonly #quiescing = new Set<() => void>();
@@ -112,13 +112,14 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.servers = servers;
     this.routes = new Routes(servers, () => router.view().self);
     this.limits = { ...DEFAULT_LIMITS, ...options.limits };
+    this.room = new ServerRoom(this.#pools, this.limits.serverConnections_max);
     this.logger = options.logger;
     this.clock = clock;
     this.access = options.access;
     this.secure = options.secure;
     this.tlsRequired = options.tlsRequired;
     this.managed = options.managedSettings ?? NOT_BY_SQL;
-    this.prepared = new PreparedStatements(this.managed);
+    this.prepared = new PreparedStatements();
     this.causalReads = new CausalReads(this, clock);
     this.listeners = new Listeners(this);
     this.roles = new RoleKeeper(this, router);
@@ -136,6 +137,8 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
       // A cancel request that came to another node.
       if (request[0] === Ask.cancel && request.length > 5)
         this.#cancelHere(request.readInt32BE(1), request.subarray(5));
+      if (request[0] === Ask.signal)
+        this.#signalHere(...(JSON.parse(request.toString('utf8', 1)) as [number, Signal, string]));
       if (request[0] === Ask.leave) this.#leaveHere(request.toString('utf8', 1));
       if (request[0] === Ask.renew) this.#renewHere();
       respond(Buffer.alloc(0));
@@ -300,8 +303,8 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     request.writeInt32BE(processId, 1);
     key.copy(request, 5);
     for (const { id, alive } of nodes) {
-      const isThere = (id & ((1 << NODE_BITS) - 1)) === processId >>> SESSION_BITS;
-      if (isThere && alive && id !== self) router.call(id, Service.postgresGateway, request, () => undefined);
+      if (isOfNode(processId, id) && alive && id !== self)
+        router.call(id, Service.postgresGateway, request, () => undefined);
     }
   }
 
@@ -310,6 +313,22 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     if (session === undefined || session.key.length !== key.length || !timingSafeEqual(session.key, key)) return false;
     session.cancel();
     return true;
+  }
+
+  signal(processId: number, signal: Signal, by: string): boolean {
+    if (!this.#options.router.view().nodes.some(({ id }) => isOfNode(processId, id))) return false;
+    // Not now: the session may be the one whose answer is being passed on.
+    this.clock.after(0, () => this.#signalHere(processId, signal, by));
+    this.#tellOthers(Buffer.concat([Buffer.from([Ask.signal]), Buffer.from(JSON.stringify([processId, signal, by]))]));
+    return true;
+  }
+
+  #signalHere(processId: number, signal: Signal, by: string): void {
+    const session = this.#sessions.get(processId);
+    if (session === undefined) return;
+    if (by !== session.pool.user && !superusersOf(this.access.roles).has(by)) return;
+    if (signal === 'cancel') session.cancel();
+    else session.terminate();
   }
 
   leaveDatabase(database: string): void {
@@ -410,27 +429,12 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
 
   // --- for pools
 
-  makeRoom(node: NodeId, pool_max: number): boolean {
-    const all_max = Math.max(this.limits.serverConnections_max, pool_max + BESIDE_POOL);
-    if ((this.#connections.get(node) ?? 0) < all_max) return true;
-    for (const pool of this.#pools.values()) if (pool.waitingCount === 0 && pool.closeOneIdle(node)) return true;
-    return false;
-  }
-
   isRole(name: string): boolean {
     return this.access.roles.has(name);
   }
 
   oidOf(name: string): string | undefined {
     return this.access.roles.get(name)?.postgres?.oid;
-  }
-
-  connectionMade(node: NodeId): void {
-    this.#connections.set(node, (this.#connections.get(node) ?? 0) + 1);
-  }
-
-  connectionGone(node: NodeId): void {
-    this.#connections.set(node, (this.#connections.get(node) ?? 1) - 1);
   }
 
   // --- inside
@@ -477,7 +481,8 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   }
 
   #leaveRole(user: string): void {
-    for (const session of [...this.#sessions.values()]) if (session.pool.user === user) session.fail(roleRemoved(user));
+    for (const session of [...this.#sessions.values()])
+      if (session.pool.user === user) session.terminate(roleRemoved(user));
     for (const pool of this.#pools.values()) if (pool.user === user) pool.renew();
   }
 
@@ -492,4 +497,8 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.listeners.sweep();
     this.roles.sweep();
   }
+}
+
+function isOfNode(processId: number, node: number): boolean {
+  return (node & ((1 << NODE_BITS) - 1)) === processId >>> SESSION_BITS;
 }

@@ -4,7 +4,7 @@
  */
 
 export interface Failure {
-  readonly severity: 'WARNING' | 'ERROR' | 'FATAL';
+  readonly severity: 'NOTICE' | 'WARNING' | 'ERROR' | 'FATAL';
   /** SQLSTATE. */
   readonly code: string;
   readonly message: string;
@@ -134,4 +134,20 @@ export function settingRefused(name: string): Failure {
 export function rolesNotKnown(): Failure {
   const detail = 'PostgreSQL has it, and the cluster follows as soon as it can.';
   return failure('WARNING', '01000', 'not every node knows of the change of roles yet', detail);
+}
+
+export function idleSession(): Failure {
+  return failure('FATAL', '57P05', 'terminating connection due to idle-session timeout');
+}
+
+export function unloggedIsLocal(): Failure {
+  const detail = 'Its contents are not replicated, and even a planned restart of a node can move the primary.';
+  const hint = 'Use ALTER TABLE ... SET LOGGED for data that must survive.';
+  return failure('NOTICE', '00000', 'an unlogged relation is reset when the primary changes', detail, hint);
+}
+
+export function signalPassedOn(processId: number): Failure {
+  const detail =
+    'It takes effect if the session exists and is of your role, or you are a superuser. The result is false either way.';
+  return failure('NOTICE', '00000', `the signal for PID ${processId} was passed on to its gateway`, detail);
 }

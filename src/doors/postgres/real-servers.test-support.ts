@@ -10,12 +10,12 @@ import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { Availability, PostgresServers, PostgresView, ServerView } from './servers.ts';
 
-const BIN = [
-  '/usr/lib/postgresql/18/bin',
-  '/usr/lib/postgresql/17/bin',
-  '/usr/lib/postgresql/16/bin',
-  '/usr/lib/postgresql/15/bin',
-].find((folder) => existsSync(join(folder, 'postgres')) && existsSync(join(folder, 'pg_basebackup')));
+/** The oldest version that is installed, unless the test project names another (vitest.config.ts). */
+const BIN =
+  process.env['TEST_POSTGRES_BIN'] ??
+  [15, 16, 17, 18]
+    .map((version) => `/usr/lib/postgresql/${version}/bin`)
+    .find((folder) => existsSync(join(folder, 'postgres')) && existsSync(join(folder, 'pg_basebackup')));
 
 export const hasPostgres = BIN !== undefined;
 /** For the name of a test, so that a skipped one says why. */

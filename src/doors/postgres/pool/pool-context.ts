@@ -1,11 +1,11 @@
 /** What all pools of a gateway share. */
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
-import type { NodeId } from '../../../cluster/view.ts';
 import type { GatewayLimits } from '../limits.ts';
 import type { PostgresServers } from '../servers.ts';
 import type { GatewayStatistics } from '../statistics.ts';
 import type { Routes } from './routes.ts';
+import type { ServerRoom } from './server-room.ts';
 
 export interface PoolContext {
   readonly clock: Clock;
@@ -16,15 +16,11 @@ export interface PoolContext {
   readonly logger: Logger;
   /** As of the last tick, a tenth of a second ago at most. */
   readonly now_ms: number;
-  /** Whether one more connection to that server may be opened; closes an idle one of another pool where that helps. `pool_max`: how many
-   * the pool may have. */
-  makeRoom(node: NodeId, pool_max: number): boolean;
+  readonly room: ServerRoom;
   /** It is a role of the cluster, so PostgreSQL has it, or will have it in a moment. */
   isRole(name: string): boolean;
   /** Which role of PostgreSQL that one of the cluster is; undefined while that is not known. */
   oidOf(name: string): string | undefined;
   /** PostgreSQL takes no more connections of this role: those that nobody uses are closed, on all nodes. */
   spareConnections(user: string): void;
-  connectionMade(node: NodeId): void;
-  connectionGone(node: NodeId): void;
 }

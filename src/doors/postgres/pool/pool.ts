@@ -44,6 +44,10 @@ export class Pool implements ConnectionOwner {
   mode: PoolMode | null = null;
   /** As the role or the database is set. */
   causalReads: boolean | null = null;
+  /** idle_session_timeout of a session that has not set it. */
+  idleTimeout = '0';
+  /** `folkmoot.server_connections`; 0 when it is not set. */
+  serverConnections_max = 0;
   /** What PostgreSQL reports to a new session with these settings. */
   welcomes = new WeakMap<SessionSettings, SessionSettings>();
   readonly #host: PoolContext;
@@ -129,6 +133,14 @@ export class Pool implements ConnectionOwner {
     if (connection.isClosed) return;
     const isLeaving = this.#host.now_ms < this.#leavesUntil_ms;
     if (connection.isSpoiled || isLeaving || !this.#host.routes.isRight(this.kind, connection)) {
+      connection.close();
+      return;
+    }
+    // One that has served nobody yet stays, or pools could pass the room around without doing any work.
+    const needier = connection.usedBy === null ? null : this.#host.room.takeNeedier(connection.node, this);
+    if (needier !== null) {
+      this.#remove(connection);
+      needier.serve();
       connection.close();
       return;
     }
@@ -253,7 +265,7 @@ export class Pool implements ConnectionOwner {
         connection.destroy();
         return;
       }
-      const [mode, causal, isStandby, size, oid] = rows[0] ?? [];
+      const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid] = rows[0] ?? [];
       // A standby that is behind may still have an old role of the same name, with what that one could do.
       if (oid !== (this.#host.oidOf(this.user) ?? oid)) {
         connection.destroy();
@@ -268,7 +280,10 @@ export class Pool implements ConnectionOwner {
         return;
       }
       this.mode = mode === 'session' ? 'session' : 'transaction';
-      this.#size = Math.max(0, Math.trunc(Number(size ?? 0)) || 0);
+      this.#size = countOf(size);
+      this.serverConnections_max = countOf(serverSize);
+      this.idleTimeout = idleTimeout ?? '0';
+      connection.roleOid = roleOid ?? '0';
       this.causalReads = causal !== 'off' && causal !== 'false';
       this.giveBack(connection);
       this.#grow();
@@ -317,7 +332,7 @@ export class Pool implements ConnectionOwner {
   }
 
   #remove(connection: ServerConnection): void {
-    if (this.#all.delete(connection)) this.#host.connectionGone(connection.node);
+    if (this.#all.delete(connection)) this.#host.room.release(connection.node);
   }
 
   #pick(waiter: Waiter): ServerConnection | null {
@@ -358,9 +373,8 @@ export class Pool implements ConnectionOwner {
     while (this.#opening + ready < this.#waiting.length) {
       const waiter = this.#waiting[this.#opening] as Waiter;
       const node = waiter.node === 0 ? routes.nextPrimary : waiter.node;
-      if (node === 0 || !this.#hasRoom(node) || !this.#host.makeRoom(node, this.size_max)) return;
+      if (node === 0 || !this.#hasRoom(node) || !this.#host.room.take(node, this)) return;
       this.#opening += 1;
-      this.#host.connectionMade(node);
       const { user, database } = this;
       const place = { node, epoch: routes.epoch, user, database, atStart: this.#atStart.values };
       const stream = this.#host.servers.connect(node);
@@ -369,8 +383,16 @@ export class Pool implements ConnectionOwner {
   }
 }
 
-const OWN_SETTINGS =
-  "SELECT pg_catalog.current_setting('folkmoot.pool_mode', true), pg_catalog.current_setting('folkmoot.causal_reads', true), pg_catalog.pg_is_in_recovery(), pg_catalog.current_setting('folkmoot.pool_size', true), (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user)";
+const OWN_SETTINGS = `SELECT pg_catalog.current_setting('folkmoot.pool_mode', true),
+  pg_catalog.current_setting('folkmoot.causal_reads', true), pg_catalog.current_setting('folkmoot.pool_size', true),
+  pg_catalog.current_setting('folkmoot.server_connections', true), pg_catalog.current_setting('idle_session_timeout'),
+  pg_catalog.pg_is_in_recovery(), (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user),
+  (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = current_user)`;
+
+/** 0 for a setting that is missing or no positive number. */
+function countOf(setting: string | null | undefined): number {
+  return Math.max(0, Math.trunc(Number(setting ?? 0)) || 0);
+}
 
 /** CONNECTION LIMIT. It is for clients, which the gateways count; PostgreSQL counts the connections of pools. */
 const ROLE_IS_FULL = 'too many connections for role';

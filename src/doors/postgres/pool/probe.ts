@@ -1,5 +1,6 @@
 /** A connection of the gateway's own to one server, on which one small question at a time is asked. */
 import type { NodeId } from '../../../cluster/view.ts';
+import { OWN_SESSION } from './own-session.ts';
 import type { PoolContext } from './pool-context.ts';
 import { type Rows, ServerConnection } from './server-connection.ts';
 
@@ -16,7 +17,7 @@ export class Probe {
   constructor(host: PoolContext, node: NodeId) {
     this.node = node;
     this.epoch = host.routes.epoch;
-    const place = { node, epoch: this.epoch, user: USER, database: USER };
+    const place = { node, epoch: this.epoch, user: USER, database: USER, atStart: OWN_SESSION };
     const ended = (): void => this.#answered(null);
     this.#connection = new ServerConnection(
       {

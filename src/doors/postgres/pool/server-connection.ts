@@ -80,6 +80,10 @@ export interface ClientIdentity {
 export interface Served {
   /** A piece of what the server says. It is flushed by `endOfBurst`. */
   pass(chunk: Buffer, from: number, to: number): void;
+  /** As `pass`, for a NoticeResponse. */
+  passNotice(chunk: Buffer, from: number, to: number): void;
+  /** The last ReadyForQuery that is owed is passed next. */
+  requestsEnd(): void;
   endOfBurst(): void;
   /** A setting that PostgreSQL reports is another one now; the message has been passed on already where it may be. */
   reported(chunk: Buffer, from: number, to: number, name: string): void;
@@ -129,7 +133,7 @@ export class ServerConnection {
   settings = SessionSettings.none;
   /** Whose statements have run here since the connection was as new: what functions may have left is that client's. */
   usedBy: ClientIdentity | null = null;
-  /** By name; what PostgreSQL has reported of itself. */
+  /** By name; what PostgreSQL has reported of itself, a character for each byte. */
   readonly reportedValues = new Map<string, string>();
   /** Named ones that are prepared here. */
   readonly statements = new ServerStatements();
@@ -156,6 +160,8 @@ export class ServerConnection {
   /** When it was given back last. */
   idleSince_ms: number;
   readonly openedAt_ms: number;
+  /** Of current_user at its start, which a setting `role` can make another one than `user`. */
+  roleOid = '0';
   processId = 0;
   key: Buffer = Buffer.alloc(0);
   readonly #owner: ConnectionOwner;
@@ -341,7 +347,7 @@ export class ServerConnection {
         return;
       case Server.notice:
         if (this.#isCommittedAlone(chunk, start, end)) session.committedAlone(this);
-        else session.pass(chunk, start, end);
+        else session.passNotice(chunk, start, end);
         break;
       case Server.parameterStatus: {
         const name = this.#noteReported(chunk, start, end);
@@ -403,6 +409,7 @@ export class ServerConnection {
       session.committedAlone(this);
       return;
     }
+    if (!this.isBusy) session.requestsEnd();
     session.pass(chunk, start, end);
     if (answer !== Expect.sync && answer !== Expect.query) {
       this.#end(new Error('PostgreSQL has ended a request that was not sent'));
@@ -475,7 +482,10 @@ export class ServerConnection {
     session.errorPassed();
     if (fieldOf(chunk, start, end, 'V') !== 'ERROR') this.#lastWords = true;
     this.#dropRest = false;
-    const isChanged = fieldOf(chunk, start, end, 'M')?.includes(CHANGED_NAME) === true;
+    const words = fieldOf(chunk, start, end, 'M') ?? '';
+    const isChanged = words.includes(CHANGED_NAME);
+    // A function has deallocated the gateway's statements.
+    if (/"S_folkmoot_\d+" does not exist/.test(words)) this.isSpoiled = true;
     if (isChanged) session.pass(CHANGED, 0, CHANGED.length);
     else session.pass(chunk, start, end);
     if (isAwaited) session.described(false);
@@ -521,7 +531,8 @@ export class ServerConnection {
         } else this.#workEnded();
         return;
       case Server.notification:
-        this.#owner.notified?.(Buffer.from(chunk.subarray(start, end)));
+        if (this.#served?.takesNotifications) this.#served.pass(chunk, start, end);
+        else this.#owner.notified?.(Buffer.from(chunk.subarray(start, end)));
         return;
       default:
     }
@@ -538,7 +549,7 @@ export class ServerConnection {
 
   #noteReported(chunk: Buffer, start: number, end: number): string {
     const name = textAt(chunk, start + 5, end) ?? '';
-    const value = textAt(chunk, start + 6 + Buffer.byteLength(name), end) ?? '';
+    const value = chunk.latin1Slice(start + 6 + Buffer.byteLength(name), end - 1);
     this.reportedValues.set(name, value);
     this.#reported = null;
     return name;

@@ -38,8 +38,9 @@ export function saslFinal(step: string): Buffer {
   return message(Server.authentication, int32(12), Buffer.from(step));
 }
 
+/** `value`: a character for each byte, since it is in the client's encoding. */
 export function parameterStatus(name: string, value: string): Buffer {
-  return message(Server.parameterStatus, text(name), text(value));
+  return message(Server.parameterStatus, text(name), Buffer.from(`${value}\0`, 'latin1'));
 }
 
 export function backendKeyData(processId: number, key: Buffer): Buffer {
@@ -58,7 +59,10 @@ export function errorResponse(failure: Failure): Buffer {
   if (detail !== '') fields += `D${detail}\0`;
   if (hint !== '') fields += `H${hint}\0`;
   if (routine !== undefined) fields += `R${routine}\0`;
-  return message(severity === 'WARNING' ? Server.notice : Server.error, Buffer.from(`${fields}\0`));
+  return message(
+    severity === 'WARNING' || severity === 'NOTICE' ? Server.notice : Server.error,
+    Buffer.from(`${fields}\0`),
+  );
 }
 
 export function query(sql: string): Buffer {

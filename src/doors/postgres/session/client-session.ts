@@ -20,7 +20,6 @@ import {
   cancelled,
   connectionEnded,
   type Failure,
-  idleInTransaction,
   noServer,
   outcomeUnknown,
   shuttingDown,
@@ -36,6 +35,8 @@ import { Cancellation } from './cancellation.ts';
 import { ClientInput, type SendingSession } from './client-input.ts';
 import { ClientOutput } from './client-output.ts';
 import { ConnectionWait, type WaitingSession } from './connection-wait.ts';
+import { idleFailure, idleInTransactionFailure } from './idle-limits.ts';
+import { Notices } from './notices.ts';
 import type { Prepared } from './prepared-statements.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
@@ -71,6 +72,9 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   readonly #output: ClientOutput;
   readonly #cancellation: Cancellation;
   readonly #settling: Settling;
+  readonly #notices: Notices;
+  /** When it was last seen to wait for an answer. */
+  #busyAt_ms = 0;
   readonly #identity: ClientIdentity;
   #connection: ServerConnection | null = null;
   #state: 'resting' | 'waiting' | 'attached' | 'following' | 'settling' | 'closed' = 'resting';
@@ -97,6 +101,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#wait = new ConnectionWait(this, host, start.causalReads);
     this.#input = new ClientInput(this, host, start.socket);
     this.#output = new ClientOutput(start.socket, host.statistics, start.pool.kind === 'read');
+    this.#notices = new Notices(host, this.#output, start.pool.user);
     this.#cancellation = new Cancellation(host);
     this.#settling = new Settling(this, host, this.#output, this.#cancellation, start.settings);
     this.#output.reported = start.reported;
@@ -211,6 +216,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     const isKept = effects.pin === 'sequence' && connection.status !== Status.idle;
     if (effects.pin !== null && !isKept) this.pin(effects.pin);
     this.#settling.note(effects);
+    this.#notices.note(effects, this.mode === 'transaction');
   }
 
   /** It keeps the connection that it has. */
@@ -267,6 +273,14 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#output.pass(chunk, from, to);
   }
 
+  passNotice(chunk: Buffer, from: number, to: number): void {
+    this.#notices.pass(chunk, from, to);
+  }
+
+  requestsEnd(): void {
+    this.#notices.requestsEnd(this.settings);
+  }
+
   endOfBurst(): void {
     this.#flush();
     if (!this.#resumesAfterBurst) return;
@@ -285,6 +299,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   errorPassed(): void {
     this.#cancellation.errorTold();
+    this.#notices.noteError();
     if (this.#settling.discards) this.#resumesAfterBurst = true;
     this.#settling.noteError(this.#connection);
   }
@@ -427,6 +442,14 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#end(errorResponse(failure));
   }
 
+  /** Ends it from outside, at any moment: a statement that is running may still commit. */
+  terminate(failure: Failure = shuttingDown()): void {
+    const connection = this.#connection;
+    const isOpen = connection?.mayHaveCommitted && connection.isBusy && this.pool.kind === 'primary';
+    if (connection?.isMidMessage) this.destroy();
+    else this.fail(isOpen ? outcomeUnknown('The session was ended by an administrator.') : failure);
+  }
+
   /** A cancel request with its key has come. */
   cancel(): void {
     const connection = this.#connection;
@@ -447,12 +470,15 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   sweep(): void {
     const { limits, now_ms } = this.#host;
     const connection = this.#connection;
-    if (connection === null || this.#state === 'closed') return;
-    if (this.#state === 'waiting') this.#sweepHeld();
-    this.#lookForRest(connection);
-    const isIdle = connection.status !== Status.idle && !connection.isBusy;
-    if (limits.idleInTransaction_ms === 0 || !isIdle) return;
-    if (now_ms - this.#input.lastActive_ms > limits.idleInTransaction_ms) this.fail(idleInTransaction());
+    if (this.#state === 'closed') return;
+    if (connection !== null && this.#state === 'waiting') this.#sweepHeld();
+    if (connection !== null) this.#lookForRest(connection);
+    if (this.#state === 'waiting' || this.#state === 'following' || connection?.isBusy) this.#busyAt_ms = now_ms;
+    const idle_ms = now_ms - Math.max(this.#busyAt_ms, this.#input.lastActive_ms);
+    const failure = this.isInTransaction
+      ? idleInTransactionFailure(this.settings, limits.idleInTransaction_ms, idle_ms)
+      : idleFailure(this.settings, this.pool.idleTimeout, idle_ms);
+    if (failure !== null) this.fail(failure);
   }
 
   /** A session with a connection of its own that may not begin a transaction now. */

@@ -12,9 +12,6 @@ import { statementsMade } from './prepared-statements.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 
-/** As by the statement_timeout of whoever had the connection. */
-const QUERY_CANCELED = '57014';
-
 export interface WaitingSession {
   readonly pool: Pool;
   readonly settings: SessionSettings;
@@ -41,6 +38,8 @@ export class ConnectionWait implements Waiter {
   /** Goes up each time: a server that was looked for before is none that has seen enough now. */
   #turn = 0;
   #isPreparing = false;
+  /** The one it had last. What its functions have left on an earlier one is out of date. */
+  #last: ServerConnection | null = null;
 
   constructor(session: WaitingSession, host: SessionContext, causalReads: boolean | null) {
     this.#session = session;
@@ -103,7 +102,8 @@ export class ConnectionWait implements Waiter {
   given(connection: ServerConnection): void {
     assert(this.#isWaiting, 'only who waits is given a connection');
     this.#isWaiting = false;
-    const isClean = connection.usedBy === null || connection.usedBy === this.identity;
+    const isClean = connection.usedBy === null || (connection.usedBy === this.identity && connection === this.#last);
+    this.#last = connection;
     if (isClean && connection.settings === this.settings) this.#session.attached(connection);
     else this.#prepare(connection, isClean);
   }
@@ -130,12 +130,16 @@ export class ConnectionWait implements Waiter {
       else if (error === null) session.attached(connection);
       else {
         connection.destroy();
-        // What was wrong with what another client has left is none of this one's.
-        const isOwn = fieldOf(error, 0, error.length, 'C') !== QUERY_CANCELED;
-        session.refused(isOwn ? error : Buffer.alloc(0));
+        session.refused(isLeftByAnother(error) ? Buffer.alloc(0) : error);
       }
     };
     if (isClean) connection.work(wanted.changeFrom(connection.settings), done);
     else connection.makeClean(wanted, done);
   }
+}
+
+/** Whether settings failed because of who had the connection before: its time-outs, its temporary tables. */
+function isLeftByAnother(error: Buffer): boolean {
+  const field = (name: string): string => fieldOf(error, 0, error.length, name) ?? '';
+  return field('V') === 'FATAL' || field('C') === '57014' || field('D').startsWith('"temp_buffers" cannot be changed');
 }

@@ -66,6 +66,8 @@ const AT_START = new Set([
   'log_connections',
   'log_disconnections',
   'post_auth_delay',
+  // RESET ROLE goes back to it.
+  'role',
   'session_preload_libraries',
 ]);
 

@@ -9,7 +9,6 @@
  * types, shape and settings. And it was made there after each of them was told of its own, so it has seen every table and function that
  * theirs has seen: PostgreSQL itself does not look again when a name leads to a new table that comes before the old one in the search path.
  */
-import { effectsOf } from '../sql/effects.ts';
 import type { Effects } from '../sql/statement-effects.ts';
 import { statementsOf } from '../sql/tokens.ts';
 import type { SessionSettings } from './settings.ts';
@@ -86,11 +85,6 @@ export function newServerStatement(maker: Prepared, settings: SessionSettings | 
 
 export class PreparedStatements {
   readonly #texts = new Map<string, StatementText>();
-  readonly #managed: ReadonlySet<string>;
-
-  constructor(managed: ReadonlySet<string>) {
-    this.#managed = managed;
-  }
 
   /** Different texts. */
   get size(): number {
@@ -98,13 +92,12 @@ export class PreparedStatements {
   }
 
   /** What a Parse says after the name, from `start`. The caller has it then, until it calls `drop`. */
-  take(chunk: Buffer, start: number, end: number): Prepared {
+  take(chunk: Buffer, start: number, end: number, effects: Effects | null): Prepared {
     const key = chunk.latin1Slice(start, end);
     let text = this.#texts.get(key);
     if (text === undefined) {
       const body = Buffer.from(chunk.subarray(start, end));
       const textEnd = Math.max(0, body.indexOf(0));
-      const effects = effectsOf(body, 0, textEnd, this.#managed);
       text = {
         ...literalsOf(body.toString('utf8', 0, textEnd)),
         body,
@@ -132,7 +125,9 @@ export class PreparedStatements {
   }
 }
 
-const MOMENT = /\b(?:now|today|tomorrow|yesterday)\b/i;
+/** At the start of a literal or of an element in it, or behind a time of day and its zone; not within a sentence. */
+const MOMENT =
+  /(?:^|[[({,"]|\d[a-z]{0,2}(?: [a-z/_]{1,32}){0,2}|allballs)\s*\b(?:now|today|tomorrow|yesterday)\b(?!\()/i;
 /** No date, time, amount of money, array or escape is written with these alone. */
 const PLAIN = /^[A-Za-z_ %-]*$/;
 /** With transform_null_equals this is another question. */

@@ -3,6 +3,7 @@ import type { CausalReads } from '../pool/causal-reads.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import type { RoleKeeper } from '../roles/role-keeper.ts';
+import type { Signal } from '../sql/statement-effects.ts';
 import type { Listeners } from './listeners.ts';
 import type { PreparedStatements } from './prepared-statements.ts';
 
@@ -19,6 +20,8 @@ export interface SessionContext extends PoolContext {
    * it was not asked, since a commit that waits for its standbys must not end before they have it.
    */
   cancelOn(connection: ServerConnection, done: (isCommitting: boolean) => void): void;
+  /** Signals a client's session on any node, if the role `by` may. False when no gateway gives out that process id. */
+  signal(processId: number, signal: Signal, by: string): boolean;
   /** Connections to this database that nobody uses are closed, on all nodes: it is dropped or renamed. */
   leaveDatabase(database: string): void;
   /** Whether a tablespace can be in that folder: `done` gets what is in its way, or ''. */

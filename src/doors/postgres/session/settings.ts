@@ -104,17 +104,18 @@ function quoted(name: string): string {
 export const MAKE_CLEAN =
   'RESET ALL; SET SESSION AUTHORIZATION DEFAULT; CLOSE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES';
 
-/** Whether a connection has something that a session needs it for, as far as PostgreSQL tells. */
-export function restQuery(user: string): string {
+/** Whether a connection has something that a session needs it for, as far as PostgreSQL tells. `roleOid`: of the role it began with. */
+export function restQuery(user: string, roleOid: string): string {
   const sources = [
     "pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid()",
+    'pg_class WHERE relnamespace = pg_catalog.pg_my_temp_schema()',
     'pg_type WHERE typnamespace = pg_catalog.pg_my_temp_schema()',
     'pg_proc WHERE pronamespace = pg_catalog.pg_my_temp_schema()',
     'pg_cursors',
     "pg_prepared_statements WHERE from_sql OR NOT pg_catalog.starts_with(name, 'S_folkmoot_')",
     'pg_listening_channels()',
   ];
-  const isOther = `session_user <> ${literal(user)} OR current_user <> session_user`;
+  const isOther = `session_user <> ${literal(user)} OR current_user <> pg_catalog.pg_get_userbyid(${roleOid})`;
   return `SELECT ${isOther} OR ${sources.map((source) => `EXISTS (SELECT FROM pg_catalog.${source})`).join(' OR ')}`;
 }
 

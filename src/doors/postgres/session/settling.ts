@@ -17,8 +17,6 @@ import type { ListeningSession } from './listeners.ts';
 import type { SessionContext } from './session-context.ts';
 import { restQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
 
-/** What the listener hears is in UTF-8. A client that reads something else has to hear it on a connection of its own. */
-const HEARD_ENCODINGS = new Set(['UTF8', 'SQL_ASCII']);
 /** For a question that takes no time, on a machine that is busy. */
 const TRIES = 50;
 
@@ -95,8 +93,7 @@ export class Settling {
     if (effects.roles) this.#changesRoles = true;
     for (const name of effects.custom) this.#custom.add(name);
     if (effects.discardAll) this.#discards = true;
-    if (this.#session.keepsConnection) return;
-    if (effects.listen.length > 0) this.#listens = true;
+    if (effects.listen.length > 0 && !this.#session.keepsConnection) this.#listens = true;
     this.#unlistens.push(...effects.unlisten);
   }
 
@@ -117,7 +114,7 @@ export class Settling {
   /** Looks whether a connection that its session keeps has anything of it that needs that. */
   lookForRest(connection: ServerConnection, done: (isFree: boolean) => void): void {
     this.#session.beginSettling();
-    connection.work(restQuery(connection.user), (error, rows) => {
+    connection.work(restQuery(connection.user, connection.roleOid), (error, rows) => {
       done(error === null && rows[0]?.[0] === 'f');
       this.#session.settled(connection);
     });
@@ -161,7 +158,7 @@ export class Settling {
       session.settled(connection);
       return;
     }
-    if (!HEARD_ENCODINGS.has(connection.reportedValues.get('client_encoding') ?? '')) {
+    if (!readsUtf8(connection)) {
       session.pin('listen');
       this.#ended(connection);
       return;
@@ -298,6 +295,12 @@ export class Settling {
     this.#session.connectionLost(connection, false);
     connection.destroy();
   }
+}
+
+/** What the listener hears is in UTF-8. A client that reads something else has to hear it on a connection of its own. */
+function readsUtf8({ reportedValues }: ServerConnection): boolean {
+  const encoding = reportedValues.get('client_encoding');
+  return (encoding === 'SQL_ASCII' ? reportedValues.get('server_encoding') : encoding) === 'UTF8';
 }
 
 /** As by a statement_timeout. */

@@ -21,6 +21,7 @@ export function readStartup(body: Buffer): StartupOptions | null {
   const settings = new Map<string, string>();
   const own = new Map<string, string>();
   const protocolOptions: string[] = [];
+  const named: [string, string][] = [];
   let user = '';
   let database = '';
   let isReplication = false;
@@ -36,21 +37,25 @@ export function readStartup(body: Buffer): StartupOptions | null {
     else if (name === 'database') database = value;
     else if (name === 'replication') isReplication = !/^(false|off|no|0)$/i.test(value);
     else if (name === 'options') for (const [key, given] of readCommandLine(value)) set(key, given);
-    else set(name.toLowerCase(), value);
+    else named.push([name.toLowerCase(), value]);
   }
+  // As in PostgreSQL, they win over `options` wherever they stand.
+  for (const [name, value] of named) set(name, value);
   return { user, database: database === '' ? user : database, settings, own, protocolOptions, isReplication };
 }
 
-/** `-c name=value`, `-cname=value`, `--name=value`; a backslash takes the meaning from what follows it. */
+/** `-c name=value`, `-cname=value`, `--name=value`, `-S kB`, `-e`; a backslash takes the meaning from what follows it. */
 function readCommandLine(line: string): [string, string][] {
   const words = line.match(/(?:\\[\s\S]|[^\s\\])+/g) ?? [];
   const settings: [string, string][] = [];
   for (let i = 0; i < words.length; i += 1) {
     let word = (words[i] as string).replaceAll(/\\([\s\S])/g, '$1');
-    if (word === '-c') {
+    if (word === '-c' || word === '-S') {
       i += 1;
-      word = `-c${(words[i] ?? '').replaceAll(/\\([\s\S])/g, '$1')}`;
+      word += (words[i] ?? '').replaceAll(/\\([\s\S])/g, '$1');
     }
+    if (word === '-e') settings.push(['datestyle', 'euro']);
+    if (word.startsWith('-S')) settings.push(['work_mem', word.slice(2)]);
     const match = /^(?:-c|--)([^=]+)=([\s\S]*)$/.exec(word);
     if (match !== null) settings.push([(match[1] as string).replaceAll('-', '_').toLowerCase(), match[2] as string]);
   }

@@ -15,7 +15,7 @@ import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
 import { effectsOf } from '../sql/effects.ts';
-import type { Effects, PinReason } from '../sql/statement-effects.ts';
+import { type Effects, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { noTablespace, refusal } from './refusals.ts';
 import type { SessionContext } from './session-context.ts';
@@ -23,6 +23,8 @@ import type { SessionSettings } from './settings.ts';
 
 const HEADER_BYTES = 5;
 const STATEMENT = 0x53; // S
+/** In a Parse: the end of the text, and no types of parameters. */
+const NO_TEXT = Buffer.alloc(3);
 const CLOSE_UNNAMED = message(Client.close, Buffer.from('S\0'));
 const DESCRIBE_UNNAMED = message(Client.describe, Buffer.from('S\0'));
 /** Two names, and neither formats nor values. */
@@ -53,10 +55,11 @@ export interface TranslatedSession {
 interface Unnamed extends Described {
   message: Buffer;
   isCopied: boolean;
+  readonly effects: Effects | null;
 }
 
 /** One that is too long to be kept: it is there as long as PostgreSQL has it. */
-const UNSEEN: Unnamed = { message: CLOSE_UNNAMED, isCopied: true, types: null, shape: null };
+const UNSEEN: Unnamed = { message: CLOSE_UNNAMED, isCopied: true, effects: withUnseen(null), types: null, shape: null };
 
 export class Translator {
   readonly #session: TranslatedSession;
@@ -65,7 +68,11 @@ export class Translator {
   readonly #goOn: () => void;
   /** By the client's name, a character for each of its bytes. */
   readonly #prepared = new Map<string, Prepared>();
+  /** Of named statements that PostgreSQL has under the client's own names, where they have any. */
+  readonly #effectsByName = new Map<string, Effects>();
   #unnamed: Unnamed | null = null;
+  /** The statement without a name is `UNSEEN`, and has not run yet. */
+  #awaitsBind = false;
   /** The message that was not taken uses it; null when none waits. */
   #awaited: Described | null = null;
   /** The servers are asked about the folder of a tablespace. */
@@ -88,8 +95,9 @@ export class Translator {
     return this.#awaited !== null || this.#isChecking;
   }
 
-  /** A statement has the moment of its Parse in it. */
+  /** A statement cannot be made again on another connection. */
   get needsConnection(): boolean {
+    if (this.#unnamed === UNSEEN && this.#awaitsBind) return true;
     for (const { text } of this.#prepared.values()) if (text.isOfItsTime) return true;
     return false;
   }
@@ -162,9 +170,14 @@ export class Translator {
   }
 
   forgetAll(): void {
+    this.#forgetNamed();
+    this.#unnamed = null;
+  }
+
+  #forgetNamed(): void {
     for (const prepared of this.#prepared.values()) this.#host.prepared.drop(prepared);
     this.#prepared.clear();
-    this.#unnamed = null;
+    this.#effectsByName.clear();
   }
 
   get #renames(): boolean {
@@ -178,18 +191,14 @@ export class Translator {
     this.#unnamed = null;
     to.unnamed = null;
     this.#syncUnseen(to);
-    if (rest > 0) this.#session.pin('unseen');
     to.hasRun = true;
-    if (effects !== null && rest === 0) {
-      const other = this.#besides(effects, to, true);
-      if (other !== null) {
-        to.expect(Expect.query);
-        this.#out.addWhole(query(other));
-        return Taken.whole;
-      }
-    }
+    const other = effects === null || rest > 0 ? null : this.#replacement(effects, to);
+    if (rest > 0) this.#runs(withUnseen(effects), to);
+    else if (effects !== null && other === null) this.#runs(effects, to);
+    this.#syncUnseen(to);
     to.expect(Expect.query);
-    this.#out.add(chunk, start, end);
+    if (other === null) this.#out.add(chunk, start, end);
+    else this.#out.addWhole(query(other));
     return Taken.whole;
   }
 
@@ -218,70 +227,71 @@ export class Translator {
     this.#out.addWhole(SYNC);
   }
 
-  /** Notes what a statement does; the text that is run instead of it, or null. */
-  #besides(effects: Effects, to: ServerConnection, isSimple: boolean): string | null {
-    if (effects.refused !== '') {
+  /** The text that fails in the place of a statement that must not run; null for all others. */
+  #replacement(effects: Effects, to: ServerConnection): string | null {
+    const refused = effects.demotesSelf && to.user === 'postgres' ? OWN_ROLE : effects.refused;
+    if (refused !== '') {
       this.#host.statistics.refused += 1;
-      return refusal(effects.refused);
+      return refusal(refused);
     }
-    if (effects.tablespace !== null) {
-      const problem = this.#folder?.problem ?? '';
-      this.#folder = null;
-      if (problem !== '') return noTablespace(problem);
-    }
+    if (effects.tablespace === null) return null;
+    const problem = this.#folder?.problem ?? '';
+    this.#folder = null;
+    return problem === '' ? null : noTablespace(problem);
+  }
+
+  /** At a Query or a Bind, never at a Parse: that may be a request of its own, on another connection. */
+  #runs(effects: Effects, to: ServerConnection): void {
     this.#session.note(effects, to);
-    const { deallocate } = effects;
-    if (deallocate === null || !this.#renames) return null;
-    if (deallocate === '') {
+    for (const name of effects.deallocate) this.#deallocate(to, name);
+  }
+
+  /** The client's text stays as it is. PostgreSQL gets an empty statement of that name to deallocate. */
+  #deallocate(to: ServerConnection, name: string): void {
+    if (name === '') {
       to.statements.allGone();
       to.isForgetting = true;
-      this.forgetAll();
-      return null;
+      this.#forgetNamed();
+      return;
     }
-    const prepared = this.#prepared.get(deallocate);
-    if (prepared === undefined) return null;
-    let statement = to.statements.find(prepared);
-    if (statement === null) {
-      statement = this.#prepareNothing(to, prepared);
-      if (isSimple) {
-        to.expect(Expect.syncUnseen);
-        this.#out.addWhole(SYNC);
-      }
-    }
-    to.statements.gone(statement);
+    const key = Buffer.from(name).toString('latin1');
+    const prepared = this.#prepared.get(key);
+    this.#effectsByName.delete(key);
+    if (prepared === undefined) return;
+    this.forget(key, prepared);
     to.isForgetting = true;
-    this.forget(deallocate, prepared);
-    return `DEALLOCATE "${statement.name}"`;
+    to.isUnsynced = true;
+    to.expect(Expect.parseUnseen);
+    this.#out.addWhole(parseMessage(name, NO_TEXT));
   }
 
   #parse(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
     const nameStart = start + HEADER_BYTES;
     const nameEnd = chunk.indexOf(0, nameStart);
     if (rest > 0) this.#session.pin('unseen');
-    const isNamed = nameEnd !== nameStart;
     if (rest > 0 || nameEnd < 0 || nameEnd >= end) {
-      if (!isNamed) {
+      if (nameEnd === nameStart) {
         this.#unnamed = UNSEEN;
+        this.#awaitsBind = true;
         to.unnamed = UNSEEN;
       }
       to.expect(Expect.parse);
       this.#out.add(chunk, start, end);
       return Taken.whole;
     }
-    if (isNamed && this.#renames) {
-      this.#parseNamed(to, chunk, nameEnd, nameStart, end);
-      return Taken.whole;
-    }
     const textEnd = chunk.indexOf(0, nameEnd + 1);
     const effects = textEnd < 0 ? null : effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end), this.#host.managed);
     if (this.#mustCheck(effects)) return Taken.not;
-    if (isNamed) this.#parseAsIs(to, effects, chunk, start, nameEnd, end);
-    else this.#parseUnnamed(to, effects, chunk, start, end);
+    const other = effects === null ? null : this.#replacement(effects, to);
+    if (other === null) this.#parseChecked(to, effects, chunk, start, nameEnd, end);
+    else {
+      const refused = message(Client.parse, chunk.subarray(nameStart, nameEnd + 1), Buffer.from(other), NO_TEXT);
+      this.#parseChecked(to, null, refused, 0, nameEnd - start, refused.length);
+    }
     return Taken.whole;
   }
 
-  /** In a session that has its connection for good, names are its own. */
-  #parseAsIs(
+  #parseChecked(
     to: ServerConnection,
     effects: Effects | null,
     chunk: Buffer,
@@ -289,32 +299,21 @@ export class Translator {
     nameEnd: number,
     end: number,
   ): void {
-    const other = effects === null ? null : this.#besides(effects, to, false);
+    const name = nameEnd === start + HEADER_BYTES ? '' : chunk.latin1Slice(start + HEADER_BYTES, nameEnd);
+    if (name === '') {
+      this.#unnamed = { message: chunk.subarray(start, end), isCopied: false, effects, types: null, shape: null };
+      to.unnamed = this.#unnamed;
+    } else if (this.#renames) {
+      this.#parseNamed(to, name, this.#host.prepared.take(chunk, nameEnd + 1, end, effects));
+      return;
+    } else if (effects === null) this.#effectsByName.delete(name);
+    else if (this.#effectsByName.size < this.#host.limits.statements_max) this.#effectsByName.set(name, effects);
+    else this.#session.fail(tooManyStatements(this.#host.limits.statements_max));
     to.expect(Expect.parse);
-    if (other === null) this.#out.add(chunk, start, end);
-    else
-      this.#out.addWhole(
-        parseMessage(chunk.toString('utf8', start + HEADER_BYTES, nameEnd), Buffer.from(`${other}\0\0\0`)),
-      );
+    this.#out.add(chunk, start, end);
   }
 
-  #parseUnnamed(to: ServerConnection, effects: Effects | null, chunk: Buffer, start: number, end: number): void {
-    const other = effects === null ? null : this.#besides(effects, to, false);
-    if (other !== null) {
-      const refused = parseMessage('', Buffer.from(`${other}\0\0\0`));
-      this.#unnamed = { message: refused, isCopied: true, types: null, shape: null };
-      this.#out.addWhole(this.#unnamed.message);
-    } else {
-      this.#unnamed = { message: chunk.subarray(start, end), isCopied: false, types: null, shape: null };
-      this.#out.add(chunk, start, end);
-    }
-    to.unnamed = this.#unnamed;
-    to.expect(Expect.parse);
-  }
-
-  #parseNamed(to: ServerConnection, chunk: Buffer, nameEnd: number, nameStart: number, end: number): void {
-    const name = chunk.latin1Slice(nameStart, nameEnd);
-    const prepared = this.#host.prepared.take(chunk, nameEnd + 1, end);
+  #parseNamed(to: ServerConnection, name: string, prepared: Prepared): void {
     const before = this.#prepared.get(name);
     if (before !== undefined) {
       // PostgreSQL refuses the second one of a name; it has to be there for that.
@@ -343,10 +342,7 @@ export class Translator {
     const statement = newServerStatement(prepared, settings, to.asOf);
     to.statements.add(statement);
     to.expect({ kind: 'parse', statement, name });
-    const { refused } = text.effects ?? { refused: '' };
-    let { body } = text;
-    if (refused !== '') body = Buffer.from(`${refusal(refused)}\0\0\0`);
-    else if (types !== null) body = Buffer.concat([body.subarray(0, text.textBytes), types]);
+    const body = types === null ? text.body : Buffer.concat([text.body.subarray(0, text.textBytes), types]);
     this.#out.addWhole(parseMessage(statement.name, body));
     if (shape?.length === 0) {
       to.statements.share(statement);
@@ -375,7 +371,7 @@ export class Translator {
     const statement = newServerStatement(prepared, null, 0);
     to.statements.setAside(statement);
     to.expect(Expect.parseUnseen);
-    this.#out.addWhole(parseMessage(statement.name, Buffer.from('\0\0\0')));
+    this.#out.addWhole(parseMessage(statement.name, NO_TEXT));
     return statement;
   }
 
@@ -386,6 +382,11 @@ export class Translator {
     if (!isCut && nameEnd === portalEnd + 1) {
       const taken = this.#useUnnamed(to);
       if (taken !== Taken.whole) return taken;
+      this.#awaitsBind = false;
+      if (this.#unnamed?.effects) this.#runs(this.#unnamed.effects, to);
+    } else if (!isCut && this.#effectsByName.size > 0) {
+      const effects = this.#effectsByName.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
+      if (effects !== undefined) this.#runs(effects, to);
     } else if (!isCut && this.#renames) {
       const prepared = this.#prepared.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
       if (prepared !== undefined) return this.#bindNamed(to, prepared, chunk, start, portalEnd, nameEnd, end, rest);
@@ -406,7 +407,7 @@ export class Translator {
   ): Taken {
     const used = this.#use(to, prepared);
     if (typeof used === 'number') return used;
-    if (prepared.text.effects !== null) this.#besides(prepared.text.effects, to, false);
+    if (prepared.text.effects !== null) this.#runs(prepared.text.effects, to);
     const { name } = used;
     const headLength = portalEnd + 1 - start + name.length;
     const head = Buffer.allocUnsafe(headLength);
@@ -448,8 +449,9 @@ export class Translator {
     if (isStatement && nameStart >= end - 1) {
       this.#unnamed = null;
       to.unnamed = null;
-    } else if (isStatement && this.#renames) {
+    } else if (isStatement) {
       const name = chunk.latin1Slice(nameStart, end - 1);
+      this.#effectsByName.delete(name);
       const prepared = this.#prepared.get(name);
       if (prepared !== undefined) {
         // It is closed there, and on other connections, when there is something else to be prepared.

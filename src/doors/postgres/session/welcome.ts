@@ -65,7 +65,8 @@ export class Welcome implements WaitingSession {
   }
 
   refused(why: Failure | Buffer): void {
-    this.#done(Buffer.isBuffer(why) ? why : errorResponse({ ...why, severity: 'FATAL' }));
+    if (Buffer.isBuffer(why) && why.length === 0) this.#wait.begin();
+    else this.#done(Buffer.isBuffer(why) ? why : errorResponse({ ...why, severity: 'FATAL' }));
   }
 
   /** The role's is known when the pool has had a connection. */

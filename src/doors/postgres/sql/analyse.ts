@@ -1,5 +1,5 @@
 /** The second step of `effectsOf`: statements that may do more than their transaction, token by token. */
-import { lookAtGrant, lookAtRole, ROLES_HIDDEN } from './roles.ts';
+import { lookAtGrant, lookAtRole, lookForRoles } from './roles.ts';
 import {
   type Effects,
   MD5_PASSWORD,
@@ -20,17 +20,17 @@ const HIDDEN_SET =
 /** In a statement, because these are no settings of a session but names for several things. */
 const NOT_SETTINGS = new Set(['transaction', 'constraints']);
 
+/** Bounds the cost of nested calls. */
+const ARGUMENT_TOKENS_MAX = 64;
+
 /** Null when it is nothing after all. */
 export function analyse(sql: string, managed: ReadonlySet<string>): Effects | null {
   const effects = noEffects();
   for (const tokens of statementsOf(sql)) analyseStatement(tokens, effects, managed);
-  const { mayCommit, settings, pin, refused, deallocate, discardAll, renews, roles, leaves, tablespace } = effects;
-  const { listen, unlisten } = effects;
-  const isNothing =
-    !mayCommit && !settings && pin === null && refused === '' && deallocate === null && !discardAll && leaves === null;
-  return isNothing && !renews && !roles && tablespace === null && listen.length + unlisten.length === 0
-    ? null
-    : effects;
+  const isSomething = Object.values(effects).some((value) =>
+    Array.isArray(value) ? value.length > 0 : Boolean(value),
+  );
+  return isSomething ? effects : null;
 }
 
 function analyseStatement(tokens: readonly Token[], effects: MutableEffects, managed: ReadonlySet<string>): void {
@@ -51,7 +51,7 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, man
       return;
     case 'do':
       effects.mayCommit = true;
-      if (tokens.some(({ kind, value }) => kind === 'text' && ROLES_HIDDEN.test(value))) effects.roles = true;
+      for (const { kind, value } of tokens) if (kind === 'text') lookAtBlock(value, effects);
       lookForHidden(tokens, effects);
       return;
     case 'grant':
@@ -93,7 +93,7 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, man
       return;
     case 'deallocate': {
       const name = wordAt(tokens, 1) === 'prepare' ? tokens[2] : second;
-      effects.deallocate = isWord(name, 'all') ? '' : (name?.value ?? '');
+      if (name !== undefined) effects.deallocate.push(isWord(name, 'all') ? '' : name.value);
       return;
     }
     case 'discard':
@@ -107,6 +107,12 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, man
       return;
     default:
   }
+}
+
+/** The body of a DO. Prepared statements are the one thing that cleaning a connection leaves on it. */
+function lookAtBlock(body: string, effects: MutableEffects): void {
+  lookForRoles(body, effects);
+  if (/\b(?:prepare|deallocate)\b/i.test(body)) pin(effects, 'prepare');
 }
 
 /** SET [SESSION | LOCAL] name, SET TRANSACTION, SET ROLE, SET TIME ZONE ... */
@@ -133,7 +139,10 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
   for (const [index, token] of tokens.entries()) {
     if (token.kind !== 'word' && token.kind !== 'name') continue;
     const { value } = token;
-    if (value === 'set_config') lookAtSetConfig(tokens[index + 2], effects);
+    if (value === 'set_config') lookAtSetConfig(tokens, index, effects);
+    else if (value === 'pg_cancel_backend') effects.signal = 'cancel';
+    else if (value === 'pg_terminate_backend') effects.signal ??= 'terminate';
+    else if (value === 'unlogged') effects.unlogged ||= isMadeUnlogged(tokens, index);
     else if (value === 'pg_settings' && wordAt(tokens, 0) === 'update') {
       effects.settings = true;
       if (tokens.some((each) => each.value === SYNCHRONOUS_COMMIT)) effects.refused = SYNCHRONOUS_COMMIT;
@@ -144,14 +153,28 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
   }
 }
 
-function lookAtSetConfig(name: Token | undefined, effects: MutableEffects): void {
-  if (name?.kind !== 'text') {
-    pin(effects, 'setting');
-    return;
-  }
-  const setting = name.value.toLowerCase();
+function isMadeUnlogged(tokens: readonly Token[], index: number): boolean {
+  return /^(create create|alter set|select into)$/.test(`${wordAt(tokens, 0)} ${wordAt(tokens, index - 1)}`);
+}
+
+function lookAtSetConfig(tokens: readonly Token[], index: number, effects: MutableEffects): void {
+  const name = tokens[index + 2];
+  const setting = name?.kind === 'text' ? name.value.toLowerCase() : null;
   if (setting === SYNCHRONOUS_COMMIT) effects.refused = setting;
-  noteSetting(setting, effects);
+  if (endsWithTrue(tokens, index + 1)) return;
+  if (setting === null || tokens[index + 3]?.value === '|') pin(effects, 'setting');
+  else noteSetting(setting, effects);
+}
+
+/** Whether the last argument in the parentheses that open there is `true`: set_config is SET LOCAL then. */
+function endsWithTrue(tokens: readonly Token[], open: number): boolean {
+  let depth = 0;
+  for (let at = open; at < open + ARGUMENT_TOKENS_MAX; at += 1) {
+    const token = tokens[at];
+    if (token?.kind === 'symbol') depth += Number(token.value === '(') - Number(token.value === ')');
+    if (depth === 0) return isWord(tokens[at - 1], 'true') && tokens[at - 2]?.value === ',';
+  }
+  return false;
 }
 
 /** CREATE TEMP, and SELECT INTO TEMP. What is gone at the end of its transaction needs no connection of its own. */
@@ -172,6 +195,7 @@ function lookAtDatabase(tokens: readonly Token[], effects: MutableEffects): void
   const name = tokens[isDropped && wordAt(tokens, 2) === 'if' ? 4 : 2]?.value;
   const isClosed = wordAt(tokens, 3) === 'rename' || tokens.some((token) => isWord(token, 'allow_connections'));
   if (name === 'postgres' && wordAt(tokens, 0) !== 'create' && (isDropped || isClosed)) effects.refused = OWN_DATABASE;
+  if (isClosed && wordAt(tokens, 0) === 'alter') effects.renews = true;
   const template = tokens.findIndex((token) => isWord(token, 'template'));
   let at = isDropped && wordAt(tokens, 2) === 'if' ? 4 : 2;
   if (wordAt(tokens, 0) === 'create') {
@@ -195,8 +219,10 @@ function lookForHidden(tokens: readonly Token[], effects: MutableEffects): void 
   if (HIDDEN_SET.test(text)) effects.refused = SYNCHRONOUS_COMMIT;
 }
 
+/** Of several reasons the one counts that holds the connection longest. */
 function pin(effects: MutableEffects, reason: PinReason): void {
-  effects.pin ??= reason;
+  if (effects.pin === null || effects.pin === 'sequence' || reason === 'load' || reason === 'setting')
+    effects.pin = reason;
 }
 
 function isWord(token: Token | undefined, word: string): boolean {

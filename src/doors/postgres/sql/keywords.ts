@@ -21,6 +21,9 @@ const ANYWHERE = [
   'pg_temp',
   'lastval',
   'currval',
+  'unlogged',
+  'pg_cancel_backend',
+  'pg_terminate_backend',
 ];
 const FIRST = [
   'set',

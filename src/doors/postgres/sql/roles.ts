@@ -2,8 +2,9 @@
 import { MD5_PASSWORD, type MutableEffects, OWN_ROLE } from './statement-effects.ts';
 import type { Token } from './tokens.ts';
 
-/** In the body of a DO. */
-export const ROLES_HIDDEN = /\b(?:create|alter|drop)\s+(?:role|user|group)\b|\b(?:grant|revoke)\b/i;
+const ROLES_HIDDEN = /\b(?:create|alter|drop)\s+(?:role|user|group)\b|\b(?:grant|revoke)\b/i;
+const LOSS_HIDDEN = /\balter\s+(?:role|user)\s+"?postgres"?\s[^;]{0,200}\b(?:nologin|nosuperuser|rename)\b/i;
+const SELF = /^(?:current_user|current_role|session_user)$/;
 /** They would keep the nodes out. */
 const LOSES = new Set(['nologin', 'nosuperuser', 'rename']);
 
@@ -15,15 +16,25 @@ export function lookAtRole(tokens: readonly Token[], effects: MutableEffects): v
   if (third?.kind === 'word' && third.value === 'mapping' && tokens[3]?.value === 'for') return;
   effects.roles = true;
   const words = tokens.slice(3);
-  const losesOwn = first?.value === 'alter' && third?.value === 'postgres' && words.some(isLoss);
-  if (losesOwn) effects.refused = OWN_ROLE;
+  const loses = first?.value === 'alter' && words.some(isLoss);
+  if (loses && third?.value === 'postgres') effects.refused = OWN_ROLE;
+  if (loses && third?.kind === 'word' && SELF.test(third.value)) effects.demotesSelf = true;
   const password = tokens.findIndex(({ kind, value }) => kind === 'word' && value === 'password');
   if (password >= 0 && /^md5[0-9a-f]{32}$/.test(tokens[password + 1]?.value ?? '')) effects.refused = MD5_PASSWORD;
 }
 
 /** GRANT and REVOKE of roles; those of privileges say on what. */
 export function lookAtGrant(tokens: readonly Token[], effects: MutableEffects): void {
-  if (!tokens.some(({ kind, value }) => kind === 'word' && value === 'on')) effects.roles = true;
+  const on = tokens.findIndex(({ kind, value }) => kind === 'word' && value === 'on');
+  if (on < 0) effects.roles = true;
+  // PostgreSQL checks CONNECT, which a membership may have given, only when a connection is opened.
+  if (tokens[0]?.value === 'revoke' && (on < 0 || tokens[on + 1]?.value === 'database')) effects.renews = true;
+}
+
+/** In the body of a DO. */
+export function lookForRoles(body: string, effects: MutableEffects): void {
+  if (ROLES_HIDDEN.test(body)) effects.roles = true;
+  if (LOSS_HIDDEN.test(body)) effects.refused = OWN_ROLE;
 }
 
 function isLoss({ kind, value }: Token): boolean {

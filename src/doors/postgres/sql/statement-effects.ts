@@ -19,6 +19,9 @@ export const OWN_ROLE = 'role postgres';
 /** As refused: clients log in by SCRAM, which such a hash is of no use for. */
 export const MD5_PASSWORD = 'md5 password';
 
+/** What pg_cancel_backend and pg_terminate_backend ask for. */
+export type Signal = 'cancel' | 'terminate';
+
 export interface Effects {
   /** It may end a transaction that was open. */
   readonly mayCommit: boolean;
@@ -31,8 +34,13 @@ export interface Effects {
   readonly custom: readonly string[];
   /** The setting that it would change and must not, or one of the names above; '' for none. */
   readonly refused: string;
-  /** The statement that DEALLOCATE names; '' for all, null for none. */
-  readonly deallocate: string | null;
+  /** The statements that DEALLOCATE names; '' for all. */
+  readonly deallocate: readonly string[];
+  /** It takes the log-in or the superuser's rights from the role that runs it. */
+  readonly demotesSelf: boolean;
+  /** It makes a relation unlogged. */
+  readonly unlogged: boolean;
+  readonly signal: Signal | null;
   readonly discardAll: boolean;
   /** New sessions of a role or in a database begin with other settings. */
   readonly renews: boolean;
@@ -60,7 +68,10 @@ export function noEffects(): MutableEffects {
     pin: null,
     custom: [],
     refused: '',
-    deallocate: null,
+    deallocate: [],
+    demotesSelf: false,
+    unlogged: false,
+    signal: null,
     discardAll: false,
     renews: false,
     roles: false,
@@ -72,3 +83,10 @@ export function noEffects(): MutableEffects {
 }
 
 export const COMMITS: Effects = { ...noEffects(), mayCommit: true };
+
+/** Of a text that is too long to be read whole, given those of its beginning. */
+export function withUnseen(seen: Effects | null): Effects {
+  const effects = seen ?? COMMITS;
+  const pin = effects.pin === 'load' || effects.pin === 'setting' ? effects.pin : 'unseen';
+  return { ...effects, mayCommit: true, settings: true, pin };
+}

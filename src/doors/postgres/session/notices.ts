@@ -1,0 +1,56 @@
+/** Notices that the gateway adds to a request's answer, or puts in the place of PostgreSQL's. */
+import { signalPassedOn, unloggedIsLocal } from '../errors.ts';
+import { errorResponse, fieldOf } from '../protocol/messages.ts';
+import type { Effects, Signal } from '../sql/statement-effects.ts';
+import type { ClientOutput } from './client-output.ts';
+import type { SessionContext } from './session-context.ts';
+import type { SessionSettings } from './settings.ts';
+
+const ABOVE_NOTICE = /^(?:warning|error|fatal|panic)$/i;
+
+export class Notices {
+  readonly #host: SessionContext;
+  readonly #output: ClientOutput;
+  readonly #user: string;
+  #makesUnlogged = false;
+  #signal: Signal | null = null;
+
+  constructor(host: SessionContext, output: ClientOutput, user: string) {
+    this.#host = host;
+    this.#output = output;
+    this.#user = user;
+  }
+
+  /** `isPooled`: with session pooling a client hears of its tables exactly what PostgreSQL says. */
+  note({ unlogged, signal }: Effects, isPooled: boolean): void {
+    if (unlogged && isPooled && this.#host.routes.view.servers.length > 1) this.#makesUnlogged = true;
+    // Which of two in a pipeline a warning is about cannot be told, so the milder one counts.
+    if (signal !== null && this.#signal !== 'cancel') this.#signal = signal;
+  }
+
+  noteError(): void {
+    this.#makesUnlogged = false;
+  }
+
+  /**
+   * A NoticeResponse. PostgreSQL warns when pg_cancel_backend names no backend, however the id was computed: then it may be
+   * one that a gateway has given to a client.
+   */
+  pass(chunk: Buffer, start: number, end: number): void {
+    const signal = this.#signal;
+    const isUnknownId = signal !== null && fieldOf(chunk, start, end, 'R') === 'pg_signal_backend';
+    const processId = isUnknownId ? Number(/^PID (\d+)/.exec(fieldOf(chunk, start, end, 'M') ?? '')?.[1] ?? 0) : 0;
+    if (isUnknownId && this.#host.signal(processId, signal, this.#user))
+      this.#output.add(errorResponse(signalPassedOn(processId)));
+    else this.#output.pass(chunk, start, end);
+  }
+
+  /** Before the last ReadyForQuery that is owed. */
+  requestsEnd(settings: SessionSettings): void {
+    this.#signal = null;
+    if (!this.#makesUnlogged) return;
+    this.#makesUnlogged = false;
+    if (!ABOVE_NOTICE.test(settings.get('client_min_messages') ?? ''))
+      this.#output.add(errorResponse(unloggedIsLocal()));
+  }
+}
