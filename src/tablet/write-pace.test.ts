@@ -118,3 +118,17 @@ it('a few large values go to the store before the time is up', async () => {
   await rig.pass(2_000);
   expect(host.counters.flushes).toBe(before + 1);
 });
+
+it('a follower whose memory is full takes no entries until its store has caught up', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  let bytes = 2 ** 40;
+  Object.defineProperty(rig.station(3).tablet.overlay, 'bytes', { get: () => bytes });
+  await rig.pass(200);
+  expect((await rig.run(leader, put('k', 'v'))).outcome).toBe(Outcome.done);
+  await rig.pass(1_000);
+  expect(rig.appliedAt(3, 'k')).toBeUndefined();
+  bytes = 0;
+  await rig.until(() => rig.appliedAt(3, 'k') === 'v');
+});
