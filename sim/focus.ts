@@ -6,7 +6,10 @@ import type { Prng } from '../src/base/prng.ts';
 import type { FaultKind } from './faults/fault.ts';
 import type { Swarm } from './swarm.ts';
 
-export const FOCUS_NAMES = ['anything', 'snapshots', 'members', 'leaders', 'disks'] as const;
+const PARTS = ['snapshots', 'members', 'leaders', 'disks'] as const;
+export const FOCUS_NAMES = ['anything', 'machines', ...PARTS] as const;
+/** The two whose seeds are expensive come half as often. */
+const ROTATION = ['machines', ...PARTS, 'anything', ...PARTS] as const;
 export type FocusName = (typeof FOCUS_NAMES)[number];
 
 export interface Focus {
@@ -15,6 +18,8 @@ export interface Focus {
   /** Each is on in half of the seeds, each of the others in `otherShare` of them. */
   readonly kinds: readonly FaultKind[];
   readonly otherShare: number;
+  /** Addresses change, and a clock is far off. */
+  readonly changesMachines?: true;
 }
 
 export function focusOf(seed: number): Focus {
@@ -22,7 +27,7 @@ export function focusOf(seed: number): Focus {
 }
 
 export function focusNameOf(seed: number): FocusName {
-  return FOCUS_NAMES[seed % FOCUS_NAMES.length] as FocusName;
+  return ROTATION[seed % ROTATION.length] as FocusName;
 }
 
 /** Few tablets under a light load: faults meet the group that matters, and a seed is cheap. */
@@ -43,6 +48,12 @@ function small(prng: Prng, sizes: readonly number[]): Partial<Swarm> {
 
 const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   anything: { shape: () => ({}), kinds: [], otherShare: 0.35 },
+  machines: {
+    shape: (prng) => ({ ...small(prng, [2, 3, 3, 4]), tablets: prng.pick([2, 4]), balanceAfter_ms: 500 }),
+    kinds: ['addNode', 'removeNode', 'diskFull', 'suspend', 'crash', 'drain'],
+    otherShare: 0.06,
+    changesMachines: true,
+  },
   snapshots: {
     shape: (prng) => ({
       ...small(prng, [3, 3, 4]),

@@ -418,4 +418,47 @@ export const MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
+  {
+    name: 'expiry-by-the-own-clock',
+    focus: 'machines',
+    edits: [
+      {
+        file: 'src/cluster/cluster-clock.ts',
+        find: 'return this.#steady_ms() + this.#correction_ms;',
+        replace: 'return this.#machine.wall_ms();',
+      },
+    ],
+  },
+  {
+    name: 'wrong-time-is-kept',
+    focus: 'machines',
+    edits: [
+      {
+        file: 'src/cluster/cluster-clock.ts',
+        find: 'Math.min(Math.max(before_ms, least_ms), most_ms)',
+        replace: 'Math.max(before_ms, least_ms)',
+      },
+    ],
+  },
+  {
+    name: 'moved-nodes-are-not-searched',
+    focus: 'machines',
+    edits: [{ file: 'src/cluster/membership/member-search.ts', find: 'if (this.#asking) return;', replace: 'return;' }],
+  },
+  {
+    name: 'new-address-not-recorded',
+    focus: 'machines',
+    edits: [
+      {
+        file: 'src/cluster/membership/administration.ts',
+        find: '{ ...record, name, host, zone,',
+        replace: '{ ...record, name, zone,',
+      },
+    ],
+  },
+  {
+    name: 'full-disk-is-full-for-ever',
+    focus: 'machines',
+    edits: [{ file: 'src/tablet/disk-room.ts', find: 'wal.tryAgain();', replace: 'void 0;' }],
+  },
 ];

@@ -17,7 +17,13 @@ const canMount = spawnSync('unshare', [...ON_SMALL_DISK, tmpdir(), 'true']).stat
 
 /** The first value of the answer, `done` when there is none, or the SQLSTATE. */
 async function ask({ host, ports }: ClusterNode, text: string): Promise<string> {
-  const client = new Client({ host, port: ports.postgres, user: 'postgres', query_timeout: 10_000 });
+  const client = new Client({
+    host,
+    port: ports.postgres,
+    user: 'postgres',
+    password: 'postgres',
+    query_timeout: 10_000,
+  });
   client.on('error', () => undefined);
   try {
     await client.connect();

@@ -19,7 +19,7 @@ test.runIf(hasPostgres)(
       { timeout_ms: 90_000 },
     );
     const node = cluster.nodes.find(({ id }) => id === postgres?.primary) as ClusterNode;
-    const client = new Client({ host: node.host, port: node.ports.postgres, user: 'postgres' });
+    const client = new Client({ host: node.host, port: node.ports.postgres, user: 'postgres', password: 'postgres' });
     client.on('error', () => undefined);
     await client.connect();
     await client.query('BEGIN; SELECT 1');

@@ -17,6 +17,7 @@ beforeEach(() => {
 });
 
 afterEach(async () => {
+  for (const wal of abandoned) wal.onDurable = () => undefined;
   await Promise.allSettled(abandoned.splice(0).map((wal) => wal.close()));
   vi.restoreAllMocks();
   fs.rmSync(folder, { recursive: true, force: true });

@@ -1,0 +1,34 @@
+/** Machines that come back at other addresses, and a clock that is a day ahead for a moment. */
+import type { Machine } from '../cluster/machine.ts';
+import { CLOCK_SPIKE_MS, followsSpike } from '../oracles/expiry-time.ts';
+import type { Fault } from './fault.ts';
+import type { Injector } from './injector.ts';
+
+/** The first machine gets an unused address; the others unused ones, too, or each that of the one before it. */
+export function changeAddresses(injector: Injector, machines: readonly Machine[], fault: Fault): void {
+  const { world } = injector;
+  // Until a node is a member its address is all that it is known by.
+  if (!world.machines.every(({ process, isRemoved }) => isRemoved || process?.cluster.isComplete)) return;
+  let vacated: string | undefined;
+  for (const machine of machines.filter(({ isRemoved }) => !isRemoved)) {
+    machine.crash(true);
+    const host = vacated ?? `10.1.${machine.lives}.${machine.number}`;
+    if (fault.amount % 2 === 0) vacated = machine.host;
+    world.network.addMachine(machine.host, 0);
+    machine.host = host;
+    world.network.addMachine(host, machine.number);
+    world.restartLater(machine, fault.for_ms * machine.prng.fraction());
+  }
+}
+
+/** A process that starts during the spike cannot know better at first; convergence waits until it does. */
+export function spikeClock(injector: Injector, machine: Machine, fault: Fault): void {
+  const { world } = injector;
+  const { lives } = machine;
+  machine.clock.wallError_ms += CLOCK_SPIKE_MS;
+  injector.later(fault.for_ms, () => {
+    const misled = world.machines.find((other) => (other !== machine || other.lives === lives) && followsSpike(other));
+    if (misled !== undefined) world.fail('expiry-follows-one-clock', `machine ${misled.number} is a day ahead`);
+    machine.clock.wallError_ms -= CLOCK_SPIKE_MS;
+  });
+}
