@@ -21,7 +21,7 @@ import { endServersWithThisProcess } from './servers/child.ts';
 import type { Deployment } from './servers/deployment.ts';
 import { FolkmootCluster } from './servers/folkmoot.ts';
 import { ReplicatedRedis } from './servers/redis.ts';
-import { folkmootVictims, redisVictims, type VictimSet } from './servers/victims.ts';
+import { folkmootVictims, redisVictims, silentFolkmootVictims, type VictimSet } from './servers/victims.ts';
 
 /** bench/dist/ is two folders below the package. */
 const SETTLE_MS = 12_000;
@@ -193,6 +193,9 @@ async function measureFailover(): Promise<void> {
   const rounds = flags.number('failover-rounds');
   const slow = flags.number('failover-slow-rounds');
   await killRounds('Folkmoot, 3 nodes, SET', rounds, 0, () => folkmootVictims(root, join(folder, 'kill-folkmoot')));
+  await killRounds('Folkmoot, 3 nodes, SET through another node, SIGSTOP instead', rounds, 0, () =>
+    silentFolkmootVictims(root, join(folder, 'stop-folkmoot')),
+  );
   const redis = (nodeTimeout_ms: number, replicasPerMaster: number) => () =>
     redisVictims({
       folder: join(folder, `kill-redis-${nodeTimeout_ms}-${replicasPerMaster}`),

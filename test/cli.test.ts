@@ -242,5 +242,6 @@ test('folkmoot demo loses nothing', async () => {
   expect(stderr).toBe('');
   expect(stdout).toMatch(/redis +[\d,]+ +0 +\d+/);
   expect(stdout).toMatch(/cql +[\d,]+ +0 +\d+/);
+  expect(stdout).toMatch(/redis, silent node +[\d,]+ +0 +\d+/);
   expect(code).toBe(0);
 });

@@ -14,6 +14,8 @@ import { ReplyError, RespClient } from '../servers/resp-client.ts';
 export interface Victimizable {
   readonly nodes: readonly Endpoint[];
   slots(): Promise<readonly SlotRange[] | undefined>;
+  /** The one address that all writers use while this server is the victim; left out, they go to each leader. */
+  entrance?(victim: number): Endpoint;
   kill(index: number): Promise<void>;
   /** Starts the killed server again and resolves when everything is as before. */
   heal(index: number): Promise<void>;
@@ -47,9 +49,12 @@ export async function failoverRound(
 ): Promise<FailoverRound> {
   const ranges = await target.slots();
   if (ranges === undefined) throw new Error('no topology to begin with');
-  const routes = new Routes(target.nodes, ranges);
   const masters = [...new Set(ranges.map(({ node }) => node))].sort((a, b) => a - b);
   const victim = masters[round % masters.length] ?? 0;
+  const routes = new Routes(
+    target.nodes.map((node) => target.entrance?.(victim) ?? node),
+    ranges,
+  );
   const writers = Array.from({ length: options.writers }, (_, index) => {
     // Writers are spread over the ranges, so that every tablet or shard has some.
     const range = ranges[index % ranges.length] ?? { first: 0, last: SLOT_COUNT - 1, node: 0 };

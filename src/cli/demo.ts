@@ -1,4 +1,4 @@
-/** `folkmoot demo`: a throw-away cluster under load, whose nodes are killed with SIGKILL; then everything is read back. */
+/** `folkmoot demo`: a throw-away cluster under load, whose nodes are killed and stopped; then everything is read back. */
 import { AdminClient } from '../admin/admin-client.ts';
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import { FolkmootError } from '../base/errors.ts';
@@ -17,12 +17,14 @@ import { LocalFolder } from './local-folder.ts';
 import { count, left, right, table } from './table.ts';
 
 const NODES = 3;
+const READ_ATTEMPTS = 5;
+const SILENCE_MS = 3_000;
 const ADMIN_TIMEOUT_MS = 5_000;
 
 export const demoCommand: Command = {
   name: 'demo',
   summary: 'see a cluster survive: write, kill -9, read back',
-  details: `Starts three nodes in a temporary folder on free addresses, writes through the Redis, the Cassandra and, where its programs are installed, the PostgreSQL door, kills the node that leads most with SIGKILL, starts it again, and reads every acknowledged write back through each node; then does the same with all three nodes killed at once. Exit code 1 when anything is lost.`,
+  details: `Starts three nodes in a temporary folder on free addresses, writes through the Redis, the Cassandra and, where its programs are installed, the PostgreSQL door, kills the node that leads most with SIGKILL, starts it again, and reads every acknowledged write back through each node; then does the same with all three nodes killed at once, and with a node that falls silent (SIGSTOP). Exit code 1 when anything is lost.`,
   run: runDemo,
 };
 
@@ -82,6 +84,8 @@ async function startSomewhere(folder: string, flags: readonly string[]): Promise
 /** A door that is written to. */
 interface DoorUnderLoad {
   readonly name: string;
+  /** Makes the table that is written to. */
+  readonly prepare?: () => Promise<void>;
   readonly writers: Writers;
   /** Keys that are not there, as a node says. */
   readonly readBack: (node: ChildNode, acknowledged: ReadonlyMap<string, string>) => Promise<string[]>;
@@ -111,7 +115,8 @@ class Demo {
     if (this.#hasPostgres)
       this.say(`                   psql postgresql://postgres:postgres@${host}:${ports.postgres}/`);
     const status = await this.#status();
-    const doors = await this.#doors(status);
+    const doors = this.#doors(status, this.#nodes, 'redis');
+    for (const door of doors) await door.prepare?.();
     const each = (work: (writers: Writers) => unknown): Promise<unknown> =>
       Promise.all(doors.map(({ writers }) => work(writers)));
 
@@ -137,17 +142,47 @@ class Demo {
     const all_ms = await timed(() => startAll(this.#nodes));
     this.say(`all three are back after ${Math.round(all_ms)} ms`);
     await this.#readBack(doors);
+    // Windows cannot stop a process.
+    if (process.platform !== 'win32') doors.push(...(await this.#silence()));
     return this.#verdict(doors, ready_ms);
   }
 
-  async #doors(status: ClusterStatus): Promise<DoorUnderLoad[]> {
+  /**
+   * A machine without power closes no connection. Its own clients wait for as long as their time-outs say, so the writers use the
+   * other two nodes, which forward to it.
+   */
+  async #silence(): Promise<DoorUnderLoad[]> {
+    const status = await this.#status();
+    const { node, leads } = this.#busiest(status);
+    const others = this.#nodes.filter((other) => other !== node);
+    const doors = this.#doors(status, others, 'redisSingle').map((door) => ({
+      ...door,
+      name: `${door.name}, silent node`,
+    }));
+    for (const { writers } of doors) writers.start('c', 60);
+    // On a slow machine it takes seconds until every door's writers have logged in.
+    for (let second = 0; second < 15; second++) {
+      await sleep(1_000);
+      if (doors.every(({ writers }) => writers.log.acknowledged.size > 0)) break;
+    }
+    node.pause();
+    this.say(
+      `kill -STOP ${node.name}, leader of ${leads} tablets: silent for ${SILENCE_MS / 1_000} s, its connections open`,
+    );
+    await sleep(SILENCE_MS);
+    node.resume();
+    await Promise.all(doors.map(({ writers }) => writers.stop().then(() => writers.abandon())));
+    await this.#readBack(doors);
+    return doors;
+  }
+
+  #doors(status: ClusterStatus, nodes: readonly ChildNode[], redisPort: 'redis' | 'redisSingle'): DoorUnderLoad[] {
     const { writers: count } = this.#context.options;
     const tabletOf = tabletFinder(status);
-    const redisSeeds = this.#nodes.map(({ options }) => ({ host: options.host, port: options.ports.redis }));
+    const redisSeeds = nodes.map(({ options }) => ({ host: options.host, port: options.ports[redisPort] }));
     const redisClients = Array.from({ length: count }, () => new RedisWriteClient(redisSeeds));
-    const cqlSeeds = this.#nodes.map(({ options }) => ({ host: options.host, port: options.ports.cql }));
+    const cqlSeeds = nodes.map(({ options }) => ({ host: options.host, port: options.ports.cql }));
     const cqlClients = Array.from({ length: count }, () => new CqlWriteClient(cqlSeeds));
-    await cqlClients[0]?.makeTable();
     const doors: DoorUnderLoad[] = [
       {
         name: 'redis',
@@ -157,21 +192,22 @@ class Demo {
       },
       {
         name: 'cql',
+        prepare: async () => cqlClients[0]?.makeTable(),
         writers: new Writers(cqlClients, (key) => tabletOf(cqlSlot(key))),
         readBack: ({ options: { host, ports } }, keys) => readBackCql({ host, port: ports.cql }, keys),
         lost: new Set(),
       },
     ];
-    if (this.#hasPostgres) doors.push(await this.#postgresDoor());
+    if (this.#hasPostgres) doors.push(this.#postgresDoor(nodes));
     return doors;
   }
 
-  async #postgresDoor(): Promise<DoorUnderLoad> {
-    const seeds = this.#nodes.map(({ options }) => ({ host: options.host, port: options.ports.postgres }));
+  #postgresDoor(nodes: readonly ChildNode[]): DoorUnderLoad {
+    const seeds = nodes.map(({ options }) => ({ host: options.host, port: options.ports.postgres }));
     const clients = Array.from({ length: this.#context.options.writers }, () => new PostgresWriteClient(seeds));
-    await clients[0]?.makeTable();
     return {
       name: 'postgresql',
+      prepare: async () => clients[0]?.makeTable(),
       // One primary takes all writes.
       writers: new Writers(clients, () => 0),
       readBack: ({ options: { host, ports } }, keys) => readBackPostgres({ host, port: ports.postgres }, keys),
@@ -183,7 +219,9 @@ class Demo {
     for (const { name, writers, readBack: read, lost } of doors) {
       const { acknowledged } = writers.log;
       const before = lost.size;
-      for (const node of this.#nodes) for (const key of await read(node, acknowledged)) lost.add(key);
+      for (const node of this.#nodes) {
+        for (const key of await patiently(() => read(node, acknowledged))) lost.add(key);
+      }
       const result = lost.size === before ? 'all there' : `${count(lost.size - before)} LOST`;
       this.say(`${name}: ${count(acknowledged.size)} acknowledged writes read back through each node: ${result}`);
     }
@@ -253,6 +291,18 @@ function tabletFinder(status: ClusterStatus): (slot: number) => number {
   const bySlot: number[] = [];
   for (const { id, slots } of status.tablets) for (let slot = slots[0]; slot <= slots[1]; slot++) bySlot[slot] = id;
   return (slot) => bySlot[slot] ?? 0;
+}
+
+/** A node that has just come back may answer with an error, which is no loss. */
+async function patiently<T>(read: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await read();
+    } catch (error) {
+      if (attempt === READ_ATTEMPTS) throw error;
+      await sleep(1_000);
+    }
+  }
 }
 
 async function timed(work: () => Promise<void>): Promise<number> {

@@ -1,0 +1,120 @@
+/** Seeds ask for progress once everything has healed. Here a fault stays, and simulated time tells exactly what it costs. */
+import { expect, test } from 'vitest';
+import { Prng } from '../src/base/prng.ts';
+import { METADATA_TABLET } from '../src/cluster/metadata/metadata.ts';
+import { Service } from '../src/cluster/view.ts';
+import { Outcome } from '../src/tablet/operation.ts';
+import type { Machine } from './cluster/machine.ts';
+import type { NodeProcess } from './cluster/node-process.ts';
+import { SimWorld } from './cluster/sim-world.ts';
+import { ClientAttempt } from './load/client.ts';
+import type { SlotOperation } from './load/slot-operation.ts';
+import { applySizes, drawSwarm, type Swarm } from './swarm.ts';
+import { EventKind } from './world/scheduler.ts';
+
+/** Three nodes with the default timings, on a good network. */
+const SHAPE: Partial<Swarm> = {
+  nodes: 3,
+  replicationFactor: 3,
+  tablets: 1,
+  clients: 0,
+  tick_ms: 50,
+  electionTicks: 3,
+  supportDuration_ms: 600,
+  heartbeat_interval_ms: 100,
+  latency_ms: 0.2,
+  jitter_ms: 0.1,
+  sync_ms: 0.3,
+  syncJitter_ms: 0.5,
+  turn_ms: 0.05,
+  drift: 0,
+};
+const WRITE: SlotOperation = { kind: 'add', key: 0, other: 0, value: '', reverse: false };
+
+interface Scene {
+  readonly world: SimWorld;
+  readonly leader: Machine;
+  readonly follower: Machine;
+}
+
+/** In a task of its own, since the world runs promise reactions itself. */
+function play<T>(act: (scene: Scene) => T): Promise<T> {
+  return new Promise((resolve, reject) => {
+    setImmediate(() => {
+      try {
+        const swarm = drawSwarm(new Prng(1), () => SHAPE);
+        applySizes(swarm);
+        const world = new SimWorld(swarm, new Prng(2));
+        world.start();
+        world.run(5_000);
+        const leader = (world.leaderOf(METADATA_TABLET + 1) as NodeProcess).machine;
+        resolve(act({ world, leader, follower: world.machines.find((other) => other !== leader) as Machine }));
+      } catch (error) {
+        reject(error);
+      }
+    });
+  });
+}
+
+/** How long it takes from now until some node acknowledges a write. */
+function writeGap_ms(world: SimWorld): number {
+  const { scheduler, machines, slots } = world;
+  const begin_ms = scheduler.now_ms;
+  let isDone = false;
+  while (!isDone && scheduler.now_ms < begin_ms + 10_000) {
+    for (const { number } of machines) {
+      new ClientAttempt(world, slots[0] as number, WRITE, number, 1_000, (outcome) => {
+        isDone ||= outcome === Outcome.done;
+      });
+    }
+    world.run(scheduler.now_ms + 50, () => isDone);
+  }
+  return scheduler.now_ms - begin_ms;
+}
+
+function cut({ links, machines }: SimWorld, { number }: Machine, direction: 'in' | 'out'): void {
+  for (const other of machines) {
+    if (direction === 'in') links.block(other.number, number);
+    else links.block(number, other.number);
+  }
+}
+
+const FAULTS: Readonly<Record<string, (scene: Scene) => void>> = {
+  'the leader is killed': ({ leader }) => leader.crash(false),
+  'the leader has no power': ({ leader }) => leader.crash(true),
+  'the leader hears nothing': ({ world, leader }) => cut(world, leader, 'in'),
+  'the leader is not heard': ({ world, leader }) => cut(world, leader, 'out'),
+  'the liveness thread of the leader hangs': ({ leader }) => leader.process?.worker.freeze(),
+  'a follower hears nothing': ({ world, follower }) => cut(world, follower, 'in'),
+  'a follower is not heard': ({ world, follower }) => cut(world, follower, 'out'),
+  'the leader does not reach one follower': ({ world, leader, follower }) =>
+    world.links.block(leader.number, follower.number),
+};
+
+test.each(Object.entries(FAULTS))('writes pause for about a second at most while %s', async (_, strike) => {
+  const gaps_ms = await play((scene) => {
+    const { world } = scene;
+    strike(scene);
+    return Array.from({ length: 30 }, () => {
+      const gap_ms = writeGap_ms(world);
+      world.run(world.scheduler.now_ms + 200);
+      return gap_ms;
+    });
+  });
+  // With room for a split vote.
+  expect(Math.max(...gaps_ms)).toBeLessThan(1_500);
+});
+
+test('what was forwarded to a machine without power is over within a second', async () => {
+  const replies = await play(({ world, leader, follower }) => {
+    const { main, cluster } = follower.process as NodeProcess;
+    const heard: unknown[] = [];
+    leader.crash(true);
+    world.scheduler.enter(EventKind.client, main, () => {
+      cluster.call(leader.nodeId, Service.redisCommand, Buffer.alloc(1), (reply, sent) => heard.push({ reply, sent }));
+    });
+    world.run(world.scheduler.now_ms + 1_000);
+    return heard;
+  });
+  expect(replies).toEqual([{ reply: null, sent: true }]);
+});
