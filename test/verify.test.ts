@@ -104,11 +104,11 @@ describe('folkmoot verify', () => {
     const { code, stdout } = await folkmoot(
       'verify',
       '--seconds=6',
-      '--seed=9',
+      '--seed=39',
       '--sabotage=lost-write',
       `--out=${folder}`,
     );
-    expect(stdout).toMatch(/verdict +violation +seed 9/);
+    expect(stdout).toMatch(/verdict +violation +seed 39/);
     expect(stdout).toMatch(/problem +not linearizable: /);
     const { findings } = judge(await historyOf(folder), workloadNamed);
     expect(findings.length).toBeGreaterThan(0);

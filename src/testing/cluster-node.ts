@@ -5,7 +5,7 @@ import type { NodePorts } from '../cluster/view.ts';
 import type { NodeAddress } from '../node/launch/addresses.ts';
 import type { ChildNode } from '../node/launch/child-node.ts';
 
-const ADMIN_TIMEOUT_MS = 3_000;
+const ADMIN_TIMEOUT_MS = 10_000;
 
 /** One node: where it is and how it is. */
 export interface ClusterNode {
