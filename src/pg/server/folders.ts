@@ -18,6 +18,7 @@ import { chmod, lstat, mkdir, open, readdir, realpath, rename, rm, stat } from '
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { FolkmootError, folderError } from '../../base/errors.ts';
+import { trustsSyncfs } from './syncfs.ts';
 import { giveTo, type SystemUser } from './system-user.ts';
 
 /** sun_path has 108 bytes on Linux and 104 on macOS and BSD, with a zero byte at the end. */
@@ -117,11 +118,11 @@ export async function syncFolder(path: string): Promise<void> {
   }
 }
 
-/** Makes a whole folder durable: with `sync -f`, which asks the file system once, or file by file where there is no such program. */
+/** Makes a whole folder durable: with `sync -f`, which asks the file system once, or file by file where that is missing or hides errors. */
 export async function syncTree(folder: string): Promise<void> {
   if (!(await isThere(folder))) return;
   const isSynced = await new Promise<boolean>((resolve) => {
-    if (process.platform !== 'linux') return resolve(false);
+    if (!trustsSyncfs(process.platform)) return resolve(false);
     execFile('sync', ['-f', folder], (error) => resolve(error === null));
   });
   if (isSynced) return;

@@ -6,6 +6,7 @@
  * - default: another value than PostgreSQL's own; users may set another one.
  */
 import { MANAGED_SETTINGS } from '../../base/postgres-settings.ts';
+import { trustsSyncfs } from './syncfs.ts';
 
 export interface SettingContext {
   readonly dataFolder: string;
@@ -54,7 +55,7 @@ export const SETTINGS: readonly Setting[] = [
   fixed('restart_after_crash', 'off', 'a primary that crashed may have been replaced: the group decides'),
   fixed(
     'recovery_init_sync_method',
-    (context) => (context.platform === 'linux' ? 'syncfs' : 'fsync'),
+    (context) => (trustsSyncfs(context.platform) ? 'syncfs' : 'fsync'),
     'a start after a crash syncs the file system rather than each file: 0.3 s for 2.5 s',
   ),
 
