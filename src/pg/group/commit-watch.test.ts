@@ -31,3 +31,17 @@ test('a primary without the standbys that commits wait for says that writes hang
   for (let second = 0; second < 5; second++) await look(false);
   expect(await look(false)).toBe('');
 });
+
+test.each<[string, Promise<Replica[]>, RegExp]>([
+  [
+    'its standby is catching up',
+    Promise.resolve([{ applicationName: 'n2.e4', state: 'catchup', flushed: 1n, replayed: 1n }]),
+    /every write waits/,
+  ],
+  ['its server stands still', new Promise(() => undefined), /does not answer/],
+])('a primary says that writes hang while %s', async (_what, answer, said) => {
+  const watch = new CommitWatch({ replication: () => answer });
+  watch.look(0, record, true);
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(watch.look(20_000, record, true)).toMatch(said);
+});
