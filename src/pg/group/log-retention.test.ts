@@ -84,3 +84,12 @@ test('a disk that is smaller than the default is not filled with log either', as
   await settled();
   expect(kept).toEqual([256]);
 });
+
+test('a bound that an operator lowers holds at once', async () => {
+  const { retention, kept, settled } = rig(100_000);
+  retention.look(0, {}, report('primary', 10), [null]);
+  await settled();
+  retention.look(1_000, { max_slot_wal_keep_size: '2GB' }, report('primary', 10), [null]);
+  await settled();
+  expect(kept).toEqual([8192, 2048]);
+});

@@ -48,7 +48,9 @@ export class LogRetention {
     const wanted_mb = keptFor(Math.max(0, ...behind), settings);
     if (wanted_mb >= this.#kept_mb) this.#neededAt_ms = now_ms;
     const mayLower = now_ms - this.#neededAt_ms >= LOWER_MS;
-    const next_mb = wanted_mb < this.#kept_mb && !mayLower ? this.#kept_mb : wanted_mb;
+    // A bound that an operator has lowered holds at once.
+    const held_mb = Math.min(this.#kept_mb, keptFor(Number.POSITIVE_INFINITY, settings));
+    const next_mb = mayLower ? wanted_mb : Math.max(wanted_mb, held_mb);
     if (next_mb === this.#kept_mb && now_ms - this.#hadRoomAt_ms < ROOM_LOOK_MS) return;
     this.#hadRoomAt_ms = now_ms;
     this.#isBusy = true;
