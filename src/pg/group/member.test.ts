@@ -82,6 +82,14 @@ function change(record: GroupRecord, ...requests: GroupRequest[]): GroupRecord {
 }
 
 describe('a server that comes back', () => {
+  test('without its folder helps to elect nobody: the other one that answers may lack what it had acknowledged', () => {
+    const record = change(SERVING, { type: 'down', epoch: 7, node: 1, lastRecord: '' });
+    const stepWith = (state: MemberState) => nextStep(view({ record, state, server: { is: 'absent' } }));
+    let step = stepWith(NEW_MEMBER);
+    while (step.do === 'remember') step = stepWith(step.state);
+    expect(step).toMatchObject({ do: 'nothing', why: expect.stringContaining('may have acknowledged') });
+  });
+
   test('follows when its data is a beginning of the history, after it has written that down', () => {
     const step = nextStep(view({}));
     expect(step).toMatchObject({ do: 'remember', state: { base: 4, branch: { epoch: 7, fork: '1000' }, voted: 7 } });

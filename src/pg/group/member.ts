@@ -137,6 +137,10 @@ export function nextStep(view: MemberView): Step {
       `its data is of another database (${state.systemIdentifier}); remove it to make it one of this group`,
     );
   }
+  if (record.hasServed && state.pledged === 0 && hasNode(record.voters, self)) {
+    // A voter that remembers nothing has lost its folder, and with it whatever it has acknowledged (rule 6).
+    return { do: 'remember', state: { ...state, pledged: record.epoch, voted: record.epoch } };
+  }
   if (record.hasServed && state.systemIdentifier === '' && state.voted === record.epoch) {
     return { do: 'remember', state: { ...state, systemIdentifier: record.systemIdentifier } };
   }

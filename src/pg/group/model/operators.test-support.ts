@@ -104,7 +104,9 @@ export class Operators {
   #lose(node: SimNode): void {
     const { nodes, metadata, nemesis } = this.#options;
     const { voters, k, hasServed } = metadata.record;
-    const sound = nodes.filter(({ id, isGone, isLeaving }) => hasNode(voters, id) && !isGone && !isLeaving);
+    const sound = nodes.filter(
+      ({ id, isGone, isLeaving, server }) => hasNode(voters, id) && !isGone && !isLeaving && server.is !== 'absent',
+    );
     if (hasServed && k > 0 && voters.length === VOTERS_MAX && sound.length === VOTERS_MAX) nemesis.destroy(node);
   }
 
