@@ -49,7 +49,8 @@ const REPORT_MS = 100;
 /** After a step that failed. */
 const RETRY_MS = 200;
 /** Each try of a copy is a checkpoint for the primary. */
-const ROOM_RETRY_MS = 5_000;
+const COPY_RETRY_MS = 5_000;
+const QUICK_COPIES_MAX = 10;
 const NOT_HELD = 'PostgreSQL has data that it does not start with';
 /** How often a new primary looks whether its first record is on the standbys, and a standby for the last one of the primary that was. */
 const LOOK_MS = 4;
@@ -529,7 +530,7 @@ export class GroupMember {
       this.#held = null;
       this.#mayGiveUp = false;
     } catch (error) {
-      const isUnknown = error instanceof NoRoom && this.#held?.epoch !== record.epoch;
+      const isUnknown = error instanceof NoRoom && this.#held?.epoch !== record.epoch && (await server.exists());
       if (isUnknown)
         await this.#findHeld(record).catch((reason: unknown) => this.#log.warn({ error: reason }, NOT_HELD));
       throw error;
@@ -599,8 +600,9 @@ export class GroupMember {
     this.#log.warn({ error, step: nameOf(this.#step) }, 'a step of the PostgreSQL server failed; trying again');
     const lacksRoom = error instanceof NoRoom;
     if (this.#step.do === 'rebuild' && !lacksRoom) this.#failures++;
-    this.#problem = lacksRoom ? `; ${error.message}` : '';
-    this.#notBefore_ms = this.#options.clock.monotonic_ms() + (lacksRoom ? ROOM_RETRY_MS : RETRY_MS);
+    const isCopyStuck = lacksRoom || (this.#step.do === 'rebuild' && this.#failures > QUICK_COPIES_MAX);
+    this.#problem = isCopyStuck && error instanceof Error ? `; ${error.message}` : '';
+    this.#notBefore_ms = this.#options.clock.monotonic_ms() + (isCopyStuck ? COPY_RETRY_MS : RETRY_MS);
   }
 
   #wakeSoon(): void {

@@ -82,6 +82,8 @@ describe.skipIf(binaries === null)(`copies of a real PostgreSQL server${needsPos
     await until(async () => !(await standby.exists()));
     await standby.fence();
     await copying;
+    // Without data to give up, a copy that cannot fit is not begun.
+    await expect(clone(() => true)).rejects.toBeInstanceOf(NoRoom);
   });
 
   test('a copy of a server on a later timeline knows its history', async () => {

@@ -18,10 +18,10 @@ import { open, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
 import { type Binaries, findLibraries } from './binaries.ts';
+import { readOrderedValues } from './control-file.ts';
 import { isThere, type ServerFolders, syncFolder } from './folders.ts';
 import type { Follow } from './local-server.ts';
-import { tailOf } from './postmaster.ts';
-import { missingFrom, numbersIn, requiredIn } from './required-settings.ts';
+import { exceeding, type OrderedValues, orderedValuesIn } from './required-settings.ts';
 import { SETTINGS, type SettingContext, settingLine, settingValue } from './settings.ts';
 import type { SystemUser } from './system-user.ts';
 import { refusalOf, withoutRefused } from './user-settings.ts';
@@ -37,6 +37,9 @@ export class Configuration {
   readonly #context: SettingContext;
   /** The folder of PostgreSQL's libraries; null when it is not known. */
   #libraries: string | null;
+  /** The last start had these beyond the settings of users, and those in all. */
+  #required: OrderedValues = new Map();
+  #started: OrderedValues = new Map();
   #conninfo = '';
   #synchronous = '';
 
@@ -133,14 +136,32 @@ export class Configuration {
     await this.#write('users.conf', text);
   }
 
-  /** Gives the next start what it must have. */
-  async learnRequired(): Promise<void> {
-    const before = await readFile(this.#path('required.conf'), 'utf8');
-    // These were its last words.
-    const told = requiredIn(await tailOf(this.#folders.log, 0).catch(() => ''));
-    const missing = missingFrom(numbersIn(await this.users()), numbersIn(before), told);
-    const text = [...missing].map(([name, value]) => settingLine(name, String(value))).join('');
-    if (text !== before) await this.#write('required.conf', text);
+  /**
+   * Gives the next start of a standby what it must have. After a failed start it keeps what that one had as well: the log
+   * that it replays again may need both.
+   */
+  async learnRequired(hasFailed: boolean): Promise<void> {
+    const wanted = orderedValuesIn(await this.users());
+    const needed = await readOrderedValues(this.#folders.data);
+    await this.#require(exceeding(wanted, needed, hasFailed ? this.#required : needed));
+  }
+
+  /** The next start has just what users have set. */
+  dropRequired(): Promise<void> {
+    return this.#require(new Map());
+  }
+
+  /** The settings, as users want them, of which the last start had more; empty for none. */
+  async lowered(): Promise<string> {
+    const wanted = orderedValuesIn(await this.users());
+    return [...exceeding(wanted, this.#started).keys()].map((name) => `${name} = ${wanted.get(name)}`).join(', ');
+  }
+
+  async #require(values: OrderedValues): Promise<void> {
+    const text = [...values].map(([name, value]) => settingLine(name, String(value))).join('');
+    if (text !== (await readFile(this.#path('required.conf'), 'utf8'))) await this.#write('required.conf', text);
+    this.#required = values;
+    this.#started = orderedValuesIn((await this.users()) + text);
   }
 
   /** False when that is so already. */

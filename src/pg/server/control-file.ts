@@ -6,6 +6,7 @@ import { open } from 'node:fs/promises';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
 import { errnoOf } from '../../base/errors.ts';
+import { ORDERED_SETTINGS, type OrderedValues } from './required-settings.ts';
 
 /** PostgreSQL writes no more than this, so that a crash leaves the old file or the new one. */
 const CONTROL_BYTES = 512;
@@ -49,6 +50,13 @@ export async function readReplayed(dataFolder: string): Promise<{ lsn: bigint; t
   const bytes = await readControl(dataFolder, CONTROL_BYTES);
   if (bytes === null || readUInt32(bytes, STATE_AT) !== SHUT_DOWN_IN_RECOVERY || !hasChecksum(bytes)) return null;
   return { lsn: readUInt64(bytes, REPLAYED_AT), timeline: readUInt32(bytes, REPLAYED_AT + 8) };
+}
+
+/** What the primary had, at the place in the log that this server has reached, of the settings that a standby must match. */
+export async function readOrderedValues(dataFolder: string): Promise<OrderedValues> {
+  const bytes = await readControl(dataFolder, CONTROL_BYTES);
+  if (bytes === null || !hasChecksum(bytes)) return new Map();
+  return new Map(ORDERED_SETTINGS.map(({ name, at }) => [name, readUInt32(bytes, at)]));
 }
 
 /** Whether the server was a primary when it ran last, however it ended. */

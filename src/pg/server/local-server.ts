@@ -60,12 +60,14 @@ export class LogMissing extends FolkmootError {
 
 /** There is no room for a copy beside what it is to replace, and that is needed. */
 export class NoRoom extends FolkmootError {
-  constructor(bytes: number, free: number) {
+  constructor(bytes: number, free: number, hasData: boolean) {
     const [needed, left] = [bytes, free].map((size) => Math.ceil(size / 1024 ** 2));
     super(
       'DISK_FULL',
-      `the disk has no room for a copy of the primary's data (${needed} MB; ${left} MB are free), and what is there may be the last other copy`,
-      'Make room on the disk, or start the other PostgreSQL servers of the group; folkmoot pg reinit deletes it.',
+      `the disk has no room for a copy of the primary's data (${needed} MB; ${left} MB are free)${hasData ? ', and what is there may be the last other copy' : ''}`,
+      hasData
+        ? 'Make room on the disk, or start the other PostgreSQL servers of the group; folkmoot pg reinit deletes it.'
+        : 'Make room on the disk.',
     );
   }
 }

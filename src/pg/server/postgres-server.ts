@@ -114,6 +114,10 @@ export class PostgresServer implements LocalServer {
   readonly #listeners = new Set<() => void>();
   #state: ServerState;
   #failure = '';
+  /** The lower settings of a promotion that has not succeeded. */
+  #triedToLower = '';
+  /** Trials of settings share a folder, so they take turns. */
+  readonly #trials = new Operations();
   #running: Running | null = null;
   /** What a standby has that takes no connections: it is found out without them, and no process of it runs after that. */
   #mute: Position | null = null;
@@ -224,10 +228,13 @@ export class PostgresServer implements LocalServer {
         onSize: async (bytes, free) => {
           const needed = bytes * 1.1;
           if (needed <= free) return;
-          if ((await this.exists()) && !mayGiveUp()) throw new NoRoom(needed, free);
+          const hasData = await this.exists();
+          if (hasData && !mayGiveUp()) throw new NoRoom(needed, free, true);
           await deleteData(this.#folders);
           await removeOthers(this.#folders.tablespaces, '');
           this.#become('absent');
+          // A copy that cannot fit would only fill the disk that the node's tablets are on, again and again.
+          if (!hasData && bytes > free) throw new NoRoom(needed, free, false);
         },
       });
       await replaceData(this.#folders);
@@ -328,7 +335,7 @@ export class PostgresServer implements LocalServer {
 
   promote(): Promise<Position> {
     return this.#operations.run(async (signal) => {
-      if (this.#mute !== null) await this.#replayMute(signal);
+      await this.#prepareForPromotion(signal);
       const { postmaster, sessions } = this.#running ?? this.#mustRunAs('standby');
       await writeFile(this.#dataFile('promote'), '');
       // Needed as soon as it writes, and a new session costs a process.
@@ -336,6 +343,7 @@ export class PostgresServer implements LocalServer {
       // pg_promote() would look every 100 ms whether it is done.
       postmaster.signal('SIGUSR1');
       await promotionIsComplete(sessions, signal);
+      this.#triedToLower = '';
       sessions.endReplication();
       this.#become('primary');
       return primaryPosition(sessions);
@@ -416,7 +424,7 @@ export class PostgresServer implements LocalServer {
   #tryToStart(settings: Readonly<Record<string, string>>): Promise<void> {
     const folder = join(this.#folders.root, 'trial');
     const options = { folder, binaries: this.#binaries, user: this.#user, logger: silentLogger };
-    return tryToStart({ ...options, open: () => PostgresServer.open(options) }, settings);
+    return this.#trials.run(() => tryToStart({ ...options, open: () => PostgresServer.open(options) }, settings));
   }
 
   setSettings(settings: Readonly<Record<string, string>>, isStored = false): Promise<readonly string[]> {
@@ -557,7 +565,8 @@ export class PostgresServer implements LocalServer {
     this.#become(as);
   }
 
-  async #launch(as: 'standby' | 'primary', signal: AbortSignal, isAlone: boolean): Promise<Running> {
+  /** A 'successor' is a standby that takes no connections before its promotion, and so need not match its primary's settings. */
+  async #launch(as: 'standby' | 'successor' | 'primary', signal: AbortSignal, isAlone: boolean): Promise<Running> {
     await endProcesses(this.#mark);
     const binaries = (await this.#versions.forData(this.#folders.data)) ?? this.#binaries;
     if (binaries !== this.#binaries) await this.#configuration.useLibrariesOf(binaries);
@@ -567,7 +576,8 @@ export class PostgresServer implements LocalServer {
     // Temporary folders are cleaned by systems, and `remove` does it too.
     await makePrivate(this.#folders.socket, this.#user);
     await this.#configuration.cleanAutomatic();
-    await this.#configuration.learnRequired();
+    if (as === 'standby') await this.#configuration.learnRequired(this.#failure !== '');
+    else await this.#configuration.dropRequired();
     if (as === 'standby' && (await wasPrimary(this.#folders.data))) await writeFile(this.#folders.formerPrimary, '');
     // Users have lowered the setting, without which there are no such slots; PostgreSQL would never start.
     const cannotHave = /logical replication slot .* exists, but wal_level/.test(this.#failure);
@@ -576,6 +586,7 @@ export class PostgresServer implements LocalServer {
     signal.throwIfAborted();
     await this.#guard();
     const list = this.#configuration.arguments();
+    if (as === 'successor') list.push('-c', 'hot_standby=off');
     const postmaster = await Postmaster.start(this.#binaries, this.#folders, this.#user, list, signal);
     this.#failure = '';
     const running = { postmaster, sessions: new Sessions(this.socketPath, this.#binaries.majorVersion) };
@@ -654,8 +665,21 @@ export class PostgresServer implements LocalServer {
     this.#become('standby');
   }
 
-  async #replayMute(signal: AbortSignal): Promise<void> {
-    const { postmaster } = await this.#launch('standby', signal, true);
+  /**
+   * Every primary was a standby before, so settings that standbys must match can fall only here, by a restart. If that
+   * fails, the next promotion goes without it.
+   */
+  async #prepareForPromotion(signal: AbortSignal): Promise<void> {
+    const lowered = await this.#configuration.lowered();
+    const lowers = this.#state === 'standby' && lowered !== '' && lowered !== this.#triedToLower;
+    if (!lowers && this.#mute === null) return;
+    if (lowers) {
+      this.#triedToLower = lowered;
+      this.#logger.info({ lowered }, 'PostgreSQL restarts with lower settings before its promotion');
+      if (this.#running !== null) await this.#shutDown();
+      await this.#configuration.setFollow(null);
+    }
+    const { postmaster } = await this.#launch(lowers ? 'successor' : 'standby', signal, true);
     await untilWaiting(postmaster, REPLAYED_MS, signal);
   }
 

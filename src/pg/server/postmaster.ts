@@ -189,7 +189,7 @@ async function sizeOf(path: string): Promise<number> {
 }
 
 /** The end of a log, from `from` on at the earliest. */
-export async function tailOf(path: string, from: number): Promise<string> {
+async function tailOf(path: string, from: number): Promise<string> {
   const size = await sizeOf(path);
   return textOf(path, Math.max(from <= size ? from : 0, size - LOG_TAIL_BYTES), LOG_TAIL_BYTES);
 }

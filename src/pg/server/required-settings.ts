@@ -1,34 +1,40 @@
 /**
- * Settings of which a standby must have as much as its primary had when it wrote the log: `max_connections` and others. With less it does not
- * start, or stops replaying. Which of them, and how much it has to be, PostgreSQL tells in its log when it ends for that. Clients write there,
- * too, but no line whose first word of that kind is FATAL.
+ * Settings of which a standby must have as much as its primary had when it wrote the log. With less it does not start, or
+ * stops replaying. It notes the primary's values in its control file as it replays them, before it compares them with its
+ * own. So they rise on standbys first, and fall on the primary first.
  */
-const TOLD =
-  /^(?!\t)(?:(?!\b[A-Z]+: {2}).)*\bFATAL: {2}.*recovery aborted because of insufficient parameter settings\n.*?\bDETAIL: {2}(\w+) = \d+ is a lower setting than on the primary server, where its value was (\d+)/gm;
-const LINE = /^\s*(\w+)\s*=\s*'?(\d+)'?/gm;
 
-export type RequiredSettings = ReadonlyMap<string, number>;
+/** `at`: the field's offset in the control file. max_wal_senders is one of them, too, but fixed (settings.ts). */
+export const ORDERED_SETTINGS = [
+  { name: 'max_connections', byDefault: 100, at: 180 },
+  { name: 'max_worker_processes', byDefault: 8, at: 184 },
+  { name: 'max_prepared_transactions', byDefault: 0, at: 192 },
+  { name: 'max_locks_per_transaction', byDefault: 64, at: 196 },
+] as const;
 
-/** What a server's log has told of them. */
-export function requiredIn(log: string): RequiredSettings {
-  return highest([...log.matchAll(TOLD)]);
+export type OrderedValues = ReadonlyMap<string, number>;
+
+/** The values that the text of a configuration file gives them. The last line counts, as in PostgreSQL. */
+export function orderedValuesIn(configuration: string): OrderedValues {
+  return new Map(
+    ORDERED_SETTINGS.map(({ name, byDefault }) => {
+      const text = [...configuration.matchAll(new RegExp(`^${name} = '(.*)'$`, 'gim'))].at(-1)?.[1];
+      return [name, text === undefined ? byDefault : integerOf(text.trim())];
+    }),
+  );
 }
 
-/** Those in the text of a configuration file. */
-export function numbersIn(configuration: string): RequiredSettings {
-  return highest([...configuration.matchAll(LINE)]);
+/** PostgreSQL also takes octal and hexadecimal numbers, and rounds fractions. */
+function integerOf(text: string): number {
+  return /^\+?0[0-7]+$/.test(text) ? Number.parseInt(text, 8) : Math.round(Number(text));
 }
 
-/** The least that a server may have of each, where `users` want less. */
-export function missingFrom(users: RequiredSettings, ...required: readonly RequiredSettings[]): RequiredSettings {
-  const all = highest(required.flatMap((each) => [...each].map(([name, value]) => ['', name, String(value)])));
-  return new Map([...all].filter(([name, value]) => value > (users.get(name) ?? 0)));
-}
-
-function highest(found: readonly (readonly string[])[]): RequiredSettings {
-  const settings = new Map<string, number>();
-  for (const [, name = '', text = ''] of found) {
-    settings.set(name.toLowerCase(), Math.max(Number(text), settings.get(name.toLowerCase()) ?? 0));
+/** The highest of the `others` for each setting where that is more than `wanted`. */
+export function exceeding(wanted: OrderedValues, ...others: readonly OrderedValues[]): OrderedValues {
+  const higher = new Map<string, number>();
+  for (const [name, value] of wanted) {
+    const highest = Math.max(0, ...others.map((values) => values.get(name) ?? 0));
+    if (highest > value) higher.set(name, highest);
   }
-  return settings;
+  return higher;
 }

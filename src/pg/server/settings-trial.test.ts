@@ -52,6 +52,56 @@ describe.skipIf(binaries === null)(`settings that need a restart${needsPostgres}
     await until(async () => (await standby.position()).replayed >= received);
   });
 
+  test('all such settings are matched in one start, and fall when the standby is promoted', async () => {
+    const primary = await rig.primary('a');
+    const high = {
+      max_connections: '150',
+      max_worker_processes: '9',
+      max_prepared_transactions: '3',
+      max_locks_per_transaction: '70',
+    };
+    const show = `SELECT concat_ws(' ', ${Object.keys(high).map((name) => `current_setting('${name}')`)})`;
+    await primary.setSettings(high);
+    await primary.stop('fast');
+    await primary.startPrimary();
+    const standby = await rig.standby('b', primary);
+    expect(await oneValue(standby, show)).toBe('150 9 3 70');
+    await standby.setSettings({ max_connections: '60' });
+    await primary.query('CREATE TABLE public.kept AS SELECT 7 AS n');
+    const { received } = await primary.position();
+    await until(async () => (await standby.position()).replayed >= received);
+    await primary.stop('fast');
+    await standby.setSynchronous([], 0);
+    expect((await standby.promote()).timeline).toBe(2);
+    expect(await oneValue(standby, show)).toBe('60 8 0 64');
+    expect(await oneValue(standby, 'SELECT n FROM public.kept')).toBe('7');
+  });
+
+  test('a server that does not start with a lower setting is promoted with the one that it had', async () => {
+    const server = await rig.primary('a');
+    await server.setSettings({ max_prepared_transactions: '3' });
+    await server.stop('fast');
+    await server.startPrimary();
+    await server.query("BEGIN; CREATE TABLE public.t (); PREPARE TRANSACTION 'open'");
+    await server.setSettings({});
+    await server.stop('fast');
+    await server.startStandby(null);
+    await expect(server.promote()).rejects.toThrow(/prepared transactions/);
+    await server.fence();
+    await server.startStandby(null);
+    await server.promote();
+    expect(await oneValue(server, 'SELECT gid FROM pg_prepared_xacts')).toBe('open');
+  });
+
+  test('two trials at once do not disturb each other', async () => {
+    const server = await rig.server('a');
+    const trials = ['7TB', '16MB'].map((size) => server.trySetting('shared_buffers', { shared_buffers: size }));
+    expect(await Promise.allSettled(trials)).toMatchObject([
+      { reason: { code: 'BAD_REQUEST' } },
+      { status: 'fulfilled' },
+    ]);
+  });
+
   test('a standby learns what it has to have also where users want a log without details', async () => {
     const primary = await rig.primary('a');
     const standby = await rig.standby('b', primary);
