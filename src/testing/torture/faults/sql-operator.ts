@@ -14,7 +14,9 @@ import { untilInPlace } from '../last-reads.ts';
 import { NotDone, OutcomeOpen } from '../outcome.ts';
 import { PostgresSession } from '../postgres-session.ts';
 
-const BOUND_MS = 120_000;
+const BOUND_MS = 240_000;
+/** A standby that asks for log that is gone counts as one for a moment, until it is copied anew. */
+const LAG_BYTES_MAX = 8 * 1024 * 1024;
 /** With these, a load of 40 MB outruns the log that is kept, as gigabytes do with the defaults. */
 const LITTLE_LOG = { wal_keep_size: '16MB', max_slot_wal_keep_size: '16MB', max_wal_size: '32MB' };
 const BULK_LOAD = [
@@ -59,7 +61,8 @@ export const sqlOperator: Fault = async (context) => {
 export async function untilGroupIsWhole(cluster: Cluster): Promise<PostgresStatus | undefined> {
   const standbys = Math.min(VOTERS_MAX, cluster.nodes.length) - 1;
   const isWhole = ({ availability, servers }: PostgresStatus): boolean =>
-    availability === 'serving' && servers.filter(({ role }) => role === 'standby').length === standbys;
+    availability === 'serving' &&
+    servers.filter(({ role, lag_bytes }) => role === 'standby' && lag_bytes < LAG_BYTES_MAX).length === standbys;
   const options = { timeout_ms: BOUND_MS, what: 'a whole group of PostgreSQL servers' };
   return (await cluster.waitFor(({ postgres }) => postgres === undefined || isWhole(postgres), options)).postgres;
 }
