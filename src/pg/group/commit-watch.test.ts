@@ -21,7 +21,7 @@ test('a primary without the standbys that commits wait for says that writes hang
   };
   names = ['n2.e4'];
   expect(await look()).toBe('');
-  // Neither one that learns nor one of an older reign counts.
+  // Neither one that learns nor one of an older epoch counts.
   names = ['n2.learner', 'n3.e3'];
   for (let second = 0; second < 5; second++) await look();
   expect(await look()).toMatch(/every write waits: 0 of the 1 standbys/);

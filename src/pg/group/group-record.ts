@@ -8,7 +8,7 @@
  *                |       recruiting <---+     |
  *                |           |                |
  *                |           v                |
- *                +------ promoting <----------+     with a new epoch, as every recruiting
+ *                +------ promoting <----------+     with a new epoch, as every election
  *
  * Only `serving` (and `switching`, for what has begun) lets anybody write.
  *
@@ -26,18 +26,18 @@ export interface Voter {
   readonly name: string;
 }
 
-/** One primary's time: on which timeline it wrote, and where that forked off the reign before it in the list. */
-export interface Reign {
+/** One primary's time: on which timeline it wrote, and where that forked off the epoch before it in the list. */
+export interface EpochStart {
   readonly epoch: number;
   readonly timeline: number;
   /** An LSN as a decimal number: JSON has no 64-bit integers. */
   readonly fork: string;
 }
 
-/** A voter's answer to a recruiting: it acknowledges nothing of an older epoch any more, and this is what it has. */
+/** A voter's answer to an election: it acknowledges nothing of an older epoch any more, and this is what it has. */
 export interface Pledge {
   readonly node: NodeId;
-  /** Of the newest reign of which it has anything; 0 for a server without data that may answer all the same. */
+  /** Of the newest epoch of which it has anything; 0 for a server without data that may answer all the same. */
   readonly dataEpoch: number;
   /** Decimal. */
   readonly lsn: string;
@@ -65,7 +65,7 @@ export interface GroupRecord {
   readonly primary: NodeId;
   /** Whose lease may still run while a successor is looked for; 0 for nobody. */
   readonly deposed: NodeId;
-  /** The deposed primary's server is known to be gone: nobody has to wait for its lease. */
+  /** The former primary's server is known to be gone: nobody has to wait for its lease. */
   readonly released: boolean;
   /** Who should become primary if it has everything; 0 for whoever has most. */
   readonly target: NodeId;
@@ -83,12 +83,12 @@ export interface GroupRecord {
   readonly change?: VoterChange | null;
   /** Goes up with every request that changes the members. */
   readonly revision?: number;
-  /** The reigns that today's data comes from, oldest first. */
-  readonly chain: readonly Reign[];
+  /** The epochs that today's data comes from, oldest first. */
+  readonly chain: readonly EpochStart[];
   /** Whether anybody could ever write: before that nothing can be lost. */
   readonly hasServed: boolean;
   readonly systemIdentifier: string;
-  /** Of this recruiting. */
+  /** Of this election. */
   readonly pledges: readonly Pledge[];
   /** Settings of PostgreSQL that users have made, the same on all servers. */
   readonly settings: Readonly<Record<string, string>>;
@@ -137,19 +137,19 @@ export function synchronousNames(record: GroupRecord): string[] {
   return record.voters.filter(({ node }) => node !== record.primary).map(({ node }) => voterName(node, record.epoch));
 }
 
-/** Of whose data is the last record of the reign before: it has all of it, and nothing else. Null when that is not known. */
+/** Of whose data is the last record of the epoch before: it has all of it, and nothing else. Null when that is not known. */
 export function lastRecordOf({ phase, lastRecord }: GroupRecord): bigint | null {
   return phase === 'promoting' && lastRecord ? BigInt(lastRecord) : null;
 }
 
-export function currentReign(record: GroupRecord): Reign | null {
+export function currentStart(record: GroupRecord): EpochStart | null {
   const last = record.chain.at(-1);
   return last !== undefined && last.epoch === record.epoch ? last : null;
 }
 
-/** Where the history of a reign was left for the next one of the chain; null when it still goes on, 'strange' when it is no part of it. */
-export function endOfReign(chain: readonly Reign[], epoch: number): bigint | null | 'strange' {
-  const index = chain.findIndex((reign) => reign.epoch === epoch);
+/** Where the history of an epoch was left for the next one of the chain; null when it still goes on, 'strange' when it is no part of it. */
+export function endOfEpoch(chain: readonly EpochStart[], epoch: number): bigint | null | 'strange' {
+  const index = chain.findIndex((start) => start.epoch === epoch);
   if (index === -1) return 'strange';
   const next = chain[index + 1];
   return next === undefined ? null : BigInt(next.fork);

@@ -3,11 +3,11 @@
  * the other. Every request names the epoch that its sender has seen, so that one that comes late changes nothing.
  *
  * Invariants
- *  1. The epoch goes up with every recruiting, and in one epoch at most one node becomes primary.
+ *  1. The epoch goes up with every election, and in one epoch at most one node becomes primary.
  *  2. Nobody is chosen before N - k voters have pledged themselves to the epoch, and then the one with the highest (epoch of its
  *     data, LSN) of them; unless the primary was shut down in order for a successor: then that one is, and says itself if it does not
  *     have all that the primary had.
- *  3. `serving` follows only when k voters have the new primary's first record of its reign, which it says itself.
+ *  3. `serving` follows only when k voters have the new primary's first record of its epoch, which it says itself.
  *  4. k and the voters are what every acknowledged transaction was acknowledged by, or something weaker (membership-rules.ts).
  */
 import { assert } from '../../base/assert.ts';
@@ -38,7 +38,7 @@ export type GroupRequest =
    * written, when it was shut down in order; else empty, and no process of it is left.
    */
   | { readonly type: 'down'; readonly epoch: number; readonly node: NodeId; readonly lastRecord: string }
-  /** The deposed primary's server is confirmed to be gone. */
+  /** The former primary's server is confirmed to be gone. */
   | { readonly type: 'released'; readonly epoch: number; readonly node: NodeId }
   | ({ readonly type: 'pledge'; readonly epoch: number } & Pledge)
   /** From the chosen node: it takes writes, which nobody may send yet. `parent`: the epoch that its data was of. */
@@ -169,10 +169,10 @@ function suspect(record: GroupRecord, node: NodeId, successor: NodeId): GroupRec
       systemIdentifier: '',
     };
   }
-  return depose(record, node);
+  return beginElection(record, node);
 }
 
-function depose(record: GroupRecord, node: NodeId): GroupRecord {
+function beginElection(record: GroupRecord, node: NodeId): GroupRecord {
   if (!record.hasServed)
     return { ...record, epoch: record.epoch + 1, phase: 'forming', chain: [], systemIdentifier: '' };
   return {
@@ -190,7 +190,7 @@ function depose(record: GroupRecord, node: NodeId): GroupRecord {
 
 /** The primary has ended. Where its data ends may be known: then its successor need not be looked for. */
 function handedOver(record: GroupRecord, lastRecord: string): GroupRecord {
-  const after = { ...depose(record, record.primary), released: true };
+  const after = { ...beginElection(record, record.primary), released: true };
   // A node with older software says nothing about its last record.
   if (after.phase !== 'recruiting' || after.target === 0 || !lastRecord) return after;
   return { ...after, phase: 'promoting', primary: after.target, target: 0, lastRecord };
@@ -232,8 +232,8 @@ function promoted(record: GroupRecord, request: GroupRequest & { readonly type: 
   const isExpected = record.phase === 'promoting' || record.phase === 'forming';
   if (!isExpected || node !== record.primary) return record;
   const next = withData(record, request);
-  // Reigns that nobody's data comes from (promoted, and lost before anybody followed) are no part of the history.
-  const ancestors = next.chain.filter((reign) => reign.epoch <= parent);
+  // Epochs that nobody's data comes from (promoted, and lost before anybody followed) are no part of the history.
+  const ancestors = next.chain.filter((start) => start.epoch <= parent);
   const chain = [...ancestors, { epoch, timeline, fork }].slice(-CHAIN_MAX);
   return { ...next, phase: 'opening', lastRecord: '', chain };
 }

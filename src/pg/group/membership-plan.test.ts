@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
+import { NEW_MEMBER } from './durable-state.ts';
 import type { MemberReport } from './group-calls.ts';
 import { type GroupRecord, openChange, pledgesNeeded } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
-import { mayJoin } from './member.ts';
-import { NEW_MEMBER } from './member-state.ts';
 import { planMembers } from './membership-plan.ts';
 import { seenOf } from './membership-rules.ts';
+import { mayJoin } from './next-step.ts';
 
 /** A record of version 1, as the rules of the release with fixed members wrote it. */
 const THREE = JSON.parse(

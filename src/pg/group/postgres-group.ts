@@ -23,7 +23,6 @@ import { ConnectionStream, join } from './connection-stream.ts';
 import { DiskGuard } from './disk-guard.ts';
 import { GatewayTunnels } from './gateway-tunnels.ts';
 import { type GroupAnswer, type GroupCall, GroupCalls, type MemberReport } from './group-calls.ts';
-import { GroupMember } from './group-member.ts';
 import { awaitsStandby, type GroupPicture, pictureOf, type ServerPicture } from './group-picture.ts';
 import {
   afterChange,
@@ -43,6 +42,7 @@ import { LogRetention } from './log-retention.ts';
 import { planMembers } from './membership-plan.ts';
 import { PrimaryLease } from './primary-lease.ts';
 import { joinWhenPrimary, StandbySocket } from './standby-socket.ts';
+import { StepRunner } from './step-runner.ts';
 import { Suspicion } from './suspicion.ts';
 import { upgradeObstacle } from './upgrade.ts';
 
@@ -113,7 +113,7 @@ export class PostgresGroup {
   readonly #suspicion = new Suspicion();
   #local: LocalOptions | null = null;
   #gateway: Quiesce | null = null;
-  #member: GroupMember | null = null;
+  #runner: StepRunner | null = null;
   #socket: StandbySocket | null = null;
   #retention: LogRetention | null = null;
   #commitWatch: CommitWatch | null = null;
@@ -186,7 +186,7 @@ export class PostgresGroup {
   async stop(): Promise<void> {
     this.#unwatch();
     for (const timer of this.#timers) timer.cancel();
-    await this.#member?.stop();
+    await this.#runner?.stop();
     await this.#socket?.stop();
   }
 
@@ -348,7 +348,7 @@ export class PostgresGroup {
     this.#retention = new LogRetention(local.server, this.#log);
     this.#diskGuard = new DiskGuard(local.server, local.folder, this.#log);
     this.#commitWatch = new CommitWatch(local.server);
-    this.#member = await GroupMember.open({
+    this.#runner = await StepRunner.open({
       clock,
       logger: this.#log,
       server: local.server,
@@ -410,25 +410,25 @@ export class PostgresGroup {
         this.#reports.set(from, call.report);
         return {};
       case 'stands':
-        return { yes: this.#member !== null && this.#member.pledged <= call.epoch };
+        return { yes: this.#runner !== null && this.#runner.pledged <= call.epoch };
       case 'demand':
-        if (this.#member === null) return {};
-        await this.#member.yield(call.epoch);
-        return { yes: this.#member.reigns === 0 };
+        if (this.#runner === null) return {};
+        await this.#runner.yield(call.epoch);
+        return { yes: this.#runner.primaryEpoch === 0 };
       case 'checkpoint':
-        await this.#member?.checkpoint();
+        await this.#runner?.checkpoint();
         return {};
       case 'prepare':
         if ('version' in call) {
           const problem = (await this.#local?.server.upgradeObstacle(call.version)) ?? '';
           return problem === '' ? { yes: true } : { problem };
         }
-        this.#member?.prepare(call.epoch);
+        this.#runner?.prepare(call.epoch);
         return {};
       case 'try':
-        return (await this.#member?.trySetting(call.name, call.value)) ?? {};
+        return (await this.#runner?.trySetting(call.name, call.value)) ?? {};
       case 'reinit': {
-        const problem = this.#member?.reinit() ?? 'no PostgreSQL runs on the node';
+        const problem = this.#runner?.reinit() ?? 'no PostgreSQL runs on the node';
         return problem === '' ? { yes: true } : { problem };
       }
       case 'quiesce':
@@ -551,7 +551,7 @@ export class PostgresGroup {
   }
 
   #ownReport(): MemberReport | null {
-    const report = this.#member?.report() ?? null;
+    const report = this.#runner?.report() ?? null;
     return report !== null && this.#diskGuard?.isFull === true ? { ...report, isFull: true } : report;
   }
 
@@ -559,11 +559,11 @@ export class PostgresGroup {
   #leaveFullDisk(): void {
     const { record } = this;
     if (record?.primary !== this.#self || record.phase !== 'serving') return;
-    const [heir, ...others] = this.view().servers.filter(
+    const [successor, ...others] = this.view().servers.filter(
       ({ node, role }) => role === 'standby' && this.#reports.get(node)?.isFull !== true,
     );
-    if (heir === undefined || others.length < record.k) return;
-    this.#tell({ type: 'switchover', epoch: record.epoch, target: heir.node });
+    if (successor === undefined || others.length < record.k) return;
+    this.#tell({ type: 'switchover', epoch: record.epoch, target: successor.node });
   }
 
   #withStall(report: MemberReport): MemberReport {
@@ -585,7 +585,7 @@ export class PostgresGroup {
   #changed(): void {
     const record = this.record;
     this.#leadStandby(record);
-    this.#member?.wake();
+    this.#runner?.wake();
     this.#repaint();
   }
 
@@ -596,7 +596,7 @@ export class PostgresGroup {
     const isOpen = chain.at(-1)?.epoch === epoch;
     const isAhead = lastRecordOf(record) !== null;
     // One that follows before the new primary can be connected to waits there.
-    const isReady = isOpen || (isAhead && this.#member?.follows(epoch) === true);
+    const isReady = isOpen || (isAhead && this.#runner?.follows(epoch) === true);
     if (isReady && primary !== this.#self) socket.lead(primary);
     else if (isAhead) socket.letEnd();
     else socket.lead(0);
@@ -614,7 +614,7 @@ export class PostgresGroup {
   #mayServe(): boolean {
     const record = this.record;
     if (record === null || record.primary !== this.#self) return true;
-    return this.#member?.reigns === record.epoch && this.#member.holdsLease(record);
+    return this.#runner?.primaryEpoch === record.epoch && this.#runner.holdsLease(record);
   }
 
   #paint(): GroupPicture {

@@ -4,7 +4,7 @@ import { changeGroup, type GroupRequest } from './group-rules.ts';
 import { Suspicion } from './suspicion.ts';
 
 /** Node 1 was to hand over to node 2, and has ended otherwise than in order. */
-function recruitingFor2(): GroupRecord {
+function electionFor2(): GroupRecord {
   const voters = [1, 2, 3].map((node) => ({ node, name: `node${node}` }));
   const requests: GroupRequest[] = [
     { type: 'form', voters },
@@ -23,7 +23,7 @@ function changed(record: GroupRecord | null, request: GroupRequest): GroupRecord
 }
 
 test('a wanted primary that lives and does not answer is not waited for without end', () => {
-  let record = recruitingFor2();
+  let record = electionFor2();
   expect(record).toMatchObject({ phase: 'recruiting', target: 2 });
   for (const node of [1, 3]) record = changed(record, { type: 'pledge', epoch: 2, node, dataEpoch: 1, lsn: `${node}` });
   expect(record.phase).toBe('recruiting');
@@ -41,7 +41,7 @@ test('a wanted primary that lives and does not answer is not waited for without 
 
 test('a dead primary is suspected at once, and a dead successor of it', () => {
   const suspicion = new Suspicion();
-  const record = recruitingFor2();
+  const record = electionFor2();
   expect(suspicion.look(0, record, (node) => node !== 2)).toMatchObject({ node: 2, successor: 1 });
   const serving: GroupRecord = { ...record, epoch: 3, phase: 'serving', primary: 3 };
   expect(suspicion.look(0, serving, (node) => node === 2)).toMatchObject({ epoch: 3, node: 3, successor: 2 });

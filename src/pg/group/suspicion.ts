@@ -3,7 +3,7 @@ import type { NodeId } from '../../cluster/view.ts';
 import type { GroupRecord } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 
-/** A server that is wanted as primary has followed the one before, so it answers a recruiting at once, or stands still. */
+/** A server that is wanted as primary has followed the one before, so it answers an election at once, or stands still. */
 const TARGET_PATIENCE_MS = 2_000;
 
 export class Suspicion {
@@ -17,9 +17,9 @@ export class Suspicion {
       this.#epoch = epoch;
       this.#since_ms = now_ms;
     }
-    const isRecruiting = phase === 'recruiting';
-    const node = isRecruiting ? target : primary;
-    const isAwaited = !isRecruiting || now_ms - this.#since_ms < TARGET_PATIENCE_MS;
+    const isElection = phase === 'recruiting';
+    const node = isElection ? target : primary;
+    const isAwaited = !isElection || now_ms - this.#since_ms < TARGET_PATIENCE_MS;
     if (node === 0 || (isAwaited && isAlive(node))) return null;
     const successor = voters.find((voter) => voter.node !== node && isAlive(voter.node))?.node ?? 0;
     return { type: 'suspect', epoch, node, successor };

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { endOfReign, type GroupRecord } from './group-record.ts';
+import { endOfEpoch, type GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
 import { upgradeDue, upgradeObstacle } from './upgrade.ts';
 
@@ -34,13 +34,13 @@ test('old data is no beginning of upgraded data, also when the record hears of i
   const late = after(upgrading, dies, pledge(3, 2, 2), pledge(3, 3, 1), promoted(3, 2, 2, 18));
   for (const record of [atOnce, late]) {
     expect(record).toMatchObject({ phase: 'opening', version: 18, systemIdentifier: 'of 15' });
-    expect(endOfReign(record.chain, 1)).toBe('strange');
+    expect(endOfEpoch(record.chain, 1)).toBe('strange');
   }
 });
 
 test('the old version goes on when the upgraded server is lost before anybody has its copy', () => {
   const record = after(upgrading, promoted(2, 2, 1, 18), dies, pledge(3, 1, 1), pledge(3, 3, 1), promoted(3, 1, 1, 15));
-  expect([record.version, upgradeDue(record), endOfReign(record.chain, 2)]).toEqual([15, 0, 'strange']);
+  expect([record.version, upgradeDue(record), endOfEpoch(record.chain, 2)]).toEqual([15, 0, 'strange']);
 });
 
 test('a node that is silent, or has older software, is in the way', async () => {

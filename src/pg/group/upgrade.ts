@@ -1,6 +1,6 @@
 /**
  * A major upgrade is an election. The primary hands over to nobody; whoever wins the next epoch has every acknowledged
- * transaction, and runs pg_upgrade as part of its promotion. Its reign then shares no history with any other server, so
+ * transaction, and runs pg_upgrade as part of its promotion. Its epoch then shares no history with any other server, so
  * they all clone it, and the group opens when k of them have. Until then they keep their old data: if the upgrade fails
  * or its node dies, an ordinary election follows, and either version may win it. Both have everything.
  */
@@ -26,7 +26,7 @@ export interface PromotedData {
   readonly upgradeProblem?: string;
 }
 
-/** The record with the data of a new primary. The chain is empty when no reign before has had that data. */
+/** The record with the data of a new primary. The chain is empty when no epoch before has had that data. */
 export function withData(
   record: GroupRecord,
   { systemIdentifier, version, upgradeProblem }: PromotedData,

@@ -1,5 +1,5 @@
 /** Rules that are broken on purpose, to see that the oracles notice. Without any, everything here is as it has to be. */
-import { afterChange, currentReign, type GroupRecord, voterName } from '../group-record.ts';
+import { afterChange, currentStart, type GroupRecord, voterName } from '../group-record.ts';
 import { changeGroup, type GroupRequest } from '../group-rules.ts';
 import { seenOf } from '../membership-rules.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
@@ -72,10 +72,10 @@ export class BrokenRules {
 
   /** Called when a member has written its state down. Takes its data for a beginning of the primary's, whatever it is. */
   remembered(node: SimNode, record: GroupRecord): void {
-    const reign = currentReign(record);
-    if (!this.has('diverged-follows') || node.state.rebuild === null || reign === null || node.server.is === 'absent')
+    const start = currentStart(record);
+    if (!this.has('diverged-follows') || node.state.rebuild === null || start === null || node.server.is === 'absent')
       return;
-    const { epoch, fork } = reign;
+    const { epoch, fork } = start;
     node.state = { ...node.state, rebuild: null, branch: { epoch, fork }, voted: epoch };
   }
 
@@ -85,8 +85,9 @@ export class BrokenRules {
     const { branch } = node.state;
     if (!this.has('connects-before-verified') || primary === undefined || primary === node || branch === null) return;
     const { server } = primary;
-    // One that is verified for this reign may count.
-    if (!this.#network.reaches(node, primary) || server.is !== 'primary' || server.reigns === branch.epoch) return;
+    // One that is verified for this epoch may count.
+    if (!this.#network.reaches(node, primary) || server.is !== 'primary' || server.primaryEpoch === branch.epoch)
+      return;
     // It may be far ahead on its own history, by a large transaction that never ended.
     const flushed = node.server.log.length + 1_000;
     const replica = { name: this.named(voterName(node.id, branch.epoch)), flushed };

@@ -95,9 +95,9 @@ export class Nemesis {
     const { members, rules } = this.#options;
     if (!node.isUp) return;
     const { server } = node;
-    const reigned = server.is === 'primary' ? server.reigns : 0;
+    const primaryEpoch = server.is === 'primary' ? server.primaryEpoch : 0;
     members.stopServer(node);
-    if (rules.has('restart-in-place') && reigned !== 0) server.restartInPlace(reigned);
+    if (rules.has('restart-in-place') && primaryEpoch !== 0) server.restartInPlace(primaryEpoch);
   }
 
   #pause(node: SimNode, for_ms: number): void {

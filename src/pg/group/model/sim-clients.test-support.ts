@@ -32,7 +32,7 @@ export class SimClients {
     const { epoch, phase, primary: id } = metadata.recordOf(node);
     const primary = nodes[id - 1];
     if (phase !== 'serving' || primary === undefined || !network.reaches(node, primary)) return;
-    if (!members.isOpen(primary) || primary.server.reigns !== epoch) return;
+    if (!members.isOpen(primary) || primary.server.primaryEpoch !== epoch) return;
     const wanted = primary.server.visible;
     const standby = nodes.find(({ known }) => known.epoch === epoch && known.replayed >= wanted);
     if (standby === undefined || standby === primary) return;

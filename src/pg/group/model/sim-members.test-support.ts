@@ -1,7 +1,7 @@
 /** What nodes do with their servers: the steps that `nextStep` decides, each of which takes its time, and fencing. */
 import {
   afterChange,
-  currentReign,
+  currentStart,
   type GroupRecord,
   hasNode,
   pledgesNeeded,
@@ -9,7 +9,7 @@ import {
   synchronousNames,
   voterName,
 } from '../group-record.ts';
-import { copied, nextStep, ruleOf, type ServerView, type Step } from '../member.ts';
+import { copied, nextStep, ruleOf, type ServerView, type Step } from '../next-step.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimLiveness } from './sim-liveness.test-support.ts';
@@ -54,7 +54,7 @@ export class SimMembers {
       !node.isPaused &&
       server.is === 'primary' &&
       record.primary === node.id &&
-      server.reigns === record.epoch &&
+      server.primaryEpoch === record.epoch &&
       (record.phase === 'serving' || record.phase === 'switching') &&
       this.#holdsLease(node, record)
     );
@@ -88,7 +88,7 @@ export class SimMembers {
       record,
       state: node.state,
       server: this.#viewOf(node, record),
-      supportsDeposed: !rules.has('no-wait-for-lease') && liveness.supports(node, record.deposed),
+      supportsFormerPrimary: !rules.has('no-wait-for-lease') && liveness.supports(node, record.deposed),
       mayVote: rules.has('pledges-after-a-restart') || liveness.mayVote(node),
       phaseFor_ms: clock.now_ms - node.stageSince_ms,
       othersSuffice:
@@ -104,7 +104,7 @@ export class SimMembers {
   #fenceWhatIsWrong(node: SimNode, record: GroupRecord): void {
     const { clock } = this.#options;
     const { server } = node;
-    const isMine = record.primary === node.id && record.phase !== 'recruiting' && server.reigns === record.epoch;
+    const isMine = record.primary === node.id && record.phase !== 'recruiting' && server.primaryEpoch === record.epoch;
     const isOpen = record.phase === 'serving' || record.phase === 'switching';
     if (server.is !== 'primary' || (isMine && (!isOpen || this.#holdsLease(node, record)))) return;
     this.stopServer(node);
@@ -123,7 +123,7 @@ export class SimMembers {
       follows: server.follows,
       replayed: BigInt(server.isConsistent ? server.replayed : 0),
       lastRecord: server.lastRecord?.epoch === record.epoch ? BigInt(server.lastRecord.lsn) : null,
-      reigns: server.reigns,
+      primaryEpoch: server.primaryEpoch,
       timeline: server.timeline,
       fork: BigInt(server.fork),
       systemIdentifier: 'model',
@@ -172,7 +172,7 @@ export class SimMembers {
     node.busyUntil_ms = clock.now_ms + duration_ms;
     const { life } = node;
     if (step.do === 'cut') replication.disconnect(node);
-    if (step.do === 'promote' || step.do === 'found-start') server.reigns = step.epoch;
+    if (step.do === 'promote' || step.do === 'found-start') server.primaryEpoch = step.epoch;
     // The process may end between this and the end of the promotion.
     if (step.do === 'promote' && server.is === 'standby') server.beginTimeline(step.epoch);
     if (step.do === 'rebuild' && step.by === 'rewind') server.is = 'absent';
@@ -219,8 +219,8 @@ export class SimMembers {
       case 'promote':
         if (server.is === 'standby') server.promote(record.epoch);
         return;
-      case 'inaugurate':
-        if (server.is === 'primary') server.inaugurate(record.epoch);
+      case 'open-epoch':
+        if (server.is === 'primary') server.openEpoch(record.epoch);
         return;
       case 'barrier':
         if (server.is === 'primary') server.writeBarrier(step.revision);
@@ -282,8 +282,8 @@ export class SimMembers {
     const { clock, network, metadata, nodes } = this.#options;
     const source = nodes[record.primary - 1];
     if (source === undefined || !network.reaches(node, source)) return;
-    if (source.server.is !== 'primary' || source.server.reigns !== record.epoch) return;
-    if (currentReign(record) === null || metadata.recordOf(node).epoch !== record.epoch) return;
+    if (source.server.is !== 'primary' || source.server.primaryEpoch !== record.epoch) return;
+    if (currentStart(record) === null || metadata.recordOf(node).epoch !== record.epoch) return;
     node.server.copyFrom(source.server, by === 'rewind' ? clock.between(0, COPY_LACKS_MAX) : 0);
     node.isPartial = false;
     node.isRefused = false;
@@ -300,7 +300,7 @@ export class SimMembers {
     const to = nodes[of - 1] as SimNode;
     clock.after(clock.between(1, 20), () => {
       if (!network.reaches(from, to)) return;
-      if (to.server.is === 'primary' && to.server.reigns < epoch) this.stopServer(to);
+      if (to.server.is === 'primary' && to.server.primaryEpoch < epoch) this.stopServer(to);
       if (to.server.is === 'primary') return;
       clock.after(clock.between(1, 20), () => {
         if (network.reaches(from, to)) metadata.tell(from, { type: 'released', epoch, node: of });

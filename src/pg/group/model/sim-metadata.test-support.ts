@@ -2,8 +2,8 @@
 import type { MemberReport } from '../group-calls.ts';
 import { type GroupRecord, learnerName } from '../group-record.ts';
 import { changeGroup, type GroupRequest } from '../group-rules.ts';
-import { mayJoin } from '../member.ts';
 import { planMembers } from '../membership-plan.ts';
+import { mayJoin } from '../next-step.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimLiveness } from './sim-liveness.test-support.ts';
@@ -16,7 +16,7 @@ export interface SimMetadataOptions {
   readonly liveness: SimLiveness;
   readonly rules: BrokenRules;
   readonly nodes: readonly SimNode[];
-  /** A reign serves from now on. */
+  /** An epoch serves from now on. */
   readonly opened: (record: GroupRecord) => void;
 }
 

@@ -1,5 +1,5 @@
 /** A node: its process, its server, and what it knows of the others. */
-import { type MemberState, NEW_MEMBER } from '../member-state.ts';
+import { type DurableState, NEW_MEMBER } from '../durable-state.ts';
 import type { PrimaryLease } from '../primary-lease.ts';
 import type { Replica, SimServer } from './sim-server.test-support.ts';
 
@@ -14,7 +14,7 @@ export class SimNode {
   isGone = false;
   /** The version of the record that it has applied. */
   version = 0;
-  state: MemberState = NEW_MEMBER;
+  state: DurableState = NEW_MEMBER;
   /** Ends of steps that are under way are void when this has changed. */
   life = 0;
   busyUntil_ms = 0;
@@ -23,7 +23,7 @@ export class SimNode {
   /** Whom its server is connected to as a standby, and as what. */
   upstream: SimNode | null = null;
   replica: Replica | null = null;
-  /** How far gateways know its server to be: they ask it now and then, and remember the answer while a reign lasts. */
+  /** How far gateways know its server to be: they ask it now and then, and remember the answer while an epoch lasts. */
   known: { readonly epoch: number; readonly replayed: number } = { epoch: 0, replayed: 0 };
   /** Its server replays what it had, and takes no clients. */
   isReplaying = false;

@@ -39,7 +39,7 @@ export class SimServer {
   /** How long the replay of what it has takes when it starts: from the same place again, until that has ended once. */
   replay_ms = 0;
   follows = '';
-  reigns = 0;
+  primaryEpoch = 0;
   fork = 0;
   rule: { readonly names: readonly string[]; readonly k: number } = { names: [], k: 0 };
   firstRecord = -1;
@@ -114,14 +114,14 @@ export class SimServer {
     this.#writeMark(epoch);
   }
 
-  /** The record of a new reign; the server opens when enough have it. */
-  inaugurate(epoch: number): void {
+  /** The record of a new epoch; the server opens when enough have it. */
+  openEpoch(epoch: number): void {
     this.#writeMark(epoch);
     this.firstRecord = this.log.length;
   }
 
   writeBarrier(revision: number): void {
-    this.#writeMark(this.reigns);
+    this.#writeMark(this.primaryEpoch);
     this.barrier = { revision, lsn: this.log.length };
   }
 
@@ -131,15 +131,15 @@ export class SimServer {
 
   /** It writes its last record, and acknowledges nothing any more. */
   shutDown(): void {
-    this.lastRecord = { epoch: this.reigns, lsn: this.log.length };
-    this.log.push({ id: -this.reigns - 0.5, epoch: this.reigns });
+    this.lastRecord = { epoch: this.primaryEpoch, lsn: this.log.length };
+    this.log.push({ id: -this.primaryEpoch - 0.5, epoch: this.primaryEpoch });
     this.#waiting.length = 0;
   }
 
   /** Against the rules: it goes on as it was. */
-  restartInPlace(reigned: number): void {
+  restartInPlace(primaryEpoch: number): void {
     this.is = 'primary';
-    this.reigns = reigned;
+    this.primaryEpoch = primaryEpoch;
     this.firstRecord = this.log.length;
     this.visible = this.log.length;
   }
@@ -148,7 +148,7 @@ export class SimServer {
   stop(): void {
     if (this.is !== 'absent') this.is = 'stopped';
     this.follows = '';
-    this.reigns = 0;
+    this.primaryEpoch = 0;
     this.firstRecord = -1;
     this.barrier = null;
     this.replicas.clear();
@@ -157,7 +157,7 @@ export class SimServer {
 
   /** A client's transaction. */
   commit(id: number): void {
-    const entry = { id, epoch: this.reigns };
+    const entry = { id, epoch: this.primaryEpoch };
     this.log.push(entry);
     this.#waiting.push(entry);
     this.acknowledge();

@@ -7,9 +7,9 @@ import { silentLogger } from '../../base/log.ts';
 import { RealClock } from '../../node/real-clock.ts';
 import { needsPostgres, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';
 import type { PostgresServer } from '../server/postgres-server.ts';
-import { GroupMember } from './group-member.ts';
 import type { GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
+import { StepRunner } from './step-runner.ts';
 
 /** An hour passes in a minute: timers of seconds fire early, those of milliseconds as they are. */
 class HastyClock extends RealClock {
@@ -21,7 +21,7 @@ class HastyClock extends RealClock {
 describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a group${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
   let server: PostgresServer;
-  let member: GroupMember;
+  let member: StepRunner;
   let record: GroupRecord;
   /** How often the member has decided what to do next. */
   let looks = 0;
@@ -37,7 +37,7 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
   beforeEach(async () => {
     server = await rig.server('one');
     record = changeGroup(null, { type: 'form', voters: [{ node: 1, name: 'one' }] }, 0) as GroupRecord;
-    member = await GroupMember.open({
+    member = await StepRunner.open({
       clock: new HastyClock(),
       logger: silentLogger,
       server,

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type MemberState, NEW_MEMBER } from './member-state.ts';
-import { MemberStateFile } from './member-state-file.ts';
+import { type DurableState, NEW_MEMBER } from './durable-state.ts';
+import { DurableStateFile } from './durable-state-file.ts';
 
 let folder = '';
 let path = '';
@@ -16,16 +16,16 @@ beforeEach(async () => {
 
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
-const pledged = (epoch: number): MemberState => ({ ...NEW_MEMBER, pledged: epoch, branch: { epoch, fork: '12' } });
+const pledged = (epoch: number): DurableState => ({ ...NEW_MEMBER, pledged: epoch, branch: { epoch, fork: '12' } });
 
 async function write(...epochs: readonly number[]): Promise<void> {
-  const file = await MemberStateFile.open(path);
+  const file = await DurableStateFile.open(path);
   for (const epoch of epochs) await file.write(pledged(epoch));
   await file.close();
 }
 
-async function stored(): Promise<MemberState> {
-  const file = await MemberStateFile.open(path);
+async function stored(): Promise<DurableState> {
+  const file = await DurableStateFile.open(path);
   await file.close();
   return file.state;
 }

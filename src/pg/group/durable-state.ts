@@ -1,11 +1,11 @@
 /**
  * What a server of the group must not forget, beside its data: kept in a file of the node and durable before it is acted on.
  *
- * Of which reign the data is cannot be read from the data itself: two promotions from one timeline, of which one was lost, make two
- * histories with the same number. So a server notes whom it is about to follow, and from where on what it gets is of that reign.
+ * Of which epoch the data is cannot be read from the data itself: two promotions from one timeline, of which one was lost, make two
+ * histories with the same number. So a server notes whom it is about to follow, and from where on what it gets is of that epoch.
  */
 
-export interface MemberState {
+export interface DurableState {
   /** The highest epoch that it has promised to acknowledge nothing older than. */
   readonly pledged: number;
   /** The epoch of its data up to `branch.fork`. */
@@ -24,7 +24,7 @@ export interface MemberState {
   readonly systemIdentifier: string;
 }
 
-export const NEW_MEMBER: MemberState = {
+export const NEW_MEMBER: DurableState = {
   pledged: 0,
   base: 0,
   branch: null,
@@ -35,8 +35,8 @@ export const NEW_MEMBER: MemberState = {
   systemIdentifier: '',
 };
 
-/** Of which reign the newest of its data is, when it has data up to `lsn`. */
-export function dataEpoch(state: MemberState, lsn: bigint): number {
+/** Of which epoch the newest of its data is, when it has data up to `lsn`. */
+export function dataEpoch(state: DurableState, lsn: bigint): number {
   const { branch, base } = state;
   return branch !== null && lsn > BigInt(branch.fork) ? branch.epoch : base;
 }

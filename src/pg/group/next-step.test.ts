@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { type DurableState, NEW_MEMBER } from './durable-state.ts';
 import { type GroupRecord, voterName } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
-import { type MemberView, nextStep, type ServerView } from './member.ts';
-import { type MemberState, NEW_MEMBER } from './member-state.ts';
+import { type MemberView, nextStep, type ServerView } from './next-step.ts';
 
 const VOTERS = [1, 2, 3].map((node) => ({ node, name: `node-${node}` }));
 
@@ -33,7 +33,7 @@ const SERVER: ServerView = {
   follows: '',
   replayed: 900n,
   lastRecord: null,
-  reigns: 0,
+  primaryEpoch: 0,
   timeline: 0,
   fork: 0n,
   systemIdentifier: '42',
@@ -45,7 +45,7 @@ const SERVER: ServerView = {
   isRefused: false,
 };
 
-const STATE: MemberState = {
+const STATE: DurableState = {
   ...NEW_MEMBER,
   pledged: 7,
   base: 1,
@@ -60,7 +60,7 @@ function view(
   return {
     self: 3,
     record: SERVING,
-    supportsDeposed: false,
+    supportsFormerPrimary: false,
     mayVote: true,
     phaseFor_ms: 0,
     othersSuffice: false,
@@ -84,7 +84,7 @@ function change(record: GroupRecord, ...requests: GroupRequest[]): GroupRecord {
 describe('a server that comes back', () => {
   test('without its folder helps to elect nobody: the other one that answers may lack what it had acknowledged', () => {
     const record = change(SERVING, { type: 'down', epoch: 7, node: 1, lastRecord: '' });
-    const stepWith = (state: MemberState) => nextStep(view({ record, state, server: { is: 'absent' } }));
+    const stepWith = (state: DurableState) => nextStep(view({ record, state, server: { is: 'absent' } }));
     let step = stepWith(NEW_MEMBER);
     while (step.do === 'remember') step = stepWith(step.state);
     expect(step).toMatchObject({ do: 'nothing', why: expect.stringContaining('may have acknowledged') });
@@ -97,7 +97,7 @@ describe('a server that comes back', () => {
     expect(nextStep(view({ state }))).toEqual({ do: 'follow', as: 'n3.e7' });
   });
 
-  test('is replaced when it goes beyond where its reign was left, or is of a reign that is no part of the history', () => {
+  test('is replaced when it goes beyond where its epoch was left, or is of an epoch that is no part of the history', () => {
     expect(nextStep(view({ server: { replayed: 1_001n } }))).toMatchObject({
       state: { emptied: 7, rebuild: { epoch: 7, by: 'rewind' } },
     });
@@ -115,10 +115,10 @@ describe('a server that comes back', () => {
   });
 
   test('that was primary is fenced, whatever it thinks', () => {
-    expect(nextStep(view({ server: { is: 'primary', reigns: 4 } }))).toMatchObject({ do: 'fence' });
+    expect(nextStep(view({ server: { is: 'primary', primaryEpoch: 4 } }))).toMatchObject({ do: 'fence' });
     // Of this epoch, but not promoted in this life: it was restarted by somebody.
-    expect(nextStep(view({ self: 1, server: { is: 'primary', reigns: 0 } }))).toMatchObject({ do: 'fence' });
-    expect(nextStep(view({ self: 1, server: { is: 'primary', reigns: 7 }, holdsLease: false }))).toMatchObject({
+    expect(nextStep(view({ self: 1, server: { is: 'primary', primaryEpoch: 0 } }))).toMatchObject({ do: 'fence' });
+    expect(nextStep(view({ self: 1, server: { is: 'primary', primaryEpoch: 7 }, holdsLease: false }))).toMatchObject({
       do: 'fence',
     });
   });
@@ -141,7 +141,7 @@ describe('a server that comes back', () => {
   });
 });
 
-describe('a recruiting', () => {
+describe('an election', () => {
   const recruiting = change(SERVING, { type: 'suspect', epoch: 7, node: 1, successor: 2 });
   const state = { branch: { epoch: 7, fork: '1000' }, base: 4, voted: 7 };
 
@@ -159,7 +159,7 @@ describe('a recruiting', () => {
     const pledged = { ...state, pledged: 8 };
     expect(nextStep(view({ record: recruiting, server, state: pledged }))).toEqual({ do: 'cut' });
     const cut = { follows: '', replayed: 1_200n };
-    const waiting = view({ record: recruiting, server: cut, state: pledged, supportsDeposed: true });
+    const waiting = view({ record: recruiting, server: cut, state: pledged, supportsFormerPrimary: true });
     expect(nextStep(waiting)).toEqual({ do: 'demand', of: 1 });
     // Started a moment ago: it may have promised support, and does not know.
     const forgetful = view({ record: recruiting, server: cut, state: pledged, mayVote: false });
@@ -192,7 +192,7 @@ describe('a recruiting', () => {
     });
   });
 
-  test('chooses the newest reign before the longest log, and nobody before enough have answered', () => {
+  test('chooses the newest epoch before the longest log, and nobody before enough have answered', () => {
     const one = change(recruiting, { type: 'pledge', epoch: 8, node: 2, dataEpoch: 4, lsn: '9999' });
     expect(one).toMatchObject({ phase: 'recruiting', primary: 0 });
     const two = change(one, { type: 'pledge', epoch: 8, node: 3, dataEpoch: 7, lsn: '1200' });
@@ -294,7 +294,7 @@ describe('a handover', () => {
     expect(nextStep(view({ self: 1, record: switching, server: { is: 'busy' } }))).toMatchObject({ do: 'nothing' });
   });
 
-  test('has the rule of the next reign made before the primary has ended', () => {
+  test('has the rule of the next epoch made before the primary has ended', () => {
     const next = view({ self: 2, record: switching, server, state });
     expect(nextStep(next)).toEqual({ do: 'synchronous', names: [voterName(1, 8), voterName(3, 8)], k: 1 });
     expect(nextStep({ ...next, server: { ...next.server, rule } })).toMatchObject({ do: 'nothing' });
@@ -315,10 +315,10 @@ describe('a handover', () => {
       do: 'promote',
       epoch: 8,
     });
-    const primary = { is: 'primary' as const, reigns: 8, timeline: 4, fork: 1_201n };
+    const primary = { is: 'primary' as const, primaryEpoch: 8, timeline: 4, fork: 1_201n };
     expect(nextStep(view({ self: 2, record, server: primary, state: remembered }))).toMatchObject({
       do: 'together',
-      steps: [{ do: 'tell', request: { type: 'promoted', parent: 7, fork: '1201' } }, { do: 'inaugurate' }],
+      steps: [{ do: 'tell', request: { type: 'promoted', parent: 7, fork: '1201' } }, { do: 'open-epoch' }],
     });
   });
 
@@ -332,7 +332,7 @@ describe('a handover', () => {
     expect(change(record, down.request as GroupRequest)).toMatchObject({ epoch: 9, phase: 'recruiting', primary: 0 });
   });
 
-  test('is given up by one whose data is not known to be of the last reign', () => {
+  test('is given up by one whose data is not known to be of the last epoch', () => {
     const wrong = [
       { state: { ...state, branch: { epoch: 4, fork: '500' } }, server },
       { state: { ...state, isCopy: true }, server },
@@ -352,7 +352,7 @@ describe('a handover', () => {
     expect(nextStep(view({ record, server: following, state: remembered }))).toMatchObject({ do: 'nothing' });
     const behind = { ...other, replayed: 1_200n };
     expect(nextStep(view({ record, server: behind, state }))).toMatchObject({ do: 'nothing' });
-    // Then it is told where the reign begins when that is known.
+    // Then it is told where the epoch begins when that is known.
     expect(nextStep(view({ record, server: behind, state, phaseFor_ms: 101 }))).toMatchObject({
       steps: [{ do: 'remember', state: { pledged: 8, branch: { epoch: 7 } } }, { do: 'cut' }],
     });
@@ -371,7 +371,7 @@ describe('a handover', () => {
   });
 });
 
-test('a reign that nobody follows from is no part of the history', () => {
+test('an epoch that nobody follows from is no part of the history', () => {
   const record = change(
     SERVING,
     { type: 'down', epoch: 7, node: 1, lastRecord: '' },

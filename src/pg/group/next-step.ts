@@ -6,42 +6,42 @@
  *  1. Only the primary of the record's epoch writes, and only if it was promoted in this life of its process. Any other one that
  *     writes is fenced: it is never started again as it was.
  *  2. A pledge is durable before it is given, the server follows nobody when it is given, and what it has is replayed.
- *  3. It is given only when the lease of the deposed primary is over, as far as it rests on this node, in this life or the one before.
+ *  3. It is given only when the lease of the former primary is over, as far as it rests on this node, in this life or the one before.
  *  4. A server follows under a name that counts only if its data is a beginning of the primary's, which it knows and does not guess.
  *  5. Who takes over from a primary that was shut down in order has replayed the last record of that one: it needs no pledges, since
  *     nothing can be acknowledged any more that it does not have.
  *  6. Data is given up only for a copy of a primary that is served, and a server that has given up what it may have acknowledged
- *     answers no recruiting until it has the copy.
+ *     answers no election until it has the copy.
  *  7. The primary completes a change of voters only when its commits and its lease depend on the new voters, and enough of them have a
  *     barrier: a record written after the last commit under the old rule.
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { type DurableState, dataEpoch } from './durable-state.ts';
 import {
   afterChange,
-  currentReign,
-  endOfReign,
+  currentStart,
+  type EpochStart,
+  endOfEpoch,
   type GroupRecord,
   hasNode,
   lastRecordOf,
   learnerName,
   membersOf,
   openChange,
-  type Reign,
   synchronousNames,
   voterName,
 } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
-import { dataEpoch, type MemberState } from './member-state.ts';
 import { seenOf } from './membership-rules.ts';
 
 export interface MemberView {
   readonly self: NodeId;
   readonly record: GroupRecord;
-  readonly state: MemberState;
+  readonly state: DurableState;
   readonly server: ServerView;
   /** Another node's lease as primary may rest on this node. */
-  readonly supportsDeposed: boolean;
+  readonly supportsFormerPrimary: boolean;
   /** False while a lease may rest on promises of this node's life before, which it has forgotten. */
   readonly mayVote: boolean;
   /** How long the group has been in this phase of this epoch, as far as the node knows. */
@@ -65,14 +65,14 @@ export interface ServerView {
   /** Of the primary of this epoch, once it was shut down in order: where the last record begins that it wrote; else null. */
   readonly lastRecord: bigint | null;
   /** The epoch in which this process of it was made primary; 0 for none. */
-  readonly reigns: number;
+  readonly primaryEpoch: number;
   readonly timeline: number;
   /** Where that timeline began. */
   readonly fork: bigint;
   readonly systemIdentifier: string;
   /** The names and the number that its commits wait for, as `ruleOf` says them. */
   readonly rule: string;
-  /** Of the reign's first record: how many voters have it; -1 while it is not written. */
+  /** Of the epoch's first record: how many voters have it; -1 while it is not written. */
   readonly flushedBy: number;
   /** How many of the new voters have the barrier of the record's revision; -1 while it is not written. */
   readonly barrierFlushedBy: number;
@@ -89,7 +89,7 @@ export type Step =
   | { readonly do: 'fence'; readonly why: string }
   /** In order, so that what comes next finds the data as PostgreSQL wants it. */
   | { readonly do: 'stop' }
-  | { readonly do: 'remember'; readonly state: MemberState }
+  | { readonly do: 'remember'; readonly state: DurableState }
   | { readonly do: 'tell'; readonly request: GroupRequest }
   /** Removes what is left of a database that nobody could ever write to. */
   | { readonly do: 'discard' }
@@ -103,8 +103,8 @@ export type Step =
   | { readonly do: 'cut' }
   | { readonly do: 'synchronous'; readonly names: readonly string[]; readonly k: number }
   | { readonly do: 'promote'; readonly epoch: number }
-  /** Writes the reign's first record and makes the roles. */
-  | { readonly do: 'inaugurate' }
+  /** Writes the epoch's first record and makes the roles. */
+  | { readonly do: 'open-epoch' }
   /** Writes the barrier of the open change of voters. */
   | { readonly do: 'barrier'; readonly revision: number }
   /** Replaces the data by a copy of the primary's: `rewind` when the histories have a common beginning. Then starts as learner. */
@@ -125,7 +125,7 @@ const FAILURES_MAX = 2;
 export function nextStep(view: MemberView): Step {
   const { self, record, server, state } = view;
   const isMine = record.primary === self && record.phase !== 'recruiting';
-  if (server.is === 'primary' && !(isMine && server.reigns === record.epoch)) {
+  if (server.is === 'primary' && !(isMine && server.primaryEpoch === record.epoch)) {
     return { do: 'fence', why: `the group is in epoch ${record.epoch}, with another primary` };
   }
   if (!hasNode(membersOf(record), self)) {
@@ -146,7 +146,7 @@ export function nextStep(view: MemberView): Step {
   }
   if (isMine) return asPrimary(view);
   if (record.phase === 'forming') return nothing('another node makes the database');
-  if (record.phase === 'recruiting' || record.phase === 'promoting') return asRecruit(view);
+  if (record.phase === 'recruiting' || record.phase === 'promoting') return inElection(view);
   return asStandby(view);
 }
 
@@ -182,15 +182,15 @@ function asPrimary(view: MemberView): Step {
       const remember: Step = { do: 'remember', state: branched(state, epoch, server.replayed) };
       return isRuled ? remember : { do: 'together', steps: [remember, synchronous] };
     }
-    // Before anybody can write: not one transaction of the reign is acknowledged by an older rule.
+    // Before anybody can write: not one transaction of the epoch is acknowledged by an older rule.
     return isRuled ? { do: 'promote', epoch } : synchronous;
   }
   if (server.is !== 'primary') return down(view);
   if (record.phase === 'opening') {
     if (!isRuled) return synchronous;
     if (!view.holdsLease) return nothing('waiting for the support of the other nodes');
-    if (server.flushedBy < 0) return { do: 'inaugurate' };
-    if (server.flushedBy < record.k) return nothing('waiting for standbys that have the first record of the reign');
+    if (server.flushedBy < 0) return { do: 'open-epoch' };
+    if (server.flushedBy < record.k) return nothing('waiting for standbys that have the first record of the epoch');
     return { do: 'tell', request: { type: 'open', epoch, node: self } };
   }
   if (!view.holdsLease) return { do: 'fence', why: 'too few nodes stand by this one as primary' };
@@ -211,12 +211,12 @@ function changeVoters({ record, server, holdsNextLease }: MemberView): Step {
 }
 
 /**
- * The primary before was shut down in order, and `last` is where its last record begins. So the history of its reign ends behind that, and
- * the next one's begins there: known without being told, by everybody who has replayed it and was verified for that reign.
+ * The primary before was shut down in order, and `last` is where its last record begins. So the history of its epoch ends behind that, and
+ * the next one's begins there: known without being told, by everybody who has replayed it and was verified for that epoch.
  */
 function takeOver(view: MemberView, last: bigint, synchronous: RuleStep): Step {
   const { record, server, state, phaseFor_ms } = view;
-  if (!isOfLastReign(view)) return down(view);
+  if (!isOfLastEpoch(view)) return down(view);
   if (server.replayed > last) {
     const remember: Step = { do: 'remember', state: branched(state, record.epoch, server.replayed) };
     return hasRule(server, synchronous) ? remember : { do: 'together', steps: [remember, synchronous] };
@@ -235,21 +235,21 @@ function followOn(view: MemberView, last: bigint): Step | null {
   if (state.branch?.epoch === epoch) {
     return server.follows === counts ? nothing('another node is being promoted') : { do: 'follow', as: counts };
   }
-  if (!isOfLastReign(view)) return null;
+  if (!isOfLastEpoch(view)) return null;
   if (server.replayed > last) return { do: 'remember', state: branched(state, epoch, server.replayed) };
   return server.follows !== '' && phaseFor_ms < ARRIVAL_MS ? nothing(LAST_RECORD) : null;
 }
 
 const LAST_RECORD = 'waiting for the last record of the primary that was';
 
-/** Its data is known to be a beginning of the history up to the last reign, and of that one's. */
-function isOfLastReign({ record, server, state }: MemberView): boolean {
-  const reign = record.chain.at(-1)?.epoch;
-  return server.is === 'standby' && state.branch?.epoch === reign && !state.isCopy && state.rebuild === null;
+/** Its data is known to be a beginning of the history up to the last epoch, and of that one's. */
+function isOfLastEpoch({ record, server, state }: MemberView): boolean {
+  const last = record.chain.at(-1)?.epoch;
+  return server.is === 'standby' && state.branch?.epoch === last && !state.isCopy && state.rebuild === null;
 }
 
 /** What comes beyond `lsn`, which is all that it has, is of that epoch, in which it may acknowledge. */
-function branched(state: MemberState, epoch: number, lsn: bigint): MemberState {
+function branched(state: DurableState, epoch: number, lsn: bigint): DurableState {
   const pledged = Math.max(state.pledged, epoch);
   return { ...state, pledged, base: dataEpoch(state, lsn), branch: { epoch, fork: String(lsn) }, voted: epoch };
 }
@@ -300,7 +300,7 @@ function promotedStep({ self, record, state, server }: MemberView): Step {
       systemIdentifier,
     },
   };
-  return flushedBy < 0 ? { do: 'together', steps: [tell, { do: 'inaugurate' }] } : tell;
+  return flushedBy < 0 ? { do: 'together', steps: [tell, { do: 'open-epoch' }] } : tell;
 }
 
 function down({ self, record, server }: MemberView): Step {
@@ -308,8 +308,8 @@ function down({ self, record, server }: MemberView): Step {
   return { do: 'tell', request: { type: 'down', epoch: record.epoch, node: self, lastRecord } };
 }
 
-function asRecruit(view: MemberView): Step {
-  const { self, record, state, server, supportsDeposed, mayVote } = view;
+function inElection(view: MemberView): Step {
+  const { self, record, state, server, supportsFormerPrimary, mayVote } = view;
   const { epoch } = record;
   if (record.deposed === self && !record.released)
     return { do: 'tell', request: { type: 'released', epoch, node: self } };
@@ -329,7 +329,7 @@ function asRecruit(view: MemberView): Step {
   if (server.follows !== '') return { do: 'cut' };
   if (record.phase === 'promoting') return nothing('another node is being promoted');
   if (!hasNode(record.voters, self)) return nothing('the voters elect a primary');
-  if (!record.released && (supportsDeposed || !mayVote)) return { do: 'demand', of: record.deposed };
+  if (!record.released && (supportsFormerPrimary || !mayVote)) return { do: 'demand', of: record.deposed };
   if (record.pledges.some(({ node }) => node === self)) return nothing('waiting for the answers of the others');
   const lsn = isEmpty ? 0n : server.replayed;
   const epochOfData = isEmpty ? 0 : dataEpoch(state, lsn);
@@ -353,7 +353,7 @@ function hasNothing({ server, state }: MemberView): boolean {
 }
 
 /** Nothing was acknowledged because of what it has, since that was given up. */
-export function mayAnswerEmpty(state: MemberState): boolean {
+export function mayAnswerEmpty(state: DurableState): boolean {
   return state.voted === 0 || state.emptied > state.voted;
 }
 
@@ -361,7 +361,7 @@ export function mayAnswerEmpty(state: MemberState): boolean {
  * Whether a server may be taken into the group, which replaces its data. That data may be another database, or the only
  * trace of transactions that an override has given up: only an operator deletes those.
  */
-export function mayJoin(record: GroupRecord, self: NodeId, { systemIdentifier, voted }: MemberState): boolean {
+export function mayJoin(record: GroupRecord, self: NodeId, { systemIdentifier, voted }: DurableState): boolean {
   if (systemIdentifier !== '' && systemIdentifier !== record.systemIdentifier) return false;
   return voted === 0 || !record.overrides.some(({ epoch, pledged }) => voted < epoch && !pledged.includes(self));
 }
@@ -369,8 +369,8 @@ export function mayJoin(record: GroupRecord, self: NodeId, { systemIdentifier, v
 function asStandby(view: MemberView): Step {
   const { self, record, state, server } = view;
   const { epoch, chain } = record;
-  const reign = currentReign(record);
-  assert(reign !== null, 'a group that is open has a reign of its epoch');
+  const start = currentStart(record);
+  assert(start !== null, 'a group that is open knows where its epoch began');
   if (server.is === 'stopped' && isUnhurried(view)) return nothing(UNHURRIED);
   if (state.pledged < epoch) return { do: 'remember', state: { ...state, pledged: epoch } };
   const counts = voterName(self, epoch);
@@ -386,36 +386,36 @@ function asStandby(view: MemberView): Step {
   if (server.follows === counts) return asFollower(view);
   if (state.branch?.epoch === epoch && state.isCopy) {
     if (server.follows !== learner) return { do: 'follow', as: learner };
-    // It has streamed past the beginning of the reign: now it is known to have what the primary has up to there.
-    if (server.replayed <= BigInt(reign.fork)) return nothing('learning');
+    // It has streamed past the beginning of the epoch: now it is known to have what the primary has up to there.
+    if (server.replayed <= BigInt(start.fork)) return nothing('learning');
     return { do: 'remember', state: { ...state, isCopy: false, voted: epoch } };
   }
   if (state.branch?.epoch === epoch) return { do: 'follow', as: counts };
   // Only who follows nobody knows how far it is.
   if (server.follows !== '') return { do: 'cut' };
   const known = dataEpoch(state, server.replayed);
-  const end = endOfReign(chain, known);
+  const end = endOfEpoch(chain, known);
   if (end === 'strange') return decideRebuild(view, 'clone');
   if (end !== null && server.replayed > end) return decideRebuild(view, 'rewind');
-  return { do: 'remember', state: followed(state, server.replayed, reign) };
+  return { do: 'remember', state: followed(state, server.replayed, start) };
 }
 
 function asFollower({ self, record, server, preparesFor }: MemberView): Step {
   const isNext = record.phase === 'switching' && record.target === self;
   if (!isNext && preparesFor !== record.epoch) return nothing('following');
-  // Of the reign that will be its own, while the primary of this one still serves: on a standby a rule has no effect.
+  // Of the epoch that will be its own, while the primary of this one still serves: on a standby a rule has no effect.
   const next = ruleFor({ ...record, epoch: record.epoch + 1, primary: self });
   return hasRule(server, next) ? nothing('about to take over') : next;
 }
 
-/** Its data up to `lsn` is a beginning of the reign's. */
-function followed(state: MemberState, lsn: bigint, reign: Reign): MemberState {
-  const { epoch, fork } = reign;
+/** Its data up to `lsn` is a beginning of the epoch's. */
+function followed(state: DurableState, lsn: bigint, start: EpochStart): DurableState {
+  const { epoch, fork } = start;
   return { ...state, base: dataEpoch(state, lsn), branch: { epoch, fork }, voted: epoch, isCopy: false };
 }
 
 /**
- * What is there may be all that is left, beside the primary's, of an acknowledged transaction, until k voters of this reign have it. So
+ * What is there may be all that is left, beside the primary's, of an acknowledged transaction, until k voters of this epoch have it. So
  * that is waited for, unless the group cannot open without this server: then it is cloned, which leaves what is there until the copy is
  * complete, where a rewind would leave nothing if the primary were lost meanwhile.
  */
@@ -432,10 +432,10 @@ function goOnRebuilding({ server }: MemberView, by: 'rewind' | 'clone'): Step {
   return { do: 'rebuild', by: server.is === 'absent' || server.failures > FAILURES_MAX ? 'clone' : by };
 }
 
-/** After a rebuild from the primary of the record's reign. */
-export function copied(state: MemberState, record: GroupRecord): MemberState {
-  const reign = currentReign(record);
-  assert(reign !== null, 'copies are made of a primary that reigns');
-  const { epoch, fork } = reign;
+/** After a rebuild from the primary of the record's epoch. */
+export function copied(state: DurableState, record: GroupRecord): DurableState {
+  const start = currentStart(record);
+  assert(start !== null, 'copies are made of the primary of the epoch');
+  const { epoch, fork } = start;
   return { ...state, base: epoch, branch: { epoch, fork }, rebuild: null, isCopy: true };
 }

@@ -11,15 +11,15 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { type LocalServer, LogMissing, NoRoom } from '../server/local-server.ts';
+import { DurableStateFile } from './durable-state-file.ts';
 import type { GroupAnswer, Held, MemberReport } from './group-calls.ts';
 import { afterChange, type GroupRecord, lastRecordOf, learnerName, recordForLease, voterName } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 import { whyNotReplaced } from './last-copy.ts';
-import { copied, mayAnswerEmpty, mayJoin, nextStep, ruleOf, type ServerView, type Step } from './member.ts';
-import { MemberStateFile } from './member-state-file.ts';
+import { copied, mayAnswerEmpty, mayJoin, nextStep, ruleOf, type ServerView, type Step } from './next-step.ts';
 import { upgradeDue } from './upgrade.ts';
 
-export interface GroupMemberOptions {
+export interface StepRunnerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly server: LocalServer;
@@ -55,10 +55,10 @@ const NOT_HELD = 'PostgreSQL has data that it does not start with';
 /** How often a new primary looks whether its first record is on the standbys, and a standby for the last one of the primary that was. */
 const LOOK_MS = 4;
 
-export class GroupMember {
-  readonly #options: GroupMemberOptions;
+export class StepRunner {
+  readonly #options: StepRunnerOptions;
   readonly #log: Logger;
-  readonly #file: MemberStateFile;
+  readonly #file: DurableStateFile;
   readonly #timers: Timer[] = [];
   readonly #unwatch: () => void;
   #isRunning = false;
@@ -70,7 +70,7 @@ export class GroupMember {
   #stepEpoch = 0;
   #isFencing = false;
   #follows = '';
-  #reigns = 0;
+  #primaryEpoch = 0;
   #timeline = 0;
   #fork = 0n;
   #systemIdentifier = '';
@@ -78,7 +78,7 @@ export class GroupMember {
   #rule = '';
   /** Of the primary that it was, once that was shut down in order. */
   #ended: { readonly epoch: number; readonly lastRecord: bigint } | null = null;
-  /** Where the reign's first record ends; null while it is not written. */
+  /** Where the epoch's first record ends; null while it is not written. */
   #firstRecord: bigint | null = null;
   /** The barrier that this primary wrote last for a change of voters, and where it ends. */
   #barrier: { readonly revision: number; readonly lsn: bigint } | null = null;
@@ -100,11 +100,11 @@ export class GroupMember {
   #mayGiveUp = false;
   #preparesFor = 0;
 
-  static async open(options: GroupMemberOptions): Promise<GroupMember> {
-    return new GroupMember(options, await MemberStateFile.open(options.stateFile));
+  static async open(options: StepRunnerOptions): Promise<StepRunner> {
+    return new StepRunner(options, await DurableStateFile.open(options.stateFile));
   }
 
-  private constructor(options: GroupMemberOptions, file: MemberStateFile) {
+  private constructor(options: StepRunnerOptions, file: DurableStateFile) {
     this.#options = options;
     this.#log = options.logger;
     this.#file = file;
@@ -122,8 +122,8 @@ export class GroupMember {
   }
 
   /** The epoch in which its server is primary; 0 when it is not. */
-  get reigns(): number {
-    return this.#options.server.state === 'primary' ? this.#reigns : 0;
+  get primaryEpoch(): number {
+    return this.#options.server.state === 'primary' ? this.#primaryEpoch : 0;
   }
 
   /** As one that counts in that epoch. */
@@ -168,8 +168,8 @@ export class GroupMember {
   /** Ends the primary of an epoch before that one. Resolves when it is gone. */
   async yield(epoch: number): Promise<void> {
     const { server } = this.#options;
-    if (server.state !== 'primary' || this.#reigns >= epoch) return;
-    this.#log.warn({ epoch: this.#reigns, newer: epoch }, 'a newer epoch has begun: PostgreSQL is fenced');
+    if (server.state !== 'primary' || this.#primaryEpoch >= epoch) return;
+    this.#log.warn({ epoch: this.#primaryEpoch, newer: epoch }, 'a newer epoch has begun: PostgreSQL is fenced');
     await server.fence();
   }
 
@@ -265,7 +265,7 @@ export class GroupMember {
       record,
       state: this.#file.state,
       server,
-      supportsDeposed: record.deposed !== self() && supports(record.deposed),
+      supportsFormerPrimary: record.deposed !== self() && supports(record.deposed),
       mayVote: mayVote(),
       phaseFor_ms: this.#phaseFor(record),
       othersSuffice: othersSuffice(record),
@@ -299,7 +299,7 @@ export class GroupMember {
     const { state } = server;
     if (state !== 'standby') this.#follows = '';
     if (state !== 'primary') {
-      this.#reigns = 0;
+      this.#primaryEpoch = 0;
       this.#firstRecord = null;
       this.#barrier = null;
     }
@@ -323,7 +323,7 @@ export class GroupMember {
       follows: this.#follows,
       replayed,
       lastRecord: this.#ended?.epoch === record.epoch ? this.#ended.lastRecord : null,
-      reigns: this.#reigns,
+      primaryEpoch: this.#primaryEpoch,
       timeline: this.#timeline,
       fork: this.#fork,
       systemIdentifier: this.#systemIdentifier,
@@ -386,13 +386,13 @@ export class GroupMember {
       case 'discard':
         return server.remove();
       case 'found-start':
-        return this.#reign(step.epoch, async () => {
+        return this.#becomePrimary(step.epoch, async () => {
           await server.startPrimary();
           this.#timeline = (await server.position()).timeline;
           this.#fork = 0n;
         });
       case 'promote':
-        return this.#reign(step.epoch, async () => {
+        return this.#becomePrimary(step.epoch, async () => {
           this.#timeline = (await server.promote()).timeline;
           if (upgradeDue(record) !== 0) {
             this.#upgradeProblem = await server.upgrade(upgradeDue(record));
@@ -400,7 +400,7 @@ export class GroupMember {
           }
           this.#fork = await server.forkOf(this.#timeline);
         });
-      case 'inaugurate':
+      case 'open-epoch':
         this.#firstRecord = await this.#writeMark(`epoch ${record.epoch}`);
         return;
       case 'barrier':
@@ -445,15 +445,15 @@ export class GroupMember {
     if (failed !== undefined) throw (failed as PromiseRejectedResult).reason;
   }
 
-  /** `reigns` is set before anybody can see a primary: until then what runs is nobody's. */
-  async #reign(epoch: number, begin: () => Promise<void>): Promise<void> {
-    this.#reigns = epoch;
+  /** `primaryEpoch` is set before anybody can see a primary: until then what runs is nobody's. */
+  async #becomePrimary(epoch: number, begin: () => Promise<void>): Promise<void> {
+    this.#primaryEpoch = epoch;
     this.#firstRecord = null;
     try {
       await begin();
       this.#systemIdentifier = (await this.#options.server.systemIdentifier()) ?? '';
     } catch (error) {
-      this.#reigns = 0;
+      this.#primaryEpoch = 0;
       // Whatever it has become, it is not what was asked for.
       await this.#options.server.fence();
       throw error;
@@ -567,7 +567,7 @@ export class GroupMember {
     const { server, self } = this.#options;
     const record = this.#options.record();
     if (record === null || this.#isFencing || !this.#isRunning) return;
-    const isMine = record.primary === self() && record.phase !== 'recruiting' && this.#reigns === record.epoch;
+    const isMine = record.primary === self() && record.phase !== 'recruiting' && this.#primaryEpoch === record.epoch;
     const isOpen = record.phase === 'serving' || record.phase === 'switching';
     const isWrong =
       server.state === 'primary'

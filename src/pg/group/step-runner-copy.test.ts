@@ -6,9 +6,9 @@ import { silentLogger } from '../../base/log.ts';
 import { RealClock } from '../../node/real-clock.ts';
 import { needsPostgres, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';
 import type { Held } from './group-calls.ts';
-import { GroupMember } from './group-member.ts';
 import type { GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
+import { StepRunner } from './step-runner.ts';
 
 describe.skipIf(needsPostgres !== '')(`a standby that has to be copied anew${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
@@ -28,7 +28,7 @@ describe.skipIf(needsPostgres !== '')(`a standby that has to be copied anew${nee
     const server = await rig.server('two');
     const asked: Held[] = [];
     let isElsewhere = false;
-    const member = await GroupMember.open({
+    const member = await StepRunner.open({
       clock: new RealClock(),
       logger: silentLogger,
       server,

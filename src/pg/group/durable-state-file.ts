@@ -12,7 +12,7 @@ import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { assert } from '../../base/assert.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
-import { type MemberState, NEW_MEMBER } from './member-state.ts';
+import { type DurableState, NEW_MEMBER } from './durable-state.ts';
 
 const VERSION = 2;
 const SLOT_BYTES = 4096;
@@ -20,17 +20,17 @@ const CHECKSUM_CHARS = 8;
 /** Elsewhere only fsync reaches the medium. */
 const USES_DSYNC = process.platform === 'linux';
 
-interface Stored extends MemberState {
+interface Stored extends DurableState {
   readonly version: number;
   readonly sequence: number;
 }
 
-export class MemberStateFile {
+export class DurableStateFile {
   readonly #file: FileHandle;
   #sequence: number;
-  #state: MemberState;
+  #state: DurableState;
 
-  static async open(path: string): Promise<MemberStateFile> {
+  static async open(path: string): Promise<DurableStateFile> {
     const text = await readFile(path, 'latin1').catch((error: unknown) => {
       if (errnoOf(error) === 'ENOENT') return '';
       throw error;
@@ -39,7 +39,7 @@ export class MemberStateFile {
     const stored = isNew ? readFirstVersion(text) : readSlots(text, path);
     if (isNew) await create(path, stored);
     const file = await open(path, constants.O_RDWR | (USES_DSYNC ? constants.O_DSYNC : 0));
-    return new MemberStateFile(file, stored);
+    return new DurableStateFile(file, stored);
   }
 
   private constructor(file: FileHandle, { version: _version, sequence, ...state }: Stored) {
@@ -48,12 +48,12 @@ export class MemberStateFile {
     this.#state = state;
   }
 
-  get state(): MemberState {
+  get state(): DurableState {
     return this.#state;
   }
 
   /** Resolves when it is durable; only then is it the state. */
-  async write(state: MemberState): Promise<void> {
+  async write(state: DurableState): Promise<void> {
     const sequence = this.#sequence + 1;
     const slot = slotOf({ version: VERSION, sequence, ...state });
     await this.#file.write(slot, 0, SLOT_BYTES, (sequence % 2) * SLOT_BYTES);
@@ -68,7 +68,7 @@ export class MemberStateFile {
 }
 
 function readFirstVersion(text: string): Stored {
-  const state = text === '' ? NEW_MEMBER : (JSON.parse(text) as MemberState);
+  const state = text === '' ? NEW_MEMBER : (JSON.parse(text) as DurableState);
   return { ...state, version: VERSION, sequence: 0 };
 }
 
