@@ -74,6 +74,7 @@ const source: AdminSource = {
     calls.push(`switchover ${target}`);
     return 2;
   },
+  postgresUpgrade: async () => 2,
   postgresReinit: async (node) => {
     calls.push(`reinit ${node}`);
   },

@@ -52,6 +52,8 @@ export interface AdminSource {
   postgresSwitchover(target: NodeId): Promise<NodeId>;
   /** Replaces the data of a standby by a copy of the primary's; resolves when that has begun. */
   postgresReinit(node: NodeId): Promise<void>;
+  /** Begins a major upgrade; resolves with the epoch in which it is tried. */
+  postgresUpgrade(version: number): Promise<number>;
   /** A setting of PostgreSQL, on all servers; null for PostgreSQL's own value. Resolves with what takes effect after a restart. */
   postgresSet(name: string, value: string | null): Promise<readonly string[]>;
   /** Goes on without the servers that have not answered, in that epoch: what only they have is lost. */

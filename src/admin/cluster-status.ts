@@ -32,6 +32,10 @@ export interface PostgresStatus {
   /** 0 while there is none. */
   readonly primary: NodeId;
   readonly servers: readonly PostgresServerStatus[];
+  /** The major version of PostgreSQL, where the primary has reported it. */
+  readonly version?: number | undefined;
+  /** The last major upgrade that was asked for; `problem` says why pg_upgrade failed, if it did. */
+  readonly upgrade?: { readonly epoch: number; readonly version: number; readonly problem: string } | undefined;
   /** What users have set, on all servers. */
   readonly settings: Readonly<Record<string, string>>;
   /** When operators have given up servers that did not answer, and what may have been lost with them. */

@@ -176,6 +176,18 @@ export const ROUTES: readonly Route[] = [
   {
     method: 'POST',
     access: 'superuser',
+    path: '/api/postgres/upgrade',
+    summary: '`{"version": 18}`: begins an upgrade of PostgreSQL to that major version.',
+    answer: async (source, { body }) => {
+      if (!isId(body['version'])) {
+        throw new FolkmootError('BAD_REQUEST', '"version" is not a major version', 'Send {"version": 18}.');
+      }
+      return json(202, { epoch: await source.postgresUpgrade(body['version']) });
+    },
+  },
+  {
+    method: 'POST',
+    access: 'superuser',
     path: '/api/postgres/reinit',
     summary: '`{"node": 3}`: replaces the data of that standby by a copy of the primary\'s.',
     answer: async (source, { body }) => {

@@ -4,6 +4,7 @@ import type { ClusterStatus, PostgresStatus } from '../admin/cluster-status.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { adminClient, findNode } from './admin-host.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
+import { upgrade } from './pg-upgrade.ts';
 import { count, left, right, table } from './table.ts';
 
 /** Whoever gives transactions up writes it out. */
@@ -23,6 +24,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   reinit: { words: 'NODE', words_min: 1, words_max: 1, run: reinit },
   set: { words: 'NAME VALUE', words_min: 2, words_max: 2, run: set },
   reset: { words: 'NAME', words_min: 1, words_max: 1, run: reset },
+  upgrade: { words: 'VERSION', words_min: 1, words_max: 1, run: upgrade },
   override: { words: '[EPOCH WORDS]', words_min: 0, words_max: 2, run: override },
 };
 
@@ -36,8 +38,13 @@ export const pgCommand: Command = {
   folkmoot pg reinit NODE             a new copy of the data on a standby
   folkmoot pg set NAME VALUE          a setting of PostgreSQL on all servers
   folkmoot pg reset NAME              PostgreSQL's own value again
+  folkmoot pg upgrade VERSION         a newer major version of PostgreSQL; SQL is unavailable meanwhile
   folkmoot pg override                go on without servers that are lost for ever: says what that means first`,
-  argument: { name: 'action', description: 'status, switchover, reinit, set, reset or override', isMany: true },
+  argument: {
+    name: 'action',
+    description: 'status, switchover, reinit, set, reset, upgrade or override',
+    isMany: true,
+  },
   async run(context) {
     const [name = '', ...words] = context.words;
     const action = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;

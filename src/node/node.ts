@@ -346,6 +346,10 @@ export class Node implements NodeApi, AdminSource {
     return this.#group.switchover(target, POSTGRES_PATIENCE_MS);
   }
 
+  postgresUpgrade(version: number): Promise<number> {
+    return this.#group.upgrade(version);
+  }
+
   postgresReinit(node: NodeId): Promise<void> {
     return this.#group.reinit(node);
   }

@@ -42,7 +42,7 @@ export async function openPostgres(options: NodeOptions, logger: Logger): Promis
       `PostgreSQL runs as ${SHARED_ACCOUNT}, so other programs that do can read its data. Stop the node, run "useradd --system ${OWN_ACCOUNT}" and "chown -R --from=${SHARED_ACCOUNT} ${OWN_ACCOUNT}: ${folder}", and start it again`,
     );
   }
-  const server = await PostgresServer.open({ folder, binaries, user, logger });
+  const server = await PostgresServer.open({ folder, binaries, binaryFolders: postgresBin, user, logger });
   return { server, folder, socketFolder: socketFolderIn(folder), user };
 }
 
@@ -71,6 +71,8 @@ export function postgresStatus(group: PostgresGroup): PostgresStatus | null {
     })),
     settings: record.settings,
     overrides: record.overrides,
+    version: record.version,
+    upgrade: record.upgrade,
   };
 }
 

@@ -1,0 +1,70 @@
+import { delimiter, dirname } from 'node:path';
+import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { hasPostgres, postgresProgram } from '../src/doors/postgres/real-servers.test-support.ts';
+import { folkmoot } from './support/command.ts';
+import { isWhole, runSql, untilGroup } from './support/postgres-load.ts';
+
+const SETTLE_MS = 280_000;
+const NEWEST = process.env['NEWEST_POSTGRES_BIN'];
+const canRun = hasPostgres && NEWEST !== undefined;
+const needs = canRun ? '' : ' (skipped: needs PostgreSQL 18 in NEWEST_POSTGRES_BIN, beside an older one)';
+
+describe.skipIf(!canRun)(`a major upgrade of PostgreSQL${needs}`, { timeout: SETTLE_MS }, () => {
+  let cluster: Cluster;
+  let node: ClusterNode;
+
+  beforeAll(async () => {
+    const both = [dirname(postgresProgram('postgres')), NEWEST].join(delimiter);
+    cluster = await createCluster({
+      nodes: 3,
+      options: { postgres: 'on', 'postgres-bin': both },
+      startTimeout_ms: SETTLE_MS,
+    });
+    node = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+    await runSql(
+      node,
+      `CREATE ROLE anna LOGIN PASSWORD 'annas'; CREATE TABLE kept (id serial PRIMARY KEY, word text);
+       INSERT INTO kept (word) SELECT 'ä' || n FROM generate_series(1, 1000) n; ALTER TABLE kept OWNER TO anna`,
+    );
+  }, SETTLE_MS);
+
+  afterAll(() => cluster?.close(), SETTLE_MS);
+
+  function upgrade(version: string): ReturnType<typeof folkmoot> {
+    return folkmoot('pg', 'upgrade', version, `--host=${node.host}`, `--admin-port=${node.ports.admin}`);
+  }
+
+  test('is refused without the programs, and to a version that is not newer', async () => {
+    expect((await upgrade('99')).stderr).toContain('PostgreSQL 99 was not found');
+    expect((await upgrade('15')).stderr).toContain('already');
+  });
+
+  test('that pg_upgrade refuses leaves the old version serving', async () => {
+    await runSql(node, 'CREATE TABLE obstacle (f regproc)');
+    expect(await upgrade('18')).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/nothing was upgraded.*reg\*/s),
+    });
+    await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+    await runSql(node, 'DROP TABLE obstacle');
+  });
+
+  test('keeps rows, sequences and roles, also through the next failover and restart', async () => {
+    expect(await upgrade('18')).toMatchObject({ code: 0, stderr: '' });
+    const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+    await runSql(primary, "INSERT INTO kept (word) VALUES ('new')");
+    await cluster.kill(primary);
+    await cluster.start(primary);
+    const { host, ports } = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+    const anna = new pg.Client({ host, port: ports.postgres, user: 'anna', password: 'annas', database: 'postgres' });
+    await anna.connect();
+    const { rows } = await anna.query(
+      `SELECT current_setting('server_version_num')::int / 10000 AS version, max(id) > 1000 AS added,
+        count(*) FILTER (WHERE word = 'ä' || id)::int AS kept FROM kept`,
+    );
+    await anna.end();
+    expect(rows).toEqual([{ version: 18, added: true, kept: 1000 }]);
+  });
+});
