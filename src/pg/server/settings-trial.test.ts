@@ -95,9 +95,9 @@ describe.skipIf(binaries === null)(`settings that need a restart${needsPostgres}
 
   test('two trials at once do not disturb each other', async () => {
     const server = await rig.server('a');
-    const trials = ['7TB', '16MB'].map((size) => server.trySetting('shared_buffers', { shared_buffers: size }));
+    const trials = ['2', '50'].map((count) => server.trySetting('max_connections', { max_connections: count }));
     expect(await Promise.allSettled(trials)).toMatchObject([
-      { reason: { code: 'BAD_REQUEST' } },
+      { reason: { code: 'BAD_REQUEST', message: expect.stringMatching(/must be less than/) } },
       { status: 'fulfilled' },
     ]);
   });

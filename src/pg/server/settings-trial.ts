@@ -43,6 +43,8 @@ export async function tryToStart(options: TrialOptions, settings: Readonly<Recor
 async function reasonIn(log: string): Promise<string> {
   const lines = (await readFile(log, 'utf8')).split('\n');
   const at = lines.findIndex((line) => /\b(FATAL|PANIC):/.test(line));
+  // Settings that contradict each other are reported before the server logs with levels.
+  if (at === -1) return lines.findLast((each) => each.trim() !== '') ?? 'it gave no reason';
   const line = (/configuration file .* contains errors/.test(lines[at] ?? '') ? lines[at - 1] : lines[at]) ?? '';
-  return line.replace(/^.*?\b(LOG|FATAL|PANIC):\s*/, '') || 'see its log';
+  return line.replace(/^.*?\b(LOG|FATAL|PANIC):\s*/, '');
 }
