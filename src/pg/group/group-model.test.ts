@@ -83,8 +83,8 @@ describe('with operators who add, remove and lose machines, load in bulk and res
     ['completes-without-the-barrier', 7, /an election could miss/],
     ['completes-under-the-old-rule', 2, /an election could miss/],
     ['keeps-the-lease-of-the-old-voters', 183, /serves without the support/],
-    ['takes-late-changes', 57, /an election could miss|does not serve/],
-    ['leaves-as-a-voter', 1, /does not serve/],
+    ['takes-late-changes', 139, /an election could miss|does not serve/],
+    ['leaves-as-a-voter', 4, /does not serve/],
     ['removes-any-node', 1, /does not serve/],
   ])('the mistake %s is noticed', (sabotage, first, violation) => {
     expect(isNoticed(first, (seed) => run(seed, [sabotage]), violation)).toBe(true);

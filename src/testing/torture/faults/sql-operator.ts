@@ -114,7 +114,11 @@ function loadWhileAway(context: JobContext): Promise<void> {
 }
 
 async function copyAnew(context: JobContext): Promise<void> {
-  await order(context, 'reinit', { node: context.standby.id });
+  const { cluster, standby, say } = context;
+  if (!(await order(context, 'reinit', { node: standby.id }))) return;
+  await cluster
+    .waitFor(({ postgres }) => postgres?.servers.find(({ node }) => node === standby.id)?.role !== 'standby')
+    .catch(() => say('the copy was over before it was seen'));
 }
 
 /** Two switchovers, so that a server that has restarted with the setting becomes primary. */
