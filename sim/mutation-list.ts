@@ -209,8 +209,8 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/cluster/metadata/controller.ts',
-        find: 'const votes = (node: NodeId): boolean => votesIn(group, node);',
-        replace: 'const votes = (node: NodeId): boolean => votesIn(group, node) && false;',
+        find: 'votesIn(group, node) || ',
+        replace: '',
       },
     ],
   },

@@ -1,9 +1,10 @@
-/** An operator switches a machine off as soon as any node says that it has been removed. */
+/** When a node or a replica may leave its groups. */
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { METADATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
 import { Violation } from './violation.ts';
 
+/** An operator switches a machine off as soon as any node says that it has been removed. */
 export function checkRemovals({ metadata, host }: Cluster): void {
   if (metadata.removed.size === 0) return;
   const group = host?.get(METADATA_TABLET);
@@ -12,4 +13,13 @@ export function checkRemovals({ metadata, host }: Cluster): void {
   const voter = [...voters, ...votersOutgoing].find((replica) => metadata.removed.has(nodeOf(replica)));
   if (voter === undefined) return;
   throw new Violation('removed-voter', `node ${nodeOf(voter)} has been removed, and the metadata counts on its vote`);
+}
+
+/** For a node that starts on sound disks. A rebuild would hide that a mere crash has cost it a replica. */
+export function checkNothingLost({ host, identity }: Cluster): void {
+  for (const [tablet, { reason }] of host?.lost ?? []) {
+    // What a crash in the middle of its removal leaves.
+    if (reason === 'the log has lost it') continue;
+    throw new Violation('lost-without-damage', `node ${identity.node} gives up tablet ${tablet}: ${reason}`);
+  }
 }

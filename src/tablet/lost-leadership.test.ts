@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
-import { Outcome, type Probe, put, Rig, type Station } from './host-rig.test-support.ts';
+import { ConfChangeType } from '../raft/types.ts';
+import { Outcome, type Probe, put, Rig, type Station, TABLET } from './host-rig.test-support.ts';
+import { replicaId } from './replica-id.ts';
 
 /** One log entry each, on this node only. */
 function propose(station: Station, name: string): Probe[] {
@@ -35,4 +37,24 @@ it('operations of two lost leaderships at the same index of the log are all answ
   rig.heal();
   await rig.until(() => [...first, ...second].every((probe) => probe.outcome !== null));
   expect([...first, ...second].map((probe) => probe.outcome)).not.toContain(Outcome.done);
+});
+
+it('an entry that the only voter has lost in a crash does not live on in a learner', async () => {
+  const rig = new Rig(2);
+  await rig.found([1]);
+  const [one, two] = [await rig.elect(1), rig.station(2)];
+  const replica = replicaId(2, 1);
+  await two.host.create([{ id: TABLET, replica, founders: null }]);
+  one.tablet.proposeConfChange({ transition: 'auto', changes: [{ type: ConfChangeType.addLearner, replica }] });
+  await rig.run(one, put('key', 'kept'));
+  await rig.until(() => rig.appliedAt(2, 'key') === 'kept');
+  one.disk.holdWrites = true;
+  one.tablet.submit(put('key', 'torn'));
+  await rig.until(() => two.tablet.raft.stableIndex > one.tablet.raft.stableIndex);
+  rig.crash(1);
+  one.disk.holdWrites = false;
+  await rig.start(one);
+  await rig.run(await rig.elect(), put('later', 'v'));
+  await rig.until(() => rig.appliedAt(2, 'later') === 'v');
+  expect(rig.appliedAt(2, 'key')).toBe('kept');
 });
