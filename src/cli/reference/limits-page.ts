@@ -2,7 +2,7 @@
 import { optionList } from '../../base/options.ts';
 import { NESTING_MAX } from '../../doors/cql/language/token-stream.ts';
 import { FRAME_BYTES_MAX } from '../../doors/cql/protocol/frames.ts';
-import { ROW_KEY_BYTES_MAX } from '../../doors/cql/rows/layout.ts';
+import { KEY_VALUE_BYTES_MAX } from '../../doors/cql/rows/layout.ts';
 import { WRITE_BYTES_MAX } from '../../doors/cql/rows/write.ts';
 import { NAME_LENGTH_MAX } from '../../doors/cql/schema/ddl-keyspaces.ts';
 import { COLUMNS_MAX } from '../../doors/cql/schema/ddl-tables.ts';
@@ -38,7 +38,7 @@ export function limitsPage(): string {
         ['Redis: memory of Lua', bytes(MEMORY_BYTES_MAX)],
         ['CQL: a frame', bytes(FRAME_BYTES_MAX)],
         ['CQL: the values of one write', bytes(WRITE_BYTES_MAX)],
-        ['CQL: a primary key as stored', bytes(ROW_KEY_BYTES_MAX)],
+        ['CQL: a partition key', bytes(KEY_VALUE_BYTES_MAX)],
         ['CQL: characters in a keyspace name', count(NAME_LENGTH_MAX)],
         ['CQL: columns of a table', count(COLUMNS_MAX)],
         ['CQL: nesting in a statement', count(NESTING_MAX)],

@@ -25,7 +25,7 @@ afterAll(() => door.stop());
 const rowsOf = (lines: readonly string[]): number => lines.filter((line) => line.startsWith('=')).length;
 
 describe.each(['t', 'down'])('a clustering value that is too long to be stored, in %s', (table) => {
-  const long = 'm'.repeat(2_500);
+  const long = 'm'.repeat(150_000);
   beforeAll(async () => {
     await client.query(`TRUNCATE ${table}`);
     for (const c of ['a', 'm'.repeat(1_500), 'z']) await client.query(`INSERT INTO ${table} (p, c) VALUES (1, '${c}')`);

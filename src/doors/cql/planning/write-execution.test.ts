@@ -55,7 +55,7 @@ it('had no effect when no part has found a leader', async () => {
 });
 
 it('is refused as a whole when a key of one part is too long', async () => {
-  const answer = (): Promise<CqlError | undefined> => answerTo([writeOf(1), writeOf(2, 'x'.repeat(1_700))]);
+  const answer = (): Promise<CqlError | undefined> => answerTo([writeOf(1), writeOf(2, 'x'.repeat(150_000))]);
   await expect(Promise.resolve().then(answer)).rejects.toMatchObject({ code: ErrorCode.invalid });
   expect(rowCount()).toBe(0);
 });

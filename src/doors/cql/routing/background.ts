@@ -6,6 +6,7 @@ import type { Logger } from '../../../base/log.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import type { TabletView } from '../../../cluster/view.ts';
 import { Background, type Sweep } from '../../common/background.ts';
+import { LongKeys } from '../rows/long-keys.ts';
 import type { DdlRequest } from '../schema/ddl.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { BatchSweep } from './batch-sweep.ts';
@@ -49,6 +50,7 @@ export class RowBackground extends Background {
     const indexes: IndexSweep = new IndexSweep(services, tablet, (spaces, range) =>
       this.#built.add(spaces, range, () => indexes.forget(spaces)),
     );
+    const keys = new LongKeys();
     return [
       new BatchSweep(services, tablet),
       new WithViews(services, tablet, new ExpirySweep(tablet, services.tables)),
@@ -57,6 +59,9 @@ export class RowBackground extends Background {
       new WithViews(services, tablet, new KeySweep(services, tablet)),
       new QueueSweep(services, tablet),
       new BuildSweep(services, tablet, this.#built),
-    ];
+    ].map((sweep) => ({
+      run: (transaction) => sweep.run(keys.over(transaction, tablet.slotFirst)),
+      settle: (done) => sweep.settle(done),
+    }));
   }
 }

@@ -8,6 +8,7 @@ import { Outcome, RefusedError, type Transaction } from '../../../tablet/operati
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
 import { CqlError, ErrorCode, invalidRequest, type WriteType } from '../errors.ts';
 import type { BatchWrite, RowCommand, RowPage, WriteResult } from '../rows/commands.ts';
+import { LongKeys } from '../rows/long-keys.ts';
 import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
 import { writeRows } from '../rows/write.ts';
@@ -32,6 +33,7 @@ const DISK_FULL =
   'The disk is full on the node that leads the partition or on a majority of its replicas, so nothing was done; ' +
   'reads go on, and writes again when some space has been freed';
 
+const longKeys = new LongKeys();
 const NOTHING_QUEUED: readonly Queued[] = [];
 const APPLIED: WriteResult = { applied: true, current: null };
 
@@ -93,9 +95,10 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     this.#lags = !this.staleRead && !this.#services.isSchemaCurrent(transaction, slotFirst);
     if (this.#lags) return;
     try {
+      const keys = longKeys.over(transaction, slotFirst);
       const mayChangeViews = command.kind !== 'read' && this.#services.tables.hasViews;
-      const queuing = mayChangeViews ? new QueuingTransaction(transaction, this.#services, slotFirst) : null;
-      this.#evaluate(queuing ?? transaction, command, slotFirst);
+      const queuing = mayChangeViews ? new QueuingTransaction(keys, this.#services, slotFirst) : null;
+      this.#evaluate(queuing ?? keys, command, slotFirst);
       if (queuing !== null) this.#queued = queuing.finish();
     } catch (error) {
       if (error instanceof DamagedError) throw error;

@@ -1,7 +1,6 @@
 /** Rows for one piece of the background's work. Keys are counted, not only rows: these may have thousands of elements. */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { keyBound } from '../rows/key-bounds.ts';
 import { isElementValue } from '../rows/row-value.ts';
 
 const ROWS_MAX = 200;
@@ -29,7 +28,7 @@ export function walkRows(
     const row = isElementValue(value) ? '' : key.slice(0, -1);
     if (row !== '' && isWanted(row)) rows.push(row);
     if (rows.length < ROWS_MAX && looked < KEYS_MAX) return true;
-    next = keyBound(`${key}\x00`);
+    next = `${key}\x00`;
     return false;
   });
   return { rows, next };

@@ -9,8 +9,7 @@ import { afterPrefix } from '../types/key-format.ts';
 import type { Slice, Stamp } from './commands.ts';
 import { moveExpiryEntry } from './expiry.ts';
 import { type Entries, hasEntries, IndexKeeper } from './index-keeper.ts';
-import { keyBound } from './key-bounds.ts';
-import { ELEMENT, ROW_AREA, ROW_END, ROW_KEY_BYTES_MAX, ROW_VALUE, slotOfKey } from './layout.ts';
+import { ELEMENT, ROW_AREA, ROW_END, ROW_VALUE, slotOfKey } from './layout.ts';
 import {
   elementEnd_ms,
   elementStamp,
@@ -102,11 +101,10 @@ export function deleteSlice(
 ): void {
   const start = partition + ROW_AREA;
   if (slice.isRow) {
-    const key = start + slice.lo;
-    if (key.length <= ROW_KEY_BYTES_MAX) deleteIndexedRow(transaction, place, partition, key, stamp);
+    deleteIndexedRow(transaction, place, partition, start + slice.lo, stamp);
   } else {
     const hi = slice.hi === null ? afterPrefix(start) : start + slice.hi;
-    deleteRange(transaction, place, partition, keyBound(start + slice.lo), keyBound(hi), stamp);
+    deleteRange(transaction, place, partition, start + slice.lo, hi, stamp);
   }
 }
 

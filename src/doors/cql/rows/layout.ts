@@ -9,7 +9,7 @@
  */
 import { createHash } from 'node:crypto';
 import { unreachable } from '../../../base/assert.ts';
-import { type ByteKey, KEY_BYTES_MAX } from '../../../storage/ordered-store.ts';
+import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { invalidRequest } from '../errors.ts';
 import type { Column, Table } from '../schema/model.ts';
 import type { Cell } from '../types/composite.ts';
@@ -29,8 +29,10 @@ export const SPACE_BYTES = 4;
 export const HEAD_BYTES = 14;
 /** Parts of values behind a row's key, or before it in an index, are no longer than this. */
 export const PART_BYTES_MAX = 240;
-/** Of a row's key as far as its clustering: leaves room for an element, and for what is before it in an index of the expiry. */
-export const ROW_KEY_BYTES_MAX = KEY_BYTES_MAX - PART_BYTES_MAX - 20;
+/** Of a partition key in wire format, as in Cassandra. */
+export const KEY_VALUE_BYTES_MAX = 0xffff;
+/** Of a clustering as it is stored, where zeros take two bytes: room for all that Cassandra takes. */
+export const CLUSTERING_BYTES_MAX = 140_000;
 
 /** The bytes that are hashed: of one column its own; of several each with its length before and 00 behind. */
 export function partitionKeyBytes(values: readonly Buffer[]): Buffer {
@@ -56,17 +58,21 @@ export interface PartitionPlace {
   readonly prefix: ByteKey;
 }
 
-/** Where a partition is. `values`: the columns of its key, in wire format. Refuses keys that are too long for the store. */
+/** Where a partition is. `values`: the columns of its key, in wire format. Refuses keys that are too long. */
 export function partitionPlace(table: Table, values: readonly Buffer[]): PartitionPlace {
   if (values.length === 1 && values[0]?.length === 0) throw invalidRequest('Key may not be empty');
-  const place = placeOfValues(table, values);
-  if (place.prefix.length >= ROW_KEY_BYTES_MAX) throw keyTooLong(place.prefix.length);
-  return place;
+  const bytes = partitionKeyBytes(values);
+  if (bytes.length > KEY_VALUE_BYTES_MAX) throw keyTooLong(bytes.length);
+  return placeOfValues(table, values, bytes);
 }
 
 /** The same without any check. */
-export function placeOfValues(table: Table, values: readonly Buffer[]): PartitionPlace {
-  const token = tokenOf(partitionKeyBytes(values));
+export function placeOfValues(
+  table: Table,
+  values: readonly Buffer[],
+  bytes = partitionKeyBytes(values),
+): PartitionPlace {
+  const token = tokenOf(bytes);
   const slot = slotOfToken(token);
   let prefix = headOf(table.space, slot, token);
   for (let i = 0; i < values.length; i += 1) {
@@ -75,10 +81,8 @@ export function placeOfValues(table: Table, values: readonly Buffer[]): Partitio
   return { slot, token, prefix };
 }
 
-export function keyTooLong(length: number): Error {
-  return invalidRequest(
-    `Key length of ${length - HEAD_BYTES} is longer than maximum of ${ROW_KEY_BYTES_MAX - HEAD_BYTES}`,
-  );
+export function keyTooLong(length: number, max = KEY_VALUE_BYTES_MAX): Error {
+  return invalidRequest(`Key length of ${length} is longer than maximum of ${max}`);
 }
 
 const headScratch = Buffer.allocUnsafe(HEAD_BYTES);

@@ -4,7 +4,7 @@
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { ELEMENT, elementPrefix, ROW_END, ROW_KEY_BYTES_MAX, ROW_VALUE, rowKey } from './layout.ts';
+import { ELEMENT, elementPrefix, ROW_END, ROW_VALUE, rowKey } from './layout.ts';
 import type { StoredRow } from './row-value.ts';
 import type { ElementList, RowView } from './row-view.ts';
 
@@ -19,8 +19,7 @@ export function loadStatics(transaction: Transaction, view: RowView): void {
 }
 
 function load(transaction: Transaction, view: RowView, key: ByteKey, row: StoredRow, elements: ElementList): boolean {
-  // One that is longer was refused when it was written, and the store cannot be asked for it.
-  const value = key.length > ROW_KEY_BYTES_MAX ? undefined : transaction.get(key + ROW_VALUE);
+  const value = transaction.get(key + ROW_VALUE);
   elements.clear();
   if (value === undefined) {
     row.clear();

@@ -10,14 +10,12 @@ import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { IndexSource, PartitionSource, Position, RowPage, RowRead, Slice, TokenSource } from './commands.ts';
 import { entriesHead, rowOfEntry } from './index-entries.ts';
-import { keyBound } from './key-bounds.ts';
 import {
   compareRows,
   headOfToken,
   partitionEnd,
   ROW_AREA,
   ROW_END,
-  ROW_KEY_BYTES_MAX,
   ROW_VALUE,
   rowKey,
   SPACE_BYTES,
@@ -179,8 +177,8 @@ class RowReader {
       if (afterKey === null || compareRows(key, afterKey) === (reversed ? -1 : 1)) this.#readRow(key);
       return;
     }
-    let lo = keyBound(start + slice.lo);
-    let hi = slice.hi === null ? afterPrefix(start) : keyBound(start + slice.hi);
+    let lo = start + slice.lo;
+    let hi = slice.hi === null ? afterPrefix(start) : start + slice.hi;
     if (afterKey !== null && reversed && afterKey + ROW_VALUE < hi) hi = afterKey + ROW_VALUE;
     if (afterKey !== null && !reversed && afterKey + ROW_END > lo) lo = afterKey + ROW_END;
     if (lo >= hi || this.#isTired()) return;
@@ -311,7 +309,6 @@ class RowReader {
   }
 
   #noteLast(key: ByteKey): void {
-    if (key.length > ROW_KEY_BYTES_MAX) return;
     this.#last = key;
     this.#lastPartitionRows = this.#hasRows ? this.#partitionRows : -1;
   }

@@ -89,7 +89,7 @@ describe('a row', () => {
 
   it('with a key that is too long for the store is refused', () => {
     const long = new TestTable(tablet, rig.table('plain'));
-    expect(() => long.at(1).insert('x'.repeat(2_000), { a: 1 })).toThrow(
+    expect(() => long.at(1).insert('x'.repeat(150_000), { a: 1 })).toThrow(
       /Key length of \d+ is longer than maximum of \d+/,
     );
     expect(tablet.entries().size).toBe(0);

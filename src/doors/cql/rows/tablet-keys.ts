@@ -8,6 +8,7 @@
  *   space 19 | slot u16 | 't' space of the table u32               the greatest stamp of clients that was ahead of time, i64
  *   space 19 | slot u16 | 'k' space of the table u32               its rows have the keys that their values have now (renew-keys.ts)
  *   space 19 | slot u16 | 'q' and 'w'                              changes of views on their way (routing/views/queue.ts)
+ *   space 19 | slot u16 | 'b' and 'f'                              the rest of keys that are too long for the store (long-keys.ts)
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { SPACE_BYTES, spaceBytes } from './layout.ts';

@@ -7,15 +7,15 @@
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { columnOf } from '../schema/column-of.ts';
 import type { Column, Table, View, ViewRestriction } from '../schema/model.ts';
-import { encodeKeyPart } from '../types/key-format.ts';
 import type { Operator, Stamp, Upsert } from './commands.ts';
 import type { Entries } from './index-entries.ts';
 import {
+  CLUSTERING_BYTES_MAX,
   clusteringKey,
   elementPrefix,
+  KEY_VALUE_BYTES_MAX,
   keyTooLong,
   placeOfValues,
-  ROW_KEY_BYTES_MAX,
   ROW_VALUE,
   rowKey,
 } from './layout.ts';
@@ -47,14 +47,12 @@ export function addViewRow(row: RowView, table: View, into: Entries): void {
   }
 }
 
-/** Refuses a value that would make the key of a view too long. `length`: of the row's key in the base, which a view's has all parts of. */
-export function checkViewKeys(base: Table, length: number, { columns, values }: Upsert): void {
+/** Refuses a value that would make the key of a view too long. */
+export function checkViewKeys(base: Table, { columns, values }: Upsert): void {
   for (const view of base.views) {
     const column = addedToKey(base, view);
     const value = column === undefined ? undefined : values[columns.indexOf(column)];
-    if (column === undefined || value === undefined || value === null) continue;
-    const whole = length + encodeKeyPart(column.type, value).length;
-    if (whole >= ROW_KEY_BYTES_MAX) throw keyTooLong(whole);
+    if (value && value.length > KEY_VALUE_BYTES_MAX) throw keyTooLong(value.length);
   }
 }
 
@@ -67,9 +65,9 @@ function addedToKey(base: Table, view: View): Column | undefined {
 function keyIn(view: View, row: RowView): ByteKey | null {
   const values = [...view.partitionKey, ...view.clustering].map(({ name }) => row.value(columnOf(row.table, name)));
   if (!values.every((value) => value !== null)) return null;
+  if (values.some(({ length }) => length > CLUSTERING_BYTES_MAX)) return null;
   const clustering = values.splice(view.partitionKey.length);
-  const key = rowKey(placeOfValues(view, values).prefix, clusteringKey(view, clustering));
-  return key.length > ROW_KEY_BYTES_MAX ? null : key;
+  return rowKey(placeOfValues(view, values).prefix, clusteringKey(view, clustering));
 }
 
 /** When the row leaves the view; 0: never. */

@@ -9,7 +9,7 @@ import type { RowChange, RowMutation, RowWrite, Upsert, WriteResult } from './co
 import { unmetConditions } from './conditions.ts';
 import { deleteIndexedRow, deletePartition, deleteSlice } from './delete.ts';
 import { hasEntries, IndexKeeper } from './index-keeper.ts';
-import { keyTooLong, ROW_KEY_BYTES_MAX, rowKey } from './layout.ts';
+import { CLUSTERING_BYTES_MAX, keyTooLong, rowKey } from './layout.ts';
 import { findPlace, type ListPlaces } from './list-places.ts';
 import { type RowPlace, upsertRow } from './upsert.ts';
 import { checkViewKeys } from './view-rows.ts';
@@ -57,12 +57,12 @@ function prepare(transaction: Transaction, write: RowWrite): ListPlaces | null {
 /** Throws what the write has to be refused for whatever is stored. */
 export function checkWrite({ mutations }: RowWrite): void {
   let bytes = 0;
-  for (const { table, partition, changes } of mutations) {
+  for (const { table, changes } of mutations) {
     for (const change of changes) {
-      if (change.kind === 'deleteRow') checkKey(partition, change.clustering);
+      if (change.kind === 'deleteRow') checkKey(change.clustering);
       if (change.kind !== 'upsert') continue;
-      checkKey(partition, change.clustering);
-      if (table.views.length > 0) checkViewKeys(table, partition.length + (change.clustering?.length ?? 0), change);
+      checkKey(change.clustering);
+      if (table.views.length > 0) checkViewKeys(table, change);
       bytes += bytesOf(change);
       if (table.isCounter) checkAmounts(change);
     }
@@ -72,9 +72,9 @@ export function checkWrite({ mutations }: RowWrite): void {
   }
 }
 
-function checkKey(partition: ByteKey, clustering: ByteKey | null): void {
-  const length = partition.length + (clustering === null ? 0 : clustering.length);
-  if (length >= ROW_KEY_BYTES_MAX) throw keyTooLong(length);
+function checkKey(clustering: ByteKey | null): void {
+  if (clustering !== null && clustering.length > CLUSTERING_BYTES_MAX)
+    throw keyTooLong(clustering.length, CLUSTERING_BYTES_MAX);
 }
 
 /** What is added to counters. Bound values may be empty, which stands for null. */
