@@ -8,7 +8,7 @@ import { sum } from '../statistics.ts';
 import { type Answered, BenchClient, intValue, textValue } from './client.ts';
 import { Ring } from './ring.ts';
 
-export const CQL_POINTS = ['insert', 'select', 'batch', 'lwt'] as const;
+export const CQL_POINTS = ['insert', 'select', 'batch', 'lwt', 'view', 'indexed', 'lookup', 'scan'] as const;
 export type CqlPoint = (typeof CQL_POINTS)[number];
 
 export const WHAT: Readonly<Record<CqlPoint, string>> = {
@@ -16,6 +16,10 @@ export const WHAT: Readonly<Record<CqlPoint, string>> = {
   select: 'SELECT of one row',
   batch: 'batch of 10 INSERTs into one partition',
   lwt: 'INSERT ... IF NOT EXISTS of a new row',
+  view: 'INSERT that moves a row of a materialized view',
+  indexed: 'INSERT that changes an indexed column',
+  lookup: 'SELECT of one row by an index',
+  scan: 'SELECT of 100 rows from a token on',
 };
 
 export interface CqlResult {
@@ -69,7 +73,7 @@ export class CqlLoad {
     });
   }
 
-  /** Makes the tables and fills the one that is read. */
+  /** Makes the tables and fills those that are read. */
   static async open(nodes: readonly Endpoint[], root: string): Promise<CqlLoad> {
     const connections = await Promise.all(
       nodes.map((node) => Promise.all(Array.from({ length: CONNECTIONS_PER_NODE }, () => BenchClient.connect(node)))),
@@ -82,11 +86,21 @@ export class CqlLoad {
     for (const table of ['rows (k text, c int, v text, PRIMARY KEY (k, c))', 'cas (k text PRIMARY KEY, v text)']) {
       await one.query(`CREATE TABLE ${KEYSPACE}.${table}`);
     }
+    for (const table of ['viewed', 'indexed', 'found'])
+      await one.query(`CREATE TABLE ${KEYSPACE}.${table} (k text PRIMARY KEY, other text, v text)`);
+    for (const table of ['indexed', 'found']) await one.query(`CREATE INDEX ON ${KEYSPACE}.${table} (other)`);
+    await one.query(
+      `CREATE MATERIALIZED VIEW ${KEYSPACE}.by_other AS SELECT * FROM ${KEYSPACE}.viewed WHERE other IS NOT NULL AND k IS NOT NULL PRIMARY KEY (other, k)`,
+    );
     const texts: Record<CqlPoint, string> = {
       insert: `INSERT INTO ${KEYSPACE}.rows (k, c, v) VALUES (?, ?, ?)`,
       select: `SELECT k, c, v FROM ${KEYSPACE}.rows WHERE k = ? AND c = ?`,
       batch: `INSERT INTO ${KEYSPACE}.rows (k, c, v) VALUES (?, ?, ?)`,
       lwt: `INSERT INTO ${KEYSPACE}.cas (k, v) VALUES (?, ?) IF NOT EXISTS`,
+      view: `INSERT INTO ${KEYSPACE}.viewed (k, other, v) VALUES (?, ?, ?)`,
+      indexed: `INSERT INTO ${KEYSPACE}.indexed (k, other, v) VALUES (?, ?, ?)`,
+      lookup: `SELECT k, v FROM ${KEYSPACE}.found WHERE other = ?`,
+      scan: `SELECT k, v FROM ${KEYSPACE}.found WHERE token(k) >= token(?) LIMIT 100`,
     };
     const ids: Partial<Record<CqlPoint, Buffer | undefined>> = {};
     for (const point of CQL_POINTS) {
@@ -99,7 +113,8 @@ export class CqlLoad {
       }
     }
     const load = new CqlLoad(connections, ids as Ids, await Ring.of(firsts, root));
-    await load.#fill();
+    await load.#fill(texts.insert, (key) => [key, FIRST_ROW, TEXT]);
+    await load.#fill(`INSERT INTO ${KEYSPACE}.found (k, other, v) VALUES (?, ?, ?)`, (key) => [key, key, TEXT]);
     return load;
   }
 
@@ -139,13 +154,14 @@ export class CqlLoad {
     for (const client of this.#connections.flat()) client.close();
   }
 
-  async #fill(): Promise<void> {
+  async #fill(text: string, valuesOf: (key: Buffer) => Buffer[]): Promise<void> {
+    const ids = await Promise.all(this.#connections.map((_, node) => this.#connection(node).prepare(text)));
     for (let at = 0; at < KEYS; at += 100) {
       await Promise.all(
         this.#keys.slice(at, at + 100).map(
           ({ value, node }) =>
             new Promise<void>((resolve, reject) => {
-              this.#connection(node).execute(this.#ids.insert, [value, intValue(0), TEXT], (error) =>
+              this.#connection(node).execute(ids[node] as Buffer, valuesOf(value), (error) =>
                 error === undefined ? resolve() : reject(new Error(error)),
               );
             }),
@@ -186,7 +202,7 @@ export class CqlLoad {
       this.#connection(this.#ring.nodeOf(key)).execute(id, [textValue(key), TEXT], answered);
       return;
     }
-    const { value, node } = this.#keys[Math.floor(Math.random() * KEYS)] as Key;
+    const { value, node } = this.#anyKey();
     const connection = this.#connection(node);
     if (point === 'batch')
       connection.batch(
@@ -195,7 +211,14 @@ export class CqlLoad {
         answered,
       );
     else if (point === 'select') connection.execute(id, [value, FIRST_ROW], answered);
+    else if (point === 'lookup' || point === 'scan') connection.execute(id, [value], answered);
+    else if (point === 'view' || point === 'indexed')
+      connection.execute(id, [value, this.#anyKey().value, TEXT], answered);
     else connection.execute(id, [value, FIRST_ROW, TEXT], answered);
+  }
+
+  #anyKey(): Key {
+    return this.#keys[Math.floor(Math.random() * KEYS)] as Key;
   }
 
   #connection(node: number): BenchClient {

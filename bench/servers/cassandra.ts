@@ -155,6 +155,7 @@ native_transport_port: ${port}
 start_native_transport: true
 endpoint_snitch: SimpleSnitch
 auto_snapshot: false
+materialized_views_enabled: true
 `;
   }
 }
