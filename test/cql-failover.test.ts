@@ -2,7 +2,8 @@
 import cassandra from 'cassandra-driver';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ConnectionLost } from '../src/testing/connection-lost.ts';
-import { CqlConnection, CqlServerError } from '../src/testing/cql/cql-connection.ts';
+import { CqlConnection } from '../src/testing/cql/cql-connection.ts';
+import { CqlServerError } from '../src/testing/cql/frame-connection.ts';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
 
 /** More of them for evidence; three kill every node once. */

@@ -13,6 +13,7 @@ import { certCommand } from './cert.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { demoCommand } from './demo.ts';
 import { drainCommand } from './drain.ts';
+import { importCommand } from './import.ts';
 import { initCommand } from './init.ts';
 import { pgCommand } from './pg.ts';
 import { removeCommand } from './remove.ts';
@@ -36,6 +37,7 @@ export const COMMANDS: readonly Command[] = [
   pgCommand,
   userCommand,
   certCommand,
+  importCommand,
 ];
 
 export interface Output {

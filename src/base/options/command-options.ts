@@ -65,6 +65,35 @@ export const COMMAND_OPTIONS = {
     commands: CLIENT,
     reloadable: false,
   },
+  to: {
+    group: 'Command',
+    type: 'string',
+    default: undefined,
+    placeholder: 'URL',
+    description:
+      'The port of the cluster to copy into, written as the source is. Left out: the usual port on 127.0.0.1.',
+    commands: ['import'],
+    reloadable: false,
+  },
+  'source-password': {
+    group: 'Command',
+    type: 'string',
+    default: undefined,
+    placeholder: 'PASSWORD',
+    description:
+      'For a source whose URL has none. Others on the machine can read flags and URLs: use FOLKMOOT_SOURCE_PASSWORD.',
+    commands: ['import'],
+    reloadable: false,
+  },
+  'target-password': {
+    group: 'Command',
+    type: 'string',
+    default: undefined,
+    placeholder: 'PASSWORD',
+    description: 'The same for --to: FOLKMOOT_TARGET_PASSWORD.',
+    commands: ['import'],
+    reloadable: false,
+  },
   undo: {
     group: 'Command',
     type: 'boolean',

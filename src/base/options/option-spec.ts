@@ -12,7 +12,8 @@ export type CommandName =
   | 'remove'
   | 'pg'
   | 'user'
-  | 'cert';
+  | 'cert'
+  | 'import';
 
 export type OptionGroup = 'Node' | 'Cluster' | 'Security' | 'Ports' | 'Timing' | 'Limits' | 'Logging' | 'Command';
 

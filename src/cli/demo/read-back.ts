@@ -1,5 +1,6 @@
 /** Reads everything that was acknowledged through one door of one node, and says what is missing. */
-import { CqlConnection, CqlServerError } from '../../testing/cql/cql-connection.ts';
+import { CqlConnection } from '../../testing/cql/cql-connection.ts';
+import { CqlServerError } from '../../testing/cql/frame-connection.ts';
 import { PostgresConnection, PostgresServerError } from '../../testing/postgres/postgres-connection.ts';
 import type { Endpoint } from '../../testing/redis/cluster-client.ts';
 import { RespConnection, RespError } from '../../testing/redis/resp-connection.ts';

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { startDoor, type TestDoor } from '../../doors/cql/conformance/test-door.test-support.ts';
-import { CqlConnection, type CqlReply, CqlServerError } from './cql-connection.ts';
+import { CqlConnection, type CqlReply } from './cql-connection.ts';
+import { CqlServerError } from './frame-connection.ts';
 import type { CqlValue } from './values.ts';
 
 let door: TestDoor;

@@ -7,9 +7,9 @@ import {
   type CqlReply,
   type CqlRequest,
   type CqlRow,
-  CqlServerError,
   type CqlStatement,
 } from '../cql/cql-connection.ts';
+import { CqlServerError } from '../cql/frame-connection.ts';
 import type { CqlValue } from '../cql/values.ts';
 import type { Endpoint } from '../redis/cluster-client.ts';
 import type { Line } from './line.ts';
