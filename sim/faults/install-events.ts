@@ -32,6 +32,7 @@ export function moveSenderOnce(injector: Injector, fault: Fault): void {
     world.scheduler.plan(0, EventKind.fault, null, () => {
       if (!process.alive || !tablet.installing || injector.healed) return;
       injector.freeze([process.main, process.worker], 3_000 + fault.for_ms);
+      injector.keepCalm(fault, 6_000);
       world.loadIsOver = true;
       moveReplica(injector, tablet.id);
     });
@@ -89,6 +90,7 @@ export function forsakeOnce(injector: Injector, fault: Fault): void {
       const leader = injector.world.leaderOf(tablet.id)?.machine.number;
       if (leader === undefined || !tablet.confState.voters.includes(tablet.replica)) continue;
       world.scheduler.plan(0, EventKind.fault, null, () => {
+        injector.keepCalm(fault, FORSAKEN_MS);
         if (!injector.healed) forsake(injector, leader, process.machine.number, FORSAKEN_MS + fault.for_ms);
       });
       return true;

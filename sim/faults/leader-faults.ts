@@ -1,4 +1,4 @@
-/** Faults of several steps around the leader of one tablet. Other faults go on meanwhile, so any step may come to nothing. */
+/** Faults of several steps around the leader of one tablet. Other faults may go on meanwhile, so any step may come to nothing. */
 import { Outcome } from '../../src/tablet/operation.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
 import type { Tablet } from '../../src/tablet/tablet.ts';
@@ -44,11 +44,13 @@ export function strikeLeader(injector: Injector, kind: keyof typeof FAULTS, faul
  * A follower's disk lags until the leader's log no longer reaches back to what it has confirmed. Then the other disks lag, too, and
  * its connection breaks: it is offered a snapshot that ends before entries which only its acknowledgement commits.
  */
-function lagAndBreak(injector: Injector, target: Target, { for_ms, amount }: Fault): void {
+function lagAndBreak(injector: Injector, target: Target, fault: Fault): void {
+  const { for_ms, amount } = fault;
   const { world } = injector;
   const [slow, ...others] = followersOf(world, target.tablet);
   if (slow === undefined) return;
   const lag_ms = 400 + for_ms;
+  injector.keepCalm(fault, lag_ms + 1_000);
   injector.stallDisk(slow, lag_ms + 100 + (amount % 300));
   injector.step(lag_ms - 50, () => {
     for (const other of others) injector.stallDisk(other, 600);
@@ -58,16 +60,17 @@ function lagAndBreak(injector: Injector, target: Target, { for_ms, amount }: Fau
 }
 
 /** A leader is cut off with writes in flight, leads again before its log has grown past them, and is cut off once more. */
-function deposeTwice(injector: Injector, target: Target, { for_ms }: Fault): void {
+function deposeTwice(injector: Injector, target: Target, fault: Fault): void {
   const { world } = injector;
   const { process, tablet } = target;
-  const cut_ms = world.swarm.supportDuration_ms + 700 + for_ms;
+  const cut_ms = world.swarm.supportDuration_ms + 700 + fault.for_ms;
   const depose = (): void => {
     injector.isolate(process.machine.number, cut_ms);
     burst(injector, target);
   };
   if (world.scheduler.now_ms < world.loadRestsUntil_ms) return;
   world.loadRestsUntil_ms = world.scheduler.now_ms + cut_ms + 1_000;
+  injector.keepCalm(fault, 2 * cut_ms + 1_000);
   depose();
   injector.step(cut_ms + 400, () => {
     const heir = world.leaderOf(tablet.id);
