@@ -26,6 +26,11 @@ export function shapeChanged(): Failure {
   return { ...failure('ERROR', '0A000', 'cached plan must not change result type'), routine: 'RevalidateCachedQuery' };
 }
 
+export function diskFull(): Failure {
+  const hint = 'Free some space; folkmoot pg status says where. To drop tables meanwhile, use BEGIN READ WRITE.';
+  return failure('ERROR', '53100', 'the disk is full: writes are refused until there is room', '', hint);
+}
+
 export function protocolViolation(message: string): Failure {
   return failure('FATAL', '08P01', message);
 }

@@ -25,6 +25,8 @@ export interface PostgresView {
   /** It takes connections and is about to be the primary; 0 for nobody. What is sent there has to wait until it is. */
   readonly upcoming: NodeId;
   readonly servers: readonly ServerView[];
+  /** Transactions are read-only, because disks are full. */
+  readonly isFull?: boolean;
 }
 
 export interface PostgresServers {

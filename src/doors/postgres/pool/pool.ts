@@ -80,6 +80,10 @@ export class Pool implements ConnectionOwner {
     return this.sessions === 0 && this.#all.size === 0 && this.#waiting.length === 0;
   }
 
+  get lacksRoom(): boolean {
+    return this.kind === 'primary' && this.#host.routes.view.isFull === true;
+  }
+
   get size(): number {
     return this.#all.size;
   }

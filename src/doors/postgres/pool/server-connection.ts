@@ -12,7 +12,7 @@
 import type { Duplex } from 'node:stream';
 import { assert } from '../../../base/assert.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { shapeChanged } from '../errors.ts';
+import { diskFull, shapeChanged } from '../errors.ts';
 import { Server, Status } from '../protocol/codes.ts';
 import { CONTINUATION, FrameReader, frameSizes } from '../protocol/frame-reader.ts';
 import {
@@ -54,6 +54,8 @@ WORK_SIZES[Server.dataRow] = WHOLE_MAX;
 /** A statement that nobody has. To name it makes an error where it stands, which is told as that of a changed shape. */
 export const CHANGED_NAME = 'S_folkmoot_changed';
 const CHANGED = errorResponse(shapeChanged());
+const DISK_FULL = errorResponse(diskFull());
+const READ_ONLY_TRANSACTION = '25006';
 const NO_ROWS = Buffer.alloc(0);
 /** Calls pg_advisory_unlock_all() by its number: a SELECT of it costs PostgreSQL as much as all else that makes a connection clean. */
 const UNLOCK_ALL = functionCall(2_892);
@@ -118,6 +120,8 @@ export interface ConnectionOwner {
   closed(connection: ServerConnection): void;
   /** A NotificationResponse has come while nobody was served. */
   notified?(bytes: Buffer): void;
+  /** Writes fail for lack of room, although PostgreSQL only knows that transactions are read-only. */
+  readonly lacksRoom?: boolean;
 }
 
 export type Rows = readonly (readonly (string | null)[])[];
@@ -486,7 +490,9 @@ export class ServerConnection {
     const isChanged = words.includes(CHANGED_NAME);
     // A function has deallocated the gateway's statements.
     if (/"S_folkmoot_\d+" does not exist/.test(words)) this.isSpoiled = true;
+    const isFull = this.#owner.lacksRoom === true && fieldOf(chunk, start, end, 'C') === READ_ONLY_TRANSACTION;
     if (isChanged) session.pass(CHANGED, 0, CHANGED.length);
+    else if (isFull) session.pass(DISK_FULL, 0, DISK_FULL.length);
     else session.pass(chunk, start, end);
     if (isAwaited) session.described(false);
   }

@@ -58,7 +58,10 @@ export class Welcome implements WaitingSession {
   attached(connection: ServerConnection): void {
     const { reported } = connection;
     const mode = this.#modeNow;
-    this.pool.welcomes.set(this.settings, reported);
+    // A full disk passes, and clients that ask for a writable server would go on turning away.
+    const mayPass =
+      this.pool.kind === 'primary' && connection.reportedValues.get('default_transaction_read_only') === 'on';
+    if (!mayPass) this.pool.welcomes.set(this.settings, reported);
     // Before the client may send anything.
     if (mode === 'transaction') this.pool.giveBack(connection);
     this.#done({ mode, reported, connection: mode === 'session' ? connection : null });
