@@ -6,8 +6,11 @@
  */
 import type { ByteKey, KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 
-/** Redis: keys, expiry index, counters, reclaim queue, index of fields that expire. CQL: expiry index, batch log, applied batches, sweeps. */
-const FIXED_SPACES = [0, 1, 2, 3, 4, 16, 17, 18, 19];
+/**
+ * Redis: keys, expiry index, counters, reclaim queue, index of fields that expire; the same for databases 1 to 15.
+ * CQL: expiry index, batch log, applied batches, sweeps.
+ */
+const FIXED_SPACES = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 17, 18, 19];
 
 /** Every table and every index of the CQL door has a space of its own from here on; the numbers come from the catalog. */
 export const TABLE_SPACE_FIRST = 256;

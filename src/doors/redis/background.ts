@@ -2,10 +2,13 @@
  * What the Redis door does on the tablets that this node leads while no client asks for it: removing keys and fields whose time has come
  * (expiry.ts) and the elements of collections that are gone (reclaim.ts).
  */
-import type { TabletView } from '../../cluster/view.ts';
+
+import { SLOT_COUNT, type TabletView } from '../../cluster/view.ts';
 import { Background, type Sweep } from '../common/background.ts';
 import type { DoorServices } from './connection-view.ts';
-import { FieldExpirySweep, KeyExpirySweep } from './expiry.ts';
+import { databaseSlotsIn } from './databases.ts';
+import { ExpirySweep } from './expiry.ts';
+import { FIELD_MOMENTS, KEY_MOMENTS } from './key-layout.ts';
 import { ReclaimSweep } from './reclaim.ts';
 
 const PIECES_MAX = 10;
@@ -26,14 +29,12 @@ export class RedisBackground extends Background {
   }
 
   protected sweepsOf(tablet: TabletView): readonly Sweep[] {
-    const { configuration, statistics } = this.#door;
-    const count = (removed: number): void => {
-      statistics.expiredKeys += removed;
-    };
-    return [
-      new KeyExpirySweep(tablet, configuration, count),
-      new FieldExpirySweep(tablet, configuration),
-      new ReclaimSweep(tablet),
-    ];
+    const databases = { slotFirst: SLOT_COUNT + tablet.slotFirst, slotLast: SLOT_COUNT + tablet.slotLast };
+    const hasDatabases = databaseSlotsIn(tablet.slotFirst, tablet.slotLast).length > 0;
+    return (hasDatabases ? [tablet, databases] : [tablet]).flatMap((range) => [
+      new ExpirySweep(range, KEY_MOMENTS, this.#door),
+      new ExpirySweep(range, FIELD_MOMENTS, this.#door),
+      new ReclaimSweep(range),
+    ]);
   }
 }

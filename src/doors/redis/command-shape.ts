@@ -4,7 +4,7 @@
  * What runs a command depends on what it touches:
  *   run      keys of one slot: inside a transaction on the tablet's leader, maybe on another node (no connection there)
  *   answer   nothing but this node: at once
- *   start    several tablets, nodes or time: answers later
+ *   start    several tablets, nodes or time: answers later; if it has `answer` too, that serves inside MULTI
  *   refusal  nothing: the error says what to do instead
  *   control  the connection itself (MULTI, EXEC, WATCH ...), handled by the connection
  */

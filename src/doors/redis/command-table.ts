@@ -36,6 +36,7 @@ export class Command<Connection = unknown> {
   readonly isReadOnly: boolean;
   readonly isScript: boolean;
   readonly mayBlock: CommandShape<Connection>['mayBlock'];
+  readonly isPublish: boolean;
   readonly needsAuth: boolean;
   readonly noMulti: boolean;
   readonly hasKeys: boolean;
@@ -56,6 +57,7 @@ export class Command<Connection = unknown> {
     this.isScript = spec.isScript === true;
     this.isWrite = spec.flags.includes('write') || (this.isScript && !this.isReadOnly);
     this.mayBlock = spec.mayBlock;
+    this.isPublish = spec.channels === 'first';
     this.needsAuth = !spec.flags.includes('no_auth');
     // What answers later works on several tablets: it cannot be part of a transaction on one.
     const isLater = this.kind === CommandKind.later;

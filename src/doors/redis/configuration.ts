@@ -62,6 +62,10 @@ export const EFFECTIVE_SETTINGS = [
   'zset-max-listpack-value',
   'list-max-listpack-size',
   'busy-reply-threshold',
+  'notify-keyspace-events',
+  'slowlog-log-slower-than',
+  'slowlog-max-len',
+  'tracking-table-max-keys',
 ] as const;
 
 const SETTINGS: Readonly<Record<string, Setting>> = {
@@ -218,6 +222,9 @@ export class Configuration implements CommandLimits {
   listListpackSize = 0;
   /** How long a script may run; 0 in the setting is for ever. */
   scriptTime_ms = 0;
+  slowCommand_ms = 0;
+  slowLogEntries_max = 0;
+  trackedKeys_max = 0;
 
   constructor(overrides: Readonly<Record<string, string>> = {}) {
     for (const [name, setting] of Object.entries(SETTINGS)) this.#values.set(name, setting.initial);
@@ -288,6 +295,10 @@ export class Configuration implements CommandLimits {
     this.sortedSetListpackEntries_max = Number(this.value('zset-max-listpack-entries'));
     this.sortedSetListpackValueBytes_max = Number(this.value('zset-max-listpack-value'));
     this.scriptTime_ms = Number(this.value('busy-reply-threshold')) || Number.POSITIVE_INFINITY;
+    const slow_us = Number(this.value('slowlog-log-slower-than'));
+    this.slowCommand_ms = slow_us < 0 ? Number.POSITIVE_INFINITY : slow_us / 1_000;
+    this.slowLogEntries_max = Number(this.value('slowlog-max-len'));
+    this.trackedKeys_max = Number(this.value('tracking-table-max-keys')) || Number.POSITIVE_INFINITY;
     this.listListpackSize = Number(this.value('list-max-listpack-size'));
     this.outputBytes_max = this.#outputLimit('normal');
     this.listenerOutputBytes_max = this.#outputLimit('pubsub');

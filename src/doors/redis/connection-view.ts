@@ -1,4 +1,5 @@
 /** What commands see of the connection they came by, and of the door. Types only, so that commands depend on no class. */
+
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -8,6 +9,7 @@ import type { AclLogEntry } from './acl/acl-log.ts';
 import type { ClientRegistry } from './client-registry.ts';
 import type { CommandTable } from './command-table.ts';
 import type { Configuration } from './configuration.ts';
+import type { TrackedClient, Tracking } from './notifications/tracking.ts';
 import type { Executor } from './operation.ts';
 import type { PendingReply } from './pending-reply.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
@@ -33,6 +35,9 @@ export interface DoorServices {
   readonly executor: Executor;
   readonly scripts: Scripts;
   readonly pubsub: PubSub;
+  readonly tracking: Tracking;
+  /** Connections that have sent MONITOR. */
+  readonly monitors: Set<ClientConnection>;
   /** How long a request waits for a leader, and for the network, before it is answered with an error. */
   readonly deadline_ms: number;
   /** Random hexadecimal digits, fit for secrets. */
@@ -58,6 +63,9 @@ export interface ClientConnection {
   libraryName: string;
   libraryVersion: string;
   resp3: boolean;
+  database: number;
+  /** Set by CLIENT TRACKING ON. */
+  tracked: TrackedClient | undefined;
   /** READONLY was asked: reads may be served by a replica. */
   readOnly: boolean;
   /** Whether it has said who it is, or need not. */
@@ -86,6 +94,11 @@ export interface ClientConnection {
   readonly outputBytes: number;
   /** Closes once the replies that are due have been sent. */
   closeAfterReplies(): void;
+  stopTracking(): void;
+  /** Sends bytes that are no reply. */
+  push(bytes: Buffer): void;
+  /** What is pushed from now on goes out after this reply. */
+  pushBehind(reply: PendingReply): void;
   /** Closes at once. */
   destroy(): void;
   /** Back to the state of a new connection (RESET). */

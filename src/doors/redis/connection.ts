@@ -23,6 +23,8 @@ import type { ClientConnection, DoorServices, PortKind, ReplyMode } from './conn
 import { arityText, clientErrorText, ErrorText, oneLine, unknownCommandText, unknownSubcommandText } from './errors.ts';
 import { startSplit } from './fan-out.ts';
 import { infoText } from './info.ts';
+import { monitorLine } from './monitor-line.ts';
+import type { TrackedClient } from './notifications/tracking.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
 import type { OutputAssembler } from './output.ts';
 import { PendingReply, type ReplyOwner } from './pending-reply.ts';
@@ -79,6 +81,9 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   libraryName = '';
   libraryVersion = '';
   resp3 = false;
+  database = 0;
+  tracked: TrackedClient | undefined;
+  fence: TransactionContext['fence'] = 'none';
   readOnly = false;
   authenticated = false;
   /** Since when it has been expected to log in; never where it need not. */
@@ -114,9 +119,10 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   #inFlight = 0;
   #inFlightBytes = 0;
   #holds = 0;
-  /** A request that CLIENT PAUSE has held back, until it is taken. */
+  /** A request that CLIENT PAUSE or the fence has held back, until it is taken. */
   #held: Request | undefined;
   #isHeldByPause = false;
+  #isHeldByFence = false;
   #paused = false;
   #waitsForTurn = false;
   /** The client has closed its side. */
@@ -307,19 +313,62 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       this.#refuse(notWhileListeningText(command.fullName));
       return;
     }
-    if (this.#isPausedFor(command)) {
+    this.#admit(command, request);
+  }
+
+  #admit(command: ConnectionCommand, request: Request): void {
+    const isQueued = this.#transaction.active && command.kind !== CommandKind.control;
+    this.#isHeldByPause = this.#isPausedFor(command);
+    this.#isHeldByFence = !this.#isHeldByPause && !isQueued && this.#isFenced(command);
+    if (this.#isHeldByPause || this.#isHeldByFence) {
       this.commandCount -= 1;
       this.door.statistics.commandsProcessed -= 1;
       this.#held = request;
-      this.#isHeldByPause = true;
       this.hold();
       return;
     }
     command.calls += 1;
     this.lastCommand = command.fullName;
-    if (this.#transaction.active && command.kind !== CommandKind.control) this.#transaction.queue(command, request);
-    else this.#perform(command, request);
+    if (isQueued) this.#transaction.queue(command, request);
+    else {
+      const { fence } = this;
+      this.#perform(command, request);
+      if (this.#tail?.done !== false) this.fence = fence;
+      else if (this.fence === 'none' && (command.isWrite || command.fullName === 'exec')) this.fence = 'messages';
+      this.observe(command, request);
+    }
+    if (this.tracked !== undefined && !this.#transaction.active && command.parent?.fullName !== 'client')
+      this.tracked.isException = false;
     if (this.#skipReplies > 0) this.#skipReplies -= 1;
+  }
+
+  #isFenced(command: ConnectionCommand): boolean {
+    return this.fence === 'all' || (this.fence === 'messages' && command.isPublish);
+  }
+
+  observe(command: ConnectionCommand, request: Request): void {
+    const { monitors, tracking } = this.door;
+    if (monitors.size > 0 && !command.spec.flags.includes('admin')) {
+      const line = monitorLine(this, command, request);
+      for (const monitor of monitors) monitor.push(line);
+    }
+    if (this.tracked === undefined) return;
+    // An invalidation that overtook the value would leave it in the client's cache for good.
+    if (command.isReadOnly && this.blocked === undefined) this.#pushesBehind = this.#tail;
+    tracking.note(this.tracked, command, request);
+  }
+
+  stopTracking(): void {
+    if (this.tracked !== undefined) this.door.tracking.remove(this.tracked);
+    this.tracked = undefined;
+  }
+
+  /** Ends all that other parts of the door keep for it. */
+  #detach(): void {
+    this.#transaction.reset();
+    this.#subscriptions?.leaveAll();
+    this.stopTracking();
+    this.door.monitors.delete(this);
   }
 
   /** As in Redis: a page of some site has made a browser send commands here, in the body of an HTTP request. */
@@ -337,7 +386,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
 
   /** Clients ask INFO whether they have to wait. It tells no more than that: nobody has logged in. */
   #answerWhileLoading(command: ConnectionCommand): void {
-    if (command.fullName === 'info') this.replyBytes(bulkOf(infoText(this, ['persistence'], undefined)));
+    if (command.fullName === 'info') this.replyBytes(bulkOf(infoText(this, ['persistence'], [])));
     else {
       this.replyError(this.door.topology.view().clusterId === '' ? ErrorText.noCluster : ErrorText.loading);
       if (command.fullName === 'quit') this.closeAfterReplies();
@@ -375,8 +424,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
 
   #perform(command: ConnectionCommand, request: Request): void {
     if (command.kind === CommandKind.keyed) this.#submit(command, request);
+    else if (command.spec.start !== undefined) this.#start(command, request);
     else if (command.kind === CommandKind.here) this.#answer(command, request);
-    else if (command.kind === CommandKind.later) this.#start(command, request);
     else if (command.kind === CommandKind.refused) this.replyError(command.spec.refusal as string);
     else if (command.kind === CommandKind.control) this.#transaction.control(command, request);
     else this.replyError(arityText(command.fullName));
@@ -389,8 +438,9 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       );
       return;
     }
-    const isFree = command.isScript && !hasKeysIn(command, request);
-    const slot = isFree ? this.door.topology.ownSlot() : commonSlot(command, request);
+    const isFree = command.isScript && this.database === 0 && !hasKeysIn(command, request);
+    if (isFree) this.fence = 'all';
+    const slot = isFree ? this.door.topology.ownSlot() : commonSlot(command, request, this.database);
     if (slot === CROSS_SLOT) {
       if (this.kind === 'single' && command.spec.split !== undefined) {
         startSplit(this, command, request, this.newReply(request.weight()));
@@ -409,7 +459,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       sent,
       slot,
       this.resp3,
-      this.readOnly && command.isReadOnly && this.#isLedElsewhere(slot),
+      this.readOnly && command.isReadOnly && this.tracked === undefined && this.#isLedElsewhere(slot),
       this.kind === 'cluster' ? WhenElsewhere.redirect : WhenElsewhere.forward,
     );
     operation.weight = request.weight();
@@ -524,7 +574,6 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.#host.flushLater(this);
   }
 
-  /** Writes the replies that are due. */
   push(bytes: Buffer): void {
     if (this.#closed) return;
     const pushed = new PendingReply(this);
@@ -554,6 +603,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     return this.#subscriptions !== undefined && !this.#subscriptions.isEmpty;
   }
 
+  /** Writes the replies that are due. */
   flush(): void {
     this.flushPending = false;
     let reply = this.#head;
@@ -573,7 +623,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       reply = reply.next;
     }
     this.#head = reply;
-    if (reply === undefined) this.#tail = undefined;
+    if (reply === undefined) this.#allReplied();
     const bytes = output.end();
     this.bytesOut += bytes;
     statistics.bytesOut += bytes;
@@ -587,6 +637,13 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     }
     this.#endIfDue();
     if (this.#paused) this.#take();
+  }
+
+  #allReplied(): void {
+    this.#tail = undefined;
+    this.fence = 'none';
+    if (this.#isHeldByFence) this.#holds -= 1;
+    this.#isHeldByFence = false;
   }
 
   // --- holding and closing
@@ -614,8 +671,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   resetState(): void {
-    this.#subscriptions?.leaveAll();
-    this.#transaction.reset();
+    this.#detach();
+    this.database = 0;
     this.name = '';
     this.resp3 = false;
     this.readOnly = false;
@@ -650,6 +707,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     const permissions = isRemoved ? undefined : acl.permissionsOf(this.user);
     if (permissions === undefined || this.#subscriptions?.areAllowed(permissions) === false) this.closeAfterReplies();
     else this.#permissions = permissions;
+    const monitor = this.door.monitors.has(this) ? this.door.table.byName('monitor') : undefined;
+    if (monitor && this.#permissions?.check(monitor, Request.of('MONITOR'))) this.closeAfterReplies();
     const { blocked } = this;
     const denial = blocked && this.#permissions?.check(blocked.command, blocked.request);
     if (denial) blocked?.fail(deniedText(denial));
@@ -694,8 +753,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.#closed = true;
     this.#closing = true;
     this.#abandonWait();
-    this.#transaction.reset();
-    this.#subscriptions?.leaveAll();
+    this.#detach();
     this.#host.lobby.leave(this);
     this.#host.closed(this);
   }

@@ -1,12 +1,12 @@
 /** What a command that runs inside a transaction may use. One object serves a whole door: commands run one at a time. */
 
 import type { Prng } from '../../base/prng.ts';
-import type { Blocking } from './blocking/blocking.ts';
 import type { Wait } from './blocking/wait.ts';
 import type { CollectionLimits } from './collections/limits.ts';
+import { isDatabaseSlot } from './databases.ts';
 import { ErrorText, invalidExpireText, keyTooLongText, replyError } from './errors.ts';
-import { USER_KEY_BYTES_MAX } from './key-layout.ts';
 import { Keyspace } from './keyspace.ts';
+import type { Effects } from './notifications/effects.ts';
 import { ReplyWriter } from './reply-writer.ts';
 import { Request } from './request.ts';
 import { slotOf } from './slot.ts';
@@ -25,6 +25,8 @@ export const ELEMENT_BYTES_MAX = 2 ** 29 - 32;
 /** A command as EXEC runs it. */
 export interface RunnableCommand {
   readonly fullName: string;
+  /** False for a script that declares none. */
+  readonly hasKeys: boolean;
   run(context: CommandContext): void;
 }
 
@@ -41,18 +43,6 @@ export interface ScriptRunner {
   runKnown(context: CommandContext, isReadOnly: boolean): void;
   /** FCALL */
   runFunction(context: CommandContext, isReadOnly: boolean): void;
-}
-
-/** What a script has published. */
-export interface Message {
-  readonly kind: 'channel' | 'shard';
-  readonly channel: string;
-  readonly bytes: Buffer;
-}
-
-/** Tells to how many listeners a message would go. */
-export interface Reach {
-  reach(kind: 'channel' | 'shard', channel: string): number;
 }
 
 export class CommandContext {
@@ -72,11 +62,11 @@ export class CommandContext {
   readonly scripts: ScriptRunner;
   /** Whose rights the commands of a script have; null: all. */
   user: string | null = null;
-  readonly pubsub: Reach;
-  messages: Message[] | undefined;
+  readonly effects: Effects;
   /** Above -1: nothing was done, since the command belongs to this slot. */
   wantedSlot = -1;
-  readonly blocking: Pick<Blocking, 'self' | 'queues'>;
+  /** The operation has keys in its slot, so a script without declared keys cannot take it to another. */
+  isPinned = false;
   /** Set by a blocking command that has found nothing. */
   wait: Wait | undefined;
   /** This is not the first attempt of a blocking command. */
@@ -87,12 +77,10 @@ export class CommandContext {
     prng: Prng,
     findRunnable: (request: Request) => RunnableCommand | undefined,
     scripts: ScriptRunner,
-    pubsub: Reach,
-    blocking: CommandContext['blocking'],
+    effects: Effects,
   ) {
-    this.blocking = blocking;
-    this.keyspace.observer = blocking.queues;
-    this.pubsub = pubsub;
+    this.effects = effects;
+    this.keyspace.observer = effects;
     this.limits = limits;
     this.prng = prng;
     this.findRunnable = findRunnable;
@@ -110,6 +98,12 @@ export class CommandContext {
     this.request = request;
     this.commandName = command.fullName;
     command.run(this);
+    this.effects.commandDone(command.fullName, request);
+  }
+
+  /** A keyspace event of a stream that does not follow from its metadata (notifications/command-events.ts). */
+  notifyStream(event: string, key: string): void {
+    this.effects.notify('t', event, this.slot, key);
   }
 
   /** As `Keyspace.findType`, except that a client which waits already goes on waiting while the key has another type. */
@@ -123,7 +117,7 @@ export class CommandContext {
   key(index: number): string {
     const start = this.request.start(index);
     const end = this.request.end(index);
-    if (end - start > USER_KEY_BYTES_MAX) throw replyError(keyTooLongText(USER_KEY_BYTES_MAX));
+    if (end - start > ELEMENT_BYTES_MAX) throw replyError(keyTooLongText(ELEMENT_BYTES_MAX));
     return this.request.buffer.latin1Slice(start, end);
   }
 
@@ -142,6 +136,7 @@ export class CommandContext {
 
   /** The slot of the key that argument `index` is: for commands that may be split over slots. */
   slotAt(index: number): number {
+    if (isDatabaseSlot(this.slot)) return this.slot;
     return slotOf(this.request.buffer, this.request.start(index), this.request.end(index));
   }
 

@@ -2,7 +2,7 @@
 import type { CommandSpec } from './command-spec.ts';
 import { EFFECTIVE_SETTINGS } from './configuration.ts';
 import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from './connection.ts';
-import { USER_KEY_BYTES_MAX } from './key-layout.ts';
+import { ELEMENT_BYTES_MAX } from './context.ts';
 import { INLINE_BYTES_MAX, MULTIBULK_LENGTH_MAX } from './resp-parser.ts';
 import { MEMORY_BYTES_MAX } from './scripting/lua/machine.ts';
 import { SCRIPT_BYTES_MAX, SCRIPTS_BYTES_MAX, SCRIPTS_MAX, SENT_PER_MINUTE_MAX } from './scripting/script-store.ts';
@@ -61,6 +61,27 @@ Any Redis client can use a node: RESP2 and RESP3, as Redis ${REDIS_VERSION} answ
   whose meaning would change get CROSSSLOT. Commands that a client sends without waiting may change their order among
   each other while a leader moves, as they do for clients of Redis Cluster that follow MOVED.
 
+## Databases
+
+| database | ports | where its keys are | commands, transactions and scripts with several keys |
+|---|---|---|---|
+| 0 | both | spread over all tablets | need a common hash tag |
+| 1 to 15 | single-endpoint | each database on one replicated tablet | work as on a single Redis server |
+
+Give a program that was written for a single server a database above 0 (\`redis://host:port/1\`): Celery, RQ and Sidekiq
+need one. BullMQ works there too, or in database 0 with a hash tag as its prefix. Such a database is as durable and
+available as the rest, but one node evaluates all its commands. Nothing spans two databases: MOVE, SWAPDB, and SELECT in a
+script or transaction are refused.
+
+## Keyspace notifications and client-side caching
+
+\`CONFIG SET notify-keyspace-events KEA\` applies to the whole cluster and survives restarts. A subscriber on any node
+gets the events of all keys, once their writes are committed. A leader that dies may lose its last events. There are no
+\`keymiss\` and \`evicted\` events, and a command that changes nothing may send none.
+
+CLIENT TRACKING covers the keys of all nodes. While any client uses it, leaders send its node the name of each changed
+key. When a node or a leader comes or goes, tracking clients are told to drop their whole cache.
+
 ## What differs from Redis
 
 * An acknowledged write is on disk on a majority of its replicas, always. SAVE, BGSAVE, WAIT and WAITAOF therefore have nothing
@@ -75,7 +96,6 @@ Any Redis client can use a node: RESP2 and RESP3, as Redis ${REDIS_VERSION} answ
 * Reads are linearizable. A connection that asked READONLY may be answered by a replica, and what it reads may be stale.
 * A transaction (MULTI, with its watched keys) is about keys of one slot. Use a hash tag: \`{user1}:name\`, \`{user1}:mail\`.
   Commands on the whole keyspace (SCAN, KEYS, DBSIZE, FLUSHALL, RANDOMKEY, INFO) cannot be part of one.
-* There is one database, 0.
 * On the cluster port SCAN, KEYS, DBSIZE, RANDOMKEY, FLUSHALL and FLUSHDB act on the node's share of the tablets, those that it leads when
   all is well, on the single-endpoint port on the whole cluster. A share stays the same while leaders move, so who asks one master after the
   other finds every key, unless a node dies or comes back meanwhile. FLUSHALL is atomic for each tablet.
@@ -114,14 +134,15 @@ Any Redis client can use a node: RESP2 and RESP3, as Redis ${REDIS_VERSION} answ
 * A message of PUBLISH goes to the nodes where somebody listens, and only there. A subscription is confirmed when all live nodes know it. As in Redis a
   message is sent once and kept nowhere: who is not connected when it comes misses it, and so do the clients of a node that dies.
 * Shard channels reach listeners on any node; nobody has to subscribe anew when a leader moves.
-* Scripts and transactions publish when what they have written is committed. There are no keyspace notifications.
+* Scripts and transactions publish when what they have written is committed. PUBLISH waits for the writes that its
+  connection has sent before.
 * Variables of a library of functions are those of the node that runs the function, and last until it ends.
 * Settings that a script changes in \`cjson\` last until its end. \`redis.log\` writes to the log of the node that runs the script.
 `;
 
 function limits(): string {
   const rows = [
-    ['bytes of a key', String(USER_KEY_BYTES_MAX), '`ERR key is too long: the limit is N bytes`'],
+    ['bytes of a key', String(ELEMENT_BYTES_MAX), '`ERR key is too long: the limit is N bytes`'],
     ['bytes of a value', '512 MB (`proto-max-bulk-len`)', '`ERR Protocol error: invalid bulk length`, then closed'],
     [
       'arguments of a command',

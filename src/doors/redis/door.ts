@@ -28,6 +28,8 @@ import type { ClientConnection, DoorServices, PortKind } from './connection-view
 import { ErrorText } from './errors.ts';
 import { Forwarder } from './forward.ts';
 import { registerRedisMetrics } from './metrics.ts';
+import { NotifySetting } from './notifications/notify-setting.ts';
+import { Tracking } from './notifications/tracking.ts';
 import { Executor } from './operation.ts';
 import { OutputAssembler } from './output.ts';
 import { PubSub } from './pubsub/pubsub.ts';
@@ -120,6 +122,7 @@ export class RedisDoor implements Door {
       table,
       scripts,
       pubsub,
+      setting: new NotifySetting(options.catalog),
       blocking: new Blocking(router, topology, life),
     });
     forwarder.serve(executor);
@@ -135,6 +138,8 @@ export class RedisDoor implements Door {
       statistics,
       acl,
       scripts,
+      tracking: new Tracking(pubsub, clients, configuration),
+      monitors: new Set(),
       pubsub,
       table,
       topology,
@@ -236,7 +241,7 @@ export class RedisDoor implements Door {
   #accept(kind: PortKind, socket: Socket): void {
     this.statistics.connectionsReceived += 1;
     if (
-      this.#connections.size >= this.#services.configuration.clients_max &&
+      (this.#connections.size >= this.#services.configuration.clients_max || this.#ports.isOutOfFiles) &&
       !this.#host.lobby.makeRoomFor(socket.remoteAddress ?? '')
     ) {
       this.statistics.connectionsRejected += 1;
@@ -263,6 +268,7 @@ export class RedisDoor implements Door {
     if (limit_ms === 0) return;
     const now_ms = this.#services.clock.wall_ms();
     for (const connection of this.#connections) {
+      if (this.#services.monitors.has(connection)) continue;
       if (connection.inFlightCount === 0 && !connection.isListening && now_ms - connection.lastActive_ms > limit_ms)
         connection.destroy();
     }

@@ -84,9 +84,9 @@ export const ErrorText = {
   noCluster: 'LOADING this node is in no cluster yet: form one with `folkmoot init`, or wait until it has joined',
   selectInCluster: 'ERR SELECT is not allowed in cluster mode',
   maxClients: 'ERR max number of clients reached',
-  moveInCluster: 'ERR MOVE is not allowed in cluster mode',
-  swapInCluster: 'ERR SWAPDB is not allowed in cluster mode',
-  copyDatabase: 'ERR DB index is out of range',
+  moveInCluster: 'ERR MOVE is not allowed in cluster mode: databases lie on different tablets; use DUMP and RESTORE',
+  swapInCluster: 'ERR SWAPDB is not allowed in cluster mode: databases lie on different tablets',
+  noSuchDatabase: 'ERR DB index is out of range',
 } as const;
 
 export function unavailableText(slot: number, deadline_ms: number): string {

@@ -2,22 +2,24 @@
  * Removes keys, and fields of hashes, whose time has come, so that they take no room: reads never see them anyway. Both
  * look at the start of their slots' indexes of moments (key-layout.ts). Called by background.ts.
  */
+
 import type { Transaction } from '../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../common/background.ts';
 import { RedisHash } from './collections/hash.ts';
 import type { CollectionLimits } from './collections/limits.ts';
 import {
-  FIELD_MOMENTS,
   KEY_MOMENTS,
   type MomentIndex,
   momentDueEnd,
   momentOfKey,
   momentRangeEnd,
   momentRangeStart,
-  slotOfMomentKey,
-  userKeyOfMomentKey,
+  slotOfKey,
+  storedKeyOfMomentKey,
 } from './key-layout.ts';
 import { Keyspace } from './keyspace.ts';
+import { type Audience, Effects } from './notifications/effects.ts';
+import type { Message } from './pubsub/kinds.ts';
 import { typeOf, ValueType } from './value.ts';
 
 /** Bounds of one piece: keys looked at, slots looked at, and fields removed from one hash. */
@@ -46,7 +48,7 @@ function findDue(
     let found = -1;
     let soonest_ms = 0;
     transaction.scan(momentRangeStart(index, slot), momentRangeEnd(index, slotLast), false, (key) => {
-      found = slotOfMomentKey(key);
+      found = slotOfKey(key);
       soonest_ms = momentOfKey(key);
       return false;
     });
@@ -54,7 +56,7 @@ function findDue(
     if (soonest_ms <= transaction.now_ms) {
       const end = momentDueEnd(index, found, transaction.now_ms);
       transaction.scan(momentRangeStart(index, found), end, false, (key) => {
-        due.push({ slot: found, key: userKeyOfMomentKey(key) });
+        due.push({ slot: found, key: storedKeyOfMomentKey(key) });
         return due.length < limit;
       });
     }
@@ -64,86 +66,72 @@ function findDue(
   return { due, next: slot };
 }
 
+/** What sweeps need of the door. */
+export interface ExpiryContext {
+  /** While `activeExpire` is off, what has expired is only hidden from reads. */
+  readonly configuration: CollectionLimits & { readonly activeExpire: boolean };
+  readonly statistics: { expiredKeys: number };
+  readonly executor: Audience & { readonly pubsub: { publishAll(messages: readonly Message[]): void } };
+}
+
 const keyspace = new Keyspace();
 
-/** A part of the door's settings. */
-interface ExpirySwitch {
-  /** DEBUG SET-ACTIVE-EXPIRE: while it is off, only reads remove what has expired. */
-  readonly activeExpire: boolean;
-}
-
-export class KeyExpirySweep implements Sweep {
+/** Removes whole keys or fields, by the index that it is given. */
+export class ExpirySweep implements Sweep {
   readonly #tablet: TabletRange;
-  readonly #settings: ExpirySwitch;
-  readonly #count: (removed: number) => void;
+  readonly #index: MomentIndex;
+  readonly #door: ExpiryContext;
+  readonly #effects: Effects;
+  readonly #removed_max: number;
   #from: number;
   #next: number;
   #removed = 0;
 
-  constructor(tablet: TabletRange, settings: ExpirySwitch, count: (removed: number) => void) {
+  constructor(tablet: TabletRange, index: MomentIndex, door: ExpiryContext) {
     this.#tablet = tablet;
-    this.#settings = settings;
-    this.#count = count;
+    this.#index = index;
+    this.#door = door;
+    this.#effects = new Effects(door.executor);
+    this.#removed_max = index === KEY_MOMENTS ? KEYS_MAX : FIELDS_MAX;
     this.#from = tablet.slotFirst;
     this.#next = tablet.slotFirst;
   }
 
   run(transaction: Transaction): void {
     this.#removed = 0;
-    if (!this.#settings.activeExpire) return;
-    const { due, next } = findDue(transaction, KEY_MOMENTS, this.#tablet, this.#from, KEYS_MAX);
+    this.#effects.begin(transaction.now_ms);
+    if (!this.#door.configuration.activeExpire) return;
+    const { due, next } = findDue(transaction, this.#index, this.#tablet, this.#from, KEYS_MAX);
     this.#next = next;
     keyspace.bind(transaction);
-    for (const { slot, key } of due) if (keyspace.removeExpired(slot, key)) this.#removed += 1;
-  }
-
-  settle(done: boolean): boolean {
-    this.#from = this.#next;
-    if (done) this.#count(this.#removed);
-    return done && this.#removed >= KEYS_MAX;
-  }
-}
-
-export class FieldExpirySweep implements Sweep {
-  readonly #tablet: TabletRange;
-  readonly #settings: ExpirySwitch & CollectionLimits;
-  #from: number;
-  #next: number;
-  #removed = 0;
-
-  constructor(tablet: TabletRange, settings: ExpirySwitch & CollectionLimits) {
-    this.#tablet = tablet;
-    this.#settings = settings;
-    this.#from = tablet.slotFirst;
-    this.#next = tablet.slotFirst;
-  }
-
-  run(transaction: Transaction): void {
-    this.#removed = 0;
-    if (!this.#settings.activeExpire) return;
-    const { due, next } = findDue(transaction, FIELD_MOMENTS, this.#tablet, this.#from, KEYS_MAX);
-    this.#next = next;
-    keyspace.bind(transaction);
+    keyspace.observer = this.#effects;
     for (const { slot, key } of due) {
-      if (this.#removed >= FIELDS_MAX) {
+      if (this.#removed >= this.#removed_max) {
         this.#next = slot;
         break;
       }
-      this.#removed += removeFields(slot, key, this.#settings);
+      this.#removed += this.#remove(slot, keyspace.userKey(slot, key));
     }
+  }
+
+  #remove(slot: number, key: string): number {
+    if (this.#index === KEY_MOMENTS) return keyspace.removeExpired(slot, key) ? 1 : 0;
+    const raw = keyspace.findStored(slot, key);
+    if (raw === undefined || typeOf(raw) !== ValueType.hash) return 0;
+    const hash = new RedisHash({ keyspace, limits: this.#door.configuration }, slot, key, raw);
+    const removed = hash.removeExpired(FIELDS_MAX);
+    if (removed === 0) return 0;
+    hash.save();
+    this.#effects.notify('h', 'hexpired', slot, key);
+    if (keyspace.findStored(slot, key) === undefined) this.#effects.notify('g', 'del', slot, key);
+    return removed;
   }
 
   settle(done: boolean): boolean {
     this.#from = this.#next;
-    return done && this.#removed >= FIELDS_MAX;
+    if (!done) return false;
+    if (this.#index === KEY_MOMENTS) this.#door.statistics.expiredKeys += this.#removed;
+    this.#door.executor.pubsub.publishAll(this.#effects.messages ?? []);
+    return this.#removed >= this.#removed_max;
   }
-}
-
-function removeFields(slot: number, key: string, limits: CollectionLimits): number {
-  const raw = keyspace.findStored(slot, key);
-  if (raw === undefined || typeOf(raw) !== ValueType.hash) return 0;
-  const hash = new RedisHash({ keyspace, limits }, slot, key, raw);
-  const removed = hash.removeExpired(FIELDS_MAX);
-  if (removed > 0) hash.save();
-  return removed;
 }

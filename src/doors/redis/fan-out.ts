@@ -2,8 +2,10 @@
  * Commands of the single-endpoint port that touch several tablets: DEL, UNLINK, EXISTS, TOUCH and MGET split by tablet,
  * and steps that visit every tablet (KEYS, DBSIZE, FLUSHALL ...). Each part is atomic; the whole is not.
  */
+
 import type { Command } from './command-table.ts';
 import type { ClientConnection, DoorServices } from './connection-view.ts';
+import { slotOfDatabase } from './databases.ts';
 import { ErrorText } from './errors.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
 import type { PendingReply, ReplyOwner } from './pending-reply.ts';
@@ -51,7 +53,7 @@ export function startSplit(
     release: () => connection.release(),
   });
   for (const [place, part] of list.entries()) {
-    const stale = connection.readOnly && command.isReadOnly;
+    const stale = connection.readOnly && command.isReadOnly && connection.tracked === undefined;
     const owner = gathering.owner(place);
     new CommandOperation(
       owner,
@@ -150,7 +152,8 @@ export interface SlotRange {
 }
 
 /** The ranges that a command of this connection works on: all tablets, or on the cluster port this node's share. */
-export function rangesInScope(connection: ClientConnection): SlotRange[] {
+export function rangesInScope(connection: ClientConnection, database = connection.database): SlotRange[] {
+  if (database !== 0) return [{ first: slotOfDatabase(database), last: slotOfDatabase(database) }];
   const { topology } = connection.door;
   const { tablets, self } = topology.view();
   return tablets

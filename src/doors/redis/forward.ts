@@ -27,7 +27,7 @@ export class Forwarder implements CommandForwarder {
 
   forward(operation: CommandOperation, executor: Executor, node: NodeId): void {
     this.#statistics.forwardedOut += 1;
-    const request = encodeRequest(operation.request, operation.slot, operation.resp3);
+    const request = encodeRequest(operation.request, operation.keySlot, operation.resp3);
     sendToLeader(operation, executor, node, Service.redisCommand, request);
   }
 

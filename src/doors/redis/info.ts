@@ -63,7 +63,7 @@ function clients(connection: ClientConnection): Fields {
     ['client_recent_max_input_buffer', 0],
     ['client_recent_max_output_buffer', 0],
     ['blocked_clients', door.clients.all().filter((client) => client.blocked?.isWaiting).length],
-    ['tracking_clients', 0],
+    ['tracking_clients', door.tracking.clientCount],
     ['pubsub_clients', door.clients.all().filter((client) => client.isListening).length],
     ['watching_clients', door.clients.all().filter((client) => client.watchedCount > 0).length],
     ['clients_in_timeout_table', 0],
@@ -208,7 +208,7 @@ interface Section {
   readonly title: string;
   /** Shown without being asked for. */
   readonly usual: boolean;
-  readonly fields: (connection: ClientConnection, keys: number | undefined) => Fields;
+  readonly fields: (connection: ClientConnection, keys: readonly number[]) => Fields;
 }
 
 const SECTIONS: readonly Section[] = [
@@ -239,12 +239,14 @@ const SECTIONS: readonly Section[] = [
     title: 'Keyspace',
     usual: true,
     fields: (_connection, keys) =>
-      keys === undefined || keys === 0 ? [] : [['db0', `keys=${keys},expires=0,avg_ttl=0`]],
+      keys.flatMap(
+        (count, database): Fields => (count === 0 ? [] : [[`db${database}`, `keys=${count},expires=0,avg_ttl=0`]]),
+      ),
   },
 ];
 
-/** `keys` is undefined when it was not asked for or could not be found out. */
-export function infoText(connection: ClientConnection, wanted: readonly string[], keys: number | undefined): string {
+/** `keys`: their number by database, where it is known. */
+export function infoText(connection: ClientConnection, wanted: readonly string[], keys: readonly number[]): string {
   const all = wanted.includes('all') || wanted.includes('everything');
   const usual = wanted.length === 0 || wanted.includes('default');
   const chosen = SECTIONS.filter(

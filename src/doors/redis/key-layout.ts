@@ -1,8 +1,10 @@
 /**
- * Where the Redis keyspace lies in a tablet's ordered map. Version 1.
+ * Where the Redis keyspace lies in a tablet's ordered map. Version 2, which adds long keys and databases 1 to 15 to
+ * version 1 and changes nothing in it.
  *
  *   00000000 | slot u16 | 'm' | user key                                        -> metadata value (value.ts)
  *   00000000 | slot u16 | 'e' | collection id (10 bytes) | element             -> element of a large collection
+ *   00000000 | slot u16 | 'k' | stand-in                                        -> a user key too long for the store
  *   00000001 | slot u16 | expire_ms u64 | user key                              -> empty: the order in which keys expire
  *   00000002 | slot u16                                                         -> number of keys in the slot, u48
  *   00000003 | slot u16 | collection id                                         -> empty: elements that nobody owns any more
@@ -15,11 +17,20 @@
  * moving its metadata, DEL leaves one entry in space 3 for the background (reclaim.ts), a key that is made again meanwhile
  * has another id, and a long user key is not repeated in each element. collections/element-keys.ts says what an element is.
  *
+ * A user key of more than USER_KEY_BYTES_MAX bytes is replaced by a stand-in: its start and its SHA-256, one byte longer
+ * than any key that stands for itself.
+ *
+ * Spaces 5 to 9 repeat 0 to 4 for the slots of databases 1 to 15 (databases.ts), under their home slots. Such a slot may
+ * be very large, so there 'm' is followed by the key's scan hash (u48), and SCAN can seek to its cursor.
+ *
  * Everything here is latin1 text, one char a byte (`ByteKey`).
  */
+import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { SLOT_COUNT } from '../../cluster/view.ts';
 import { type ByteKey, KEY_BYTES_MAX } from '../../storage/ordered-store.ts';
+import { homeSlot, isDatabaseSlot } from './databases.ts';
+import { scanHash } from './scan-hash.ts';
 
 /** Leaves room for the longest prefix. */
 export const USER_KEY_BYTES_MAX = 1_850;
@@ -28,55 +39,73 @@ export const COLLECTION_ID_BYTES = 10;
 export const ELEMENT_PREFIX_BYTES = 4 + 2 + 1 + COLLECTION_ID_BYTES;
 /** Longest element below a collection's prefix. */
 export const ELEMENT_BYTES_MAX = KEY_BYTES_MAX - ELEMENT_PREFIX_BYTES;
-assert(USER_KEY_BYTES_MAX + 4 + 2 + 8 <= KEY_BYTES_MAX, 'a user key fits behind the longest prefix');
+assert(USER_KEY_BYTES_MAX + 1 + 4 + 2 + 8 <= KEY_BYTES_MAX, 'a user key fits behind the longest prefix');
 
-const SPACE_KEYS = '\0\0\0\0';
-const SPACE_EXPIRY = '\0\0\0\x01';
-const SPACE_COUNT = '\0\0\0\x02';
-const SPACE_RECLAIM = '\0\0\0\x03';
-const SPACE_FIELDS = '\0\0\0\x04';
-const SPACE_END = '\0\0\0\x05';
+const SPACE_KEYS = 0;
+const SPACE_EXPIRY = 1;
+const SPACE_COUNT = 2;
+const SPACE_RECLAIM = 3;
+const SPACE_FIELDS = 4;
+const SPACES = 5;
 const META_CODE = 0x6d;
-/** One above META: where a slot's metadata ends. */
-const META_END = 'n';
+const DIGEST_BYTES = 32;
+const POSITION_BYTES = 6;
 
-const slotBytes: string[] = [];
-const metaPrefixes: string[] = [];
-for (let slot = 0; slot < SLOT_COUNT; slot += 1) {
-  slotBytes.push(String.fromCharCode(slot >>> 8, slot & 0xff));
-  // In one go, so that the table holds flat strings: a concatenated one is flattened again at every use.
-  metaPrefixes.push(String.fromCharCode(0, 0, 0, 0, slot >>> 8, slot & 0xff, META_CODE));
+/** The least key of a slot in a space; with `further` 1, the least after the slot. */
+function slotStart(space: number, slot: number, further = 0): ByteKey {
+  const home = homeSlot(slot) + further;
+  return String.fromCharCode(0, 0, 0, isDatabaseSlot(slot) ? space + SPACES : space, home >>> 8, home & 0xff);
 }
-assert(metaPrefixes[0]?.startsWith(SPACE_KEYS) === true, 'metadata is among the keys');
 
-/** Length of what precedes the user key in a metadata key. */
+/** The slot of a key of any space. */
+export function slotOfKey(key: ByteKey): number {
+  return (key.charCodeAt(3) < SPACES ? 0 : SLOT_COUNT) + ((key.charCodeAt(4) << 8) | key.charCodeAt(5));
+}
+
+// In one go, so that the table holds flat strings: a concatenated one is flattened again at every use.
+const metaPrefixes = Array.from({ length: SLOT_COUNT }, (_, slot) =>
+  String.fromCharCode(0, 0, 0, SPACE_KEYS, slot >>> 8, slot & 0xff, META_CODE),
+);
+
+/** Length of what precedes the user key in a metadata key of database 0. */
 export const META_PREFIX_BYTES = 7;
 
+/** True for a key that needs a stand-in, and for a stand-in. */
+export const isLongKey = (key: string): boolean => key.length > USER_KEY_BYTES_MAX;
+
+/** The user key, or its stand-in. */
+export function storedKey(userKey: string): string {
+  if (!isLongKey(userKey)) return userKey;
+  const digest = createHash('sha256').update(userKey, 'latin1').digest();
+  return userKey.slice(0, USER_KEY_BYTES_MAX + 1 - DIGEST_BYTES) + digest.latin1Slice();
+}
+
+export function longKeyEntry(slot: number, standIn: string): ByteKey {
+  return `${slotStart(SPACE_KEYS, slot)}k${standIn}`;
+}
+
 export function metaKey(slot: number, userKey: string): ByteKey {
-  return (metaPrefixes[slot] as string) + userKey;
+  return metaRangeStart(slot, isDatabaseSlot(slot) ? scanHash(userKey) : 0) + storedKey(userKey);
 }
 
-export function userKeyOf(meta: ByteKey): string {
-  return meta.slice(META_PREFIX_BYTES);
+export function storedKeyOf(meta: ByteKey): string {
+  return meta.slice(META_PREFIX_BYTES + (isDatabaseSlot(slotOfKey(meta)) ? POSITION_BYTES : 0));
 }
 
-export function slotOfMetaKey(meta: ByteKey): number {
-  return (meta.charCodeAt(4) << 8) | meta.charCodeAt(5);
-}
-
-/** First key of a slot's metadata. */
-export function metaRangeStart(slot: number): ByteKey {
-  return metaPrefixes[slot] as string;
+/** First key of a slot's metadata; in the slot of a database, from a scan hash on. */
+export function metaRangeStart(slot: number, position: number): ByteKey {
+  if (!isDatabaseSlot(slot)) return metaPrefixes[slot] as string;
+  return `${slotStart(SPACE_KEYS, slot)}m${u64(position).slice(-POSITION_BYTES)}`;
 }
 
 /** First key after a slot's metadata. */
 export function metaRangeEnd(slot: number): ByteKey {
-  return SPACE_KEYS + slotBytes[slot] + META_END;
+  return `${slotStart(SPACE_KEYS, slot)}n`;
 }
 
 /** What the keys of all elements of a collection begin with. */
 export function elementPrefix(slot: number, id: string): ByteKey {
-  return `${SPACE_KEYS + slotBytes[slot]}e${id}`;
+  return `${slotStart(SPACE_KEYS, slot)}e${id}`;
 }
 
 /** The least text above all that begin with `prefix`. */
@@ -88,21 +117,17 @@ export function afterPrefix(prefix: string): string {
 }
 
 export function reclaimKey(slot: number, id: string): ByteKey {
-  return SPACE_RECLAIM + slotBytes[slot] + id;
+  return slotStart(SPACE_RECLAIM, slot) + id;
 }
 
 /** First possible reclaim entry of a slot. */
 export function reclaimRangeStart(slot: number): ByteKey {
-  return SPACE_RECLAIM + slotBytes[slot];
+  return slotStart(SPACE_RECLAIM, slot);
 }
 
 /** First possible reclaim entry after `slot`. */
 export function reclaimRangeEnd(slot: number): ByteKey {
-  return slot + 1 < SLOT_COUNT ? SPACE_RECLAIM + slotBytes[slot + 1] : SPACE_FIELDS;
-}
-
-export function slotOfReclaimKey(key: ByteKey): number {
-  return (key.charCodeAt(4) << 8) | key.charCodeAt(5);
+  return slotStart(SPACE_RECLAIM, slot, 1);
 }
 
 export function collectionIdOfReclaimKey(key: ByteKey): string {
@@ -115,27 +140,22 @@ export const KEY_MOMENTS = SPACE_EXPIRY;
 export const FIELD_MOMENTS = SPACE_FIELDS;
 
 export function momentKey(index: MomentIndex, slot: number, moment_ms: number, userKey: string): ByteKey {
-  return index + slotBytes[slot] + u64(moment_ms) + userKey;
+  return slotStart(index, slot) + u64(moment_ms) + storedKey(userKey);
 }
 
 /** First entry of a slot. */
 export function momentRangeStart(index: MomentIndex, slot: number): ByteKey {
-  return index + slotBytes[slot];
+  return slotStart(index, slot);
 }
 
 /** First possible entry after `slot`. */
 export function momentRangeEnd(index: MomentIndex, slot: number): ByteKey {
-  if (slot + 1 < SLOT_COUNT) return index + slotBytes[slot + 1];
-  return index === KEY_MOMENTS ? SPACE_COUNT : SPACE_END;
+  return slotStart(index, slot, 1);
 }
 
 /** First possible entry of the slot that is due later than `now_ms`. */
 export function momentDueEnd(index: MomentIndex, slot: number, now_ms: number): ByteKey {
-  return index + slotBytes[slot] + u64(now_ms + 1);
-}
-
-export function slotOfMomentKey(key: ByteKey): number {
-  return (key.charCodeAt(4) << 8) | key.charCodeAt(5);
+  return slotStart(index, slot) + u64(now_ms + 1);
 }
 
 export function momentOfKey(key: ByteKey): number {
@@ -144,29 +164,21 @@ export function momentOfKey(key: ByteKey): number {
   return value;
 }
 
-export function userKeyOfMomentKey(key: ByteKey): string {
+export function storedKeyOfMomentKey(key: ByteKey): string {
   return key.slice(14);
 }
 
 export function countKey(slot: number): ByteKey {
-  return SPACE_COUNT + slotBytes[slot];
+  return slotStart(SPACE_COUNT, slot);
 }
 
 export function countRangeEnd(slotLast: number): ByteKey {
-  return slotLast + 1 < SLOT_COUNT ? SPACE_COUNT + slotBytes[slotLast + 1] : SPACE_RECLAIM;
-}
-
-export function slotOfCountKey(key: ByteKey): number {
-  return (key.charCodeAt(4) << 8) | key.charCodeAt(5);
+  return slotStart(SPACE_COUNT, slotLast, 1);
 }
 
 /** The ranges [lo, hi) that hold all of the door's data of the slots first..last. */
 export function slotRanges(first: number, last: number): { lo: ByteKey; hi: ByteKey }[] {
-  const spaces = [SPACE_KEYS, SPACE_EXPIRY, SPACE_COUNT, SPACE_RECLAIM, SPACE_FIELDS, SPACE_END];
-  return spaces.slice(0, -1).map((space, at) => ({
-    lo: space + slotBytes[first],
-    hi: last + 1 < SLOT_COUNT ? space + slotBytes[last + 1] : (spaces[at + 1] as string),
-  }));
+  return Array.from({ length: SPACES }, (_, space) => ({ lo: slotStart(space, first), hi: slotStart(space, last, 1) }));
 }
 
 /** A number up to 2^53 as eight bytes whose order is its order. */

@@ -6,12 +6,8 @@ import {
   collectionIdOfReclaimKey,
   META_PREFIX_BYTES,
   momentOfKey,
-  slotOfCountKey,
-  slotOfMetaKey,
-  slotOfMomentKey,
-  slotOfReclaimKey,
-  USER_KEY_BYTES_MAX,
-  userKeyOfMomentKey,
+  slotOfKey,
+  storedKeyOfMomentKey,
 } from './key-layout.ts';
 import { countOf } from './keyspace.ts';
 import type { RawClient } from './raw-client.test-support.ts';
@@ -37,7 +33,7 @@ function checkInvariants(): void {
   const { map } = doors.cluster;
   for (const key of map.keys()) {
     if (key.charCodeAt(3) !== 0) continue;
-    const slot = slotOfMetaKey(key);
+    const slot = slotOfKey(key);
     if (key[6] === 'e') {
       owned.add(`${slot} ${key.slice(7, 17)}`);
       continue;
@@ -55,10 +51,10 @@ function checkInvariants(): void {
   const indexedFields = new Set<string>();
   for (const key of map.keys()) {
     const space = key.charCodeAt(3);
-    if (space === 1) indexed.add(`${slotOfMomentKey(key)} ${momentOfKey(key)} ${userKeyOfMomentKey(key)}`);
-    if (space === 4) indexedFields.add(`${slotOfMomentKey(key)} ${momentOfKey(key)} ${userKeyOfMomentKey(key)}`);
-    if (space === 3) owners.add(`${slotOfReclaimKey(key)} ${collectionIdOfReclaimKey(key)}`);
-    if (space === 2) counted.set(slotOfCountKey(key), countOf(map.get(key) as Buffer));
+    if (space === 1) indexed.add(`${slotOfKey(key)} ${momentOfKey(key)} ${storedKeyOfMomentKey(key)}`);
+    if (space === 4) indexedFields.add(`${slotOfKey(key)} ${momentOfKey(key)} ${storedKeyOfMomentKey(key)}`);
+    if (space === 3) owners.add(`${slotOfKey(key)} ${collectionIdOfReclaimKey(key)}`);
+    if (space === 2) counted.set(slotOfKey(key), countOf(map.get(key) as Buffer));
   }
   expect(counted).toEqual(counts);
   expect(indexed).toEqual(expiring);
@@ -129,16 +125,6 @@ describe('the keyspace', () => {
     expect(await client.line('DBSIZE')).toBe(100);
     expect(await client.line('INFO stats')).toMatch(/expired_keys:400\r\n/);
     checkInvariants();
-  });
-
-  test('takes keys up to the limit and refuses longer ones', async () => {
-    const longest = 'k'.repeat(USER_KEY_BYTES_MAX);
-    expect(await client.call('SET', longest, 'v', 'EX', '100')).toBe('OK');
-    expect(await client.call('GET', longest)).toBe('v');
-    const error = `-ERR key is too long: the limit is ${USER_KEY_BYTES_MAX} bytes`;
-    expect(await client.call('SET', `${longest}k`, 'v')).toBe(error);
-    expect(await client.call('MGET', 'a', `${longest}k`)).toBe(error);
-    expect(await client.call('EXISTS', `${longest}k`)).toBe(error);
   });
 
   test('keeps bytes as they are', async () => {

@@ -9,6 +9,7 @@
  *    So it is with a hash all of whose fields have expired.
  * 4. The field-expiry index has one entry for each hash with fields that expire, at the moment of the next one.
  * 5. A collection id that no metadata names any more is in the reclaim queue, until the background has removed its elements.
+ * 6. A key that has a stand-in has one entry with its whole name.
  */
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/copy-bytes.ts';
@@ -25,14 +26,17 @@ import {
   countKey,
   elementPrefix,
   FIELD_MOMENTS,
+  isLongKey,
   KEY_MOMENTS,
+  longKeyEntry,
   type MomentIndex,
   metaKey,
   metaRangeEnd,
   metaRangeStart,
   momentKey,
   reclaimKey,
-  userKeyOf,
+  storedKey,
+  storedKeyOf,
 } from './key-layout.ts';
 import { expireOf, hasFlag, headerBytes, payloadStart, typeOf, ValueFlag, ValueType, writeHeader } from './value.ts';
 
@@ -170,12 +174,25 @@ export class Keyspace {
   put(slot: number, key: string, value: Buffer, expire_ms: number): void {
     const raw = this.#raw(slot, key);
     this.#transaction.put(metaKey(slot, key), value);
-    if (raw === undefined) this.#changeCount(slot, 1);
+    if (raw === undefined) this.#noteNewKey(slot, key);
     else if (hasFlag(raw, ValueFlag.elementsOutside)) this.#dropElements(slot, raw, value);
     this.#moveMoment(KEY_MOMENTS, slot, key, raw === undefined ? 0 : expireOf(raw), expire_ms);
     this.#moveMoment(FIELD_MOMENTS, slot, key, raw === undefined ? 0 : nextExpiryOf(raw), nextExpiryOf(value));
     this.#remember(slot, key, value);
     this.observer?.keyChanged(slot, key, raw, value);
+  }
+
+  #noteNewKey(slot: number, key: string): void {
+    this.#changeCount(slot, 1);
+    if (isLongKey(key)) this.#transaction.put(longKeyEntry(slot, storedKey(key)), Buffer.from(key, 'latin1'));
+  }
+
+  /** The key that is stored as `stored`. */
+  userKey(slot: number, stored: string): string {
+    if (!isLongKey(stored)) return stored;
+    const whole = this.#transaction.get(longKeyEntry(slot, stored));
+    assert(whole !== undefined, 'a stand-in has its key');
+    return whole.latin1Slice();
   }
 
   /** Removes a key. True when it was there. */
@@ -197,6 +214,7 @@ export class Keyspace {
 
   #removeEntry(slot: number, key: string, raw: Buffer): void {
     this.#transaction.delete(metaKey(slot, key));
+    if (isLongKey(key)) this.#transaction.delete(longKeyEntry(slot, storedKey(key)));
     this.#moveMoment(KEY_MOMENTS, slot, key, expireOf(raw), 0);
     this.#moveMoment(FIELD_MOMENTS, slot, key, nextExpiryOf(raw), 0);
     this.#changeCount(slot, -1);
@@ -291,11 +309,11 @@ export class Keyspace {
     this.#transaction.put(countKey(slot), value);
   }
 
-  /** Visits the keys of a slot that are there, in order of their bytes. The visitor returns false to end. */
-  scanSlot(slot: number, visit: (key: string, value: Buffer) => boolean): void {
+  /** Visits the keys of a slot that are there, until the visitor returns false. `position`: see `metaRangeStart`. */
+  scanSlot(slot: number, visit: (key: string, value: Buffer) => boolean, position = 0): void {
     const visitor: Visitor = (metaBytes, value) =>
-      this.#isExpired(slot, value) ? true : visit(userKeyOf(metaBytes), value);
-    this.#transaction.scan(metaRangeStart(slot), metaRangeEnd(slot), false, visitor);
+      this.#isExpired(slot, value) ? true : visit(this.userKey(slot, storedKeyOf(metaBytes)), value);
+    this.#transaction.scan(metaRangeStart(slot, position), metaRangeEnd(slot), false, visitor);
   }
 }
 

@@ -20,18 +20,18 @@ import {
 } from '../common/leader-operation.ts';
 import type { Blocking } from './blocking/blocking.ts';
 import type { Command, CommandTable } from './command-table.ts';
-import {
-  CommandContext,
-  type CommandLimits,
-  type Message,
-  type RunnableCommand,
-  type ScriptRunner,
-} from './context.ts';
+import { CommandContext, type CommandLimits, type RunnableCommand, type ScriptRunner } from './context.ts';
+import { homeSlot } from './databases.ts';
 import { AbandonedError, ErrorText, ReplyError, ReplyTooLongError, unavailableText } from './errors.ts';
+import { Effects } from './notifications/effects.ts';
+import type { NotifySetting } from './notifications/notify-setting.ts';
 import { PendingReply, type ReplyOwner } from './pending-reply.ts';
+import type { Message } from './pubsub/kinds.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import { ReplyForm } from './reply-writer.ts';
 import type { Request } from './request.ts';
+import { hasKeysIn } from './routing.ts';
+import { SlowLog, type SlowLogLimits } from './slow-log.ts';
 import type { DoorStatistics } from './statistics.ts';
 import type { Topology } from './topology.ts';
 import type { TurnBudget } from './turn-budget.ts';
@@ -59,7 +59,10 @@ const SLOT_CHANGES_MAX = 4;
 const ROOM_DEADLINES = 6;
 
 export class CommandOperation extends PendingReply implements LeaderOperation {
+  /** By which it is routed. */
   slot: number;
+  /** Where its keys are: the same, or the slot of a database (databases.ts). */
+  keySlot: number;
   readonly staleRead: boolean;
   readonly command: Command;
   readonly request: Request;
@@ -73,7 +76,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
   /** Above -1: nothing was done, since the command belongs to this slot. */
   wantedSlot = -1;
   #slotChanges = 0;
-  /** What a script has published, sent when all that it wrote is committed. */
+  /** Sent when all that it wrote is committed. */
   messages: readonly Message[] | undefined;
   /** How it ended, for the node that forwarded it. */
   ending: Ending | typeof OTHER_SLOT = Ending.done;
@@ -92,7 +95,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
     this.#executor = executor;
     this.command = command;
     this.request = request;
-    this.slot = slot;
+    this.slot = homeSlot(slot);
+    this.keySlot = slot;
     this.resp3 = resp3;
     this.staleRead = staleRead;
     this.whenElsewhere = whenElsewhere;
@@ -124,11 +128,6 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
     return true;
   }
 
-  #publish(messages: readonly Message[]): void {
-    this.messages = undefined;
-    for (const { kind, channel, bytes } of messages) this.#executor.pubsub.publish(kind, channel, bytes);
-  }
-
   /** A script without declared keys has met its first one. Who does not settle is told so. */
   toSlot(slot: number): void {
     this.wantedSlot = -1;
@@ -139,6 +138,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
     }
     this.#slotChanges += 1;
     this.slot = slot;
+    this.keySlot = slot;
     if (this.#slotChanges > SLOT_CHANGES_MAX) this.finishError(ErrorText.crossSlot);
     else this.#executor.router.submit(this);
   }
@@ -161,7 +161,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
 
   complete(outcome: Outcome): void {
     if (outcome === Outcome.done) {
-      if (this.messages !== undefined) this.#publish(this.messages);
+      if (this.messages !== undefined) this.#executor.pubsub.publishAll(this.messages);
       if (this.wantedSlot >= 0) this.toSlot(this.wantedSlot);
       else this.finish();
     } else if (outcome === Outcome.full) this.finishError(ErrorText.diskFull);
@@ -248,6 +248,8 @@ export class Executor implements LeaderAccess {
   readonly scripts: ScriptRunner;
   readonly pubsub: PubSub;
   readonly blocking: Blocking;
+  readonly setting: NotifySetting;
+  readonly slowLog: SlowLog;
   readonly forwardedReplyBytes_max: number;
   readonly #logger: Logger;
   readonly #turn: TurnBudget;
@@ -263,11 +265,12 @@ export class Executor implements LeaderAccess {
     forwardedReplyBytes_max: number;
     logger: Logger;
     turn: TurnBudget;
-    limits: CommandLimits;
+    limits: CommandLimits & SlowLogLimits;
     prng: Prng;
     table: CommandTable;
     scripts: ScriptRunner;
     blocking: Blocking;
+    setting: NotifySetting;
     pubsub: PubSub;
   }) {
     this.router = parts.router;
@@ -282,8 +285,10 @@ export class Executor implements LeaderAccess {
     this.scripts = parts.scripts;
     this.pubsub = parts.pubsub;
     this.blocking = parts.blocking;
+    this.setting = parts.setting;
+    this.slowLog = new SlowLog(parts.limits);
     const find = (request: Request): RunnableCommand | undefined => runnable(parts.table, request);
-    this.#context = new CommandContext(parts.limits, parts.prng, find, parts.scripts, parts.pubsub, parts.blocking);
+    this.#context = new CommandContext(parts.limits, parts.prng, find, parts.scripts, new Effects(this));
   }
 
   run(operation: CommandOperation, transaction: Transaction): void {
@@ -291,7 +296,7 @@ export class Executor implements LeaderAccess {
     const reply = context.reply;
     const command = operation.command;
     context.request = operation.request;
-    context.slot = operation.slot;
+    context.slot = operation.keySlot;
     context.commandName = command.fullName;
     context.keyspace.bind(transaction);
     reply.begin(operation.resp3);
@@ -299,10 +304,13 @@ export class Executor implements LeaderAccess {
     context.wait = undefined;
     context.hasWaited = false;
     context.wantedSlot = -1;
-    context.messages = undefined;
+    context.isPinned = false;
+    context.effects.begin(transaction.now_ms);
+    const start_ms = this.clock.monotonic_ms();
     operation.replyForm = ReplyForm.none;
     try {
       (command.spec.run as (context: CommandContext) => void)(context);
+      context.effects.commandDone(command.fullName, operation.request);
     } catch (error) {
       const text = error instanceof ReplyError ? error.message : this.#failureText(operation, error);
       reply.rewind(0);
@@ -310,7 +318,11 @@ export class Executor implements LeaderAccess {
     }
     reply.takeInto(operation);
     operation.wantedSlot = context.wantedSlot;
-    operation.messages = context.messages;
+    // A script that starts again in another slot publishes there.
+    operation.messages = context.wantedSlot < 0 ? context.effects.messages : undefined;
+    const took_ms = this.clock.monotonic_ms() - start_ms;
+    if (took_ms >= this.slowLog.limits.slowCommand_ms)
+      this.slowLog.add(operation.request, transaction.now_ms, took_ms, operation.owner);
     operation.checkReply();
     this.#turn.spend(operation.replyBytes);
     if (command.isReadOnly) {
@@ -340,5 +352,10 @@ export class Executor implements LeaderAccess {
 function runnable(table: CommandTable, request: Request): RunnableCommand | undefined {
   const command = table.resolve(request);
   const run = command?.spec.run;
-  return command === undefined || run === undefined ? undefined : { fullName: command.fullName, run };
+  if (command === undefined || run === undefined) return undefined;
+  const hasKeys =
+    command.spec.name === '@ASUSER'
+      ? runnable(table, request.tail(2))?.hasKeys === true
+      : !command.isScript || hasKeysIn(command, request);
+  return { fullName: command.fullName, hasKeys, run };
 }

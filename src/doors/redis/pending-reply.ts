@@ -7,6 +7,9 @@ import { Constant, ReplyForm, type ReplyHolder, type ReplyWriter } from './reply
 
 /** Who waits for a reply: a connection, a command that is spread over tablets, or another node's request. */
 export interface ReplyOwner {
+  /** A connection's address and name. */
+  readonly remote?: string;
+  readonly name?: string;
   replyReady(reply: PendingReply): void;
   /** Takes nothing more from the client until `release`. False when it has taken something behind `reply` already. */
   holdBehind?(reply: PendingReply): boolean;

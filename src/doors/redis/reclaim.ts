@@ -12,7 +12,7 @@ import {
   elementPrefix,
   reclaimRangeEnd,
   reclaimRangeStart,
-  slotOfReclaimKey,
+  slotOfKey,
 } from './key-layout.ts';
 
 /** A slice: small enough to be one entry in the log among others. */
@@ -42,7 +42,7 @@ export class ReclaimSweep implements Sweep {
     this.#found = entry !== undefined;
     this.#next = undefined;
     if (entry === undefined) return;
-    const prefix = elementPrefix(slotOfReclaimKey(entry), collectionIdOfReclaimKey(entry));
+    const prefix = elementPrefix(slotOfKey(entry), collectionIdOfReclaimKey(entry));
     const from = this.#done?.prefix === prefix ? this.#done.from : prefix;
     const keys: string[] = [];
     transaction.scan(from, afterPrefix(prefix), false, (key) => keys.push(key) < SLICE_ELEMENTS);

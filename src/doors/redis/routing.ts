@@ -1,12 +1,15 @@
 /** Which slot a command goes to. */
+
 import type { Command } from './command-table.ts';
+import { slotOfDatabase } from './databases.ts';
 import type { Request } from './request.ts';
 import { slotOf } from './slot.ts';
 
 export const CROSS_SLOT = -1;
 
 /** The slot of all keys of a request; CROSS_SLOT when they differ; 0 when there are none. */
-export function commonSlot(command: Command, request: Request): number {
+export function commonSlot(command: Command, request: Request, database: number): number {
+  if (database !== 0) return slotOfDatabase(database);
   const single = command.singleKeyIndex;
   if (single !== 0) return slotOf(request.buffer, request.start(single), request.end(single));
   const keys = command.keyIndexes(request);

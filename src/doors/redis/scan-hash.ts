@@ -12,6 +12,14 @@ export function scanHashHalves(text: string): readonly [high: number, low: numbe
   return [mix(high), mix(low)];
 }
 
+export const POSITION_BITS = 38;
+
+/** The place of a key in the order of SCAN. */
+export function scanHash(key: string): number {
+  const [high, low] = scanHashHalves(key);
+  return (high >>> (64 - POSITION_BITS)) * 0x1_0000_0000 + low;
+}
+
 function mix(value: number): number {
   let h = value ^ (value >>> 16);
   h = Math.imul(h, 0x85ebca6b);

@@ -10,11 +10,10 @@
 import { SLOT_COUNT } from '../../cluster/view.ts';
 import type { CommandContext } from './context.ts';
 import { globMatches } from './glob.ts';
-import { scanHashHalves } from './scan-hash.ts';
+import { POSITION_BITS, scanHash } from './scan-hash.ts';
 import { TYPE_NAMES, typeOf } from './value.ts';
 import { visitCounts } from './visit-counts.ts';
 
-const POSITION_BITS = 38;
 const POSITION_RANGE = 2 ** POSITION_BITS;
 /** A slot with no more keys than this is returned whole. */
 export const WHOLE_SLOT_KEYS_MAX = 512;
@@ -38,12 +37,6 @@ export function parseCursor(text: string): ScanPlace | undefined {
 
 export function formatCursor(place: ScanPlace): string {
   return place.slot >= SLOT_COUNT ? '0' : String(place.slot * POSITION_RANGE + place.position);
-}
-
-/** 38 bits of a key. */
-export function scanHash(key: string): number {
-  const [high, low] = scanHashHalves(key);
-  return (high >>> (64 - POSITION_BITS)) * 0x1_0000_0000 + low;
 }
 
 export interface ScanFilter {
@@ -111,6 +104,29 @@ function scanSlot(
   while (end > 0 && end < entries.length && entries[end]?.hash === entries[end - 1]?.hash) end += 1;
   for (const entry of entries.slice(0, end)) if (entry.passes) keys.push(entry.key);
   return { looked: end, rest: entries[end]?.hash ?? -1 };
+}
+
+/** One step in a database above 0, whose keys are stored in order of their hash. The cursor is the position alone. */
+export function scanDatabase(
+  context: CommandContext,
+  position: number,
+  count: number,
+  filter: ScanFilter,
+): { keys: string[]; next: number } {
+  const keys: string[] = [];
+  let looked = 0;
+  let previous = -1;
+  let next = 0;
+  const visit = (key: string, value: Buffer): boolean => {
+    const hash = scanHash(key);
+    if (looked >= count && hash !== previous) next = hash;
+    else if (passes(filter, key, value)) keys.push(key);
+    looked += 1;
+    previous = hash;
+    return next === 0;
+  };
+  context.keyspace.scanSlot(context.slot, visit, Math.min(position, POSITION_RANGE));
+  return { keys, next };
 }
 
 function passes(filter: ScanFilter, key: string, value: Buffer): boolean {

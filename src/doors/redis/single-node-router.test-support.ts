@@ -2,9 +2,11 @@
  * Routers over one in-memory map, for tests of the door: one node that leads everything, or several whose leaders the
  * test moves about. Writes complete in a later turn, as a commit would; reads at once, as under a lease.
  */
+
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { ClusterView, NodeId, NodeView, RoutedOperation, Router, TabletView } from '../../cluster/view.ts';
+import { Service } from '../../cluster/view.ts';
 import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../../storage/ordered-store.ts';
 import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
 
@@ -380,8 +382,9 @@ export class TestRouter implements Router {
       return;
     }
     this.#cluster.calls += 1;
-    const lost = this.#cluster.loseNextReply;
-    this.#cluster.loseNextReply = false;
+    // Pub/sub has calls of its own, at any time.
+    const lost = this.#cluster.loseNextReply && service !== Service.redisPubSub;
+    if (lost) this.#cluster.loseNextReply = false;
     const copy = Buffer.from(request);
     setImmediate(() =>
       handler(this.#self, copy, (reply) => {

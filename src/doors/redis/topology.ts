@@ -5,6 +5,7 @@
  * Each node is a master of the slots whose tablets it leads, or led last while nobody does. All nodes answer from the same view, so their answers are
  * equal. A node that leads nothing is still a master, without slots.
  */
+
 import {
   type ClusterView,
   type NodeId,
@@ -14,6 +15,7 @@ import {
   type TabletId,
   type TabletView,
 } from '../../cluster/view.ts';
+import { homeSlot } from './databases.ts';
 
 /** Adjacent slots of one owner: who leads them, or led them last. */
 export interface LedRange {
@@ -89,7 +91,7 @@ export class Topology {
 
   tabletOf(slot: number): TabletView | undefined {
     const view = this.view();
-    return view.tablets[this.#tabletOfSlot[slot] as number];
+    return view.tablets[this.#tabletOfSlot[homeSlot(slot)] as number];
   }
 
   /** A slot of a tablet that this node leads, for what may run anywhere; 0 when it leads none. */

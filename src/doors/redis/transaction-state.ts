@@ -7,8 +7,10 @@
  *
  * Commands that touch no key (PING, TIME ...) are answered by the connection's own node when the rest is done.
  */
+
 import { type Command, CommandKind } from './command-table.ts';
 import type { ClientConnection } from './connection-view.ts';
+import { slotOfDatabase } from './databases.ts';
 import { ErrorText } from './errors.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
 import type { PendingReply, ReplyOwner } from './pending-reply.ts';
@@ -30,6 +32,13 @@ export interface TransactionContext extends ClientConnection {
   refusalOf(command: ConnectionCommand, request: Request): string | undefined;
   /** As it is sent to the node that runs it. */
   withRights(command: ConnectionCommand, request: Request): Request;
+  /** Tells monitors and the table of tracked keys of a command whose reply has its place. */
+  observe(command: ConnectionCommand, request: Request): void;
+  /**
+   * What has to wait until the replies so far are finished: messages behind a write that they may announce, and
+   * everything behind a script that may still move to another slot.
+   */
+  fence: 'none' | 'messages' | 'all';
   /** Takes no more requests until `release`. */
   hold(): void;
   release(): void;
@@ -168,14 +177,17 @@ export class TransactionState {
     if (this.#queue.length >= QUEUED_MAX || this.#queueBytes >= QUEUED_BYTES_MAX) {
       return 'ERR too many commands or bytes in one transaction';
     }
+    const { database, kind } = this.#connection;
+    if (command.fullName === 'select' && kind === 'single' && request.string(1) !== String(database))
+      return 'ERR a transaction stays in one database: send SELECT before MULTI';
     if (!command.hasKeys) return undefined;
-    return commonSlot(command, request) === CROSS_SLOT ? ErrorText.crossSlot : undefined;
+    return commonSlot(command, request, database) === CROSS_SLOT ? ErrorText.crossSlot : undefined;
   }
 
   #seemsElsewhere(command: ConnectionCommand, request: Request): boolean {
     const { kind, door } = this.#connection;
     if (kind !== 'cluster' || !command.hasKeys || isFree({ command, request })) return false;
-    const leader = door.topology.tabletOf(commonSlot(command, request))?.leader ?? 0;
+    const leader = door.topology.tabletOf(commonSlot(command, request, 0))?.leader ?? 0;
     return leader !== 0 && leader !== door.topology.view().self;
   }
 
@@ -187,7 +199,7 @@ export class TransactionState {
     const connection = this.#connection;
     const reply = connection.newReply(request.weight());
     connection.hold();
-    this.#submit(reply, '@WATCH', Request.of('@WATCH'), commonSlot(command, request), (result) => {
+    this.#submit(reply, '@WATCH', Request.of('@WATCH'), commonSlot(command, request, 0), (result) => {
       if (result[0] === MINUS) {
         this.#spoiled = true;
         reply.finishWith(result);
@@ -208,7 +220,8 @@ export class TransactionState {
       return;
     }
     const keys = request.rest(1).map((key) => Buffer.from(key));
-    const slots = keys.map((key) => slotOf(key, 0, key.length));
+    const { database } = connection;
+    const slots = keys.map((key) => (database !== 0 ? slotOfDatabase(database) : slotOf(key, 0, key.length)));
     const slot = slots[0] as number;
     if (slots.some((other) => other !== slot)) {
       connection.replyError(ErrorText.crossSlot);
@@ -222,7 +235,7 @@ export class TransactionState {
       else {
         for (const [index, element] of stamps.entries()) {
           const key = keys[index] as Buffer;
-          const name = key.latin1Slice();
+          const name = `${database} ${key.latin1Slice()}`;
           // The first stamp counts: the key may have been changed between two WATCHes.
           if (this.#watched.has(name)) continue;
           this.#watched.set(name, { slot, key, stamp: Buffer.from(bulkPayload(element) as Buffer) });
@@ -271,7 +284,7 @@ export class TransactionState {
       connection.replyError(ErrorText.execAbort);
       return;
     }
-    const common = transactionSlot(queue, watched);
+    const common = transactionSlot(queue, watched, connection.database);
     const slot = common === NO_SLOT && queue.some(isRun) ? connection.door.topology.ownSlot() : common;
     if (slot === CROSS_SLOT) {
       connection.replyError(ErrorText.crossSlot);
@@ -279,6 +292,8 @@ export class TransactionState {
     }
     const weight = queue.reduce((sum, { request }) => sum + request.weight(), 0);
     const reply = connection.newReply(weight);
+    for (const entry of queue) if (entry.refusal === undefined) connection.observe(entry.command, entry.request);
+    if (queue.some(isFree)) connection.fence = 'all';
     if (slot === NO_SLOT) {
       this.#assemble(queue, [], reply);
       return;
@@ -315,16 +330,16 @@ const MINUS = 0x2d;
 const NO_SLOT = -2;
 
 /** The one slot of a transaction; NO_SLOT when it touches no key; CROSS_SLOT when it touches several. */
-function transactionSlot(queue: readonly Queued[], watched: readonly Watched[]): number {
+function transactionSlot(queue: readonly Queued[], watched: readonly Watched[], database: number): number {
   let slot = NO_SLOT;
   for (const entry of watched) {
     if (slot !== NO_SLOT && entry.slot !== slot) return CROSS_SLOT;
     slot = entry.slot;
   }
   for (const entry of queue) {
-    if (!isRun(entry) || isFree(entry)) continue;
+    if (!isRun(entry) || (database === 0 && isFree(entry))) continue;
     const { command, request } = entry;
-    const its = commonSlot(command, request);
+    const its = commonSlot(command, request, database);
     if (slot !== NO_SLOT && its !== slot) return CROSS_SLOT;
     slot = its;
   }

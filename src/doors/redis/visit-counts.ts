@@ -1,6 +1,6 @@
 /** The slots that have keys, from the counts that each write keeps. */
 import type { CommandContext } from './context.ts';
-import { countKey, countRangeEnd, slotOfCountKey } from './key-layout.ts';
+import { countKey, countRangeEnd, slotOfKey } from './key-layout.ts';
 import { countOf } from './keyspace.ts';
 
 /** Visits the slots first..last that have keys, in order. The visitor returns false to end. */
@@ -12,7 +12,7 @@ export function visitCounts(
 ): void {
   if (first > last) return;
   context.keyspace.transaction.scan(countKey(first), countRangeEnd(last), false, (key, value) =>
-    visit(slotOfCountKey(key), countOf(value)),
+    visit(slotOfKey(key), countOf(value)),
   );
 }
 

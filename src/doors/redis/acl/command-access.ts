@@ -13,20 +13,21 @@ export type Subject = 'itself' | 'all keys' | 'channels' | 'other connections' |
 const KEYLESS: Readonly<Record<Subject, string>> = {
   itself: `
     asking client|caching client|capa client|getname client|getredir client|id client|info client|no-touch client|reply client|setinfo
-    client|setname client|tracking client|trackinginfo discard echo exec multi ping readonly readwrite select unwatch wait waitaof`,
-  'all keys': 'cluster|countkeysinslot cluster|getkeysinslot dbsize flushall flushdb keys randomkey scan',
+    client|setname client|trackinginfo discard echo exec multi ping readonly readwrite select unwatch wait waitaof`,
+  'all keys':
+    'client|tracking cluster|countkeysinslot cluster|getkeysinslot dbsize flushall flushdb keys randomkey scan',
   channels: `
     psubscribe publish pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe subscribe
     unsubscribe`,
   'other connections':
-    'client|import-source client|kill client|list client|no-evict client|pause client|unblock client|unpause',
+    'client|import-source client|kill client|list client|no-evict client|pause client|unblock client|unpause monitor slowlog|get commandlog|get',
   'the node': `
     bgrewriteaof bgsave cluster|count-failure-reports cluster|getslotmigrations cluster|info cluster|keyslot cluster|links cluster|myid
     cluster|myshardid cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slots command command|count command|docs
-    command|getkeys command|getkeysandflags command|info command|list commandlog|get commandlog|len commandlog|reset config|get
+    command|getkeys command|getkeysandflags command|info command|list commandlog|len commandlog|reset config|get
     config|resetstat config|set function|delete function|dump function|flush function|list function|load function|restore function|stats info lastsave latency|doctor latency|graph latency|histogram latency|history
     latency|latest latency|reset lolwut memory|doctor memory|malloc-stats memory|purge memory|stats module|list pfselftest role save
-    script|exists script|flush script|load slowlog|get slowlog|len slowlog|reset time`,
+    script|exists script|flush script|load slowlog|len slowlog|reset time`,
   users: 'acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|list acl|log acl|setuser acl|users acl|whoami',
 };
 

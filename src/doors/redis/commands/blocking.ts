@@ -23,7 +23,8 @@ export const blockStep = {
   arity: -5,
   flags: ['write'],
   run(context: CommandContext): void {
-    const { request, reply, slot, blocking } = context;
+    const { request, reply, slot } = context;
+    const { blocking } = context.effects.audience;
     const id = request.string(2);
     context.hasWaited = request.string(3) === 'again';
     try {

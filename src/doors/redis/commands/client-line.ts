@@ -15,7 +15,7 @@ export function clientLine(client: ClientConnection, now_ms: number): string {
     `age=${age_s}`,
     `idle=${idle_s}`,
     `flags=${flagsOf(client)}`,
-    'db=0',
+    `db=${client.database}`,
     `sub=${listensTo(client, 'channel')}`,
     `psub=${listensTo(client, 'pattern')}`,
     `ssub=${listensTo(client, 'shard')}`,
@@ -34,7 +34,7 @@ export function clientLine(client: ClientConnection, now_ms: number): string {
     'events=r',
     `cmd=${client.lastCommand}`,
     `user=${client.user}`,
-    'redir=-1',
+    `redir=${client.tracked?.options.redirect ?? -1}`,
     `resp=${client.resp3 ? 3 : 2}`,
     `lib-name=${client.libraryName}`,
     `lib-ver=${client.libraryVersion}`,
@@ -50,6 +50,8 @@ function flagsOf(client: ClientConnection): string {
   if (client.isListening) flags += 'P';
   if (client.queuedCount >= 0) flags += 'x';
   if (client.blocked?.isWaiting) flags += 'b';
+  if (client.tracked !== undefined) flags += 't';
+  if (client.door.monitors.has(client)) flags += 'O';
   if (client.readOnly) flags += 'r';
   if (client.noEvict) flags += 'e';
   if (client.noTouch) flags += 'T';

@@ -1,4 +1,5 @@
 /** CLIENT and its sub-commands. */
+
 import type { CommandFlag, CommandSpec } from '../command-spec.ts';
 import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
@@ -8,6 +9,7 @@ import type { Request } from '../request.ts';
 import { kill } from './client-kill.ts';
 import { clientLine, clientType, isKnownClientType } from './client-line.ts';
 import { isClientText, setClientName } from './client-text.ts';
+import { caching, startTracking, trackingInfo, trackingInTransaction } from './client-tracking.ts';
 
 type Answer = (connection: ClientConnection, request: Request, reply: ReplyWriter) => void;
 
@@ -106,24 +108,6 @@ const setReplyMode: Answer = (connection, request, reply) => {
   } else throw replyError(ErrorText.syntax);
 };
 
-const tracking: Answer = (_connection, request, reply) => {
-  if (onOff(request, 2)) {
-    throw replyError('ERR CLIENT TRACKING is not supported here: clients cannot cache keys on their side');
-  }
-  reply.ok();
-};
-
-const trackingInfo: Answer = (_connection, _request, reply) => {
-  reply.map(3);
-  reply.text('flags');
-  reply.set(1);
-  reply.text('off');
-  reply.text('redirect');
-  reply.integer(-1);
-  reply.text('prefixes');
-  reply.array(0);
-};
-
 const unblock: Answer = (connection, request, reply) => {
   if (request.count > 4) throw replyError(ErrorText.syntax);
   if (request.count === 4 && !['TIMEOUT', 'ERROR'].includes(request.word(3))) {
@@ -148,11 +132,7 @@ export const client = {
   arity: -2,
   flags: [],
   subcommands: [
-    sub('CACHING', '6.0.0', 3, 'Tracking of the next command: there is none.', plain, () => {
-      throw replyError(
-        'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled',
-      );
-    }),
+    sub('CACHING', '6.0.0', 3, 'Says whether the keys of the next command are tracked.', plain, caching),
     sub('CAPA', '8.0.0', -3, 'Takes note of what the client can do.', plain, (_connection, _request, reply) =>
       reply.ok(),
     ),
@@ -160,8 +140,8 @@ export const client = {
       if (connection.name === '') reply.null();
       else reply.text(connection.name);
     }),
-    sub('GETREDIR', '6.0.0', 2, 'Where tracking messages go: nowhere.', plain, (_connection, _request, reply) =>
-      reply.integer(-1),
+    sub('GETREDIR', '6.0.0', 2, 'Tells where invalidations go.', plain, ({ tracked }, _request, reply) =>
+      reply.integer(tracked?.options.redirect ?? -1),
     ),
     helpCommand(
       'CLIENT',
@@ -179,7 +159,7 @@ export const client = {
       ['REPLY (ON|OFF|SKIP)', 'Switch replies to this connection.'],
       ['SETINFO (LIB-NAME|LIB-VER) <text>', 'Tell the name or version of the client library.'],
       ['SETNAME <name>', 'Name this connection.'],
-      ['TRACKING (ON|OFF)', 'Not supported: OFF is accepted.'],
+      ['TRACKING (ON|OFF) [REDIRECT <id>] [BCAST [PREFIX <prefix> ...]|OPTIN|OPTOUT]', 'Be told when keys change.'],
       ['UNBLOCK <id> [TIMEOUT|ERROR]', 'End the wait of a blocked connection.'],
       ['UNPAUSE', 'End PAUSE.'],
     ),
@@ -221,8 +201,19 @@ export const client = {
       setClientName(connection, name);
       reply.ok();
     }),
-    sub('TRACKING', '6.0.0', -3, 'Not supported: OFF is accepted.', plain, tracking),
-    sub('TRACKINGINFO', '6.2.0', 2, 'Tells that tracking is off.', plain, trackingInfo),
+    {
+      ...sub(
+        'TRACKING',
+        '6.0.0',
+        -3,
+        'Tells the client when keys that it caches change.',
+        plain,
+        trackingInTransaction,
+      ),
+      note: 'NOLOOP is accepted and has no effect. REDIRECT names a connection of the same node.',
+      start: startTracking,
+    },
+    sub('TRACKINGINFO', '6.2.0', 2, 'Tells how keys are tracked.', plain, trackingInfo),
     sub('UNBLOCK', '5.0.0', -3, 'Ends the wait of a blocked connection.', administrative, unblock),
     sub('UNPAUSE', '6.2.0', 2, 'Ends CLIENT PAUSE.', administrative, (connection, _request, reply) => {
       connection.door.clients.unpause();

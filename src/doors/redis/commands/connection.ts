@@ -3,6 +3,7 @@
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
 import type { CommandSpec } from '../command-spec.ts';
 import type { ClientConnection } from '../connection-view.ts';
+import { DATABASE_COUNT } from '../databases.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { Constant, ReplyWriter } from '../reply-writer.ts';
@@ -51,15 +52,17 @@ export const select = {
   name: 'SELECT',
   group: 'connection',
   since: '1.0.0',
-  summary: 'Chooses the database: there is only 0.',
+  summary: 'Chooses the database: 0 to 15 on the single-endpoint port, 0 on the cluster port.',
   complexity: 'O(1)',
   arity: 2,
   flags: ['loading', 'stale', 'fast'],
   categories: ['connection'],
-  answer(_connection: ClientConnection, request: Request, reply: ReplyWriter): void {
+  answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
     const database = request.integer(1);
     if (database === undefined) throw replyError(ErrorText.notInteger);
-    if (database !== 0n) throw replyError(ErrorText.selectInCluster);
+    if (database !== 0n && connection.kind === 'cluster') throw replyError(ErrorText.selectInCluster);
+    if (database < 0 || database >= DATABASE_COUNT) throw replyError(ErrorText.noSuchDatabase);
+    connection.database = Number(database);
     reply.ok();
   },
 } as const satisfies CommandSpec;

@@ -3,6 +3,7 @@
 import { copyElements } from '../collections/copy.ts';
 import { allKeys, type CommandSpec, oneKey } from '../command-spec.ts';
 import type { CommandContext } from '../context.ts';
+import { databaseOf } from '../databases.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { Constant } from '../reply-writer.ts';
 import {
@@ -179,6 +180,7 @@ export const copy = {
   since: '6.2.0',
   summary: 'Copies the value at a key to another key.',
   complexity: 'O(N), N bytes of the value',
+  note: 'DB can only name the current database.',
   arity: -3,
   flags: ['write', 'denyoom'],
   categories: ['keyspace'],
@@ -192,7 +194,7 @@ export const copy = {
       else if (word === 'DB' && index + 1 < request.count) {
         index += 1;
         const database = context.integer(index);
-        if (database !== 0n) throw replyError(ErrorText.copyDatabase);
+        if (Number(database) !== databaseOf(slot)) throw replyError(ErrorText.noSuchDatabase);
       } else context.syntaxError();
     }
     const from = context.key(1);
@@ -213,7 +215,7 @@ export const move = {
   name: 'MOVE',
   group: 'generic',
   since: '1.0.0',
-  summary: 'Moves a key to another database: there is only one.',
+  summary: 'Not supported: it could not be atomic.',
   complexity: 'O(1)',
   arity: 3,
   flags: ['write', 'fast'],

@@ -1,7 +1,9 @@
 /** Commands on the whole keyspace: on the single-endpoint port all tablets, on the cluster port those led by this node. */
+
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { CommandSpec } from '../command-spec.ts';
 import type { ClientConnection } from '../connection-view.ts';
+import { slotOfDatabase } from '../databases.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { rangesInScope, runOnRanges, runStep, type SlotRange } from '../fan-out.ts';
 import { literalOf } from '../glob.ts';
@@ -127,6 +129,17 @@ export const scan = {
     const place = parseCursor(request.string(1));
     if (place === undefined) throw replyError(ErrorText.invalidCursor);
     const options = parseScanOptions(request);
+    if (connection.database !== 0) {
+      const args = [request.string(1), String(options.count), options.pattern, options.type];
+      runStep(
+        connection.door,
+        slotOfDatabase(connection.database),
+        (bytes) => reply.finishWith(bytes),
+        '@SCANDB',
+        ...args,
+      );
+      return;
+    }
     const known = options.type === '' || (TYPE_NAMES as readonly string[]).includes(options.type);
     const scanning = new Scan(connection, known ? place : { slot: SLOT_COUNT, position: 0 }, options, reply);
     scanning.step();
@@ -148,7 +161,7 @@ export const keys = {
   start(connection: ClientConnection, request: Request, reply: PendingReply): void {
     const pattern = request.string(1);
     // A pattern with nothing special in it is one key, and one with a fixed hash tag one slot's keys.
-    const slot = fixedSlot(pattern);
+    const slot = connection.database === 0 ? fixedSlot(pattern) : undefined;
     const ranges = rangesInScope(connection)
       .filter((range) => slot === undefined || (range.first <= slot && slot <= range.last))
       .map((range) => (slot === undefined ? range : { first: slot, last: slot }));
@@ -191,7 +204,7 @@ export const dbsize = {
   categories: ['keyspace'],
   tips: ['request_policy:all_shards', 'response_policy:agg_sum'],
   start(connection: ClientConnection, _request: Request, reply: PendingReply): void {
-    countKeys(connection, (count, error) => {
+    countKeys(connection, connection.database, (count, error) => {
       if (error !== undefined) {
         reply.finishError(error);
         return;
@@ -203,14 +216,31 @@ export const dbsize = {
   },
 } as const satisfies CommandSpec;
 
+/** The number of keys by database, as far as the leaders answer. */
+export function countDatabases(connection: ClientConnection, done: (counts: readonly number[]) => void): void {
+  countKeys(connection, 0, (count, error) => {
+    const counts = error === undefined ? [count] : [];
+    const take = (replies: readonly Buffer[]): void => {
+      for (const pair of replies.flatMap((reply) => arrayElements(reply) ?? [])) {
+        const [database, keys] = (arrayElements(pair) as Buffer[]).map(integerValue) as [number, number];
+        counts[database] = keys;
+      }
+      done(counts);
+    };
+    const hasMore = connection.kind === 'single' && error === undefined;
+    runOnRanges(connection.door, hasMore ? rangesInScope(connection, 0) : [], take, '@DATABASES');
+  });
+}
+
 /** Keys in the scope of a connection. */
-export function countKeys(
+function countKeys(
   connection: ClientConnection,
+  database: number,
   done: (count: number, error: string | undefined) => void,
 ): void {
   runOnRanges(
     connection.door,
-    rangesInScope(connection),
+    rangesInScope(connection, database),
     (replies, error) =>
       done(
         replies.reduce((sum, part) => sum + (integerValue(part) ?? 0), 0),
@@ -274,15 +304,17 @@ function startFlush(connection: ClientConnection, request: Request, reply: Pendi
   if (request.count > 2 || (request.count === 2 && !['SYNC', 'ASYNC'].includes(request.word(1)))) {
     throw replyError(ErrorText.syntax);
   }
+  const isAll = request.word(0) === 'FLUSHALL';
   runOnRanges(
     connection.door,
-    rangesInScope(connection),
+    rangesInScope(connection, isAll ? 0 : connection.database),
     (replies, error) => {
       const failed = error ?? replies.map(errorText).find((text) => text !== undefined);
       if (failed === undefined) reply.finishWith(Constant.ok);
       else reply.finishError(failed);
     },
     '@FLUSH',
+    ...(isAll ? ['ALL'] : []),
   );
 }
 
@@ -307,5 +339,5 @@ export const flushall = {
 export const flushdb = {
   ...flushShared,
   name: 'FLUSHDB',
-  summary: 'Removes all keys of the database: there is only one.',
+  summary: 'Removes all keys of the current database.',
 } as const satisfies CommandSpec;

@@ -1,8 +1,10 @@
 /** SORT and SORT_RO. */
+
 import { findHash, findList, findSet, findSortedSet, newList } from '../collections/open.ts';
 import type { OptionKey } from '../command-shape.ts';
 import { type CommandSpec, oneKey } from '../command-spec.ts';
 import { type CommandContext, ELEMENT_BYTES_MAX } from '../context.ts';
+import { isDatabaseSlot } from '../databases.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { parseLooseFloat } from '../number-format.ts';
 import type { Request } from '../request.ts';
@@ -65,6 +67,7 @@ function parse(context: CommandContext, storing: boolean): SortOptions {
 
 /** Keys made from a pattern have to be in the slot of the command: its hash tag has to say so. */
 function checkPattern(context: CommandContext, pattern: string, text: string): void {
+  if (isDatabaseSlot(context.slot)) return;
   const tag = /^[^{]*\{([^}]+)\}/.exec(pattern);
   if (tag === null || (tag[1] as string).includes('*') || slotOfString(`{${tag[1] as string}}`) !== context.slot) {
     throw replyError(text);

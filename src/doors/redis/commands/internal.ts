@@ -5,11 +5,14 @@
 
 import type { CommandSpec } from '../command-spec.ts';
 import type { CommandContext } from '../context.ts';
+import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../databases.ts';
 import { ErrorText, ReplyError, replyError } from '../errors.ts';
 import { globMatches } from '../glob.ts';
 import { slotRanges } from '../key-layout.ts';
+import { writeTree } from '../reply-tree.ts';
 import { Request } from '../request.ts';
-import { parseCursor, scanRange } from '../scan.ts';
+import { parseCursor, scanDatabase, scanRange } from '../scan.ts';
+import { POSITION_BITS } from '../scan-hash.ts';
 import { STAMP_ABSENT, stampOf } from '../value.ts';
 import { slotsWithKeys, visitCounts } from '../visit-counts.ts';
 
@@ -58,6 +61,7 @@ export const execStep = {
       requests.push(new Request(packed.buffer, packed.offsets.slice(from * 2, (from + count) * 2)));
       at = from + count;
     }
+    context.isPinned = watched > 0 || requests.some((request) => context.findRunnable(request)?.hasKeys);
     reply.array(requests.length);
     for (const request of requests) runOne(context, request);
   },
@@ -117,17 +121,36 @@ export const countStep = {
   },
 } as const satisfies CommandSpec;
 
-/** @FLUSH first last: removes everything. */
+/** @DATABASES first last: number and count of keys of each database above 0 that is at home there. */
+export const databasesStep = {
+  ...countStep,
+  name: '@DATABASES',
+  run(context: CommandContext): void {
+    const { first, last } = slotArguments(context);
+    writeTree(
+      context.reply,
+      databaseSlotsIn(first, last).map((slot) => [databaseOf(slot), context.keyspace.count(slot)]),
+    );
+  },
+} as const satisfies CommandSpec;
+
+function flushSlots({ keyspace, effects }: CommandContext, first: number, last: number): void {
+  for (const { lo, hi } of slotRanges(first, last)) keyspace.transaction.deleteRange(lo, hi);
+  effects.slotsFlushed(first, last);
+}
+
+/** @FLUSH first last [ALL]: removes everything; with ALL also the databases that are at home there. */
 export const flushStep = {
   ...shared,
   name: '@FLUSH',
   summary: 'Removes all keys.',
-  arity: 3,
+  arity: -3,
   flags: ['write'],
   run(context: CommandContext): void {
     const { first, last } = slotArguments(context);
-    for (const range of slotRanges(first, last)) context.keyspace.transaction.deleteRange(range.lo, range.hi);
-    context.blocking.queues.slotsChanged(first, last);
+    flushSlots(context, first, last);
+    const databases = context.request.count > 3 ? databaseSlotsIn(first, last) : [];
+    for (const slot of databases) if (context.keyspace.count(slot) > 0) flushSlots(context, slot, slot);
     context.reply.ok();
   },
 } as const satisfies CommandSpec;
@@ -176,11 +199,20 @@ export const randomStep = {
     const drawn = Math.floor((Number(context.request.string(3)) / 0x1_0000_0000) * total);
     context.reply.array(2);
     context.reply.integer(total);
-    const key = keyAt(context, counts, drawn);
+    const key = isDatabaseSlot(first)
+      ? keyNear(context, Number(context.request.string(3)))
+      : keyAt(context, counts, drawn);
     if (key === undefined) context.reply.null();
     else context.reply.text(key);
   },
 } as const satisfies CommandSpec;
+
+/** A database above 0 is too large to count through: the first key from a drawn hash on. */
+function keyNear(context: CommandContext, draw: number): string | undefined {
+  const from = (position: number) =>
+    scanDatabase(context, position, 1, { pattern: undefined, type: undefined }).keys[0];
+  return from(draw * 2 ** (POSITION_BITS - 32)) ?? from(0);
+}
 
 /** The key at position `drawn`, or the next that has not expired, from the start again at the end. */
 function keyAt(
@@ -230,6 +262,19 @@ export const scanStep = {
     reply.integer(next.slot);
     reply.integer(next.position);
     for (const key of keys) reply.text(key);
+  },
+} as const satisfies CommandSpec;
+
+/** @SCANDB cursor count pattern type: SCAN in a database above 0. */
+export const scanDatabaseStep = {
+  ...scanStep,
+  name: '@SCANDB',
+  arity: 5,
+  run(context: CommandContext): void {
+    const [cursor, count, pattern, type] = context.elements(1);
+    const filter = { pattern: pattern || undefined, type: type || undefined };
+    const { keys, next } = scanDatabase(context, Number(cursor), Number(count), filter);
+    writeTree(context.reply, [String(next), keys]);
   },
 } as const satisfies CommandSpec;
 

@@ -87,14 +87,6 @@ export const shutdown = refused(
   ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'allow_busy'],
   'ERR a node is not stopped through this port: send SIGTERM to its process',
 );
-export const monitor = refused(
-  'MONITOR',
-  'server',
-  '1.0.0',
-  1,
-  ['admin', 'noscript', 'loading', 'stale'],
-  'ERR MONITOR is not supported: it would slow every client of the node; look at INFO commandstats',
-);
 export const debug = refused(
   'DEBUG',
   'server',

@@ -1,11 +1,15 @@
 /** CONFIG. */
+
 import type { CommandSpec } from '../command-spec.ts';
 import type { ClientConnection } from '../connection-view.ts';
+import { DATABASE_COUNT } from '../databases.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { globMatches } from '../glob.ts';
 import { helpCommand } from '../help.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
+import { NOTIFY_SETTING, normalizeClasses } from '../notifications/event-classes.ts';
+import { Constant, type ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
+import { changesAll } from './scripting.ts';
 
 const shared = {
   group: 'server',
@@ -20,7 +24,25 @@ function effectiveValue(connection: ClientConnection, name: string, value: strin
     return String(connection.kind === 'cluster' ? ports.cluster : ports.single);
   }
   if (name === 'cluster-enabled') return connection.kind === 'cluster' ? 'yes' : 'no';
-  return value;
+  if (name === 'databases' && connection.kind === 'single') return String(DATABASE_COUNT);
+  return name === NOTIFY_SETTING ? connection.door.executor.setting.text : value;
+}
+
+/** Changes this node's settings. Returns a promise if one of the whole cluster is among them. */
+function setAll({ door }: ClientConnection, request: Request): Promise<void> | undefined {
+  if (request.count % 2 !== 0) throw replyError(ErrorText.syntax);
+  const pairs: [string, string][] = [];
+  for (let index = 2; index < request.count; index += 2) pairs.push([request.string(index), request.string(index + 1)]);
+  const given = pairs.find(([name]) => name.toLowerCase() === NOTIFY_SETTING)?.[1];
+  const classes = normalizeClasses(given ?? '');
+  if (classes === undefined) {
+    throw replyError(
+      `ERR CONFIG SET failed (possibly related to argument '${NOTIFY_SETTING}') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'.`,
+    );
+  }
+  const result = door.configuration.set(pairs);
+  if (!result.ok) throw replyError(result.error);
+  return given === undefined ? undefined : door.executor.setting.set(classes);
 }
 
 export const config = {
@@ -89,16 +111,22 @@ export const config = {
       summary: 'Changes settings of this node, all or none.',
       arity: -4,
       tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-      note: 'Settings last until the node is restarted. Those that mean nothing here are remembered and have no effect.',
+      note: 'Settings last until the node is restarted, except `notify-keyspace-events`. Those that mean nothing here are remembered and have no effect.',
       answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
-        if (request.count % 2 !== 0) throw replyError(ErrorText.syntax);
-        const pairs: [string, string][] = [];
-        for (let index = 2; index < request.count; index += 2) {
-          pairs.push([request.string(index), request.string(index + 1)]);
-        }
-        const result = connection.door.configuration.set(pairs);
-        if (!result.ok) throw replyError(result.error);
+        setAll(connection, request)?.catch((error: unknown) =>
+          connection.door.logger.warn({ error }, 'redis: a transaction could not set notify-keyspace-events'),
+        );
         reply.ok();
+      },
+      start(connection, request, pending): void {
+        const change = setAll(connection, request);
+        if (change === undefined) pending.finishWith(Constant.ok);
+        else
+          changesAll(
+            connection,
+            pending,
+            change.then(() => Constant.ok),
+          );
       },
     },
   ],

@@ -6,7 +6,7 @@ import { infoText } from '../info.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import { countKeys } from './generic-scan.ts';
+import { countDatabases } from './generic-scan.ts';
 import { drawing } from './lolwut.ts';
 
 export const time = {
@@ -40,15 +40,15 @@ export const info = {
   tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     const sections = request.rest(1).map((bytes) => bytes.latin1Slice().toLowerCase());
-    const finish = (keys: number | undefined): void => {
+    const finish = (keys: readonly number[]): void => {
       merging.begin(connection.resp3);
       merging.verbatim(infoText(connection, sections, keys));
       pending.finishFrom(merging);
     };
     // A leader that cannot be reached must not keep INFO from answering: monitoring needs it most then.
     if (!connection.door.topology.hasHoles && wantsKeyspace(sections)) {
-      countKeys(connection, (count, error) => finish(error === undefined ? count : undefined));
-    } else finish(undefined);
+      countDatabases(connection, finish);
+    } else finish([]);
   },
 } as const satisfies CommandSpec;
 
@@ -128,7 +128,7 @@ export const swapdb = {
   name: 'SWAPDB',
   group: 'server',
   since: '4.0.0',
-  summary: 'Swaps databases: there is only one.',
+  summary: 'Not supported: it could not be atomic.',
   complexity: 'O(1)',
   arity: 3,
   flags: ['write', 'fast'],

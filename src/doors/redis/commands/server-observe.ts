@@ -1,8 +1,12 @@
-/** SLOWLOG, COMMANDLOG, LATENCY, MEMORY, MODULE: what tools ask; measurements are in the node's Prometheus metrics. */
+/** MONITOR, SLOWLOG, COMMANDLOG, LATENCY, MEMORY, MODULE: what tools ask; measurements are in the node's Prometheus metrics. */
+
 import type { CommandFlag, CommandSpec } from '../command-spec.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { helpCommand } from '../help.ts';
 import { memoryNow } from '../info.ts';
+import { type ReplyTree, writeTree } from '../reply-tree.ts';
+import { Constant } from '../reply-writer.ts';
+import type { Request } from '../request.ts';
 import { memoryUsage } from './generic-object.ts';
 import { type Answer, serverSubcommand } from './server-subcommand.ts';
 
@@ -11,54 +15,77 @@ const administrative: readonly CommandFlag[] = ['admin', 'loading', 'stale'];
 const emptyArray: Answer = (_connection, _request, reply) => reply.array(0);
 const zero: Answer = (_connection, _request, reply) => reply.integer(0);
 const ok: Answer = (_connection, _request, reply) => reply.ok();
-const NO_LOG = 'Slow commands are not logged here: the node has histograms in its Prometheus metrics.';
+
+export const monitor = {
+  name: 'MONITOR',
+  group: 'server',
+  since: '1.0.0',
+  summary: "Streams the commands of this node's clients.",
+  arity: 1,
+  flags: ['admin', 'noscript', 'loading', 'stale'],
+  note: 'Commands inside scripts are not shown, and long arguments are cut.',
+  start(connection, _request, pending): void {
+    connection.pushBehind(pending);
+    connection.door.monitors.add(connection);
+    pending.finishWith(Constant.ok);
+  },
+} as const satisfies CommandSpec;
+
+/** The sub-commands of a log. `extra`: how many arguments choose the log. */
+function logCommands(
+  name: string,
+  since: string,
+  extra: number,
+  logOf: (slow: ReplyTree[], request: Request) => ReplyTree[],
+): CommandSpec[] {
+  const get: Answer = ({ door }, request, reply) => {
+    if (request.count > 3 + extra) throw replyError(ErrorText.syntax);
+    const count = request.count === 2 ? 10n : request.integer(2);
+    if (count === undefined || count < -1n) throw replyError('ERR count should be greater than or equal to -1');
+    const newestFirst = [...logOf(door.executor.slowLog.entries, request)].reverse();
+    writeTree(reply, count < 0n ? newestFirst : newestFirst.slice(0, Number(count)));
+  };
+  const type = ' <type>'.repeat(extra);
+  return [
+    serverSubcommand('GET', since, extra === 0 ? -2 : 4, 'Returns the newest entries.', administrative, get),
+    helpCommand(
+      name,
+      'server',
+      since,
+      [`GET <count>${type}`, 'Return the newest entries.'],
+      [`LEN${type}`, 'Count the entries.'],
+      [`RESET${type}`, 'Forget them.'],
+    ),
+    serverSubcommand('LEN', since, 2 + extra, 'Counts the entries.', administrative, ({ door }, request, reply) =>
+      reply.integer(logOf(door.executor.slowLog.entries, request).length),
+    ),
+    serverSubcommand('RESET', since, 2 + extra, 'Empties the log.', administrative, ({ door }, request, reply) => {
+      logOf(door.executor.slowLog.entries, request).length = 0;
+      reply.ok();
+    }),
+  ];
+}
 
 export const slowlog = {
   name: 'SLOWLOG',
   group: 'server',
   since: '2.2.12',
-  summary: 'The log of slow commands: always empty.',
+  summary: 'The log of commands on keys that took long to evaluate.',
   complexity: 'Depends on subcommand.',
   arity: -2,
   flags: [],
-  note: NO_LOG,
-  subcommands: [
-    serverSubcommand('GET', '2.2.12', -2, 'Always empty.', administrative, (_connection, request, reply) => {
-      if (request.count > 3) throw replyError(ErrorText.syntax);
-      if (request.count === 3) {
-        const count = request.integer(2);
-        if (count === undefined || count < -1n) throw replyError('ERR count should be greater than or equal to -1');
-      }
-      reply.array(0);
-    }),
-    helpCommand(
-      'SLOWLOG',
-      'server',
-      '6.2.0',
-      ['GET [<count>]', NO_LOG],
-      ['LEN', 'Always 0.'],
-      ['RESET', 'Nothing to do.'],
-    ),
-    serverSubcommand('LEN', '2.2.12', 2, 'Always 0.', administrative, zero),
-    serverSubcommand('RESET', '2.2.12', 2, 'Nothing to do.', administrative, ok),
-  ],
+  note: "Kept by the key's leader. Transactions and other compound commands appear as steps such as `@EXEC`.",
+  subcommands: logCommands('SLOWLOG', '2.2.12', 0, (slow) => slow),
 } as const satisfies CommandSpec;
 
 export const commandlog = {
+  ...slowlog,
   name: 'COMMANDLOG',
-  group: 'server',
   since: '8.1.0',
-  summary: 'The logs of slow and large commands: always empty.',
-  complexity: 'Depends on subcommand.',
-  arity: -2,
-  flags: [],
-  note: NO_LOG,
-  subcommands: [
-    serverSubcommand('GET', '8.1.0', 4, 'Always empty.', administrative, emptyArray),
-    helpCommand('COMMANDLOG', 'server', '8.1.0', ['GET <count> <type>', NO_LOG]),
-    serverSubcommand('LEN', '8.1.0', 3, 'Always 0.', administrative, zero),
-    serverSubcommand('RESET', '8.1.0', 3, 'Nothing to do.', administrative, ok),
-  ],
+  note: 'The type `slow` is SLOWLOG. Large requests and replies are not logged.',
+  subcommands: logCommands('COMMANDLOG', '8.1.0', 1, (slow, request) =>
+    request.word(request.count - 1) === 'SLOW' ? slow : [],
+  ),
 } as const satisfies CommandSpec;
 
 const NO_LATENCY = 'Latency spikes are not sampled here: the node has histograms in its Prometheus metrics.';

@@ -62,6 +62,7 @@ const create: CommandSpec = {
       throw replyError('BUSYGROUP Consumer Group name already exists');
     ConsumerGroup.create(stream, name, lastId, entriesRead).save();
     stream.save();
+    context.notifyStream('xgroup-create', stream.key);
     context.reply.ok();
   },
 };
@@ -83,6 +84,7 @@ const setId: CommandSpec = {
     group.save();
     // Wakes the group's blocked consumers.
     group.stream.save();
+    context.notifyStream('xgroup-setid', group.stream.key);
     context.reply.ok();
   },
 };
@@ -94,9 +96,11 @@ const destroy: CommandSpec = {
   arity: 4,
   run(context: CommandContext): void {
     const group = ConsumerGroup.find(streamOf(context), context.element(3));
-    group?.destroy();
-    group?.stream.save();
     context.reply.integer(group === undefined ? 0 : 1);
+    if (group === undefined) return;
+    group.destroy();
+    group.stream.save();
+    context.notifyStream('xgroup-destroy', group.stream.key);
   },
 };
 
@@ -127,6 +131,7 @@ const deleteConsumer: CommandSpec = {
     context.reply.integer(consumer?.pending ?? 0);
     if (consumer === undefined) return;
     group.deleteConsumer(consumer);
+    context.notifyStream('xgroup-delconsumer', group.stream.key);
     group.save();
   },
 };

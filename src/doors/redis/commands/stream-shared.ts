@@ -42,6 +42,7 @@ export function seeConsumer(context: CommandContext, group: ConsumerGroup, name:
     known.seen_ms = context.now_ms;
     return known;
   }
+  context.notifyStream('xgroup-createconsumer', group.stream.key);
   return group.createConsumer(name, context.now_ms);
 }
 

@@ -122,8 +122,10 @@ export const xadd = {
       return;
     }
     stream.append(nextId(stream.lastId, wanted), fields);
-    trim(stream, options);
+    const trimmed = trim(stream, options);
     stream.save();
+    context.notifyStream('xadd', key);
+    if (trimmed > 0) context.notifyStream('xtrim', key);
     reply.text(formatId(stream.lastId));
   },
 } as const satisfies CommandSpec;

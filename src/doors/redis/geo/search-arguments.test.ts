@@ -3,6 +3,7 @@ import { Prng } from '../../../base/prng.ts';
 import { WaitQueues } from '../blocking/wait-queues.ts';
 import { Configuration } from '../configuration.ts';
 import { CommandContext } from '../context.ts';
+import { Effects } from '../notifications/effects.ts';
 import { Request } from '../request.ts';
 import { parseGeoSearch, type SearchForm } from './search-arguments.ts';
 
@@ -20,8 +21,11 @@ describe('the arguments of a search', () => {
     new Prng(1),
     () => undefined,
     noScripts,
-    { reach: () => 0 },
-    { self: 1, queues: new WaitQueues(() => undefined) },
+    new Effects({
+      blocking: { self: 1, queues: new WaitQueues(() => undefined) },
+      setting: { classes: '' },
+      pubsub: { isTracked: false, reach: () => 0 },
+    }),
   );
   const forms: Readonly<Record<string, SearchForm>> = {
     GEOSEARCH: { kind: 'search', canStore: false },

@@ -8,3 +8,15 @@ export const KIND_WORDS: Readonly<Record<Kind, { join: string; leave: string; me
   pattern: { join: 'psubscribe', leave: 'punsubscribe', message: 'pmessage' },
   shard: { join: 'ssubscribe', leave: 'sunsubscribe', message: 'smessage' },
 };
+
+/** `tracking`: for the nodes whose clients cache keys. No client can send or subscribe to these. */
+export type MessageKind = 'channel' | 'shard' | 'tracking';
+/** The two channels of `tracking`: the message is a key; any key may have changed. */
+export const CHANGED_KEYS = 'key';
+export const FLUSHED = 'all';
+
+export interface Message {
+  readonly kind: MessageKind;
+  readonly channel: string;
+  readonly bytes: Buffer;
+}

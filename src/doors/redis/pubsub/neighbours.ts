@@ -5,7 +5,7 @@
 
 import type { NodeId } from '../../../cluster/view.ts';
 import { globMatches } from '../glob.ts';
-import type { Kind } from './kinds.ts';
+import type { Kind, MessageKind } from './kinds.ts';
 
 /** How many listen, by name. */
 type Counts = Readonly<Record<Kind, Map<string, number>>>;
@@ -18,6 +18,13 @@ export interface Neighbour {
 
 export class Neighbours {
   readonly #known = new Map<NodeId, Neighbour>();
+  /** Nodes whose clients cache keys. */
+  readonly tracking = new Set<NodeId>();
+  readonly #isAlive: (node: NodeId) => boolean;
+
+  constructor(isAlive: (node: NodeId) => boolean) {
+    this.#isAlive = isAlive;
+  }
 
   /** What the node has told is all there is: earlier news is void. */
   begin(node: NodeId, life: string): void {
@@ -36,10 +43,12 @@ export class Neighbours {
 
   keepOnly(nodes: ReadonlySet<NodeId>): void {
     for (const node of this.#known.keys()) if (!nodes.has(node)) this.#known.delete(node);
+    for (const node of this.tracking) if (!nodes.has(node)) this.tracking.delete(node);
   }
 
   /** How many listeners the node has for a message; -1 when it has not told. */
-  listenersAt(node: NodeId, kind: 'channel' | 'shard', channel: string): number {
+  listenersAt(node: NodeId, kind: MessageKind, channel: string): number {
+    if (kind === 'tracking') return this.tracking.has(node) ? 1 : 0;
     const counts = this.#known.get(node)?.counts;
     if (counts === undefined) return -1;
     let count = counts[kind].get(channel) ?? 0;
@@ -48,14 +57,18 @@ export class Neighbours {
     return count;
   }
 
-  /** On all nodes that have told. */
+  #live(): Neighbour[] {
+    return [...this.#known].filter(([node]) => this.#isAlive(node)).map(([, neighbour]) => neighbour);
+  }
+
+  /** On all live nodes that have told. */
   count(kind: Kind, name: string): number {
     let sum = 0;
-    for (const { counts } of this.#known.values()) sum += counts[kind].get(name) ?? 0;
+    for (const { counts } of this.#live()) sum += counts[kind].get(name) ?? 0;
     return sum;
   }
 
   names(kind: Kind): string[] {
-    return [...this.#known.values()].flatMap(({ counts }) => [...counts[kind].keys()]);
+    return this.#live().flatMap(({ counts }) => [...counts[kind].keys()]);
   }
 }

@@ -11,7 +11,7 @@ import type { Listeners } from './listeners.ts';
 import type { Neighbours } from './neighbours.ts';
 
 /** First word of what nodes send each other. */
-export const Word = { news: 'NEWS', message: 'MESSAGE' } as const;
+export const Word = { news: 'NEWS', messages: 'MESSAGES', messagesAndAsk: 'MESSAGES?' } as const;
 /** What a node answers that has to be told everything. */
 export const TELL_ALL = Buffer.from('all');
 
@@ -31,12 +31,17 @@ class Reader {
 }
 
 export class News {
+  /** Whether clients of this node cache keys. All news say so. */
+  isTracking = false;
+  readonly #onCaughtUp: () => void;
   readonly #router: Router;
   readonly #listeners: Listeners;
   readonly #life: string;
   readonly #readers = new Map<NodeId, Reader>();
 
-  constructor(router: Router, listeners: Listeners, life: string) {
+  /** `onCaughtUp`: a node that may not have known what is listened to here knows it now. */
+  constructor(router: Router, listeners: Listeners, life: string, onCaughtUp: () => void) {
+    this.#onCaughtUp = onCaughtUp;
     this.#router = router;
     this.#listeners = listeners;
     this.#life = life;
@@ -63,18 +68,17 @@ export class News {
     this.#send(node, reader);
   }
 
-  /** Nodes that were away are told when they are back. */
+  /** Nodes that were away are told when they are back, and all are told after a start, which voids the last life. */
   refresh(): void {
-    const others = new Set(this.#others());
-    for (const [node, reader] of this.#readers) {
-      if (!others.has(node)) reader.isCurrent = false;
-      else if (!reader.isCurrent) this.#send(node, reader);
-    }
+    for (const node of this.#others()) if (!this.#reader(node).isCurrent) this.tellAll(node);
   }
 
+  /** The live ones. The rest miss what is told now. */
   #others(): NodeId[] {
     const { nodes, self } = this.#router.view();
-    return nodes.filter(({ id, alive }) => alive && id !== self).map(({ id }) => id);
+    const live = nodes.filter(({ id, alive }) => alive && id !== self).map(({ id }) => id);
+    for (const [node, reader] of this.#readers) if (!live.includes(node)) reader.isCurrent = false;
+    return live;
   }
 
   #reader(node: NodeId): Reader {
@@ -88,10 +92,11 @@ export class News {
   #send(node: NodeId, reader: Reader): void {
     if (reader.isBusy) return;
     reader.isBusy = true;
-    const { waiters } = reader;
+    const { waiters, isCurrent } = reader;
     const request = encodeRequest(this.#take(reader), 0, false);
     this.#router.call(node, Service.redisPubSub, request, (reply) => {
       reader.isBusy = false;
+      if (reply !== null && !isCurrent) this.#onCaughtUp();
       // A node that cannot be reached is not waited for; it may also be of an older version. `refresh` tells it when it can be told.
       for (const waiter of waiters) settle(waiter);
       if (reply === null) {
@@ -100,13 +105,18 @@ export class News {
         return;
       }
       if (reply.equals(TELL_ALL)) reader.isCurrent = false;
-      if (reader.changes.size > 0 || !reader.isCurrent) this.#send(node, reader);
+      if (reader.waiters.length > 0 || reader.changes.size > 0 || !reader.isCurrent) this.#send(node, reader);
     });
   }
 
   /** The next message: everything, or what has changed since the last one. */
   #take(reader: Reader): Request {
-    const parts: string[] = [Word.news, this.#life, reader.isCurrent ? 'changes' : 'all'];
+    const parts: string[] = [
+      Word.news,
+      this.#life,
+      reader.isCurrent ? 'changes' : 'all',
+      this.isTracking ? 'tracking' : '',
+    ];
     const add = (kind: Kind, name: string): void => {
       parts.push(kind, name, String(this.#listeners.count(kind, name)));
     };
@@ -133,7 +143,9 @@ export function readNews(request: Request, from: NodeId, neighbours: Neighbours)
   const life = request.string(1);
   if (request.string(2) === 'all') neighbours.begin(from, life);
   else if (neighbours.lifeOf(from) !== life) return false;
-  for (let index = 3; index + 2 < request.count; index += 3) {
+  if (request.length(3) > 0) neighbours.tracking.add(from);
+  else neighbours.tracking.delete(from);
+  for (let index = 4; index + 2 < request.count; index += 3) {
     neighbours.set(from, request.string(index) as Kind, request.string(index + 1), Number(request.string(index + 2)));
   }
   return true;

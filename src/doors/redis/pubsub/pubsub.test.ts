@@ -62,6 +62,7 @@ describe('pub/sub', () => {
 
   test('sends a message only where somebody listens', async () => {
     doors = await startDoors(3);
+    doors.clock.standStill = true;
     const listener = await doors.single(2);
     await listener.call('PSUBSCRIBE', 'a*');
     const publisher = await doors.single(1);
@@ -71,13 +72,15 @@ describe('pub/sub', () => {
       .poll(async () => {
         const before = doors.cluster.calls;
         await publisher.call('PUBLISH', 'other', 'x');
+        // Messages leave at the end of a turn.
+        await publisher.call('PING');
         return doors.cluster.calls - before;
       })
       .toBe(0);
     const before = doors.cluster.calls;
     expect(await publisher.call('PUBLISH', 'abc', 'x')).toBe(1);
-    expect(doors.cluster.calls - before).toBe(1);
     expect(await next(listener)).toEqual(['pmessage', 'a*', 'abc', 'x']);
+    expect(doors.cluster.calls - before).toBe(1);
   });
 
   test('keeps the order of a connection, between answers in RESP3', async () => {

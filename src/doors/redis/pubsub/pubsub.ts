@@ -2,25 +2,28 @@
  * Pub/sub of one node: its listeners, and the other nodes of the cluster. A message is handed to the listeners here at once and sent to the
  * nodes where somebody listens; messages of one connection keep their order on the way. Nobody waits until it has arrived, as in Redis.
  */
+
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { globMatches } from '../glob.ts';
-import { Request } from '../request.ts';
-import { decodeRequest, encodeRequest } from '../request-codec.ts';
-import type { Kind } from './kinds.ts';
+import type { Request } from '../request.ts';
+import { decodeRequest } from '../request-codec.ts';
+import { FLUSHED, type Kind, type Message, type MessageKind } from './kinds.ts';
 import { Listeners } from './listeners.ts';
 import { Neighbours } from './neighbours.ts';
 import { News, readNews, TELL_ALL, Word } from './news.ts';
+import { Outbox } from './outbox.ts';
 
 const REFRESH_MS = 500;
 const DONE = Buffer.from('ok');
-/** A message for a node that has not told what it listens to. */
-const UNTOLD = 'untold';
-const TOLD = 'told';
 
 export class PubSub {
   readonly listeners = new Listeners();
-  readonly #neighbours = new Neighbours();
+  /** A key has changed; undefined: any may have. */
+  onInvalidation: (key: string | undefined) => void = () => undefined;
+  readonly #neighbours: Neighbours;
+  readonly #outbox: Outbox;
+  #viewVersion = -1;
   readonly #news: News;
   readonly #router: Router;
   readonly #clock: Clock;
@@ -30,13 +33,16 @@ export class PubSub {
   constructor(router: Router, clock: Clock, life: string) {
     this.#router = router;
     this.#clock = clock;
-    this.#news = new News(router, this.listeners, life);
+    this.#news = new News(router, this.listeners, life, () => this.onInvalidation(undefined));
+    this.#neighbours = new Neighbours((node) => router.view().nodes.some(({ id, alive }) => alive && id === node));
+    this.#outbox = new Outbox(router, clock);
     router.serve(Service.redisPubSub, (from, bytes, respond) => respond(this.#take(from, bytes)));
   }
 
   start(): void {
     this.#timer = this.#clock.every(REFRESH_MS, () => {
       this.#news.refresh();
+      this.#coverLostInvalidations();
       this.#neighbours.keepOnly(new Set(this.#router.view().nodes.map(({ id }) => id)));
     });
   }
@@ -48,24 +54,64 @@ export class PubSub {
   #take(from: NodeId, bytes: Buffer): Buffer {
     const request = decodeRequest(bytes)?.request;
     if (request === undefined) return DONE;
-    if (request.string(0) === Word.news) return readNews(request, from, this.#neighbours) ? DONE : TELL_ALL;
-    const [kind, channel] = [request.string(1) as 'channel' | 'shard', request.string(2)];
-    this.listeners.deliver(kind, channel, request.bytes(3));
-    if (request.string(4) === UNTOLD) this.#news.tellAll(from);
+    if (request.string(0) === Word.news) return this.#takeNews(from, request);
+    for (let at = 1; at + 2 < request.count; at += 3) {
+      this.#deliver(request.string(at) as MessageKind, request.string(at + 1), request.bytes(at + 2));
+    }
+    if (request.string(0) === Word.messagesAndAsk) this.#news.tellAll(from);
     return DONE;
   }
 
+  #takeNews(from: NodeId, request: Request): Buffer {
+    const life = this.#neighbours.lifeOf(from);
+    if (!readNews(request, from, this.#neighbours)) return TELL_ALL;
+    // It has been restarted, and has forgotten what it was told.
+    if (life !== undefined && life !== this.#neighbours.lifeOf(from)) this.#news.tellAll(from);
+    return DONE;
+  }
+
+  #deliver(kind: MessageKind, channel: string, message: Buffer): number {
+    if (kind !== 'tracking') return this.listeners.deliver(kind, channel, message);
+    this.onInvalidation(channel === FLUSHED ? undefined : message.latin1Slice());
+    return 0;
+  }
+
+  /** A leader that dies takes its unsent reports along, and a connection that breaks loses some. */
+  #coverLostInvalidations(): void {
+    const { version, nodes } = this.#router.view();
+    if (version !== this.#viewVersion) this.onInvalidation(undefined);
+    this.#viewVersion = version;
+    for (const { id, alive } of nodes) {
+      if (alive && this.#outbox.missed.delete(id) && this.#neighbours.tracking.has(id))
+        this.#outbox.add(id, 'tracking', FLUSHED, Buffer.alloc(0), true);
+    }
+  }
+
+  get isTracked(): boolean {
+    return this.#news.isTracking || this.#neighbours.tracking.size > 0;
+  }
+
+  /** Whether this node wants to hear of changed keys. `done` is called when all live nodes know. */
+  track(isOn: boolean, done?: () => void): void {
+    this.#news.isTracking = isOn;
+    this.changed('channel', [], done);
+  }
+
+  publishAll(messages: readonly Message[]): void {
+    for (const { kind, channel, bytes } of messages) this.publish(kind, channel, bytes);
+  }
+
   /** Returns how many listeners it goes to, as far as this node knows. `message` may be changed afterwards. */
-  publish(kind: 'channel' | 'shard', channel: string, message: Buffer): number {
-    let count = this.listeners.deliver(kind, channel, message);
+  publish(kind: MessageKind, channel: string, message: Buffer): number {
+    let count = this.#deliver(kind, channel, message);
     const { nodes, self } = this.#router.view();
     for (const { id, alive } of nodes) {
+      if (!alive) this.#outbox.missed.add(id);
       if (id === self || !alive) continue;
       const there = this.#neighbours.listenersAt(id, kind, channel);
       if (there === 0) continue;
       count += Math.max(0, there);
-      const request = Request.from([Word.message, kind, channel, message, there < 0 ? UNTOLD : TOLD]);
-      this.#router.call(id, Service.redisPubSub, encodeRequest(request, 0, false), () => undefined);
+      this.#outbox.add(id, kind, channel, message, there > 0);
     }
     return count;
   }

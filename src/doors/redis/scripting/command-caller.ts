@@ -3,9 +3,11 @@
  * not. A script without declared keys has no slot of its own until its first key: when that belongs elsewhere, the script has changed nothing
  * yet, and is run again there (`context.wantedSlot`).
  */
+
 import type { Permissions } from '../acl/permissions.ts';
 import type { Command, CommandTable } from '../command-table.ts';
 import type { CommandContext } from '../context.ts';
+import { databaseOf } from '../databases.ts';
 import { ReplyError } from '../errors.ts';
 import { formatDouble } from '../number-format.ts';
 import { Constant, ReplyForm, type ReplyHolder, ReplyWriter } from '../reply-writer.ts';
@@ -49,8 +51,6 @@ export class CommandCaller implements ReplyHolder {
   #context: CommandContext | undefined;
   #permissions: Permissions | null = null;
   #isReadOnly = false;
-  /** The script has no declared keys and has touched none yet. */
-  #isFree = false;
   resp3 = false;
 
   constructor(machine: LuaMachine, table: CommandTable, checkTime: () => void) {
@@ -63,7 +63,7 @@ export class CommandCaller implements ReplyHolder {
     this.#context = context;
     this.#permissions = permissions;
     this.#isReadOnly = isReadOnly;
-    this.#isFree = isFree;
+    if (!isFree) context.isPinned = true;
     this.resp3 = false;
   }
 
@@ -107,6 +107,7 @@ export class CommandCaller implements ReplyHolder {
     try {
       if (command.spec.run !== undefined) command.spec.run(context);
       else if (!runForScript(command, context)) text = Refusal.notAllowed;
+      context.effects.commandDone(command.fullName, request);
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error;
       text = error.message;
@@ -178,12 +179,12 @@ export class CommandCaller implements ReplyHolder {
     if (denial !== null) return DENIALS[denial.reason];
     const hasSlot = command.hasKeys && command.spec.group !== 'pubsub' && hasKeysIn(command, request);
     if (!hasSlot) return undefined;
-    return this.#slotRefusal(context, commonSlot(command, request));
+    return this.#slotRefusal(context, commonSlot(command, request, databaseOf(context.slot)));
   }
 
   #slotRefusal(context: CommandContext, slot: number): string | undefined {
-    const isFree = this.#isFree;
-    this.#isFree = false;
+    const isFree = !context.isPinned;
+    context.isPinned = true;
     if (slot === context.slot) return undefined;
     if (isFree && slot !== CROSS_SLOT) context.wantedSlot = slot;
     return Refusal.elsewhere;

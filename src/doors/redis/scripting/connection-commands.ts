@@ -17,11 +17,10 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => void>> = {
 
 /** Sent when what the script has written is committed. */
 function publish(context: CommandContext, kind: 'channel' | 'shard'): void {
-  const { request, reply, pubsub } = context;
+  const { request, reply, effects } = context;
   const channel = request.string(1);
-  context.messages ??= [];
-  context.messages.push({ kind, channel, bytes: Buffer.from(request.bytes(2)) });
-  reply.integer(pubsub.reach(kind, channel));
+  effects.publish(kind, channel, Buffer.from(request.bytes(2)));
+  reply.integer(effects.audience.pubsub.reach(kind, channel));
 }
 
 /** False when scripts cannot have it. */

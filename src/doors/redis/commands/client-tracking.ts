@@ -1,0 +1,111 @@
+/** CLIENT TRACKING, CACHING and TRACKINGINFO. The table of keys is in notifications/tracking.ts. */
+import type { ClientConnection } from '../connection-view.ts';
+import { ErrorText, replyError } from '../errors.ts';
+import type { TrackingOptions } from '../notifications/tracking.ts';
+import type { PendingReply } from '../pending-reply.ts';
+import { writeTree } from '../reply-tree.ts';
+import { Constant } from '../reply-writer.ts';
+import type { Request } from '../request.ts';
+import type { Answer } from './server-subcommand.ts';
+
+const MODES = ['bcast', 'optin', 'optout'] as const;
+
+function redirectAt({ door }: ClientConnection, request: Request, index: number): number {
+  const id = request.integer(index);
+  if (id === undefined) throw replyError(ErrorText.notInteger);
+  if (door.clients.get(Number(id)) === undefined)
+    throw replyError('ERR The client ID you want redirect to does not exist');
+  return Number(id);
+}
+
+function parseOptions(connection: ClientConnection, request: Request): TrackingOptions {
+  const words = new Set<string>();
+  const prefixes = new Set(connection.tracked?.options.prefixes);
+  let redirect = 0;
+  for (let index = 3; index < request.count; index += 1) {
+    const word = request.string(index).toLowerCase();
+    words.add(word);
+    if ([...MODES, 'noloop'].includes(word)) continue;
+    index += 1;
+    if (index === request.count || !['prefix', 'redirect'].includes(word)) throw replyError(ErrorText.syntax);
+    if (word === 'prefix') prefixes.add(request.string(index));
+    else redirect = redirectAt(connection, request, index);
+  }
+  const mode = modeOf(words, connection.tracked?.options);
+  if (mode === 'bcast' && !words.has('prefix')) prefixes.add('');
+  return { mode, prefixes: [...prefixes], redirect, noLoop: words.has('noloop') };
+}
+
+function modeOf(words: ReadonlySet<string>, before: TrackingOptions | undefined): TrackingOptions['mode'] {
+  const [mode = 'default', second] = MODES.filter((each) => words.has(each));
+  if (words.has('prefix') && mode !== 'bcast') throw replyError('ERR PREFIX option requires BCAST mode to be enabled');
+  if (second !== undefined) throw replyError('ERR BCAST, OPTIN and OPTOUT exclude each other');
+  if (before !== undefined && before.mode !== mode)
+    throw replyError('ERR switch tracking off before you change its mode');
+  return mode;
+}
+
+function switchOff(connection: ClientConnection, request: Request): void {
+  if (request.word(2) !== 'OFF') throw replyError(ErrorText.syntax);
+  connection.stopTracking();
+}
+
+export function startTracking(connection: ClientConnection, request: Request, pending: PendingReply): void {
+  if (request.word(2) !== 'ON') {
+    switchOff(connection, request);
+    pending.finishWith(Constant.ok);
+    return;
+  }
+  const options = parseOptions(connection, request);
+  connection.tracked ??= { options, isException: false, keys: new Set(), connection };
+  connection.tracked.options = options;
+  connection.hold();
+  connection.door.tracking.add(connection.tracked, () => {
+    pending.finishWith(Constant.ok);
+    connection.release();
+  });
+}
+
+/** A transaction cannot wait for the other nodes. */
+export const trackingInTransaction: Answer = (connection, request, reply) => {
+  if (request.word(2) === 'ON') throw replyError(ErrorText.notInMulti);
+  switchOff(connection, request);
+  reply.ok();
+};
+
+export const caching: Answer = ({ tracked }, request, reply) => {
+  if (tracked === undefined) {
+    throw replyError(
+      'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled',
+    );
+  }
+  const word = request.word(2);
+  if (word !== 'YES' && word !== 'NO') throw replyError(ErrorText.syntax);
+  const mode = word === 'YES' ? 'optin' : 'optout';
+  if (tracked.options.mode !== mode) {
+    throw replyError(
+      `ERR CLIENT CACHING ${word} is only valid when tracking is enabled in ${mode.toUpperCase()} mode.`,
+    );
+  }
+  tracked.isException = true;
+  reply.ok();
+};
+
+function flagsOf({ tracked, door }: ClientConnection): string[] {
+  if (tracked === undefined) return ['off'];
+  const { mode, noLoop, redirect } = tracked.options;
+  const flags = mode === 'default' ? ['on'] : ['on', mode];
+  if (tracked.isException) flags.push(mode === 'optin' ? 'caching-yes' : 'caching-no');
+  if (noLoop) flags.push('noloop');
+  if (redirect !== 0 && door.clients.get(redirect) === undefined) flags.push('broken_redirect');
+  return flags;
+}
+
+export const trackingInfo: Answer = (connection, _request, reply) => {
+  const { redirect = -1, prefixes = [] } = connection.tracked?.options ?? {};
+  const flags = flagsOf(connection);
+  reply.map(3);
+  reply.text('flags');
+  reply.set(flags.length);
+  for (const part of [...flags, 'redirect', redirect, 'prefixes', [...prefixes]]) writeTree(reply, part);
+};

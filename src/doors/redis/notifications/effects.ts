@@ -1,0 +1,80 @@
+/**
+ * What an operation means to other clients. Blocked ones are woken at once, since their commands go through the log
+ * behind it. Messages (of scripts, keyspace events, invalidations) are collected, to be sent when it is committed.
+ */
+import type { Blocking } from '../blocking/blocking.ts';
+import { databaseOf } from '../databases.ts';
+import type { KeyObserver } from '../keyspace.ts';
+import { CHANGED_KEYS, FLUSHED, type Message, type MessageKind } from '../pubsub/kinds.ts';
+import type { Request } from '../request.ts';
+import { expireOf } from '../value.ts';
+import { type KeyChange, nameEvents } from './command-events.ts';
+
+export interface Audience {
+  readonly blocking: Pick<Blocking, 'self' | 'queues'>;
+  readonly setting: { readonly classes: string };
+  readonly pubsub: {
+    /** Whether a client of some node caches keys. */
+    readonly isTracked: boolean;
+    reach(kind: 'channel' | 'shard', channel: string): number;
+  };
+}
+
+export class Effects implements KeyObserver {
+  readonly audience: Audience;
+  messages: Message[] | undefined;
+  /** Those of the command that runs. */
+  #changes: KeyChange[] | undefined;
+  #now_ms = 0;
+
+  constructor(audience: Audience) {
+    this.audience = audience;
+  }
+
+  begin(now_ms: number): void {
+    this.messages = undefined;
+    this.#changes = undefined;
+    this.#now_ms = now_ms;
+  }
+
+  publish(kind: MessageKind, channel: string, bytes: Buffer): void {
+    this.messages ??= [];
+    this.messages.push({ kind, channel, bytes });
+  }
+
+  keyChanged(slot: number, key: string, stored: Buffer | undefined, after: Buffer | undefined): void {
+    const { blocking, setting, pubsub } = this.audience;
+    blocking.queues.keyChanged(slot, key);
+    if (pubsub.isTracked) this.publish('tracking', CHANGED_KEYS, Buffer.from(key, 'latin1'));
+    if (setting.classes === '') return;
+    const hasExpired = stored !== undefined && expireOf(stored) !== 0 && expireOf(stored) <= this.#now_ms;
+    if (hasExpired) this.notify('x', 'expired', slot, key);
+    const before = hasExpired ? undefined : stored;
+    if (before === undefined && after === undefined) return;
+    if (before === undefined) this.notify('n', 'new', slot, key);
+    this.#changes ??= [];
+    this.#changes.push({ slot, key, before, after });
+  }
+
+  slotsFlushed(first: number, last: number): void {
+    this.audience.blocking.queues.slotsChanged(first, last);
+    if (this.audience.pubsub.isTracked) this.publish('tracking', FLUSHED, Buffer.alloc(0));
+  }
+
+  /** The changes since the last call were made by this command. */
+  commandDone(command: string, request: Request): void {
+    const changes = this.#changes;
+    if (changes === undefined) return;
+    this.#changes = undefined;
+    nameEvents(command, request, changes, ({ slot, key }, [letter, name]) => this.notify(letter, name, slot, key));
+  }
+
+  /** `letter`: the class of the event. */
+  notify(letter: string, event: string, slot: number, key: string): void {
+    const { classes } = this.audience.setting;
+    if (!classes.includes(letter)) return;
+    const database = databaseOf(slot);
+    if (classes.includes('K')) this.publish('channel', `__keyspace@${database}__:${key}`, Buffer.from(event));
+    if (classes.includes('E')) this.publish('channel', `__keyevent@${database}__:${event}`, Buffer.from(key, 'latin1'));
+  }
+}

@@ -1,0 +1,146 @@
+import { createClient } from 'redis';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { scriptCommands } from '../differential/comparison.test-support.ts';
+import { hasRedis, startRedis } from '../differential/redis-server.test-support.ts';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { decode, RawClient } from '../raw-client.test-support.ts';
+
+let doors: TestDoors;
+/** On node 1, which leads the only tablet, and on node 2. */
+let writer: RawClient;
+let reader: RawClient;
+beforeEach(async () => {
+  doors = await startDoors(2, 1, { deadline_ms: 30_000 });
+  doors.clock.standStill = true;
+  [writer, reader] = [await doors.single(1), await doors.single(2)];
+});
+afterEach(() => doors.stop());
+
+const next = async (client: RawClient) => decode(await client.next());
+
+const WRITES = `
+SELECT 3|SET a 1|SET a 2 EX 900|SET a 3 KEEPTTL|SETNX a 1|INCR a|DECRBY a 2|INCRBYFLOAT a 1.5|APPEND a x|SETRANGE a 1 y|PERSIST a
+SETEX b 900 v|GETSET b w|GETEX b EX 900|GETEX b PERSIST|GETDEL b|MSET b 1 c 2|RENAME b d|COPY d e|EXPIRE d 900|EXPIRE d -1|UNLINK c e x
+SETBIT bits 3 1|BITFIELD bits SET u8 8 1|BITOP NOT other bits|PFADD p a|PFCOUNT p|PFMERGE q p|LPUSH a wrong
+RPUSH l 1 2 3 4 5 6 7 8 9|LPUSHX l 0|LSET l 0 5|LINSERT l AFTER 1 7|LREM l 1 7|SORT l STORE sorted|LTRIM l 0 8|LPOP l|BRPOP l 0
+RPUSH m 1|RPOPLPUSH l m|LMOVE l l LEFT RIGHT|BLMOVE l m RIGHT RIGHT 0|LMPOP 1 l RIGHT|BLMPOP 0 1 l LEFT COUNT 9
+HSET h a 1|HSETNX h b 1|HINCRBY h a 1|HINCRBYFLOAT h a 1|HDEL h x|HDEL h a b
+SADD s a b c|SADD s a|SADD t z|SMOVE s t a|SREM s b|SUNIONSTORE u s t|SINTERSTORE u s t|SPOP s
+ZADD z 1 a 2 b 3 c 4 d 5 e 6 f|ZADD z XX INCR 1 a|ZINCRBY z 1 a|ZUNIONSTORE y 1 z|ZRANGESTORE y z 0 1|ZREM z f|ZPOPMIN z|BZPOPMAX z 0
+ZMPOP 1 z MIN|ZREMRANGEBYRANK z 0 0|ZREMRANGEBYSCORE z 0 9|GEOADD g 1 1 a|GEORADIUS g 1 1 5 km STORE near
+XADD x 1 f v|XADD x MAXLEN 1 2 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c STREAMS x >|XACK x g 2|XGROUP SETID x g 0
+XGROUP DELCONSUMER x g c|XGROUP DESTROY x g|XDEL x 2|XSETID x 5|XADD x 6 f v|XTRIM x MAXLEN 0
+MULTI|SET a 1|DEL a|EXEC|EVAL redis.call('set','a',1);redis.call('incr','a') 0|PUBLISH end end`;
+
+describe('keyspace notifications', () => {
+  test.skipIf(!hasRedis()).each(['KEA', 'Egl', 'Kn'])(
+    'of the classes %s are those of redis-server',
+    async (classes) => {
+      const redis = await startRedis();
+      onTestFinished(() => void redis.server.kill('SIGKILL'));
+      const play = async (from: RawClient, to: RawClient): Promise<string[]> => {
+        await to.line(`CONFIG SET notify-keyspace-events ${classes}`);
+        const heard = [String(await from.line('CONFIG GET notify-keyspace-events'))];
+        await to.line('PSUBSCRIBE *');
+        for (const words of scriptCommands(WRITES)) await from.call(...words);
+        while (!heard.at(-1)?.endsWith('end,end')) heard.push(String(await next(to)));
+        return heard;
+      };
+      const expected = await play(redis.client, await RawClient.connect(redis.client.socket.remotePort ?? 0));
+      expect(await play(writer, reader)).toEqual(expected);
+    },
+  );
+
+  test('tell of expiry, whether a write or the background meets it', async () => {
+    await reader.line('CONFIG SET notify-keyspace-events Ex');
+    await reader.line('SUBSCRIBE __keyevent@0__:expired');
+    for (const key of ['a', 'b']) await writer.line(`SET ${key} 1 EX 100`);
+    doors.clock.offset_ms = 200_000;
+    await writer.line('INCR a');
+    expect(await next(reader)).toContain('a');
+    doors.clock.standStill = false;
+    expect(await next(reader)).toContain('b');
+  });
+});
+
+describe('client-side caching', () => {
+  async function track(options: string, ...lines: string[]): Promise<void> {
+    await reader.line('HELLO 3');
+    expect(await reader.line(`CLIENT TRACKING ${options}`)).toBe('OK');
+    for (const line of lines) await reader.line(line);
+  }
+
+  test.each([
+    ['ON', 'GET b'],
+    ['ON BCAST PREFIX b', 'PING'],
+    ['ON OPTIN', 'CLIENT CACHING YES|MULTI|GET b|EXEC|GET a'],
+    ['ON OPTOUT', 'CLIENT CACHING NO|GET a|GET b'],
+  ])('%s, then %s: hears of b alone', async (options, lines) => {
+    await track(options, ...lines.split('|'));
+    for (const key of ['a', 'b']) await writer.line(`SET ${key} 1`);
+    expect(await next(reader)).toEqual(['invalidate', ['b']]);
+  });
+
+  test('RESP2 is told on another connection', async () => {
+    const client = await doors.single(2);
+    await client.line(`CLIENT TRACKING ON REDIRECT ${await reader.line('CLIENT ID')}`);
+    await reader.line('SUBSCRIBE __redis__:invalidate');
+    await client.line('GET a');
+    await writer.line('FLUSHALL');
+    expect(await next(reader)).toEqual(['message', '__redis__:invalidate', null]);
+  });
+
+  test('a report that is lost voids the whole cache', async () => {
+    await track('ON', 'GET a');
+    doors.cluster.setAlive(2, false);
+    await writer.line('SET a 1');
+    doors.cluster.setAlive(2, true);
+    doors.clock.standStill = false;
+    expect(await next(reader)).toEqual(['invalidate', null]);
+  });
+
+  test('a full table gives up its oldest key', async () => {
+    await track('ON', 'CONFIG SET tracking-table-max-keys 1', 'GET a', 'GET b');
+    expect(await next(reader)).toEqual(['invalidate', ['a']]);
+  });
+
+  test('node-redis serves from its cache, reads its own writes and sees those of others', async () => {
+    const socket = { host: '127.0.0.1', port: reader.socket.remotePort ?? 0 };
+    const client = await createClient({ socket, RESP: 3, clientSideCache: {} }).connect();
+    try {
+      expect([await client.get('a'), await client.get('a')]).toEqual([null, null]);
+      expect(client.clientSideCache?.stats().hitCount).toBe(1);
+      await client.set('a', 'own');
+      expect(await client.get('a')).toBe('own');
+      await writer.line('SET a other');
+      await expect.poll(() => client.get('a'), { timeout: 15_000 }).toBe('other');
+    } finally {
+      client.destroy();
+    }
+  });
+});
+
+test('MONITOR shows commands without passwords, until its user loses the right', async () => {
+  const monitor = await doors.single(1);
+  await writer.line('ACL SETUSER watcher on >secret +monitor');
+  await monitor.line('AUTH watcher secret');
+  expect(await monitor.line('MONITOR')).toBe('OK');
+  await writer.call('SET', 'a', '"\n\xff');
+  await writer.line('AUTH default hidden');
+  expect(await next(monitor)).toMatch(/^\d+\.\d{6} \[0 127.0.0.1:\d+\] "SET" "a" "\\"\\n\\xff"$/);
+  expect(await next(monitor)).toMatch(/"AUTH" "\(redacted\)" "\(redacted\)"$/);
+  await writer.line('ACL SETUSER watcher -monitor');
+  await monitor.closed;
+});
+
+test('SLOWLOG keeps the newest commands above its threshold', async () => {
+  await writer.line('CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 2');
+  for (const line of ['GET a', 'GET b', `SET c ${'x'.repeat(130)}`]) await writer.line(line);
+  const entries = (await writer.line('SLOWLOG GET')) as unknown[][];
+  expect(entries.map((entry) => entry[3])).toEqual([
+    ['SET', 'c', `${'x'.repeat(128)}... (2 more bytes)`],
+    ['GET', 'b'],
+  ]);
+  await writer.line('SLOWLOG RESET');
+  expect(await writer.line('COMMANDLOG LEN slow')).toBe(0);
+});

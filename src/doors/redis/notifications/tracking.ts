@@ -1,0 +1,135 @@
+/**
+ * Client-side caching: which clients of this node have read which keys. While there are any, every leader sends this
+ * node the names of the keys that it changes (effects.ts). Whenever some of those may have been lost, all caches are
+ * declared void, as after FLUSHALL.
+ */
+import type { Command } from '../command-table.ts';
+import type { PubSub } from '../pubsub/pubsub.ts';
+import type { Request } from '../request.ts';
+
+export interface TrackingOptions {
+  readonly mode: 'default' | 'bcast' | 'optin' | 'optout';
+  readonly prefixes: readonly string[];
+  /** The id of the connection that gets the messages; 0 for this one. */
+  readonly redirect: number;
+  readonly noLoop: boolean;
+}
+
+interface Recipient {
+  readonly resp3: boolean;
+  readonly isListening: boolean;
+  push(bytes: Buffer): void;
+}
+
+export interface TrackedClient {
+  options: TrackingOptions;
+  /** CLIENT CACHING has made an exception for the next command or transaction. */
+  isException: boolean;
+  readonly keys: Set<string>;
+  readonly connection: Recipient;
+}
+
+export class Tracking {
+  readonly #pubsub: PubSub;
+  readonly #connections: { get(id: number): Recipient | undefined };
+  readonly #limits: { readonly trackedKeys_max: number };
+  readonly #clients = new Set<TrackedClient>();
+  readonly #broadcast = new Set<TrackedClient>();
+  /** The oldest first. */
+  readonly #readers = new Map<string, Set<TrackedClient>>();
+
+  constructor(
+    pubsub: PubSub,
+    connections: { get(id: number): Recipient | undefined },
+    limits: { readonly trackedKeys_max: number },
+  ) {
+    this.#pubsub = pubsub;
+    this.#connections = connections;
+    this.#limits = limits;
+    pubsub.onInvalidation = (key) => (key === undefined ? this.#invalidateAll() : this.#invalidate(key));
+  }
+
+  get clientCount(): number {
+    return this.#clients.size;
+  }
+
+  /** `done` is called when all live nodes report their changes. */
+  add(client: TrackedClient, done: () => void): void {
+    this.#clients.add(client);
+    this.#pubsub.track(true, () => {
+      if (client.options.mode === 'bcast' && this.#clients.has(client)) this.#broadcast.add(client);
+      done();
+    });
+  }
+
+  remove(client: TrackedClient): void {
+    for (const key of client.keys) this.#forget(client, key);
+    this.#clients.delete(client);
+    this.#broadcast.delete(client);
+    if (this.#clients.size === 0) this.#pubsub.track(false);
+  }
+
+  /** The client's command is on its way. */
+  note(client: TrackedClient, command: Command, request: Request): void {
+    const { mode } = client.options;
+    const isCached = command.isReadOnly && mode !== 'bcast' && (mode === 'optin') === client.isException;
+    for (const { index } of command.keyIndexes(request) ?? []) {
+      const key = request.string(index);
+      if (isCached) this.#remember(client, key);
+      // The leader's report may come after the reply, and a client must read its own writes.
+      else if (command.isWrite && client.keys.has(key)) this.#drop(client, key);
+    }
+  }
+
+  #remember(client: TrackedClient, key: string): void {
+    client.keys.add(key);
+    this.#readers.set(key, (this.#readers.get(key) ?? new Set<TrackedClient>()).add(client));
+    const { trackedKeys_max } = this.#limits;
+    if (this.#readers.size <= trackedKeys_max) return;
+    // Many at a time: a Map finds its first entry by walking over the deleted ones.
+    for (const [oldest, clients] of this.#readers) {
+      if (this.#readers.size <= Math.ceil(trackedKeys_max * 0.99)) return;
+      for (const each of clients) this.#drop(each, oldest);
+    }
+  }
+
+  #forget(client: TrackedClient, key: string): void {
+    const clients = this.#readers.get(key);
+    client.keys.delete(key);
+    clients?.delete(client);
+    if (clients?.size === 0) this.#readers.delete(key);
+  }
+
+  #drop(client: TrackedClient, key: string): void {
+    this.#forget(client, key);
+    this.#tell(client, key);
+  }
+
+  #invalidate(key: string): void {
+    for (const client of this.#readers.get(key) ?? []) this.#drop(client, key);
+    for (const client of this.#broadcast) {
+      if (client.options.prefixes.some((prefix) => key.startsWith(prefix))) this.#tell(client, key);
+    }
+  }
+
+  #invalidateAll(): void {
+    this.#readers.clear();
+    for (const client of this.#clients) {
+      if (client.keys.size > 0 || this.#broadcast.has(client)) this.#tell(client, undefined);
+      client.keys.clear();
+    }
+  }
+
+  #tell({ connection, options: { redirect } }: TrackedClient, key: string | undefined): void {
+    const target = redirect === 0 ? connection : this.#connections.get(redirect);
+    const keys = key === undefined ? undefined : `*1\r\n$${key.length}\r\n${key}\r\n`;
+    if (target === undefined) {
+      if (connection.resp3) send(connection, `>2\r\n$21\r\ntracking-redir-broken\r\n:${redirect}\r\n`);
+    } else if (target.resp3) send(target, `>2\r\n$10\r\ninvalidate\r\n${keys ?? '_\r\n'}`);
+    else if (redirect !== 0 && target.isListening) {
+      send(target, `*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n${keys ?? '$-1\r\n'}`);
+    }
+  }
+}
+
+const send = (to: Recipient, text: string): void => to.push(Buffer.from(text, 'latin1'));

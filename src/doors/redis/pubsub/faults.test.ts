@@ -1,0 +1,57 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
+import type { TestRouter } from '../single-node-router.test-support.ts';
+import { PubSub } from './pubsub.ts';
+
+const PATIENCE = { timeout: 10_000 };
+let doors: TestDoors;
+let publisher: RawClient;
+let listener: RawClient;
+beforeEach(async () => {
+  doors = await startDoors(2, 1);
+  [publisher, listener] = [await doors.single(1), await doors.single(2)];
+  await listener.line('SUBSCRIBE c');
+});
+afterEach(() => doors.stop());
+
+test('the listeners of a dead node are not counted', async () => {
+  doors.cluster.setAlive(2, false);
+  expect(await publisher.line('PUBSUB NUMSUB c')).toEqual(['c', 0]);
+  expect(await publisher.line('PUBSUB CHANNELS')).toEqual([]);
+});
+
+test('nor are those that a node had before it was restarted', async ({ onTestFinished }) => {
+  doors.cluster.unreachable.add(1);
+  await doors.doors[1]?.stop();
+  await listener.closed;
+  doors.cluster.unreachable.clear();
+  const restarted = new PubSub(doors.cluster.routers[1] as TestRouter, doors.clock, 'next life');
+  restarted.start();
+  onTestFinished(() => restarted.stop());
+  await expect.poll(() => publisher.line('PUBSUB NUMSUB c'), PATIENCE).toEqual(['c', 0]);
+});
+
+test('a node that seemed dead for a moment learns of the subscriptions of that moment', async () => {
+  doors.cluster.setAlive(1, false);
+  await listener.line('SUBSCRIBE d');
+  doors.cluster.setAlive(1, true);
+  await expect.poll(() => publisher.line('PUBLISH d x'), PATIENCE).toBe(1);
+});
+
+test('a burst of messages does not use up the calls between nodes', async () => {
+  const before = doors.cluster.calls;
+  await publisher.call('EVAL', "for i = 1, 1000 do redis.call('publish', 'c', i) end", 0);
+  for (let count = 1; count <= 1_000; count += 1) expect(decode(await listener.next())).toContain(String(count));
+  expect(doors.cluster.calls - before).toBeLessThan(20);
+});
+
+test('a message does not overtake the write that was sent before it', async () => {
+  doors.cluster.setLeader(1, 0);
+  publisher.write(Buffer.concat(['PING', 'SET k v', 'PUBLISH c written'].map((line) => encode(line.split(' ')))));
+  await publisher.next();
+  await (await doors.single(1)).line('PUBLISH c waiting');
+  doors.cluster.setLeader(1, 1);
+  expect(decode(await listener.next())).toContain('waiting');
+  expect(decode(await listener.next())).toContain('written');
+});
