@@ -10,7 +10,7 @@ import { Violation } from '../oracles/violation.ts';
 import { EventKind } from '../world/scheduler.ts';
 
 const SECTION = 'simulated';
-/** The mean; schemas change seldom, but simulated time is short. */
+/** The mean; schemas change rarely, but simulated time is short. */
 const PAUSE_MS = 200;
 const REFUSED_SHARE = 0.1;
 

@@ -32,7 +32,7 @@ export interface Attempt {
   /** Infinity while the client knows nothing. */
   returned: number;
   outcome: Outcome | null;
-  /** Of the last execution: what it found, and its result. */
+  /** The outcome of the last execution: what it found, and its result. */
   executed: boolean;
   before: SlotVersion;
   result: string;

@@ -42,7 +42,7 @@ export class SortedKeys {
     this.#sorted = true;
   }
 
-  /** Of the first key that is not below `key`. */
+  /** The position of the first key that is not below `key`. */
   #position(key: ByteKey): number {
     let low = 0;
     let high = this.#keys.length;

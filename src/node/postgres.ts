@@ -46,7 +46,7 @@ export async function openPostgres(options: NodeOptions, logger: Logger): Promis
   return { server, folder, socketFolder: socketFolderIn(folder), user };
 }
 
-/** Of the group, for `status`; null where there is none. */
+/** The state of the group, for `status`; null where there is none. */
 export function postgresStatus(group: PostgresGroup): PostgresStatus | null {
   const { record } = group;
   if (record === null) return null;

@@ -16,9 +16,11 @@ export interface MemberReport {
   readonly replayed: string;
   /** Why it waits, or what is wrong; in words. */
   readonly note: string;
-  /** Of a primary: why every write hangs though the group is open; left out when none does, and by older software. */
+  /** For a primary: why every write hangs though the group is open; left out when none does, and by older software. */
   readonly stall?: string;
-  /** Of one that needs a copy and has no room for it beside its data; left out by all others, and by older software. */
+  /**
+   * For one that needs a copy and has no room for it beside its data; left out by all others, and by older software.
+   */
   readonly held?: Held;
   /** Its disk has too little room (disk-guard.ts); left out by older software. */
   readonly isFull?: boolean;

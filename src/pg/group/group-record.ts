@@ -4,7 +4,7 @@
  *
  *   forming -> opening -> serving ---> switching
  *                ^           |          |     |
- *                |           v          |     | ended in order: where its data ends is known
+ *                |           v          |     | ended cleanly: where its data ends is known
  *                |       recruiting <---+     |
  *                |           |                |
  *                |           v                |
@@ -61,7 +61,7 @@ export interface VoterChange {
 export interface GroupRecord {
   readonly epoch: number;
   readonly phase: Phase;
-  /** Of this epoch; 0 while nobody is chosen. */
+  /** The primary of this epoch; 0 while nobody is chosen. */
   readonly primary: NodeId;
   /** Whose lease may still run while a successor is looked for; 0 for nobody. */
   readonly deposed: NodeId;
@@ -70,7 +70,7 @@ export interface GroupRecord {
   /** Who should become primary if it has everything; 0 for whoever has most. */
   readonly target: NodeId;
   /**
-   * While `primary` is promoted after the one before was shut down in order: where the last record of that one begins (decimal LSN). Who has
+   * While `primary` is promoted after the one before was shut down cleanly: where the last record of that one begins (decimal LSN). Who has
    * replayed beyond it has everything that there is, so nobody has to be asked for pledges. Empty when pledges have decided.
    */
   readonly lastRecord: string;

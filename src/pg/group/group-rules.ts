@@ -5,7 +5,7 @@
  * Invariants
  *  1. The epoch goes up with every election, and in one epoch at most one node becomes primary.
  *  2. Nobody is chosen before N - k voters have pledged themselves to the epoch, and then the one with the highest (epoch of its
- *     data, LSN) of them; unless the primary was shut down in order for a successor: then that one is, and says itself if it does not
+ *     data, LSN) of them; unless the primary was shut down cleanly for a successor: then that one is, and says itself if it does not
  *     have all that the primary had.
  *  3. `serving` follows only when k voters have the new primary's first record of its epoch, which it says itself.
  *  4. k and the voters are what every acknowledged transaction was acknowledged by, or something weaker (membership-rules.ts).
@@ -31,11 +31,11 @@ export type GroupRequest =
   | MembershipRequest
   /** From the metadata group's leader, when it is clear which nodes have PostgreSQL. */
   | { readonly type: 'form'; readonly voters: readonly Voter[] }
-  /** The leader holds the primary (or the node that was to be it) for dead. `successor` founds the group if nobody has served yet. */
+  /** The leader considers the primary (or the node that was to be it) dead. `successor` founds the group if nobody has served yet. */
   | { readonly type: 'suspect'; readonly epoch: number; readonly node: NodeId; readonly successor: NodeId }
   /**
    * From the primary: its server acknowledges nothing any more. `lastRecord`: where the last record begins (decimal LSN) that it has
-   * written, when it was shut down in order; else empty, and no process of it is left.
+   * written, when it was shut down cleanly; else empty, and no process of it is left.
    */
   | { readonly type: 'down'; readonly epoch: number; readonly node: NodeId; readonly lastRecord: string }
   /** The former primary's server is confirmed to be gone. */

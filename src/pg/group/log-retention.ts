@@ -10,7 +10,7 @@ import type { LocalServer } from '../server/local-server.ts';
 import type { MemberReport } from './group-calls.ts';
 
 const MEBIBYTE = 1024 * 1024;
-/** Of settings.ts, in MiB. */
+/** The value in settings.ts, in MiB. */
 const KEEP_MB = 1024;
 const BOUND_MB = 8 * 1024;
 /** The default gives way down to this; what a user has set does not. */

@@ -116,7 +116,7 @@ describe('a server that comes back', () => {
 
   test('that was primary is fenced, whatever it thinks', () => {
     expect(nextStep(view({ server: { is: 'primary', primaryEpoch: 4 } }))).toMatchObject({ do: 'fence' });
-    // Of this epoch, but not promoted in this life: it was restarted by somebody.
+    // The primary of this epoch, but not promoted in this life: it was restarted by somebody.
     expect(nextStep(view({ self: 1, server: { is: 'primary', primaryEpoch: 0 } }))).toMatchObject({ do: 'fence' });
     expect(nextStep(view({ self: 1, server: { is: 'primary', primaryEpoch: 7 }, holdsLease: false }))).toMatchObject({
       do: 'fence',

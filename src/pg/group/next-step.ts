@@ -8,7 +8,7 @@
  *  2. A pledge is durable before it is given, the server follows nobody when it is given, and what it has is replayed.
  *  3. It is given only when the lease of the former primary is over, as far as it rests on this node, in this life or the one before.
  *  4. A server follows under a name that counts only if its data is a beginning of the primary's, which it knows and does not guess.
- *  5. Who takes over from a primary that was shut down in order has replayed the last record of that one: it needs no pledges, since
+ *  5. Who takes over from a primary that was shut down cleanly has replayed the last record of that one: it needs no pledges, since
  *     nothing can be acknowledged any more that it does not have.
  *  6. Data is given up only for a copy of a primary that is served, and a server that has given up what it may have acknowledged
  *     answers no election until it has the copy.
@@ -60,9 +60,14 @@ export interface ServerView {
   readonly is: 'absent' | 'stopped' | 'busy' | 'standby' | 'primary';
   /** The name under which it follows the primary of the record; empty for nobody, or for another primary. */
   readonly follows: string;
-  /** Of a standby, when somebody has to know: what it has replayed. When it follows nobody that is everything it has. */
+  /**
+   * For a standby, when somebody has to know: what it has replayed. When it follows nobody that is everything it has.
+   */
   readonly replayed: bigint;
-  /** Of the primary of this epoch, once it was shut down in order: where the last record begins that it wrote; else null. */
+  /**
+   * For the primary of this epoch, once it was shut down cleanly: where the last record begins that it wrote; else
+   * null.
+   */
   readonly lastRecord: bigint | null;
   /** The epoch in which this process of it was made primary; 0 for none. */
   readonly primaryEpoch: number;
@@ -117,7 +122,7 @@ export type Step =
 
 /** Opening takes so long only when a standby is missing. */
 const STUCK_MS = 2_000;
-/** The last record of a primary that was shut down in order needs no longer to a standby that is not held up. */
+/** The last record of a primary that was shut down cleanly needs no longer to a standby that is not held up. */
 const ARRIVAL_MS = 100;
 /** How often a standby may fail to start, or a rewind, before the server is cloned. */
 const FAILURES_MAX = 2;
@@ -211,7 +216,7 @@ function changeVoters({ record, server, holdsNextLease }: MemberView): Step {
 }
 
 /**
- * The primary before was shut down in order, and `last` is where its last record begins. So the history of its epoch ends behind that, and
+ * The primary before was shut down cleanly, and `last` is where its last record begins. So the history of its epoch ends behind that, and
  * the next one's begins there: known without being told, by everybody who has replayed it and was verified for that epoch.
  */
 function takeOver(view: MemberView, last: bigint, synchronous: RuleStep): Step {

@@ -64,7 +64,7 @@ export interface GroupOptions {
   readonly logger: Logger;
   /** The generation of the support that a node gives, 0 for none (`Liveness`). */
   readonly supportFrom: (node: NodeId) => number;
-  /** Of this node's. */
+  /** The support that this node gives. */
   readonly supportFor: (node: NodeId) => number;
   /** False while promises of this node's life before may run on (`Liveness`). */
   readonly mayVote: () => boolean;
@@ -72,14 +72,14 @@ export interface GroupOptions {
 
 export interface LocalOptions {
   readonly server: LocalServer;
-  /** Of the node's own about PostgreSQL. */
+  /** For the node's own files about PostgreSQL. */
   readonly folder: string;
   /** Short enough for a socket. */
   readonly socketFolder: string;
   readonly user: { readonly uid: number; readonly gid: number } | null;
 }
 
-/** Of the gateway of this node: see `GatewayControl` in doors/postgres/servers.ts. */
+/** A part of the gateway of this node: see `GatewayControl` in doors/postgres/servers.ts. */
 export interface Quiesce {
   quiesce(patience_ms: number): Promise<number>;
 }

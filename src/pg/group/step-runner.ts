@@ -76,7 +76,7 @@ export class StepRunner {
   #systemIdentifier = '';
   #upgradeProblem = '';
   #rule = '';
-  /** Of the primary that it was, once that was shut down in order. */
+  /** The last record of the primary that it was, once that was shut down cleanly. */
   #ended: { readonly epoch: number; readonly lastRecord: bigint } | null = null;
   /** Where the epoch's first record ends; null while it is not written. */
   #firstRecord: bigint | null = null;
@@ -87,7 +87,7 @@ export class StepRunner {
   #isRefused = false;
   /** While there is no room for a copy beside it. */
   #held: Held | null = null;
-  /** Why a step is tried again seldom; for people. */
+  /** Why a step is tried again rarely; for people. */
   #problem = '';
   #stage = '';
   #stageSince_ms = 0;
@@ -220,9 +220,9 @@ export class StepRunner {
     for (const timer of this.#timers) timer.cancel();
     this.#unwatch();
     const { server } = this.#options;
-    // A standby that is stopped in order starts again without recovery; a primary has handed over by now, or it is in a hurry.
+    // A standby that is stopped cleanly starts again without recovery; a primary has handed over by now, or it is in a hurry.
     await server.stop(server.state === 'standby' ? 'fast' : 'immediate').catch((error: unknown) => {
-      this.#log.warn({ error }, 'PostgreSQL was not stopped in order');
+      this.#log.warn({ error }, 'PostgreSQL was not stopped cleanly');
       return server.fence();
     });
     if (this.#isRunning) await new Promise<void>((resolve) => (this.#onIdle = resolve));

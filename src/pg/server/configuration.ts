@@ -82,7 +82,7 @@ export class Configuration {
     return this.#path('users.conf');
   }
 
-  /** Of the program `postgres`. */
+  /** The arguments of the program `postgres`. */
   arguments(): string[] {
     const list = ['-D', this.#folders.data, '-c', `config_file=${this.#path('postgresql.conf')}`];
     for (const setting of SETTINGS) {
@@ -91,7 +91,7 @@ export class Configuration {
     return list;
   }
 
-  /** Of the program `pg_rewind`, which starts PostgreSQL for itself. */
+  /** The argument for the program `pg_rewind`, which starts PostgreSQL for itself. */
   rewindArgument(): string {
     return `--config-file=${this.#path('postgresql.conf')}`;
   }

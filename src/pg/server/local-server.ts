@@ -10,7 +10,7 @@ import { FolkmootError } from '../../base/errors.ts';
 
 /** How far a server is in the write-ahead log. */
 export interface Position {
-  /** Of what has been replayed; a primary's own. */
+  /** The timeline of what has been replayed; a primary's own. */
   readonly timeline: number;
   /** Durable here and on that timeline. Of a primary, what it has flushed. */
   readonly received: bigint;
@@ -78,14 +78,14 @@ export interface LocalServer {
   readonly state: ServerState;
   /** Why the state is 'failed', with the last words of PostgreSQL's log; empty otherwise. */
   readonly failure: string;
-  /** Of the server when it runs: `<folder>/.s.PGSQL.5432`. */
+  /** The socket of the server when it runs: `<folder>/.s.PGSQL.5432`. */
   readonly socketPath: string;
   /** Calls `listener` after each change of `state`; gives back how to end that. */
   watch(listener: () => void): () => void;
 
   /** Whether there is a data folder that is complete: not one that a clone or a rewind has left half done. */
   exists(): Promise<boolean>;
-  /** Of the data folder, running or not. Null when there is none. */
+  /** The identifier of the data folder, running or not. Null when there is none. */
   systemIdentifier(): Promise<string | null>;
   /** Makes an empty database. Nothing is started. */
   initialize(): Promise<void>;

@@ -85,7 +85,7 @@ const SHUTDOWN_PATIENCE_MS = 60_000;
 const STOP_PATIENCE_MS = 5_000;
 
 export interface PostgresServerOptions {
-  /** Of this server alone; made when it is not there. */
+  /** The folder of this server alone; made when it is not there. */
   readonly folder: string;
   readonly binaries: Binaries;
   /** The option --postgres-bin, for the programs of other major versions. */
@@ -176,7 +176,7 @@ export class PostgresServer implements LocalServer {
     return this.#folders.socket;
   }
 
-  /** Of the main process; 0 while there is none. */
+  /** The id of the main process; 0 while there is none. */
   get pid(): number {
     return this.#running?.postmaster.pid ?? 0;
   }
@@ -695,7 +695,7 @@ export class PostgresServer implements LocalServer {
       async () => {
         if (await postmaster.isReady()) return true;
         looks += 1;
-        // Titles are looked at seldom: for that all processes of the machine are listed.
+        // Titles are looked at rarely: for that all processes of the machine are listed.
         if (as === 'primary' || looks % 32 !== 0) return null;
         if (isAlone && (await postmaster.lacksLog())) throw new LogMissing('it is a copy that was not completed');
         if (isAlone) return null;

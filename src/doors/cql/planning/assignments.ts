@@ -12,7 +12,7 @@ import type { PrepareContext } from './prepare-context.ts';
 
 /** The values of one row's change; simple columns are in the order of the operations of the plan. */
 export interface RowValues {
-  /** Of a counter what is to be added. */
+  /** For a counter, what is to be added. */
   readonly cells: Map<Column, Cell>;
   readonly collections: CollectionChange[];
 }
@@ -271,7 +271,7 @@ export function fieldPlace(type: Extract<DataType, { kind: 'udt' }>, field: stri
   return place;
 }
 
-/** Of DELETE: a column, an element, a field. */
+/** A target of DELETE: a column, an element, a field. */
 export function deletionOperation(deletion: Deletion, table: Table, context: PrepareContext): ColumnOperation {
   const column = columnOf(table, deletion.column);
   const { type, name } = column;

@@ -17,7 +17,7 @@ interface ColumnCondition {
   readonly operator: Operator;
   readonly values: readonly Evaluable[];
   readonly isList: boolean;
-  /** Of an element; a field has its place. */
+  /** The key of an element; a field has its place. */
   readonly element: Evaluable | Buffer | null;
 }
 

@@ -73,7 +73,7 @@ export class SelectPlan {
     return undefined;
   }
 
-  /** Of groups where there are some, else of rows. */
+  /** A limit of groups where there are some, else of rows. */
   partitionLimit(at: Evaluation): number {
     return limitOf(this.#partitionLimit, at) ?? NO_LIMIT;
   }
@@ -82,7 +82,7 @@ export class SelectPlan {
     return limitOf(this.#limit, at) ?? NO_LIMIT;
   }
 
-  /** Of the rows of the table; those of groups are limited when they are made. */
+  /** Reads of the rows of the table; those of groups are limited when they are made. */
   reads(at: Evaluation): RowRead[] {
     const { table, where, selection } = this;
     const { partitions, tokens, slices, filter } = where.evaluate(at);

@@ -36,7 +36,7 @@ export class ExpirySweep implements Sweep {
       }
       const row = rowOfExpiryKey(entry);
       const table = this.#tables.tableOfSpace(spaceOfKey(row));
-      // Of a table that was dropped the rows go too.
+      // With a table that was dropped the rows go too.
       if (table === undefined) transaction.delete(entry);
       else looked += expireRow(transaction, table, row, slotFirst, momentOfExpiryKey(entry));
     }

@@ -99,7 +99,7 @@ export class PagedRead {
     this.#staleRead = staleRead;
     const first = from?.read ?? 0;
     for (let i = first; i < reads.length; i += 1) this.#addParts(i, i === first ? (from?.after ?? null) : null);
-    // Of several partitions each has a row or two as a rule; of tablets the first may fill the page.
+    // Among several partitions each has a row or two as a rule; of tablets the first may fill the page.
     if (reads.length > 1) this.#ahead = AHEAD_MAX;
   }
 

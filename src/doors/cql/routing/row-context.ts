@@ -8,7 +8,7 @@ import type { TablesBySpace } from './tables.ts';
 import type { TabletSlots } from './tablet-slots.ts';
 import type { Queued } from './views/queue.ts';
 
-/** Of all doors, and `refused`: the error is the command's own, wherever it is done. */
+/** The endings of all doors, and `refused`: the error is the command's own, wherever it is done. */
 export const Ending = { ...LeaderEnding, refused: 5 } as const;
 export type Ending = (typeof Ending)[keyof typeof Ending];
 

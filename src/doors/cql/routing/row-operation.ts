@@ -41,9 +41,9 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   readonly slot: number;
   readonly staleRead: boolean;
   readonly command: RowCommand;
-  /** Of a read. */
+  /** The result of a read. */
   page: RowPage | null = null;
-  /** Of a write. */
+  /** The result of a write. */
   result: WriteResult | null = null;
   error: CqlError | null = null;
   ending: Ending = Ending.done;

@@ -36,7 +36,7 @@ import type {
 import { Projection, type Wanted } from './projection.ts';
 import { stampOf } from './row-value.ts';
 
-/** Of the tables as this node has them. */
+/** The source of the tables as this node has them. */
 export interface TableSource {
   /** The table with this space; undefined when there is none (any more). */
   tableOfSpace(space: number): Table | undefined;

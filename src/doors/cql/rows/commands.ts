@@ -135,7 +135,7 @@ export interface RowMutation {
 
 export type RowChange = Upsert | DeleteRow | DeleteSlice | DeletePartition;
 
-/** Of an INSERT or UPDATE, and of a DELETE that names columns. */
+/** The effect of an INSERT or UPDATE, and of a DELETE that names columns. */
 export interface Upsert {
   readonly kind: 'upsert';
   /** Part of a key; null for the static row, whose columns are all static then. */
@@ -263,7 +263,7 @@ export interface BatchName {
   readonly log: number;
   /** Sixteen bytes, greater than those of all batches logged there before. */
   readonly id: ByteKey;
-  /** Of all batches of this log with lesser ids nothing is left to do. */
+  /** For all batches of this log with lesser ids nothing is left to do. */
   readonly open: ByteKey;
 }
 

@@ -158,7 +158,7 @@ function isAheadOfTime(transaction: Transaction, table: Table, slot: number): bo
 
 const keeper = new IndexKeeper();
 
-/** Of a row or a static row, with its entries in the indexes. */
+/** Deletes a row or a static row, with its entries in the indexes. */
 export function deleteIndexedRow(
   transaction: Transaction,
   place: RowPlace,

@@ -54,7 +54,7 @@ export function partitionKeyBytes(values: readonly Buffer[]): Buffer {
 export interface PartitionPlace {
   readonly slot: number;
   readonly token: Token;
-  /** Of all keys of the partition. */
+  /** The prefix of all keys of the partition. */
   readonly prefix: ByteKey;
 }
 
@@ -126,7 +126,7 @@ export function clusteringPart(column: Column, value: Cell): string {
   return column.isOptional ? GIVEN + ordered : ordered;
 }
 
-/** Of the first columns of the clustering, or of all. */
+/** The key of the first columns of the clustering, or of all. */
 export function clusteringKey(table: Table, values: readonly Cell[]): ByteKey {
   let key = '';
   for (let i = 0; i < values.length; i += 1) key += clusteringPart(table.clustering[i] as Column, values[i] as Cell);

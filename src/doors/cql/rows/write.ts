@@ -14,7 +14,7 @@ import { findPlace, type ListPlaces } from './list-places.ts';
 import { type RowPlace, upsertRow } from './upsert.ts';
 import { checkViewKeys } from './view-rows.ts';
 
-/** Of the values of one write; Cassandra's default too. */
+/** The size of the values of one write; Cassandra's default too. */
 export const WRITE_BYTES_MAX = 16 * 1024 * 1024;
 
 const APPLIED: WriteResult = { applied: true, current: null };

@@ -31,7 +31,7 @@ const C1H = 0x87c37b91 | 0;
 const C1L = 0x114253d5;
 const C2H = 0x4cf5ad43;
 const C2L = 0x2745937f;
-/** Of the final mixing. */
+/** Constants of the final mixing. */
 const F1H = 0xff51afd7 | 0;
 const F1L = 0xed558ccd | 0;
 const F2H = 0xc4ceb9fe | 0;
@@ -139,7 +139,7 @@ export function tokenOf(key: Uint8Array): Token {
 
 const SIGN = 0x80000000 | 0;
 
-/** Of a sum and one of its terms. */
+/** The carry, from a sum and one of its terms. */
 function carry(sum: number, term: number): number {
   return sum >>> 0 < term >>> 0 ? 1 : 0;
 }

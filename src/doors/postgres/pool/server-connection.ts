@@ -73,7 +73,7 @@ export interface Place {
   readonly atStart?: ReadonlyMap<string, string>;
 }
 
-/** Of one client, as long as it is connected. */
+/** The identity of one client, as long as it is connected. */
 export interface ClientIdentity {
   readonly processId: number;
 }

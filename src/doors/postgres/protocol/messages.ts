@@ -69,7 +69,7 @@ export function query(sql: string): Buffer {
   return message(Client.query, text(sql));
 }
 
-/** Of one that takes nothing. */
+/** A call of a function that takes nothing. */
 export function functionCall(id: number): Buffer {
   return message(Client.functionCall, int32(id), Buffer.alloc(6));
 }

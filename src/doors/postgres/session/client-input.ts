@@ -20,7 +20,7 @@ import { Taken, type TranslatedSession, Translator } from './translator.ts';
 
 /** Statements up to here are looked at; longer ones are passed on in pieces, unseen. */
 const TEXT_MAX = 1_024 * 1_024;
-/** Of a Bind, only its names are looked at. */
+/** In a Bind, only its names are looked at. */
 const BIND_MAX = 64 * 1_024;
 const SMALL_MAX = 16 * 1_024;
 const SIZES = frameSizes(-1, {

@@ -25,7 +25,7 @@ export interface Described {
 export interface StatementText extends Described {
   /** As in the message, with the types that the client has named. */
   readonly body: Buffer;
-  /** Of the text, with the byte that ends it. */
+  /** The size of the text, with the byte that ends it. */
   readonly textBytes: number;
   readonly effects: Effects | null;
   /** It has the moment of its Parse in it ('now', 'today'), so it cannot be made again. */

@@ -41,7 +41,7 @@ export class SessionSettings {
     }
   }
 
-  /** Of the user's own making: they have a dot. */
+  /** Settings of the user's own making: they have a dot. */
   get customNames(): string[] {
     return [...this.values.keys()].filter((name) => name.includes('.'));
   }

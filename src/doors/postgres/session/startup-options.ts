@@ -5,7 +5,7 @@ export interface StartupOptions {
   readonly database: string;
   /** Settings, those of `options` included; names in lower case. */
   readonly settings: ReadonlyMap<string, string>;
-  /** Of the gateway: `folkmoot.pool_mode` and the like. */
+  /** Settings of the gateway: `folkmoot.pool_mode` and the like. */
   readonly own: ReadonlyMap<string, string>;
   /** Options of the protocol (`_pq_.`), of which none is known. */
   readonly protocolOptions: readonly string[];

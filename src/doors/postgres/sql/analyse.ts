@@ -249,7 +249,7 @@ function settingAt(tokens: readonly Token[], start: number): { readonly name: st
   return { name, end };
 }
 
-/** Of a setting: names are not told apart by their case. */
+/** The name of a setting: names are not told apart by their case. */
 function nameAt(tokens: readonly Token[], index: number): string {
   return tokens[index]?.value.toLowerCase() ?? '';
 }

@@ -17,7 +17,7 @@ export function writeFunctions(codes: readonly Buffer[]): Buffer {
   return writer.finish(VERSION);
 }
 
-/** Of bytes that `isDump` has found whole. Throws `RdbError`. */
+/** Takes bytes that `isDump` has found whole. Throws `RdbError`. */
 export function readFunctions(bytes: Buffer): Buffer[] {
   const reader = new RdbReader(bytes, bytes.length - TRAILER_BYTES);
   const codes: Buffer[] = [];

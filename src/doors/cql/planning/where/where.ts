@@ -105,7 +105,7 @@ export class Where {
     };
   }
 
-  /** Of an index lookup. */
+  /** The predicate of an index lookup. */
   indexPredicate(at: Evaluation): Predicate | null {
     return this.#rules.indexed === null ? null : predicateOf(this.#rules.indexed, at);
   }
