@@ -26,6 +26,7 @@ export interface PostgresSessionOptions {
 
 /** docs/doors/postgres.md: the transaction was not committed and will not be. */
 const REFUSED: ReadonlySet<string> = new Set([
+  '08006', // connection_failure: the log-in took too long, as it does at a node that was paused
   '40001', // serialization_failure
   '40P01', // deadlock_detected
   '25006', // read_only_sql_transaction

@@ -372,7 +372,10 @@ class Run {
     const postgres = this.#session('postgres', READER_TIMEOUT_MS) as PostgresSession;
     try {
       await makeTables(cql);
-      if (this.#noPostgres === undefined) await makePostgresTables(postgres);
+      if (this.#noPostgres !== undefined) return;
+      // Nodes are ready before PostgreSQL's first primary is.
+      const made = () => makePostgresTables(postgres).then(() => true);
+      await this.#cluster.waitFor(made, { timeout_ms: START_TIMEOUT_MS, what: 'the tables in PostgreSQL' });
     } finally {
       cql.close();
       postgres.close();
