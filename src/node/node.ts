@@ -107,7 +107,6 @@ export class Node implements NodeApi, AdminSource {
       promise_ms: options.supportDuration_ms,
       sealKey: certificates?.seal.key ?? '',
     });
-    certificates?.onChange(() => this.#liveness.setSeal(certificates.seal));
     this.#liveness.onFailed = (error) => this.#fail(error);
     const prng = new Prng(seed);
     this.#secretFile = new SecretFile(options.dataFolder);
@@ -382,7 +381,14 @@ export class Node implements NodeApi, AdminSource {
       for (const door of this.#doors) await door.start();
       await this.#admin.start();
       this.#learningUsers = this.#learnUsers();
-      this.#certificates?.watch(this.#clock);
+      this.#certificates?.watch(this.#clock, (seal) => {
+        // A revoked node has no connection. With support under the old key it would go on leading.
+        const earlierKeysFor = this.#cluster
+          .view()
+          .nodes.filter(({ connected }) => connected)
+          .map(({ id }) => id);
+        this.#liveness.setSeal({ ...seal, earlierKeysFor });
+      });
       const open = { ...NO_PORTS, admin: this.#admin.port, peer: ports.peer };
       for (const door of this.#doors) Object.assign(open, door.ports);
       await this.#cluster.listen({

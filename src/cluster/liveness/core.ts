@@ -80,7 +80,9 @@ export class LivenessCore {
   readonly #memory: LivenessMemory;
   readonly #world: LivenessCoreWorld;
   readonly #clusterId: Buffer;
-  #sealKeys: readonly Buffer[];
+  #sealKey: Buffer;
+  #earlierKeys: readonly Buffer[] = [];
+  #earlierKeysFor: readonly NodeId[] = [];
   #isSealRequired = true;
   /** Peers that were removed are kept: their promises go on, and so do their generations when they come back. */
   readonly #states = new Map<NodeId, PeerState>();
@@ -105,7 +107,7 @@ export class LivenessCore {
     this.#identity = identity;
     this.#options = options;
     this.#clusterId = Buffer.from(identity.clusterId, 'hex');
-    this.#sealKeys = [Buffer.from(options.sealKey, 'hex')];
+    this.#sealKey = Buffer.from(options.sealKey, 'hex');
     assert(this.#clusterId.length === 16, 'a cluster id is 32 hexadecimal digits');
   }
 
@@ -127,8 +129,10 @@ export class LivenessCore {
     this.#peerNodes = nodes;
   }
 
-  setSeal({ key, earlierKeys = [], isRequired }: Seal): void {
-    this.#sealKeys = [key, ...earlierKeys].map((each) => Buffer.from(each, 'hex'));
+  setSeal({ key, earlierKeys = [], earlierKeysFor = [], isRequired }: Seal): void {
+    this.#sealKey = Buffer.from(key, 'hex');
+    this.#earlierKeysFor = earlierKeysFor;
+    this.#earlierKeys = earlierKeys.map((each) => Buffer.from(each, 'hex'));
     this.#isSealRequired = isRequired;
   }
 
@@ -237,15 +241,19 @@ export class LivenessCore {
   }
 
   #send(node: NodeId): void {
-    for (const key of this.#sealKeys) this.#world.send(node, encodeDatagram(this.#out, this.#clusterId, key));
+    this.#world.send(node, encodeDatagram(this.#out, this.#clusterId, this.#sealKey));
+    if (!this.#earlierKeysFor.includes(node)) return;
+    for (const key of this.#earlierKeys) this.#world.send(node, encodeDatagram(this.#out, this.#clusterId, key));
   }
 
   #decode(bytes: Buffer): DatagramCheck {
-    for (const key of this.#sealKeys) {
-      const check = decodeDatagram(bytes, this.#clusterId, this.#in, this.#isSealRequired ? key : undefined);
-      if (check !== DatagramCheck.badSeal) return check;
+    const check = decodeDatagram(bytes, this.#clusterId, this.#in, this.#isSealRequired ? this.#sealKey : undefined);
+    if (check !== DatagramCheck.badSeal) return check;
+    for (const key of this.#earlierKeys) {
+      const isGood = decodeDatagram(bytes, this.#clusterId, this.#in, key) === DatagramCheck.good;
+      if (isGood && this.#earlierKeysFor.includes(this.#in.from)) return DatagramCheck.good;
     }
-    return DatagramCheck.badSeal;
+    return check;
   }
 
   /** As B. */

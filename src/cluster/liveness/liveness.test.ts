@@ -525,11 +525,15 @@ describe('datagrams', () => {
     expect(before).not.toContain(0);
     for (const earlierKeys of [[old], []]) {
       for (const { liveness } of [a, b]) {
-        liveness.setSeal({ key, earlierKeys, isRequired: true });
+        liveness.setSeal({ key, earlierKeys, earlierKeysFor: [1, 2], isRequired: true });
         base.advance(5_000);
         expect(support()).toEqual(before);
       }
     }
+    // One that the change is meant to shut out has no time to catch up.
+    a.liveness.setSeal({ key: '09'.repeat(32), earlierKeys: [key], earlierKeysFor: [3], isRequired: true });
+    base.advance(5_000);
+    expect([a.liveness.supportFor(2), ...support()]).toEqual([0, 0, 0]);
   });
 
   it('that are cut, strange or random are counted and dropped', async () => {

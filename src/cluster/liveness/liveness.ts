@@ -63,6 +63,8 @@ export interface Seal {
   readonly key: string;
   /** Keys that some nodes may still go by: each datagram is sent under these as well, and taken under any. */
   readonly earlierKeys?: readonly string[];
+  /** The nodes with which those count. */
+  readonly earlierKeysFor?: readonly NodeId[];
   /** False while some nodes do not know the key yet: then datagrams count that are not sealed, or with another one. */
   readonly isRequired: boolean;
 }

@@ -75,16 +75,20 @@ export class CertificateFiles {
     };
   }
 
-  /** Calls `listener` after `current` or `seal` has changed. */
+  /** Calls `listener` after other certificates have been taken over. */
   onChange(listener: () => void): void {
     this.#listeners.add(listener);
   }
 
-  watch(clock: Clock): void {
+  /** `onSeal` is called every few seconds from a change of `peers.key` until the earlier key is forgotten. */
+  watch(clock: Clock, onSeal?: (seal: Seal) => void): void {
     this.#warnOfEnd(clock);
     this.#timer = clock.every(LOOK_INTERVAL_MS, () => {
       this.#look(clock.monotonic_ms());
-      this.#forgetKeys(clock.monotonic_ms());
+      if (this.#earlierKeys.size > 0) {
+        this.#forgetKeys(clock.monotonic_ms());
+        onSeal?.(this.seal);
+      }
       this.#warnOfEnd(clock);
     });
   }
@@ -112,11 +116,7 @@ export class CertificateFiles {
   }
 
   #forgetKeys(now_ms: number): void {
-    for (const [key, until_ms] of this.#earlierKeys) {
-      if (now_ms < until_ms) continue;
-      this.#earlierKeys.delete(key);
-      for (const listener of this.#listeners) listener();
-    }
+    for (const [key, until_ms] of this.#earlierKeys) if (now_ms >= until_ms) this.#earlierKeys.delete(key);
   }
 
   #look(now_ms: number): void {

@@ -25,7 +25,10 @@ const filesOf = (name: string): CertificateFiles => new CertificateFiles(join(fo
 test('a revoked certificate loses its connections and gets no more; a new one of the same host does', async () => {
   cpSync(join(folder, 'b'), join(folder, 'lost'), { recursive: true });
   const [clock, files] = [new ManualClock(), filesOf('a')];
-  files.watch(clock);
+  let { seal } = files;
+  files.watch(clock, (told) => {
+    seal = told;
+  });
   const listener = await new TlsNetwork(files).listen('127.0.0.1', 0, (connection) =>
     connection.write(Buffer.from('welcome')),
   );
@@ -51,9 +54,9 @@ test('a revoked certificate loses its connections and gets no more; a new one of
   expect(await dial('lost')()).toBe('closed');
   expect(await dial('b')()).toBe('welcome');
 
-  expect(files.seal).toMatchObject({ key: filesOf('b').seal.key, earlierKeys: [oldKey] });
+  expect(seal).toMatchObject({ key: filesOf('b').seal.key, earlierKeys: [oldKey] });
   clock.advance(3_602_000);
-  expect(files.seal.earlierKeys).toEqual([]);
+  expect(seal.earlierKeys).toEqual([]);
 });
 
 test('an authority near its end is prolonged, and nodes that have the old one trust the new certificates', async () => {
