@@ -160,6 +160,8 @@ describe('statements of CQL', { timeout: TIME_MS }, () => {
     'the keyspace': 'data/ks',
     'the table': 'data/ks/t',
     'the table of the index': 'data/ks/t',
+    'the functions of the keyspace': 'functions/ks',
+    'the function': 'functions/ks',
     'all roles': 'roles',
     'the role': 'roles/other',
     'what it is for': 'data/ks/t',

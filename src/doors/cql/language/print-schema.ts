@@ -234,7 +234,7 @@ function printCreateFunction(statement: CreateFunction): string {
   return `${head} ${returns} LANGUAGE ${statement.language} AS ${printBody(statement.body)}`;
 }
 
-function printBody(body: string): string {
+export function printBody(body: string): string {
   return body.includes('$$') || body.endsWith('$') ? quoteString(body) : `$$${body}$$`;
 }
 

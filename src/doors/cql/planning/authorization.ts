@@ -2,7 +2,7 @@
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type Permission, roleIn } from '../../../cluster/access/role.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
-import type { QualifiedName, Resource, Statement } from '../language/ast.ts';
+import type { CreateAggregate, CreateFunction, QualifiedName, Resource, Statement } from '../language/ast.ts';
 import type { Schema } from '../schema/model.ts';
 import { findTable } from '../schema/model.ts';
 import type { Requester } from '../session/engine.ts';
@@ -26,16 +26,19 @@ function isForEverybody(keyspace: string, table: string): boolean {
   return tables === 'all' || tables?.includes(table) === true;
 }
 
-/** Throws Unauthorized. */
+/** Throws Unauthorized. `called`: the resources of the functions that its plan calls. */
 export function checkAccess(
   access: Pick<AccessControl, 'isRequired' | 'isAllowed'>,
   { user }: Pick<Requester, 'user'>,
   statement: Statement,
   keyspace: string | null,
   schema: Schema,
+  called: readonly string[] = [],
 ): void {
   if (!access.isRequired) return;
-  for (const { permission, resource } of needsOf(statement, keyspace, schema)) {
+  const needs = needsOf(statement, keyspace, schema);
+  for (const resource of called) needs.push({ permission: 'EXECUTE', resource });
+  for (const { permission, resource } of needs) {
     if (access.isAllowed(user, permission, resource)) continue;
     throw new CqlError(
       ErrorCode.unauthorized,
@@ -58,7 +61,18 @@ function needsOf(statement: Statement, keyspace: string | null, schema: Schema):
     if (isForConditions && !hasConditions) continue;
     needs.push({ permission, resource: resourceOf(on, statement, keyspace, schema) });
   }
-  return needs;
+  return 'orReplace' in statement ? [...needs, ...routineNeeds(statement, keyspace, schema)] : needs;
+}
+
+/** Beside CREATE: a new overload may take over calls of others, and an aggregate calls functions. */
+function routineNeeds(statement: CreateFunction | CreateAggregate, keyspace: string | null, schema: Schema): Need[] {
+  const own = statement.function.keyspace ?? keyspace ?? '';
+  const need = (permission: Permission, name: string | undefined): Need[] =>
+    schema.keyspaces.get(own)?.routines.some((routine) => routine.name === name)
+      ? [{ permission, resource: `functions/${own}/${name}` }]
+      : [];
+  const parts = statement.kind === 'createAggregate' ? [statement.stateFunction, statement.finalFunction] : [];
+  return [...need('ALTER', statement.function.name), ...parts.flatMap((name) => need('EXECUTE', name))];
 }
 
 function resourceOf(on: Scope, statement: Statement, keyspace: string | null, schema: Schema): string {
@@ -75,6 +89,10 @@ function resourceOf(on: Scope, statement: Statement, keyspace: string | null, sc
         : 'data';
     case 'the keyspace':
       return `data/${('keyspace' in statement ? statement.keyspace : (nameIn(statement)?.keyspace ?? keyspace)) ?? ''}`;
+    case 'the functions of the keyspace':
+      return `functions/${nameIn(statement)?.keyspace ?? keyspace ?? ''}`;
+    case 'the function':
+      return `functions/${nameIn(statement)?.keyspace ?? keyspace ?? ''}/${nameIn(statement)?.name}`;
     case 'the table': {
       const name = nameIn(statement);
       const own = name?.keyspace ?? keyspace ?? '';
@@ -93,6 +111,7 @@ function resourceOf(on: Scope, statement: Statement, keyspace: string | null, sc
 function nameIn(statement: Statement): QualifiedName | undefined {
   // The base of a view is in the view's keyspace, whichever is in use.
   if (statement.kind === 'createView') return { ...statement.view, name: statement.table.name };
+  if ('function' in statement) return statement.function;
   if ('view' in statement) return statement.view;
   if ('table' in statement) return statement.table;
   if (statement.kind === 'dropIndex') return statement.index;

@@ -17,6 +17,7 @@ import type { DdlReply } from '../schema/schema-change.ts';
 import type { SchemaRegistry } from '../schema/schema-registry.ts';
 import type { ResultSink } from '../session/engine.ts';
 import { followChange } from './resource-permissions.ts';
+import { checkBody } from './routines/callable.ts';
 
 export interface SchemaChangeOptions {
   readonly access: AccessControl;
@@ -70,11 +71,12 @@ async function carryOut(
   if (text.length > TEXT_LENGTH_MAX) {
     throw invalidRequest(`A statement on the schema has at most ${TEXT_LENGTH_MAX} characters`);
   }
+  if (syntax.kind === 'createFunction') await checkBody(syntax);
   const request: DdlRequest = { type: 'statement', text, keyspace, uuid: randomUUID() };
   const change = (await options.catalog.change(CQL_SECTION, request)) as DdlReply;
   if (change === null) return null;
   // The schema is changed by now: what goes wrong here must not look as if it were not.
-  await followChange(options.access, user, change).catch((error: unknown) =>
+  await followChange(options.access, user, change, options.schema.schema).catch((error: unknown) =>
     sink.warn(`Permissions could not be changed with it: ${error instanceof Error ? error.message : String(error)}`),
   );
   if (syntax.kind === 'createKeyspace' || syntax.kind === 'alterKeyspace')

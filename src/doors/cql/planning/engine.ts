@@ -29,6 +29,7 @@ import { checkPosition } from './paging-state.ts';
 import { PrepareContext } from './prepare-context.ts';
 import { ResultWriter } from './result-writer.ts';
 import { executeRoleStatement, isRoleStatement } from './roles.ts';
+import { sandbox } from './routines/sandbox.ts';
 import { type PageSource, SelectExecution } from './select-execution.ts';
 import { SelectPlan } from './select-plan.ts';
 import { readSystem } from './system-select.ts';
@@ -56,6 +57,8 @@ type Plan =
 interface Planned extends Statement {
   readonly syntax: Syntax;
   readonly plan: Plan;
+  /** As in `PrepareContext`. */
+  readonly called: readonly string[];
   readonly keyspace: string | null;
   readonly markers: readonly (string | undefined)[];
 }
@@ -94,6 +97,7 @@ export class Engine implements StatementEngine {
       partitionKey: partitionMarkers(plan),
       result: plan.kind === 'select' ? plan.select.selection.columns : null,
       syntax: statement,
+      called: [...context.called],
       plan,
       keyspace,
       markers,
@@ -101,6 +105,10 @@ export class Engine implements StatementEngine {
   }
 
   execute(statement: Statement, options: QueryOptions, requester: Requester, sink: ResultSink): void {
+    if (lacksSandbox(statement)) {
+      this.#withSandbox(sink, this.execute.bind(this, statement, options, requester, sink));
+      return;
+    }
     try {
       this.#execute(statement as Planned, options, requester, sink);
     } catch (error) {
@@ -109,6 +117,10 @@ export class Engine implements StatementEngine {
   }
 
   executeBatch(statements: readonly Statement[], batch: BatchRequest, requester: Requester, sink: ResultSink): void {
+    if (statements.some(lacksSandbox)) {
+      this.#withSandbox(sink, this.executeBatch.bind(this, statements, batch, requester, sink));
+      return;
+    }
     try {
       checkTime(batch);
       const parts = (statements as readonly Planned[]).map((statement, i) => {
@@ -164,9 +176,15 @@ export class Engine implements StatementEngine {
     }
   }
 
-  #checkAccess({ syntax, keyspace }: Planned, requester: Requester): void {
+  #withSandbox(sink: ResultSink, then: () => void): void {
+    sandbox
+      .load()
+      .then(then, (error: unknown) => sink.error(this.#errorOf(error, 'loading the interpreter of functions')));
+  }
+
+  #checkAccess({ syntax, keyspace, called }: Planned, requester: Requester): void {
     const { access, schema } = this.#options;
-    checkAccess(access, requester, syntax, keyspace, schema.schema);
+    checkAccess(access, requester, syntax, keyspace, schema.schema, called);
   }
 
   #select(
@@ -254,6 +272,10 @@ export class Engine implements StatementEngine {
   #evaluation(bound: readonly Value[]): Evaluation {
     return { bound, environment: this.#environment.begin() };
   }
+}
+
+function lacksSandbox(statement: Statement): boolean {
+  return (statement as Planned).called.length > 0 && !sandbox.isLoaded;
 }
 
 function planOf(statement: Syntax, context: PrepareContext): Plan {

@@ -1,7 +1,7 @@
 /** What is known while a statement is planned: the schema, the keyspace in use, and what its markers turn out to be. */
 import { invalidRequest } from '../errors.ts';
 import type { QualifiedName, Term } from '../language/ast.ts';
-import type { Schema, Table } from '../schema/model.ts';
+import type { Routine, Schema, Table } from '../schema/model.ts';
 import { resolveType } from '../schema/type-syntax.ts';
 import type { ColumnSpec } from '../session/engine.ts';
 import type { DataType } from '../types/data-type.ts';
@@ -10,6 +10,7 @@ import { type ExpressionScope, makeExpression, type SelectableOnly } from '../ty
 import { findFunctions } from '../types/functions/all.ts';
 import type { Evaluable, Receiver } from '../types/value.ts';
 import { isAggregateName } from './aggregates.ts';
+import { scalarOf } from './routines/callable.ts';
 
 /** The protocol counts values, and tells the places of the partition key, in 16 bits. */
 const MARKERS_MAX = 0xffff;
@@ -17,6 +18,8 @@ const MARKERS_MAX = 0xffff;
 export class PrepareContext {
   readonly schema: Schema;
   readonly keyspace: string | null;
+  /** The resources of the users' functions and aggregates that it calls. */
+  readonly called = new Set<string>();
   readonly #names: readonly (string | undefined)[];
   readonly #variables: (ColumnSpec | undefined)[];
   /** The types of the partition key of the table that the statement is about. */
@@ -71,11 +74,25 @@ export class PrepareContext {
       isSelection,
       resolveType: (syntax) =>
         resolveType(syntax, keyspace, (own, name) => this.schema.keyspaces.get(own)?.types.get(name)),
-      functions: (own, name) => findFunctions(own, name, this.#tokenTypes),
+      functions: (own, name) => [
+        ...findFunctions(own, name, this.#tokenTypes),
+        ...this.routines({ keyspace: own, name }, keyspace)
+          .filter((routine) => routine.kind === 'function')
+          .map(scalarOf),
+      ],
       isAggregate: (own, name) => (own === undefined || own === 'system') && isAggregateName(name),
       settleMarker: (index, receiver) => this.settle(index, receiver),
     };
     return selectable === undefined ? scope : { ...scope, selectable };
+  }
+
+  /** Those of users that a name means in a statement on this keyspace. Without a keyspace of its own, what is built in comes first. */
+  routines({ keyspace: own, name }: Omit<QualifiedName, 'at'>, keyspace: string): readonly Routine[] {
+    if (own === undefined && (isAggregateName(name) || findFunctions(own, name, this.#tokenTypes).length > 0))
+      return [];
+    const found = this.schema.keyspaces.get(own ?? keyspace)?.routines.filter((routine) => routine.name === name) ?? [];
+    if (found.length > 0) this.called.add(`functions/${own ?? keyspace}/${name}`);
+    return found;
   }
 
   settle(index: number, { keyspace, table, name, type }: Receiver): void {

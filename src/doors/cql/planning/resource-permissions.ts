@@ -1,25 +1,38 @@
 /** Permissions that come and go with what they are on: who makes a keyspace or a table may do everything with it, and nobody keeps permissions on what is gone. */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { Permission, Role } from '../../../cluster/access/role.ts';
+import type { Schema } from '../schema/model.ts';
 import type { SchemaChange } from '../schema/schema-change.ts';
 
 const ON_KEYSPACES: readonly Permission[] = ['CREATE', 'ALTER', 'DROP', 'SELECT', 'MODIFY', 'AUTHORIZE'];
+const ON_ROUTINES: readonly Permission[] = ['ALTER', 'DROP', 'AUTHORIZE', 'EXECUTE'];
 const ON_TABLES: readonly Permission[] = ON_KEYSPACES.filter((permission) => permission !== 'CREATE');
 
 /** `user`: who has asked for the change; empty when nobody has to say who they are. */
-export async function followChange(access: AccessControl, user: string, change: SchemaChange): Promise<void> {
+export async function followChange(
+  access: AccessControl,
+  user: string,
+  change: SchemaChange,
+  schema: Schema,
+): Promise<void> {
   const { target, keyspace, name } = change;
   if (target === 'TYPE') return;
-  const resource = target === 'KEYSPACE' ? `data/${keyspace}` : `data/${keyspace}/${name}`;
+  const isRoutine = change.argumentTypes !== undefined;
+  // Overloads share their permissions, which come with the first and go with the last.
+  const overloads = schema.keyspaces.get(keyspace)?.routines.filter((routine) => routine.name === name) ?? [];
+  if (isRoutine && overloads.length > (change.change === 'DROPPED' ? 0 : 1)) return;
+  const resource =
+    target === 'KEYSPACE' ? `data/${keyspace}` : `${isRoutine ? 'functions' : 'data'}/${keyspace}/${name}`;
+  const gone = target === 'KEYSPACE' ? [resource, `functions/${keyspace}`] : [resource];
   if (change.change === 'DROPPED') {
     await access.change((roles) =>
       [...roles.values()].flatMap((before) => {
-        const after = without(before, resource);
+        const after = gone.reduce(without, before);
         return after === before ? [] : [{ name: before.name, before, after }];
       }),
     );
   } else if (change.change === 'CREATED' && user !== '') {
-    const permissions = target === 'KEYSPACE' ? ON_KEYSPACES : ON_TABLES;
+    const permissions = target === 'KEYSPACE' ? ON_KEYSPACES : isRoutine ? ON_ROUTINES : ON_TABLES;
     await access.change((roles) => {
       const before = roles.get(user);
       if (before === undefined) return [];

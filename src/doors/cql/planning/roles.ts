@@ -298,8 +298,9 @@ function checkResource(resource: string, schema: Schema, access: AccessControl):
     throw invalidRequest(`${resourceText(resource)} doesn't exist`);
   if ((kind !== 'data' && kind !== 'functions') || first === undefined) return;
   const keyspace = schema.keyspaces.get(first);
-  // There are no functions of users, so none can be named.
-  const isThere = second === undefined || (kind === 'data' && keyspace?.tables.has(second) === true);
+  const isThere =
+    second === undefined ||
+    (kind === 'data' ? keyspace?.tables.has(second) : keyspace?.routines.some(({ name }) => name === second));
   if (keyspace === undefined || !isThere) {
     throw invalidRequest(`Resource ${resourceText(resource)} doesn't exist`);
   }

@@ -3,7 +3,7 @@
  * tablets give are the result as they are; otherwise each is taken apart and its items are worked out.
  */
 import { invalidRequest } from '../errors.ts';
-import type { Call, Selectable, Selector, Term } from '../language/ast.ts';
+import type { Call, QualifiedName, Selectable, Selector, Term } from '../language/ast.ts';
 import { printSelectable } from '../language/print-expression.ts';
 import { Projection, type Wanted } from '../rows/projection.ts';
 import { columnOf } from '../schema/column-of.ts';
@@ -13,13 +13,14 @@ import { type Assignability, assignabilityOf } from '../types/assignment.ts';
 import { compareValues } from '../types/compare.ts';
 import { type Cell, packCollection, splitCollection, splitFields } from '../types/composite.ts';
 import { type DataType, isCollection, isMultiCell, listOf, Native, typeText } from '../types/data-type.ts';
-import { CastExpression } from '../types/expressions/calls.ts';
+import { CallExpression, CastExpression } from '../types/expressions/calls.ts';
 import { Expression } from '../types/expressions/expression.ts';
 import { makeExpression, type SelectableOnly } from '../types/expressions/make-expression.ts';
 import { jsonName, jsonText } from '../types/text.ts';
 import { Evaluable, type Evaluation, type Receiver, UNSET } from '../types/value.ts';
 import { type Accumulator, type Aggregate, isAggregateName, makeAggregate } from './aggregates.ts';
 import type { PrepareContext } from './prepare-context.ts';
+import { aggregateOf, packerOf, scalarOf } from './routines/callable.ts';
 
 /** One row of an execution: its cells, by their place in the projection. */
 export interface RowEvaluation extends Evaluation {
@@ -27,6 +28,9 @@ export interface RowEvaluation extends Evaluation {
   /** Of a group: the results of its aggregates. */
   aggregates: readonly Cell[];
 }
+
+/** The keyspace of a function that is named without one. */
+type HomeOf = (called: QualifiedName) => string;
 
 interface Output {
   readonly spec: ColumnSpec;
@@ -254,7 +258,13 @@ class OutputMaker {
 
   output({ selectable, alias }: Selector): Output {
     const expression = this.#expression(selectable);
-    const name = alias ?? columnName(selectable, expression);
+    const name =
+      alias ??
+      columnName(
+        selectable,
+        expression,
+        (called) => this.#context.routines(called, this.#table.keyspace)[0]?.keyspace ?? 'system',
+      );
     const receiver = { keyspace: this.#table.keyspace, table: this.#table.name, name };
     const value = expression.prepareFree(receiver);
     return { spec: { ...receiver, type: value.type }, value };
@@ -262,7 +272,7 @@ class OutputMaker {
 
   #aggregate(node: Call<Term> | Call<Selectable>): Expression | undefined {
     const { keyspace, name } = node.function;
-    if (!isAggregateName(name) || (keyspace !== undefined && keyspace !== 'system')) return undefined;
+    if (!isAggregateName(name) || (keyspace !== undefined && keyspace !== 'system')) return this.#userAggregate(node);
     const [argument, second] = node.arguments;
     if (argument === undefined || second !== undefined)
       throw invalidRequest(`Invalid number of arguments for function system.${name}(any)`);
@@ -272,6 +282,23 @@ class OutputMaker {
     this.#isInAggregate = false;
     const value = this.#free(expression);
     return this.#aggregateCall(makeAggregate(name, value.type), value, `${name}(${expression.text})`);
+  }
+
+  #userAggregate(node: Call<Term> | Call<Selectable>): Expression | undefined {
+    const routines = this.#context.routines(node.function, this.#table.keyspace);
+    if (!routines.some(({ kind }) => kind === 'aggregate')) return undefined;
+    const { name } = node.function;
+    const candidates = routines.map((routine) =>
+      routine.kind === 'aggregate' ? packerOf(routine) : scalarOf(routine),
+    );
+    this.#enterAggregate();
+    const args = node.arguments.map((argument) => this.#expression(argument));
+    this.#isInAggregate = false;
+    const text = `${name}(${args.map((argument) => argument.text).join(', ')})`;
+    const call = new CallExpression({ name, candidates, operator: undefined, isAggregate: false }, args, text, true);
+    const chosen = routines[candidates.indexOf(call.resolveFree())];
+    if (chosen?.kind !== 'aggregate') return call;
+    return this.#aggregateCall(aggregateOf(chosen, this.#context.schema), this.#free(call), text);
   }
 
   #countOfRows(): Expression {
@@ -430,15 +457,15 @@ function textOf(term: { readonly kind: string; readonly text?: string; readonly 
 }
 
 /** What a column of the result is called that has no alias: functions have their keyspace, other things are as they were written. */
-function columnName(node: Selectable | Term, expression: Expression): string {
+function columnName(node: Selectable | Term, expression: Expression, homeOf: HomeOf): string {
   // A cast to the type that something has is nothing.
   if (node.kind === 'cast' && expression instanceof CastExpression && expression.isIdentity)
-    return columnName(node.operand, expression.operand);
-  return nameOf(node) ?? expression.text;
+    return columnName(node.operand, expression.operand, homeOf);
+  return nameOf(node, homeOf) ?? expression.text;
 }
 
 /** Undefined where nothing in it has another name than it is written with. */
-function nameOf(node: Selectable | Term): string | undefined {
+function nameOf(node: Selectable | Term, homeOf: HomeOf): string | undefined {
   switch (node.kind) {
     case 'column':
       return node.name;
@@ -447,11 +474,13 @@ function nameOf(node: Selectable | Term): string | undefined {
     case 'call': {
       const { keyspace, name } = node.function;
       if (name === 'count' && node.arguments[0]?.kind === 'constant') return 'count';
-      const args = node.arguments.map((argument) => nameOf(argument) ?? printSelectable(argument as Selectable));
-      return `${keyspace ?? 'system'}.${name}(${args.join(', ')})`;
+      const args = node.arguments.map(
+        (argument) => nameOf(argument, homeOf) ?? printSelectable(argument as Selectable),
+      );
+      return `${keyspace ?? homeOf(node.function)}.${name}(${args.join(', ')})`;
     }
     case 'operation': {
-      const [left, right] = [nameOf(node.left), nameOf(node.right)];
+      const [left, right] = [nameOf(node.left, homeOf), nameOf(node.right, homeOf)];
       if (left === undefined && right === undefined) return undefined;
       const shown = [
         left ?? printSelectable(node.left as Selectable),
@@ -460,20 +489,20 @@ function nameOf(node: Selectable | Term): string | undefined {
       return shown.join(` ${node.operator} `);
     }
     case 'negation': {
-      const operand = nameOf(node.operand);
+      const operand = nameOf(node.operand, homeOf);
       return operand === undefined ? undefined : `-${operand}`;
     }
     case 'cast': {
-      const operand = nameOf(node.operand);
+      const operand = nameOf(node.operand, homeOf);
       return operand === undefined ? undefined : `cast(${operand} as ${node.type})`;
     }
     case 'tuple': {
       const [only, second] = node.items;
-      const name = only === undefined || second !== undefined ? undefined : nameOf(only);
+      const name = only === undefined || second !== undefined ? undefined : nameOf(only, homeOf);
       return name === undefined ? undefined : `(${name})`;
     }
     case 'field': {
-      const operand = nameOf(node.operand);
+      const operand = nameOf(node.operand, homeOf);
       return operand === undefined ? undefined : `${operand}.${node.field}`;
     }
     default:

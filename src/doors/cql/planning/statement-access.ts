@@ -11,6 +11,8 @@ export type Scope =
   | 'the keyspace'
   | 'the table'
   | 'the table of the index'
+  | 'the functions of the keyspace'
+  | 'the function'
   | 'all roles'
   | 'the role'
   | 'what it is for';
@@ -73,6 +75,18 @@ export const STATEMENT_ACCESS: Readonly<Record<Statement['kind'], StatementAcces
   createView: needs('ALTER', 'the table'),
   alterView: needs('ALTER', 'the table', OF_BASE),
   dropView: needs('ALTER', 'the table', OF_BASE),
+  createFunction: needs(
+    'CREATE',
+    'the functions of the keyspace',
+    'and ALTER on one of the same name; a call needs EXECUTE',
+  ),
+  dropFunction: needs('DROP', 'the function'),
+  createAggregate: needs(
+    'CREATE',
+    'the functions of the keyspace',
+    'as for a function, and EXECUTE on those that it calls',
+  ),
+  dropAggregate: needs('DROP', 'the function'),
   createRole: needs('CREATE', 'all roles', SUPERUSERS),
   alterRole: { ...needs('ALTER', 'the role', `every user changes its own password; ${SUPERUSERS}`), isOwnFree: true },
   dropRole: needs('DROP', 'the role', SUPERUSERS),
@@ -87,10 +101,6 @@ export const STATEMENT_ACCESS: Readonly<Record<Statement['kind'], StatementAcces
   addIdentity: REFUSED,
   dropIdentity: REFUSED,
 
-  createFunction: REFUSED,
-  dropFunction: REFUSED,
-  createAggregate: REFUSED,
-  dropAggregate: REFUSED,
   createTrigger: REFUSED,
   dropTrigger: REFUSED,
 };

@@ -68,7 +68,8 @@ export function dropKeyspace(statement: DropKeyspace, { records }: DdlContext): 
     sweepTable(records, table);
     records.delete(tableKey(name, table.name));
   }
-  for (const [key] of records.entries(`type/${name}/`)) records.delete(key);
+  for (const [key] of [...records.entries(`type/${name}/`), ...records.entries(`routine/${name}/`)])
+    records.delete(key);
   records.delete(keyspaceKey(name));
   return { change: 'DROPPED', target: 'KEYSPACE', keyspace: name, name: '' };
 }

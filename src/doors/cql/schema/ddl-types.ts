@@ -15,6 +15,7 @@ import {
   typeKey,
   typesIn,
 } from './records.ts';
+import { routineName, routinesIn } from './routines.ts';
 import type { DdlContext, DdlReply } from './schema-change.ts';
 import { parseStoredType, referencesUserType, resolveType } from './type-syntax.ts';
 
@@ -134,6 +135,10 @@ export function dropType(statement: DropType, context: DdlContext): DdlReply {
   if (types.length > 0) throw invalidRequest(`${said} user types ${types.join(', ')}`);
   const tables = tablesUsing(records, keyspace, name).map((table) => table.name);
   if (tables.length > 0) throw invalidRequest(`${said} tables ${tables.join(', ')}`);
+  const routines = routinesIn(records, keyspace).filter(({ argumentTypes, returnType }) =>
+    [...argumentTypes, returnType].some((type) => referencesUserType(type, name)),
+  );
+  if (routines.length > 0) throw invalidRequest(`${said} functions ${routines.map(routineName).join(', ')}`);
   records.delete(typeKey(keyspace, name));
   return { change: 'DROPPED', target: 'TYPE', keyspace, name };
 }

@@ -285,7 +285,7 @@ test.each([
 
 test.each([
   "CREATE FUNCTION f(a int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return a;'",
-  'CREATE AGGREGATE g(int) SFUNC f STYPE int',
+
   "CREATE TRIGGER x ON t USING 'org.Trigger'",
   "CREATE CUSTOM INDEX ON t (v) USING 'com.example.Index'",
 ])('%s is refused in words', async (text) => {

@@ -7,10 +7,11 @@ import { CqlError, ErrorCode, type ErrorDetail, invalidRequest } from '../errors
 import type { Statement } from '../language/ast.ts';
 import { parse } from '../language/parse.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
-import { dropAbsent } from './ddl-absent.ts';
+
 import { alterTable } from './ddl-alter-table.ts';
 import { createIndex, dropIndex, markIndexBuilt } from './ddl-indexes.ts';
-import { alterKeyspace, createKeyspace, dropKeyspace } from './ddl-keyspaces.ts';
+import { alterKeyspace, createKeyspace, dropKeyspace, keyspaceNameOf } from './ddl-keyspaces.ts';
+import { createAggregate, createFunction, dropRoutine } from './ddl-routines.ts';
 import { createTable, dropTable, truncateTable } from './ddl-tables.ts';
 import { alterType, createType, dropType } from './ddl-types.ts';
 import { alterView, createView, dropView, markViewBuilt } from './ddl-views.ts';
@@ -142,16 +143,19 @@ function evaluate(statement: Statement, context: DdlContext): DdlReply {
     case 'dropView':
       return dropView(statement, context);
     case 'createFunction':
+      return createFunction(statement, context);
     case 'createAggregate':
-      throw invalidRequest(
-        'User-defined functions and aggregates are not supported, because they are written in Java, which no node runs',
-      );
+      return createAggregate(statement, context);
     case 'createTrigger':
       throw invalidRequest('Triggers are not supported, because they are written in Java, which no node runs');
     case 'dropFunction':
     case 'dropAggregate':
-    case 'dropTrigger':
-      return dropAbsent(statement, context);
+      return dropRoutine(statement, context);
+    case 'dropTrigger': {
+      const table = `${keyspaceNameOf(statement.table, context)}.${statement.table.name}`;
+      if (statement.ifExists) return null;
+      throw invalidRequest(`Trigger '${statement.trigger}' on '${table}' doesn't exist`);
+    }
     default:
       throw invalidRequest(`${statement.kind} is no statement on the schema`);
   }

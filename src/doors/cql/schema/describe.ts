@@ -6,7 +6,8 @@ import { type Cell, packCollection } from '../types/composite.ts';
 import { type DataType, listOf, mapOf, Native, quotedName } from '../types/data-type.ts';
 import { indexText, keyspaceText, tableText, typeDefinitionText, userTypesIn, viewText } from './create-text.ts';
 import type { Index, Keyspace, Schema, Table, UserTypeDefinition } from './model.ts';
-import { isView, type View } from './model.ts';
+import { isView, type Routine, type View } from './model.ts';
+import { routineName, routineText } from './routines.ts';
 import { tokensOf } from './system/tokens.ts';
 
 export interface DescribeContext {
@@ -39,8 +40,11 @@ export function describe(statement: Describe, context: DescribeContext): Descrip
       return listing(keyspacesInUse(context).flatMap((keyspace) => typesOf(keyspace).sort(byName)));
     case 'functions':
     case 'aggregates':
-      keyspacesInUse(context);
-      return listing([]);
+      return listing(
+        keyspacesInUse(context).flatMap((keyspace) =>
+          routineElements(keyspace, target.kind === 'functions' ? 'function' : 'aggregate'),
+        ),
+      );
     case 'schema': {
       const keyspaces = keyspacesOf(context.schema).filter(({ kind }) => target.isFull || kind === 'user');
       return statements(keyspaces.flatMap((keyspace) => everythingIn(keyspace, withInternals)));
@@ -59,7 +63,9 @@ export function describe(statement: Describe, context: DescribeContext): Descrip
 /** Something that has a name and a statement that makes it. */
 interface Element {
   readonly keyspace: string;
-  readonly type: 'keyspace' | 'table' | 'type' | 'index' | 'materialized_view';
+  readonly type: 'keyspace' | 'table' | 'type' | 'index' | 'materialized_view' | Routine['kind'];
+  /** In place of the name. */
+  readonly signature?: string;
   readonly name: string;
   readonly text: () => string;
 }
@@ -77,8 +83,8 @@ function statements(elements: readonly Element[]): Description {
   };
 }
 
-function namesOf({ keyspace, type, name }: Element): Cell[] {
-  return [text(quotedName(keyspace)), text(type), text(quotedName(name))];
+function namesOf({ keyspace, type, name, signature }: Element): Cell[] {
+  return [text(quotedName(keyspace)), text(type), text(signature ?? quotedName(name))];
 }
 
 function keyspacesOf({ keyspaces }: Schema): Keyspace[] {
@@ -104,6 +110,8 @@ function everythingIn(keyspace: Keyspace, withInternals: boolean): Element[] {
   return [
     keyspaceElement(keyspace),
     ...typesOf(keyspace),
+    ...routineElements(keyspace, 'function'),
+    ...routineElements(keyspace, 'aggregate'),
     ...tables.flatMap((element) => [element, ...dependentsOf(keyspace.tables.get(element.name) as Table)]),
   ];
 }
@@ -139,6 +147,18 @@ function viewNamed({ tables }: Keyspace, name: string): Element[] | undefined {
 
 function indexElement(index: Index): Element {
   return { keyspace: index.keyspace, type: 'index', name: index.name, text: () => indexText(index) };
+}
+
+function routineElements({ routines }: Keyspace, type: Routine['kind']): Element[] {
+  return routines
+    .filter(({ kind }) => kind === type)
+    .map((routine) => ({
+      keyspace: routine.keyspace,
+      type,
+      name: routine.name,
+      signature: routineName(routine),
+      text: () => routineText(routine),
+    }));
 }
 
 function typeElement(definition: UserTypeDefinition): Element {
@@ -207,9 +227,11 @@ function oneOf(
       return found;
     }
     case 'function':
-      throw missing("User defined function '%' not found in '%'", name, keyspace);
-    case 'aggregate':
-      throw missing("User defined aggregate '%' not found in '%'", name, keyspace);
+    case 'aggregate': {
+      const found = routineElements(keyspace, kind).filter((element) => element.name === name);
+      if (found.length === 0) throw missing(`User defined ${kind} '%' not found in '%'`, name, keyspace);
+      return found;
+    }
   }
 }
 

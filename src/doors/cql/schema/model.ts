@@ -19,9 +19,37 @@ export interface Keyspace {
   readonly durableWrites: boolean;
   readonly tables: ReadonlyMap<string, Table>;
   readonly types: ReadonlyMap<string, UserTypeDefinition>;
+  /** Functions and aggregates, in the order of their names. */
+  readonly routines: readonly Routine[];
   /** Only those of users are stored and may be changed. Drivers ask for `virtual` ones in `system_virtual_schema`. */
   readonly kind: 'user' | 'system' | 'virtual';
 }
+
+interface Signature<Type> {
+  readonly keyspace: string;
+  readonly name: string;
+  readonly argumentTypes: readonly Type[];
+  readonly returnType: Type;
+}
+
+export interface UserFunction<Type = DataType> extends Signature<Type> {
+  readonly kind: 'function';
+  readonly argumentNames: readonly string[];
+  readonly isCalledOnNull: boolean;
+  readonly language: string;
+  readonly body: string;
+}
+
+export interface UserAggregate<Type = DataType> extends Signature<Type> {
+  readonly kind: 'aggregate';
+  readonly stateType: Type;
+  readonly stateFunction: string;
+  readonly finalFunction: string | null;
+  /** The first state, in hexadecimal digits. */
+  readonly initial: string | null;
+}
+
+export type Routine<Type = DataType> = UserFunction<Type> | UserAggregate<Type>;
 
 export interface UserTypeDefinition {
   readonly keyspace: string;

@@ -1,5 +1,5 @@
 /**
- * The schema as records of the catalog, section `cql`: `keyspace/K`, `type/K/T`, `table/K/T` and `sweep/SPACE`. JSON, and data types as
+ * The schema as records of the catalog, section `cql`: `keyspace/K`, `type/K/T`, `table/K/T`, `routine/K/HASH` and `sweep/SPACE`. JSON, and data types as
  * the text that CQL has for them.
  *
  * Format 1: the first. Fields with `?` came later, and records without them mean what they meant.
@@ -13,6 +13,7 @@ import {
   type Index,
   type Keyspace,
   makeTable,
+  type Routine,
   type SlotRange,
   type Table,
   type TableOptions,
@@ -211,10 +212,11 @@ export function keyspaceOf(
   record: KeyspaceRecord,
   tables: ReadonlyMap<string, Table>,
   types: ReadonlyMap<string, UserTypeDefinition>,
+  routines: readonly Routine[],
 ): Keyspace {
   checkFormat(record.format);
   const { name, replication, durableWrites } = record;
-  return { name, replication, durableWrites, tables, types, kind: 'user' };
+  return { name, replication, durableWrites, tables, types, routines, kind: 'user' };
 }
 
 export function storedType(type: DataType): string {
@@ -231,7 +233,7 @@ export function typesIn(records: Pick<CatalogRecords, 'get'>): FindsType {
 }
 
 /** Nodes of a later version may have written what this one cannot read; then it must not guess. */
-function checkFormat(format: number): void {
+export function checkFormat(format: number): void {
   if (format !== RECORD_FORMAT) {
     throw new Error(
       `a record of the schema has format ${format}; this version of the node reads format ${RECORD_FORMAT}`,

@@ -3,10 +3,12 @@ import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
 
 export interface SchemaChange {
   readonly change: 'CREATED' | 'UPDATED' | 'DROPPED';
-  readonly target: 'KEYSPACE' | 'TABLE' | 'TYPE';
+  readonly target: 'KEYSPACE' | 'TABLE' | 'TYPE' | 'FUNCTION' | 'AGGREGATE';
   readonly keyspace: string;
   /** Empty for a keyspace. */
   readonly name: string;
+  /** Of a function or an aggregate. */
+  readonly argumentTypes?: readonly string[];
 }
 
 /** Null: there was nothing to do, as IF EXISTS and IF NOT EXISTS allow. */

@@ -16,6 +16,7 @@ import {
   tableOf,
   typeOf,
 } from './records.ts';
+import { type RoutineRecord, routineChange, routinesOf } from './routines.ts';
 import type { SchemaChange } from './schema-change.ts';
 import type { FindsType } from './type-syntax.ts';
 
@@ -24,6 +25,7 @@ interface KeyspaceRecords {
   keyspace: KeyspaceRecord | undefined;
   readonly tables: Map<string, TableRecord>;
   readonly types: Map<string, TypeRecord>;
+  readonly routines: Map<string, RoutineRecord>;
 }
 
 interface Held {
@@ -109,7 +111,7 @@ function sorted(records: ReadonlyMap<string, unknown>): {
   const of = (name: string): KeyspaceRecords => {
     let own = byKeyspace.get(name);
     if (own === undefined) {
-      own = { keyspace: undefined, tables: new Map(), types: new Map() };
+      own = { keyspace: undefined, tables: new Map(), types: new Map(), routines: new Map() };
       byKeyspace.set(name, own);
     }
     return own;
@@ -129,11 +131,14 @@ function sorted(records: ReadonlyMap<string, unknown>): {
         of(table.keyspace).tables.set(table.name, table);
         break;
       }
+      case 'routine':
+        of((record as RoutineRecord).keyspace).routines.set(key, record as RoutineRecord);
+        break;
       case 'sweep':
         sweeps.push(record as SweepRecord);
         break;
       default:
-      // Of a later version, which knows more than keyspaces, types and tables.
+      // Of a later version, which knows more.
     }
   }
   return { byKeyspace, sweeps };
@@ -145,7 +150,13 @@ function keyspaceFrom(records: KeyspaceRecords, before: Held | undefined): Held 
   if (record === undefined) return undefined;
   const sameTypes = before !== undefined && areSame(records.types, before.records.types);
   const sameTables = before !== undefined && areSame(records.tables, before.records.tables);
-  if (sameTypes && sameTables && before.records.keyspace === record) return before;
+  if (
+    sameTypes &&
+    sameTables &&
+    before.records.keyspace === record &&
+    areSame(records.routines, before.records.routines)
+  )
+    return before;
   const types = sameTypes ? before.keyspace.types : typesFrom(records.types);
   const find: FindsType = (_keyspace, name) => types.get(name);
   const tables = new Map<string, Table>();
@@ -160,7 +171,7 @@ function keyspaceFrom(records: KeyspaceRecords, before: Held | undefined): Held 
     const own = views.filter(({ view }) => view.base === name);
     if (table.view === undefined) tables.set(name, made(table, own));
   }
-  return { records, keyspace: keyspaceOf(record, tables, types) };
+  return { records, keyspace: keyspaceOf(record, tables, types, routinesOf(records.routines.values(), find)) };
 }
 
 function typesFrom(records: ReadonlyMap<string, TypeRecord>): ReadonlyMap<string, UserTypeDefinition> {
@@ -192,13 +203,22 @@ function* changesBetween(before: ReadonlyMap<string, Held>, after: ReadonlyMap<s
     else if (older.keyspace !== records.keyspace) yield { change: 'UPDATED', target: 'KEYSPACE', keyspace, name: '' };
     yield* changesOf('TYPE', keyspace, older?.types ?? NONE, records.types, () => true);
     yield* changesOf('TABLE', keyspace, older?.tables ?? NONE, records.tables, areSeenToDiffer);
+    for (const { change, name: key } of changesOf(
+      'FUNCTION',
+      keyspace,
+      older?.routines ?? NONE,
+      records.routines,
+      () => true,
+    )) {
+      yield routineChange(change, (records.routines.get(key) ?? older?.routines.get(key)) as RoutineRecord);
+    }
   }
 }
 
 const NONE: ReadonlyMap<string, never> = new Map<string, never>();
 
 function* changesOf<Record>(
-  target: 'TYPE' | 'TABLE',
+  target: SchemaChange['target'],
   keyspace: string,
   before: ReadonlyMap<string, Record>,
   after: ReadonlyMap<string, Record>,

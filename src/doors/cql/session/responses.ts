@@ -62,11 +62,15 @@ export function writeSetKeyspace(writer: ByteWriter, keyspace: string): void {
 }
 
 /** The same in a result and in an event. */
-export function writeSchemaChange(writer: ByteWriter, { change, target, keyspace, name }: SchemaChange): void {
+export function writeSchemaChange(
+  writer: ByteWriter,
+  { change, target, keyspace, name, argumentTypes }: SchemaChange,
+): void {
   writer.string(change);
   writer.string(target);
   writer.string(keyspace);
   if (target !== 'KEYSPACE') writer.string(name);
+  if (argumentTypes !== undefined) writer.stringList(argumentTypes);
 }
 
 export function writeSchemaResult(writer: ByteWriter, change: SchemaChange): void {

@@ -1,8 +1,9 @@
 /** `system_schema` and `system_virtual_schema`: how drivers learn the schema. */
 import { Native, typeText } from '../../types/data-type.ts';
 import { tableFlags } from '../compact-storage.ts';
-import type { Column, ColumnKind, Keyspace, Schema, Table } from '../model.ts';
+import type { Column, ColumnKind, Keyspace, Routine, Schema, Table } from '../model.ts';
 import { SIMPLE_STRATEGY } from '../replication.ts';
+import { initialText } from '../routines.ts';
 import type { SystemRow } from './cells.ts';
 import { dashed } from './cluster-tables.ts';
 import type { SystemContext } from './context.ts';
@@ -122,6 +123,33 @@ export function* typeRows(keyspace: Keyspace): Iterable<SystemRow> {
       field_types: fields.map((field) => typeText(field.type)),
     };
   }
+}
+
+export function routineRow(routine: Routine): SystemRow {
+  const common = {
+    keyspace_name: routine.keyspace,
+    argument_types: routine.argumentTypes.map(typeText),
+    return_type: typeText(routine.returnType),
+  };
+  if (routine.kind === 'function') {
+    const { name, argumentNames, body, isCalledOnNull, language } = routine;
+    return {
+      ...common,
+      function_name: name,
+      argument_names: argumentNames,
+      body,
+      called_on_null_input: isCalledOnNull,
+      language,
+    };
+  }
+  return {
+    ...common,
+    aggregate_name: routine.name,
+    state_func: routine.stateFunction,
+    state_type: typeText(routine.stateType),
+    final_func: routine.finalFunction ?? undefined,
+    initcond: initialText(routine),
+  };
 }
 
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {

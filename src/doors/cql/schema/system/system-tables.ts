@@ -26,6 +26,7 @@ import {
   indexRows,
   keyspaceRow,
   keyspacesOf,
+  routineRow,
   tableRow,
   typeRows,
   virtualTableRow,
@@ -44,6 +45,7 @@ export const SYSTEM_SCHEMA: readonly Keyspace[] = Object.entries(SYSTEM_TABLES).
     durableWrites: true,
     tables: new Map(tables.map((table) => [table.name, table])),
     types: new Map(),
+    routines: [],
     kind: VIRTUAL_KEYSPACES.has(name) ? 'virtual' : 'system',
   };
 });
@@ -140,6 +142,13 @@ function sourceOf(table: Table): Source | undefined {
       return ofTables(table, false, droppedColumnRows);
     case 'system_schema.indexes':
       return ofTables(table, false, indexRows);
+    case 'system_schema.functions':
+    case 'system_schema.aggregates':
+      return ofKeyspaces(false, ({ routines }) =>
+        routines
+          .filter(({ kind }) => table.name.startsWith(kind))
+          .map((routine) => encodeRow(table, routineRow(routine))),
+      );
     case 'system_schema.types':
       return ofKeyspaces(false, (keyspace) => [...typeRows(keyspace)].map((row) => encodeRow(table, row)));
     case 'system_virtual_schema.keyspaces':

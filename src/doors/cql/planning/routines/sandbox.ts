@@ -1,0 +1,171 @@
+/**
+ * Runs the bodies of users' functions in QuickJS, compiled to WebAssembly: they see their arguments and the language, and nothing of this
+ * process. Each has a runtime of its own. Arguments and results pass as JSON. It is loaded when the first function is needed.
+ */
+import type { QuickJSContext, QuickJSHandle, QuickJSWASMModule } from 'quickjs-emscripten-core';
+
+/** Node.js has it; its types come only with those of browsers. */
+declare const WebAssembly: { readonly Memory: new (pages: typeof MEMORY) => object };
+
+export interface Script {
+  readonly argumentNames: readonly string[];
+  readonly body: string;
+}
+
+/** The script does not compile, has thrown, or has gone beyond a limit. */
+export class ScriptError extends Error {
+  override readonly name = 'ScriptError';
+}
+
+/** For all calls in one turn of the event loop, in which the node does nothing else. */
+const TURN_MS_MAX = 1_500;
+/** For all functions together, in pages of 64 KB: 16 MB to 64 MB. */
+const MEMORY = { initial: 256, maximum: 1_024 };
+const STACK_BYTES_MAX = 128 * 1024;
+const COMPILED_MAX = 64;
+
+/** A body is one expression; or a script, whose value is that of its last statement; or it has `return`. */
+const COMPILE = `({ argumentNames, body }) => {
+  const make = (text) => Function(...argumentNames, text);
+  let run = make(body);
+  try {
+    run = make('return (' + body.replace(/;\\s*$/, '') + '\\n)');
+  } catch {
+    try {
+      eval('if (0) {' + body + '\\n}');
+      run = make('return eval(' + JSON.stringify(body) + ')');
+    } catch {}
+  }
+  const plain = (_, value) =>
+    typeof value === 'bigint' || (typeof value === 'number' && !isFinite(value)) ? String(value)
+    : value instanceof Set ? [...value]
+    : value instanceof Map ? Object.fromEntries(value)
+    : value;
+  const exact = (_, value) => (value?.['\\0bigint'] === undefined ? value : BigInt(value['\\0bigint']));
+  return (text) => JSON.stringify(run(...JSON.parse(text, exact)) ?? null, plain);
+}`;
+
+interface Compiled {
+  readonly context: QuickJSContext;
+  readonly run: QuickJSHandle;
+}
+
+class Sandbox {
+  #module: QuickJSWASMModule | undefined;
+  #loading: Promise<void> | undefined;
+  readonly #compiled = new Map<Script, Compiled>();
+  #spent_ms = 0;
+  #deadline_ms = 0;
+
+  get isLoaded(): boolean {
+    return this.#module !== undefined;
+  }
+
+  load(): Promise<void> {
+    this.#loading ??= loadModule().then((module) => {
+      this.#module = module;
+    });
+    return this.#loading;
+  }
+
+  /** Throws `ScriptError` unless it compiles. */
+  check(script: Script): void {
+    this.#limited(script, () => undefined);
+    this.#forget(script);
+  }
+
+  /** `args`: an array. Throws `ScriptError`. */
+  call(script: Script, args: string): string {
+    return this.#limited(script, ({ context, run }) => {
+      const result = context
+        .newString(withExactIntegers(args))
+        .consume((text) => context.callFunction(run, context.undefined, text));
+      return unwrapped(context, result).consume((text) => context.getString(text));
+    });
+  }
+
+  #limited<Result>(script: Script, work: (compiled: Compiled) => Result): Result {
+    const start_ms = performance.now();
+    if (this.#spent_ms === 0)
+      setImmediate(() => {
+        this.#spent_ms = 0;
+      });
+    this.#deadline_ms = start_ms + TURN_MS_MAX - this.#spent_ms;
+    try {
+      if (this.#spent_ms >= TURN_MS_MAX) throw new ScriptError();
+      return work(this.#compiled.get(script) ?? this.#compile(script));
+    } catch (error) {
+      // What is no exception of the script may have left the interpreter in any state.
+      if (error instanceof ScriptError && !error.message.includes('out of memory')) this.#forget(script);
+      else this.#discard();
+      if (performance.now() >= this.#deadline_ms)
+        throw new ScriptError(`functions ran longer than ${TURN_MS_MAX} ms at a time`);
+      throw error instanceof ScriptError ? error : new ScriptError(String(error));
+    } finally {
+      this.#spent_ms += performance.now() - start_ms;
+    }
+  }
+
+  #compile(script: Script): Compiled {
+    if (this.#compiled.size >= COMPILED_MAX) this.#forget(this.#compiled.keys().next().value as Script);
+    if (this.#module === undefined) throw new ScriptError('the interpreter is being started anew; try again');
+    const context = this.#module.newContext();
+    context.runtime.setMaxStackSize(STACK_BYTES_MAX);
+    context.runtime.setInterruptHandler(() => performance.now() >= this.#deadline_ms);
+    // Noted first, so that it is freed if the body does not compile.
+    this.#compiled.set(script, { context, run: context.undefined });
+    const { argumentNames, body } = script;
+    const compiled = {
+      context,
+      run: unwrapped(
+        context,
+        context.evalCode(`(${COMPILE})(${JSON.stringify({ argumentNames, body })})`, 'function', { type: 'global' }),
+      ),
+    };
+    this.#compiled.set(script, compiled);
+    return compiled;
+  }
+
+  #forget(script: Script): void {
+    const compiled = this.#compiled.get(script);
+    this.#compiled.delete(script);
+    try {
+      compiled?.run.dispose();
+      compiled?.context.dispose();
+    } catch {
+      // QuickJS aborts when it finds that it has lost track of an object.
+      this.#discard();
+    }
+  }
+
+  #discard(): void {
+    this.#compiled.clear();
+    this.#module = undefined;
+    this.#loading = undefined;
+  }
+}
+
+export const sandbox = new Sandbox();
+
+async function loadModule(): Promise<QuickJSWASMModule> {
+  const { newQuickJSWASMModuleFromVariant, newVariant } = await import('quickjs-emscripten-core');
+  const { default: variant } = await import('@jitl/quickjs-wasmfile-release-sync');
+  return newQuickJSWASMModuleFromVariant(
+    newVariant('default' in variant ? variant.default : variant, { wasmMemory: new WebAssembly.Memory(MEMORY) }),
+  );
+}
+
+function unwrapped(context: QuickJSContext, result: ReturnType<QuickJSContext['evalCode']>): QuickJSHandle {
+  if (result.error === undefined) return result.value;
+  const text = result.error.consume((error) => context.getString(error));
+  // Without memory there is no error either.
+  throw new ScriptError(text === '' || text === 'null' ? 'out of memory' : text.slice(0, 1_000));
+}
+
+/** Marks the integers that a number cannot hold, which become BigInt. */
+function withExactIntegers(json: string): string {
+  if (!/\d{16}/.test(json)) return json;
+  return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, (token) =>
+    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `{"\\u0000bigint":"${token}"}` : token,
+  );
+}
