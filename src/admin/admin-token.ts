@@ -14,7 +14,7 @@ import { basename, resolve } from 'node:path';
 
 const TOKEN_FILE = 'admin-token';
 const TOKEN_BYTES_MAX = 256;
-/** Of an answer that asks for a log-in: the path of the file, encoded as a part of a URI. */
+/** A header of an answer that asks for a log-in: the path of the file, encoded as a part of a URI. */
 export const TOKEN_FILE_HEADER = 'folkmoot-token-file';
 
 export interface Endpoint {

@@ -80,7 +80,7 @@ are users of all doors: who has CREATEROLE may give every user a new password wh
 ${table(['request', 'for', 'remarks'], [...Object.values(PACKET_ACCESS), ...REFUSALS].map(row))}`;
 }
 
-const WHO: Readonly<Record<RouteAccess, string>> = {
+export const WHO: Readonly<Record<RouteAccess, string>> = {
   everybody: 'everybody',
   scraper: "everybody; browsers only under one of the node's names",
   user: 'every user',

@@ -1,6 +1,7 @@
 /** docs/reference/admin-api.md, from the table of routes. */
 import { ROUTES } from '../../admin/routes.ts';
 import { PORTS } from '../../base/ports.ts';
+import { WHO } from '../access-page.ts';
 import { code, page, paragraph, table } from './markdown.ts';
 
 export function adminPage(): string {
@@ -8,7 +9,7 @@ export function adminPage(): string {
     table(
       ['request', 'open to', 'body and effect'],
       ROUTES.filter(({ faultInjection = false }) => faultInjection === isFault).map(
-        ({ method, path, access, summary }) => [code(`${method} ${path}`), access, summary],
+        ({ method, path, access, summary }) => [code(`${method} ${path}`), WHO[access], summary],
       ),
     );
   return page(

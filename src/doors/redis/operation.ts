@@ -147,7 +147,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
     this.#executor.run(this, transaction);
   }
 
-  /** Of what `execute` has left here. To another node it goes in one frame. */
+  /** Checks the size of what `execute` has left here. To another node it goes in one frame. */
   checkReply(): void {
     const isTooLong = this.isForwarded && this.replyBytes > this.#executor.forwardedReplyBytes_max;
     if (isTooLong) this.refuse(ErrorText.tooLargeToReply);

@@ -1,7 +1,7 @@
 /**
  * What a server of the group must not forget, beside its data: kept in a file of the node and durable before it is acted on.
  *
- * Of which epoch the data is cannot be read from the data itself: two promotions from one timeline, of which one was lost, make two
+ * From which epoch the data is cannot be read from the data itself: two promotions from one timeline, of which one was lost, make two
  * histories with the same number. So a server notes whom it is about to follow, and from where on what it gets is of that epoch.
  */
 
@@ -35,7 +35,7 @@ export const NEW_MEMBER: DurableState = {
   systemIdentifier: '',
 };
 
-/** Of which epoch the newest of its data is, when it has data up to `lsn`. */
+/** From which epoch the newest of its data is, when it has data up to `lsn`. */
 export function dataEpoch(state: DurableState, lsn: bigint): number {
   const { branch, base } = state;
   return branch !== null && lsn > BigInt(branch.fork) ? branch.epoch : base;

@@ -37,7 +37,7 @@ export interface EpochStart {
 /** A voter's answer to an election: it acknowledges nothing of an older epoch any more, and this is what it has. */
 export interface Pledge {
   readonly node: NodeId;
-  /** Of the newest epoch of which it has anything; 0 for a server without data that may answer all the same. */
+  /** The number of the newest epoch of which it has anything; 0 for a server without data that may answer all the same. */
   readonly dataEpoch: number;
   /** Decimal. */
   readonly lsn: string;
@@ -88,7 +88,7 @@ export interface GroupRecord {
   /** Whether anybody could ever write: before that nothing can be lost. */
   readonly hasServed: boolean;
   readonly systemIdentifier: string;
-  /** Of this election. */
+  /** The promises of this election. */
   readonly pledges: readonly Pledge[];
   /** Settings of PostgreSQL that users have made, the same on all servers. */
   readonly settings: Readonly<Record<string, string>>;

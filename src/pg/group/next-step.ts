@@ -77,7 +77,7 @@ export interface ServerView {
   readonly systemIdentifier: string;
   /** The names and the number that its commits wait for, as `ruleOf` says them. */
   readonly rule: string;
-  /** Of the epoch's first record: how many voters have it; -1 while it is not written. */
+  /** For the epoch's first record: how many voters have it; -1 while it is not written. */
   readonly flushedBy: number;
   /** How many of the new voters have the barrier of the record's revision; -1 while it is not written. */
   readonly barrierFlushedBy: number;
@@ -408,7 +408,7 @@ function asStandby(view: MemberView): Step {
 function asFollower({ self, record, server, preparesFor }: MemberView): Step {
   const isNext = record.phase === 'switching' && record.target === self;
   if (!isNext && preparesFor !== record.epoch) return nothing('following');
-  // Of the epoch that will be its own, while the primary of this one still serves: on a standby a rule has no effect.
+  // The rule of the epoch that will be its own, while the primary of this one still serves: on a standby a rule has no effect.
   const next = ruleFor({ ...record, epoch: record.epoch + 1, primary: self });
   return hasRule(server, next) ? nothing('about to take over') : next;
 }

@@ -32,7 +32,7 @@ export async function readSystemIdentifier(dataFolder: string): Promise<string |
 }
 
 /**
- * Of a primary that was shut down cleanly: where its last record begins, the checkpoint of that shutdown, after which it has written
+ * For a primary that was shut down cleanly: where its last record begins, the checkpoint of that shutdown, after which it has written
  * nothing. Null while it runs, and when it has ended otherwise. Says so before the processes have gone that send the log to standbys.
  */
 export async function readShutdown(dataFolder: string): Promise<bigint | null> {
@@ -43,7 +43,7 @@ export async function readShutdown(dataFolder: string): Promise<bigint | null> {
 }
 
 /**
- * Of a standby that was shut down cleanly: the end of what it has replayed, if there was no newer checkpoint in that than when it started; else
+ * For a standby that was shut down cleanly: the end of what it has replayed, if there was no newer checkpoint in that than when it started; else
  * somewhere before. Null when it has ended otherwise.
  */
 export async function readReplayed(dataFolder: string): Promise<{ lsn: bigint; timeline: number } | null> {

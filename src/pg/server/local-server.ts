@@ -128,12 +128,12 @@ export interface LocalServer {
   position(): Promise<Position>;
   /** Resolves when it takes writes, with the new timeline. */
   promote(): Promise<Position>;
-  /** Of the programs that it runs with. */
+  /** The version of the programs that it runs with. */
   readonly majorVersion: number;
   /** Why it cannot be upgraded to that major version; '' when it can. */
   upgradeObstacle(version: number): Promise<string>;
   /**
-   * Of a primary that serves nobody. Resolves when it is primary again: of the new version with '', or of the old one with
+   * For a primary that serves nobody. Resolves when it is primary again: of the new version with '', or of the old one with
    * the reason.
    */
   upgrade(version: number): Promise<string>;

@@ -708,7 +708,7 @@ export class PostgresServer implements LocalServer {
   }
 
   /**
-   * Of one that follows another server: slots of its time as primary would hold log for ever and, over hot_standby_feedback, the rows that
+   * For one that follows another server: slots of its time as primary would hold log for ever and, over hot_standby_feedback, the rows that
    * VACUUM may remove. One that follows nobody may be primary again, and keeps them.
    */
   async #dropSlots(drop: () => Promise<unknown>): Promise<void> {

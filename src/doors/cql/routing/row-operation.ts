@@ -108,7 +108,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   /**
-   * Of a defect that a command meets, an assertion too, its owner is told, and the tablet takes back what was written: whoever else led it would
+   * About a defect that a command meets, an assertion too, its owner is told, and the tablet takes back what was written: whoever else led it would
    * meet the same next.
    */
   #takeBack(error: unknown): never {

@@ -278,7 +278,7 @@ export interface ViewDelivery {
   readonly kind: 'views';
   /** First slot of the tablet that has the queue. */
   readonly source: number;
-  /** Of a schema that knows all views that the changes are of, or that they are gone. */
+  /** The version of a schema that knows all views that the changes are of, or that they are gone. */
   readonly version: number;
   readonly parcels: readonly Parcel[];
 }

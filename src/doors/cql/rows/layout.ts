@@ -29,9 +29,9 @@ export const SPACE_BYTES = 4;
 export const HEAD_BYTES = 14;
 /** Parts of values behind a row's key, or before it in an index, are no longer than this. */
 export const PART_BYTES_MAX = 240;
-/** Of a partition key in wire format, as in Cassandra. */
+/** The size of a partition key in wire format, as in Cassandra. */
 export const KEY_VALUE_BYTES_MAX = 0xffff;
-/** Of a clustering as it is stored, where zeros take two bytes: room for all that Cassandra takes. */
+/** The size of a clustering as it is stored, where zeros take two bytes: room for all that Cassandra takes. */
 export const CLUSTERING_BYTES_MAX = 140_000;
 
 /** The bytes that are hashed: of one column its own; of several each with its length before and 00 behind. */

@@ -54,7 +54,7 @@ export function neededClustering(
   return isCompact ? clustering.slice(0, Math.max(1, clustering.findLastIndex(isNamed) + 1)) : clustering;
 }
 
-/** Of `system_schema.tables`. */
+/** The flags of `system_schema.tables`. */
 export function tableFlags({ isCompact, isCounter, clustering }: Table): string[] {
   const flags = isCounter ? ['counter'] : [];
   if (!isCompact || clustering.length > 1) flags.push('compound');

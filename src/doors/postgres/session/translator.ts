@@ -68,7 +68,7 @@ export class Translator {
   readonly #goOn: () => void;
   /** By the client's name, a character for each of its bytes. */
   readonly #prepared = new Map<string, Prepared>();
-  /** Of named statements that PostgreSQL has under the client's own names, where they have any. */
+  /** The effects of named statements that PostgreSQL has under the client's own names, where they have any. */
   readonly #effectsByName = new Map<string, Effects>();
   #unnamed: Unnamed | null = null;
   /** The statement without a name is `UNSEEN`, and has not run yet. */

@@ -219,7 +219,7 @@ function lookForHidden(tokens: readonly Token[], effects: MutableEffects): void 
   if (HIDDEN_SET.test(text)) effects.refused = SYNCHRONOUS_COMMIT;
 }
 
-/** Of several reasons the one counts that holds the connection longest. */
+/** Among several reasons the one counts that holds the connection longest. */
 function pin(effects: MutableEffects, reason: PinReason): void {
   if (effects.pin === null || effects.pin === 'sequence' || reason === 'load' || reason === 'setting')
     effects.pin = reason;

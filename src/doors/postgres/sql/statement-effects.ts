@@ -84,7 +84,7 @@ export function noEffects(): MutableEffects {
 
 export const COMMITS: Effects = { ...noEffects(), mayCommit: true };
 
-/** Of a text that is too long to be read whole, given those of its beginning. */
+/** The effects of a text that is too long to be read whole, given those of its beginning. */
 export function withUnseen(seen: Effects | null): Effects {
   const effects = seen ?? COMMITS;
   const pin = effects.pin === 'load' || effects.pin === 'setting' ? effects.pin : 'unseen';
