@@ -201,3 +201,16 @@ it('a node that has started while a dropped table was swept asks for no schema t
   // Drivers wait for all nodes to show the same.
   expect(restarted.schema.version).toBe(rig.schema.version);
 });
+
+it('progress of a sweep does not shut out a node of the first release, whose version it leaves alone', async () => {
+  await rig.run('CREATE TABLE gone (k int PRIMARY KEY)');
+  const { space } = rig.table('gone');
+  await rig.run('DROP TABLE gone');
+  const old = { schema: rig.schema, sweeps: [] };
+  cluster = new TestCluster(rig, 2, 1, (node) => (node === 1 ? rig.registry : old));
+  await cluster.node(1).execute(write(mutation(1, { v: 1 })), slotOf(1));
+  await rig.change({ type: 'swept', spaces: [space], slots: [[0, 0]] });
+  await cluster.settle(3);
+  cluster.setLeader(1, 2);
+  expect((await cluster.node(2).execute(write(mutation(1, { v: 2 })), slotOf(1))).error).toBeNull();
+});

@@ -84,7 +84,7 @@ export class RowServices implements RowContext {
 
   /** From here on leaders of the tablet must have applied what this node has. */
   requireSchema(transaction: Transaction, slotFirst: number): void {
-    const { version } = this.tables;
+    const version = this.tables.changedVersion;
     // What was asked for before may have been refused after it was evaluated: only the tablet knows.
     const stored = transaction.get(schemaVersionKey(slotFirst));
     if (stored !== undefined && stored.readUIntBE(0, 6) >= version) return;

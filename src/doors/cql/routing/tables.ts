@@ -39,6 +39,12 @@ export class TablesBySpace implements TableSource {
     return this.#source.schema.version;
   }
 
+  /** The version in which the tables were first seen as they are. Nodes of the first release count no further. */
+  get changedVersion(): number {
+    this.#refresh();
+    return this.#schema?.version ?? 0;
+  }
+
   get sweeps(): readonly SweepRecord[] {
     return this.#source.sweeps;
   }
@@ -83,7 +89,7 @@ export class TablesBySpace implements TableSource {
 
   #refresh(): void {
     const { schema } = this.#source;
-    if (schema === this.#schema) return;
+    if (schema.keyspaces === this.#schema?.keyspaces) return;
     this.#schema = schema;
     this.#tables.clear();
     this.#indexes.clear();
