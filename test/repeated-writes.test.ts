@@ -49,7 +49,7 @@ async function untilLedWithout(gone: ClusterNode): Promise<void> {
   }, PATIENTLY);
 }
 
-/** Clients of both doors, also those whose calls have failed. */
+/** The counters of both doors, also those whose calls have failed. */
 async function readCounters(): Promise<Map<string, number>> {
   const { host, ports } = cluster.nodes[0] as ClusterNode;
   const [redis, cql] = [new Redis({ host, port: ports.redisSingle }), cqlClient(cluster)];

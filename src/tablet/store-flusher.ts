@@ -43,7 +43,7 @@ export interface StoreFlusherOptions {
   readonly flushChangesMax: number;
   readonly retainedLogBytes: number;
   readonly limits: Pick<TabletLimits, 'overlayBytesMax'>;
-  /** The id of the tablet that has the metadata, which is small and must go on. */
+  /** True for the tablet that has the metadata, which is small and must go on. */
   readonly isWaitedFor: (tablet: number) => boolean;
   readonly whenDurable: (walBatch: number) => Promise<void>;
   /** The log of the tablet must be kept after this index. */

@@ -94,7 +94,7 @@ export class RowCopier {
     ];
   }
 
-  /** For the value, or of each of its parts. */
+  /** The times of the value, or of each of its parts. */
   #timesOf(row: readonly Cell[], column: SourceColumn): Times[] {
     if (!this.#timed.has(column)) return [];
     const [stamp, ttl] = [this.#cell(row, column, 1), this.#cell(row, column, 2)];

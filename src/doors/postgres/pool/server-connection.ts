@@ -164,7 +164,7 @@ export class ServerConnection {
   /** When it was given back last. */
   idleSince_ms: number;
   readonly openedAt_ms: number;
-  /** The value of current_user at its start, which a setting `role` can make another one than `user`. */
+  /** The OID of current_user at its start, which a setting `role` can make another one than `user`. */
   roleOid = '0';
   processId = 0;
   key: Buffer = Buffer.alloc(0);
