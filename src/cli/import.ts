@@ -4,6 +4,9 @@ import { FolkmootError } from '../base/errors.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { importCassandra } from './import/cassandra/import-cassandra.ts';
 import { CqlServer } from './import/cassandra/server.ts';
+import { importRedis } from './import/redis/import-redis.ts';
+import { parseRedisUrl } from './import/redis/server.ts';
+import { listenForStop } from './stop-signals.ts';
 
 /** Resolves with false when something was left out. */
 type Importer = (context: CommandContext) => Promise<boolean>;
@@ -15,17 +18,34 @@ const fromCassandra: Importer = ({ argument, options, print }) =>
     print,
   });
 
+const fromRedis: Importer = ({ argument, options, print }) =>
+  importRedis({
+    source: parseRedisUrl(argument, 6379, options['source-password']),
+    target: parseRedisUrl(options.to ?? 'redis://127.0.0.1', 6380, options['target-password']),
+    follow: options.follow ? untilInterrupted : undefined,
+    print,
+  });
+
+function untilInterrupted(): { readonly asked: boolean } {
+  const stop = listenForStop(['SIGINT', 'SIGTERM']);
+  void stop.second.then(() => process.exit(ExitCode.failed));
+  return stop;
+}
+
 /** By the scheme of the source's URL. */
 const IMPORTERS = new Map([
   ['cassandra', fromCassandra],
   ['cassandras', fromCassandra],
+  ['redis', fromRedis],
+  ['rediss', fromRedis],
 ]);
 
 export const importCommand: Command = {
   name: 'import',
   summary: 'copy another database into a cluster',
-  details: `Copies schema and rows of a running Cassandra into a running cluster, with write times and times to live. After a break, the same command goes on where it was. Exits with 1 if anything was left out.
+  details: `Copies schema and rows of a running Cassandra into a running cluster, with write times and times to live. From a Redis or Valkey it copies keys and functions, and then compares both sides. After a break, the same command goes on where it was. Exits with 1 if anything was left out.
 
+  folkmoot import redis://old-host --follow
   folkmoot import cassandra://old-host
   folkmoot import cassandra://reader@old-host/shop --to cassandras://admin@node-1`,
   argument: { name: 'source', description: 'URL of what to copy' },

@@ -75,6 +75,15 @@ export const COMMAND_OPTIONS = {
     commands: ['import'],
     reloadable: false,
   },
+  follow: {
+    group: 'Command',
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: 'After copying a Redis, keep copying its changes until Ctrl-C.',
+    commands: ['import'],
+    reloadable: false,
+  },
   'source-password': {
     group: 'Command',
     type: 'string',

@@ -82,6 +82,21 @@ gets the events of all keys, once their writes are committed. A leader that dies
 CLIENT TRACKING covers the keys of all nodes. While any client uses it, leaders send its node the name of each changed
 key. When a node or a leader comes or goes, tracking clients are told to drop their whole cache.
 
+## Importing from Redis
+
+    folkmoot import redis://old-host --to redis://node-1:6380 --follow
+    folkmoot import redis://old-host/0 --to redis://node-1:6380/1
+
+This copies the keys, times to live and functions of a running server or cluster through the single-endpoint port. It
+then compares every key, and exits with 0 only if none differs. With \`--follow\` (Redis 6 or newer) it keeps copying
+changes. To switch over, stop the source's clients, press Ctrl-C, wait for the check, and start the clients on Folkmoot.
+
+* Keys of the same name in the target are replaced. Do not write to the target before the check has ended.
+* A changed key is copied whole, so a large collection that changes all the time is expensive to follow.
+* After a break, run the command again: it writes only what differs. Keys that the source deleted meanwhile stay.
+* Values that RESTORE does not take are named and left out. Users and cached scripts are not copied.
+* To import an .rdb or AOF file, load it into a redis-server first.
+
 ## What differs from Redis
 
 * An acknowledged write is on disk on a majority of its replicas, always. SAVE, BGSAVE, WAIT and WAITAOF therefore have nothing

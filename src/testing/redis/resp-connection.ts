@@ -2,7 +2,9 @@
  * A small Redis client: one connection, pipelined, RESP2 and RESP3 replies. Nothing is tried again: what was answered, what
  * was not, and whether it left, is all that whoever looks for lost writes wants to know.
  */
-import { connect, type Socket } from 'node:net';
+
+import { connect, isIP, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { ConnectionLost } from '../connection-lost.ts';
 
 export type RespValue = string | number | boolean | null | RespError | readonly RespValue[];
@@ -23,6 +25,10 @@ export class RespError {
 export interface RespConnectionOptions {
   /** A command that is not answered within this time closes the connection: what is behind it cannot be answered either. */
   readonly timeout_ms?: number;
+  /** With latin1, texts are bytes. Default: utf8. */
+  readonly encoding?: BufferEncoding;
+  readonly isTls?: boolean;
+  readonly onPush?: ((value: RespValue) => void) | undefined;
 }
 
 interface Waiter {
@@ -38,18 +44,30 @@ export class RespConnection {
   readonly #waiting: Waiter[] = [];
   /** Replies taken from the front of `#waiting`; it is cut now and then, since `shift` on a long array is slow. */
   #taken = 0;
+  readonly #options: RespConnectionOptions;
+  /** Its first `#unread` bytes are the start of a reply. */
   #received: Buffer = Buffer.alloc(0);
+  #unread = 0;
   #batch: string[] = [];
   #lost = false;
   #connected = false;
   readonly #watch: NodeJS.Timeout | undefined;
 
   constructor(host: string, port: number, options: RespConnectionOptions = {}) {
-    this.#socket = connect({ host, port, noDelay: true });
+    this.#options = options;
+    this.#socket = options.isTls
+      ? connectTls({ host, port, ...(isIP(host) === 0 ? { servername: host } : {}) })
+      : connect({ host, port, noDelay: true });
     this.#socket.on('connect', () => {
       this.#connected = true;
     });
-    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk));
+    this.#socket.on('data', (chunk: Buffer) => {
+      try {
+        this.#receive(chunk);
+      } catch (error) {
+        this.#lose((error as Error).message, error);
+      }
+    });
     this.#socket.on('error', (error) => this.#lose(error.message, error));
     this.#socket.on('close', () => this.#lose('the connection was closed'));
     const { timeout_ms } = options;
@@ -73,7 +91,7 @@ export class RespConnection {
   send(...args: readonly string[]): Promise<RespValue> {
     if (this.#lost) return Promise.reject(new ConnectionLost(false));
     if (this.#batch.length === 0) queueMicrotask(() => this.#flush());
-    this.#batch.push(encode(args));
+    this.#batch.push(encode(args, this.#options.encoding));
     const since_ms = performance.now();
     return new Promise((resolve, reject) => this.#waiting.push({ since_ms, resolve, reject }));
   }
@@ -85,7 +103,10 @@ export class RespConnection {
   #flush(): void {
     const batch = this.#batch;
     this.#batch = [];
-    if (!this.#lost) this.#socket.write(batch.join(''));
+    if (this.#lost) return;
+    this.#socket.cork();
+    for (const text of batch) this.#socket.write(text, this.#options.encoding);
+    this.#socket.uncork();
   }
 
   #lose(reason: string, cause?: unknown): void {
@@ -99,15 +120,20 @@ export class RespConnection {
   }
 
   #receive(chunk: Buffer): void {
-    this.#received = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]);
+    const length = this.#unread + chunk.length;
+    if (length > this.#received.length) this.#received = Buffer.concat([this.#received], 2 * length);
+    chunk.copy(this.#received, this.#unread);
+    const bytes = this.#received.subarray(0, length);
     let at = 0;
     for (;;) {
-      const parsed = parseReply(this.#received, at);
+      const parsed = parseReply(bytes, at, this.#options.encoding);
       if (parsed === undefined) break;
       at = parsed.end;
-      if (!parsed.push) this.#deliver(parsed.value);
+      if (parsed.push) this.#options.onPush?.(parsed.value);
+      else this.#deliver(parsed.value);
     }
-    this.#received = this.#received.subarray(at);
+    if (at > 0) bytes.copyWithin(0, at);
+    this.#unread = length - at;
   }
 
   #deliver(value: RespValue): void {
@@ -119,9 +145,9 @@ export class RespConnection {
   }
 }
 
-export function encode(args: readonly string[]): string {
+export function encode(args: readonly string[], encoding: BufferEncoding = 'utf8'): string {
   let text = `*${args.length}\r\n`;
-  for (const arg of args) text += `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`;
+  for (const arg of args) text += `$${Buffer.byteLength(arg, encoding)}\r\n${arg}\r\n`;
   return text;
 }
 
@@ -133,7 +159,7 @@ export interface ParsedReply {
 }
 
 /** The reply that begins at `at`, or undefined while it is not complete. Throws `RangeError` for what is none. */
-export function parseReply(bytes: Buffer, at: number): ParsedReply | undefined {
+export function parseReply(bytes: Buffer, at: number, encoding: BufferEncoding = 'utf8'): ParsedReply | undefined {
   const lineEnd = bytes.indexOf('\r\n', at);
   if (lineEnd < 0) return undefined;
   const line = bytes.toString('utf8', at + 1, lineEnd);
@@ -153,32 +179,38 @@ export function parseReply(bytes: Buffer, at: number): ParsedReply | undefined {
       return { value: null, end: next, push: false };
     case '$':
     case '=':
-      return parseBulk(bytes, next, Number(line));
+      return parseBulk(bytes, next, Number(line), encoding);
     case '*':
     case '~':
-      return parseElements(bytes, next, Number(line), false);
+      return parseElements(bytes, next, Number(line), false, encoding);
     case '%':
-      return parseElements(bytes, next, 2 * Number(line), false);
+      return parseElements(bytes, next, 2 * Number(line), false, encoding);
     case '>':
-      return parseElements(bytes, next, Number(line), true);
+      return parseElements(bytes, next, Number(line), true, encoding);
     default:
       throw new RangeError('not a RESP reply');
   }
 }
 
-function parseBulk(bytes: Buffer, at: number, length: number): ParsedReply | undefined {
+function parseBulk(bytes: Buffer, at: number, length: number, encoding: BufferEncoding): ParsedReply | undefined {
   if (length < 0) return { value: null, end: at, push: false };
   const end = at + length;
   if (bytes.length < end + 2) return undefined;
-  return { value: bytes.toString('utf8', at, end), end: end + 2, push: false };
+  return { value: bytes.toString(encoding, at, end), end: end + 2, push: false };
 }
 
-function parseElements(bytes: Buffer, from: number, length: number, push: boolean): ParsedReply | undefined {
+function parseElements(
+  bytes: Buffer,
+  from: number,
+  length: number,
+  push: boolean,
+  encoding: BufferEncoding,
+): ParsedReply | undefined {
   if (length < 0) return { value: null, end: from, push };
   const value: RespValue[] = [];
   let at = from;
   for (let index = 0; index < length; index++) {
-    const element = parseReply(bytes, at);
+    const element = parseReply(bytes, at, encoding);
     if (element === undefined) return undefined;
     value.push(element.value);
     at = element.end;

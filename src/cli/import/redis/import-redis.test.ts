@@ -1,0 +1,86 @@
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { hasRedis, startRedis } from '../../../doors/redis/differential/redis-server.test-support.ts';
+import { startDoors, type TestDoors } from '../../../doors/redis/door.test-support.ts';
+import type { RawClient } from '../../../doors/redis/raw-client.test-support.ts';
+import { Outcome } from '../../../tablet/operation.ts';
+import { importRedis, type RedisImport } from './import-redis.ts';
+import { parseRedisUrl } from './server.ts';
+
+const at = ({ socket }: RawClient, path = '', login = '') =>
+  parseRedisUrl(`redis://${login}127.0.0.1:${socket.remotePort}${path}`, 0);
+const send = (client: RawClient, lines: string) => Promise.all(lines.split('|').map((line) => client.line(line)));
+const PATIENCE = { timeout: 20_000 };
+
+describe.skipIf(!hasRedis())('import from redis-server 7 (skipped where it is not installed)', () => {
+  let doors: TestDoors;
+  let redis: Awaited<ReturnType<typeof startRedis>>;
+  let source: RawClient;
+  let target: RawClient;
+  let printed: string[];
+  beforeEach(async () => {
+    doors = await startDoors(3);
+    doors.clock.standStill = true;
+    redis = await startRedis();
+    [source, target, printed] = [redis.client, await doors.single(), []];
+  });
+  afterEach(async () => {
+    redis.server.kill('SIGKILL');
+    await doors.stop();
+  });
+  const run = (job: Partial<RedisImport> = {}) =>
+    importRedis({
+      source: at(source),
+      target: at(target),
+      follow: undefined,
+      print: (line) => printed.push(line),
+      ...job,
+    });
+
+  test('copies every type, database and function; a second run writes only what differs', async () => {
+    await source.call('MSET', ...Array.from({ length: 1_200 }, (_, index) => index));
+    await source.call('FUNCTION', 'LOAD', "#!lua name=lib\nredis.register_function('one', function() return 1 end)");
+    await send(
+      source,
+      `SET \xff\0 ${'\xfe'.repeat(300_000)}|RPUSH l a b|HSET h f v|SADD s 1 2|ZADD z -inf a 0.5 b|SELECT 4|SET t v EX 900`,
+    );
+    await send(source, 'XADD x 1 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c STREAMS x >');
+    doors.cluster.nextOutcome = Outcome.unknown;
+    expect(await run()).toBe(true);
+    const reads =
+      'SELECT 0|DBSIZE|GET \xff\0|LRANGE l 0 -1|HGETALL h|SMEMBERS s|ZRANGE z 0 -1 WITHSCORES|FCALL one 0|SELECT 4|XPENDING x g|PERSIST t';
+    expect(await send(target, reads)).toEqual(await send(source, reads));
+    await target.line('SET t other');
+    expect(await run()).toBe(true);
+    expect(printed).toContain('copy: 607 keys compared, 1 written, 0 left out');
+  });
+
+  test('follows changes into another database until it is told to stop', async () => {
+    await send(source, 'MSET a 1 b 2|XADD x 1 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c STREAMS x >');
+    const stop = { asked: false };
+    const done = run({ source: at(source, '/0'), target: at(target, '/1'), follow: () => stop });
+    await expect.poll(() => printed.join(), PATIENCE).toContain('Following');
+    await send(source, 'RENAME a c');
+    await target.line('SELECT 1');
+    await expect.poll(() => target.line('MGET a c'), PATIENCE).toEqual([null, '1']);
+    await send(source, 'DEL b|XACK x g 1');
+    stop.asked = true;
+    expect(await done).toBe(true);
+    expect(await send(target, 'EXISTS b|XPENDING x g - + 9')).toEqual([0, []]);
+  });
+
+  test('reads each primary of a cluster', async () => {
+    const cluster = await startDoors(3);
+    onTestFinished(() => cluster.stop());
+    await send(await cluster.single(), [...'abcdefghij'].map((key) => `SET ${key} v`).join('|'));
+    expect(await run({ source: at(await cluster.clustered()) })).toBe(true);
+    expect(await target.line('DBSIZE')).toBe(10);
+  });
+
+  test('says what it cannot do', async () => {
+    await expect(run({ target: at(await doors.clustered()) })).rejects.toThrow(/cluster port/);
+    await send(source, 'MSET open 1 hidden 2|ACL SETUSER reader on >secret +@all ~open');
+    await expect(run({ source: at(source, '', 'reader:wrong@') })).rejects.toThrow(/WRONGPASS/);
+    expect(await run({ source: at(source, '', 'reader:secret@') })).toBe(false);
+    expect(printed.join()).toContain('left out: "hidden": NOPERM');
+  });
+});
