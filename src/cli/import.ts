@@ -4,6 +4,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { importCassandra } from './import/cassandra/import-cassandra.ts';
 import { CqlServer } from './import/cassandra/server.ts';
+import { importRdbFile } from './import/redis/import-file.ts';
 import { importRedis } from './import/redis/import-redis.ts';
 import { parseRedisUrl } from './import/redis/server.ts';
 import { listenForStop } from './stop-signals.ts';
@@ -18,10 +19,15 @@ const fromCassandra: Importer = ({ argument, options, print }) =>
     print,
   });
 
+const redisTarget = (options: CommandContext['options']) =>
+  parseRedisUrl(options.to ?? 'redis://127.0.0.1', 6380, options['target-password']);
+
+const fromRdbFile: Importer = ({ argument, options, print }) => importRdbFile(argument, redisTarget(options), print);
+
 const fromRedis: Importer = ({ argument, options, print }) =>
   importRedis({
     source: parseRedisUrl(argument, 6379, options['source-password']),
-    target: parseRedisUrl(options.to ?? 'redis://127.0.0.1', 6380, options['target-password']),
+    target: redisTarget(options),
     follow: options.follow ? untilInterrupted : undefined,
     print,
   });
@@ -46,18 +52,24 @@ export const importCommand: Command = {
   details: `Copies schema and rows of a running Cassandra into a running cluster, with write times and times to live. From a Redis or Valkey it copies keys and functions, and then compares both sides. After a break, the same command goes on where it was. Exits with 1 if anything was left out.
 
   folkmoot import redis://old-host --follow
+  folkmoot import dump.rdb
   folkmoot import cassandra://old-host
   folkmoot import cassandra://reader@old-host/shop --to cassandras://admin@node-1`,
-  argument: { name: 'source', description: 'URL of what to copy' },
+  argument: { name: 'source', description: 'URL of what to copy, or an .rdb file' },
   async run(context) {
-    const importer = IMPORTERS.get(context.argument.split('://')[0] ?? '');
+    const importer = context.argument.endsWith('.rdb')
+      ? fromRdbFile
+      : IMPORTERS.get(context.argument.split('://')[0] ?? '');
     if (importer === undefined) {
       const schemes = [...IMPORTERS.keys()].map((scheme) => `${scheme}://`);
       throw new FolkmootError(
         'OPTION_INVALID',
         'The source is of no known kind.',
-        `Begin it with ${schemes.join(' or ')}.`,
+        `Begin it with ${schemes.join(' or ')}, or give an .rdb file.`,
       );
+    }
+    if (context.options.follow && importer !== fromRedis) {
+      throw new FolkmootError('OPTION_INVALID', 'Only a running Redis can be followed.', 'Leave out --follow.');
     }
     return (await importer(context)) ? ExitCode.ok : ExitCode.failed;
   },

@@ -2,6 +2,7 @@
  * From arguments to an exit code. Errors are two lines on stderr, what happened and what to do; stack traces only at
  * --log-level=debug.
  */
+
 import { Command as CommanderCommand, CommanderError, Option } from 'commander';
 import { describeError } from '../base/errors.ts';
 import { plain } from '../base/option-values.ts';
@@ -13,6 +14,7 @@ import { certCommand } from './cert.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { demoCommand } from './demo.ts';
 import { drainCommand } from './drain.ts';
+import { exportCommand } from './export.ts';
 import { importCommand } from './import.ts';
 import { initCommand } from './init.ts';
 import { pgCommand } from './pg.ts';
@@ -38,6 +40,7 @@ export const COMMANDS: readonly Command[] = [
   userCommand,
   certCommand,
   importCommand,
+  exportCommand,
 ];
 
 export interface Output {

@@ -75,6 +75,15 @@ export const COMMAND_OPTIONS = {
     commands: ['import'],
     reloadable: false,
   },
+  from: {
+    group: 'Command',
+    type: 'string',
+    default: undefined,
+    placeholder: 'URL',
+    description: 'The single-endpoint Redis port to read from. Left out: redis://127.0.0.1:6380.',
+    commands: ['export'],
+    reloadable: false,
+  },
   follow: {
     group: 'Command',
     type: 'boolean',
@@ -91,7 +100,7 @@ export const COMMAND_OPTIONS = {
     placeholder: 'PASSWORD',
     description:
       'For a source whose URL has none. Others on the machine can read flags and URLs: use FOLKMOOT_SOURCE_PASSWORD.',
-    commands: ['import'],
+    commands: ['import', 'export'],
     reloadable: false,
   },
   'target-password': {

@@ -13,6 +13,7 @@ export type CommandName =
   | 'pg'
   | 'user'
   | 'cert'
+  | 'export'
   | 'import';
 
 export type OptionGroup = 'Node' | 'Cluster' | 'Security' | 'Ports' | 'Timing' | 'Limits' | 'Logging' | 'Command';

@@ -8,7 +8,7 @@ import { NAME_LENGTH_MAX } from '../../doors/cql/schema/ddl-keyspaces.ts';
 import { COLUMNS_MAX } from '../../doors/cql/schema/ddl-tables.ts';
 import { DEFAULT_LIMITS } from '../../doors/postgres/limits.ts';
 import { COPY_BYTES_MAX } from '../../doors/redis/collections/copy.ts';
-import { ELEMENT_BYTES_MAX } from '../../doors/redis/context.ts';
+import { KEY_NAME_BYTES_MAX } from '../../doors/redis/context.ts';
 import { MEMORY_BYTES_MAX } from '../../doors/redis/scripting/lua/machine.ts';
 import { ENTRY_BYTES_MAX } from '../../tablet/tablet-transaction.ts';
 import { code, page, table } from './markdown.ts';
@@ -33,7 +33,7 @@ export function limitsPage(): string {
       ['what', 'limit'],
       [
         ['Redis and CQL: one log entry', bytes(ENTRY_BYTES_MAX)],
-        ['Redis: a key', bytes(ELEMENT_BYTES_MAX)],
+        ['Redis: a key', bytes(KEY_NAME_BYTES_MAX)],
         ['Redis: a collection that is copied', bytes(COPY_BYTES_MAX)],
         ['Redis: memory of Lua', bytes(MEMORY_BYTES_MAX)],
         ['CQL: a frame', bytes(FRAME_BYTES_MAX)],

@@ -22,6 +22,9 @@ export interface CommandLimits extends CollectionLimits {
 /** Longest text that JavaScript can hold, and so the longest element of a collection: just below 512 MB. */
 export const ELEMENT_BYTES_MAX = 2 ** 29 - 32;
 
+/** Keys are repeated in replies and messages, which have to fit into a text too. */
+export const KEY_NAME_BYTES_MAX = 64 * 1_048_576;
+
 /** A command as EXEC runs it. */
 export interface RunnableCommand {
   readonly fullName: string;
@@ -117,7 +120,7 @@ export class CommandContext {
   key(index: number): string {
     const start = this.request.start(index);
     const end = this.request.end(index);
-    if (end - start > ELEMENT_BYTES_MAX) throw replyError(keyTooLongText(ELEMENT_BYTES_MAX));
+    if (end - start > KEY_NAME_BYTES_MAX) throw replyError(keyTooLongText(KEY_NAME_BYTES_MAX));
     return this.request.buffer.latin1Slice(start, end);
   }
 

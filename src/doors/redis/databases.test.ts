@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { KEY_NAME_BYTES_MAX } from './context.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
 import { storedKey, USER_KEY_BYTES_MAX } from './key-layout.ts';
 import type { Decoded, RawClient } from './raw-client.test-support.ts';
@@ -70,4 +71,8 @@ test.each([0, 5])('long keys are listed, renamed and expired in database %i, and
   expect(await last(`XRANGE ${long}a - +`)).toEqual([['2-0', ['f', 'v']]]);
   doors.clock.offset_ms = 2_000_000;
   await expect.poll(() => doors.cluster.map.size, { timeout: 15_000 }).toBe(0);
+});
+
+test('a key above the limit is refused', async () => {
+  expect(await client.call('SET', Buffer.alloc(KEY_NAME_BYTES_MAX + 1, '{t}'), 'v')).toMatch(/^-ERR key is too long/);
 });

@@ -2,7 +2,7 @@
 import type { CommandSpec } from './command-spec.ts';
 import { EFFECTIVE_SETTINGS } from './configuration.ts';
 import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from './connection.ts';
-import { ELEMENT_BYTES_MAX } from './context.ts';
+import { KEY_NAME_BYTES_MAX } from './context.ts';
 import { INLINE_BYTES_MAX, MULTIBULK_LENGTH_MAX } from './resp-parser.ts';
 import { MEMORY_BYTES_MAX } from './scripting/lua/machine.ts';
 import { SCRIPT_BYTES_MAX, SCRIPTS_BYTES_MAX, SCRIPTS_MAX, SENT_PER_MINUTE_MAX } from './scripting/script-store.ts';
@@ -68,7 +68,7 @@ Any Redis client can use a node: RESP2 and RESP3, as Redis ${REDIS_VERSION} answ
 | 0 | both | spread over all tablets | need a common hash tag |
 | 1 to 15 | single-endpoint | each database on one replicated tablet | work as on a single Redis server |
 
-Give a program that was written for a single server a database above 0 (\`redis://host:port/1\`): Celery, RQ and Sidekiq
+Give a program that was written for a single server a database above 0 (\`redis://host:port/1\`): Celery and RQ
 need one. BullMQ works there too, or in database 0 with a hash tag as its prefix. Such a database is as durable and
 available as the rest, but one node evaluates all its commands. Nothing spans two databases: MOVE, SWAPDB, and SELECT in a
 script or transaction are refused.
@@ -82,7 +82,7 @@ gets the events of all keys, once their writes are committed. A leader that dies
 CLIENT TRACKING covers the keys of all nodes. While any client uses it, leaders send its node the name of each changed
 key. When a node or a leader comes or goes, tracking clients are told to drop their whole cache.
 
-## Importing from Redis
+## Importing and exporting
 
     folkmoot import redis://old-host --to redis://node-1:6380 --follow
     folkmoot import redis://old-host/0 --to redis://node-1:6380/1
@@ -95,7 +95,11 @@ changes. To switch over, stop the source's clients, press Ctrl-C, wait for the c
 * A changed key is copied whole, so a large collection that changes all the time is expensive to follow.
 * After a break, run the command again: it writes only what differs. Keys that the source deleted meanwhile stay.
 * Values that RESTORE does not take are named and left out. Users and cached scripts are not copied.
-* To import an .rdb or AOF file, load it into a redis-server first.
+
+\`folkmoot import dump.rdb\` checks a file and then loads it; an AOF has to be loaded into a redis-server first.
+\`folkmoot export dump.rdb\` writes a file for Redis 7.0 or newer while the cluster keeps working. Each key in it is
+consistent, but the file is not a snapshot of one instant. Hashes with fields that expire and collections above 256 MB
+are named and left out.
 
 ## What differs from Redis
 
@@ -157,7 +161,7 @@ changes. To switch over, stop the source's clients, press Ctrl-C, wait for the c
 
 function limits(): string {
   const rows = [
-    ['bytes of a key', String(ELEMENT_BYTES_MAX), '`ERR key is too long: the limit is N bytes`'],
+    ['bytes of a key', String(KEY_NAME_BYTES_MAX), '`ERR key is too long: the limit is N bytes`'],
     ['bytes of a value', '512 MB (`proto-max-bulk-len`)', '`ERR Protocol error: invalid bulk length`, then closed'],
     [
       'arguments of a command',

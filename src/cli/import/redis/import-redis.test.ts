@@ -1,8 +1,13 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { hasRedis, startRedis } from '../../../doors/redis/differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../../../doors/redis/door.test-support.ts';
 import type { RawClient } from '../../../doors/redis/raw-client.test-support.ts';
 import { Outcome } from '../../../tablet/operation.ts';
+import { exportRdbFile } from './export-file.ts';
+import { importRdbFile } from './import-file.ts';
 import { importRedis, type RedisImport } from './import-redis.ts';
 import { parseRedisUrl } from './server.ts';
 
@@ -74,6 +79,33 @@ describe.skipIf(!hasRedis())('import from redis-server 7 (skipped where it is no
     await send(await cluster.single(), [...'abcdefghij'].map((key) => `SET ${key} v`).join('|'));
     expect(await run({ source: at(await cluster.clustered()) })).toBe(true);
     expect(await target.line('DBSIZE')).toBe(10);
+  });
+
+  test('redis-server loads an export, and what it saves is imported unless it is damaged', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'folkmoot-rdb-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const path = join(folder, 'dump.rdb');
+    const print = (line: string) => printed.push(line);
+    await target.call('FUNCTION', 'LOAD', "#!lua name=lib\nredis.register_function('one', function() return 1 end)");
+    await send(target, `SET \xff ${'\xfe'.repeat(1_500_000)}|ZADD z 1 a|SELECT 4|SET t v EX 900|SET u v|XADD x 1 f v`);
+    expect(await exportRdbFile(at(target), path, print)).toBe(true);
+    const loaded = await startRedis('--dir', folder, '--rdbcompression', 'no');
+    onTestFinished(() => void loaded.server.kill('SIGKILL'));
+    await loaded.client.line('SAVE');
+    const reads = 'SELECT 0|STRLEN \xff|ZSCORE z a|FCALL one 0|SELECT 4|XLEN x|PERSIST t|PERSIST u';
+    const expected = ['OK', 1_500_000, '1', 1, 'OK', 1, 1, 0];
+    expect(await send(loaded.client, reads)).toEqual(expected);
+
+    await send(target, 'FLUSHALL|FUNCTION FLUSH');
+    const saved = readFileSync(path);
+    for (const damaged of [saved.subarray(0, -20), Buffer.from(saved).fill(0, 9_000, 9_001), '']) {
+      writeFileSync(path, damaged);
+      await expect(importRdbFile(path, at(target), print)).rejects.toThrow(/cut off|checksum/);
+    }
+    expect(doors.cluster.map.size).toBe(0);
+    writeFileSync(path, saved);
+    expect(await importRdbFile(path, at(target), print)).toBe(true);
+    expect(await send(target, reads)).toEqual(expected);
   });
 
   test('says what it cannot do', async () => {

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { FolkmootError } from '../../../base/errors.ts';
 import { BATCH_KEYS, copyKeys, Tally } from './key-copier.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
-import { findPrimaries, isCluster, type Primary } from './source.ts';
+import { findPrimaries, type Primary, requireSingleEndpoint } from './source.ts';
 
 export interface RedisImport {
   readonly source: RedisAddress;
@@ -28,13 +28,7 @@ export async function importRedis(job: RedisImport): Promise<boolean> {
   const primaries = await findPrimaries(job.source);
   const target = new RedisServer(job.target);
   try {
-    if (await isCluster(target)) {
-      throw new FolkmootError(
-        'OPTION_INVALID',
-        'The target is a cluster port.',
-        'Give --to the single-endpoint port (6380).',
-      );
-    }
+    await requireSingleEndpoint(target);
     return await new Importer(job, primaries, target).run();
   } finally {
     for (const each of [target, ...primaries]) each.close();

@@ -31,7 +31,7 @@ export class Tally {
 /** Null: the key is not there. */
 type KeyState = { readonly dump: string; readonly ttl_ms: number } | RespError | null;
 
-async function read({ server, number }: Database, keys: readonly string[]): Promise<KeyState[]> {
+export async function readKeys({ server, number }: Database, keys: readonly string[]): Promise<KeyState[]> {
   const replies = await server.batch(
     number,
     keys.flatMap((key) => [
@@ -73,7 +73,7 @@ function isSame(wanted: Exclude<KeyState, RespError>, found: KeyState): boolean 
 }
 
 export async function copyKeys(from: Database, to: Database, keys: readonly string[], tally: Tally): Promise<void> {
-  const [source, target] = await Promise.all([read(from, keys), read(to, keys)]);
+  const [source, target] = await Promise.all([readKeys(from, keys), readKeys(to, keys)]);
   const writes: [command: string, key: string, ...rest: string[]][] = [];
   for (const [index, key] of keys.entries()) {
     const wanted = source[index] ?? null;

@@ -7,8 +7,17 @@ import type { RespValue } from '../../../testing/redis/resp-connection.ts';
 import { BATCH_KEYS } from './key-copier.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 
-export const isCluster = async (server: RedisServer): Promise<boolean> =>
+const isCluster = async (server: RedisServer): Promise<boolean> =>
   String(await server.ask(0, 'INFO', 'cluster')).includes('cluster_enabled:1');
+
+export async function requireSingleEndpoint(server: RedisServer): Promise<void> {
+  if (!(await isCluster(server))) return;
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    `${server.address.port} is a cluster port.`,
+    'Give the single-endpoint port, usually 6380.',
+  );
+}
 
 export async function findPrimaries(address: RedisAddress): Promise<Primary[]> {
   const seed = new RedisServer(address);

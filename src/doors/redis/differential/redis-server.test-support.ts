@@ -21,16 +21,16 @@ function freePort(): Promise<number> {
   });
 }
 
-export async function startRedis(): Promise<{ server: ChildProcess; client: RawClient }> {
+export async function startRedis(...flags: string[]): Promise<{ server: ChildProcess; client: RawClient }> {
   const port = await freePort();
   const settings = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no'];
-  const server = spawn('redis-server', settings, { stdio: 'ignore' });
+  const server = spawn('redis-server', [...settings, ...flags], { stdio: 'ignore' });
   for (let attempt = 0; ; attempt += 1) {
     try {
       const client = await RawClient.connect(port);
       if ((await client.call('PING')) === 'PONG') return { server, client };
     } catch (error) {
-      if (attempt > 50) throw error;
+      if (attempt > 300) throw error;
       await new Promise((resolve) => setTimeout(resolve, 100));
     }
   }

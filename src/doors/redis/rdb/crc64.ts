@@ -12,10 +12,10 @@ for (let byte = 0; byte < 256; byte += 1) {
   low[byte] = Number(crc & 0xffff_ffffn);
 }
 
-/** In two halves of 32 bits, since bigints would take ten times as long. */
-export function crc64(bytes: Uint8Array): bigint {
-  let h = 0;
-  let l = 0;
+/** In two halves of 32 bits, since bigints would take ten times as long. `before`: that of the preceding bytes. */
+export function crc64(bytes: Uint8Array, before = 0n): bigint {
+  let h = Number(before >> 32n) | 0;
+  let l = Number(before & 0xffff_ffffn) | 0;
   for (let at = 0; at < bytes.length; at += 1) {
     const index = (l ^ (bytes[at] as number)) & 0xff;
     l = ((l >>> 8) | (h << 24)) ^ (low[index] as number);

@@ -28,8 +28,8 @@ export class DumpWriter {
   }
 
   /** Without a length before it. */
-  raw(text: string): void {
-    this.#parts.push(Buffer.from(text, 'latin1'));
+  raw(bytes: string | Buffer): void {
+    this.#parts.push(typeof bytes === 'string' ? Buffer.from(bytes, 'latin1') : bytes);
   }
 
   blob(bytes: Buffer): void {
@@ -51,6 +51,11 @@ export class DumpWriter {
     const bytes = Buffer.allocUnsafe(8);
     bytes.writeBigInt64LE(value);
     this.#parts.push(bytes);
+  }
+
+  /** Without a trailer. */
+  toBuffer(): Buffer {
+    return Buffer.concat(this.#parts);
   }
 
   finish(version: number): Buffer {

@@ -4,7 +4,7 @@ import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
 import { RdbError } from './rdb-error.ts';
 import { RdbReader } from './rdb-reader.ts';
 
-const FUNCTION_MARK = 245;
+export const FUNCTION_MARK = 245;
 /** Redis 7.0's, the first that has functions. */
 const VERSION = 10;
 

@@ -2,3 +2,6 @@
 export class RdbError extends Error {
   override readonly name = 'RdbError';
 }
+
+/** More bytes may complete it. */
+export class RdbCutOffError extends RdbError {}

@@ -1,6 +1,6 @@
 /** Lengths, strings and numbers of the RDB format. */
 import { decompressLzf } from './lzf.ts';
-import { RdbError } from './rdb-error.ts';
+import { RdbCutOffError, RdbError } from './rdb-error.ts';
 
 /** No collection has more elements: what says so is damaged, and is not waited for. */
 const STRING_BYTES_MAX = 2 ** 29 - 32;
@@ -17,13 +17,17 @@ export class RdbReader {
     this.#end = end;
   }
 
+  get position(): number {
+    return this.#at;
+  }
+
   get done(): boolean {
     return this.#at === this.#end;
   }
 
   #take(length: number): number {
     const from = this.#at;
-    if (from + length > this.#end) throw new RdbError('the value is cut off');
+    if (from + length > this.#end) throw new RdbCutOffError('the value is cut off');
     this.#at += length;
     return from;
   }
@@ -57,7 +61,7 @@ export class RdbReader {
   /** A number of elements, each of which takes at least one byte: more than there are bytes cannot be. */
   count(): number {
     const count = this.length();
-    if (count > this.#end - this.#at) throw new RdbError('there are fewer elements than it says');
+    if (count > this.#end - this.#at) throw new RdbCutOffError('there are fewer elements than it says');
     return count;
   }
 

@@ -67,13 +67,12 @@ export function isDump(bytes: Buffer): boolean {
 export function readDump(bytes: Buffer): RdbValue {
   const end = bytes.length - TRAILER_BYTES;
   const reader = new RdbReader(bytes, end);
-  const value = readValue(reader, bytes.readUInt16LE(end));
+  const value = readValue(reader, reader.byte(), bytes.readUInt16LE(end));
   if (!reader.done) throw new RdbError('bytes are left over');
   return value;
 }
 
-function readValue(reader: RdbReader, version: number): RdbValue {
-  const form = reader.byte();
+export function readValue(reader: RdbReader, form: number, version: number): RdbValue {
   if (form === Form.string) return { type: 'string', value: reader.blob() };
   if (form === Form.list) return list(strings(reader, reader.count()));
   if (form === Form.listZiplist) return list(readZiplist(reader.blob()));

@@ -1,0 +1,101 @@
+/**
+ * An RDB file: `REDIS` and four digits of version, records, an end mark, CRC-64. A key's record is its dump without the
+ * trailer, with the key between type and value.
+ */
+import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
+import { FUNCTION_MARK } from './functions.ts';
+import { RdbError } from './rdb-error.ts';
+import { RdbReader } from './rdb-reader.ts';
+import { readValue } from './value.ts';
+
+/** Redis 7.0's. */
+export const FILE_VERSION = 10;
+export const FILE_HEADER = Buffer.from('REDIS0010');
+export const CHECKSUM_BYTES = 8;
+
+const Mark = {
+  slotInfo: 244,
+  idle: 248,
+  frequency: 249,
+  auxiliary: 250,
+  sizes: 251,
+  expiry: 252,
+  database: 254,
+  end: 255,
+} as const;
+export const FILE_END = Buffer.of(Mark.end);
+/** Hints that are of no use here, with the number of lengths in each. */
+const HINT_LENGTHS = new Map<number, number>([
+  [Mark.slotInfo, 3],
+  [Mark.idle, 1],
+  [Mark.sizes, 2],
+]);
+
+export type FileRecord =
+  | { readonly type: 'key'; readonly key: string; readonly dump: Buffer }
+  /** Applies to the next key. */
+  | { readonly type: 'expiry'; readonly moment_ms: number }
+  | { readonly type: 'database'; readonly number: number }
+  | { readonly type: 'library'; readonly code: string }
+  | { readonly type: 'hint' | 'end' };
+
+export function readFileVersion(header: Buffer): number {
+  const digits = /^(?:REDIS0|VALKEY)(\d{3})$/.exec(header.latin1Slice())?.[1];
+  if (digits === undefined) throw new RdbError('it is not an RDB file');
+  return Number(digits);
+}
+
+/** The record that `bytes` begin with. Throws `RdbError`, also when it is not complete. */
+export function readRecord(bytes: Buffer, version: number): { record: FileRecord; size: number } {
+  const reader = new RdbReader(bytes, bytes.length);
+  const mark = reader.byte();
+  const record = readMarked(reader, mark);
+  if (record !== undefined) return { record, size: reader.position };
+  const key = reader.string();
+  const start = reader.position;
+  readValue(reader, mark, version);
+  const writer = new DumpWriter();
+  writer.byte(mark);
+  writer.raw(bytes.subarray(start, reader.position));
+  return { record: { type: 'key', key, dump: writer.finish(version) }, size: reader.position };
+}
+
+function readMarked(reader: RdbReader, mark: number): FileRecord | undefined {
+  switch (mark) {
+    case Mark.end:
+      return { type: 'end' };
+    case Mark.expiry:
+      return { type: 'expiry', moment_ms: reader.moment() };
+    case Mark.database:
+      return { type: 'database', number: reader.length() };
+    case FUNCTION_MARK:
+      return { type: 'library', code: reader.string() };
+    case Mark.frequency:
+      reader.byte();
+      break;
+    case Mark.auxiliary:
+      reader.blob();
+      reader.blob();
+      break;
+    default:
+      if (!HINT_LENGTHS.has(mark)) return undefined;
+      for (let left = HINT_LENGTHS.get(mark) ?? 0; left > 0; left -= 1) reader.length();
+  }
+  return { type: 'hint' };
+}
+
+export function writeDatabase(writer: DumpWriter, number: number): void {
+  writer.byte(Mark.database);
+  writer.length(number);
+}
+
+/** `expire_ms`: 0 for never. */
+export function writeKey(writer: DumpWriter, key: string, dump: Buffer, expire_ms: number): void {
+  if (expire_ms > 0) {
+    writer.byte(Mark.expiry);
+    writer.moment(BigInt(expire_ms));
+  }
+  writer.raw(dump.subarray(0, 1));
+  writer.text(key);
+  writer.raw(dump.subarray(1, -TRAILER_BYTES));
+}
