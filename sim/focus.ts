@@ -56,7 +56,7 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   },
   snapshots: {
     shape: (prng) => ({
-      ...small(prng, [3, 3, 4]),
+      ...small(prng, [3, 4]),
       retainedLogBytes: 1_024,
       flushInterval_ms: prng.pick([100, 300]),
       chunkEntries: 2,
@@ -88,7 +88,16 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   },
   leaders: {
     shape: (prng) => ({ ...small(prng, [3, 3, 3, 5]), requestTimeout_ms: prng.pick([500, 5_000, 5_000]) }),
-    kinds: ['transfer', 'deposeTwice', 'partitionOne', 'partitionBridge', 'pause', 'workerStall', 'crash'],
+    kinds: [
+      'transfer',
+      'deposeTwice',
+      'failedTransfer',
+      'partitionOne',
+      'partitionBridge',
+      'pause',
+      'workerStall',
+      'crash',
+    ],
     otherShare: 0.06,
   },
   disks: {

@@ -24,7 +24,7 @@ interface Target {
   readonly tablet: Tablet;
 }
 
-const FAULTS = { lagAndBreak, deposeTwice, oversizedWrite, vanishAfterChange };
+const FAULTS = { lagAndBreak, deposeTwice, failedTransfer, oversizedWrite, vanishAfterChange };
 
 export function strikeLeader(injector: Injector, kind: keyof typeof FAULTS, fault: Fault): void {
   const { slots, machines } = injector.world;
@@ -80,6 +80,18 @@ function deposeTwice(injector: Injector, target: Target, fault: Fault): void {
     });
     injector.step(200, depose);
   });
+}
+
+/** The heir is killed while the word that it is to take over is on its way. */
+function failedTransfer(injector: Injector, { process, tablet }: Target, fault: Fault): void {
+  const { world } = injector;
+  const replica = tablet.confState.voters.find((voter) => voter !== tablet.replica);
+  const heir = world.machines.find(({ nodeId }) => nodeId === nodeOf(replica ?? 0));
+  if (replica === undefined || heir?.up !== true) return;
+  injector.keepCalm(fault, 3_000);
+  world.scheduler.enter(EventKind.fault, process.main, () => tablet.transferLeadership(replica));
+  heir.crash(false);
+  world.restartLater(heir, fault.for_ms);
 }
 
 /** Writes more than a frame between nodes takes. What it has written before that must never be seen. */

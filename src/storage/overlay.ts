@@ -45,6 +45,8 @@ const noCells = new MergedCells({ dependsOn: 0 }, new OrderedCells(), null, {
 export class Overlay {
   /** The highest sequence of a batch in flight that a "newest" read has rested on. The caller sets it back to 0. */
   dependsOn = 0;
+  /** The replica has left this node: the store below may have lost any of its keys. */
+  isClosed = false;
   readonly #store: OrderedStore;
   readonly #cells: CellGenerations;
   readonly #cache: ReadCache;
@@ -323,6 +325,7 @@ export class Overlay {
    * since the last one. One at a time: `endFlush` comes before the next.
    */
   beginFlush(): FlushSet | null {
+    assert(!this.isClosed, 'nothing is stored for a replica that has left');
     assert(this.#flushing === null, 'one flush at a time');
     if (this.#appliedIndex === this.#flushedIndex) return null;
     const frozen = this.#cells.freeze(this.#inFlight.map((batch) => batch.cells));
@@ -344,6 +347,7 @@ export class Overlay {
 
   /** The replica has left this node. */
   close(): void {
+    this.isClosed = true;
     this.#cache.close();
   }
 

@@ -102,6 +102,7 @@ export class SnapshotReader {
   /** `consistentIndex`: the state may show entries up to this one, although they have not been applied to it yet. */
   next(consistentIndex = 0): Buffer {
     assert(!this.#done, 'no chunk comes after the last one');
+    assert(!this.#overlay.isClosed, 'a snapshot is not read from a replica that has left');
     const entries: (readonly [ByteKey, Buffer])[] = [];
     let bytes = 0;
     let full = false;
