@@ -3,12 +3,13 @@
  * comes beside them over a connection of its own (log-stream.ts), so that the copy is consistent on its own, and ends however much is written
  * meanwhile. The source has checked the checksum of every page that it sends.
  */
-import { type FileHandle, mkdir, open, statfs, symlink } from 'node:fs/promises';
+import { mkdir, statfs, symlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { parseLsn } from '../../base/postgres-lsn.ts';
+import { FileWriter } from './file-writer.ts';
 import { syncTree } from './folders.ts';
 import type { Row } from './local-server.ts';
 import { LogStream } from './log-stream.ts';
@@ -114,9 +115,9 @@ function checkVersion(theirs: number, ours: number): void {
 class Unpacker {
   readonly #options: BackupOptions;
   readonly #onStart: (place: bigint, timeline: number) => void;
+  readonly #files: FileWriter;
   #archive: TarReader | null = null;
   #folder = '';
-  #file: FileHandle | null = null;
   #total = 0;
   #received = 0;
   #hasBegun = false;
@@ -124,6 +125,7 @@ class Unpacker {
   constructor(options: BackupOptions, onStart: (place: bigint, timeline: number) => void) {
     this.#options = options;
     this.#onStart = onStart;
+    this.#files = new FileWriter(options.user);
   }
 
   /** A row for each tablespace: oid, location, size in KiB; before it one of the backup's start: place, timeline. */
@@ -151,8 +153,7 @@ class Unpacker {
   }
 
   async close(): Promise<void> {
-    await this.#file?.close();
-    this.#file = null;
+    await this.#files.finish();
   }
 
   /** `base.tar`, and `<oid>.tar` for each tablespace. */
@@ -174,13 +175,13 @@ class Unpacker {
     await giveTo(user, this.#folder);
     this.#archive = new TarReader({
       begin: (entry) => this.#begin(entry),
-      data: (bytes) => this.#data(bytes),
-      end: () => this.close(),
+      data: (bytes) => this.#files.append(bytes),
+      end: async () => undefined,
     });
   }
 
   async #begin(entry: TarEntry): Promise<void> {
-    const { user, tablespaces } = this.#options;
+    const { tablespaces } = this.#options;
     const path = join(this.#folder, entry.path);
     switch (entry.kind) {
       case 'folder':
@@ -191,14 +192,8 @@ class Unpacker {
         await symlink(join(tablespaces, basename(entry.path)), path);
         return;
       case 'file':
-        this.#file = await open(path, 'w', 0o600);
-        if (user !== null) await this.#file.chown(user.uid, user.gid);
+        await this.#files.begin(path, entry.bytes);
     }
-  }
-
-  async #data(bytes: Buffer): Promise<void> {
-    assert(this.#file !== null, 'data comes after the header of its file');
-    for (let at = 0; at < bytes.length; ) at += (await this.#file.write(bytes, at)).bytesWritten;
   }
 
   async #makeFolder(path: string): Promise<void> {
