@@ -43,6 +43,14 @@ describe('what a history proves', () => {
     expect(judgement.findings).toMatchObject([{ key: LIST, workload: 'append', verdict: 'violation' }]);
   });
 
+  test('a last read of one list says nothing of the others', () => {
+    const judgement = judgementOf([
+      ['{transactions:0:0}', 'ok', [['append', 'a', 'x']], [1]],
+      ['{transactions:0:0}', 'ok', [['read', 'b']], [[]]],
+    ]);
+    expect(judgement.lost).toEqual([]);
+  });
+
   test('a write that is there twice, or was refused and is there, is found', () => {
     const twice = judgementOf([
       [LIST, 'unknown', ['append', 'a']],

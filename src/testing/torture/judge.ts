@@ -2,6 +2,7 @@
  * What a history proves. The checker says whether any order of the operations explains what the clients were told; beside it,
  * writes that leave a trace are counted: lost, twice, or there although they were refused.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { Verdict as CheckVerdict, HistoryResult, KeyResult } from '../linearizability/checker.ts';
 import { checkHistory } from '../linearizability/checker.ts';
 import type { History, Operation } from '../linearizability/history.ts';
@@ -163,8 +164,10 @@ function countKey(key: string, operations: readonly Operation[], workload: Workl
   for (let n = acknowledged + unknown; n < value; n++) traces.duplicated.push(`${key}: an increment`);
 }
 
-/** The last operation of a key, when it is a read that nothing overlaps. */
+/** The last operation of a key, when it reads all of it and nothing overlaps it. A run that broke off may have none. */
 function lastRead(operations: readonly Operation[], workload: Workload): Operation | undefined {
   const last = operations.at(-1);
-  return last !== undefined && last.outcome === 'ok' && !workload.isWrite(last.input) ? last : undefined;
+  if (last?.outcome !== 'ok' || !isDeepStrictEqual(last.input, workload.read)) return undefined;
+  const overlaps = (other: Operation) => other !== last && other.outcome === 'ok' && other.return > last.call;
+  return operations.some(overlaps) ? undefined : last;
 }
