@@ -2,9 +2,9 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
 import { folkmoot, freePorts, killCommands, portFlags, RunningCommand, until } from './support/command.ts';
 
@@ -82,6 +82,24 @@ describe('a cluster with certificates', () => {
       expect((await cluster.status()).nodes).toHaveLength(3);
       stranger.killGroup();
     }
+  });
+
+  test('goes on without a running node whose certificate is revoked', async () => {
+    const [first, second, lost] = cluster.nodes;
+    const flags = [
+      `--dir=${dirname(cluster.ca ?? '')}`,
+      `--hosts=${first?.host},${second?.host}`,
+      `--revoke=${lost?.host}`,
+    ];
+    expect((await folkmoot('cert', ...flags)).code).toBe(0);
+    await vi.waitFor(
+      async () => {
+        const { nodes, tablets } = await cluster.status(first);
+        expect(nodes.filter(({ alive }) => !alive).map(({ id }) => id)).toEqual([lost?.id]);
+        expect(tablets.filter(({ leader }) => leader === 0 || leader === lost?.id)).toEqual([]);
+      },
+      { timeout: 90_000, interval: 200 },
+    );
   });
 });
 
