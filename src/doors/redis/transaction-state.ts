@@ -10,7 +10,7 @@
 
 import { type Command, CommandKind } from './command-table.ts';
 import type { ClientConnection } from './connection-view.ts';
-import { slotOfDatabase } from './databases.ts';
+import { DATABASE_COUNT, slotOfDatabase } from './databases.ts';
 import { ErrorText } from './errors.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
 import type { PendingReply, ReplyOwner } from './pending-reply.ts';
@@ -178,7 +178,8 @@ export class TransactionState {
       return 'ERR too many commands or bytes in one transaction';
     }
     const { database, kind } = this.#connection;
-    if (command.fullName === 'select' && kind === 'single' && request.string(1) !== String(database))
+    const selected = command.fullName === 'select' && kind === 'single' ? Number(request.integer(1)) : database;
+    if (selected !== database && selected >= 0 && selected < DATABASE_COUNT)
       return 'ERR a transaction stays in one database: send SELECT before MULTI';
     if (!command.hasKeys) return undefined;
     return commonSlot(command, request, database) === CROSS_SLOT ? ErrorText.crossSlot : undefined;
