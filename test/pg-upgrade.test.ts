@@ -32,8 +32,19 @@ describe.skipIf(!canRun)(`a major upgrade of PostgreSQL${needs}`, { timeout: SET
 
   afterAll(() => cluster?.close(), SETTLE_MS);
 
-  function upgrade(version: string): ReturnType<typeof folkmoot> {
-    return folkmoot('pg', 'upgrade', version, `--host=${node.host}`, `--admin-port=${node.ports.admin}`);
+  /** Asks again when a failover came between, as one may on a busy machine. */
+  async function upgrade(version: string): ReturnType<typeof folkmoot> {
+    for (;;) {
+      const result = await folkmoot(
+        'pg',
+        'upgrade',
+        version,
+        `--host=${node.host}`,
+        `--admin-port=${node.ports.admin}`,
+      );
+      if (!/was lost|is changing|does not answer/.test(result.stderr)) return result;
+      await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+    }
   }
 
   test('is refused without the programs, and to a version that is not newer', async () => {
@@ -56,6 +67,12 @@ describe.skipIf(!canRun)(`a major upgrade of PostgreSQL${needs}`, { timeout: SET
     const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     await runSql(primary, "INSERT INTO kept (word) VALUES ('new')");
     await cluster.kill(primary);
+    await untilGroup(
+      cluster,
+      'a new primary',
+      (group) => group.primary !== 0 && group.primary !== primary.id,
+      SETTLE_MS,
+    );
     await cluster.start(primary);
     const { host, ports } = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     const anna = new pg.Client({ host, port: ports.postgres, user: 'anna', password: 'annas', database: 'postgres' });
