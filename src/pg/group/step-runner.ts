@@ -477,6 +477,8 @@ export class StepRunner {
   }
 
   async #start(start: () => Promise<void>): Promise<void> {
+    // A standby that waits for nobody starts with a rule that nobody fulfils, which its promotion has to replace.
+    if (this.#rule === ruleOf([], 0)) this.#rule = '';
     try {
       await start();
       // It may have started without some, of which it takes those that need no restart.
