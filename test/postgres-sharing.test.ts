@@ -259,6 +259,16 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     expect(await one.ask(make, bind('make'), execute, sync)).toContain('E55000');
   });
 
+  test('that finds no primary while it starts is told so, and not that its log-in was slow', async () => {
+    door = await startGateway(servers, { authentication: false, limits: { startup_ms: 1_000 } });
+    servers.set('failing-over');
+    try {
+      await expect.poll(() => open().catch(String), PATIENCE).toContain('57P03');
+    } finally {
+      servers.set('serving');
+    }
+  });
+
   test('is told that an unlogged table does not survive a change of the primary', async () => {
     const [one] = await begin();
     expect(await one.ask(ask('CREATE UNLOGGED TABLE cache (n int)'))).toBe('CNZ');

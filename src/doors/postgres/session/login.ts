@@ -14,9 +14,11 @@ import type { Role } from '../../../cluster/access/role.ts';
 import { SCRAM_ITERATIONS, type ScramVerifier } from '../../../cluster/access/scram.ts';
 import {
   type Failure,
+  noServer,
   noUserName,
   passwordFailed,
   protocolViolation,
+  queueTimeout,
   replicationRefused,
   settingRefused,
   startingUp,
@@ -93,7 +95,7 @@ export class Login {
     this.#socket = socket;
     this.#from = socket.remoteAddress ?? '';
     host.lobby.enter(this, this.#from);
-    this.#deadline = host.clock.after(host.limits.startup_ms, () => this.#refuse(startupTimeout()));
+    this.#deadline = host.clock.after(host.limits.startup_ms, () => this.#refuse(this.#whyLate()));
     this.#listen();
   }
 
@@ -106,6 +108,14 @@ export class Login {
     this.#welcome?.end();
     this.#socket.destroy();
     this.#done();
+  }
+
+  /** A client that has logged in has waited for a server, which is no fault of its own. */
+  #whyLate(): Failure {
+    if (this.#state !== 'starting') return startupTimeout();
+    const { routes, limits } = this.#host;
+    const failure = routes.isHeld(this.#kind) ? noServer(routes.view.reason) : queueTimeout(limits.startup_ms);
+    return { ...failure, severity: 'FATAL' };
   }
 
   #listen(): void {
