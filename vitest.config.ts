@@ -3,6 +3,10 @@ import { defineConfig } from 'vitest/config';
 /** They put something in the place of a module, which has to be theirs alone then. */
 const ALONE = ['src/storage/lmdb-store.test.ts'];
 
+/** The programs of the newest supported PostgreSQL. The gateway's tests run a second time with them. */
+const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';
+const GATEWAY = ['test/postgres-{failover,pooling,session-state,sharing,statements,users}.test.ts'];
+
 export default defineConfig({
   test: {
     // Also on a machine with two cores, for which vitest would use one process. Tests of real servers mostly wait; those of whole clusters do
@@ -26,6 +30,16 @@ export default defineConfig({
         test: {
           name: 'end-to-end',
           include: ['test/**/*.test.ts'],
+          environment: 'node',
+          testTimeout: 120_000,
+          hookTimeout: 60_000,
+        },
+      },
+      {
+        test: {
+          name: 'newest-postgres',
+          include: NEWEST_POSTGRES === '' ? [] : GATEWAY,
+          env: { TEST_POSTGRES_BIN: NEWEST_POSTGRES },
           environment: 'node',
           testTimeout: 120_000,
           hookTimeout: 60_000,
