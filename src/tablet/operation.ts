@@ -49,7 +49,7 @@ export class RefusedError extends Error {
 
 /** Valid only during `execute`. */
 export interface Transaction {
-  /** The leader's wall clock, milliseconds since 1970; never goes back within a term. */
+  /** The cluster's time on the leader, milliseconds since 1970. Goes back when it is corrected by more than a second. */
   readonly now_ms: number;
   /** The term and a counter within it: the pair is different for every call of `execute` on this tablet, for ever. */
   readonly term: number;

@@ -1,11 +1,12 @@
 /** Snapshots while something else happens to the replicas: what was acknowledged stays, and somebody leads. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { newMessage } from '../raft/messages.ts';
 import { ConfChangeType, MessageType, Role } from '../raft/types.ts';
 import { get, Outcome, Probe, put, Rig, type Station, TABLET, turns } from './host-rig.test-support.ts';
 import { RaftFrameWriter, readRaftFrame } from './raft-frame.ts';
 import { replicaId } from './replica-id.ts';
 import { SNAPSHOT_WANTED } from './snapshot-traffic.ts';
+import { StoreQueue } from './store-queue.ts';
 import { decodeTabletMeta } from './tablet-meta.ts';
 
 /** Steps small enough to come between a message and its answer. */
@@ -328,4 +329,31 @@ it('a leader that is sent a snapshot in the turn in which it was to send one sen
   expect(host.receiveSnapshot(2, Buffer.from(header.bytes()))).not.toBeNull();
   await moments(rig, 1);
   expect(rig.snapshotsOpened).toBe(0);
+});
+
+it('a node that is short of memory does not spin on a replica that waits for a snapshot', async () => {
+  const rig = new Rig(3, { flushInterval_ms: 20_000 });
+  await rig.found([1, 2, 3]);
+  await rig.run(await rig.elect(1), put('unflushed', 'v'));
+  await rig.until(() => rig.appliedAt(3, 'unflushed') === 'v');
+  const { tablet, host } = rig.station(3);
+  await host.create([{ id: TABLET + 1, replica: tablet.replica, founders: null }]);
+  const offer = newMessage(MessageType.snapshot, replicaId(1, 1), tablet.replica, tablet.raft.term);
+  offer.snapshot = { index: tablet.raft.lastIndex + 10, term: offer.term, confState: tablet.confState };
+  const header = new RaftFrameWriter();
+  header.add(TABLET, offer);
+  expect(host.receiveSnapshot(1, Buffer.from(header.bytes()))).not.toBeNull();
+  await rig.pass(100);
+
+  Object.defineProperty(host.get(TABLET + 1)?.overlay, 'bytes', { value: 2 ** 30 });
+  // A chain of promises starves all timers, that of this test included, so it is cut off.
+  const JOBS_MAX = 100;
+  let jobs = 0;
+  const { run } = StoreQueue.prototype;
+  const spy = vi.spyOn(StoreQueue.prototype, 'run').mockImplementation(function (this: StoreQueue, job) {
+    return ++jobs < JOBS_MAX ? run.call(this, job) : new Promise(() => undefined);
+  });
+  onTestFinished(() => spy.mockRestore());
+  await rig.pass(2_000);
+  expect(jobs).toBeLessThan(JOBS_MAX);
 });

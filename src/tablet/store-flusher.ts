@@ -142,6 +142,8 @@ export class StoreFlusher {
     // Those with the most first: under a load that never ends the others would not get their turn.
     const bySize = [...tablets.values()].sort((a, b) => b.overlay.bytes - a.overlay.bytes);
     for (const tablet of bySize) {
+      // A flush passes it over, so it would be due again at once, and for ever.
+      if (tablet.installing) continue;
       const count = tablet.overlay.cellCount;
       const since_ms = this.#flushedAt_ms.get(tablet.id) ?? 0;
       const isLarge = count >= flushChangesMax || tablet.overlay.bytes >= limits.overlayBytesMax * LARGE_PART;
