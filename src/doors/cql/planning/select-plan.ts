@@ -155,7 +155,7 @@ function sortedPartitions(table: Table, partitions: readonly (readonly Buffer[])
   return [...partitions].sort((a, b) => {
     for (const [i, column] of table.partitionKey.entries()) {
       const order = compareValues(column.type, a[i] as Buffer, b[i] as Buffer);
-      if (order !== 0) return order;
+      if (order !== 0) return column.isDescending ? -order : order;
     }
     return 0;
   });

@@ -119,7 +119,8 @@ function keyColumns(statement: CreateView, base: Table, selected: ReadonlyMap<st
   checkKey(statement, base, columns);
   return columns.map(({ name, type, isDescending }, i) => {
     const position = i - primaryKey.partition.length;
-    const descending = position >= 0 && (clusteringOrder[position]?.isDescending ?? isDescending);
+    // In the partition key, too, where Cassandra orders the partitions of IN by it.
+    const descending = clusteringOrder[position]?.isDescending ?? isDescending;
     return { id: -1, name, type: storedType(type), kind: position < 0 ? 'partition_key' : 'clustering', descending };
   });
 }

@@ -182,3 +182,11 @@ it('a view is made again by its description, and has the permissions of its base
   }
   expect(asked).toEqual(['SELECT data/ks/t', 'ALTER data/ks/t', 'ALTER data/ks/t']);
 });
+
+it('partitions of IN come in the order that their column has in the base', async () => {
+  await rig.run('CREATE TABLE d (k int, c text, PRIMARY KEY (k, c)) WITH CLUSTERING ORDER BY (c DESC)');
+  await rig.run(`CREATE MATERIALIZED VIEW e AS SELECT * FROM d WHERE ${KEYS} PRIMARY KEY (c, k)`);
+  for (const c of 'ab') await write(`INSERT INTO d (k, c) VALUES (0, '${c}')`);
+  const plan = new SelectPlan(parse("SELECT c FROM e WHERE c IN ('a', 'b')").statement as Select, context());
+  expect(String((await cluster.node(1).read(plan.reads(AT), null, 2)).bytes())).toMatch(/b.*a/);
+});
