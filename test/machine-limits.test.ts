@@ -35,12 +35,10 @@ test.runIf(hasPrlimit)(
         .on('data', (bytes) => {
           heard += bytes.toString('latin1');
         });
-    const crowd = [node.ports.redis, node.ports.cql].flatMap((port) => Array.from({ length: 200 }, () => open(port)));
-    await until(
-      'refusals',
-      () => /max number of clients/.test(heard) && /limit of connections/.test(heard),
-      PATIENCE_MS,
-    );
+    const crowd = Array.from({ length: 300 }, () => open(node.ports.redis));
+    await until('a refusal', () => heard.includes('max number of clients'), PATIENCE_MS);
+    crowd.push(open(node.ports.cql));
+    await until('a refusal at another door', () => heard.includes('limit of connections'), PATIENCE_MS);
     // Each of these needs another file of the log.
     for (let n = 0; n < 6; n++) expect(await client.command('SET', `key:${n}`, 'v'.repeat(MIB))).toBe('OK');
     expect(node.logTail(50)).toContain('limit of open files');
