@@ -1,4 +1,4 @@
-/** Ways to break the code on purpose: each is a textual edit of a copy of the sources. sim/mutations.md says what each stands for. */
+/** Ways to break the code on purpose: each is a textual edit of a copy of the sources. sim/mutations.md says what catches each. */
 import type { FocusName } from './focus.ts';
 
 export interface Edit {
@@ -207,6 +207,11 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'node-goes-while-it-votes',
     focus: 'members',
     edits: [
+      {
+        file: 'src/cluster/metadata/controller.ts',
+        find: 'if (staying.has(voter)) return false;',
+        replace: 'if (wanted.has(voter)) return false;',
+      },
       {
         file: 'src/cluster/metadata/controller.ts',
         find: 'votesIn(group, node) || ',
