@@ -5,6 +5,8 @@ import { isElementValue } from '../rows/row-value.ts';
 
 const ROWS_MAX = 200;
 const KEYS_MAX = 2_000;
+/** A piece may write its rows once more, as those of a view, and all of that is one log entry. */
+const BYTES_MAX = 2 * 1024 * 1024;
 
 export interface RowWalk {
   /** What their keys begin with. */
@@ -22,12 +24,14 @@ export function walkRows(
 ): RowWalk {
   const rows: ByteKey[] = [];
   let looked = 0;
+  let bytes = 0;
   let next: ByteKey | undefined;
   transaction.scan(from, end, false, (key, value) => {
     looked += 1;
+    bytes += key.length + value.length;
     const row = isElementValue(value) ? '' : key.slice(0, -1);
     if (row !== '' && isWanted(row)) rows.push(row);
-    if (rows.length < ROWS_MAX && looked < KEYS_MAX) return true;
+    if (rows.length < ROWS_MAX && looked < KEYS_MAX && bytes < BYTES_MAX) return true;
     next = `${key}\x00`;
     return false;
   });

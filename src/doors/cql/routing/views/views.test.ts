@@ -1,8 +1,9 @@
 /** Materialized views on several nodes: whatever happens on the way, a view becomes what its base says. */
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { assert } from '../../../../base/assert.ts';
 import { Prng } from '../../../../base/prng.ts';
 import { Outcome } from '../../../../tablet/operation.ts';
+import { ENTRY_BYTES_MAX, limitEntries } from '../../../../tablet/tablet-transaction.ts';
 import type { Modification, Select } from '../../language/ast.ts';
 import { parse } from '../../language/parse.ts';
 import { checkAccess } from '../../planning/authorization.ts';
@@ -118,6 +119,18 @@ it('a large partition is built in pieces, and deleted from the view as a whole',
   expect(await select('c FROM by_v')).toHaveLength(450);
   await write('DELETE FROM t WHERE k = 0');
   expect(await select('c FROM by_v')).toEqual([]);
+});
+
+it('large rows are built in pieces that fit into a log entry', async () => {
+  await rig.run('ALTER TABLE t ADD large text');
+  const large = 'x'.repeat(500_000);
+  for (let c = 0; c < 10; c += 1) await write(`INSERT INTO t (k, c, v, large) VALUES (0, ${c}, 'a', '${large}')`);
+  const usual = ENTRY_BYTES_MAX;
+  onTestFinished(() => limitEntries(usual));
+  limitEntries(4_000_000);
+  await rig.run(BY_V);
+  await cluster.settle();
+  expect(await select('c FROM by_v')).toHaveLength(10);
 });
 
 it.each(['', 'TRUNCATE t'])(
