@@ -113,4 +113,10 @@ describe('folkmoot import cassandra://', { timeout: 180_000 }, () => {
     await target.query('CREATE TABLE imported.flat (k int PRIMARY KEY, a float)');
     await expect(run('imported/flat')).rejects.toThrow('with other columns');
   });
+
+  it('refuses a type of the target that would give values to other fields', async () => {
+    await target.query(SOURCE[1] as string);
+    await target.query('CREATE TYPE imported.z (n float)');
+    await expect(run('imported/t')).rejects.toThrow('type imported.z with other fields');
+  });
 });

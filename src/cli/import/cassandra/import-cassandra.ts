@@ -9,7 +9,7 @@ import { Consistency } from '../../../doors/cql/protocol/messages.ts';
 import { type RawStatement, Refusal } from './raw-connection.ts';
 import { RowCopier } from './row-copier.ts';
 import type { CqlServer } from './server.ts';
-import { readKeyspace, type SourceColumn, type SourceTable } from './source-schema.ts';
+import { readKeyspace, type SourceColumn, type SourceKeyspace, type SourceTable } from './source-schema.ts';
 
 export interface CassandraImport {
   readonly source: CqlServer;
@@ -112,13 +112,14 @@ class Importer {
   }
 
   async #copyKeyspace(keyspace: string): Promise<void> {
-    const { create, tables } = await readKeyspace(this.#source, keyspace);
+    const { create, types, tables } = await readKeyspace(this.#source, keyspace);
     const names = this.#chosen(
       'table',
       tables.map(({ name }) => name).filter((name) => name !== PROGRESS_TABLE),
       this.#source.path[1],
     );
     const notes = `${quoteName(keyspace)}.${PROGRESS_TABLE}`;
+    await this.#checkTypes(keyspace, types);
     for (const text of create) await this.#make(text);
     await this.#target.change(
       `CREATE TABLE IF NOT EXISTS ${notes} (job text PRIMARY KEY, next blob, copied bigint, refused bigint, done boolean)`,
@@ -130,11 +131,25 @@ class Importer {
     }
   }
 
+  /** Fields are copied by their position, so a type that is there already must have the same ones in the same order. */
+  async #checkTypes(keyspace: string, types: SourceKeyspace['types']): Promise<void> {
+    const shapeOf = (type: (typeof types)[number]): string => withoutFrozen(`${type.field_names} ${type.field_types}`);
+    for (const found of (await readKeyspace(this.#target, keyspace)).types) {
+      const wanted = types.find(({ type_name }) => type_name === found.type_name);
+      if (wanted === undefined || shapeOf(wanted) === shapeOf(found)) continue;
+      throw new FolkmootError(
+        'CONFLICT',
+        `${this.#target.name} has a type ${keyspace}.${found.type_name} with other fields.`,
+        'Drop or alter it, and run the command again.',
+      );
+    }
+  }
+
   /** The id of the target's table. One that was there before may have other types, which would read the same bytes as other values. */
   async #checkedId(keyspace: string, { name, columns }: SourceTable): Promise<string> {
     const shapeOf = (all: readonly SourceColumn[] = []): string =>
       all
-        .map((column) => `${column.name} ${column.type} ${column.kind}`.replaceAll(/frozen<|>/g, ''))
+        .map((column) => withoutFrozen(`${column.name} ${column.type} ${column.kind}`))
         .sort()
         .join();
     const { tables } = await readKeyspace(this.#target, keyspace);
@@ -227,6 +242,11 @@ class Importer {
     }
     return refusals;
   }
+}
+
+/** Servers differ in where they show it. */
+function withoutFrozen(types: string): string {
+  return types.replaceAll(/frozen<|>/g, '');
 }
 
 async function refusalOf(request: Promise<unknown>): Promise<string | null> {

@@ -28,6 +28,7 @@ export interface SourceTable {
 export interface SourceKeyspace {
   /** Itself and its types. */
   readonly create: readonly string[];
+  readonly types: readonly SchemaRows['types'][];
   readonly tables: readonly SourceTable[];
 }
 
@@ -70,6 +71,7 @@ export async function readKeyspace(source: CqlServer, keyspace: string): Promise
         return `CREATE TYPE IF NOT EXISTS ${qualify(type_name)} (${fields.join(', ')})`;
       }),
     ],
+    types,
     tables: tables.map((row) => {
       const name = row.table_name;
       const dependents = [
