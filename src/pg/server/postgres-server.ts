@@ -16,6 +16,7 @@ import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import { type Logger, silentLogger } from '../../base/log.ts';
+import { freeSpace } from '../../storage/free-space.ts';
 import { receiveBackup } from './base-backup.ts';
 import type { Binaries } from './binaries.ts';
 import { Configuration, replaceFile } from './configuration.ts';
@@ -233,6 +234,9 @@ export class PostgresServer implements LocalServer {
           await deleteData(this.#folders);
           await removeOthers(this.#folders.tablespaces, '');
           this.#become('absent');
+          // File systems that copy on write may compress, and some count no blocks.
+          const space = await freeSpace(this.#folders.root);
+          if (space.copiesOnWrite || !Number.isFinite(space.bytes)) return;
           // A copy that cannot fit would only fill the disk that the node's tablets are on, again and again.
           if (!hasData && bytes > free) throw new NoRoom(needed, free, false);
         },
@@ -479,8 +483,8 @@ export class PostgresServer implements LocalServer {
   }
 
   async roomForLog(): Promise<number> {
-    const { bavail, bsize } = await statfs(this.#folders.root);
-    return bavail * bsize + (await logBytes(this.#folders));
+    const { bavail, blocks, bsize } = await statfs(this.#folders.root);
+    return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize + (await logBytes(this.#folders));
   }
 
   async handOver(): Promise<bigint | null> {
