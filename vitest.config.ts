@@ -1,7 +1,7 @@
 import { defineConfig } from 'vitest/config';
 
 /** They put something in the place of a module, which has to be theirs alone then. */
-const ALONE = ['src/storage/lmdb-store.test.ts'];
+const ALONE = ['src/node/open-store.test.ts', 'src/pg/server/unknown-room.test.ts', 'src/storage/lmdb-store.test.ts'];
 
 /** The programs of the newest supported PostgreSQL. The gateway's tests run a second time with them. */
 const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';

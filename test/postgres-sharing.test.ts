@@ -189,7 +189,7 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
 
   test('is ended by its idle_session_timeout, and no other one is', async () => {
     const [one, other] = await begin();
-    await one.ask(ask("SET idle_session_timeout = '500ms'"));
+    await one.ask(ask("SET idle_session_timeout = '3s'"));
     await other.ask(ask('SELECT 1'));
     await expect.poll(() => one.isEnded, PATIENCE).toBe(true);
     expect(await other.value('SELECT 2')).toBe('2');
