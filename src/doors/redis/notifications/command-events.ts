@@ -88,10 +88,9 @@ function increments(request: Request): boolean {
 
 function setsExpiry(command: string, request: Request, after: Buffer): boolean {
   if (expireOf(after) === 0) return false;
-  return (
-    (command.endsWith('setex') && command !== 'msetex') ||
-    !request.rest(3).some((word) => word.length === 7 && /keepttl/i.test(word.latin1Slice()))
-  );
+  if (command === 'setex' || command === 'psetex') return true;
+  const options = request.rest(command === 'msetex' ? 2 + 2 * Number(request.integer(1)) : 3);
+  return !options.some((word) => word.length === 7 && /keepttl/i.test(word.latin1Slice()));
 }
 
 function eventsOf(command: string, request: Request, { before, after }: KeyChange, isSource: boolean): KeyEvent[] {

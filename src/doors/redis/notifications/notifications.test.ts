@@ -51,6 +51,14 @@ describe('keyspace notifications', () => {
     },
   );
 
+  test('of MSETEX follow from its options, not from its keys and values', async () => {
+    await reader.line('CONFIG SET notify-keyspace-events Kg');
+    await reader.line('SUBSCRIBE __keyspace@0__:a');
+    for (const line of ['MSETEX 1 a keepttl EX 900', 'MSETEX 1 a v KEEPTTL', 'DEL a']) await writer.line(line);
+    expect(await next(reader)).toContain('expire');
+    expect(await next(reader)).toContain('del');
+  });
+
   test('tell of expiry, whether a write or the background meets it', async () => {
     await reader.line('CONFIG SET notify-keyspace-events Ex');
     await reader.line('SUBSCRIBE __keyevent@0__:expired');
