@@ -9,7 +9,7 @@ let doors: TestDoors;
 let publisher: RawClient;
 let listener: RawClient;
 beforeEach(async () => {
-  doors = await startDoors(2, 1);
+  doors = await startDoors(2, 1, { deadline_ms: 30_000 });
   [publisher, listener] = [await doors.single(1), await doors.single(2)];
   await listener.line('SUBSCRIBE c');
 });
