@@ -1,8 +1,11 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { KEY_NAME_BYTES_MAX } from './context.ts';
+import { slotOfDatabase } from './databases.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
 import { storedKey, USER_KEY_BYTES_MAX } from './key-layout.ts';
-import type { Decoded, RawClient } from './raw-client.test-support.ts';
+import { type Decoded, encode, type RawClient } from './raw-client.test-support.ts';
+import { Request } from './request.ts';
+import { encodeRequest } from './request-codec.ts';
 
 let doors: TestDoors;
 let client: RawClient;
@@ -42,6 +45,18 @@ test('what would leave a database is refused', async () => {
   expect(await last('MULTI|SELECT 1|SET a 1|EXEC')).toMatch(/^-EXECABORT/);
   expect(await last('WATCH a|SELECT 1|MULTI|SET a 1|EXEC')).toMatch(/^-CROSSSLOT/);
   expect(await (await doors.clustered()).line('SELECT 1')).toMatch(/not allowed in cluster mode/);
+});
+
+test('a SELECT in a transaction does not undo one that was sent behind it', async () => {
+  const lines = ['MULTI', 'SELECT 0', 'SET a 1', 'EXEC', 'SELECT 1'];
+  client.write(Buffer.concat(lines.map((line) => encode(line.split(' ')))));
+  await Promise.all(lines.map(() => client.next()));
+  expect(await last('SET a 2|SELECT 0|GET a')).toBe('1');
+});
+
+test('only commands of database 0 are forwarded in the version that nodes of 0.1 accept', () => {
+  const versionFor = (slot: number) => encodeRequest(Request.of('GET', 'a'), slot, false)[0];
+  expect([16_383, slotOfDatabase(1)].map(versionFor)).toEqual([1, 2]);
 });
 
 test('SCAN returns each key of a database once, in steps of COUNT', async () => {

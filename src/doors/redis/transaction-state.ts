@@ -36,7 +36,7 @@ export interface TransactionContext extends ClientConnection {
   observe(command: ConnectionCommand, request: Request): void;
   /**
    * What has to wait until the replies so far are finished: messages behind a write that they may announce, and
-   * everything behind a script that may still move to another slot.
+   * everything behind a script that may still move to another slot, or behind a SELECT that is still to be answered.
    */
   fence: 'none' | 'messages' | 'all';
   /** Takes no more requests until `release`. */
@@ -294,7 +294,7 @@ export class TransactionState {
     const weight = queue.reduce((sum, { request }) => sum + request.weight(), 0);
     const reply = connection.newReply(weight);
     for (const entry of queue) if (entry.refusal === undefined) connection.observe(entry.command, entry.request);
-    if (queue.some(isFree)) connection.fence = 'all';
+    if (queue.some((entry) => isFree(entry) || entry.command.fullName === 'select')) connection.fence = 'all';
     if (slot === NO_SLOT) {
       this.#assemble(queue, [], reply);
       return;
