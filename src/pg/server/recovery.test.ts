@@ -98,9 +98,11 @@ describe.skipIf(binaries === null)(`the start of a PostgreSQL server that was ki
       await next.query('CREATE TABLE filler (text text)');
       let isRewound = false;
       const writing = (async () => {
-        // Long statements, so that there is more log at each moment, however busy the machine is.
+        // Long statements leave unflushed log at each moment; slow ones do not outrun the rewind.
         while (!isRewound) {
-          await next.query(`INSERT INTO filler SELECT repeat('x', 200) FROM generate_series(1, 50000)`);
+          await next.query(
+            `INSERT INTO filler SELECT repeat('x', 200) || pg_sleep(0.001) FROM generate_series(1, 3000)`,
+          );
         }
       })();
       expect(await old.rewind(next.socketFolder)).toBe(true);
