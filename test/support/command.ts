@@ -24,9 +24,10 @@ export class RunningCommand {
     args: readonly string[],
     environment: Readonly<Record<string, string>> = {},
     launcher: readonly [string, ...string[]] = [process.execPath],
+    script = COMMAND,
   ) {
     const [program, ...before] = launcher;
-    this.process = spawn(program, [...before, COMMAND, ...args], {
+    this.process = spawn(program, [...before, script, ...args], {
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...environment },
