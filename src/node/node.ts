@@ -77,7 +77,7 @@ export class Node implements NodeApi, AdminSource {
   readonly #admin: AdminServer;
   #lock: FolderLock | null = null;
   #listening: Promise<void> | null = null;
-  #learningUsers: Promise<void> | null = null;
+  #isLearningUsers = true;
   #stopped = false;
   #draining = false;
   #hasIdentity = false;
@@ -202,14 +202,13 @@ export class Node implements NodeApi, AdminSource {
     if (this.#options.join.length === 0) await this.#formAlone();
     else if (this.#options.autoInit) await this.#formWhenAllAreThere();
     await this.#cluster.whenEntered();
-    while (!this.#cluster.serving || !this.#cluster.hasMetadataVoters) {
+    while (!this.#cluster.serving || !this.#cluster.hasMetadataVoters || this.#isLearningUsers) {
       if (this.#failure !== null) throw this.#failure;
       if (this.#removal !== null) throw this.#removal;
       if (this.#stopped)
         throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
       await this.#sleep(POLL_MS);
     }
-    await this.#learningUsers;
     for (const door of this.#doors) await door.whenServing();
     await this.#untilPostgresServes();
     this.#ready = true;
@@ -380,7 +379,7 @@ export class Node implements NodeApi, AdminSource {
       await closeToOthers(dataFolder, this.#log);
       for (const door of this.#doors) await door.start();
       await this.#admin.start();
-      this.#learningUsers = this.#learnUsers();
+      void this.#learnUsers();
       this.#certificates?.watch(this.#clock, (seal) => {
         // A revoked node has no connection. With support under the old key it would go on leading.
         const earlierKeysFor = this.#cluster
@@ -417,6 +416,7 @@ export class Node implements NodeApi, AdminSource {
     this.#knowsUsers = !this.#stopped;
     const { access } = this.#cluster;
     if (this.#knowsUsers && access.isRequired) await access.decoySecret.agree();
+    this.#isLearningUsers = this.#stopped;
   }
 
   async #openStorage(prng: Prng, canRebuild: boolean): Promise<OpenedStorage> {

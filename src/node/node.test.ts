@@ -1,0 +1,32 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { NO_PORTS } from '../base/ports.ts';
+import { ClusterCatalog } from '../cluster/catalog/catalog.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import { Node } from './node.ts';
+import { completeNodeOptions } from './options.ts';
+import { WorkerLiveness } from './worker-liveness.ts';
+
+test('a node that is stopped while it catches up with the users ends its start', { timeout: 60_000 }, async () => {
+  const dataFolder = await mkdtemp(join(tmpdir(), 'folkmoot-node-'));
+  const node = new Node(completeNodeOptions({ dataFolder, ports: NO_PORTS, tablets: 1 }));
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    await node.stop();
+    await rm(dataFolder, { recursive: true, force: true });
+  });
+  // Its thread runs from the build only, and a lone node needs nobody's support.
+  vi.spyOn(WorkerLiveness.prototype, 'start').mockResolvedValue({ port: 1 });
+  // As on a replica that never gets the entries which its leader has named.
+  const catchUp = vi.spyOn(ClusterCatalog.prototype, 'catchUp').mockReturnValue(new Promise(() => undefined));
+  const hasVoters = vi.spyOn(Cluster.prototype, 'hasMetadataVoters', 'get');
+  const started = node.start().catch((error: unknown) => error);
+  await vi.waitFor(() => {
+    expect(catchUp).toHaveBeenCalled();
+    expect(hasVoters).toHaveReturnedWith(true);
+  }, 50_000);
+  await node.stop();
+  expect(await started).toMatchObject({ code: 'DRAINING' });
+});
