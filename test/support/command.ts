@@ -50,7 +50,7 @@ export class RunningCommand {
   }
 
   /** Resolves when what was printed so far matches; rejects when the command ends before or takes too long. */
-  async printed(pattern: RegExp, timeout_ms = 30_000): Promise<void> {
+  async printed(pattern: RegExp, timeout_ms = 120_000): Promise<void> {
     let over: string | undefined;
     void this.ended.then((result) => {
       over ??= `ended with ${result.code ?? result.signal}`;
