@@ -92,6 +92,8 @@ then compares every key, and exits with 0 only if none differs. With \`--follow\
 changes. To switch over, stop the source's clients, press Ctrl-C, wait for the check, and start the clients on Folkmoot.
 
 * Keys of the same name in the target are replaced. Do not write to the target before the check has ended.
+* Follow into empty databases only. Redis reports a change without its database, so \`--follow\` deletes a key that only
+  the target has when a key of that name changes in any database of the source.
 * A changed key is copied whole, so a large collection that changes all the time is expensive to follow.
 * After a break, run the command again: it writes only what differs. Keys that the source deleted meanwhile stay.
 * Values that RESTORE does not take are named and left out. Users and cached scripts are not copied.
