@@ -53,6 +53,8 @@ test('rate-limiter-flexible: counts on while a leader is killed', async () => {
   const limiter = new RateLimiterRedis({ storeClient: redis, points: 5, duration: 600, keyPrefix: `{${tag}}` });
   for (let count = 1; count <= 3; count += 1) expect((await limiter.consume('user')).consumedPoints).toBe(count);
   await cluster.kill(node);
+  // A write that is still forwarded to the dead leader has an unknown outcome. A read waits for the next one.
+  expect(await redis.get(`{${tag}}:user`)).toBe('3');
   for (let count = 4; count <= 5; count += 1) expect((await limiter.consume('user')).consumedPoints).toBe(count);
   const refusal = await limiter.consume('user').catch((error: RateLimiterRes) => error);
   expect(refusal.consumedPoints).toBe(6);
