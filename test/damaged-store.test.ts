@@ -70,7 +70,7 @@ describe('a node is rebuilt, and nothing is lost, when', () => {
     await cluster.stop(second);
     const image = readBytes(storeOf(second), 0, sizeOf(storeOf(second)));
     // The heads of all pages that hold the value, since some of them may be free: their number, their kind, their bounds.
-    const value = writes[200]?.value ?? '';
+    const { value } = writes[200] as Write;
     const pages = new Set<number>();
     for (let at = image.indexOf(value); at >= 0; at = image.indexOf(value, at + 1)) pages.add(at & ~4_095);
     expect(pages.size).toBeGreaterThan(0);

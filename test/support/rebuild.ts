@@ -8,6 +8,9 @@ export async function written(cluster: Cluster, duration_ms = 600): Promise<Writ
   const load = await Load.start(cluster, { lanes: 2, pace_ms: 4 });
   const tablets = (await cluster.status()).tablets.map(({ id }) => id);
   await load.untilAcknowledged(tablets, performance.now() + duration_ms);
+  // Tests pick writes by their place, however slow the machine is.
+  const acknowledged = () => load.writes.filter(({ outcome }) => outcome === 'acknowledged').length;
+  await expect.poll(acknowledged, { timeout: 60_000 }).toBeGreaterThan(250);
   await load.stop();
   await untilReplicated(cluster);
   return load.writes;
