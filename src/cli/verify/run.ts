@@ -22,13 +22,13 @@ export async function runAndShow(options: RunOptions): Promise<TortureReport> {
   const folder = await outFolder(out, seed);
   const lie = sabotage === undefined ? '' : `; the clients lie: ${sabotage}`;
   print(`${nodes} nodes, ${count(seconds)} s, seed ${seed}${lie}`);
-  const { report, history, judgement } = await torture({
+  const path = join(folder, 'history.jsonl');
+  const { report, judgement } = await torture({
     ...options,
     logFolder: folder,
+    onHistory: (history) => writeFile(path, encodeHistory(history)),
     onProgress: (progress) => print(progressLine(progress)),
   });
-  const path = join(folder, 'history.jsonl');
-  await writeFile(path, encodeHistory(history));
   print('');
   for (const line of verdictLines(report)) print(`  ${line}`.trimEnd());
   print(`  written       ${path}, and the log of each node`);

@@ -53,6 +53,8 @@ export interface TortureOptions {
   readonly logFolder?: string;
   /** Told of the cluster when it runs, so that whoever is interrupted can close it. */
   readonly onCluster?: (cluster: Cluster) => void;
+  /** Gets the history before it is checked, so that it can outlive a check that does not end. */
+  readonly onHistory?: (history: History) => Promise<void>;
   /** What happens, as it happens. */
   readonly onProgress?: (progress: Progress) => void;
 }
@@ -177,6 +179,7 @@ class Run {
       await load.stop();
       const seconds = this.#now() / 1_000;
       const after = await this.#finish(load);
+      await this.#options.onHistory?.(load.recorder.history());
       this.#say(load, 'checking');
       return this.#judge({
         load,
