@@ -257,8 +257,10 @@ describe('the LMDB store', () => {
     const store = open();
     await expect(write(store, [], [['', Buffer.from('1')]], [])).rejects.toThrow('1 to KEY_BYTES_MAX');
     const batch = vi.spyOn(databases.at(-1) as { batch: () => unknown }, 'batch');
-    const commitError = Promise.reject(new Error('No space left on device'));
-    batch.mockImplementation(() => Promise.reject(Object.assign(new Error('Commit failed'), { commitError })));
+    batch.mockImplementation(() => {
+      const commitError = Promise.reject(new Error('No space left on device'));
+      return Promise.reject(Object.assign(new Error('Commit failed'), { commitError }));
+    });
     await expect(write(store, [], [['a', Buffer.from('1')]], [])).rejects.toThrow(
       expect.objectContaining({ name: 'StoreWriteError', message: expect.stringContaining('No space left on device') }),
     );
