@@ -1,9 +1,12 @@
 /** A torture run on a terminal: what happens line by line, then the table and the verdict, and the history in a file. */
+import { createWriteStream } from 'node:fs';
 import { mkdir, mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import { folderError } from '../../base/errors.ts';
-import { encodeHistory } from '../../testing/linearizability/history-codec.ts';
+import type { History } from '../../testing/linearizability/history.ts';
+import { encodeHistoryLines } from '../../testing/linearizability/history-codec.ts';
 import { drawHistory } from '../../testing/linearizability/picture.ts';
 import { reportLines, type TortureReport } from '../../testing/torture/report.ts';
 import { type Progress, type TortureOptions, torture } from '../../testing/torture/torture.ts';
@@ -26,7 +29,7 @@ export async function runAndShow(options: RunOptions): Promise<TortureReport> {
   const { report, judgement } = await torture({
     ...options,
     logFolder: folder,
-    onHistory: (history) => writeFile(path, encodeHistory(history)),
+    onHistory: (history) => pipeline(linesOf(history), createWriteStream(path)),
     onProgress: (progress) => print(progressLine(progress)),
   });
   print('');
@@ -38,6 +41,11 @@ export async function runAndShow(options: RunOptions): Promise<TortureReport> {
     print(`  picture       ${picture}   ${finding.key}`);
   }
   return report;
+}
+
+/** The history of a long run is longer than a string can be. */
+function* linesOf(history: History): Generator<string> {
+  for (const line of encodeHistoryLines(history)) yield `${line}\n`;
 }
 
 async function outFolder(out: string | undefined, seed: number): Promise<string> {

@@ -51,7 +51,7 @@ export interface Candidate<Input = unknown, Output = unknown> {
  * What a model knows about all operations of one key together. It may
  *
  *  1. drop an operation whose outcome is unknown,
- *  2. give one a time of return, because something else shows that it happened by then,
+ *  2. give one a time of return, and an output, because something else shows that it happened by then, and how,
  *  3. replace an input by an equivalent one, so that more unknown operations are interchangeable,
  *  4. say which outputs have become impossible for good, and which facts operations depend on.
  *
@@ -75,6 +75,11 @@ export interface Facts<State = unknown, Input = unknown, Output = unknown> {
   made(candidate: Candidate<Input, Output>): readonly string[];
   /** Facts that are true of `before` and false of `after`. May leave out facts that nobody needs. */
   lost(before: State, after: State): readonly string[];
+}
+
+/** The return of a write of unknown outcome that a read has seen: just after the read's, so that a violation names the read. */
+export function returnOfSeen({ call }: Candidate, readReturn: number): number {
+  return Math.max(call, readReturn + Math.max(Math.abs(readReturn), 1) * Number.EPSILON);
 }
 
 /** True when the candidate must be in a linearization. */

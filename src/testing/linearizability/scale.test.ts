@@ -111,6 +111,13 @@ describe('500 operations of unknown outcome that nobody can tell', () => {
     expect(result.steps).toBeLessThan(10_000);
   });
 
+  test('on a list are placed by the read that shows them', () => {
+    const appends = unknowns((number) => ['append', number]);
+    const shown = [-1, ...appends.map((_, number) => number).reverse()];
+    const history = [...appends, told(60, ['append', -1]), told(70, ['read'], shown)];
+    expect(checkKey(MODELS['list'] as Model, history, { maxSteps: 500_000 }).verdict).toBe('linearizable');
+  });
+
   test('on a counter are counted, not told apart', () => {
     const history = unknowns(() => ['increment', 1]);
     const right = [...history, told(60, ['read'], 250), told(70, ['increment', 1], 400)];

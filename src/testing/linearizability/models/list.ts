@@ -7,7 +7,7 @@
  *
  * With values that are written once, a read tells the whole order of writes: a list is the sharpest of the models.
  */
-import { type Candidate, isRequired, type Model, type Prepared } from '../model.ts';
+import { type Candidate, isRequired, type Model, type Prepared, returnOfSeen } from '../model.ts';
 import { showList, showValue, type Value, withResult } from './values.ts';
 
 export type ListInput = readonly ['append', Value] | readonly ['prepend', Value] | readonly ['read'];
@@ -112,13 +112,16 @@ interface Occurrence {
   writers: number;
   /** The earliest return of a read that showed it. */
   seenBy: number;
+  /** Its place in that read, from 1. */
+  place: number;
 }
 
 /**
  * What happens to a write w of a value v whose outcome is unknown:
  *
  *  A. Only w writes v, and a read showed it: then w happened before the read did, so it returned, as it were, when the read
- *     returned at the latest.
+ *     returned at the latest. When nothing is prepended and no write told a length, the place of v in that read is given to
+ *     w as its output; without it, all orders of such writes would be tried.
  *  B. No read showed v, and no write told the length: w is dropped. In a linearization that includes w, no read with a
  *     known output comes after it, and writes whose output is not known are possible with or without w.
  *  C. No read showed v, but lengths are told: w may have happened after all reads. States that differ only in such values
@@ -135,10 +138,10 @@ function prepare(candidates: readonly ListCandidate[]): Prepared<State, ListInpu
     const { length, value } = state.tail;
     return output.length < lengthOf(state) || (appendsOnly && length > 0 && output[length - 1] !== value);
   };
-  return { candidates: candidates.every(isRequired) ? candidates : prepareWrites(candidates), hopeless };
+  return { candidates: candidates.every(isRequired) ? candidates : prepareWrites(candidates, appendsOnly), hopeless };
 }
 
-function prepareWrites(candidates: readonly ListCandidate[]): ListCandidate[] {
+function prepareWrites(candidates: readonly ListCandidate[], appendsOnly: boolean): ListCandidate[] {
   const occurrences = occurrencesOf(candidates);
   const lengthsTold = candidates.some(({ output }) => typeof output === 'number');
   let unseen: Value | undefined;
@@ -150,7 +153,8 @@ function prepareWrites(candidates: readonly ListCandidate[]): ListCandidate[] {
       prepared.push(candidate);
     } else if (occurrence.seenBy !== Number.POSITIVE_INFINITY) {
       const sole = occurrence.writers === 1;
-      prepared.push(sole ? { ...candidate, return: Math.max(occurrence.seenBy, candidate.call) } : candidate);
+      const output = appendsOnly && !lengthsTold ? occurrence.place : undefined;
+      prepared.push(sole ? { ...candidate, output, return: returnOfSeen(candidate, occurrence.seenBy) } : candidate);
     } else if (lengthsTold) {
       unseen ??= input[1];
       prepared.push({ ...candidate, input: [input[0], unseen] });
@@ -164,16 +168,18 @@ function occurrencesOf(candidates: readonly ListCandidate[]): Map<Value, Occurre
   const occurrences = new Map<Value, Occurrence>();
   for (const candidate of candidates) {
     if (isRequired(candidate) || candidate.input[0] === 'read') continue;
-    occurrences.set(candidate.input[1], { writers: 0, seenBy: Number.POSITIVE_INFINITY });
+    occurrences.set(candidate.input[1], { writers: 0, seenBy: Number.POSITIVE_INFINITY, place: 0 });
   }
   for (const { input, output, return: returned } of candidates) {
     if (input[0] !== 'read') {
       const occurrence = occurrences.get(input[1]);
       if (occurrence !== undefined) occurrence.writers++;
     } else if (Array.isArray(output)) {
-      for (const value of output) {
+      for (const [index, value] of output.entries()) {
         const occurrence = occurrences.get(value);
-        if (occurrence !== undefined) occurrence.seenBy = Math.min(occurrence.seenBy, returned);
+        if (occurrence === undefined || occurrence.seenBy <= returned) continue;
+        occurrence.seenBy = returned;
+        occurrence.place = index + 1;
       }
     }
   }

@@ -22,6 +22,8 @@ export type Move<State, Input, Output> = readonly Placement<State, Input, Output
 
 /** What the search knows of single operations. */
 export interface Judge<State, Input, Output> {
+  /** True when the budget of steps is used up. */
+  readonly isExhausted: boolean;
   step(state: State, candidate: Candidate<Input, Output>): State | undefined;
   /** True when the required operation has become impossible for good. */
   isHopeless(state: State, candidate: Candidate<Input, Output>, number: number): boolean;
@@ -48,6 +50,7 @@ export function* optionalMoves<State, Input, Output>(
     const chains: Move<State, Input, Output>[] = [[]];
     // The array grows while it is walked through.
     for (const chain of chains) {
+      if (judge.isExhausted) return;
       const last = chain.at(-1);
       // A state may be null.
       const before = last === undefined ? state : last.state;

@@ -67,14 +67,19 @@ class Search<State, Input, Output> implements Judge<State, Input, Output> {
     this.#reads = this.#here.required.map(({ input, output }) => model.isRead(input, output));
   }
 
+  get isExhausted(): boolean {
+    return this.#steps > this.#maxSteps;
+  }
+
   run(): SearchResult<Input, Output> {
     // Each generator makes the moves from one configuration, one after the other, and takes them back when it is resumed.
     const path = this.#enter([]) ? [this.#moves()] : [];
     for (let moves = path.at(-1); moves !== undefined; moves = path.at(-1)) {
       if (this.#here.isComplete) return this.#result('linearizable', this.#here.top);
-      if (this.#steps > this.#maxSteps) return this.#result('unknown', this.#best);
-      if (moves.next().done === true) path.pop();
-      else path.push(this.#moves());
+      if (this.isExhausted) return this.#result('unknown', this.#best);
+      if (moves.next().done !== true) path.push(this.#moves());
+      // Moves that were cut short prove nothing.
+      else if (!this.isExhausted) path.pop();
     }
     return this.#result('violation', this.#best);
   }

@@ -21,7 +21,7 @@ function verdictOf(rows: readonly Row[]): string {
       outcome: end === undefined ? 'unknown' : 'ok',
     }),
   );
-  return checkKey(lists, operations).verdict;
+  return checkKey(lists, operations, { maxSteps: 100_000 }).verdict;
 }
 
 describe('transactions over lists', () => {
@@ -90,5 +90,26 @@ describe('transactions over lists', () => {
     for (const told of [['x'], ['y'], ['y', 'x'], ['x', 'y', 'y'], []]) {
       expect(verdictOf([...writes, [4, 5, [A], [told]]])).toBe('violation');
     }
+  });
+});
+
+describe('after an outage that leaves 30 appends open', () => {
+  const values = Array.from({ length: 30 }, (_, number) => `v${number}`);
+  const open = values.map((value, call): Row => [call, undefined, [['append', 'a', value]]]);
+  const racing: Row[] = [
+    [40, 42, [['append', 'a', 'x']]],
+    [41, 43, [['append', 'a', 'y']]],
+  ];
+
+  test.each([
+    ['none', ['y', 'x']],
+    ['all', ['y', ...values.toReversed(), 'x']],
+  ])('of which %s happened, there is a verdict', (_, list) => {
+    expect(verdictOf([...open, ...racing, [50, 51, [A], [list]]])).toBe('linearizable');
+    expect(verdictOf([...open, ...racing, [50, 51, [A], [list.slice(0, -1)]]])).toBe('violation');
+  });
+
+  test('the search keeps to its budget while it tries their orders', () => {
+    expect(verdictOf([...open, [40, 41, [['append', 'a', 'x']], [31]]])).toBe('unknown');
   });
 });

@@ -5,7 +5,7 @@
  *
  * A history of it is linearizable exactly if it is strictly serializable over all the lists together.
  */
-import type { Candidate, Model, Prepared } from '../../linearizability/model.ts';
+import { type Candidate, isRequired, type Model, type Prepared, returnOfSeen } from '../../linearizability/model.ts';
 
 export type ListsStep = readonly ['append', list: string, value: string] | readonly ['read', list: string];
 export type ListsInput = readonly ListsStep[];
@@ -99,30 +99,63 @@ function isExactly(list: Sequence, told: number | readonly string[]): boolean {
   return true;
 }
 
+type Transaction = Candidate<ListsInput, ListsOutput>;
+
+/** What all outputs together say about one list. */
+interface Evidence {
+  /** By value: the earliest return of a read that showed it, and its place there, from 1. */
+  readonly seen: Map<string, { readonly by_ms: number; readonly place: number }>;
+  longestRead: number;
+  longestTold: number;
+}
+
 /**
- * A transaction whose outcome is unknown, and one of whose values was read, happened before that read returned: values are
- * written once. One that nobody has seen stays optional. Hopeless is what asks for a shorter list than there is.
+ * Values are written once, so reads settle most transactions of unknown outcome:
+ *
+ *  A. One of its values was read: it happened before that read returned, and appended at the place where the value stands.
+ *  B. None was, and no append to its lists was told a length beyond the longest read: if it happened, its values come after
+ *     all that any output depends on. It is dropped.
+ *
+ * The others stay optional. Hopeless is what asks for a shorter list than there is.
  */
-function prepare(candidates: readonly Candidate<ListsInput, ListsOutput>[]): Prepared<State, ListsInput, ListsOutput> {
-  const seenBy_ms = new Map<string, number>();
-  for (const { input, output, return: returned } of candidates) {
-    for (const [index, told] of (output ?? []).entries()) {
-      if (typeof told === 'number') continue;
-      for (const value of told) {
-        const name = `${input[index]?.[1]} ${value}`;
-        seenBy_ms.set(name, Math.min(seenBy_ms.get(name) ?? Number.POSITIVE_INFINITY, returned));
+function prepare(candidates: readonly Transaction[]): Prepared<State, ListsInput, ListsOutput> {
+  const evidence = evidenceOf(candidates);
+  const isReadWhole = (list: Evidence | undefined) => list === undefined || list.longestTold <= list.longestRead;
+  const prepared = candidates.flatMap((candidate): Transaction[] => {
+    if (isRequired(candidate)) return [candidate];
+    const { input } = candidate;
+    const seen = input.map((step) => (step[0] === 'read' ? undefined : evidence.get(step[1])?.seen.get(step[2])));
+    const seen_ms = Math.min(...seen.map((value) => value?.by_ms ?? Number.POSITIVE_INFINITY));
+    if (seen_ms === Number.POSITIVE_INFINITY) {
+      return input.every(([kind, list]) => kind === 'read' || isReadWhole(evidence.get(list))) ? [] : [candidate];
+    }
+    // With gaps, which `step` takes as outputs that are not known.
+    const output = seen.map((value) => value?.place) as ListsOutput;
+    return [{ ...candidate, output, return: returnOfSeen(candidate, seen_ms) }];
+  });
+  return { candidates: prepared, hopeless };
+}
+
+function evidenceOf(candidates: readonly Transaction[]): Map<string, Evidence> {
+  const evidence = new Map<string, Evidence>();
+  for (const { input, output, return: by_ms } of candidates) {
+    for (const [index, [, name]] of input.entries()) {
+      const told = output?.[index];
+      if (told === undefined) continue;
+      const list: Evidence = evidence.get(name) ?? { seen: new Map(), longestRead: 0, longestTold: 0 };
+      evidence.set(name, list);
+      if (typeof told === 'number') {
+        list.longestTold = Math.max(list.longestTold, told);
+        continue;
+      }
+      list.longestRead = Math.max(list.longestRead, told.length);
+      for (const [at, value] of told.entries()) {
+        const first = list.seen.get(value);
+        if (first === undefined || by_ms < first.by_ms) list.seen.set(value, { by_ms, place: at + 1 });
       }
     }
   }
-  const prepared = candidates.map((candidate) => {
-    if (candidate.return !== Number.POSITIVE_INFINITY) return candidate;
-    const times = candidate.input.map((step) =>
-      step[0] === 'read' ? undefined : seenBy_ms.get(`${step[1]} ${step[2]}`),
-    );
-    const seen_ms = Math.min(...times.map((time) => time ?? Number.POSITIVE_INFINITY));
-    return { ...candidate, return: Math.max(seen_ms, candidate.call) };
-  });
-  return { candidates: prepared, hopeless };
+  return evidence;
 }
 
 function hopeless(state: State, input: ListsInput, output: ListsOutput | undefined): boolean {
