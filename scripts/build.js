@@ -2,10 +2,16 @@
 // the command and both libraries in few files, the latter for `import` and for `require`, with the types that they need.
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, isAbsolute, join } from 'node:path';
+import { dirname, isAbsolute, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
 import { parseAst } from 'rolldown/parseAst';
+
+const MINIFY = {
+  compress: false,
+  mangle: { toplevel: true, keepNames: true },
+  codegen: { removeWhitespace: true },
+};
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = join(root, 'dist');
@@ -35,9 +41,9 @@ async function bundle(input, folder, format, extension) {
     dir: join(dist, folder),
     format,
     // The package carries the code twice and stays below 6 MB. Nodes run from the ESM copy, which keeps its lines for
-    // stack traces; the other copy keeps only its names.
+    // stack traces; the other copy keeps only the names of its functions and classes.
     comments: false,
-    ...(format === 'cjs' ? { minify: { compress: false, mangle: false, codegen: { removeWhitespace: true } } } : {}),
+    ...(format === 'cjs' ? { minify: MINIFY } : {}),
     entryFileNames: `[name].${extension}`,
     chunkFileNames: `part-[name].${extension}`,
   });
@@ -52,8 +58,12 @@ function inLines(code) {
     .join('');
 }
 
-/** The declarations that `entries` lead to, once for each kind of module: TypeScript tells the kind by the name of the file. */
+/** The declarations that `entries` lead to, as CommonJS, which both kinds of module can import. */
 function copyTypes(entries) {
+  for (const file of entries) {
+    const target = posix.relative(posix.dirname(`types/${file}`), `types-cjs/${file.replace(/\.d\.ts$/, '.cjs')}`);
+    write(join(dist, 'types', file), `export * from '${target}';\n`);
+  }
   const found = new Set(entries);
   for (const file of found) {
     const text = readFileSync(join(dist, file), 'utf8');
@@ -61,7 +71,6 @@ function copyTypes(entries) {
       found.add(join(dirname(file), `${path}.d.ts`));
     }
     const lines = text.replace(/\n\/\/# sourceMappingURL=.*/, '');
-    write(join(dist, 'types', file), lines.replace(/(['"]\.[^'"]+)\.ts(['"])/g, '$1.js$2'));
     const required = file.replace(/\.d\.ts$/, '.d.cts');
     write(join(dist, 'types-cjs', required), lines.replace(/(['"]\.[^'"]+)\.[jt]s(['"])/g, '$1.cjs$2'));
   }
