@@ -29,6 +29,7 @@ const flags = Flags.parse('Measures the gateway of the PostgreSQL door against P
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
   out: { default: '', help: 'where to write postgres.json and postgres.md' },
   root: { default: REPOSITORY, help: 'the built package to measure' },
+  before: { default: '', help: 'another built package, whose gateway is measured beside this one' },
 });
 
 const root = flags.text('root');
@@ -54,9 +55,16 @@ async function main(): Promise<void> {
   for (let i = 1; i <= flags.number('standbys'); i += 1) await servers.startStandby(`standby${i}`);
   const { main: gateway, read } = await servers.gateway(root);
   const pgbouncer = await servers.pgbouncer();
-  const ways = [direct, gateway, pgbouncer, await servers.haproxy(pgbouncer)];
+  const gateways = [gateway];
+  if (flags.text('before') !== '') {
+    const { folkmoot } = describeMachine(flags.text('before'), folder);
+    gateways.push({ ...(await servers.gateway(flags.text('before'))).main, name: `gateway of ${folkmoot}` });
+  }
+  const ways = [direct, ...gateways, pgbouncer, await servers.haproxy(pgbouncer)];
   // The compiler of JavaScript has most of its work in the first seconds; servers run for weeks.
-  for (const { args } of LOADS) await pgbench(gateway, ['-n', '-c', flags.text('clients'), '-T', '3', ...args]);
+  for (const way of gateways) {
+    for (const { args } of LOADS) await pgbench(way, ['-n', '-c', flags.text('clients'), '-T', '3', ...args]);
+  }
   for (let round = 0; round < flags.number('rounds'); round += 1) {
     for (const load of LOADS) {
       // Alternating who is first, so that a machine that gets slower favours nobody.

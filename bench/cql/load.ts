@@ -115,6 +115,8 @@ export class CqlLoad {
     const load = new CqlLoad(connections, ids as Ids, await Ring.of(firsts, root));
     await load.#fill(texts.insert, (key) => [key, FIRST_ROW, TEXT]);
     await load.#fill(`INSERT INTO ${KEYSPACE}.found (k, other, v) VALUES (?, ?, ?)`, (key) => [key, key, TEXT]);
+    // Again: a Cassandra node forgets the statements of a table when it hears of its index.
+    for (const client of firsts) for (const text of Object.values(texts)) await client.prepare(text);
     return load;
   }
 

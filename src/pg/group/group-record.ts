@@ -137,7 +137,7 @@ export function synchronousNames(record: GroupRecord): string[] {
   return record.voters.filter(({ node }) => node !== record.primary).map(({ node }) => voterName(node, record.epoch));
 }
 
-/** Of whose data is the last record of the epoch before: it has all of it, and nothing else. Null when that is not known. */
+/** Where the last WAL record of a cleanly stopped primary begins, while its successor is promoted; else null. */
 export function lastRecordOf({ phase, lastRecord }: GroupRecord): bigint | null {
   return phase === 'promoting' && lastRecord ? BigInt(lastRecord) : null;
 }
