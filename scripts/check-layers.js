@@ -5,6 +5,7 @@ import { cruise } from 'dependency-cruiser';
 const layers = [
   ['cli'],
   ['testing'],
+  ['backup'],
   ['node'],
   ['doors', 'admin', 'pg'],
   ['cluster'],

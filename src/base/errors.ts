@@ -113,6 +113,20 @@ export const ERRORS = {
   NODE_UNREACHABLE: kind('The node does not answer.', true, 'ERR', 'unavailable', '08006', 502),
   NODE_ENDED: kind('A node process ended by itself.', false, 'ERR', 'serverError', '57P02', 500),
   TIMED_OUT: kind('It did not happen in time.', true, 'ERR', 'serverError', '57014', 504),
+  BACKUP_TARGET_FULL: kind('The target of the backup has no room.', true, 'ERR', 'serverError', '53100', 507),
+  BACKUP_TARGET_UNREACHABLE: kind(
+    'The target of the backup does not answer.',
+    true,
+    'ERR',
+    'serverError',
+    '08006',
+    502,
+  ),
+  BACKUP_TARGET_REFUSED: kind('The target of the backup refuses access.', false, 'ERR', 'serverError', '58030', 500),
+  BACKUP_IN_USE: kind('Another backup is writing to the target.', true, 'ERR', 'serverError', '55006', 409),
+  BACKUP_WRONG_KEY: kind('The passphrase does not fit the backup.', false, 'ERR', 'serverError', '28P01', 400),
+  BACKUP_DAMAGED: kind('A file of the backup is missing or damaged.', false, 'ERR', 'serverError', 'XX001', 500),
+  BACKUP_TOO_NEW: kind('The backup was made by a newer version.', false, 'ERR', 'serverError', '55000', 500),
 } as const satisfies Record<string, ErrorKind>;
 
 export type ErrorCode = keyof typeof ERRORS;

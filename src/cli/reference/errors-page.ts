@@ -44,6 +44,13 @@ const CURES: Readonly<Record<ErrorCode, string>> = {
   NODE_UNREACHABLE: 'Check that it runs, and `--host`, `--admin-port` and `--ca`.',
   NODE_ENDED: 'Read the end of its log.',
   TIMED_OUT: 'Check `folkmoot status`: a change may still be in progress.',
+  BACKUP_TARGET_FULL: 'Make room, or keep fewer backups. The cluster is not affected.',
+  BACKUP_TARGET_UNREACHABLE: 'Check the server and `--s3-endpoint`.',
+  BACKUP_TARGET_REFUSED: 'Check the permissions of the folder, or the bucket, its region and the keys.',
+  BACKUP_IN_USE: 'Stop the other backup, or use another target.',
+  BACKUP_WRONG_KEY: 'Give the passphrase that the target was created with, if any.',
+  BACKUP_DAMAGED: '`folkmoot backup verify` shows which moments can still be restored.',
+  BACKUP_TOO_NEW: 'Use the version that made it, or a later one.',
 };
 
 export function errorsPage(): string {

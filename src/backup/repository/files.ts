@@ -1,0 +1,66 @@
+/** The files of a repository: their names, and their contents in and out of the envelope. */
+import { randomBytes } from 'node:crypto';
+import { checksumOf, damaged, type Envelope } from './envelope.ts';
+import type { Target } from './target.ts';
+import type { ObjectRef, SealRef } from './types.ts';
+
+const SEAL_NAME = /^seals\/([\w-]+)\/(\d+)-(\d+)-[0-9a-f]+$/;
+
+export class Files {
+  readonly target: Target;
+  readonly #envelope: Envelope;
+
+  constructor(target: Target, envelope: Envelope) {
+    this.target = target;
+    this.#envelope = envelope;
+  }
+
+  async put(name: string, content: Uint8Array): Promise<ObjectRef> {
+    const file = await this.#envelope.wrap(name, content);
+    await this.target.write(name, file);
+    return { name, bytes: content.length, storedBytes: file.length, sha256: checksumOf(file) };
+  }
+
+  async get({ name, sha256 }: ObjectRef): Promise<Buffer> {
+    const file = await this.target.read(name);
+    if (file === null) throw damaged(name, 'is missing');
+    if (checksumOf(file) !== sha256) throw damaged(name, 'is damaged: it is not what its seal lists');
+    return this.#envelope.unwrap(name, file);
+  }
+
+  async putJson(name: string, value: unknown): Promise<void> {
+    await this.put(name, Buffer.from(JSON.stringify(value)));
+  }
+
+  async getJson<Value>(name: string): Promise<Value | null> {
+    const file = await this.target.read(name);
+    return file === null ? null : (JSON.parse(String(await this.#envelope.unwrap(name, file))) as Value);
+  }
+
+  /** Oldest first. */
+  async seals(folder = 'seals'): Promise<SealRef[]> {
+    const seals: SealRef[] = [];
+    for (const name of (await this.target.list(folder)).keys()) {
+      const [, chain, number, time] = SEAL_NAME.exec(name) ?? [];
+      if (chain !== undefined) seals.push({ name, chain, number: Number(number), time_ms: Number(time) });
+    }
+    return seals.sort((a, b) => a.time_ms - b.time_ms || (a.name < b.name ? -1 : 1));
+  }
+}
+
+/** Names of chains sort by time. */
+export function chainName(time_ms: number): string {
+  return unique(new Date(time_ms).toISOString().replace(/[-:.]/g, ''), 2);
+}
+
+export function objectName(chain: string, label: string): string {
+  return unique(`data/${chain}/${label}`, 8);
+}
+
+export function sealName(chain: string, number: number, time_ms: number): string {
+  return unique(`seals/${chain}/${String(number).padStart(8, '0')}-${time_ms}`, 4);
+}
+
+function unique(name: string, bytes: number): string {
+  return `${name}-${randomBytes(bytes).toString('hex')}`;
+}

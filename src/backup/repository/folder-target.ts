@@ -1,0 +1,71 @@
+/** A folder as a target. Only its owner can read it, since backups hold all data and the hashes of passwords. */
+import { randomUUID } from 'node:crypto';
+import { mkdir, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { errnoOf, FolkmootError } from '../../base/errors.ts';
+import { syncFolder } from '../../pg/server/folders.ts';
+import { inBatches, type Target } from './target.ts';
+
+export class FolderTarget implements Target {
+  readonly location: string;
+
+  constructor(folder: string) {
+    this.location = resolve(folder);
+  }
+
+  async write(name: string, bytes: Buffer): Promise<void> {
+    const path = join(this.location, name);
+    const temporary = `${path}.${randomUUID()}.part`;
+    try {
+      await makeFolder(dirname(path));
+      await writeFile(temporary, bytes, { mode: 0o600, flush: true });
+      await rename(temporary, path);
+      await syncFolder(dirname(path));
+    } catch (error) {
+      await rm(temporary, { force: true }).catch(() => undefined);
+      throw this.#explained(error);
+    }
+  }
+
+  read(name: string): Promise<Buffer | null> {
+    return this.#unlessMissing(readFile(join(this.location, name)));
+  }
+
+  async list(folder: string): Promise<Map<string, number>> {
+    const files = new Map<string, number>();
+    const names = await this.#unlessMissing(readdir(join(this.location, folder), { recursive: true }));
+    await inBatches(names ?? [], async (name) => {
+      const found = await this.#unlessMissing(stat(join(this.location, folder, name)));
+      if (found?.isFile()) files.set(`${folder}/${name}`, found.size);
+    });
+    return files;
+  }
+
+  async remove(name: string): Promise<void> {
+    await this.#unlessMissing(rm(join(this.location, name)));
+    // Succeeds only with the folder's last file.
+    if (name.includes('/')) await rmdir(dirname(join(this.location, name))).catch(() => undefined);
+  }
+
+  #unlessMissing<Result>(work: Promise<Result>): Promise<Result | null> {
+    return work.catch((error: unknown) => {
+      if (errnoOf(error) === 'ENOENT') return null;
+      throw this.#explained(error);
+    });
+  }
+
+  #explained(cause: unknown): FolkmootError {
+    if (['ENOSPC', 'EDQUOT'].includes(errnoOf(cause))) {
+      const text = `the disk that holds ${this.location} is full`;
+      return new FolkmootError('BACKUP_TARGET_FULL', text, 'Make room, or keep fewer backups.', { cause });
+    }
+    const text = `${this.location} cannot be used: ${(cause as Error).message}`;
+    return new FolkmootError('BACKUP_TARGET_REFUSED', text, 'Name a folder that this user may use.', { cause });
+  }
+}
+
+async function makeFolder(path: string): Promise<void> {
+  const first = await mkdir(path, { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let made = path; made !== dirname(first); made = dirname(made)) await syncFolder(dirname(made));
+}

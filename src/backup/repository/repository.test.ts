@@ -1,0 +1,190 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { objectsOf, openRepository } from './repository.ts';
+import { keptChains, parseRetention } from './retention.ts';
+import type { RepositoryOptions, S3Options, Seal } from './types.ts';
+
+const RCLONE = process.env['RCLONE_BIN'] ?? 'rclone';
+const hasS3 = String(spawnSync(RCLONE, ['serve', 's3', '--help']).stdout).includes('--auth-key');
+const KEYS = { region: 'us-east-1', accessKey: 'tester', secretKey: 'only-for-this-test' };
+const root = mkdtempSync(join(tmpdir(), 'folkmoot-repository-'));
+afterAll(() => rmSync(root, { recursive: true }));
+
+const newFolder = (): string => mkdtempSync(join(root, 'target-'));
+
+function refuses(work: Promise<unknown>, code: string, text: string): Promise<void> {
+  return expect(work).rejects.toMatchObject({ code, message: expect.stringContaining(text) });
+}
+
+/** One chain for each list of times, with an object for each seal. */
+async function filled(options: RepositoryOptions, ...chains: number[][]) {
+  const repository = await openRepository(options, { create: true });
+  const writer = await repository.openWriter('one');
+  onTestFinished(() => writer.close());
+  for (const times of chains) {
+    const chain = writer.newChain(times[0] ?? 0);
+    let parent: Seal | null = null;
+    for (const time_ms of times) {
+      const objects = [await repository.put(chain, 'text', Buffer.from(`secret ${time_ms}`))];
+      parent = await writer.commit({ chain, parent, time_ms, pause_ms: 0, parts: { text: { objects, detail: null } } });
+    }
+  }
+  return { repository, writer };
+}
+
+async function textsAt(options: RepositoryOptions, time_ms?: number): Promise<string[]> {
+  const repository = await openRepository(options);
+  const lineage = await repository.lineage(await repository.findSeal(time_ms));
+  await repository.checkPresent(lineage);
+  return Promise.all(lineage.flatMap(objectsOf).map(async (object) => String(await repository.get(object))));
+}
+
+async function keepsAndPrunes(options: RepositoryOptions): Promise<void> {
+  await refuses(openRepository(options), 'NOT_FOUND', 'no complete backup');
+  const { repository, writer } = await filled(options, [10, 20, 30], [40, 50]);
+  expect(await textsAt(options, 29)).toEqual(['secret 10', 'secret 20']);
+  const [abandoned, begun] = [writer.newChain(35), writer.newChain(60)];
+  await repository.put(abandoned, 'text', Buffer.from('x'));
+  const large = await repository.put(begun, 'text', Buffer.alloc(9_000_000, 'ab'));
+  expect(large.storedBytes).toBeLessThan(100_000);
+  await writer.saveProgress(begun, [large]);
+  expect(await writer.prune(parseRetention('last=1'))).toHaveLength(2);
+  expect(await repository.storedBytes(abandoned)).toBe(0);
+  expect(await writer.loadProgress()).toMatchObject({ chain: begun, progress: [large] });
+  expect(await repository.get(large)).toHaveLength(large.bytes);
+  expect(await textsAt(options)).toEqual(['secret 40', 'secret 50']);
+  await refuses(textsAt(options, 29), 'NOT_FOUND', '1970-01-01T00:00:00.040Z');
+}
+
+describe('a folder', () => {
+  test('keeps moments and prunes whole chains, but no files of others', async () => {
+    const target = newFolder();
+    mkdirSync(join(target, 'data/mine'), { recursive: true });
+    writeFileSync(join(target, 'data/mine/file'), '');
+    await keepsAndPrunes({ target });
+    expect(readdirSync(join(target, 'data/mine'))).toEqual(['file']);
+  });
+
+  test('any changed byte and any missing file is named, and earlier moments stay', async () => {
+    const target = newFolder();
+    const { repository } = await filled({ target }, [10, 20, 30]);
+    const seal = await repository.readSeal(await repository.findSeal(20));
+    for (const { name } of [seal, ...objectsOf(seal)]) {
+      const path = join(target, name);
+      const good = readFileSync(path);
+      const flipped = [0, 4, 5, 9, good.length - 1].map((at) => good.map((byte, i) => (i === at ? byte ^ 2 : byte)));
+      for (const bad of [...flipped, good.subarray(0, 20), '', null]) {
+        if (bad === null) rmSync(path);
+        else writeFileSync(path, bad);
+        await refuses(textsAt({ target }), 'BACKUP_DAMAGED', name);
+      }
+      expect(await textsAt({ target }, 10)).toEqual(['secret 10']);
+      writeFileSync(path, good);
+    }
+  });
+
+  test('a passphrase that is wrong, missing or needless is refused', async () => {
+    const [target, plain] = [newFolder(), newFolder()];
+    await filled({ target, passphrase: 'right' }, [10]);
+    await filled({ target: plain }, [10]);
+    expect([target, plain].map((folder) => spawnSync('grep', ['-rq', 'secret', folder]).status)).toEqual([1, 0]);
+    await refuses(openRepository({ target, passphrase: 'wrong' }), 'BACKUP_WRONG_KEY', 'does not open');
+    await refuses(openRepository({ target }), 'BACKUP_WRONG_KEY', 'are encrypted');
+    await refuses(openRepository({ target: plain, passphrase: 'right' }), 'BACKUP_WRONG_KEY', 'not encrypted');
+    rmSync(join(target, 'folkmoot-backup.json'));
+    expect(await textsAt({ target, passphrase: 'right' })).toEqual(['secret 10']);
+  });
+
+  test('a newer format, and a file in place of the folder, are refused', async () => {
+    const target = newFolder();
+    writeFileSync(join(target, 'folkmoot-backup.json'), '{"format": 2}');
+    await refuses(openRepository({ target }, { create: true }), 'BACKUP_TOO_NEW', 'format 2');
+    await refuses(openRepository({ target: join(target, 'folkmoot-backup.json') }), 'BACKUP_TARGET_REFUSED', 'ENOTDIR');
+  });
+
+  test('a full disk is named, and nothing half written stays', async ({ skip }) => {
+    const target = newFolder();
+    if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', target]).status !== 0) skip('needs to mount');
+    onTestFinished(() => void spawnSync('umount', ['-l', target]));
+    const { repository } = await filled({ target }, [10]);
+    await refuses(repository.put('next', 'text', randomBytes(2_000_000)), 'BACKUP_TARGET_FULL', 'is full');
+    expect(await repository.storedBytes('next')).toBe(0);
+  });
+
+  test('has one writer, of one cluster', async () => {
+    const target = newFolder();
+    const { repository, writer } = await filled({ target }, [10]);
+    await refuses(repository.openWriter('one'), 'BACKUP_IN_USE', `process ${process.pid}`);
+    await refuses(repository.openWriter('two'), 'WRONG_CLUSTER', 'another cluster');
+    await writer.close();
+    await filled({ target });
+    await refuses(writer.prune(parseRetention('last=1')), 'BACKUP_IN_USE', 'another backup');
+    const parent = await repository.findSeal();
+    await refuses(writer.commit({ ...parent, parent, pause_ms: 0, parts: {} }), 'BACKUP_IN_USE', 'another backup');
+  });
+});
+
+describe.skipIf(!hasS3)(`a bucket${hasS3 ? '' : ' (skipped: needs rclone 1.65 or newer)'}`, () => {
+  const folder = newFolder();
+  let s3: S3Options;
+  beforeAll(async () => {
+    mkdirSync(join(folder, 'backups'));
+    mkdirSync(join(folder, 'many/seals/chain'), { recursive: true });
+    for (let n = 1; n <= 1_100; n++) writeFileSync(join(folder, `many/seals/chain/${n}-${n}-0`), 'x');
+    writeFileSync(join(folder, 'many/folkmoot-backup.json'), '{"format": 1}');
+    const flags = ['--addr=127.0.0.1:0', `--auth-key=${KEYS.accessKey},${KEYS.secretKey}`, '--config='];
+    const server = spawn(RCLONE, ['serve', 's3', folder, ...flags], { stdio: ['ignore', 'ignore', 'pipe'] });
+    let said = '';
+    server.stderr.on('data', (text) => (said += text));
+    s3 = { ...KEYS, endpoint: await vi.waitUntil(() => /http:\/\/127\.0\.0\.1:\d+\//.exec(said)?.[0], 100_000) };
+    return () => void server.kill('SIGKILL');
+  });
+
+  test('keeps moments and prunes whole chains', () => keepsAndPrunes({ target: 's3://backups/a b/c/', s3 }));
+
+  test('lists beyond one page', async () => {
+    expect(await (await openRepository({ target: 's3://many', s3 })).seals()).toHaveLength(1_100);
+  });
+
+  test('wrong keys and a missing bucket are refused', async () => {
+    const wrong = { target: 's3://backups', s3: { ...s3, secretKey: 'wrong' } };
+    await refuses(openRepository(wrong), 'BACKUP_TARGET_REFUSED', 'SignatureDoesNotMatch');
+    await refuses(
+      openRepository({ target: 's3://none', s3 }, { create: true }),
+      'BACKUP_TARGET_REFUSED',
+      'NoSuchBucket',
+    );
+  });
+});
+
+test('a server that is busy is asked again; one that is full or hangs up is named', async () => {
+  const answers = [503, 507];
+  const server = createServer(({ socket }, response) => {
+    if (answers.length === 0) socket.destroy();
+    else response.writeHead(answers.shift() as number).end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const s3 = { ...KEYS, endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
+  await refuses(openRepository({ target: 's3://backups', s3 }), 'BACKUP_TARGET_FULL', '507');
+  await refuses(openRepository({ target: 's3://backups', s3 }), 'BACKUP_TARGET_UNREACHABLE', 'does not answer');
+});
+
+test.each([
+  ['last=2', '03-03T12 03-03T00'],
+  ['last=0', '03-03T12'],
+  ['daily=2', '03-03T12 03-02T00'],
+  ['weekly=2', '03-03T12 03-01T00'],
+  ['daily=1, monthly=3', '03-03T12 02-20T00 01-05T00'],
+])('%s keeps %s', (rule, kept) => {
+  const chains = ['01-05T00', '02-10T00', '02-20T00', '03-01T00', '03-02T00', '03-03T00', '03-03T12'];
+  const seals = chains.map((chain) => ({ name: '', chain, number: 1, time_ms: Date.parse(`2026-${chain}:00Z`) }));
+  expect([...keptChains(seals, parseRetention(rule))].join(' ')).toBe(kept);
+});

@@ -1,0 +1,144 @@
+/** Opens a repository, and reads from it. What it promises is in types.ts. */
+import { decodeText } from '../../base/decode-text.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import { BACKUP_FORMAT, checkFormat, damaged, Envelope } from './envelope.ts';
+import { Files, objectName } from './files.ts';
+import { FolderTarget } from './folder-target.ts';
+import { inBatches, type Target } from './target.ts';
+import type { ObjectRef, Repository, RepositoryOptions, Seal, SealRef } from './types.ts';
+import { Writer } from './writer.ts';
+
+const DESCRIPTION = 'folkmoot-backup.json';
+
+interface Description {
+  readonly format: number;
+  /** Of an encrypted repository: an empty file in its envelope, in base64. */
+  readonly keyCheck?: string;
+}
+
+export async function openRepository(options: RepositoryOptions, { create = false } = {}): Promise<Repository> {
+  const target = await openTarget(options);
+  const envelope = new Envelope(options.passphrase);
+  const files = new Files(target, envelope);
+  const description = await target.read(DESCRIPTION);
+  if (description !== null) await checkDescription(parseDescription(description), target.location, envelope);
+  else {
+    // Without its description, the newest seal shows whether format and passphrase are right.
+    const newest = (await files.seals()).at(-1);
+    if (newest !== undefined) await files.getJson(newest.name);
+    else if (!create) throw noBackup(target.location);
+    if (create) await describe(target, envelope);
+  }
+  return {
+    location: target.location,
+    isEncrypted: envelope.isEncrypted,
+    put: (chain, label, bytes) => files.put(objectName(chain, label), bytes),
+    get: (object) => files.get(object),
+    seals: () => files.seals(),
+    readSeal: ({ name }) => readSeal(files, name),
+    findSeal: (time_ms) => findSeal(files, time_ms),
+    lineage: (seal) => lineageOf(files, seal),
+    checkPresent: (lineage) => checkPresent(target, lineage),
+    storedBytes: async (chain) => [...(await target.list(`data/${chain}`)).values()].reduce((a, b) => a + b, 0),
+    openWriter: (clusterId) => Writer.open(files, clusterId),
+  };
+}
+
+async function openTarget({ target, s3 }: RepositoryOptions): Promise<Target> {
+  if (target !== '' && !/^\w+:\//.test(target)) return new FolderTarget(target);
+  if (!target.startsWith('s3://')) {
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      'the target is of no known kind',
+      'Name a folder, or s3://BUCKET/PREFIX.',
+    );
+  }
+  if (s3 === undefined) {
+    const cure = 'Set --s3-endpoint, FOLKMOOT_S3_ACCESS_KEY and FOLKMOOT_S3_SECRET_KEY.';
+    throw new FolkmootError('OPTION_INVALID', 'a bucket needs the address of its server and both keys', cure);
+  }
+  const { S3Target } = await import('./s3-target.ts');
+  return new S3Target(target, s3);
+}
+
+async function describe(target: Target, envelope: Envelope): Promise<void> {
+  const keyCheck = (await envelope.wrap(DESCRIPTION, Buffer.alloc(0))).toString('base64');
+  const description: Description = { format: BACKUP_FORMAT, ...(envelope.isEncrypted ? { keyCheck } : {}) };
+  await target.write(DESCRIPTION, Buffer.from(`${JSON.stringify(description)}\n`));
+}
+
+function parseDescription(bytes: Buffer): Description {
+  try {
+    const description = JSON.parse(decodeText(bytes)) as Description;
+    if (Number.isInteger(description.format)) return description;
+    throw new TypeError('no format');
+  } catch (cause) {
+    const cure = 'Delete it: the backups can be read without it.';
+    throw new FolkmootError('BACKUP_DAMAGED', `the backup's file ${DESCRIPTION} is damaged`, cure, { cause });
+  }
+}
+
+async function checkDescription(
+  { format, keyCheck }: Description,
+  location: string,
+  envelope: Envelope,
+): Promise<void> {
+  checkFormat(format, location);
+  if (keyCheck === undefined) {
+    if (!envelope.isEncrypted) return;
+    const cure = 'Leave out the passphrase, or use a new target for encrypted backups.';
+    throw new FolkmootError('BACKUP_WRONG_KEY', `the backups in ${location} are not encrypted`, cure);
+  }
+  if (!envelope.isEncrypted) {
+    const cure = 'Set --passphrase-file or FOLKMOOT_PASSPHRASE.';
+    throw new FolkmootError('BACKUP_WRONG_KEY', `the backups in ${location} are encrypted`, cure);
+  }
+  await envelope.unwrap(DESCRIPTION, Buffer.from(keyCheck, 'base64'));
+}
+
+async function findSeal(files: Files, time_ms = Number.POSITIVE_INFINITY): Promise<SealRef> {
+  const seals = await files.seals();
+  const found = seals.findLast((seal) => seal.time_ms <= time_ms);
+  if (found !== undefined) return found;
+  if (seals[0] === undefined) throw noBackup(files.target.location);
+  const text = `the oldest moment in ${files.target.location} is ${new Date(seals[0].time_ms).toISOString()}`;
+  throw new FolkmootError('NOT_FOUND', text, 'Name that time or a later one.');
+}
+
+async function readSeal(files: Files, name: string): Promise<Seal> {
+  const seal = await files.getJson<Seal>(name);
+  if (seal === null) throw damaged(name, 'is missing');
+  return seal;
+}
+
+async function lineageOf(files: Files, last: SealRef): Promise<Seal[]> {
+  const earlier = (await files.seals(`seals/${last.chain}`)).filter(({ number }) => number <= last.number);
+  // Read ahead, since a chain has thousands. One that fails matters only if it is needed, and is read again then.
+  const ahead = await inBatches(earlier, ({ name }) => readSeal(files, name).catch(() => null));
+  const byName = new Map(ahead.map((seal) => [seal?.name, seal]));
+  const lineage: Seal[] = [];
+  for (let name: string | null = last.name; name !== null; ) {
+    const seal: Seal = byName.get(name) ?? (await readSeal(files, name));
+    lineage.push(seal);
+    name = seal.parent;
+  }
+  return lineage.reverse();
+}
+
+async function checkPresent(target: Target, lineage: readonly Seal[]): Promise<void> {
+  const sizes = await target.list(`data/${lineage[0]?.chain}`);
+  for (const { name, storedBytes } of lineage.flatMap(objectsOf)) {
+    const size = sizes.get(name);
+    if (size === undefined) throw damaged(name, 'is missing');
+    if (size !== storedBytes) throw damaged(name, `is damaged: it has ${size} bytes instead of ${storedBytes}`);
+  }
+}
+
+export function objectsOf({ parts }: Seal): ObjectRef[] {
+  return Object.values(parts).flatMap(({ objects }) => objects);
+}
+
+export function noBackup(location: string): FolkmootError {
+  const cure = 'Check the name, or make one with folkmoot backup.';
+  return new FolkmootError('NOT_FOUND', `there is no complete backup in ${location}`, cure);
+}

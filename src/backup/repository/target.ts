@@ -1,0 +1,26 @@
+/** Where a repository keeps its files. Names have `/` between their parts. Failures are `FolkmootError`s. */
+export interface Target {
+  readonly location: string;
+  /** Atomic, and durable when it resolves. */
+  write(name: string, bytes: Buffer): Promise<void>;
+  /** Null when there is no such file. */
+  read(name: string): Promise<Buffer | null>;
+  /** The names and sizes of all files below a folder. */
+  list(folder: string): Promise<Map<string, number>>;
+  remove(name: string): Promise<void>;
+}
+
+const REQUESTS_MAX = 16;
+
+/** Hides the latency of a target. A batch begins when the one before has ended. */
+export async function inBatches<Item, Result>(
+  items: readonly Item[],
+  work: (item: Item) => Promise<Result>,
+  size = REQUESTS_MAX,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  for (let at = 0; at < items.length; at += size) {
+    results.push(...(await Promise.all(items.slice(at, at + size).map(work))));
+  }
+  return results;
+}

@@ -1,0 +1,111 @@
+/**
+ * A repository holds the backups of one cluster in a folder or a bucket (docs/internals/backup-format.md).
+ *
+ * 1. A chain is a full backup and what was added to it. It needs nothing of other chains, and is deleted as a whole.
+ * 2. Objects and seals are written once, under names that nobody else picks. Two writers cannot damage each other's work.
+ * 3. A seal is written after the objects that it lists, and names its parent. What no seal lists does not count.
+ */
+
+/** Nothing is taken from the environment below this point. */
+export interface RepositoryOptions {
+  /** A folder, or `s3://BUCKET/PREFIX`. */
+  readonly target: string;
+  readonly s3?: S3Options | undefined;
+  /** Encrypts a new repository, and opens an encrypted one. */
+  readonly passphrase?: string | undefined;
+}
+
+export interface S3Options {
+  readonly endpoint: string;
+  readonly region: string;
+  readonly accessKey: string;
+  readonly secretKey: string;
+}
+
+/** Where an object is and what it must be. Plain JSON. */
+export interface ObjectRef {
+  readonly name: string;
+  /** Before compression. */
+  readonly bytes: number;
+  readonly storedBytes: number;
+  /** Of what is stored. */
+  readonly sha256: string;
+}
+
+/** What one source of data (the tablets, SQL) has added since the parent seal. */
+export interface SealPart<Detail = unknown> {
+  /** Every new object: `verify` reads these. */
+  readonly objects: readonly ObjectRef[];
+  /** The source's own JSON: what the objects are, and where it goes on. */
+  readonly detail: Detail;
+}
+
+/** What the name of a seal tells, without reading it. */
+export interface SealRef {
+  readonly name: string;
+  readonly chain: string;
+  /** 1 for the full backup. */
+  readonly number: number;
+  readonly time_ms: number;
+}
+
+/** A moment that can be restored. */
+export interface Seal extends SealRef {
+  readonly parent: string | null;
+  readonly clusterId: string;
+  /** The version of Folkmoot that wrote it. */
+  readonly writtenBy: string;
+  /** How long replies were held. */
+  readonly pause_ms: number;
+  readonly parts: Readonly<Record<string, SealPart>>;
+}
+
+export interface NewSeal extends Pick<Seal, 'chain' | 'time_ms' | 'pause_ms' | 'parts'> {
+  readonly parent: SealRef | null;
+}
+
+/** Which chains are kept: those that any of the fields asks for. The newest always is. */
+export interface RetentionRule {
+  readonly last: number;
+  /** The newest chain of each of so many days, weeks and months (UTC) that have one. */
+  readonly daily: number;
+  readonly weekly: number;
+  readonly monthly: number;
+}
+
+/** Everything that fails is a `FolkmootError` that names cause and cure. */
+export interface Repository {
+  /** For messages; without secrets. */
+  readonly location: string;
+  readonly isEncrypted: boolean;
+  /** Durable when it resolves. `label` (letters, digits, `-`) is for people. Best at 1 to 16 MiB; compressed off the thread. */
+  put(chain: string, label: string, bytes: Uint8Array): Promise<ObjectRef>;
+  /** Checked, decrypted and decompressed. */
+  get(object: ObjectRef): Promise<Buffer>;
+  /** Of all chains, oldest first. */
+  seals(): Promise<SealRef[]>;
+  readSeal(seal: SealRef): Promise<Seal>;
+  /** The newest seal, or the newest that is not later than that time. Throws NOT_FOUND, saying what there is. */
+  findSeal(time_ms?: number): Promise<SealRef>;
+  /** The seals from the full backup to this one: together they list all that a restore needs. */
+  lineage(seal: SealRef): Promise<Seal[]>;
+  /** Throws unless every object of these seals is there with its size. Reads none: for the start of a restore. */
+  checkPresent(lineage: readonly Seal[]): Promise<void>;
+  /** What the objects of a chain take on the target. */
+  storedBytes(chain: string): Promise<number>;
+  /** Throws WRONG_CLUSTER when the backups here are another cluster's, and BACKUP_IN_USE while another writer is alive. */
+  openWriter(clusterId: string): Promise<RepositoryWriter>;
+}
+
+export interface RepositoryWriter {
+  /** A name for a new chain. */
+  newChain(time_ms: number): string;
+  /** Makes the moment restorable. Throws BACKUP_IN_USE when another writer has taken over. */
+  commit(seal: NewSeal): Promise<Seal>;
+  /** Keeps JSON about a chain that has no seal yet, so that a full backup can go on after a break. Its first seal ends that. */
+  saveProgress(chain: string, progress: unknown): Promise<void>;
+  loadProgress(): Promise<{ readonly chain: string; readonly progress: unknown } | null>;
+  /** Deletes the chains that the rule does not keep, and abandoned ones. Gives their names. */
+  prune(rule: RetentionRule): Promise<string[]>;
+  close(): Promise<void>;
+}

@@ -1,0 +1,84 @@
+/**
+ * Keeps a second writer out of a repository. Not every S3 server has conditional writes, so two that start at the same instant
+ * may both get in; the one whose claim was overwritten notices at its next seal. No backup's integrity rests on this (types.ts).
+ */
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { errnoOf, FolkmootError } from '../../base/errors.ts';
+import type { Files } from './files.ts';
+
+const NAME = 'writer';
+const RENEW_MS = 10_000;
+const LEASE_MS = 40_000;
+
+interface Claim {
+  readonly id: string;
+  readonly host: string;
+  readonly pid: number;
+  readonly time_ms: number;
+}
+
+export class WriterLease {
+  readonly #files: Files;
+  readonly #id = randomUUID();
+  #timer: NodeJS.Timeout | undefined;
+  #renewing: Promise<void> | null = null;
+
+  constructor(files: Files) {
+    this.#files = files;
+  }
+
+  async take(): Promise<void> {
+    await this.#renew();
+    await this.check();
+    this.#timer = setInterval(() => {
+      // The next seal meets the same failure, and reports it.
+      this.#renewing ??= this.#renew()
+        .catch(() => undefined)
+        .then(() => {
+          this.#renewing = null;
+        });
+    }, RENEW_MS).unref();
+  }
+
+  async check(): Promise<void> {
+    const claim = await this.#read();
+    if (claim === null || claim.id === this.#id || !isAlive(claim)) return;
+    throw new FolkmootError(
+      'BACKUP_IN_USE',
+      `another backup is writing to ${this.#files.target.location}: process ${claim.pid} on ${claim.host}`,
+      `Stop it, or use another target. If it has died, its claim ends within ${LEASE_MS / 1000} seconds.`,
+    );
+  }
+
+  async release(): Promise<void> {
+    clearInterval(this.#timer);
+    await this.#renewing;
+    if ((await this.#read())?.id === this.#id) await this.#files.target.remove(NAME);
+  }
+
+  async #renew(): Promise<void> {
+    await this.check();
+    const claim: Claim = { id: this.#id, host: hostname(), pid: process.pid, time_ms: Date.now() };
+    await this.#files.putJson(NAME, claim);
+  }
+
+  #read(): Promise<Claim | null> {
+    return this.#files.getJson<Claim>(NAME).catch(nullIfDamaged);
+  }
+}
+
+/** For files whose loss must not keep new backups from being made. */
+export function nullIfDamaged(error: unknown): null {
+  if (error instanceof FolkmootError && error.code === 'BACKUP_DAMAGED') return null;
+  throw error;
+}
+
+function isAlive({ host, pid, time_ms }: Claim): boolean {
+  if (Math.abs(Date.now() - time_ms) > LEASE_MS) return false;
+  try {
+    return host !== hostname() || process.kill(pid, 0);
+  } catch (error) {
+    return errnoOf(error) !== 'ESRCH';
+  }
+}

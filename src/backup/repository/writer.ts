@@ -1,0 +1,111 @@
+/** What changes which moments a repository can restore: new seals, and the deletion of old chains. */
+import { FolkmootError } from '../../base/errors.ts';
+import { VERSION } from '../../base/package.ts';
+import { damaged } from './envelope.ts';
+import { chainName, type Files, sealName } from './files.ts';
+import { keptChains } from './retention.ts';
+import { inBatches } from './target.ts';
+import type { NewSeal, RepositoryWriter, RetentionRule, Seal } from './types.ts';
+import { nullIfDamaged, WriterLease } from './writer-lease.ts';
+
+const PROGRESS = 'progress';
+
+interface Progress {
+  readonly clusterId: string;
+  readonly chain: string;
+  readonly progress: unknown;
+}
+
+export class Writer implements RepositoryWriter {
+  readonly #files: Files;
+  readonly #clusterId: string;
+  readonly #lease: WriterLease;
+  /** The chain that it began last is never deleted, whatever the clocks say. */
+  #newChain = '';
+
+  static async open(files: Files, clusterId: string): Promise<Writer> {
+    const newest = (await files.seals()).at(-1);
+    const seal = newest === undefined ? null : await files.getJson<Seal>(newest.name).catch(nullIfDamaged);
+    if (seal !== null && seal.clusterId !== clusterId) {
+      throw new FolkmootError(
+        'WRONG_CLUSTER',
+        `${files.target.location} holds the backups of another cluster (${seal.clusterId})`,
+        'Give each cluster, a restored one too, a folder or prefix of its own.',
+      );
+    }
+    const writer = new Writer(files, clusterId);
+    await writer.#lease.take();
+    return writer;
+  }
+
+  private constructor(files: Files, clusterId: string) {
+    this.#files = files;
+    this.#clusterId = clusterId;
+    this.#lease = new WriterLease(files);
+  }
+
+  newChain(time_ms: number): string {
+    this.#newChain = chainName(time_ms);
+    return this.#newChain;
+  }
+
+  async commit({ parent, ...content }: NewSeal): Promise<Seal> {
+    const { target } = this.#files;
+    await this.#lease.check();
+    // The target may have been emptied or unmounted under a backup that runs for months.
+    if (parent !== null && (await target.read(parent.name)) === null) throw damaged(parent.name, 'is missing');
+    const number = (parent?.number ?? 0) + 1;
+    const time_ms = Math.max(Math.floor(content.time_ms), parent?.time_ms ?? 0);
+    const seal: Seal = {
+      ...content,
+      name: sealName(content.chain, number, time_ms),
+      number,
+      time_ms,
+      parent: parent?.name ?? null,
+      clusterId: this.#clusterId,
+      writtenBy: VERSION,
+    };
+    await this.#files.putJson(seal.name, seal);
+    // `loadProgress` ignores one that is left.
+    if (parent === null) await target.remove(PROGRESS).catch(() => undefined);
+    return seal;
+  }
+
+  saveProgress(chain: string, progress: unknown): Promise<void> {
+    return this.#files.putJson(PROGRESS, { clusterId: this.#clusterId, chain, progress } satisfies Progress);
+  }
+
+  async loadProgress(): Promise<Progress | null> {
+    const saved = await this.#files.getJson<Progress>(PROGRESS).catch(nullIfDamaged);
+    if (saved?.clusterId !== this.#clusterId) return null;
+    return (await this.#files.seals(`seals/${saved.chain}`)).length === 0 ? saved : null;
+  }
+
+  async prune(rule: RetentionRule): Promise<string[]> {
+    const { target } = this.#files;
+    const objects = [...(await target.list('data')).keys()];
+    const seals = await this.#files.seals();
+    const kept = keptChains(seals, rule).add(this.#newChain);
+    kept.add((await this.loadProgress())?.chain ?? '');
+    await this.#lease.check();
+    // Seals go first, and the newest of them first: after a break, those that are left can still be restored.
+    const lists = [seals.map(({ name }) => name).reverse(), objects];
+    const doomed = lists.map((names) => names.filter((name) => isOfOtherChain(name, kept)));
+    for (const names of doomed) await inBatches(names, (name) => target.remove(name));
+    return [...new Set(doomed.flat().map(chainOf))].sort();
+  }
+
+  /** A claim that cannot be taken back runs out. */
+  close(): Promise<void> {
+    return this.#lease.release().catch(() => undefined);
+  }
+}
+
+function isOfOtherChain(name: string, chains: ReadonlySet<string>): boolean {
+  return chainOf(name) !== '' && !chains.has(chainOf(name));
+}
+
+/** Empty for a file that is not ours: the folder may have had a `data` before. */
+function chainOf(name: string): string {
+  return /^\w+\/(\d{8}T\d{9}Z-[0-9a-f]{4})\//.exec(name)?.[1] ?? '';
+}
