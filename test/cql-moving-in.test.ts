@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { CqlServer } from '../src/cli/import/cassandra/server.ts';
+import { exportCsv } from '../src/cli/import/csv/export-csv.ts';
 import { startDoor } from '../src/doors/cql/conformance/test-door.test-support.ts';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
 import { needs, run } from './support/programs.ts';
@@ -25,6 +26,24 @@ beforeAll(async () => {
 }, PATIENT.timeout);
 afterAll(() => cluster.close());
 
+async function cqlsh(folder: string, expected: RegExp, script: readonly string[]): Promise<void> {
+  const options = '-u cassandra -p cassandra --connect-timeout=60 --request-timeout=60'.split(' ');
+  // Its driver has limits of a few seconds that no option reaches.
+  await vi.waitFor(async () => {
+    const { stdout, stderr } = await run('env', [
+      `PYTHONPATH=${CQLSH}`,
+      `HOME=${folder}`,
+      join(CQLSH, 'bin/cqlsh'),
+      ...options,
+      '-e',
+      script.join(';\n'),
+      host,
+      port,
+    ]);
+    expect(stdout + stderr).toMatch(expected);
+  }, 120_000);
+}
+
 test.skipIf(!existsSync(CQLSH))(
   `cqlsh: SOURCE, COPY FROM, COPY TO, DESCRIBE${needs(existsSync(CQLSH), 'cqlsh')}`,
   PATIENT,
@@ -43,22 +62,36 @@ test.skipIf(!existsSync(CQLSH))(
       `COPY csv.t TO '${folder}/out.csv' WITH NUMPROCESSES = 1`,
       'DESCRIBE KEYSPACE csv',
     ];
-    const options = '-u cassandra -p cassandra --connect-timeout=60 --request-timeout=60'.split(' ');
-    // Its driver has limits of a few seconds that no option reaches.
-    await vi.waitFor(async () => {
-      const { stdout, stderr } = await run('env', [
-        `PYTHONPATH=${CQLSH}`,
-        `HOME=${folder}`,
-        join(CQLSH, 'bin/cqlsh'),
-        ...options,
-        '-e',
-        script.join(';\n'),
-        host,
-        port,
-      ]);
-      expect(stdout + stderr).toMatch(/200 rows imported.*200 rows exported.*CREATE TABLE csv.t/s);
-    }, 120_000);
+    await cqlsh(folder, /200 rows imported.*200 rows exported.*CREATE TABLE csv.t/s, script);
     expect(readFileSync(join(folder, 'out.csv'), 'utf8').trim().split(/\r?\n/).sort()).toEqual(lines.sort());
+  },
+);
+
+test.skipIf(!existsSync(CQLSH))(
+  `cqlsh and folkmoot read each other's CSV${needs(existsSync(CQLSH), 'cqlsh')}`,
+  PATIENT,
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'folkmoot-cqlsh-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const url = `cassandra://${host}:${port}/files`;
+    const server = new CqlServer(url);
+    onTestFinished(() => server.close());
+    await server.change(`CREATE KEYSPACE IF NOT EXISTS files ${REPLICATION}`);
+    await server.change('CREATE TYPE IF NOT EXISTS files.place (zip int, town text, opens time)');
+    for (const table of ['a', 'b', 'c']) {
+      await server.change(`CREATE TABLE IF NOT EXISTS files.${table} (k text PRIMARY KEY, b blob, t timestamp, n int,
+        m map<timestamp, frozen<set<text>>>, p frozen<place>, q tuple<boolean, date, inet, double>)`);
+    }
+    await server.change(`INSERT INTO files.a (k, b, t, m, p, q) VALUES ('say "hi"', 0x00ff, 1700000000125,
+      {86400000: {'it''s', 'a, b: c'}}, {town: 'Oulu', opens: '08:30:00'}, (true, '2024-02-29', '::1', 1.5))`);
+    await exportCsv(new CqlServer(`${url}/a`), `${folder}/ours.csv`, () => undefined);
+    await cqlsh(folder, /1 rows imported.*1 rows exported/s, [
+      `COPY files.b FROM '${folder}/ours.csv' WITH NUMPROCESSES = 1 AND ERRFILE = '${folder}/errors'`,
+      `COPY files.b TO '${folder}/theirs.csv' WITH NUMPROCESSES = 1`,
+    ]);
+    const imported = await run(process.execPath, [FOLKMOOT, 'import', `${folder}/theirs.csv`, `--to=${url}/c`]);
+    expect(imported).toMatchObject({ code: 0, stderr: '' });
+    expect(await server.json('* FROM files.c')).toEqual(await server.json('* FROM files.a'));
   },
 );
 

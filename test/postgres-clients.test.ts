@@ -13,6 +13,7 @@ import pg from 'pg';
 import postgres from 'postgres';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { silentLogger } from '../src/base/log.ts';
+import { exportDump, importDump } from '../src/cli/import/postgres/dump-files.ts';
 import { newRole, type Role } from '../src/cluster/access/role.ts';
 import { makeVerifier } from '../src/cluster/access/scram.ts';
 import type { PostgresDoor } from '../src/doors/postgres/door.ts';
@@ -45,7 +46,7 @@ describe.skipIf(!hasPostgres)(`unmodified clients of the gateway${needsPostgres}
     const certificates = new CertificateFiles(join(folder, '127.0.0.1'), silentLogger);
     const primary = await RealServer.primary(1);
     servers = new TestServers([primary, await RealServer.standby(2, primary)]);
-    primary.sql('CREATE ROLE anna LOGIN; CREATE DATABASE shop OWNER anna');
+    primary.sql('CREATE ROLE anna LOGIN; CREATE DATABASE shop OWNER anna; CREATE DATABASE moving OWNER anna');
     const anna = newRole('anna', { login: true, passwords: [await makeVerifier('old'), await makeVerifier('annas')] });
     for (const [index, password] of UNUSUAL.entries()) {
       primary.sql(`CREATE ROLE unusual${index} LOGIN`);
@@ -285,6 +286,18 @@ describe.skipIf(!hasPostgres)(`unmodified clients of the gateway${needsPostgres}
     // The gateway still has connections to it.
     expect(door.poolRows().some(({ database, servers: count }) => database === 'other' && count > 0)).toBe(true);
     await psql(place(), 'DROP DATABASE other');
+  });
+
+  test.each(['out.sql', 'out.dump', 'out.tar', 'out/'])('folkmoot export and import carry %s', async (name) => {
+    const database = { url: `postgres://anna:annas@127.0.0.1:${door.port}/moving`, password: undefined };
+    const [file, quiet] = [join(folder, name), () => undefined];
+    await psql(database.url, 'CREATE TABLE moved_a AS SELECT 7 AS n', 'CREATE TABLE moved_b ()');
+    await exportDump(database, file, quiet);
+    await psql(database.url, 'DROP TABLE moved_a');
+    await expect(importDump(file, database, quiet)).rejects.toThrow('"moved_b" already exists');
+    await psql(database.url, 'DROP TABLE moved_b');
+    await importDump(file, database, quiet);
+    expect((await psql(database.url, 'SELECT n FROM moved_a', 'DROP TABLE moved_a, moved_b')).stdout).toContain('7');
   });
 
   test('a program with Drizzle migrates and works', async () => {

@@ -1,17 +1,27 @@
-/** `folkmoot export FILE`: writes the Redis data of a running cluster as an RDB file. */
+/** `folkmoot export FILE`: writes data of a running cluster in the format of the database that its door stands for. */
 import { type Command, ExitCode } from './command.ts';
+import { CqlServer } from './import/cassandra/server.ts';
+import { exportCsv } from './import/csv/export-csv.ts';
+import { exportDump, isPostgresUrl } from './import/postgres/dump-files.ts';
 import { exportRdbFile } from './import/redis/export-file.ts';
 import { parseRedisUrl } from './import/redis/server.ts';
 
 export const exportCommand: Command = {
   name: 'export',
-  summary: 'write the Redis data as an RDB file',
+  summary: 'write data as a file for Redis, Cassandra or PostgreSQL',
   details: `Writes keys and functions to a file that Redis 7.0 or newer, and folkmoot import, can load. The cluster keeps working: each key is consistent, but the file is not a snapshot of one instant. Exits with 1 if anything was left out.
 
-  folkmoot export dump.rdb --from redis://node-1:6380`,
+From the Cassandra door it writes one table as CSV for cqlsh's COPY FROM. From the PostgreSQL door it runs pg_dump, in the format that the name suggests: .sql, .tar, .dump, or a folder.
+
+  folkmoot export dump.rdb --from redis://node-1:6380
+  folkmoot export orders.csv --from cassandra://node-1/shop/orders
+  folkmoot export shop.dump --from postgres://admin@node-1/shop`,
   argument: { name: 'file', description: 'the file to write' },
   async run({ argument, options, print }) {
-    const from = parseRedisUrl(options.from ?? 'redis://127.0.0.1', 6380, options['source-password']);
-    return (await exportRdbFile(from, argument, print)) ? ExitCode.ok : ExitCode.failed;
+    const { from: url = 'redis://127.0.0.1', 'source-password': password } = options;
+    if (isPostgresUrl(url)) await exportDump({ url, password }, argument, print);
+    else if (url.startsWith('cassandra')) await exportCsv(new CqlServer(url, password), argument, print);
+    else if (!(await exportRdbFile(parseRedisUrl(url, 6380, password), argument, print))) return ExitCode.failed;
+    return ExitCode.ok;
   },
 };

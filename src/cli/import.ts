@@ -4,6 +4,8 @@ import { FolkmootError } from '../base/errors.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { importCassandra } from './import/cassandra/import-cassandra.ts';
 import { CqlServer } from './import/cassandra/server.ts';
+import { importCsv } from './import/csv/import-csv.ts';
+import { importDump, isPostgresUrl } from './import/postgres/dump-files.ts';
 import { importRdbFile } from './import/redis/import-file.ts';
 import { importRedis } from './import/redis/import-redis.ts';
 import { parseRedisUrl } from './import/redis/server.ts';
@@ -18,6 +20,16 @@ const fromCassandra: Importer = ({ argument, options, print }) =>
     target: new CqlServer(options.to ?? 'cassandra://127.0.0.1', options['target-password']),
     print,
   });
+
+const fromCsv: Importer = async ({ argument, options, print }) => {
+  await importCsv(argument, new CqlServer(options.to ?? '', options['target-password']), print);
+  return true;
+};
+
+const fromDump: Importer = async ({ argument, options, print }) => {
+  await importDump(argument, { url: options.to ?? '', password: options['target-password'] }, print);
+  return true;
+};
 
 const redisTarget = (options: CommandContext['options']) =>
   parseRedisUrl(options.to ?? 'redis://127.0.0.1', 6380, options['target-password']);
@@ -46,6 +58,14 @@ const IMPORTERS = new Map([
   ['rediss', fromRedis],
 ]);
 
+/** A file is of the kind that its destination takes. */
+function importerOf({ argument, options: { to } }: CommandContext): Importer | undefined {
+  if (argument.includes('://')) return IMPORTERS.get(argument.split('://')[0] ?? '');
+  if (isPostgresUrl(to)) return fromDump;
+  if (to?.startsWith('cassandra')) return fromCsv;
+  return argument.endsWith('.rdb') ? fromRdbFile : undefined;
+}
+
 export const importCommand: Command = {
   name: 'import',
   summary: 'copy another database into a cluster',
@@ -54,18 +74,18 @@ export const importCommand: Command = {
   folkmoot import redis://old-host --follow
   folkmoot import dump.rdb
   folkmoot import cassandra://old-host
-  folkmoot import cassandra://reader@old-host/shop --to cassandras://admin@node-1`,
-  argument: { name: 'source', description: 'URL of what to copy, or an .rdb file' },
+  folkmoot import cassandra://reader@old-host/shop --to cassandras://admin@node-1
+  folkmoot import orders.csv --to cassandra://node-1/shop/orders
+  folkmoot import shop.dump --to postgres://admin@node-1/shop`,
+  argument: { name: 'source', description: 'URL of what to copy, or a file: RDB, CSV, or one of pg_dump' },
   async run(context) {
-    const importer = context.argument.endsWith('.rdb')
-      ? fromRdbFile
-      : IMPORTERS.get(context.argument.split('://')[0] ?? '');
+    const importer = importerOf(context);
     if (importer === undefined) {
       const schemes = [...IMPORTERS.keys()].map((scheme) => `${scheme}://`);
       throw new FolkmootError(
         'OPTION_INVALID',
         'The source is of no known kind.',
-        `Begin it with ${schemes.join(' or ')}, or give an .rdb file.`,
+        `Begin it with ${schemes.join(' or ')}, or give an .rdb file. For CSV or pg_dump's files, set --to.`,
       );
     }
     if (context.options.follow && importer !== fromRedis) {

@@ -3,6 +3,8 @@
 import type { ByteWriter } from '../../../doors/cql/protocol/byte-writer.ts';
 import { Consistency, Opcode } from '../../../doors/cql/protocol/messages.ts';
 import type { Cell } from '../../../doors/cql/types/composite.ts';
+import type { DataType } from '../../../doors/cql/types/data-type.ts';
+import { readOption } from '../../../doors/cql/types/option.ts';
 import { ConnectionLost } from '../../../testing/connection-lost.ts';
 import { type Answer, type CqlServerError, FrameConnection, readError } from '../../../testing/cql/frame-connection.ts';
 
@@ -10,6 +12,11 @@ export interface RawStatement {
   readonly text: string;
   /** Undefined: unset. */
   readonly values: readonly (Cell | undefined)[];
+}
+
+export interface RawColumn {
+  readonly name: string;
+  readonly type: DataType;
 }
 
 export interface RawPage {
@@ -30,7 +37,7 @@ export class Refusal extends Error {
 }
 
 const QueryFlag = { skipMetadata: 0x02, pageSize: 0x04, pagingState: 0x08 } as const;
-const RowsFlag = { hasMore: 0x02, noMetadata: 0x04 } as const;
+const RowsFlag = { oneTable: 0x01, hasMore: 0x02, noMetadata: 0x04 } as const;
 const BatchType = { unlogged: 1, counter: 2 } as const;
 const BY_ID = 1;
 const UNSET_LENGTH = -2;
@@ -40,7 +47,24 @@ export class RawConnection extends FrameConnection {
   readonly #ids = new Map<string, Promise<Buffer>>();
 
   async change(text: string): Promise<void> {
-    await this.#result(Opcode.query, (writer) => {
+    await this.#query(text);
+  }
+
+  async columnsOf(table: string): Promise<RawColumn[]> {
+    const body = await this.#query(`SELECT * FROM ${table} LIMIT 1`);
+    const isOneTable = (body.int() & RowsFlag.oneTable) !== 0;
+    return Array.from({ length: body.int() }, (_, at) => {
+      if (at === 0 || !isOneTable) {
+        // Keyspace and table.
+        body.string();
+        body.string();
+      }
+      return { name: body.string(), type: readOption(body) };
+    });
+  }
+
+  #query(text: string): Promise<Answer['body']> {
+    return this.#result(Opcode.query, (writer) => {
       writer.longString(text);
       writer.short(Consistency.QUORUM);
       writer.byte(0);

@@ -1,7 +1,7 @@
 /** Types as the native protocol names them: [option], section 4.2.5.2 of its specification. */
 import { unreachable } from '../../../base/assert.ts';
-import { className } from './class-name.ts';
-import type { DataType, NativeName } from './data-type.ts';
+import { className, typeOfClass } from './class-name.ts';
+import { type DataType, Native, type NativeName } from './data-type.ts';
 
 const CUSTOM = 0x0000;
 const LIST = 0x0020;
@@ -80,6 +80,30 @@ function bytesOf(type: DataType, protocolVersion: number): Buffer {
       return custom(type);
     default:
       return unreachable('a type has a kind');
+  }
+}
+
+/** For clients. An option does not say what is frozen. A type that is not known here is taken as a blob. */
+export function readOption(reader: { short(): number; string(): string }): DataType {
+  const id = reader.short();
+  const several = <Item>(read: () => Item): Item[] => Array.from({ length: reader.short() }, read);
+  switch (id) {
+    case CUSTOM:
+      return typeOfClass(reader.string()) ?? Native.blob;
+    case LIST:
+    case SET:
+      return { kind: id === LIST ? 'list' : 'set', element: readOption(reader), frozen: true };
+    case MAP:
+      return { kind: 'map', key: readOption(reader), value: readOption(reader), frozen: true };
+    case UDT: {
+      const names = { keyspace: reader.string(), name: reader.string() };
+      const fields = several(() => ({ name: reader.string(), type: readOption(reader) }));
+      return { kind: 'udt', ...names, fields, frozen: true };
+    }
+    case TUPLE:
+      return { kind: 'tuple', elements: several(() => readOption(reader)) };
+    default:
+      return Object.values(Native).find(({ name }) => NATIVE_OPTIONS[name][0] === id) ?? Native.blob;
   }
 }
 
