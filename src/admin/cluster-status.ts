@@ -19,6 +19,10 @@ export interface ClusterStatus {
   readonly postgres?: PostgresStatus;
   /** Version of the software of the node that answered. */
   readonly version: string;
+  /** What all members understand: 1 for release 0.1, which leaves the field out, and 2 for 0.2. */
+  readonly clusterVersion?: number;
+  /** During an upgrade: names of the members that run older software or cannot be reached. */
+  readonly upgradeWaitsFor?: readonly string[];
   /** Goes up with every change of nodes, tablets, leaders or liveness. */
   readonly viewVersion: number;
 }

@@ -43,7 +43,9 @@ export function statusLines(status: ClusterStatus): string[] {
     ],
     rows,
   );
-  return [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`, '', ...nodes];
+  const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
+  if (status.upgradeWaitsFor) summary.push(`upgrade in progress: waiting for ${status.upgradeWaitsFor.join(', ')}`);
+  return [...summary, '', ...nodes];
 }
 
 function headline(status: ClusterStatus): string {

@@ -5,6 +5,7 @@
  * told to form one (`form`) or a formed one takes it in (`Joining`). `drain` hands leadership over, `stop` ends.
  */
 import { assert } from '../base/assert.ts';
+import { VersionWatch } from './membership/version-watch.ts';
 import type { Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { Connection } from '../base/network.ts';
@@ -79,6 +80,7 @@ export class Cluster implements Router {
   readonly clock: ClusterClock;
   /** Users of all doors. */
   readonly access: AccessControl;
+  readonly version: VersionWatch;
   readonly #metadataController: MetadataController;
   readonly #balancer: Balancer;
   readonly #administration: Administration;
@@ -174,6 +176,13 @@ export class Cluster implements Router {
       isFit: (node) => this.isAlive(node) && !this.isDrained(node) && !this.isFull(node),
       after_ms: options.balanceAfter_ms ?? BALANCE_AFTER_MS,
     });
+    this.version = new VersionWatch({
+      clock,
+      logger,
+      metadata: this.#metadata,
+      identity: () => this.#identity.current,
+      versionOf: (node) => this.#transport.versionOf(node),
+    });
     this.#localReplicas = new LocalReplicas(logger, options.failed);
     this.#administration = new Administration({
       clock,
@@ -247,6 +256,7 @@ export class Cluster implements Router {
     this.#listenPort = port;
     this.#self = { ...self, ports: { ...self.ports, peer: self.announced?.ports.peer || port } };
     await this.#identity.beginLife(self.token);
+    this.#transport.requireVersion(this.version.current);
     await this.#secrets.begin(this.#identity.current);
     this.#self = { ...this.#self, token: this.#identity.current.token };
     this.#storage = await this.#options.openStorage(this.#others().length > 0);
@@ -405,6 +415,7 @@ export class Cluster implements Router {
       identity: this.#identity.current,
       metadata: this.metadata,
       leaders: this.#leaders,
+      upgrade: this.version.pending,
       isAlive: (node) => this.isAlive(node),
       isConnected: (node) => node === this.#identity.current.node || this.#transport.connected(node),
     });
@@ -584,7 +595,8 @@ export class Cluster implements Router {
   #metadataChanged(state: Metadata): void {
     if (state.nodes.size > 0) this.#connect(this.#listed());
     const voters = this.#host?.get(METADATA_TABLET)?.confState.voters ?? [];
-    this.#identity.rememberMembers(this.#seeds(), voters.map(nodeOf));
+    this.#identity.rememberMembers(this.#seeds(), voters.map(nodeOf), this.version.current);
+    this.#transport.requireVersion(this.version.current);
     if (state.cluster !== null) this.#identity.forgetFirstAccess();
     this.#removal.metadataChanged(state);
     this.#syncReplicas();
@@ -687,6 +699,7 @@ export class Cluster implements Router {
     if (record !== undefined && !this.#news.draining) this.#administration.move(record, this.#self);
     this.#duties.step();
     this.#balancer.step();
+    this.version.step();
     this.#rebuild.step();
   }
 }

@@ -6,17 +6,18 @@ import type { Identity } from './membership/identity.ts';
 import { rebuildingNodes } from './metadata/membership-changes.ts';
 import type { Metadata } from './metadata/metadata.ts';
 import type { LeaderTable } from './routing/leader-table.ts';
-import type { ClusterView, NodeId } from './view.ts';
+import type { ClusterView, NodeId, PendingUpgrade } from './view.ts';
 
 export function buildView(from: {
   version: number;
   identity: Identity;
   metadata: Metadata;
   leaders: LeaderTable;
+  upgrade: PendingUpgrade | undefined;
   isAlive: (node: NodeId) => boolean;
   isConnected: (node: NodeId) => boolean;
 }): ClusterView {
-  const { metadata, identity, leaders } = from;
+  const { metadata, identity, leaders, upgrade } = from;
   const nodes = [...metadata.nodes.values()]
     .sort((a, b) => a.id - b.id)
     .map(({ id, redisId, name, host, zone, ports, announced, leaving }) => ({
@@ -45,5 +46,5 @@ export function buildView(from: {
         rebuilding: rebuildingNodes(tablet),
       };
     });
-  return { version: from.version, clusterId: identity.clusterId, self: identity.node, nodes, tablets };
+  return { version: from.version, clusterId: identity.clusterId, self: identity.node, nodes, tablets, upgrade };
 }

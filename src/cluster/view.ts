@@ -51,6 +51,13 @@ export interface TabletView {
   readonly rebuilding: readonly NodeId[];
 }
 
+/** The cluster version is older than this node's software (cluster-version.ts). */
+export interface PendingUpgrade {
+  readonly from: number;
+  /** Names of the members that run older software or are not connected. */
+  readonly waitsFor: readonly string[];
+}
+
 export interface ClusterView {
   /** Goes up with every change of nodes, tablets, leaders or liveness; caches are keyed by it. */
   readonly version: number;
@@ -60,6 +67,7 @@ export interface ClusterView {
   readonly nodes: readonly NodeView[];
   /** In order of slots; together they cover every slot once the cluster is formed. */
   readonly tablets: readonly TabletView[];
+  readonly upgrade?: PendingUpgrade | undefined;
 }
 
 /** An operation on one slot that waits for a leader, and may find that the leader is on another node. */

@@ -45,6 +45,8 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     tablets,
     underReplicated,
     version: VERSION,
+    clusterVersion: cluster.version.current,
+    ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),
     viewVersion: view.version,
   };
 }

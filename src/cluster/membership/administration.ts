@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
+import { ClusterVersion, tooOldFor } from '../cluster-version.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import { isLoopback } from '../../base/loopback.ts';
@@ -317,6 +318,8 @@ export class Administration {
     const node = await metadata.write((transaction, state) => {
       const { cluster } = state;
       if (cluster === null) throw new NotMetadataLeader();
+      const { version = ClusterVersion.v0_1 } = cluster;
+      if ((request.version ?? ClusterVersion.v0_1) < version) throw new Error(tooOldFor(version));
       for (const known of state.nodes.values()) {
         if (known.token === request.token) return known.id;
         if (known.host === request.host && known.ports.peer === request.ports.peer) {

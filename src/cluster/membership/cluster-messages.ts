@@ -14,6 +14,8 @@ export interface Seed {
 
 export interface JoinRequest {
   readonly type: 'join';
+  /** The newest cluster version that the process knows; 1 when left out. */
+  readonly version?: number;
   readonly token: string;
   readonly redisId: string;
   readonly name: string;
@@ -163,6 +165,7 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
       };
     case 'join':
       return isText(value, ['token', 'redisId', 'name', 'host', 'zone']) &&
+        isId(value['version'] ?? 1) &&
         isPorts(value['ports']) &&
         isAnnounced(value['announced'])
         ? (value as unknown as JoinRequest)

@@ -1,5 +1,6 @@
 /** What the node that forms a cluster writes into the metadata first: the cluster's record, its own, and the users. */
 import type { Logger } from '../../base/log.ts';
+import { NEWEST_VERSION } from '../cluster-version.ts';
 import { ACCESS_SECTION, type InitialAccess, putInitialAccess } from '../access/access-records.ts';
 import { TransactionRecords } from '../catalog/catalog-store.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
@@ -36,6 +37,7 @@ export class FirstRecords {
           tabletCount: tablets > 0 ? tablets : defaultTabletCount(initialNodes),
           nextNode: initialNodes + 1,
           nextTablet: METADATA_TABLET + 1,
+          version: NEWEST_VERSION,
         });
         putNode(transaction, { id: FIRST_NODE, ...self });
         if (access === undefined) return;

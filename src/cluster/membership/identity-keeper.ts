@@ -44,12 +44,12 @@ export class IdentityKeeper {
     });
   }
 
-  /** A damaged node has only this file to tell it where the others are, and whose votes count. */
-  rememberMembers(seeds: readonly Seed[], voters: readonly NodeId[]): void {
-    const { seeds: knownSeeds, voters: knownVoters } = this.#identity;
+  /** A damaged node has only this file to tell it where the others are, whose votes count, and the cluster version. */
+  rememberMembers(seeds: readonly Seed[], voters: readonly NodeId[], clusterVersion: number): void {
+    const known = [this.#identity.seeds, this.#identity.voters, this.#identity.clusterVersion];
     if (seeds.length === 0 || voters.length === 0) return;
-    if (JSON.stringify([seeds, voters]) === JSON.stringify([knownSeeds, knownVoters])) return;
-    this.change({ seeds, voters }).catch((error: unknown) => {
+    if (JSON.stringify([seeds, voters, clusterVersion]) === JSON.stringify(known)) return;
+    this.change({ seeds, voters, clusterVersion }).catch((error: unknown) => {
       this.#log.warn({ error: String(error) }, 'the list of members could not be saved');
     });
   }

@@ -3,6 +3,7 @@
  * node says a word to its peers, so that they can tell one life of the node from the next.
  */
 import { crc32 } from 'node:zlib';
+import { ClusterVersion, NEWEST_VERSION } from '../cluster-version.ts';
 import type { Disk } from '../../base/disk.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { InitialAccess } from '../access/access-records.ts';
@@ -33,6 +34,8 @@ export interface Identity {
   readonly firstAccess?: InitialAccess;
   /** Who does not know the cluster's secret is refused (secret-watch.ts). */
   readonly isStrict?: boolean;
+  /** As last heard; 1 when left out. Stored as the version of the file, so that older software does not open the folder. */
+  readonly clusterVersion?: number;
 }
 
 export const NOBODY_YET: Identity = {
@@ -46,7 +49,6 @@ export const NOBODY_YET: Identity = {
 };
 
 const FILE = 'node.json';
-const VERSION = 1;
 
 /** The identity for this life: the stored one with the next epoch, already durable. `token` becomes a new folder's. */
 export async function beginLife(disk: Disk, folder: string, token: string): Promise<Identity> {
@@ -57,7 +59,8 @@ export async function beginLife(disk: Disk, folder: string, token: string): Prom
 }
 
 export async function saveIdentity(disk: Disk, folder: string, identity: Identity): Promise<void> {
-  const contents = { version: VERSION, ...identity };
+  const { clusterVersion = ClusterVersion.v0_1, ...rest } = identity;
+  const contents = { version: clusterVersion, ...rest };
   const text = `${JSON.stringify({ ...contents, checksum: checksumOf(contents) }, null, 2)}\n`;
   await disk.replaceFile(`${folder}/${FILE}`, Buffer.from(text, 'utf8'));
 }
@@ -78,8 +81,16 @@ async function read(disk: Disk, folder: string): Promise<Identity> {
       'Put the file back from a backup; or remove this node from the cluster and start it with an empty folder.',
     );
   }
+  if (parsed.version > NEWEST_VERSION) {
+    throw new FolkmootError(
+      'WRONG_VERSION',
+      `${folder} belongs to a cluster that was upgraded to a newer Folkmoot`,
+      'Install the version that the other nodes run.',
+    );
+  }
+  const raised = parsed.version > ClusterVersion.v0_1 ? { clusterVersion: parsed.version } : {};
   const { clusterId, node, epoch, token = '', seeds, voters = [], begun = node !== 0, firstAccess, isStrict } = parsed;
-  const known = { clusterId, node, epoch, token, seeds, voters, begun };
+  const known = { clusterId, node, epoch, token, seeds, voters, begun, ...raised };
   const identity = isStrict === true ? { ...known, isStrict } : known;
   return firstAccess === undefined ? identity : { ...identity, firstAccess };
 }
@@ -99,13 +110,13 @@ function checksumOf(contents: object): number {
   return crc32(JSON.stringify(contents));
 }
 
-type Stored = Omit<Identity, 'token' | 'voters' | 'begun'> & Partial<Identity>;
+type Stored = Omit<Identity, 'token' | 'voters' | 'begun'> & Partial<Identity> & { readonly version: number };
 
 function isIdentity(value: unknown): value is Stored {
   if (typeof value !== 'object' || value === null) return false;
   const candidate = value as Record<string, unknown>;
   return (
-    candidate['version'] === VERSION &&
+    Number.isSafeInteger(candidate['version']) &&
     typeof candidate['clusterId'] === 'string' &&
     Number.isSafeInteger(candidate['node']) &&
     Number.isSafeInteger(candidate['epoch']) &&

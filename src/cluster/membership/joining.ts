@@ -3,6 +3,7 @@
  * again and again until one of them takes it in.
  */
 import type { Clock, Timer } from '../../base/clock.ts';
+import { NEWEST_VERSION } from '../cluster-version.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -114,7 +115,7 @@ export class Joining {
 
   async #askSeeds(): Promise<void> {
     const { self, ask, becomeMember, secrets } = this.#options;
-    const request = { type: 'join', ...self() } as const;
+    const request = { type: 'join', version: NEWEST_VERSION, ...self() } as const;
     for (const seed of this.otherSeeds()) {
       const answer = await ask(seed, request);
       if (answer === null || answer.again || this.#isMember || this.#forming !== null) continue;

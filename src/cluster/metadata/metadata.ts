@@ -33,6 +33,8 @@ export interface ClusterRecord {
   readonly tabletCount: number;
   readonly nextNode: NodeId;
   readonly nextTablet: TabletId;
+  /** The cluster version (cluster-version.ts); 1 when left out. */
+  readonly version?: number;
 }
 
 export interface NodeRecord {

@@ -11,10 +11,12 @@
  * strangers can at least refuse each other politely. `process` is a random number drawn at each start: it tells apart two
  * processes that use one identity. `mark` is 1 where the caller can prove that it knows the cluster's secret (proving-network.ts), else 0.
  *
- * Version log: 1, first.
+ * Version log: 1, first. 2, the same messages, from a node that knows cluster version 2.
  */
+import { NEWEST_VERSION } from '../cluster-version.ts';
+
 export const PROTOCOL_VERSION_MIN = 1;
-export const PROTOCOL_VERSION_MAX = 1;
+export const PROTOCOL_VERSION_MAX = NEWEST_VERSION;
 
 const HELLO_MAGIC = 0x49484d46;
 const ANSWER_MAGIC = 0x45524d46;

@@ -14,6 +14,7 @@
  *  3. `epoch` never goes down. A connection of an older epoch than the newest seen is refused or closed.
  */
 import { assert } from '../../base/assert.ts';
+import { tooOldFor } from '../cluster-version.ts';
 import type { Timer } from '../../base/clock.ts';
 import type { Insertion } from '../../base/insertions.ts';
 import type { Connection } from '../../base/network.ts';
@@ -47,6 +48,8 @@ export interface LinkOwner {
   readonly options: TransportOptions;
   readonly identity: NodeIdentity | null;
   readonly process: number;
+  /** Members that do not speak this version are refused. */
+  readonly version_min: number;
   isBlocked(node: NodeId): boolean;
   /** True: whatever the node sends gets lost. */
   isDeafTo(node: NodeId): boolean;
@@ -77,6 +80,7 @@ export class PeerLink {
   /** Newest incarnation seen, 0 for none, and the process that showed it, 0 while unknown. */
   #epoch = 0;
   #process = 0;
+  #version = 0;
 
   #outgoing: Connection | null = null;
   #accepted = false;
@@ -126,6 +130,11 @@ export class PeerLink {
 
   get epoch(): number {
     return this.#epoch;
+  }
+
+  /** The newest version that the peer offered in its last hello; 0 before the first. */
+  get version(): number {
+    return this.#version;
   }
 
   get isUp(): boolean {
@@ -327,6 +336,8 @@ export class PeerLink {
 
   /** Why an incoming connection of this node must be refused, or null. Remembers a newer epoch. */
   judge(hello: Hello): { verdict: Verdict; reason: string } | null {
+    const { version_min } = this.#owner;
+    if (hello.versionMax < version_min) return { verdict: Verdict.version, reason: tooOldFor(version_min) };
     if (hello.epoch < this.#epoch) {
       const reason = `node ${this.node} is known at epoch ${this.#epoch}, this process has epoch ${hello.epoch}: two processes use one identity`;
       return { verdict: Verdict.staleEpoch, reason };
@@ -337,6 +348,7 @@ export class PeerLink {
     }
     if (hello.epoch > this.#epoch) this.#learnEpoch(hello.epoch, hello.process);
     this.#process = hello.process;
+    this.#version = hello.versionMax;
     return null;
   }
 

@@ -69,6 +69,7 @@ export class Transport {
   #listener: Listener | null = null;
   #ticker: Timer | null = null;
   #stopped = false;
+  #version_min = PROTOCOL_VERSION_MIN;
   #dirty: PeerLink[] = [];
   #flushIsPlanned = false;
 
@@ -159,6 +160,27 @@ export class Transport {
       link.close('the node is no longer a member');
       this.#cutBulks('the node is no longer a member', (peer) => peer === node);
     }
+  }
+
+  get version_min(): number {
+    return this.#version_min;
+  }
+
+  /** From now on, members that do not speak this version are disconnected and refused. */
+  requireVersion(version: number): void {
+    if (version <= this.#version_min) return;
+    this.#version_min = version;
+    for (const link of this.#links.values()) {
+      if (link.version === 0 || link.version >= version) continue;
+      link.reset('its software is too old');
+      this.#cutBulks('its software is too old', (node) => node === link.node);
+    }
+  }
+
+  /** The newest version that a peer speaks; 0 while it is not connected. */
+  versionOf(node: NodeId): number {
+    const link = this.#links.get(node);
+    return link?.isUp ? link.version : 0;
   }
 
   // ---- Frames

@@ -1,0 +1,33 @@
+/**
+ * The cluster version says what all members understand. It rises once they all run newer software
+ * (membership/version-watch.ts) and never falls; older software is refused from then on. Whatever an older node would
+ * drop or misread asks `versionObstacle` first.
+ */
+import type { ClusterView } from './view.ts';
+
+/** Named after the release that introduced each. Also the version of the peer protocol and of `node.json`. */
+export const ClusterVersion = { v0_1: 1, v0_2: 2 } as const;
+export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion];
+
+/** The version of this software. */
+export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_2;
+
+/** Why `feature` cannot be used yet, in one line with the cure; null when it can. */
+export function versionObstacle({ upgrade }: ClusterView, needed: ClusterVersion, feature: string): string | null {
+  if (upgrade === undefined || upgrade.from >= needed) return null;
+  const cure =
+    upgrade.waitsFor.length === 0
+      ? 'that is being confirmed, try again shortly'
+      : `upgrade, start or remove ${upgrade.waitsFor.join(', ')}`;
+  return `${feature} cannot be used until all nodes run Folkmoot ${releaseOf(needed)} or newer: ${cure}`;
+}
+
+/** What a node is told whose software is older than its cluster. */
+export function tooOldFor(version: number): string {
+  return `this cluster needs Folkmoot ${releaseOf(version)} or newer: upgrade the refused node`;
+}
+
+function releaseOf(version: number): string {
+  const name = Object.entries(ClusterVersion).find(([, number]) => number === version)?.[0];
+  return name?.slice(1).replace('_', '.') ?? `with cluster version ${version}`;
+}
