@@ -1,0 +1,112 @@
+/** Changes a server's settings, running or not. The contract of each operation is in local-server.ts. */
+import { join } from 'node:path';
+import { FolkmootError } from '../../base/errors.ts';
+import { type LocalServer } from './local-server.ts';
+import { Operations } from './operations.ts';
+import { oldRuleIsGone, settingIsRead } from './replay.ts';
+import { Sessions } from './sessions.ts';
+import { tryToStart } from './settings-trial.ts';
+import { wantedBySlots } from './user-settings.ts';
+import { ServerLife } from './server-life.ts';
+
+/** Opens another server with the same programs, for a trial. */
+type OpenTrial = (folder: string) => Promise<LocalServer>;
+
+export class ServerSettings {
+  readonly #life: ServerLife;
+  readonly #openTrial: OpenTrial;
+  /** Trials of settings share a folder, so they take turns. */
+  readonly #trials = new Operations();
+
+  constructor(life: ServerLife, openTrial: OpenTrial) {
+    this.#life = life;
+    this.#openTrial = openTrial;
+  }
+
+  setSynchronous(names: readonly string[], k: number): Promise<void> {
+    const { operations, configuration } = this.#life;
+    return operations.run(async (signal) => {
+      const hadRule = configuration.synchronous !== '';
+      await configuration.setSynchronous(names, k);
+      if (this.#life.running === null) return;
+      const { sessions } = this.#life.running;
+      await this.#reload('synchronous_standby_names', configuration.synchronous, signal);
+      // Whether commits wait at all is told by the checkpointer, which reads the configuration before each checkpoint.
+      if (!hadRule && k > 0) await sessions.once('CHECKPOINT');
+      if (this.#life.state === 'primary') await oldRuleIsGone(sessions, signal);
+    });
+  }
+
+  async trySetting(asked: string, settings: Readonly<Record<string, string>>): Promise<void> {
+    await this.#life.configuration.checkUsers(asked, settings[asked] ?? '');
+    const name = asked.toLowerCase().replaceAll("'", "''");
+    const waits = `SELECT FROM pg_settings WHERE lower(name) = '${name}' AND context = 'postmaster'`;
+    if (this.#life.running !== null && (await this.#life.running.sessions.look(waits)).length === 0) return;
+    await this.#tryToStart(settings);
+  }
+
+  async leaveOutBad(settings: Readonly<Record<string, string>>): Promise<void> {
+    const { operations, configuration, logger } = this.#life;
+    if (this.#life.state !== 'failed' || Object.keys(settings).length === 0) return;
+    try {
+      await this.#tryToStart(settings);
+    } catch (error) {
+      if (!(error instanceof FolkmootError && error.code === 'BAD_REQUEST')) throw error;
+      logger.error({ reason: error.message }, 'PostgreSQL starts without the settings of users');
+      await operations.run(() => configuration.setUsers(wantedBySlots(settings), true));
+    }
+  }
+
+  #tryToStart(settings: Readonly<Record<string, string>>): Promise<void> {
+    const folder = join(this.#life.folders.root, 'trial');
+    const options = { folder, binaries: this.#life.binaries, user: this.#life.user };
+    return this.#trials.run(() => tryToStart({ ...options, open: () => this.#openTrial(folder) }, settings));
+  }
+
+  setSettings(settings: Readonly<Record<string, string>>, isStored = false): Promise<readonly string[]> {
+    const { operations, configuration } = this.#life;
+    return operations.run(async (signal) => {
+      const before = await configuration.users();
+      await configuration.setUsers(settings, isStored);
+      if (this.#life.running === null) return [];
+      const { sessions } = this.#life.running;
+      const problem = await this.#problemOfSettings(sessions);
+      if (problem !== null) {
+        await configuration.restoreUsers(before);
+        throw new FolkmootError('BAD_REQUEST', problem, 'Check the name and the value.');
+      }
+      await this.#reload('primary_conninfo', configuration.conninfo, signal);
+      const rows = await sessions.once('SELECT name FROM pg_settings WHERE pending_restart ORDER BY name');
+      return rows.map(([name]) => name ?? '');
+    });
+  }
+
+  keepLog(bytes: number): Promise<void> {
+    return this.#life.operations.run(async () => {
+      if ((await this.#life.configuration.setKeptLog(bytes)) && this.#life.running !== null) await this.#life.signalReload();
+    });
+  }
+
+  setReadOnly(isReadOnly: boolean): Promise<void> {
+    return this.#life.operations.run(async () => {
+      await this.#life.configuration.setReadOnly(isReadOnly);
+      if (this.#life.running !== null) await this.#life.signalReload();
+    });
+  }
+
+  async #reload(name: string, value: string, signal: AbortSignal): Promise<void> {
+    const { sessions } = await this.#life.signalReload();
+    await settingIsRead(sessions, name, value, signal);
+  }
+
+  /** What PostgreSQL says about the file of the users' settings, which it has not taken yet. */
+  async #problemOfSettings(sessions: Sessions): Promise<string | null> {
+    const file = this.#life.configuration.usersFile.replaceAll("'", "''");
+    const rows = await sessions.once(
+      `SELECT f.name, f.error FROM pg_file_settings f LEFT JOIN pg_settings s ON s.name = f.name
+        WHERE f.error IS NOT NULL AND f.sourcefile = '${file}' AND s.context IS DISTINCT FROM 'postmaster'`,
+    );
+    const [row] = rows;
+    return row === undefined ? null : `PostgreSQL does not take the setting ${row[0]}: ${row[1]}`;
+  }
+}
