@@ -101,6 +101,15 @@ export async function logBytes(folders: ServerFolders): Promise<number> {
   return (each?.size ?? 0) * segments.length;
 }
 
+/** The sizes of all files below a folder. Links are not followed, and what vanishes meanwhile counts as empty. */
+export async function treeBytes(path: string): Promise<number> {
+  const found = await lstat(path).catch(() => null);
+  if (!found?.isDirectory()) return found?.size ?? 0;
+  const names = await readdir(path).catch(() => []);
+  const sizes = await Promise.all(names.map((name) => treeBytes(join(path, name))));
+  return sizes.reduce((sum, size) => sum + size, 0);
+}
+
 export async function isThere(path: string): Promise<boolean> {
   return lstat(path).then(
     () => true,

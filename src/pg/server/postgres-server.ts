@@ -115,7 +115,7 @@ export class PostgresServer implements LocalServer {
   }
 
   upgradeObstacle(version: number): Promise<string> {
-    return this.#life.versions.upgradeObstacle(this.#life.folders.data, version);
+    return this.#data.upgradeObstacle(version);
   }
 
   async forkOf(timeline: number): Promise<bigint> {

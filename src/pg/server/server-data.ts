@@ -1,5 +1,6 @@
 /** Makes, replaces and removes a server's data folder. The contract of each operation is in local-server.ts. */
 import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
+import { lackOfRoom } from './upgrade-room.ts';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
@@ -101,6 +102,11 @@ export class ServerData {
       this.#life.become('stopped');
       return true;
     });
+  }
+
+  async upgradeObstacle(version: number): Promise<string> {
+    const { folders, versions } = this.#life;
+    return (await versions.upgradeObstacle(folders.data, version)) || lackOfRoom(folders);
   }
 
   upgrade(version: number): Promise<string> {
