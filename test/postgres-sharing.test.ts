@@ -75,6 +75,39 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     expect(await other.value('SHOW app.tenant')).toBe('');
   });
 
+  test.each(['DEALLOCATE a', 'DEALLOCATE ALL', 'DISCARD ALL'])('loses nothing by %s that is only bound', async (sql) => {
+    const [one, other] = await begin();
+    await one.ask(ask("SET app.tenant = 'blue'"));
+    await one.ask(parse('a', 'SELECT 1'), parse('', sql), bind(''), sync);
+    expect(await other.value('SHOW app.tenant')).toBe('');
+    expect(await one.ask(bind('a'), execute, sync)).toBe('2DCZ');
+    expect(await one.ask(bind(''), execute, sync)).toBe('2CZ');
+    expect(await one.ask(bind('a'), execute, sync)).toBe('E26000 Z');
+  });
+
+  test('is refused a password that would be hashed with MD5, or is warned if that was hidden', async () => {
+    const [one] = await begin();
+    const old = await open({ password_encryption: 'md5' });
+    expect(await old.ask(ask("ALTER ROLE anna PASSWORD 'x'"))).toBe('E0A000 Z');
+    // Only the client's own commit is to make the keeper look.
+    door.roles.sweep = () => undefined;
+    one.send(ask("DO $$BEGIN SET LOCAL password_encryption = md5; ALTER ROLE anna PASSWORD 'x'; END$$"));
+    const told = await one.until('Z');
+    expect(told.some(({ bytes }) => bytes.includes('hashed with MD5'))).toBe(true);
+  });
+
+  test('signals other sessions with the rights of the role that it has set', async () => {
+    const [admin] = await begin();
+    const [anna, berta] = [await open({ user: 'anna' }), await open({ user: 'berta' })];
+    await admin.ask(ask('BEGIN; SET LOCAL ROLE berta'));
+    for (const { processId } of [anna, berta]) {
+      expect(await admin.ask(ask(`SELECT pg_terminate_backend(${processId})`))).toBe('TNDCZ');
+    }
+    await berta.ended();
+    expect(await anna.value('SELECT 1')).toBe('1');
+    expect(await admin.ask(ask('COMMIT'))).toBe('CZ');
+  });
+
   test('runs what is sent in one text with DEALLOCATE', async () => {
     const [one] = await begin();
     await one.ask(parse('a', 'SELECT 1'), parse('b', 'SELECT 2'), sync);

@@ -126,7 +126,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.now_ms = clock.monotonic_ms();
     router.serve(Service.postgresGateway, (_from, request, respond) => {
       if (request[0] === Ask.roles) {
-        this.roles.look((isDone) => respond(Buffer.from([isDone ? 1 : 0])));
+        this.roles.look((result) => respond(Buffer.from([result])));
         return;
       }
       if (request[0] === Ask.count) {
@@ -315,12 +315,14 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     return true;
   }
 
-  signal(processId: number, signal: Signal, by: string): boolean {
-    if (!this.#options.router.view().nodes.some(({ id }) => isOfNode(processId, id))) return false;
+  isClientId(processId: number): boolean {
+    return this.#options.router.view().nodes.some(({ id }) => isOfNode(processId, id));
+  }
+
+  signal(processId: number, signal: Signal, by: string): void {
     // Not now: the session may be the one whose answer is being passed on.
     this.clock.after(0, () => this.#signalHere(processId, signal, by));
     this.#tellOthers(Buffer.concat([Buffer.from([Ask.signal]), Buffer.from(JSON.stringify([processId, signal, by]))]));
-    return true;
   }
 
   #signalHere(processId: number, signal: Signal, by: string): void {

@@ -141,6 +141,11 @@ export function rolesNotKnown(): Failure {
   return failure('WARNING', '01000', 'not every node knows of the change of roles yet', detail);
 }
 
+export function md5Dropped(): Failure {
+  const hint = "Set it again with password_encryption = 'scram-sha-256'.";
+  return failure('WARNING', '01000', 'a password was hashed with MD5 and has been removed', '', hint);
+}
+
 export function idleSession(): Failure {
   return failure('FATAL', '57P05', 'terminating connection due to idle-session timeout');
 }

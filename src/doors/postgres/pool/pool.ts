@@ -56,7 +56,7 @@ export class Pool implements ConnectionOwner {
   readonly #idle: ServerConnection[] = [];
   readonly #waiting: Waiter[] = [];
   /** Settings that PostgreSQL takes only when a connection begins. */
-  readonly #atStart: SessionSettings;
+  readonly atStart: SessionSettings;
   /** As the role or the database is set (`folkmoot.pool_size`); 0 for the usual. */
   #size = 0;
   #opening = 0;
@@ -69,7 +69,7 @@ export class Pool implements ConnectionOwner {
     this.kind = kind;
     this.database = database;
     this.user = user;
-    this.#atStart = atStart;
+    this.atStart = atStart;
   }
 
   /** Sessions that are of this pool. */
@@ -380,7 +380,7 @@ export class Pool implements ConnectionOwner {
       if (node === 0 || !this.#hasRoom(node) || !this.#host.room.take(node, this)) return;
       this.#opening += 1;
       const { user, database } = this;
-      const place = { node, epoch: routes.epoch, user, database, atStart: this.#atStart.values };
+      const place = { node, epoch: routes.epoch, user, database, atStart: this.atStart.values };
       const stream = this.#host.servers.connect(node);
       this.#all.add(new ServerConnection(this, place, stream, this.#host.now_ms));
     }

@@ -47,6 +47,7 @@ const SIZES = frameSizes(0, {
   [Server.parameterDescription]: WHOLE_MAX,
   [Server.rowDescription]: WHOLE_MAX,
   [Server.noData]: SMALL_MAX,
+  [Server.functionCallResponse]: SMALL_MAX,
 });
 /** For answers to the gateway itself, rows are whole, too. */
 const WORK_SIZES = SIZES.slice();
@@ -59,6 +60,10 @@ const READ_ONLY_TRANSACTION = '25006';
 const NO_ROWS = Buffer.alloc(0);
 /** Calls pg_advisory_unlock_all() by its number: a SELECT of it costs PostgreSQL as much as all else that makes a connection clean. */
 const UNLOCK_ALL = functionCall(2_892);
+/** Unlike a query, a call leaves the unnamed statement and portal as they are. */
+const CURRENT_USER = functionCall(745);
+/** In a FunctionCallResponse: behind type, length, and the length of the value. */
+const RESULT_AT = 9;
 
 /** In `unnamed`: what is there depends on where an error has come. */
 const UNKNOWN = {};
@@ -86,6 +91,9 @@ export interface Served {
   passNotice(chunk: Buffer, from: number, to: number): void;
   /** The last ReadyForQuery that is owed is passed next. */
   requestsEnd(): void;
+  /** Before that, PostgreSQL is to be asked for `current_user`. */
+  readonly needsCurrentUser: boolean;
+  currentUserIs(name: string): void;
   endOfBurst(): void;
   /** A setting that PostgreSQL reports is another one now; the message has been passed on already where it may be. */
   reported(chunk: Buffer, from: number, to: number, name: string): void;
@@ -186,6 +194,7 @@ export class ServerConnection {
   #dropRest = false;
   #lastWords = false;
   #isPaused = false;
+  #asksForUser = false;
 
   constructor(owner: ConnectionOwner, place: Place, stream: Duplex, now_ms: number) {
     this.#owner = owner;
@@ -358,6 +367,10 @@ export class ServerConnection {
         session.reported(chunk, start, end, name);
         break;
       }
+      case Server.functionCallResponse:
+        if (this.#asksForUser) session.currentUserIs(chunk.toString('utf8', start + RESULT_AT, end));
+        else session.pass(chunk, start, end);
+        break;
       case Server.copyInResponse:
         this.#copyBegun();
         session.pass(chunk, start, end);
@@ -411,6 +424,13 @@ export class ServerConnection {
     if (answer === Expect.syncUnseen) return;
     if (session.wasCancelledUnseen(this)) {
       session.committedAlone(this);
+      return;
+    }
+    this.#asksForUser = session.needsCurrentUser && !this.#asksForUser && !this.isBusy && this.status !== Status.failed;
+    if (this.#asksForUser) {
+      // The client gets the ReadyForQuery of this call in place of its own.
+      this.expect(Expect.query);
+      this.stream.write(CURRENT_USER);
       return;
     }
     if (!this.isBusy) session.requestsEnd();

@@ -28,6 +28,7 @@ export const Server = {
   error: 0x45, // E
   copyInResponse: 0x47, // G
   rowDescription: 0x54, // T
+  functionCallResponse: 0x56, // V
   noData: 0x6e, // n
   parameterDescription: 0x74, // t
   backendKeyData: 0x4b, // K

@@ -16,6 +16,15 @@ import { carryOut, readRoles } from './role-statements.ts';
 /** What a gateway asks the one on the primary's node. */
 export const ASK_ROLES = 4;
 
+/** What came of a look; also the byte that answers `ASK_ROLES`. */
+export const RoleSync = {
+  failed: 0,
+  done: 1,
+  /** Done, but a role had been given an MD5 hash where the gateway could not see it, and has no password now. */
+  droppedMd5: 2,
+} as const;
+export type RoleSync = (typeof RoleSync)[keyof typeof RoleSync];
+
 export interface RoleKeeperContext extends PoolContext {
   readonly access: AccessControl;
   readonly knowsUsers: boolean;
@@ -37,9 +46,11 @@ export class RoleKeeper {
   #connection: ServerConnection | null = null;
   #opened: (() => void) | null = null;
   #last: Promise<unknown> = Promise.resolve();
-  #waiting: ((isDone: boolean) => void)[] = [];
+  #waiting: ((result: RoleSync) => void)[] = [];
   #isLooking = false;
   #isEnded = false;
+  /** Until no look is waited for any more: the client that caused it may ask while an earlier look finds it. */
+  #hasDroppedMd5 = false;
   /** As of the last look that went well: the reign, and the version of the cluster's roles. */
   #epoch = -1;
   #version = -1;
@@ -64,22 +75,22 @@ export class RoleKeeper {
     else if (now_ms >= this.#countAt_ms) void this.#count();
   }
 
-  /** A client has committed a change of roles. `done`: all nodes know of it; false when that could not be had in time. */
-  committed(done: (isKnown: boolean) => void): void {
+  /** A client has committed a change of roles. `done`: all nodes know of it, unless that could not be had in time. */
+  committed(done: (result: RoleSync) => void): void {
     const { clock, limits, routes } = this.#host;
     const until_ms = clock.monotonic_ms() + limits.wait_ms;
-    const answered = (isDone: boolean): void => {
-      if (isDone || this.#isEnded || clock.monotonic_ms() > until_ms) done(isDone);
+    const answered = (result: RoleSync): void => {
+      if (result !== RoleSync.failed || this.#isEnded || clock.monotonic_ms() > until_ms) done(result);
       else clock.after(RETRY_MS, ask);
     };
     const ask = (): void => {
       const node = routes.primary;
       if (this.#isHere) this.look(answered);
-      else if (node === 0 || node === this.#self) answered(false);
+      else if (node === 0 || node === this.#self) answered(RoleSync.failed);
       else {
         // A node of an earlier version has nothing to say to this, and leaves it to its successor.
         this.#router.call(node, Service.postgresGateway, Buffer.from([ASK_ROLES]), (reply) =>
-          answered(reply !== null && reply[0] !== 0),
+          answered(reply === null ? RoleSync.failed : ((reply[0] ?? RoleSync.done) as RoleSync)),
         );
       }
     };
@@ -87,7 +98,7 @@ export class RoleKeeper {
   }
 
   /** `done`: whether both sides were the same after the call. */
-  look(done: (isDone: boolean) => void): void {
+  look(done: (result: RoleSync) => void): void {
     this.#waiting.push(done);
     if (!this.#isLooking) void this.#lookAll();
   }
@@ -112,16 +123,17 @@ export class RoleKeeper {
     while (this.#waiting.length > 0) {
       const waiting = this.#waiting;
       this.#waiting = [];
-      let isDone = false;
+      let result: RoleSync = RoleSync.failed;
       try {
         await this.#makeSame();
-        isDone = true;
+        result = this.#hasDroppedMd5 ? RoleSync.droppedMd5 : RoleSync.done;
       } catch (error) {
         this.#notBefore_ms = this.#host.clock.monotonic_ms() + RETRY_MS;
         if (this.#isHere) this.#host.logger.warn({ error }, 'the roles of PostgreSQL were not compared; trying again');
       }
-      for (const done of waiting) done(isDone);
+      for (const done of waiting) done(result);
     }
+    this.#hasDroppedMd5 = false;
     this.#isLooking = false;
   }
 
@@ -149,6 +161,10 @@ export class RoleKeeper {
         this.#version = version;
         if (access.version === version) return;
         continue;
+      }
+      for (const { found: role } of plan.altered.filter((each) => each.found.state.password.startsWith('md5'))) {
+        this.#hasDroppedMd5 = true;
+        logger.warn({ role: role.name }, 'a password that PostgreSQL has hashed with MD5 is dropped; set it again');
       }
       const oids = await carryOut(query, found.version, plan, cluster, refused);
       const { system } = found;

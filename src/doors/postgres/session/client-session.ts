@@ -101,7 +101,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#wait = new ConnectionWait(this, host, start.causalReads);
     this.#input = new ClientInput(this, host, start.socket);
     this.#output = new ClientOutput(start.socket, host.statistics, start.pool.kind === 'read');
-    this.#notices = new Notices(host, this.#output, start.pool.user);
+    this.#notices = new Notices(host, this.#output, start.pool);
     this.#cancellation = new Cancellation(host);
     this.#settling = new Settling(this, host, this.#output, this.#cancellation, start.settings);
     this.#output.reported = start.reported;
@@ -279,6 +279,14 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   requestsEnd(): void {
     this.#notices.requestsEnd(this.settings);
+  }
+
+  get needsCurrentUser(): boolean {
+    return this.#notices.holdsSignals && !this.#input.isCut;
+  }
+
+  currentUserIs(name: string): void {
+    this.#notices.sendSignals(name);
   }
 
   endOfBurst(): void {

@@ -1,5 +1,6 @@
 /** Notices that the gateway adds to a request's answer, or puts in the place of PostgreSQL's. */
 import { signalPassedOn, unloggedIsLocal } from '../errors.ts';
+import type { Pool } from '../pool/pool.ts';
 import { errorResponse, fieldOf } from '../protocol/messages.ts';
 import type { Effects, Signal } from '../sql/statement-effects.ts';
 import type { ClientOutput } from './client-output.ts';
@@ -7,6 +8,7 @@ import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 
 const ABOVE_NOTICE = /^(?:warning|error|fatal|panic)$/i;
+const HELD_MAX = 10_000;
 
 export class Notices {
   readonly #host: SessionContext;
@@ -14,15 +16,29 @@ export class Notices {
   readonly #user: string;
   #makesUnlogged = false;
   #signal: Signal | null = null;
+  /** The session may act as another role than it logged in as. Its signals then wait until PostgreSQL has said which. */
+  #maySwitchRole: boolean;
+  readonly #held = new Map<number, Signal>();
 
-  constructor(host: SessionContext, output: ClientOutput, user: string) {
+  constructor(host: SessionContext, output: ClientOutput, { user, atStart }: Pool) {
     this.#host = host;
     this.#output = output;
     this.#user = user;
+    this.#maySwitchRole = atStart.get('role') !== undefined;
+  }
+
+  get holdsSignals(): boolean {
+    return this.#held.size > 0;
+  }
+
+  sendSignals(by: string): void {
+    for (const [processId, signal] of this.#held) this.#host.signal(processId, signal, by);
+    this.#held.clear();
   }
 
   /** `isPooled`: with session pooling a client hears of its tables exactly what PostgreSQL says. */
-  note({ unlogged, signal }: Effects, isPooled: boolean): void {
+  note({ unlogged, signal, switchesRole }: Effects, isPooled: boolean): void {
+    if (switchesRole) this.#maySwitchRole = true;
     if (unlogged && isPooled && this.#host.routes.view.servers.length > 1) this.#makesUnlogged = true;
     // Which of two in a pipeline a warning is about cannot be told, so the milder one counts.
     if (signal !== null && this.#signal !== 'cancel') this.#signal = signal;
@@ -40,14 +56,20 @@ export class Notices {
     const signal = this.#signal;
     const isUnknownId = signal !== null && fieldOf(chunk, start, end, 'R') === 'pg_signal_backend';
     const processId = isUnknownId ? Number(/^PID (\d+)/.exec(fieldOf(chunk, start, end, 'M') ?? '')?.[1] ?? 0) : 0;
-    if (isUnknownId && this.#host.signal(processId, signal, this.#user))
-      this.#output.add(errorResponse(signalPassedOn(processId)));
-    else this.#output.pass(chunk, start, end);
+    if (!isUnknownId || !this.#host.isClientId(processId) || this.#held.size >= HELD_MAX) {
+      this.#output.pass(chunk, start, end);
+      return;
+    }
+    this.#output.add(errorResponse(signalPassedOn(processId)));
+    this.#held.set(processId, signal);
+    if (!this.#maySwitchRole) this.sendSignals(this.#user);
   }
 
   /** Before the last ReadyForQuery that is owed. */
   requestsEnd(settings: SessionSettings): void {
     this.#signal = null;
+    // In a failed transaction the role cannot be asked for.
+    if (this.holdsSignals) this.#held.clear();
     if (!this.#makesUnlogged) return;
     this.#makesUnlogged = false;
     if (!ABOVE_NOTICE.test(settings.get('client_min_messages') ?? ''))

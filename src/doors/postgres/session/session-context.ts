@@ -20,8 +20,10 @@ export interface SessionContext extends PoolContext {
    * it was not asked, since a commit that waits for its standbys must not end before they have it.
    */
   cancelOn(connection: ServerConnection, done: (isCommitting: boolean) => void): void;
-  /** Signals a client's session on any node, if the role `by` may. False when no gateway gives out that process id. */
-  signal(processId: number, signal: Signal, by: string): boolean;
+  /** Signals a client's session on any node, if the role `by` may. */
+  signal(processId: number, signal: Signal, by: string): void;
+  /** Whether some gateway gives out that process id. */
+  isClientId(processId: number): boolean;
   /** Connections to this database that nobody uses are closed, on all nodes: it is dropped or renamed. */
   leaveDatabase(database: string): void;
   /** Whether a tablespace can be in that folder: `done` gets what is in its way, or ''. */

@@ -6,7 +6,8 @@
  *
  * Each of these only where there is something to do; mostly there is not, and all of it happens within one call.
  */
-import { rolesNotKnown } from '../errors.ts';
+import { md5Dropped, rolesNotKnown } from '../errors.ts';
+import { RoleSync } from '../roles/role-keeper.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { errorResponse, fieldOf } from '../protocol/messages.ts';
@@ -131,8 +132,9 @@ export class Settling {
     this.#changesRoles = false;
     session.beginSettling();
     this.#output.hold();
-    this.#host.roles.committed((isKnown) => {
-      if (!isKnown) this.#output.add(errorResponse(rolesNotKnown()));
+    this.#host.roles.committed((result) => {
+      if (result === RoleSync.droppedMd5) this.#output.add(errorResponse(md5Dropped()));
+      if (result === RoleSync.failed) this.#output.add(errorResponse(rolesNotKnown()));
       this.#output.release();
       if (session.isClosed) session.settled(connection);
       else this.#transactionEnded(connection);

@@ -15,7 +15,7 @@ import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
 import { effectsOf } from '../sql/effects.ts';
-import { type Effects, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
+import { type Effects, forgets, MD5_PASSWORD, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { noTablespace, refusal } from './refusals.ts';
 import type { SessionContext } from './session-context.ts';
@@ -70,6 +70,8 @@ export class Translator {
   readonly #prepared = new Map<string, Prepared>();
   /** The effects of named statements that PostgreSQL has under the client's own names, where they have any. */
   readonly #effectsByName = new Map<string, Effects>();
+  /** By portal: effects that wait for its Execute. */
+  readonly #bound = new Map<string, Effects>();
   #unnamed: Unnamed | null = null;
   /** The statement without a name is `UNSEEN`, and has not run yet. */
   #awaitsBind = false;
@@ -111,6 +113,8 @@ export class Translator {
   /** `rest`: bytes of the message that come later and are passed on as they are. */
   take(to: ServerConnection, type: number, chunk: Buffer, start: number, end: number, rest: number): Taken {
     if (to.status === Status.idle) to.mayHaveCommitted = true;
+    // Portals end with their transaction.
+    if (this.#bound.size > 0 && to.isQuiet) this.#bound.clear();
     switch (type) {
       case Client.query:
         return this.#query(to, chunk, start, end, rest);
@@ -130,6 +134,7 @@ export class Translator {
       case Client.execute:
         to.isUnsynced = true;
         to.hasRun = true;
+        if (this.#bound.size > 0) this.#executes(to, portalAt(chunk, start + HEADER_BYTES));
         break;
       case Client.sync:
         if (to.isCopyingIn) break;
@@ -229,7 +234,7 @@ export class Translator {
 
   /** The text that fails in the place of a statement that must not run; null for all others. */
   #replacement(effects: Effects, to: ServerConnection): string | null {
-    const refused = effects.demotesSelf && to.user === 'postgres' ? OWN_ROLE : effects.refused;
+    const refused = this.#refused(effects, to);
     if (refused !== '') {
       this.#host.statistics.refused += 1;
       return refusal(refused);
@@ -240,7 +245,27 @@ export class Translator {
     return problem === '' ? null : noTablespace(problem);
   }
 
-  /** At a Query or a Bind, never at a Parse: that may be a request of its own, on another connection. */
+  #refused({ demotesSelf, hashesPassword, refused }: Effects, to: ServerConnection): string {
+    if (demotesSelf && to.user === 'postgres') return OWN_ROLE;
+    const hash = hashesPassword ? this.#session.knownSettings?.get('password_encryption') : undefined;
+    return hash?.toLowerCase() === 'md5' ? MD5_PASSWORD : refused;
+  }
+
+  /** Most effects count from the Bind on, since FETCH can run a portal without an Execute. `start`: of the Bind. */
+  #binds(effects: Effects, to: ServerConnection, chunk: Buffer, start: number): void {
+    const { statements_max } = this.#host.limits;
+    if (!forgets(effects)) this.#runs(effects, to);
+    else if (this.#bound.size < statements_max) this.#bound.set(portalAt(chunk, start + HEADER_BYTES), effects);
+    else this.#session.fail(tooManyStatements(statements_max));
+  }
+
+  #executes(to: ServerConnection, portal: string): void {
+    const effects = this.#bound.get(portal);
+    this.#bound.delete(portal);
+    if (effects !== undefined) this.#runs(effects, to);
+  }
+
+  /** Never at a Parse: that may be a request of its own, on another connection. */
   #runs(effects: Effects, to: ServerConnection): void {
     this.#session.note(effects, to);
     for (const name of effects.deallocate) this.#deallocate(to, name);
@@ -379,14 +404,15 @@ export class Translator {
     const portalEnd = chunk.indexOf(0, start + HEADER_BYTES);
     const nameEnd = portalEnd < 0 ? -1 : chunk.indexOf(0, portalEnd + 1);
     const isCut = nameEnd < 0 || nameEnd >= end;
+    if (this.#bound.size > 0) this.#bound.delete(portalAt(chunk, start + HEADER_BYTES));
     if (!isCut && nameEnd === portalEnd + 1) {
       const taken = this.#useUnnamed(to);
       if (taken !== Taken.whole) return taken;
       this.#awaitsBind = false;
-      if (this.#unnamed?.effects) this.#runs(this.#unnamed.effects, to);
+      if (this.#unnamed?.effects) this.#binds(this.#unnamed.effects, to, chunk, start);
     } else if (!isCut && this.#effectsByName.size > 0) {
       const effects = this.#effectsByName.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
-      if (effects !== undefined) this.#runs(effects, to);
+      if (effects !== undefined) this.#binds(effects, to, chunk, start);
     } else if (!isCut && this.#renames) {
       const prepared = this.#prepared.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
       if (prepared !== undefined) return this.#bindNamed(to, prepared, chunk, start, portalEnd, nameEnd, end, rest);
@@ -407,7 +433,7 @@ export class Translator {
   ): Taken {
     const used = this.#use(to, prepared);
     if (typeof used === 'number') return used;
-    if (prepared.text.effects !== null) this.#runs(prepared.text.effects, to);
+    if (prepared.text.effects !== null) this.#binds(prepared.text.effects, to, chunk, start);
     const { name } = used;
     const headLength = portalEnd + 1 - start + name.length;
     const head = Buffer.allocUnsafe(headLength);
@@ -446,6 +472,7 @@ export class Translator {
     const nameStart = start + HEADER_BYTES + 1;
     const isStatement = chunk[nameStart - 1] === STATEMENT;
     to.expect(Expect.close);
+    if (!isStatement && this.#bound.size > 0) this.#bound.delete(portalAt(chunk, nameStart));
     if (isStatement && nameStart >= end - 1) {
       this.#unnamed = null;
       to.unnamed = null;
@@ -503,4 +530,8 @@ export class Translator {
 
 function parseMessage(name: string, body: Buffer): Buffer {
   return message(Client.parse, Buffer.from(`${name}\0`), body);
+}
+
+function portalAt(chunk: Buffer, start: number): string {
+  return chunk.toString('latin1', start, chunk.indexOf(0, start));
 }

@@ -20,6 +20,9 @@ const HIDDEN_SET =
 /** In a statement, because these are no settings of a session but names for several things. */
 const NOT_SETTINGS = new Set(['transaction', 'constraints']);
 
+/** SET SESSION AUTHORIZATION is read up to its first word. */
+const ROLE_SETTINGS = new Set(['role', 'session', 'session_authorization']);
+
 /** Bounds the cost of nested calls. */
 const ARGUMENT_TOKENS_MAX = 64;
 
@@ -72,6 +75,7 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, man
       lookAtRole(tokens, effects);
       return;
     case 'alter':
+      refuseMd5(tokens, tokens.findIndex(isSetOrReset) + 1, effects);
       if (wordAt(tokens, 1) === 'system' && wordAt(tokens, 2) === 'set') {
         refuseManaged(settingAt(tokens, 3).name, effects, managed);
       }
@@ -121,15 +125,20 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   const first = isLocal || (wordAt(tokens, 1) === 'session' && wordAt(tokens, 2) !== 'authorization') ? 2 : 1;
   const { name, end } = settingAt(tokens, first);
   if (name === SYNCHRONOUS_COMMIT && wordAt(tokens, end + 1) !== 'default') effects.refused = name;
-  if (name === 'password_encryption' && tokens[end + 1]?.value.toLowerCase() === 'md5') effects.refused = MD5_PASSWORD;
+  refuseMd5(tokens, first, effects);
+  if (ROLE_SETTINGS.has(name)) effects.switchesRole = true;
   if (wordAt(tokens, end + 1) === 'default') effects.resets = true;
   if (isLocal || NOT_SETTINGS.has(name)) return;
   noteSetting(name, effects);
 }
 
+/** `at`: the name of a setting, whose value follows behind `=`, `TO` or a comma. */
+function refuseMd5(tokens: readonly Token[], at: number, effects: MutableEffects): void {
+  if (nameAt(tokens, at) === 'password_encryption' && nameAt(tokens, at + 2) === 'md5') effects.refused = MD5_PASSWORD;
+}
+
 function noteSetting(name: string, effects: MutableEffects): void {
-  // SET SESSION AUTHORIZATION has been read up to its first word.
-  if (name === 'role' || name === 'session' || name === 'session_authorization') pin(effects, 'role');
+  if (ROLE_SETTINGS.has(name)) pin(effects, 'role');
   else effects.settings = true;
   if (name.includes('.')) effects.custom.push(name);
 }
@@ -161,6 +170,8 @@ function lookAtSetConfig(tokens: readonly Token[], index: number, effects: Mutab
   const name = tokens[index + 2];
   const setting = name?.kind === 'text' ? name.value.toLowerCase() : null;
   if (setting === SYNCHRONOUS_COMMIT) effects.refused = setting;
+  refuseMd5(tokens, index + 2, effects);
+  if (setting === null || ROLE_SETTINGS.has(setting)) effects.switchesRole = true;
   if (endsWithTrue(tokens, index + 1)) return;
   if (setting === null || tokens[index + 3]?.value === '|') pin(effects, 'setting');
   else noteSetting(setting, effects);

@@ -20,7 +20,10 @@ export function lookAtRole(tokens: readonly Token[], effects: MutableEffects): v
   if (loses && third?.value === 'postgres') effects.refused = OWN_ROLE;
   if (loses && third?.kind === 'word' && SELF.test(third.value)) effects.demotesSelf = true;
   const password = tokens.findIndex(({ kind, value }) => kind === 'word' && value === 'password');
-  if (password >= 0 && /^md5[0-9a-f]{32}$/.test(tokens[password + 1]?.value ?? '')) effects.refused = MD5_PASSWORD;
+  const given = password < 0 ? undefined : tokens[password + 1];
+  if (given?.kind !== 'text') return;
+  if (/^md5[0-9a-f]{32}$/.test(given.value)) effects.refused = MD5_PASSWORD;
+  else if (given.value !== '' && !given.value.startsWith('SCRAM-SHA-256$')) effects.hashesPassword = true;
 }
 
 /** GRANT and REVOKE of roles; those of privileges say on what. */

@@ -38,6 +38,10 @@ export interface Effects {
   readonly deallocate: readonly string[];
   /** It takes the log-in or the superuser's rights from the role that runs it. */
   readonly demotesSelf: boolean;
+  /** It gives a role a password in clear, which PostgreSQL hashes as `password_encryption` says. */
+  readonly hashesPassword: boolean;
+  /** It may change `current_user`, if only for its transaction. */
+  readonly switchesRole: boolean;
   /** It makes a relation unlogged. */
   readonly unlogged: boolean;
   readonly signal: Signal | null;
@@ -70,6 +74,8 @@ export function noEffects(): MutableEffects {
     refused: '',
     deallocate: [],
     demotesSelf: false,
+    hashesPassword: false,
+    switchesRole: false,
     unlogged: false,
     signal: null,
     discardAll: false,
@@ -89,4 +95,9 @@ export function withUnseen(seen: Effects | null): Effects {
   const effects = seen ?? COMMITS;
   const pin = effects.pin === 'load' || effects.pin === 'setting' ? effects.pin : 'unseen';
   return { ...effects, mayCommit: true, settings: true, pin };
+}
+
+/** Whether the gateway forgets something for it, which is right only if the statement is really executed. */
+export function forgets({ deallocate, discardAll, unlisten }: Effects): boolean {
+  return discardAll || deallocate.length + unlisten.length > 0;
 }
