@@ -16,14 +16,12 @@ import { messagePackLibrary } from './libraries/message-pack.ts';
 import { ScriptRandom } from './libraries/random.ts';
 import { structLibrary } from './libraries/struct.ts';
 import { type LoadedFunction, registerFunction } from './library-loader.ts';
-import { GLOBALS_INDEX, LuaType, MASK_COUNT } from './lua/exports.ts';
+import { GLOBALS_INDEX, LuaType } from './lua/exports.ts';
 import { LuaMachine } from './lua/machine.ts';
 import { writeLuaValue } from './lua-to-reply.ts';
 import { redisLibrary } from './redis-library.ts';
 import { SANDBOX, SANDBOX_NAME } from './sandbox.ts';
 
-/** Instructions of Lua between two looks at the clock: below a millisecond. */
-const INSTRUCTIONS = 100_000;
 /** Lua's memory does not shrink: above this it is given back as a whole. */
 const MEMORY_KEPT_MAX = 64 * 1_048_576;
 
@@ -54,7 +52,8 @@ export class ScriptEngine {
   readonly machine = new LuaMachine();
   /** True for good when a script did not come to its end. */
   isRunning = false;
-  #isTooLarge = false;
+  /** Lua has grown too large, or was interrupted. */
+  #isUnfit = false;
   readonly #host: EngineContext;
   readonly #caller: CommandCaller;
   readonly #random = new ScriptRandom();
@@ -109,7 +108,6 @@ export class ScriptEngine {
     machine.pushKept(this.#globals);
     lua.lua_replace(state, GLOBALS_INDEX);
     machine.atWork = this.#checkTime;
-    lua.lua_sethook(state, machine.hook(this.#checkTime), MASK_COUNT, INSTRUCTIONS);
   }
 
   /** Compiles a text and keeps the function. Throws Lua's words as `words` puts them. */
@@ -178,21 +176,22 @@ export class ScriptEngine {
       this.#pushArguments(context, call.firstKey + call.keyCount, context.request.count);
     }
     const isDone = this.#call(call.asParameters ? 2 : 0);
-    this.isRunning = false;
     caller.end();
+    // The time limit covers the reply: a few tables that share their elements can make an endless one.
     try {
       if (context.wantedSlot >= 0) context.reply.null();
       else if (isDone) writeLuaValue(machine, state, context.reply, caller.resp3);
       else throw replyError(this.#errorText(call.name));
     } finally {
+      this.isRunning = false;
       lua.lua_settop(state, 0);
-      this.#isTooLarge = machine.usedBytes > MEMORY_KEPT_MAX;
+      this.#isUnfit ||= machine.usedBytes > MEMORY_KEPT_MAX;
     }
   }
 
   /** Has to be replaced by a new one. */
   get isSpent(): boolean {
-    return this.isRunning || this.#isTooLarge;
+    return this.isRunning || this.#isUnfit;
   }
 
   /** True: the result is on the stack; false: the error. */
@@ -257,6 +256,7 @@ export class ScriptEngine {
   /** Out of Lua whatever catches errors there. */
   readonly #checkTime = (): void => {
     if (!this.isRunning || this.#host.clock.monotonic_ms() < this.#end_ms) return;
+    this.#isUnfit = true;
     const limit_ms = this.#host.runTime_ms();
     throw new AbandonedError(
       `ERR the script was ended after ${limit_ms} ms (busy-reply-threshold); nothing of it was executed`,

@@ -107,6 +107,19 @@ describe('scripts', () => {
     expect(await client.call('SCRIPT', 'KILL')).toBe('-NOTBUSY No scripts in execution right now.');
   });
 
+  test.each([
+    "return ('a'):rep(60):find(('a*'):rep(30) .. 'b')",
+    "while true do (''):rep(2e9) end",
+    "local long = ('a'):rep(1e5) while true do redis.sha1hex(long) end",
+    'local t = {} for i = 1, 60 do t = {t, t} end return t',
+    'local t = {} for i = 1, 60 do t = {t, t} end return cjson.encode(t)',
+  ])('are ended within a single call, or within their reply: %s', async (script) => {
+    doors = await startDoors(1, 1, { configuration: { 'busy-reply-threshold': '30' } });
+    const client = await doors.single();
+    expect(await client.call('EVAL', `redis.call('set', KEYS[1], 1) ${script}`, 1, 'a')).toMatch(/was ended after/);
+    expect(await client.call('EXISTS', 'a')).toBe(0);
+  });
+
   test('that want too much memory or depth get an error', async () => {
     doors = await startDoors(1, 1, { configuration: { 'busy-reply-threshold': '60000' } });
     const client = await doors.single();

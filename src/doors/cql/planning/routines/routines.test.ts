@@ -40,6 +40,7 @@ describe('functions of users', { timeout: 60_000 }, () => {
     ['int', '1', '"text"', 'error 1400'],
     ['int', '1', '() => 1', 'error 1400'],
     ['int', '1', 'for (;;) try { for (;;); } catch {}', 'ran longer than'],
+    ['int', '1', '[].indexOf.call({ length: 2 ** 50 }, a)', 'ran longer than'],
     ['int', '1', '(function deep() { return deep() + 1; })()', 'error 1400'],
     ['int', '1', 'globalThis.all = []; for (;;) all.push(new ArrayBuffer(4e6));', 'error 1400'],
   ])('%s %s: %s', async (type, value, body, answer) => {

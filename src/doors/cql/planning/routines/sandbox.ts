@@ -2,10 +2,11 @@
  * Runs the bodies of users' functions in QuickJS, compiled to WebAssembly: they see their arguments and the language, and nothing of this
  * process. Each has a runtime of its own. Arguments and results pass as JSON. It is loaded when the first function is needed.
  */
+import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import type { QuickJSContext, QuickJSHandle, QuickJSWASMModule } from 'quickjs-emscripten-core';
-
-/** Node.js has it; its types come only with those of browsers. */
-declare const WebAssembly: { readonly Memory: new (pages: typeof MEMORY) => object };
+import { meteredModule, setMeter } from '../../../common/wasm/metering.ts';
+import { type WasmImports, WasmInstance, WasmMemoryOf, type WasmModule } from '../../../common/wasm/web-assembly.ts';
 
 export interface Script {
   readonly argumentNames: readonly string[];
@@ -19,6 +20,8 @@ export class ScriptError extends Error {
 
 /** For all calls in one turn of the event loop, in which the node does nothing else. */
 const TURN_MS_MAX = 1_500;
+/** After this much more, QuickJS is stuck in a built-in function, where it cannot stop by itself, and is thrown away. */
+const GRACE_MS = 100;
 /** For all functions together, in pages of 64 KB: 16 MB to 64 MB. */
 const MEMORY = { initial: 256, maximum: 1_024 };
 const STACK_BYTES_MAX = 128 * 1024;
@@ -55,14 +58,14 @@ class Sandbox {
   #loading: Promise<void> | undefined;
   readonly #compiled = new Map<Script, Compiled>();
   #spent_ms = 0;
-  #deadline_ms = 0;
+  #deadline_ms = Number.POSITIVE_INFINITY;
 
   get isLoaded(): boolean {
     return this.#module !== undefined;
   }
 
   load(): Promise<void> {
-    this.#loading ??= loadModule().then((module) => {
+    this.#loading ??= loadModule(this.#endIfStuck).then((module) => {
       this.#module = module;
     });
     return this.#loading;
@@ -103,8 +106,13 @@ class Sandbox {
       throw error instanceof ScriptError ? error : new ScriptError(String(error));
     } finally {
       this.#spent_ms += performance.now() - start_ms;
+      this.#deadline_ms = Number.POSITIVE_INFINITY;
     }
   }
+
+  readonly #endIfStuck = (): void => {
+    if (performance.now() >= this.#deadline_ms + GRACE_MS) throw new Error('the interpreter was interrupted');
+  };
 
   #compile(script: Script): Compiled {
     if (this.#compiled.size >= COMPILED_MAX) this.#forget(this.#compiled.keys().next().value as Script);
@@ -147,11 +155,22 @@ class Sandbox {
 
 export const sandbox = new Sandbox();
 
-async function loadModule(): Promise<QuickJSWASMModule> {
+let metered: WasmModule | undefined;
+
+async function loadModule(atWork: () => void): Promise<QuickJSWASMModule> {
   const { newQuickJSWASMModuleFromVariant, newVariant } = await import('quickjs-emscripten-core');
   const { default: variant } = await import('@jitl/quickjs-wasmfile-release-sync');
+  const path = createRequire(import.meta.url).resolve('@jitl/quickjs-wasmfile-release-sync/wasm');
+  metered ??= meteredModule(await readFile(path));
+  const module = metered;
+  const instantiateWasm = (imports: WasmImports, done: (instance: object) => void): object => {
+    const instance = new WasmInstance(module, imports);
+    setMeter(instance.exports, atWork);
+    done(instance);
+    return instance.exports;
+  };
   return newQuickJSWASMModuleFromVariant(
-    newVariant('default' in variant ? variant.default : variant, { wasmMemory: new WebAssembly.Memory(MEMORY) }),
+    newVariant('default' in variant ? variant.default : variant, { wasmMemory: new WasmMemoryOf(MEMORY), emscriptenModule: { instantiateWasm } }),
   );
 }
 

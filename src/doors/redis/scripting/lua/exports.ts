@@ -1,5 +1,5 @@
 /** What the WebAssembly module of Lua 5.1 exports, as far as it is used here: Lua's own C interface. Pointers are numbers. */
-import type { WasmMemory, WasmTable } from './web-assembly.ts';
+import type { WasmMemory, WasmTable } from '../../../common/wasm/web-assembly.ts';
 
 export interface LuaExports {
   readonly memory: WasmMemory;
@@ -50,7 +50,6 @@ export interface LuaExports {
   lua_pcall(state: number, args: number, results: number, handler: number): number;
   lua_call(state: number, args: number, results: number): void;
   lua_error(state: number): number;
-  lua_sethook(state: number, hook: number, mask: number, count: number): number;
   lua_gc(state: number, what: number, data: number): number;
 }
 
@@ -71,6 +70,5 @@ export const LuaType = {
 /** Places that are no places of the stack. */
 export const REGISTRY_INDEX = -10_000;
 export const GLOBALS_INDEX = -10_002;
-export const MASK_COUNT = 8;
 export const GC_COLLECT = 2;
 export const GC_STEP = 5;

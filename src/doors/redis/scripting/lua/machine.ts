@@ -11,13 +11,18 @@ import { createRequire } from 'node:module';
 import { assert } from '../../../../base/assert.ts';
 import { copyBytes } from '../../../../base/copy-bytes.ts';
 import { GLOBALS_INDEX, type LuaExports, type LuaFunction, LuaType, REGISTRY_INDEX } from './exports.ts';
-import { type WasmImports, WasmInstance, type WasmModule, WasmModuleOf } from './web-assembly.ts';
+import { meteredModule, setMeter } from '../../../common/wasm/metering.ts';
+import { functionWrapper, I32, type WasmImports, WasmInstance, type WasmModule, WasmModuleOf } from '../../../common/wasm/web-assembly.ts';
 
 const PAGE_BYTES = 65_536;
 /** What scripts may hold at a time, the engine's own memory included. */
 export const MEMORY_BYTES_MAX = 512 * 1_048_576;
 const SCRATCH_BYTES = 65_536;
 const COPIES_BETWEEN_CALLS = 64;
+/** What this program does with a string is not metered, so `atWork` is called before each long one. */
+const LONG_STRING_BYTES = 1_024;
+
+const wrapFunction = functionWrapper([I32], [I32]);
 
 /** How `lua_error` leaves the frames above the next `pcall`. */
 const longJump = { name: 'an error of Lua' };
@@ -26,7 +31,7 @@ const longJump = { name: 'an error of Lua' };
 let compiled: WasmModule | undefined;
 
 function moduleOfLua(): WasmModule {
-  compiled ??= new WasmModuleOf(
+  compiled ??= meteredModule(
     readFileSync(createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm')),
   );
   return compiled;
@@ -38,7 +43,7 @@ export class LuaMachine {
   /** All of Lua's memory; another object after it has grown. */
   bytes: Buffer;
   #words: Uint32Array;
-  /** Told now and then while Lua is at work inside of one of its own functions, where no instructions are counted. May throw. */
+  /** Told now and then while Lua is at work. May throw. */
   atWork: () => void = () => undefined;
   #copies = 0;
   readonly #scratch: number;
@@ -46,6 +51,7 @@ export class LuaMachine {
 
   constructor() {
     const instance = new WasmInstance(moduleOfLua(), this.#imports());
+    setMeter(instance.exports, () => this.atWork());
     const lua = instance.exports as unknown as LuaExports;
     this.lua = lua;
     this.bytes = Buffer.from(lua.memory.buffer);
@@ -103,7 +109,7 @@ export class LuaMachine {
       emscripten_memcpy_js: (to = 0, from = 0, bytes = 0) => {
         this.bytes.copyWithin(to, from, from + bytes);
         this.#copies += 1;
-        if (this.#copies % COPIES_BETWEEN_CALLS === 0) this.atWork();
+        if (this.#copies % COPIES_BETWEEN_CALLS === 0 || bytes > SCRATCH_BYTES) this.atWork();
         return undefined;
       },
       emscripten_resize_heap: (needed = 0) => this.#grow(needed >>> 0),
@@ -141,12 +147,7 @@ export class LuaMachine {
 
   /** Puts a function on the stack. */
   pushFunction(run: LuaFunction): void {
-    this.lua.lua_pushcclosure(this.state, this.#place(wrapped(run, LUA_FUNCTION)), 0);
-  }
-
-  /** The place of a function that `lua_sethook` takes. */
-  hook(run: (state: number, event: number) => void): number {
-    return this.#place(wrapped(run, LUA_HOOK));
+    this.lua.lua_pushcclosure(this.state, this.#place(wrapFunction(run)), 0);
   }
 
   /** Sets a global while the machine is being made. */
@@ -194,7 +195,9 @@ export class LuaMachine {
 
   /** Where the string at `index` begins in `bytes`; `lengthRead` then has its length. A number there becomes a string. */
   stringAt(state: number, index: number): number {
-    return this.lua.lua_tolstring(state, index, this.#length);
+    const at = this.lua.lua_tolstring(state, index, this.#length);
+    if (this.lengthRead > LONG_STRING_BYTES) this.atWork();
+    return at;
   }
 
   get lengthRead(): number {
@@ -264,22 +267,4 @@ export class LuaMachine {
   isTable(state: number, index: number): boolean {
     return this.lua.lua_type(state, index) === LuaType.table;
   }
-}
-
-const I32 = 0x7f;
-/** Types of WebAssembly: parameters, results. */
-const LUA_FUNCTION = moduleThatPassesOn([I32], [I32]);
-const LUA_HOOK = moduleThatPassesOn([I32, I32], []);
-
-/** A table of functions takes those of WebAssembly only: this module exports the function that it is given. */
-function moduleThatPassesOn(parameters: readonly number[], results: readonly number[]): WasmModule {
-  const type = [1, 0x60, parameters.length, ...parameters, results.length, ...results];
-  const header = [0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
-  const imported = [2, 7, 1, 1, 0x65, 1, 0x66, 0, 0];
-  const exported = [7, 5, 1, 1, 0x66, 0, 0];
-  return new WasmModuleOf(Uint8Array.from([...header, 1, type.length, ...type, ...imported, ...exported]));
-}
-
-function wrapped(run: (...args: number[]) => unknown, module: WasmModule): unknown {
-  return new WasmInstance(module, { e: { f: run } }).exports['f'];
 }
