@@ -19,6 +19,8 @@ const { values } = parseArgs({
     nodes: { type: 'string', default: '3' },
     nemesis: { type: 'string', default: FAULT_KINDS.join(',') },
     clients: { type: 'string', default: '2' },
+    // The folder with the programs of another minor version of PostgreSQL.
+    'other-postgres': { type: 'string' },
     out: { type: 'string' },
     sabotage: { type: 'string' },
     // The name of the namespace that this process is the router of; it gives it to itself.
@@ -52,6 +54,7 @@ const report = await runAndShow({
   faults,
   out: values.out,
   ...(values.sabotage === undefined ? {} : { sabotage: values.sabotage }),
+  otherPostgres: values['other-postgres'],
   disks: isRoot,
   ...network,
   print: (line) => console.log(line),

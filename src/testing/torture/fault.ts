@@ -13,6 +13,8 @@ export interface FaultContext {
   readonly wire: Wire;
   readonly clientCuts: ClientCuts;
   readonly disks: Disks | undefined;
+  /** The programs of another minor version of PostgreSQL, for rolling upgrades. */
+  readonly otherPostgres?: string | undefined;
   readonly reach: Reach;
   /** As in the plan; `order` has the nodes that were added since, too. */
   readonly disruption: Disruption;

@@ -17,6 +17,8 @@ export interface NemesisOptions {
   readonly clientCuts: ClientCuts;
   /** Disks that can be filled, when there are some. */
   readonly disks: Disks | undefined;
+  /** The programs of another minor version of PostgreSQL, for rolling upgrades. */
+  readonly otherPostgres?: string | undefined;
   readonly recovery: Recovery;
   readonly plan: readonly Disruption[];
   /** Keys in use, for disruptions that look for a leader. */
@@ -90,6 +92,7 @@ export class Nemesis {
       wire,
       clientCuts,
       disks,
+      otherPostgres: this.#options.otherPostgres,
       reach: this.#reach,
       disruption: { ...disruption, order },
       added: order.length - disruption.order.length,

@@ -37,7 +37,7 @@ interface JobContext extends FaultContext {
   readonly standby: ClusterNode;
 }
 
-const JOBS = [replaceRunning, replaceDead, loadInBulk, loadWhileAway, copyAnew, changeSettings, restartInTurn];
+const JOBS = [replaceRunning, replaceDead, loadInBulk, loadWhileAway, copyAnew, changeSettings, changeMinorVersion];
 
 export const sqlOperator: Fault = async (context) => {
   const { cluster, disruption, say } = context;
@@ -89,23 +89,9 @@ async function replaceDead(context: JobContext): Promise<void> {
 }
 
 async function loadInBulk(context: JobContext): Promise<void> {
-  const { cluster, say } = context;
   for (const [name, value] of Object.entries(LITTLE_LOG)) await order(context, 'set', { name, value });
-  const { host, ports } = runningNode(cluster);
-  const session = new PostgresSession({
-    endpoints: () => [{ host, port: ports.postgres }],
-    prng: { pick: (list) => list[0] as never },
-    timeout_ms: BOUND_MS,
-  });
-  say('a bulk load of more than the log that is kept');
-  try {
-    for (const statement of BULK_LOAD) await session.execute(statement);
-  } catch (error) {
-    if (!(error instanceof NotDone || error instanceof OutcomeOpen)) throw error;
-    say(`not known to be done: ${error.message}`);
-  } finally {
-    session.close();
-  }
+  context.say('a bulk load of more than the log that is kept');
+  await runSql(context, BULK_LOAD);
   for (const name of Object.keys(LITTLE_LOG)) await order(context, 'set', { name, value: null });
 }
 
@@ -132,11 +118,37 @@ async function changeSettings(context: JobContext): Promise<void> {
   await order(context, 'switchover', {});
 }
 
-/** The steps of an upgrade to another minor version; the programs stay the same. */
-async function restartInTurn(context: JobContext): Promise<void> {
-  for (const node of context.cluster.nodes) {
-    await untilGroupIsWhole(context.cluster);
-    await whileStopped(context, node, async () => undefined);
+/** To the other programs and back, so that one way is an upgrade. Without any, the nodes only restart in turn. */
+async function changeMinorVersion(context: JobContext): Promise<void> {
+  const { cluster, otherPostgres, say } = context;
+  const launchers = otherPostgres === undefined ? [[]] : [['env', `FOLKMOOT_POSTGRES_BIN=${otherPostgres}`], []];
+  for (const launcher of launchers) {
+    for (const node of cluster.nodes) {
+      await untilGroupIsWhole(cluster);
+      await whileStopped(context, node, async () => undefined, launcher);
+    }
+    say(`PostgreSQL's version is ${(await runSql(context, ['SHOW server_version'])) ?? 'not known'}`);
+  }
+}
+
+/** Resolves with the first value of the last statement; with nothing if one was not answered. */
+async function runSql({ cluster, say }: JobContext, statements: readonly string[]): Promise<unknown> {
+  const { host, ports } = runningNode(cluster);
+  const session = new PostgresSession({
+    endpoints: () => [{ host, port: ports.postgres }],
+    prng: { pick: (list) => list[0] as never },
+    timeout_ms: BOUND_MS,
+  });
+  try {
+    let value: unknown;
+    for (const statement of statements) value = (await session.execute(statement))[0]?.[0];
+    return value;
+  } catch (error) {
+    if (!(error instanceof NotDone || error instanceof OutcomeOpen)) throw error;
+    say(`not known to be done: ${error.message}`);
+    return undefined;
+  } finally {
+    session.close();
   }
 }
 
@@ -144,12 +156,13 @@ async function whileStopped(
   { cluster, reach, say }: JobContext,
   node: ClusterNode,
   work: () => Promise<void>,
+  launcher: readonly string[] = [],
 ): Promise<void> {
   say(`SIGTERM ${node.name}`);
   reach.setUp([node], false);
   await cluster.stop(node);
   await work();
-  await cluster.start(node, { ready: false });
+  await cluster.start(node, { ready: false, launcher });
   reach.setUp([node], true);
   await untilInPlace(cluster);
 }
