@@ -6,6 +6,8 @@ import type { NodeAddress } from '../../src/node/launch/addresses.ts';
 import { killCommands, portFlags, RunningCommand } from './command.ts';
 
 export class StartedNodes {
+  /** The `folkmoot` command of the nodes that are started next; this build when undefined. */
+  script: string | undefined;
   readonly #folder: string;
   readonly #flags: readonly string[];
   /** By number of the node, from 0. */
@@ -20,15 +22,19 @@ export class StartedNodes {
     return new StartedNodes(await mkdtemp(join(tmpdir(), 'folkmoot-nodes-')), flags);
   }
 
+  dataOf(node: number): string {
+    return join(this.#folder, `node-${node + 1}`);
+  }
+
   start(
     node: number,
     address: NodeAddress,
     members: readonly NodeAddress[],
     ...flags: readonly string[]
   ): RunningCommand {
-    const command = new RunningCommand([
+    const args = [
       'start',
-      `--data=${join(this.#folder, `node-${node + 1}`)}`,
+      `--data=${this.dataOf(node)}`,
       `--name=node-${node + 1}`,
       `--listen=${address.host}`,
       `--join=${members.map(({ host, ports }) => `${host}:${ports.peer}`).join(',')}`,
@@ -37,7 +43,8 @@ export class StartedNodes {
       ...portFlags(address.ports),
       ...this.#flags,
       ...flags,
-    ]);
+    ];
+    const command = new RunningCommand(args, {}, undefined, this.script);
     this.#running[node] = command;
     return command;
   }
