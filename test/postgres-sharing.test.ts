@@ -75,15 +75,18 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     expect(await other.value('SHOW app.tenant')).toBe('');
   });
 
-  test.each(['DEALLOCATE a', 'DEALLOCATE ALL', 'DISCARD ALL'])('loses nothing by %s that is only bound', async (sql) => {
-    const [one, other] = await begin();
-    await one.ask(ask("SET app.tenant = 'blue'"));
-    await one.ask(parse('a', 'SELECT 1'), parse('', sql), bind(''), sync);
-    expect(await other.value('SHOW app.tenant')).toBe('');
-    expect(await one.ask(bind('a'), execute, sync)).toBe('2DCZ');
-    expect(await one.ask(bind(''), execute, sync)).toBe('2CZ');
-    expect(await one.ask(bind('a'), execute, sync)).toBe('E26000 Z');
-  });
+  test.each(['DEALLOCATE a', 'DEALLOCATE ALL', 'DISCARD ALL'])(
+    'loses nothing by %s that is only bound',
+    async (sql) => {
+      const [one, other] = await begin();
+      await one.ask(ask("SET app.tenant = 'blue'"));
+      await one.ask(parse('a', 'SELECT 1'), parse('', sql), bind(''), sync);
+      expect(await other.value('SHOW app.tenant')).toBe('');
+      expect(await one.ask(bind('a'), execute, sync)).toBe('2DCZ');
+      expect(await one.ask(bind(''), execute, sync)).toBe('2CZ');
+      expect(await one.ask(bind('a'), execute, sync)).toBe('E26000 Z');
+    },
+  );
 
   test('is refused a password that would be hashed with MD5, or is warned if that was hidden', async () => {
     const [one] = await begin();

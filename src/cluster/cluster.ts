@@ -5,7 +5,6 @@
  * told to form one (`form`) or a formed one takes it in (`Joining`). `drain` hands leadership over, `stop` ends.
  */
 import { assert } from '../base/assert.ts';
-import { VersionWatch } from './membership/version-watch.ts';
 import type { Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { Connection } from '../base/network.ts';
@@ -31,6 +30,7 @@ import { Joining, type Membership } from './membership/joining.ts';
 import { MemberSearch } from './membership/member-search.ts';
 import { RemovalWatch } from './membership/removal-watch.ts';
 import { SecretWatch } from './membership/secret-watch.ts';
+import { VersionWatch } from './membership/version-watch.ts';
 import { BALANCE_AFTER_MS, Balancer } from './metadata/balancer.ts';
 import { MetadataController } from './metadata/controller.ts';
 import { MetadataGroup } from './metadata/group.ts';

@@ -4,7 +4,6 @@
  */
 
 import type { Clock } from '../../base/clock.ts';
-import { ClusterVersion, tooOldFor } from '../cluster-version.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import { isLoopback } from '../../base/loopback.ts';
@@ -12,6 +11,7 @@ import { membersOf } from '../../tablet/conf-state-codec.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
+import { ClusterVersion, tooOldFor } from '../cluster-version.ts';
 import { pinned } from '../metadata/balance.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
 import {

@@ -1,8 +1,8 @@
 /** What the node that forms a cluster writes into the metadata first: the cluster's record, its own, and the users. */
 import type { Logger } from '../../base/log.ts';
-import { NEWEST_VERSION } from '../cluster-version.ts';
 import { ACCESS_SECTION, type InitialAccess, putInitialAccess } from '../access/access-records.ts';
 import { TransactionRecords } from '../catalog/catalog-store.ts';
+import { NEWEST_VERSION } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { FIRST_NODE, METADATA_TABLET, putCluster, putNode } from '../metadata/metadata.ts';
 import { defaultTabletCount } from '../metadata/placement.ts';

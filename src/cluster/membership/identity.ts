@@ -3,10 +3,10 @@
  * node says a word to its peers, so that they can tell one life of the node from the next.
  */
 import { crc32 } from 'node:zlib';
-import { ClusterVersion, NEWEST_VERSION } from '../cluster-version.ts';
 import type { Disk } from '../../base/disk.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { InitialAccess } from '../access/access-records.ts';
+import { ClusterVersion, NEWEST_VERSION } from '../cluster-version.ts';
 import type { NodeId } from '../view.ts';
 import type { Seed } from './cluster-messages.ts';
 

@@ -3,12 +3,12 @@
  * again and again until one of them takes it in.
  */
 import type { Clock, Timer } from '../../base/clock.ts';
-import { NEWEST_VERSION } from '../cluster-version.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { InitialAccess } from '../access/access-records.ts';
 import { keepsPeopleOut } from '../access/first-users.ts';
+import { NEWEST_VERSION } from '../cluster-version.ts';
 import { FIRST_NODE } from '../metadata/metadata.ts';
 import type { NodeId } from '../view.ts';
 import type { ClusterReply, ClusterRequest, Seed } from './cluster-messages.ts';

@@ -14,10 +14,10 @@
  *  3. `epoch` never goes down. A connection of an older epoch than the newest seen is refused or closed.
  */
 import { assert } from '../../base/assert.ts';
-import { tooOldFor } from '../cluster-version.ts';
 import type { Timer } from '../../base/clock.ts';
 import type { Insertion } from '../../base/insertions.ts';
 import type { Connection } from '../../base/network.ts';
+import { tooOldFor } from '../cluster-version.ts';
 import type { NodeId } from '../view.ts';
 import type { FrameBuffer } from './frame-buffer.ts';
 import { FrameParser, FrameProblem } from './frame-parser.ts';

@@ -11,16 +11,23 @@ import { Configuration, replaceFile } from './configuration.ts';
 import { readShutdown, readSystemIdentifier } from './control-file.ts';
 import { isComplete, prepareFolders, syncFolder } from './folders.ts';
 import { InstalledVersions } from './installed-versions.ts';
-import { type Ancestor, type Follow, type LocalServer, type Position, type Replica, type Row, type ServerState } from './local-server.ts';
+import type { Ancestor, Follow, LocalServer, Position, Replica, Row, ServerState } from './local-server.ts';
 import { untilSome } from './operations.ts';
 import { endProcesses } from './processes.ts';
-import { primaryPosition, promotionIsComplete, replayIsComplete, replicasOf, settingIsRead, standbyPosition } from './replay.ts';
-import { type SystemUser } from './system-user.ts';
+import {
+  primaryPosition,
+  promotionIsComplete,
+  replayIsComplete,
+  replicasOf,
+  settingIsRead,
+  standbyPosition,
+} from './replay.ts';
+import { ServerData } from './server-data.ts';
 import { asNotReady, notReady } from './server-errors.ts';
 import { ServerLife } from './server-life.ts';
-import { ServerData } from './server-data.ts';
 import { ServerSettings } from './server-settings.ts';
 import { REPLAYED_MS, untilWaiting } from './start-watch.ts';
+import type { SystemUser } from './system-user.ts';
 
 /** How often a server that is being shut down is looked at. */
 const SHUTDOWN_LOOK_MS = 2;

@@ -1,19 +1,28 @@
 /** Makes, replaces and removes a server's data folder. The contract of each operation is in local-server.ts. */
 import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
-import { lackOfRoom } from './upgrade-room.ts';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import { freeSpace } from '../../storage/free-space.ts';
 import { receiveBackup } from './base-backup.ts';
-import { deleteData, logBytes, removeData, removeOthers, replaceData, SOCKET_NAME, syncFolder, syncTree } from './folders.ts';
+import {
+  deleteData,
+  logBytes,
+  removeData,
+  removeOthers,
+  replaceData,
+  SOCKET_NAME,
+  syncFolder,
+  syncTree,
+} from './folders.ts';
 import { type Ancestor, NoRoom } from './local-server.ts';
 import { LEFT_BEHIND, upgradeData } from './major-upgrade.ts';
 import { checkpointAt, makeDatabase, runRewind } from './programs.ts';
+import { conflict } from './server-errors.ts';
+import type { ServerLife } from './server-life.ts';
 import { giveTo } from './system-user.ts';
 import { historyFileName, parseHistory } from './timeline-history.ts';
-import { conflict } from './server-errors.ts';
-import { ServerLife } from './server-life.ts';
+import { lackOfRoom } from './upgrade-room.ts';
 
 export class ServerData {
   readonly #life: ServerLife;

@@ -12,21 +12,21 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
-import { type Logger } from '../../base/log.ts';
+import type { Logger } from '../../base/log.ts';
 import type { Binaries } from './binaries.ts';
-import { Configuration } from './configuration.ts';
+import type { Configuration } from './configuration.ts';
 import { readReplayed, wasPrimary } from './control-file.ts';
 import { isComplete, isThere, makePrivate, removeOthers, type ServerFolders, SOCKET_NAME } from './folders.ts';
 import { Guardian } from './guardian.ts';
-import { InstalledVersions } from './installed-versions.ts';
-import { type Position, type ServerState } from './local-server.ts';
+import type { InstalledVersions } from './installed-versions.ts';
+import type { Position, ServerState } from './local-server.ts';
 import { Operations } from './operations.ts';
 import { Postmaster, pidFileOf } from './postmaster.ts';
 import { endProcesses, type ServerMark } from './processes.ts';
-import { Sessions } from './sessions.ts';
-import { type SystemUser } from './system-user.ts';
 import { conflict, notReady, stopped } from './server-errors.ts';
+import { Sessions } from './sessions.ts';
 import { REPLAYED_MS, untilUsable, untilWaiting } from './start-watch.ts';
+import type { SystemUser } from './system-user.ts';
 
 const SHUTDOWN_PATIENCE_MS = 60_000;
 
@@ -124,7 +124,7 @@ export class ServerLife {
   /** As `stop`, from within an operation, which cannot wait for its own end. */
   async abort(): Promise<void> {
     this.#end('immediate', stopped()).catch(() => undefined);
-        await this.#ending;
+    await this.#ending;
   }
 
   /** One that comes while another one goes on makes it faster when it is stricter, and then shares its end. */

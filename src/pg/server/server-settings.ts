@@ -1,13 +1,13 @@
 /** Changes a server's settings, running or not. The contract of each operation is in local-server.ts. */
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
-import { type LocalServer } from './local-server.ts';
+import type { LocalServer } from './local-server.ts';
 import { Operations } from './operations.ts';
 import { oldRuleIsGone, settingIsRead } from './replay.ts';
-import { Sessions } from './sessions.ts';
+import type { ServerLife } from './server-life.ts';
+import type { Sessions } from './sessions.ts';
 import { tryToStart } from './settings-trial.ts';
 import { wantedBySlots } from './user-settings.ts';
-import { ServerLife } from './server-life.ts';
 
 /** Opens another server with the same programs, for a trial. */
 type OpenTrial = (folder: string) => Promise<LocalServer>;
@@ -83,7 +83,8 @@ export class ServerSettings {
 
   keepLog(bytes: number): Promise<void> {
     return this.#life.operations.run(async () => {
-      if ((await this.#life.configuration.setKeptLog(bytes)) && this.#life.running !== null) await this.#life.signalReload();
+      if ((await this.#life.configuration.setKeptLog(bytes)) && this.#life.running !== null)
+        await this.#life.signalReload();
     });
   }
 

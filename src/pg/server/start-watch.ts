@@ -1,91 +1,91 @@
 /** Watches a starting server until it can be used, or is known to take no connections. */
 import { LogMissing } from './local-server.ts';
 import { untilSome } from './operations.ts';
-import { Postmaster } from './postmaster.ts';
+import type { Postmaster } from './postmaster.ts';
 import { type ServerMark, titlesOf } from './processes.ts';
 import { isNotReady, replayIsComplete } from './replay.ts';
-import { Sessions } from './sessions.ts';
+import type { Sessions } from './sessions.ts';
 
 /** A standby that has replayed all that it has takes connections at once, or never. */
 const MUTE_MS = 4_000;
 /** Twice the setting wal_retrieve_retry_interval and more, so that it has looked for log again. */
 export const REPLAYED_MS = 250;
 
-  /** False for a standby that follows nobody, has replayed all that it has, and still answers nobody. */
+/** False for a standby that follows nobody, has replayed all that it has, and still answers nobody. */
 export async function untilUsable(
-    postmaster: Postmaster,
-    mark: ServerMark,
-    sessions: Sessions,
-    as: 'standby' | 'primary',
-    isAlone: boolean,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    if (!isAlone) {
-      await untilUp(postmaster, mark, as, false, signal);
-      return true;
-    }
-    const decided = new AbortController();
-    const either = AbortSignal.any([signal, decided.signal]);
-    const isUp = async (): Promise<boolean> => {
-      await untilUp(postmaster, mark, as, true, either);
-      // It takes connections when it is consistent, which may be long before the end of what it has.
-      await untilReplayed(sessions, either);
-      return true;
-    };
-    const isMute = async (): Promise<boolean> => {
-      await untilWaiting(postmaster, MUTE_MS, either);
-      return false;
-    };
-    const answers = [isUp(), isMute()];
-    for (const answer of answers) answer.catch(() => undefined);
-    try {
-      return await Promise.race(answers);
-    } finally {
-      decided.abort();
-    }
+  postmaster: Postmaster,
+  mark: ServerMark,
+  sessions: Sessions,
+  as: 'standby' | 'primary',
+  isAlone: boolean,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (!isAlone) {
+    await untilUp(postmaster, mark, as, false, signal);
+    return true;
   }
+  const decided = new AbortController();
+  const either = AbortSignal.any([signal, decided.signal]);
+  const isUp = async (): Promise<boolean> => {
+    await untilUp(postmaster, mark, as, true, either);
+    // It takes connections when it is consistent, which may be long before the end of what it has.
+    await untilReplayed(sessions, either);
+    return true;
+  };
+  const isMute = async (): Promise<boolean> => {
+    await untilWaiting(postmaster, MUTE_MS, either);
+    return false;
+  };
+  const answers = [isUp(), isMute()];
+  for (const answer of answers) answer.catch(() => undefined);
+  try {
+    return await Promise.race(answers);
+  } finally {
+    decided.abort();
+  }
+}
 
-  /** Until it takes connections; or, as a standby that is not consistent yet, streams. */
+/** Until it takes connections; or, as a standby that is not consistent yet, streams. */
 async function untilUp(
-    postmaster: Postmaster,
-    mark: ServerMark,
-    as: 'standby' | 'primary',
-    isAlone: boolean,
-    signal: AbortSignal,
-  ): Promise<void> {
-    let looks = 0;
-    await untilSome(
-      async () => {
-        if (await postmaster.isReady()) return true;
-        looks += 1;
-        // Titles are looked at rarely: for that all processes of the machine are listed.
-        if (as === 'primary' || looks % 32 !== 0) return null;
-        if (isAlone && (await postmaster.lacksLog())) throw new LogMissing('it is a copy that was not completed');
-        if (isAlone) return null;
-        if (await postmaster.isRefusedLog()) throw new LogMissing('the primary does not have it any more');
-        return titlesOf(mark).some((title) => title.includes('walreceiver streaming')) ? true : null;
-      },
-      signal,
-      4,
-    );
-  }
+  postmaster: Postmaster,
+  mark: ServerMark,
+  as: 'standby' | 'primary',
+  isAlone: boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  let looks = 0;
+  await untilSome(
+    async () => {
+      if (await postmaster.isReady()) return true;
+      looks += 1;
+      // Titles are looked at rarely: for that all processes of the machine are listed.
+      if (as === 'primary' || looks % 32 !== 0) return null;
+      if (isAlone && (await postmaster.lacksLog())) throw new LogMissing('it is a copy that was not completed');
+      if (isAlone) return null;
+      if (await postmaster.isRefusedLog()) throw new LogMissing('the primary does not have it any more');
+      return titlesOf(mark).some((title) => title.includes('walreceiver streaming')) ? true : null;
+    },
+    signal,
+    4,
+  );
+}
 
 async function untilReplayed(sessions: Sessions, signal: AbortSignal): Promise<void> {
-    await untilSome(
-      async () => {
-        try {
-          await replayIsComplete(sessions, signal);
-          return true;
-        } catch (error) {
-          // When it has ended, the signal says why.
-          if (isNotReady(error)) return null;
-          throw error;
-        }
-      },
-      signal,
-      4,
-    );
-  }
+  await untilSome(
+    async () => {
+      try {
+        await replayIsComplete(sessions, signal);
+        return true;
+      } catch (error) {
+        // When it has ended, the signal says why.
+        if (isNotReady(error)) return null;
+        throw error;
+      }
+    },
+    signal,
+    4,
+  );
+}
 
 /** Until it has found no more log for so long. */
 export async function untilWaiting(postmaster: Postmaster, duration_ms: number, signal: AbortSignal): Promise<void> {

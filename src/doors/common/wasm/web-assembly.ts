@@ -22,8 +22,11 @@ interface Api {
   readonly Instance: new (module: WasmModule, imports: WasmImports) => { readonly exports: Record<string, unknown> };
 }
 
-export const { Module: WasmModuleOf, Instance: WasmInstance, Memory: WasmMemoryOf } = (globalThis as unknown as { WebAssembly: Api })
-  .WebAssembly;
+export const {
+  Module: WasmModuleOf,
+  Instance: WasmInstance,
+  Memory: WasmMemoryOf,
+} = (globalThis as unknown as { WebAssembly: Api }).WebAssembly;
 
 export const I32 = 0x7f;
 

@@ -7,10 +7,10 @@
  * Each of these only where there is something to do; mostly there is not, and all of it happens within one call.
  */
 import { md5Dropped, rolesNotKnown } from '../errors.ts';
-import { RoleSync } from '../roles/role-keeper.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { errorResponse, fieldOf } from '../protocol/messages.ts';
+import { RoleSync } from '../roles/role-keeper.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import type { Cancellation } from './cancellation.ts';
 import type { ClientOutput } from './client-output.ts';

@@ -170,7 +170,10 @@ async function loadModule(atWork: () => void): Promise<QuickJSWASMModule> {
     return instance.exports;
   };
   return newQuickJSWASMModuleFromVariant(
-    newVariant('default' in variant ? variant.default : variant, { wasmMemory: new WasmMemoryOf(MEMORY), emscriptenModule: { instantiateWasm } }),
+    newVariant('default' in variant ? variant.default : variant, {
+      wasmMemory: new WasmMemoryOf(MEMORY),
+      emscriptenModule: { instantiateWasm },
+    }),
   );
 }
 

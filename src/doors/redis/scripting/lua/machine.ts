@@ -10,9 +10,16 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { assert } from '../../../../base/assert.ts';
 import { copyBytes } from '../../../../base/copy-bytes.ts';
-import { GLOBALS_INDEX, type LuaExports, type LuaFunction, LuaType, REGISTRY_INDEX } from './exports.ts';
 import { meteredModule, setMeter } from '../../../common/wasm/metering.ts';
-import { functionWrapper, I32, type WasmImports, WasmInstance, type WasmModule, WasmModuleOf } from '../../../common/wasm/web-assembly.ts';
+import {
+  functionWrapper,
+  I32,
+  type WasmImports,
+  WasmInstance,
+  type WasmModule,
+  WasmModuleOf,
+} from '../../../common/wasm/web-assembly.ts';
+import { GLOBALS_INDEX, type LuaExports, type LuaFunction, LuaType, REGISTRY_INDEX } from './exports.ts';
 
 const PAGE_BYTES = 65_536;
 /** What scripts may hold at a time, the engine's own memory included. */
