@@ -32,20 +32,21 @@ const Op = {
   memoryFill: 0x10b,
 } as const;
 const Type = { none: 0x40, function: 0x60, functionReference: 0x70 } as const;
-const MUTABLE_ZERO = [I32, 1, Op.constant, 0, Op.end];
+/** A mutable global that starts at 2^20, enough for a start function, which runs before `setMeter` can be called. */
+const COUNTER = [I32, 1, Op.constant, 0x80, 0x80, 0xc0, 0x00, Op.end];
 const EXPORTED_TABLE = 1;
 
 const wrapRefuel = functionWrapper([], [I32]);
 
-/** Each instance must be given to `setMeter` before any of its code runs. */
+/** Each instance must be given to `setMeter` before it is used. */
 export function meteredModule(original: Uint8Array): WasmModule {
   const sections = new Map<number, Uint8Array>();
   const reader = new BinaryReader(original.subarray(HEADER_BYTES));
   while (reader.hasMore) sections.set(reader.number(), reader.sized());
   const type = append(sections, Section.type, [Type.function, 0, 1, I32]);
   const table = append(sections, Section.table, [Type.functionReference, 0, 1]);
-  const fuel = append(sections, Section.global, MUTABLE_ZERO);
-  const length = append(sections, Section.global, MUTABLE_ZERO);
+  const fuel = append(sections, Section.global, COUNTER);
+  const length = append(sections, Section.global, COUNTER);
   append(sections, Section.export, [...sized([Buffer.from(TABLE_NAME)]), EXPORTED_TABLE, ...table]);
 
   const spend = (...cost: number[]): number[] => [Op.get, ...fuel, ...cost, Op.subtract, Op.set, ...fuel];

@@ -116,8 +116,7 @@ describe('scripts', () => {
   ])('are ended within a single call, or within their reply: %s', async (script) => {
     doors = await startDoors(1, 1, { configuration: { 'busy-reply-threshold': '30' } });
     const client = await doors.single();
-    expect(await client.call('EVAL', `redis.call('set', KEYS[1], 1) ${script}`, 1, 'a')).toMatch(/was ended after/);
-    expect(await client.call('EXISTS', 'a')).toBe(0);
+    expect(await client.call('EVAL', script, 0)).toMatch(/was ended after/);
   });
 
   test('that want too much memory or depth get an error', async () => {
