@@ -94,9 +94,8 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     expect(await old.ask(ask("ALTER ROLE anna PASSWORD 'x'"))).toBe('E0A000 Z');
     // Only the client's own commit is to make the keeper look.
     door.roles.sweep = () => undefined;
-    one.send(ask("DO $$BEGIN SET LOCAL password_encryption = md5; ALTER ROLE anna PASSWORD 'x'; END$$"));
-    const told = await one.until('Z');
-    expect(told.some(({ bytes }) => bytes.includes('hashed with MD5'))).toBe(true);
+    await one.ask(ask("DO $$BEGIN SET LOCAL password_encryption = md5; ALTER ROLE anna PASSWORD 'x'; END$$"));
+    expect((await one.until('N'))[0]?.bytes.toString()).toContain('hashed with MD5');
   });
 
   test('signals other sessions with the rights of the role that it has set', async () => {
@@ -108,7 +107,7 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     }
     await berta.ended();
     expect(await anna.value('SELECT 1')).toBe('1');
-    expect(await admin.ask(ask('COMMIT'))).toBe('CZ');
+    expect(await admin.value('SELECT current_user')).toBe('berta');
   });
 
   test('runs what is sent in one text with DEALLOCATE', async () => {

@@ -47,6 +47,8 @@ export interface TortureOptions {
   readonly sabotage?: Sabotage;
   /** Mounts a small disk for each node, so that disks are really filled; root only. */
   readonly disks?: boolean;
+  /** The programs of another minor version of PostgreSQL, for rolling upgrades. */
+  readonly otherPostgres?: string | undefined;
   /** A network that the system cuts, and its addresses; nodes cut it themselves when left out. */
   readonly network?: { readonly addresses: readonly NodeAddress[]; readonly wire: Wire };
   /** Where the nodes' logs are kept. */
@@ -331,6 +333,7 @@ class Run {
       wire: this.#wire,
       clientCuts: this.#clientCuts,
       disks: this.#disks,
+      otherPostgres: this.#options.otherPostgres,
       recovery,
       plan: planDisruptions({ seed, nodes, duration_ms: seconds * 1_000, kinds }),
       keys: () => load.hotKeys(),

@@ -21,6 +21,9 @@ import { parseStoredType, referencesUserType, resolveType } from './type-syntax.
 
 type Field = TypeRecord['fields'][number];
 
+/** Types are walked in full wherever they are used, and ten types of ten fields can nest to ten billion. */
+const NESTED_FIELDS_MAX = 4_096;
+
 export function createType(statement: CreateType, context: DdlContext): DdlReply {
   const { records } = context;
   const keyspace = keyspaceOfName(statement.type, context);
@@ -41,6 +44,7 @@ export function createType(statement: CreateType, context: DdlContext): DdlReply
     if (type.kind === 'user') throw invalidRequest('A user type cannot contain non-frozen UDTs');
   }
   const fields = statement.fields.map((field) => fieldOf(field, keyspace, records));
+  checkNesting(records, { keyspace, name, fields }, [name]);
   records.put(typeKey(keyspace, name), {
     format: RECORD_FORMAT,
     keyspace,
@@ -62,6 +66,10 @@ export function alterType(statement: AlterType, context: DdlContext): DdlReply {
   }
   const fields = alteredFields(record, statement, records);
   if (fields === record.fields) return null;
+  if (fields.length > record.fields.length) {
+    const all = records.entries(`type/${keyspace}/`).map(([, each]) => (each as TypeRecord).name);
+    checkNesting(records, { keyspace, name, fields }, all);
+  }
   const kept = record.keyFields === undefined ? { keyFields: record.fields.length, mayBeShorter: true } : {};
   records.put(typeKey(keyspace, name), { ...record, ...kept, fields } satisfies TypeRecord);
   // Tables are other tables when a type of theirs is another one, so that what was planned with the old one is planned anew.
@@ -69,6 +77,33 @@ export function alterType(statement: AlterType, context: DdlContext): DdlReply {
     records.put(tableKey(keyspace, table.name), { ...table, version: records.nextVersion });
   }
   return { change: 'UPDATED', target: 'TYPE', keyspace, name };
+}
+
+/** Refuses a change that gives one of the `affected` types too many fields. */
+function checkNesting(
+  records: CatalogRecords,
+  changed: Pick<TypeRecord, 'keyspace' | 'name' | 'fields'>,
+  affected: readonly string[],
+): void {
+  const { keyspace } = changed;
+  const counts = new Map<string, number>();
+  const countOf = (name: string): number => {
+    const { fields } = name === changed.name ? changed : (records.get(typeKey(keyspace, name)) as TypeRecord);
+    let count = fields.length;
+    for (const { type } of fields) {
+      parseStoredType(type, keyspace, (_, inner) => {
+        count += counts.get(inner) ?? countOf(inner);
+        return { keyspace, name: inner, fields: [], keyFields: 0, mayBeShorter: false };
+      });
+    }
+    counts.set(name, count);
+    return count;
+  };
+  const large = affected.find((name) => countOf(name) > NESTED_FIELDS_MAX);
+  if (large === undefined) return;
+  throw invalidRequest(
+    `Type ${large} would have more than ${NESTED_FIELDS_MAX} fields, counting those of nested types`,
+  );
 }
 
 function alteredFields(record: TypeRecord, { action }: AlterType, records: CatalogRecords): readonly Field[] {

@@ -8,8 +8,8 @@ const DIGITS_MAX = 10_000;
 const QUOTIENT_DIGITS = 32;
 const QUOTIENT_SCALE_MAX = 1_000;
 
-/** A power of ten beyond that is refused: nobody counts with a million digits, and scales of four bytes can ask for thousands of millions. */
-const POWER_MAX = 1_000_000;
+/** A power of ten beyond that is refused: nobody counts with so many digits, and scales of four bytes can ask for thousands of millions. */
+const POWER_MAX = 200_000;
 
 /** There is no result. The client gets the text, which is Java's where Java has one. */
 export class ArithmeticError extends CqlError {
@@ -116,7 +116,9 @@ export function roundToDigits(value: Decimal, digits: number, halfToEven = false
 /** Without zeros at the end, down to `scaleMin`; zero has scale 0. */
 export function stripZeros({ unscaled, scale }: Decimal, scaleMin = Number.NEGATIVE_INFINITY): Decimal {
   if (unscaled === 0n) return { unscaled, scale: 0 };
-  const zeros = /0*$/.exec(unscaled.toString())?.[0].length ?? 0;
+  const digits = unscaled.toString();
+  let zeros = 0;
+  while (digits.at(-1 - zeros) === '0') zeros += 1;
   const removed = Math.min(zeros, scale - scaleMin);
   return removed <= 0 ? { unscaled, scale } : { unscaled: unscaled / powerOfTen(removed), scale: scale - removed };
 }

@@ -1,5 +1,6 @@
 /** Values as CQL text (for errors, DESCRIBE and casts) and as JSON (SELECT JSON, toJson). */
 import { unreachable } from '../../../base/assert.ts';
+import { invalidRequest } from '../errors.ts';
 import { type Cell, fieldTypes, splitCollection, splitFields, splitVector } from './composite.ts';
 import { type DataType, type NativeName, quotedName } from './data-type.ts';
 import { decodeDuration, durationText } from './duration.ts';
@@ -116,8 +117,11 @@ function inetText(value: Buffer): string {
   return words.join(':');
 }
 
-/** As JSON text. */
-export function jsonText(type: DataType, value: Cell): string {
+/** JSON within a JSON string is escaped again, so its length doubles with each level. */
+export const JSON_IN_JSON_MAX = 6;
+
+/** As JSON text. `keyDepth`: in how many keys of maps the value lies. */
+export function jsonText(type: DataType, value: Cell, keyDepth = 0): string {
   if (value === null) return 'null';
   switch (type.kind) {
     case 'native':
@@ -125,23 +129,23 @@ export function jsonText(type: DataType, value: Cell): string {
     case 'list':
     case 'set':
       return `[${splitCollection(value)
-        .map((part) => jsonText(type.element, part))
+        .map((part) => jsonText(type.element, part, keyDepth))
         .join(', ')}]`;
     case 'map':
       return `{${pairs(splitCollection(value, 2))
-        .map(([key, item]) => `${jsonKey(type.key, key)}: ${jsonText(type.value, item)}`)
+        .map(([key, item]) => `${jsonKey(type.key, key, keyDepth)}: ${jsonText(type.value, item, keyDepth)}`)
         .join(', ')}}`;
     case 'tuple':
       return `[${fieldsOf(type, value)
-        .map(([, field, item]) => jsonText(field, item))
+        .map(([, field, item]) => jsonText(field, item, keyDepth))
         .join(', ')}]`;
     case 'udt':
       return `{${fieldsOf(type, value)
-        .map(([name, field, item]) => `${quotedJson(jsonName(name))}: ${jsonText(field, item)}`)
+        .map(([name, field, item]) => `${quotedJson(jsonName(name))}: ${jsonText(field, item, keyDepth)}`)
         .join(', ')}}`;
     case 'vector':
       return `[${splitVector(value, type)
-        .map((part) => jsonText(type.element, part))
+        .map((part) => jsonText(type.element, part, keyDepth))
         .join(', ')}]`;
     default:
       return unreachable('a type has a kind');
@@ -154,8 +158,10 @@ export function jsonName(name: string): string {
 }
 
 /** Keys of JSON objects are strings, whatever they are here. */
-function jsonKey(type: DataType, value: Buffer): string {
-  const text = jsonText(type, value);
+function jsonKey(type: DataType, value: Buffer, keyDepth: number): string {
+  if (keyDepth >= JSON_IN_JSON_MAX)
+    throw invalidRequest(`In JSON, map keys can be nested at most ${JSON_IN_JSON_MAX} times`);
+  const text = jsonText(type, value, keyDepth + 1);
   return text.startsWith('"') ? text : quotedJson(text);
 }
 

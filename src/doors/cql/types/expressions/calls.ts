@@ -1,5 +1,6 @@
 /** Calls of functions, operations, casts and type hints. */
 import { CqlError, invalidRequest } from '../../errors.ts';
+import { chargeArithmetic, isUnboundedNumber } from '../arithmetic-time.ts';
 import { type Assignability, assignabilityOf } from '../assignment.ts';
 import type { Cell } from '../composite.ts';
 import { type DataType, type NativeDataType, sameType, typeText } from '../data-type.ts';
@@ -23,6 +24,8 @@ export class CallExpression extends Expression {
   readonly args: readonly Expression[];
   readonly #callee: Callee;
   readonly #isSelection: boolean;
+  /** By receiver. Every overload of an enclosing call asks again, which would take time exponential in the depth. */
+  readonly #resolved = new Map<DataType | undefined, ScalarFunction | undefined>();
 
   constructor(callee: Callee, args: readonly Expression[], text: string, isSelection: boolean) {
     super();
@@ -82,12 +85,15 @@ export class CallExpression extends Expression {
   }
 
   #tryResolve(receiver: DataType | undefined): ScalarFunction | undefined {
+    if (this.#resolved.has(receiver)) return this.#resolved.get(receiver);
+    let found: ScalarFunction | undefined;
     try {
-      return this.#resolve(receiver);
+      found = this.#resolve(receiver);
     } catch (error) {
-      if (error instanceof CqlError) return undefined;
-      throw error;
+      if (!(error instanceof CqlError)) throw error;
     }
+    this.#resolved.set(receiver, found);
+    return found;
   }
 }
 
@@ -97,6 +103,7 @@ export class CallValue extends Evaluable {
   override readonly isConstant: boolean;
   readonly #function: ScalarFunction;
   readonly #args: readonly Evaluable[];
+  readonly #mayBeSlow: boolean;
 
   constructor(called: ScalarFunction, args: readonly Evaluable[]) {
     super();
@@ -104,6 +111,7 @@ export class CallValue extends Evaluable {
     this.isConstant = called.isPure && args.every((arg) => arg.isConstant);
     this.#function = called;
     this.#args = args;
+    this.#mayBeSlow = called.keyspace === 'system' && called.argumentTypes.some(isUnboundedNumber);
   }
 
   override evaluate(at: Evaluation): Cell {
@@ -115,7 +123,11 @@ export class CallValue extends Evaluable {
       }
       cells.push(value);
     }
-    return this.#function.run(cells, at.environment);
+    if (!this.#mayBeSlow) return this.#function.run(cells, at.environment);
+    const start_ms = performance.now();
+    const result = this.#function.run(cells, at.environment);
+    chargeArithmetic(performance.now() - start_ms);
+    return result;
   }
 }
 

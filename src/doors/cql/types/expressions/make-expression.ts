@@ -14,6 +14,7 @@ import { type DataType, Native, type NativeName } from '../data-type.ts';
 import type { FunctionCandidate } from '../function.ts';
 import { castFunctions } from '../functions/casts.ts';
 import { OPERATION_NAMES, operationFunctions } from '../functions/operations.ts';
+import { JSON_IN_JSON_MAX } from '../text.ts';
 import type { Receiver } from '../value.ts';
 import { CallExpression, type Callee, CastExpression, TypeHintExpression } from './calls.ts';
 import { ArrayExpression, MapExpression, SetExpression } from './collections.ts';
@@ -91,15 +92,15 @@ function sequence(node: Sequence<Term> | Sequence<Selectable>, scope: Expression
 }
 
 function map(node: MapLiteral<Term> | MapLiteral<Selectable>, scope: ExpressionScope): Expression {
-  const asMap = new MapExpression(
-    node.entries.map(([key, value]) => [makeExpression(key, scope), makeExpression(value, scope)]),
-    scope.isSelection,
-  );
+  const entries: (readonly [Expression, Expression])[] = [];
   const fields: (readonly [string, Expression])[] = [];
   for (const [key, value] of node.entries) {
-    if (key.kind !== 'column') return asMap;
-    fields.push([key.name, makeExpression(value, scope)]);
+    const entry = [makeExpression(key, scope), makeExpression(value, scope)] as const;
+    entries.push(entry);
+    if (key.kind === 'column') fields.push([key.name, entry[1]]);
   }
+  const asMap = new MapExpression(entries, scope.isSelection);
+  if (fields.length < entries.length) return asMap;
   return fields.length === 0 ? asMap : new MapOrUserTypeExpression(asMap, new UserTypeExpression(fields));
 }
 
@@ -108,6 +109,9 @@ function call(node: Call<Term> | Call<Selectable>, scope: ExpressionScope): Expr
   if (aggregate !== undefined) return aggregate;
   const { keyspace, name } = node.function;
   const args = node.arguments.map((argument) => makeExpression(argument, scope));
+  if (TO_JSON.test(`${name}(`) && jsonDepth(args) >= JSON_IN_JSON_MAX) {
+    throw invalidRequest(`${name}() can be nested at most ${JSON_IN_JSON_MAX} times`);
+  }
   const written = keyspace === undefined ? name : `${keyspace}.${name}`;
   const callee: Callee = {
     name: written,
@@ -116,6 +120,12 @@ function call(node: Call<Term> | Call<Selectable>, scope: ExpressionScope): Expr
     isAggregate: scope.isAggregate(keyspace, name),
   };
   return new CallExpression(callee, args, `${written}(${listed(args)})`, scope.isSelection);
+}
+
+const TO_JSON = /^(?:system\.)?to_?json\(/;
+
+function jsonDepth(parts: readonly Expression[]): number {
+  return parts.reduce((most, part) => Math.max(most, jsonDepth(part.parts) + Number(TO_JSON.test(part.text))), 0);
 }
 
 function operation(operator: ArithmeticOperator, args: readonly Expression[], scope: ExpressionScope): Expression {
