@@ -7,6 +7,7 @@ import { SLOT_COUNT, type TabletView } from '../../cluster/view.ts';
 import { Background, type Sweep } from '../common/background.ts';
 import type { DoorServices } from './connection-view.ts';
 import { databaseSlotsIn } from './databases.ts';
+import { RecountSweep } from './eviction/recount-sweep.ts';
 import { ExpirySweep } from './expiry.ts';
 import { FIELD_MOMENTS, KEY_MOMENTS } from './key-layout.ts';
 import { ReclaimSweep } from './reclaim.ts';
@@ -22,19 +23,22 @@ export class RedisBackground extends Background {
   }
 
   override round(): void {
-    const { clock, statistics } = this.#door;
+    const { clock, statistics, executor } = this.#door;
     const start_ms = clock.monotonic_ms();
     super.round();
-    statistics.expireCycle_ms += clock.monotonic_ms() - start_ms;
+    const took_ms = clock.monotonic_ms() - start_ms;
+    statistics.expireCycle_ms += took_ms;
+    executor.timings.addEvent('expire-cycle', clock.wall_ms(), took_ms);
   }
 
   protected sweepsOf(tablet: TabletView): readonly Sweep[] {
     const databases = { slotFirst: SLOT_COUNT + tablet.slotFirst, slotLast: SLOT_COUNT + tablet.slotLast };
     const hasDatabases = databaseSlotsIn(tablet.slotFirst, tablet.slotLast).length > 0;
-    return (hasDatabases ? [tablet, databases] : [tablet]).flatMap((range) => [
+    const removals = (hasDatabases ? [tablet, databases] : [tablet]).flatMap((range) => [
       new ExpirySweep(range, KEY_MOMENTS, this.#door),
       new ExpirySweep(range, FIELD_MOMENTS, this.#door),
       new ReclaimSweep(range),
     ]);
+    return [new RecountSweep(tablet, this.#door.executor), ...removals];
   }
 }

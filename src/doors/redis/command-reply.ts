@@ -1,8 +1,10 @@
 /** A command as COMMAND, COMMAND INFO and COMMAND DOCS tell it. */
 
+import { type Argument, parseArguments } from './command-arguments.ts';
 import type { CommandFlag, KeySpec } from './command-shape.ts';
+import { syntaxOf } from './command-syntax.ts';
 import type { Command } from './command-table.ts';
-import { writeTree } from './reply-tree.ts';
+import { type ReplyTree, writeTree } from './reply-tree.ts';
 import type { ReplyWriter } from './reply-writer.ts';
 
 export const ACL_CATEGORIES: readonly string[] = [
@@ -107,13 +109,37 @@ export function writeCommandDocs(reply: ReplyWriter, command: Command): void {
   ];
   if (spec.complexity !== undefined) pairs.push(['complexity', spec.complexity]);
   reply.text(command.fullName);
-  reply.map(pairs.length + (children.length > 0 ? 1 : 0));
+  const args = parseArguments(syntaxOf(command.fullName));
+  reply.map(pairs.length + (args.length > 0 ? 1 : 0) + (children.length > 0 ? 1 : 0));
   for (const [name, value] of pairs) {
     reply.text(name);
     reply.text(value);
   }
+  if (args.length > 0) writeArguments(reply, args, [...(spec.keys ?? []).keys()]);
   if (children.length === 0) return;
   reply.text('subcommands');
   reply.map(children.length);
   for (const child of children) writeCommandDocs(reply, child);
+}
+
+/** `keySpecs`: the indexes of the key specifications that no argument has taken yet. The last one serves all the rest. */
+function writeArguments(reply: ReplyWriter, args: readonly Argument[], keySpecs: number[]): void {
+  reply.text('arguments');
+  reply.array(args.length);
+  for (const argument of args) writeArgument(reply, argument, keySpecs);
+}
+
+function writeArgument(reply: ReplyWriter, { flags, children, ...plain }: Argument, keySpecs: number[]): void {
+  const fields: [string, ReplyTree][] = Object.entries(plain);
+  if (children === undefined) fields.push(['display_text', plain.name]);
+  if (plain.type === 'key')
+    fields.push(['key_spec_index', keySpecs.length > 1 ? keySpecs.shift() : (keySpecs[0] ?? 0)]);
+  reply.map(fields.length + (flags.length > 0 ? 1 : 0) + (children === undefined ? 0 : 1));
+  for (const part of fields.flat()) writeTree(reply, part);
+  if (flags.length > 0) {
+    reply.text('flags');
+    reply.set(flags.length);
+    for (const flag of flags) reply.status(flag);
+  }
+  if (children !== undefined) writeArguments(reply, children, keySpecs);
 }

@@ -127,6 +127,8 @@ export interface CommandShape<Connection> {
   // Methods, since a table of commands for one kind of connection has to pass for a table of commands for any.
   answer?(connection: Connection, request: Request, reply: ReplyWriter): void;
   start?(connection: Connection, request: Request, pending: PendingReply): void;
+  /** For a command with `run` and `start`: whether this request needs `start`. */
+  startsIf?(connection: Connection, request: Request): boolean;
   readonly refusal?: string;
   readonly control?: boolean;
 }

@@ -7,6 +7,7 @@ import { assert } from '../../base/assert.ts';
 import type { CommandShape, KeyFlag, KeySpec } from './command-shape.ts';
 import type { Request } from './request.ts';
 import { findReadOption } from './streams/read-options.ts';
+import type { Histogram } from './timings.ts';
 
 export const CommandKind = {
   /** `run` */
@@ -44,7 +45,12 @@ export class Command<Connection = unknown> {
   readonly singleKeyIndex: number;
   readonly subcommands: ReadonlyMap<string, Command<Connection>> | undefined;
   readonly nameBytes: Buffer;
+  /** Refused when `maxmemory` is exhausted. */
+  readonly needsMemory: boolean;
+  readonly startsIf: CommandShape<Connection>['startsIf'];
   calls = 0;
+  /** Its evaluations on this node. */
+  times: Histogram | undefined;
 
   constructor(spec: CommandShape<Connection>, parent: Command<Connection> | undefined) {
     this.spec = spec;
@@ -57,6 +63,8 @@ export class Command<Connection = unknown> {
     this.isScript = spec.isScript === true;
     this.isWrite = spec.flags.includes('write') || (this.isScript && !this.isReadOnly);
     this.mayBlock = spec.mayBlock;
+    this.needsMemory = spec.flags.includes('denyoom');
+    this.startsIf = spec.startsIf;
     this.isPublish = spec.channels === 'first';
     this.needsAuth = !spec.flags.includes('no_auth');
     // What answers later works on several tablets: it cannot be part of a transaction on one.

@@ -1,11 +1,14 @@
 /**
  * CONFIG GET and SET. Settings that mean something here take effect; those of Redis that are harmless (encoding limits,
  * hz, save ...) are remembered and given back, because tools set them and expect that; unknown names are errors.
- * Settings belong to one node and last until it ends.
+ * Settings belong to one node and last until it ends, except CLUSTER_SETTINGS (cluster-settings.ts).
  */
 import type { CommandLimits } from './context.ts';
+import { replyError } from './errors.ts';
+import { readPolicy } from './eviction/policy.ts';
+import { expandClasses, normalizeClasses } from './notifications/event-classes.ts';
 
-type Kind = 'integer' | 'memory' | 'yesno' | 'text' | 'enum';
+type Kind = 'integer' | 'memory' | 'yesno' | 'text' | 'enum' | 'events';
 
 interface Setting {
   readonly kind: Kind;
@@ -41,7 +44,16 @@ function fixed(initial: string): Setting {
   return { kind: 'text', initial, immutable: true };
 }
 
-/** Settings that have an effect here. All but cluster-announce-replicas and those that begin with packed are Redis's own. */
+export const CLUSTER_SETTINGS: readonly string[] = [
+  'notify-keyspace-events',
+  'maxmemory',
+  'maxmemory-policy',
+  'maxmemory-samples',
+  'lfu-log-factor',
+  'lfu-decay-time',
+];
+
+/** Settings of a node that have an effect. All but cluster-announce-replicas and those that begin with packed are Redis's own. */
 export const EFFECTIVE_SETTINGS = [
   'proto-max-bulk-len',
   'maxclients',
@@ -62,7 +74,9 @@ export const EFFECTIVE_SETTINGS = [
   'zset-max-listpack-value',
   'list-max-listpack-size',
   'busy-reply-threshold',
-  'notify-keyspace-events',
+  'latency-monitor-threshold',
+  'cluster-slot-stats-enabled',
+  'acllog-max-len',
   'slowlog-log-slower-than',
   'slowlog-max-len',
   'tracking-table-max-keys',
@@ -94,6 +108,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   port: fixed('0'),
   bind: fixed('*'),
   'cluster-enabled': fixed('yes'),
+  'cluster-slot-stats-enabled': yesno('no'),
   'cluster-node-timeout': integer(15_000),
   'cluster-require-full-coverage': yesno('no'),
   'cluster-allow-reads-when-down': yesno('no'),
@@ -139,7 +154,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   'zset-max-ziplist-value': integer(64),
   'stream-node-max-bytes': memory(4_096),
   'stream-node-max-entries': integer(100),
-  'notify-keyspace-events': text(''),
+  'notify-keyspace-events': { kind: 'events', initial: '' },
   'lua-time-limit': integer(5_000),
   'busy-reply-threshold': integer(5_000),
   'script-timeout': integer(5_000),
@@ -196,7 +211,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   unixsocket: fixed(''),
 };
 
-export type SetResult = { readonly ok: true } | { readonly ok: false; readonly error: string };
+export type SettingValues = readonly (readonly [name: string, value: string])[];
 
 export class Configuration implements CommandLimits {
   readonly #values = new Map<string, string>();
@@ -225,6 +240,12 @@ export class Configuration implements CommandLimits {
   slowCommand_ms = 0;
   slowLogEntries_max = 0;
   trackedKeys_max = 0;
+  aclLogEntries_max = 0;
+  latencySpike_ms = 0;
+  hasSlotStatistics = false;
+  /** One letter for each class of keyspace events that is on. */
+  eventClasses = '';
+  eviction = readPolicy((name) => this.value(name));
 
   constructor(overrides: Readonly<Record<string, string>> = {}) {
     for (const [name, setting] of Object.entries(SETTINGS)) this.#values.set(name, setting.initial);
@@ -246,29 +267,32 @@ export class Configuration implements CommandLimits {
     return this.#values.get(name) ?? '';
   }
 
-  /** All or nothing, as CONFIG SET. */
-  set(pairs: readonly (readonly [string, string])[]): SetResult {
+  /** The values as they are kept. Throws the error of CONFIG SET. */
+  check(pairs: SettingValues): SettingValues {
     const accepted: [string, string][] = [];
     for (const [given, value] of pairs) {
       const name = given.toLowerCase();
       const setting = SETTINGS[name];
       if (setting === undefined) {
-        return { ok: false, error: `ERR Unknown option or number of arguments for CONFIG SET - '${given}'` };
+        throw replyError(`ERR Unknown option or number of arguments for CONFIG SET - '${given}'`);
       }
-      if (accepted.some(([other]) => other === name)) return failed(name, 'duplicate parameter');
-      if (setting.refusal !== undefined) return failed(name, setting.refusal);
-      if (setting.immutable === true) return failed(name, "can't set immutable config");
+      if (accepted.some(([other]) => other === name)) throw failed(name, 'duplicate parameter');
+      if (setting.refusal !== undefined) throw failed(name, setting.refusal);
+      if (setting.immutable === true) throw failed(name, "can't set immutable config");
       const normal = normalize(setting, value);
-      if (!normal.ok) return failed(name, normal.error);
+      if (!normal.ok) throw failed(name, normal.error);
       accepted.push([name, normal.value]);
     }
-    for (const [name, value] of accepted) {
+    return accepted;
+  }
+
+  apply(checked: SettingValues): void {
+    for (const [name, value] of checked) {
       this.#values.set(name, value);
       const alias = aliasOf(name);
       if (SETTINGS[alias] !== undefined) this.#values.set(alias, value);
     }
     this.#takeEffect();
-    return { ok: true };
   }
 
   /** The hard limit for a class of clients; 0 for none. */
@@ -299,6 +323,11 @@ export class Configuration implements CommandLimits {
     this.slowCommand_ms = slow_us < 0 ? Number.POSITIVE_INFINITY : slow_us / 1_000;
     this.slowLogEntries_max = Number(this.value('slowlog-max-len'));
     this.trackedKeys_max = Number(this.value('tracking-table-max-keys')) || Number.POSITIVE_INFINITY;
+    this.aclLogEntries_max = Number(this.value('acllog-max-len'));
+    this.latencySpike_ms = Number(this.value('latency-monitor-threshold')) || Number.POSITIVE_INFINITY;
+    this.hasSlotStatistics = this.value('cluster-slot-stats-enabled') === 'yes';
+    this.eventClasses = expandClasses(this.value('notify-keyspace-events'));
+    this.eviction = readPolicy((name) => this.value(name));
     this.listListpackSize = Number(this.value('list-max-listpack-size'));
     this.outputBytes_max = this.#outputLimit('normal');
     this.listenerOutputBytes_max = this.#outputLimit('pubsub');
@@ -312,11 +341,13 @@ function aliasOf(name: string): string {
   return name.includes('listpack') ? name.replace('listpack', 'ziplist') : name.replace('ziplist', 'listpack');
 }
 
-function failed(name: string, why: string): SetResult {
-  return { ok: false, error: `ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}` };
+function failed(name: string, why: string): Error {
+  return replyError(`ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}`);
 }
 
-function normalize(setting: Setting, value: string): { ok: true; value: string } | { ok: false; error: string } {
+type Normalized = { ok: true; value: string } | { ok: false; error: string };
+
+function normalize(setting: Setting, value: string): Normalized {
   if (setting.kind === 'yesno') {
     const lower = value.toLowerCase();
     return lower === 'yes' || lower === 'no'
@@ -330,7 +361,16 @@ function normalize(setting: Setting, value: string): { ok: true; value: string }
       ? { ok: true, value: lower }
       : { ok: false, error: `argument(s) must be one of the following: ${values.join(', ')}` };
   }
-  if (setting.kind === 'text') return { ok: true, value };
+  if (setting.kind === 'events') {
+    const classes = normalizeClasses(value);
+    return classes === undefined
+      ? { ok: false, error: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." }
+      : { ok: true, value: classes };
+  }
+  return setting.kind === 'text' ? { ok: true, value } : normalizeNumber(setting, value);
+}
+
+function normalizeNumber(setting: Setting, value: string): Normalized {
   const number = setting.kind === 'memory' ? parseMemory(value) : parseWhole(value);
   if (number === undefined) {
     return {
@@ -363,7 +403,7 @@ const UNITS: Readonly<Record<string, number>> = {
 };
 
 function parseMemory(text: string): number | undefined {
-  const match = /^(\d{1,12})([a-z]*)$/.exec(text.toLowerCase());
+  const match = /^(\d{1,15})([a-z]*)$/.exec(text.toLowerCase());
   const unit = match === null ? undefined : UNITS[match[2] as string];
   return match === null || unit === undefined ? undefined : Number(match[1]) * unit;
 }

@@ -7,11 +7,12 @@ import type { Router } from '../../cluster/view.ts';
 import type { Acl } from './acl/acl.ts';
 import type { AclLogEntry } from './acl/acl-log.ts';
 import type { ClientRegistry } from './client-registry.ts';
+import type { ClusterSettings } from './cluster-settings.ts';
 import type { CommandTable } from './command-table.ts';
 import type { Configuration } from './configuration.ts';
 import type { TrackedClient, Tracking } from './notifications/tracking.ts';
 import type { Executor } from './operation.ts';
-import type { PendingReply } from './pending-reply.ts';
+import type { PendingReply, Requester } from './pending-reply.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Subscriptions } from './pubsub/subscriptions.ts';
 import type { Scripts } from './scripting/scripts.ts';
@@ -27,6 +28,7 @@ export interface DoorServices {
   readonly logger: Logger;
   readonly prng: Prng;
   readonly configuration: Configuration;
+  readonly clusterSettings: ClusterSettings;
   readonly clients: ClientRegistry<ClientConnection>;
   readonly statistics: DoorStatistics;
   readonly acl: Acl<ClientConnection>;
@@ -49,7 +51,7 @@ export interface DoorServices {
 
 export type ReplyMode = 'on' | 'off' | 'skip';
 
-export interface ClientConnection {
+export interface ClientConnection extends Requester {
   readonly id: number;
   readonly kind: PortKind;
   readonly door: DoorServices;
@@ -64,6 +66,8 @@ export interface ClientConnection {
   libraryVersion: string;
   resp3: boolean;
   database: number;
+  /** What that number stands for (database-map.ts). */
+  readonly physicalDatabase: number;
   /** Set by CLIENT TRACKING ON. */
   tracked: TrackedClient | undefined;
   /** READONLY was asked: reads may be served by a replica. */

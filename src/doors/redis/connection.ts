@@ -5,7 +5,7 @@
  * Invariants:
  * 1. Replies leave in the order of their requests, whatever order they are finished in.
  * 2. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that the socket is paused.
- * 3. When the door has made enough large replies in this turn of the event loop, no request is taken until the next one.
+ * 3. When the door has done enough in this turn of the event loop, no request is taken until the next one.
  * 4. While `#holds` is above zero (WATCH under way, CLIENT PAUSE) no request is taken, so what follows sees its effect.
  * 5. Nor is one taken behind a blocking command, but the socket is still read, to notice a client that leaves.
  */
@@ -47,6 +47,9 @@ const HTTP_WORD_MAX = 5;
 export const IN_FLIGHT_MAX = 16_384;
 export const IN_FLIGHT_BYTES_MAX = 64 * 1_048_576;
 
+/** Ends a wait that is to go on in another physical database. */
+const SWAPPED = Buffer.from('-SWAPPED\r\n');
+
 /** What all connections of a door share. */
 export interface ConnectionContext {
   readonly door: DoorServices;
@@ -71,6 +74,7 @@ function notWhileListeningText(name: string): string {
 
 export class Connection implements TransactionContext, ReplyOwner, Waiter, Listener {
   readonly id: number;
+  readonly requester = this;
   readonly kind: PortKind;
   readonly door: DoorServices;
   readonly remote: string;
@@ -129,6 +133,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   #ended = false;
   /** Set while input is taken: replies are written when it is over. */
   #taking = false;
+  /** The physical database of the blocking command. */
+  #blockedIn = 0;
   #skipReplies = 0;
   #closing = false;
   #closed = false;
@@ -154,6 +160,14 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     socket.on('error', () => this.destroy());
     socket.on('close', () => this.#onClose());
     socket.on('drain', () => this.#take());
+  }
+
+  get physicalDatabase(): number {
+    return this.door.executor.databases.physicalOf(this.database);
+  }
+
+  get noLoopId(): number {
+    return this.tracked?.options.noLoop ? this.id : 0;
   }
 
   get queuedCount(): number {
@@ -343,7 +357,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   #isFenced(command: ConnectionCommand): boolean {
-    return this.fence === 'all' || (this.fence === 'messages' && command.isPublish);
+    if (this.fence === 'none') return false;
+    return this.fence === 'all' || command.isPublish || command.fullName === 'swapdb';
   }
 
   observe(command: ConnectionCommand, request: Request): void {
@@ -423,7 +438,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   #perform(command: ConnectionCommand, request: Request): void {
-    if (command.kind === CommandKind.keyed) this.#submit(command, request);
+    if (command.kind === CommandKind.keyed && !command.startsIf?.(this, request)) this.#submit(command, request);
     else if (command.spec.start !== undefined) this.#start(command, request);
     else if (command.kind === CommandKind.here) this.#answer(command, request);
     else if (command.kind === CommandKind.refused) this.replyError(command.spec.refusal as string);
@@ -438,9 +453,9 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       );
       return;
     }
-    const isFree = command.isScript && this.database === 0 && !hasKeysIn(command, request);
+    const isFree = command.isScript && this.physicalDatabase === 0 && !hasKeysIn(command, request);
     if (isFree) this.fence = 'all';
-    const slot = isFree ? this.door.topology.ownSlot() : commonSlot(command, request, this.database);
+    const slot = isFree ? this.door.topology.ownSlot() : commonSlot(command, request, this.physicalDatabase);
     if (slot === CROSS_SLOT) {
       if (this.kind === 'single' && command.spec.split !== undefined) {
         startSplit(this, command, request, this.newReply(request.weight()));
@@ -448,7 +463,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       return;
     }
     if (command.mayBlock?.(request) === true) {
-      this.#block(command, request, slot);
+      this.#block(command, request, slot, this.newReply(request.weight()));
       return;
     }
     const sent = this.withRights(command, request);
@@ -467,17 +482,30 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     operation.submit();
   }
 
-  #block(command: ConnectionCommand, request: Request, slot: number): void {
-    const reply = this.newReply(request.weight());
+  #block(command: ConnectionCommand, request: Request, slot: number, reply: PendingReply): void {
+    this.#blockedIn = this.physicalDatabase;
     this.blocked = new BlockedCommand(this, command, request, slot, (bytes) => {
       this.blocked = undefined;
       this.lastActive_ms = this.door.clock.wall_ms();
       if (bytes.length === 0) this.#closing = true;
-      reply.finishWith(bytes);
+      if (bytes === SWAPPED) this.#blockAgain(command, request, reply);
+      else reply.finishWith(bytes);
       // Not at once: this may be the middle of another client's command, whose reply is in the shared writer.
       if (!this.#taking) this.door.clock.endOfTurn(() => this.#take());
     });
     this.blocked.wake();
+  }
+
+  databasesSwapped(): void {
+    if (this.#blockedIn !== this.physicalDatabase) this.blocked?.interrupt(SWAPPED);
+  }
+
+  #blockAgain(command: ConnectionCommand, request: Request, reply: PendingReply): void {
+    const slot = commonSlot(command, request, this.physicalDatabase);
+    const refusal = slot === CROSS_SLOT ? ErrorText.crossSlot : this.refusalOf(command, request);
+    if (this.#closing || this.#ended) reply.finishWith(Constant.empty);
+    else if (refusal !== undefined) reply.finishError(refusal);
+    else this.#block(command, request, slot, reply);
   }
 
   /** Closes without a reply unless an element was taken already: clients send such a command again when they reconnect. */

@@ -5,6 +5,8 @@ import type { Wait } from './blocking/wait.ts';
 import type { CollectionLimits } from './collections/limits.ts';
 import { isDatabaseSlot } from './databases.ts';
 import { ErrorText, invalidExpireText, keyTooLongText, replyError } from './errors.ts';
+import type { MemoryMeter } from './eviction/memory-meter.ts';
+import { USER_KEY_BYTES_MAX } from './key-layout.ts';
 import { Keyspace } from './keyspace.ts';
 import type { Effects } from './notifications/effects.ts';
 import { ReplyWriter } from './reply-writer.ts';
@@ -30,6 +32,7 @@ export interface RunnableCommand {
   readonly fullName: string;
   /** False for a script that declares none. */
   readonly hasKeys: boolean;
+  readonly needsMemory: boolean;
   run(context: CommandContext): void;
 }
 
@@ -47,6 +50,9 @@ export interface ScriptRunner {
   /** FCALL */
   runFunction(context: CommandContext, isReadOnly: boolean): void;
 }
+
+/** Commands that look at a key without counting as a use of it. */
+const INSPECTS = /^(object|memory|debug|type|exists|p?ttl|p?expiretime|@watch|@exec)\b/;
 
 export class CommandContext {
   readonly keyspace = new Keyspace();
@@ -74,6 +80,10 @@ export class CommandContext {
   wait: Wait | undefined;
   /** This is not the first attempt of a blocking command. */
   hasWaited = false;
+  /** `maxmemory` was exhausted when the operation began. */
+  isOutOfMemory = false;
+  /** CLIENT NO-TOUCH. */
+  noTouch = false;
 
   constructor(
     limits: CommandLimits,
@@ -94,10 +104,29 @@ export class CommandContext {
     return this.keyspace.now_ms;
   }
 
+  get meter(): MemoryMeter | undefined {
+    return this.effects.audience.meter;
+  }
+
+  keyRead(slot: number, key: string): void {
+    const isUse = this.noTouch ? this.commandName === 'touch' : !INSPECTS.test(this.commandName);
+    if (isUse) this.meter?.touch(slot, key, this.now_ms);
+  }
+
+  requireMemory(): void {
+    if (this.isOutOfMemory) throw replyError(ErrorText.outOfMemory);
+  }
+
+  /** Throws while a node of 0.1 is left. */
+  requireUpgraded(feature: string): void {
+    this.effects.audience.requireUpgraded(feature);
+  }
+
   /** Runs a command that a step of the door's own carries. */
   runInner(request: Request): void {
     const command = this.findRunnable(request);
     if (command === undefined) throw replyError('ERR this node does not know the command yet');
+    if (command.needsMemory) this.requireMemory();
     this.request = request;
     this.commandName = command.fullName;
     command.run(this);
@@ -120,7 +149,10 @@ export class CommandContext {
   key(index: number): string {
     const start = this.request.start(index);
     const end = this.request.end(index);
-    if (end - start > KEY_NAME_BYTES_MAX) throw replyError(keyTooLongText(KEY_NAME_BYTES_MAX));
+    if (end - start > USER_KEY_BYTES_MAX) {
+      if (end - start > KEY_NAME_BYTES_MAX) throw replyError(keyTooLongText(KEY_NAME_BYTES_MAX));
+      this.requireUpgraded(`keys of more than ${USER_KEY_BYTES_MAX} bytes`);
+    }
     return this.request.buffer.latin1Slice(start, end);
   }
 

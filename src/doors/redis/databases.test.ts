@@ -1,4 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Service } from '../../cluster/view.ts';
+import { Outcome } from '../../tablet/operation.ts';
 import { KEY_NAME_BYTES_MAX } from './context.ts';
 import { slotOfDatabase } from './databases.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
@@ -15,12 +17,7 @@ beforeEach(async () => {
 });
 afterEach(() => doors.stop());
 
-/** The reply to the last of the commands. */
-async function last(lines: string): Promise<Decoded> {
-  let reply: Decoded = null;
-  for (const line of lines.split('|')) reply = await client.line(line);
-  return reply;
-}
+const last = (lines: string): Promise<Decoded> => client.last(lines);
 
 test('databases are apart, and only FLUSHALL empties all', async () => {
   for (let database = 0; database < 16; database += 1) await last(`SELECT ${database}|SET k ${database}`);
@@ -90,4 +87,79 @@ test.each([0, 5])('long keys are listed, renamed and expired in database %i, and
 
 test('a key above the limit is refused', async () => {
   expect(await client.call('SET', Buffer.alloc(KEY_NAME_BYTES_MAX + 1, '{t}'), 'v')).toMatch(/^-ERR key is too long/);
+});
+
+test('MOVE takes along the times to live and consumer groups', async () => {
+  await last('HSET h a 1 b 2|HPEXPIREAT h 9000000000000 FIELDS 1 a|PEXPIREAT h 9100000000000|MOVE h 2');
+  await last('XADD s 1 f v|XGROUP CREATE s g 0|XREADGROUP GROUP g c STREAMS s >|MOVE s 2');
+  expect(await last('DBSIZE')).toBe(0);
+  expect(await last('SELECT 2|MULTI|HPEXPIRETIME h FIELDS 2 a b|PEXPIRETIME h|XACK s g 1|EXEC')).toEqual([
+    [9e12, -1],
+    9.1e12,
+    1,
+  ]);
+  expect(await last('INFO keyspace')).toContain('db2:keys=2,expires=1,');
+});
+
+test('of clients that MOVE one key at once, one succeeds, and no increment is lost', async () => {
+  const movers = await Promise.all([1, 2, 3].map((node) => doors.single(node)));
+  for (let round = 0; round < 20; round += 1) {
+    await last(`FLUSHALL|SELECT 0|SET k${round} 100`);
+    const increments = round % 4;
+    const moves = Promise.all(movers.map((mover, index) => mover.line(`MOVE k${round} ${index + 1}`)));
+    for (let count = 0; count < increments; count += 1) await last(`INCR k${round}`);
+    const replies = await moves;
+    if (increments === 0) expect(replies.sort()).toEqual([0, 0, 1]);
+    let sum = 0;
+    for (const database of [0, 1, 2, 3]) sum += Number(await last(`SELECT ${database}|GET k${round}`));
+    expect(sum).toBe(100 + increments);
+  }
+});
+
+test('a MOVE whose copy has an unknown outcome keeps the key', async () => {
+  doors.clock.standStill = true;
+  await last('SET k v');
+  doors.cluster.nextOutcome = Outcome.unknown;
+  expect(await last('MOVE k 2')).toMatch(/^-TIMEOUT/);
+  expect(await last('GET k')).toBe('v');
+});
+
+test('SWAPDB reaches blocked and watching clients, events and the cluster port', async () => {
+  const [blocked, watcher] = [await doors.single(2), await doors.single(3)];
+  await last('CONFIG SET notify-keyspace-events E$|SELECT 2|RPUSH l x|SET k two');
+  await watcher.line('WATCH k');
+  const popped = blocked.line('BLPOP l 0');
+  await expect.poll(() => doors.doors[1]?.clients.all()[0]?.blocked?.isWaiting, { timeout: 15_000 }).toBe(true);
+  expect(await last('SWAPDB 0 2|DBSIZE')).toBe(0);
+  expect(await popped).toEqual(['l', 'x']);
+  expect(await watcher.last('MULTI|DEL k|EXEC')).toBe(null);
+  const found: Decoded[] = [];
+  for (const node of [1, 2, 3]) {
+    const master = await doors.clustered(node);
+    expect(await master.line('GET k')).toBe('two');
+    found.push(await master.line('SCAN 0'));
+  }
+  expect(found.flat(2).sort()).toEqual(['0', '0', '0', 'k']);
+  expect(await last('INFO keyspace')).toMatch(/Keyspace\s+db0:keys=1,\S+\s+$/);
+  await watcher.line('PSUBSCRIBE *');
+  await last('SET k v');
+  expect(String(await watcher.next())).toContain('__keyevent@2__:set');
+});
+
+test('a node that has missed a SWAPDB cannot write', async () => {
+  await last('SWAPDB 1 2');
+  const stale = encodeRequest(Request.of('SET', 'k', 'v'), slotOfDatabase(1), false);
+  const reply = await new Promise((resolve) => doors.cluster.routers[1]?.call(1, Service.redisCommand, stale, resolve));
+  expect(String(reply)).toContain('TRYAGAIN databases were swapped');
+  expect(doors.cluster.map.size).toBe(0);
+});
+
+test('what a node of 0.1 would misread waits for the upgrade', async () => {
+  doors.cluster.upgrade = { from: 1, waitsFor: ['n3'] };
+  doors.cluster.version += 1;
+  const lines = `SELECT 1|MOVE a 1|COPY a b DB 1|SWAPDB 0 1|SET ${'k'.repeat(2_000)} v|XADD s * f v|XGROUP CREATE s g 0 MKSTREAM|CONFIG SET maxmemory 1gb|CLIENT TRACKING ON`;
+  for (const line of lines.split('|')) expect(await last(line), line).toMatch(/^-ERR .* cannot be used until .* n3$/);
+  expect(doors.cluster.map.size).toBe(0);
+  expect(await last('CONFIG SET maxmemory 0')).toBe('OK');
+  expect(await last('SET a 1|INFO keyspace')).toContain('db0:keys=1,');
 });

@@ -4,11 +4,19 @@
  *
  * Such a slot is numbered SLOT_COUNT above its home slot, whose tablet stores it (key-layout.ts) and by which it is
  * routed. To everything else in the door it is a slot like any other. The homes are part of the stored format.
+ *
+ * These are the physical databases. Clients know them by the same numbers until SWAPDB is used (database-map.ts).
  */
 import { SLOT_COUNT } from '../../cluster/view.ts';
 
 export const DATABASE_COUNT = 16;
 const SPACING = SLOT_COUNT / DATABASE_COUNT;
+
+/** A tablet's slots, or the slot of a database. */
+export interface SlotRange {
+  readonly first: number;
+  readonly last: number;
+}
 
 export const isDatabaseSlot = (slot: number): boolean => slot >= SLOT_COUNT;
 export const homeSlot = (slot: number): number => slot % SLOT_COUNT;

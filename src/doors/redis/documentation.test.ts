@@ -1,13 +1,17 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { commandsByName } from './acl/command-access.ts';
+import { type Argument, parseArguments } from './command-arguments.ts';
+import { syntaxOf } from './command-syntax.ts';
+import { CommandTable } from './command-table.ts';
 import { commandSpecs } from './commands/all.ts';
-import { parseKnownCommands, redisDocumentation } from './documentation.ts';
+import { redisDocumentation } from './documentation.ts';
 
 const page = new URL('../../../docs/doors/redis.md', import.meta.url);
-const known = parseKnownCommands(readFileSync(new URL('./valkey-commands.tsv', import.meta.url), 'utf8'));
+const table = new CommandTable(commandSpecs);
 
 test('docs/doors/redis.md is what the table of commands says (scripts/generate-redis-docs.js writes it)', () => {
-  const text = redisDocumentation(commandSpecs, known);
+  const text = redisDocumentation(commandSpecs);
   if (process.env['FOLKMOOT_WRITE_DOCS'] === '1') {
     mkdirSync(new URL('.', page), { recursive: true });
     writeFileSync(page, text);
@@ -15,14 +19,26 @@ test('docs/doors/redis.md is what the table of commands says (scripts/generate-r
   expect(readFileSync(page, 'utf8')).toBe(text);
 });
 
-test('every command of the data groups, and of the groups around them, is answered in some way', () => {
-  const names = new Set<string>();
-  for (const spec of commandSpecs) {
-    names.add(spec.name);
-    for (const sub of spec.subcommands ?? []) names.add(`${spec.name}|${sub.name}`);
-  }
-  const groups = ['string', 'generic', 'hash', 'set', 'list', 'sorted_set', 'bitmap', 'hyperloglog', 'geo'];
-  groups.push('stream', 'transactions', 'connection', 'server', 'cluster');
-  const missing = known.filter((command) => groups.includes(command.group) && !names.has(command.name));
-  expect(missing.map((command) => command.name).sort()).toEqual(['CLUSTERSCAN']);
+test('every command of Valkey 9.1 works, or is refused with a reason', () => {
+  const lines = readFileSync(new URL('./valkey-commands.tsv', import.meta.url), 'utf8')
+    .trim()
+    .split('\n');
+  const names = lines.slice(1).map((line) => line.split('\t')[1] as string);
+  const isRefused = (name: string) => table.byName(name.replace(/\|.*/, ''))?.spec.refusal !== undefined;
+  expect(names.filter((name) => table.byName(name) === undefined && !isRefused(name))).toEqual([]);
+});
+
+function leastWords({ type, token, flags, children }: Argument): number {
+  if (flags.includes('optional')) return 0;
+  const parts = children?.map(leastWords) ?? [type === 'pure-token' ? 0 : 1];
+  return (token === undefined ? 0 : 1) + (type === 'oneof' ? Math.min(...parts) : parts.reduce((a, b) => a + b));
+}
+
+test('the syntax of every command fits its arity', () => {
+  const misfits = [...commandsByName(table.all())].filter(([name, { spec, arity }]) => {
+    const least = parseArguments(syntaxOf(name)).reduce((sum, each) => sum + leastWords(each), name.split('|').length);
+    const isMissing = arity < 0 && syntaxOf(name) === '' && !['quit', 'command', 'debug|reload'].includes(name);
+    return spec.refusal === undefined && (isMissing || least !== Math.abs(arity));
+  });
+  expect(misfits.map(([name]) => name)).toEqual([]);
 });

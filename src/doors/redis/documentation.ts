@@ -1,30 +1,12 @@
 /** Writes docs/doors/redis.md from the table of commands, so that it cannot say what is not so. */
 import type { CommandSpec } from './command-spec.ts';
-import { EFFECTIVE_SETTINGS } from './configuration.ts';
+import { CLUSTER_SETTINGS, EFFECTIVE_SETTINGS } from './configuration.ts';
 import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from './connection.ts';
 import { KEY_NAME_BYTES_MAX } from './context.ts';
 import { INLINE_BYTES_MAX, MULTIBULK_LENGTH_MAX } from './resp-parser.ts';
 import { MEMORY_BYTES_MAX } from './scripting/lua/machine.ts';
 import { SCRIPT_BYTES_MAX, SCRIPTS_BYTES_MAX, SCRIPTS_MAX, SENT_PER_MINUTE_MAX } from './scripting/script-store.ts';
 import { REDIS_VERSION } from './version.ts';
-
-/** A command of Valkey 9.1; sub-commands as `CLIENT|LIST`. */
-export interface KnownCommand {
-  readonly group: string;
-  readonly name: string;
-}
-
-/** Reads the list of Valkey's commands: group, name, arity, since, separated by tabs, after a line of titles. */
-export function parseKnownCommands(text: string): KnownCommand[] {
-  return text
-    .trim()
-    .split('\n')
-    .slice(1)
-    .map((line) => {
-      const [group, name] = line.split('\t') as [string, string];
-      return { group, name };
-    });
-}
 
 const GROUP_TITLES: Readonly<Record<string, string>> = {
   string: 'Strings',
@@ -70,14 +52,37 @@ Any Redis client can use a node: RESP2 and RESP3, as Redis ${REDIS_VERSION} answ
 
 Give a program that was written for a single server a database above 0 (\`redis://host:port/1\`): Celery and RQ
 need one. BullMQ works there too, or in database 0 with a hash tag as its prefix. Such a database is as durable and
-available as the rest, but one node evaluates all its commands. Nothing spans two databases: MOVE, SWAPDB, and SELECT in a
-script or transaction are refused.
+available as the rest, but one node evaluates all its commands.
+
+A script or transaction stays in one database. Outside of them, on the single-endpoint port:
+
+* **MOVE** copies the key, then removes it if it has not changed meanwhile. It is not atomic: other clients can see the key
+  in both databases for a moment, and after a \`TIMEOUT\` it may stay in both. It is never in neither. A key that keeps
+  changing gets \`TRYAGAIN\`. Stop a stream's consumers first: their progress during the move is not copied.
+  The event \`move_to\` comes before \`move_from\`.
+* **COPY** with DB reads the key at one instant and writes the copy at a later one.
+* **SWAPDB** exchanges two numbers and moves no key, so the last two columns above follow the data: after \`SWAPDB 0 1\`,
+  database 1 needs hash tags. While it runs, nodes switch one by one; when it has replied, no command on a leader uses the
+  old numbers. Blocked clients wait on in the new database, with their time-out starting again.
+
+## Eviction
+
+    CONFIG SET maxmemory 2gb maxmemory-policy allkeys-lru
+
+\`maxmemory\` limits the keys of the whole cluster, in all databases. Each key counts once, with its MEMORY USAGE, and INFO
+shows the sum as \`used_memory\`. Keys are on disk, so this does not limit the memory of a process. All eight policies work.
+When the policy cannot free enough, commands that add data get \`OOM\`.
+
+* The limit is soft. Nodes exchange sizes every 100 ms, and writers evict for themselves from 10 % above the limit.
+* An eviction is a replicated deletion: the key does not come back after a failover.
+* Each node remembers the use of its two million most recent keys, in 16 MB. A new leader starts without that history.
+* Keys that exist already are counted in the background. A stream's consumer groups are not counted.
 
 ## Keyspace notifications and client-side caching
 
 \`CONFIG SET notify-keyspace-events KEA\` applies to the whole cluster and survives restarts. A subscriber on any node
 gets the events of all keys, once their writes are committed. A leader that dies may lose its last events. There are no
-\`keymiss\` and \`evicted\` events, and a command that changes nothing may send none.
+\`keymiss\` events, and a command that changes nothing may send none.
 
 CLIENT TRACKING covers the keys of all nodes. While any client uses it, leaders send its node the name of each changed
 key. When a node or a leader comes or goes, tracking clients are told to drop their whole cache.
@@ -123,7 +128,10 @@ are named and left out.
 * A node is master of the slots it leads and replica of others. CLUSTER SLOTS names replicas only when the setting
   \`cluster-announce-replicas\` is yes on every node: clients that send READONLY to all nodes (redis-py) read from them then,
   while ioredis (\`scaleReads\`) and node-redis (\`useReplicas\`) do not expect such nodes and end in redirections.
-* Settings (CONFIG SET) and CLIENT commands are about one node, and last until it ends.
+* CLIENT commands and most [settings](#settings) are about one node, and last until it ends.
+* Streams, databases above 0, keys of more than 1,850 bytes, CLIENT TRACKING and the cluster's settings are refused while a
+  node of version 0.1 is left ([upgrading](../operations.md#restart-and-upgrade)).
+* INFO estimates \`expires\` where a tablet has more than 1,000 such keys. \`avg_ttl\` and \`rdb_changes_since_last_save\` are 0.
 * Expiry times after the year 287396 are cut to it.
 * Sets, hashes and sorted sets give their elements in another order than Redis does once they are large; small ones in the
   order in which they were added (hashes, sets) or by number (sets of integers), as Redis does.
@@ -207,8 +215,16 @@ function limits(): string {
 }
 
 function settings(): string {
-  const names = EFFECTIVE_SETTINGS.map((name) => `\`${name}\``).join(', ');
-  return `## Settings\n\nCONFIG SET of these has an effect: ${names}. Other settings of Redis are remembered and given back, and change\nnothing. Unknown names are errors.\n`;
+  const list = (names: readonly string[]): string => names.map((name) => `\`${name}\``).join(', ');
+  return `## Settings
+
+| CONFIG SET applies to | settings |
+|---|---|
+| the whole cluster, durably | ${list(CLUSTER_SETTINGS)} |
+| one node, until it restarts | ${list(EFFECTIVE_SETTINGS)} |
+
+Other settings of Redis are remembered and have no effect. Unknown names are errors.
+`;
 }
 
 /** A command and its sub-commands, each on its own. */
@@ -227,21 +243,15 @@ function row(name: string, spec: CommandSpec): string {
   return `| ${cell(name.replace('|', ' '))} | ${cell(spec.summary)} | ${cell(remark)} |`;
 }
 
-export function redisDocumentation(specs: readonly CommandSpec[], known: readonly KnownCommand[]): string {
+export function redisDocumentation(specs: readonly CommandSpec[]): string {
   const offered = specs.filter((spec) => spec.internal !== true).flatMap((spec) => flatten(spec));
-  const names = new Set(offered.map((each) => each.name));
   const works = offered.filter((each) => each.spec.refusal === undefined).length;
   const sections: string[] = [];
   for (const [group, title] of Object.entries(GROUP_TITLES)) {
     const rows = offered.filter((each) => each.spec.group === group).map((each) => row(each.name, each.spec));
-    const missing = known.filter((each) => each.group === group && !names.has(each.name)).map((each) => each.name);
-    if (rows.length === 0 && missing.length === 0) continue;
-    const lines = [`### ${title}`, ''];
-    if (rows.length > 0) lines.push('| command | what it does | remarks |', '|---|---|---|', ...rows, '');
-    if (missing.length > 0) {
-      lines.push(`Not there (unknown command): ${missing.map((name) => cell(name.replace('|', ' '))).join(', ')}.`, '');
-    }
-    sections.push(lines.join('\n'));
+    sections.push(
+      [`### ${title}`, '', '| command | what it does | remarks |', '|---|---|---|', ...rows, ''].join('\n'),
+    );
   }
   const counts = `${works} commands and sub-commands work, ${offered.length - works} answer with an error that says what to do instead.`;
   return [INTRODUCTION, limits(), settings(), `## Commands\n\n${counts}\n`, ...sections].join('\n');

@@ -17,18 +17,21 @@ import type { Door, DoorState } from '../common/door.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { FlushQueue } from '../common/flush-queue.ts';
 import { Acl } from './acl/acl.ts';
+import { AclLog } from './acl/acl-log.ts';
 import { RedisBackground } from './background.ts';
 import { Blocking } from './blocking/blocking.ts';
 import { ClientRegistry } from './client-registry.ts';
+import { ClusterSettings, SETTINGS_SECTION } from './cluster-settings.ts';
 import { CommandTable } from './command-table.ts';
 import { commandSpecs } from './commands/all.ts';
 import { Configuration } from './configuration.ts';
 import { Connection, type ConnectionContext } from './connection.ts';
 import type { ClientConnection, DoorServices, PortKind } from './connection-view.ts';
+import { DATABASES_SECTION, DatabaseMap } from './database-map.ts';
 import { ErrorText } from './errors.ts';
+import { Evictor } from './eviction/evictor.ts';
 import { Forwarder } from './forward.ts';
 import { registerRedisMetrics } from './metrics.ts';
-import { NotifySetting } from './notifications/notify-setting.ts';
 import { Tracking } from './notifications/tracking.ts';
 import { Executor } from './operation.ts';
 import { OutputAssembler } from './output.ts';
@@ -76,6 +79,7 @@ export class RedisDoor implements Door {
   readonly #services: DoorServices;
   readonly #host: ConnectionContext;
   readonly #background: RedisBackground;
+  readonly #evictor: Evictor;
   readonly #startUp: StartUp;
   readonly #opened = new Set<PortKind>();
   readonly #connections = new Set<Connection>();
@@ -96,13 +100,14 @@ export class RedisDoor implements Door {
     const forwarder = new Forwarder(router, table, statistics);
     const prng = new Prng(options.seed ?? Math.floor(clock.wall_ms()));
     const turn = new TurnBudget(clock);
-    const acl = new Acl<ClientConnection>(options.access, table, clock);
+    const acl = new Acl<ClientConnection>(options.access, table, new AclLog(clock, configuration));
     const scripts = new Scripts({
       catalog: options.catalog,
       table,
       logger,
       clock,
       runTime_ms: () => configuration.scriptTime_ms,
+      denied: (username, denial) => acl.log.add({ ...denial, context: 'lua', username, client: '' }),
       permissionsOf: (user) => acl.permissionsOf(user),
     });
     const life = randomBytes(8).toString('hex');
@@ -117,12 +122,12 @@ export class RedisDoor implements Door {
       logger,
       forwardedReplyBytes_max: options.forwardedReplyBytes_max ?? CALL_BYTES_MAX - REPLY_HEADER_BYTES_MAX,
       turn,
-      limits: configuration,
+      configuration,
       prng: prng.fork(),
       table,
       scripts,
       pubsub,
-      setting: new NotifySetting(options.catalog),
+      databases: new DatabaseMap(options.catalog),
       blocking: new Blocking(router, topology, life),
     });
     forwarder.serve(executor);
@@ -134,6 +139,7 @@ export class RedisDoor implements Door {
       logger,
       prng,
       configuration,
+      clusterSettings: new ClusterSettings(options.catalog, configuration, () => executor.settingsChanged()),
       clients,
       statistics,
       acl,
@@ -163,10 +169,13 @@ export class RedisDoor implements Door {
       closed: (connection) => this.#closed(connection),
     };
     this.#background = new RedisBackground(this.#services);
+    this.#evictor = new Evictor(this.#services);
+    // Not while the catalog is being applied: blocked clients run commands.
+    executor.databases.onSwap = () => clock.endOfTurn(() => this.#databasesSwapped());
     this.#startUp = new StartUp({
       clock,
       topology,
-      catchUp: options.catchUp,
+      catchUp: () => this.#catchUp(),
       patience_ms: deadline_ms,
       opened: (kind) => this.#open(kind),
     });
@@ -202,7 +211,7 @@ export class RedisDoor implements Door {
     this.#unwatch = this.#options.access.watch(() => {
       for (const connection of this.#connections) connection.accessChanged();
     });
-    void this.#startUp.run();
+    void this.#startUp.run().then(() => this.#evictor.start());
     this.#background.start();
     this.#services.pubsub.start();
     this.#services.executor.blocking.start(this.#options.clock);
@@ -212,6 +221,17 @@ export class RedisDoor implements Door {
   /** Until then clients are told that the node is starting. Ends with the door, too. */
   whenServing(): Promise<void> {
     return this.#startUp.whenDone;
+  }
+
+  async #catchUp(): Promise<boolean> {
+    const { catalog, catchUp } = this.#options;
+    const sections = [DATABASES_SECTION, SETTINGS_SECTION].map((name) => catalog.catchUp(name));
+    return (await Promise.all([catchUp(), ...sections])).every(Boolean);
+  }
+
+  #databasesSwapped(): void {
+    this.#services.tracking.invalidateAll();
+    for (const connection of this.#connections) connection.databasesSwapped();
   }
 
   #open(kind: PortKind): void {
@@ -232,6 +252,7 @@ export class RedisDoor implements Door {
     this.#services.pubsub.stop();
     this.#services.executor.blocking.stop();
     this.#background.stop();
+    this.#evictor.stop();
     this.#idleTimer?.cancel();
     this.#unwatch();
     for (const connection of this.#connections) connection.destroy();

@@ -84,8 +84,9 @@ export const ErrorText = {
   noCluster: 'LOADING this node is in no cluster yet: form one with `folkmoot init`, or wait until it has joined',
   selectInCluster: 'ERR SELECT is not allowed in cluster mode',
   maxClients: 'ERR max number of clients reached',
-  moveInCluster: 'ERR MOVE is not allowed in cluster mode: databases lie on different tablets; use DUMP and RESTORE',
-  swapInCluster: 'ERR SWAPDB is not allowed in cluster mode: databases lie on different tablets',
+  oneDatabase: 'ERR a transaction or script stays in one database',
+  swapped: 'TRYAGAIN databases were swapped while the command was on its way; nothing was executed',
+  outOfMemory: "OOM command not allowed when used memory > 'maxmemory'.",
   noSuchDatabase: 'ERR DB index is out of range',
 } as const;
 

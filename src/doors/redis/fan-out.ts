@@ -5,7 +5,7 @@
 
 import type { Command } from './command-table.ts';
 import type { ClientConnection, DoorServices } from './connection-view.ts';
-import { slotOfDatabase } from './databases.ts';
+import { type SlotRange, slotOfDatabase } from './databases.ts';
 import { ErrorText } from './errors.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
 import type { PendingReply, ReplyOwner } from './pending-reply.ts';
@@ -49,6 +49,7 @@ export function startSplit(
             reply,
           );
   const gathering = new Gathering(list.length, merge, {
+    requester: connection,
     holdBehind: () => connection.holdBehind(reply),
     release: () => connection.release(),
   });
@@ -145,23 +146,18 @@ class Gathering {
   }
 }
 
-/** A tablet's range of slots, as a step on it gets it. */
-export interface SlotRange {
-  readonly first: number;
-  readonly last: number;
-}
-
 /** The ranges that a command of this connection works on: all tablets, or on the cluster port this node's share. */
-export function rangesInScope(connection: ClientConnection, database = connection.database): SlotRange[] {
-  if (database !== 0) return [{ first: slotOfDatabase(database), last: slotOfDatabase(database) }];
+export function rangesInScope(connection: ClientConnection, database = connection.physicalDatabase): SlotRange[] {
   const { topology } = connection.door;
   const { tablets, self } = topology.view();
-  return tablets
-    .filter((tablet) => connection.kind === 'single' || topology.visitorOf(tablet) === self)
-    .map((tablet) => ({ first: tablet.slotFirst, last: tablet.slotLast }));
+  const share = tablets.filter((tablet) => connection.kind === 'single' || topology.visitorOf(tablet) === self);
+  if (database === 0) return share.map((tablet) => ({ first: tablet.slotFirst, last: tablet.slotLast }));
+  const slot = slotOfDatabase(database);
+  const isInScope = connection.kind === 'single' || share.some((tablet) => tablet === topology.tabletOf(slot));
+  return isInScope ? [{ first: slot, last: slot }] : [];
 }
 
-/** Runs one of the door's own steps on the leader of `slot`, wherever that is. */
+/** Runs a command or one of the door's own steps on the leader of `slot`, wherever that is. */
 export function runStep(
   door: DoorServices,
   slot: number,
@@ -173,13 +169,23 @@ export function runStep(
   new CommandOperation(
     owner,
     door.executor,
-    door.table.internal(name),
+    door.table.byName(name) ?? door.table.internal(name),
     Request.from([name, ...args]),
     slot,
     false,
     false,
     WhenElsewhere.forward,
   ).submit();
+}
+
+/** `runStep` as a promise. An error is a reply like any other. */
+export function askLeader(
+  door: DoorServices,
+  slot: number,
+  name: string,
+  ...args: readonly (string | Uint8Array)[]
+): Promise<Buffer> {
+  return new Promise((resolve) => runStep(door, slot, resolve, name, ...args));
 }
 
 /** Runs a step on every range; `done` gets the replies in order, or the first error. */

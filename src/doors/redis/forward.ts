@@ -9,7 +9,7 @@ import { Service } from '../../cluster/view.ts';
 import { Ending, encodeAnswer, sendToLeader } from '../common/leader-operation.ts';
 import type { CommandTable } from './command-table.ts';
 import { type CommandForwarder, CommandOperation, type Executor, OTHER_SLOT, WhenElsewhere } from './operation.ts';
-import type { PendingReply, ReplyOwner } from './pending-reply.ts';
+import type { PendingReply, ReplyOwner, Requester } from './pending-reply.ts';
 import { replyBytes } from './reply-writer.ts';
 import { decodeRequest, encodeRequest } from './request-codec.ts';
 import type { DoorStatistics } from './statistics.ts';
@@ -27,13 +27,19 @@ export class Forwarder implements CommandForwarder {
 
   forward(operation: CommandOperation, executor: Executor, node: NodeId): void {
     this.#statistics.forwardedOut += 1;
-    const request = encodeRequest(operation.request, operation.keySlot, operation.resp3);
+    const request = encodeRequest(
+      operation.request,
+      operation.keySlot,
+      operation.resp3,
+      operation.mapEpoch,
+      operation.owner.requester,
+    );
     sendToLeader(operation, executor, node, Service.redisCommand, request);
   }
 
   /** Answers commands that other nodes forward. `executor` runs them here. */
   serve(executor: Executor): void {
-    this.#router.serve(Service.redisCommand, (_from, request, respond) => {
+    this.#router.serve(Service.redisCommand, (from, request, respond) => {
       this.#statistics.forwardedIn += 1;
       const decoded = decodeRequest(request);
       const command = decoded === undefined ? undefined : this.#table.resolve(decoded.request);
@@ -42,8 +48,8 @@ export class Forwarder implements CommandForwarder {
         respond(encodeAnswer(Ending.done, Buffer.from('-ERR this node does not know the command yet\r\n')));
         return;
       }
-      const owner = new ForwardedOwner(respond);
-      new CommandOperation(
+      const owner = new ForwardedOwner(respond, from, decoded);
+      const operation = new CommandOperation(
         owner,
         executor,
         command,
@@ -52,15 +58,25 @@ export class Forwarder implements CommandForwarder {
         decoded.resp3,
         false,
         WhenElsewhere.tellOrigin,
-      ).submit();
+      );
+      operation.mapEpoch = decoded.mapEpoch;
+      if (executor.turn.isSpent) executor.turn.wait(operation);
+      else operation.submit();
     });
   }
 }
 
-class ForwardedOwner implements ReplyOwner {
+class ForwardedOwner implements ReplyOwner, Requester {
+  readonly requester = this;
+  readonly node: NodeId;
+  readonly noTouch: boolean;
+  readonly noLoopId: number;
   readonly #respond: (reply: Uint8Array) => void;
 
-  constructor(respond: (reply: Uint8Array) => void) {
+  constructor(respond: (reply: Uint8Array) => void, node: NodeId, { noTouch, noLoopId }: Requester) {
+    this.node = node;
+    this.noTouch = noTouch;
+    this.noLoopId = noLoopId;
     this.#respond = respond;
   }
 

@@ -1,5 +1,6 @@
 /** HELP sub-commands, all alike. */
 import type { CommandGroup, CommandSpec } from './command-spec.ts';
+import { syntaxOf } from './command-syntax.ts';
 import type { ClientConnection } from './connection-view.ts';
 import type { ReplyWriter } from './reply-writer.ts';
 import type { Request } from './request.ts';
@@ -30,4 +31,14 @@ export function helpCommand(
       for (const line of lines) reply.status(line);
     },
   };
+}
+
+/** Adds a HELP that is made from the syntax and the summaries of the sub-commands. */
+export function withHelp(spec: CommandSpec): CommandSpec {
+  const { name, group, since, flags, subcommands = [] } = spec;
+  const entries = subcommands.map(
+    (sub) => [`${sub.name} ${syntaxOf(`${name}|${sub.name}`.toLowerCase())}`.trim(), sub.summary] as const,
+  );
+  const help = helpCommand(name, group, since, ...entries);
+  return { ...spec, subcommands: [...subcommands, flags.length > 0 ? { ...help, flags } : help] };
 }

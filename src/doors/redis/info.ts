@@ -1,8 +1,12 @@
 /** INFO: the sections and fields that clients and tools read. */
+
+import { commandsByName } from './acl/command-access.ts';
 import { clusterNodes } from './cluster-replies.ts';
-import type { Command } from './command-table.ts';
 import type { ClientConnection } from './connection-view.ts';
 import { REDIS_VERSION } from './version.ts';
+
+/** By database, where they are known. */
+export type KeyCounts = readonly (readonly [keys: number, expiring: number])[];
 
 type Fields = readonly (readonly [string, string | number])[];
 
@@ -74,10 +78,12 @@ function clients(connection: ClientConnection): Fields {
 
 function memory(connection: ClientConnection): Fields {
   const now = memoryNow();
+  // Tools compare it with `maxmemory`.
+  const used = connection.door.executor.meter?.usedBytes ?? now.used;
   const maxmemory = connection.door.configuration.value('maxmemory');
   return [
-    ['used_memory', now.used],
-    ['used_memory_human', human(now.used)],
+    ['used_memory', used],
+    ['used_memory_human', human(used)],
     ['used_memory_rss', now.resident],
     ['used_memory_rss_human', human(now.resident)],
     ['used_memory_peak', now.peak],
@@ -140,7 +146,7 @@ function stats(connection: ClientConnection): Fields {
     ['expired_stale_perc', '0.00'],
     ['expired_time_cap_reached_count', 0],
     ['expire_cycle_cpu_milliseconds', Math.floor(statistics.expireCycle_ms)],
-    ['evicted_keys', 0],
+    ['evicted_keys', statistics.evictedKeys],
     ['evicted_clients', 0],
     ['keyspace_hits', statistics.keyspaceHits],
     ['keyspace_misses', statistics.keyspaceMisses],
@@ -189,26 +195,29 @@ function cpu(): Fields {
   ];
 }
 
-function commandStats(connection: ClientConnection): Fields {
-  const fields: [string, string][] = [];
-  const visit = (command: Command): void => {
-    if (command.calls > 0) {
-      fields.push([
-        `cmdstat_${command.fullName}`,
-        `calls=${command.calls},usec=0,usec_per_call=0.00,rejected_calls=0,failed_calls=0`,
-      ]);
-    }
-    for (const child of command.subcommands?.values() ?? []) visit(child);
-  };
-  for (const command of connection.door.table.all()) visit(command);
-  return fields;
+function commandStats({ door }: ClientConnection): Fields {
+  return [...commandsByName(door.table.all())]
+    .filter(([, { calls }]) => calls > 0)
+    .map(([name, { calls, times }]) => {
+      const { sum_us = 0, count = 1 } = times ?? {};
+      const time = `usec=${Math.round(sum_us)},usec_per_call=${(sum_us / count).toFixed(2)}`;
+      return [`cmdstat_${name}`, `calls=${calls},${time},rejected_calls=0,failed_calls=0`];
+    });
+}
+
+function latencyStats({ door }: ClientConnection): Fields {
+  return [...commandsByName(door.table.all())].flatMap(([name, { times }]): Fields => {
+    if (times === undefined) return [];
+    const values = [50, 99, 99.9].map((percent) => `p${percent}=${times.percentile_us(percent).toFixed(3)}`);
+    return [[`latency_percentiles_usec_${name}`, values.join()]];
+  });
 }
 
 interface Section {
   readonly title: string;
   /** Shown without being asked for. */
   readonly usual: boolean;
-  readonly fields: (connection: ClientConnection, keys: readonly number[]) => Fields;
+  readonly fields: (connection: ClientConnection, keys: KeyCounts) => Fields;
 }
 
 const SECTIONS: readonly Section[] = [
@@ -229,7 +238,7 @@ const SECTIONS: readonly Section[] = [
       return count === 0 ? [] : [['errorstat_ERR', `count=${count}`]];
     },
   },
-  { title: 'Latencystats', usual: false, fields: () => [] },
+  { title: 'Latencystats', usual: false, fields: latencyStats },
   {
     title: 'Cluster',
     usual: true,
@@ -240,13 +249,13 @@ const SECTIONS: readonly Section[] = [
     usual: true,
     fields: (_connection, keys) =>
       keys.flatMap(
-        (count, database): Fields => (count === 0 ? [] : [[`db${database}`, `keys=${count},expires=0,avg_ttl=0`]]),
+        ([count, expiring], database): Fields =>
+          count === 0 ? [] : [[`db${database}`, `keys=${count},expires=${expiring},avg_ttl=0`]],
       ),
   },
 ];
 
-/** `keys`: their number by database, where it is known. */
-export function infoText(connection: ClientConnection, wanted: readonly string[], keys: readonly number[]): string {
+export function infoText(connection: ClientConnection, wanted: readonly string[], keys: KeyCounts): string {
   const all = wanted.includes('all') || wanted.includes('everything');
   const usual = wanted.length === 0 || wanted.includes('default');
   const chosen = SECTIONS.filter(

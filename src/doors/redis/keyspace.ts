@@ -63,6 +63,8 @@ export interface KeyObserver {
 
 export class Keyspace {
   observer: KeyObserver | undefined;
+  /** Is told of each key that is found. */
+  reader: { keyRead(slot: number, key: string): void } | undefined;
   readonly indexes = new IndexCache();
   #transaction: Transaction = noTransaction;
   /** The entry read last, expired or not: most writes follow a read of the same key. */
@@ -101,6 +103,7 @@ export class Keyspace {
       return undefined;
     }
     this.hits += 1;
+    this.reader?.keyRead(slot, key);
     return raw;
   }
 

@@ -25,6 +25,7 @@ export function registerRedisMetrics(metrics: Metrics, door: Measured): void {
     'Replies that said: outcome unknown',
     () => of.unknownOutcomes,
   );
+  metrics.counter('folkmoot_redis_evicted_keys_total', 'Keys evicted because of maxmemory', () => of.evictedKeys);
   metrics.counter('folkmoot_redis_input_bytes_total', 'Bytes read from Redis clients', () => of.bytesIn);
   metrics.counter('folkmoot_redis_output_bytes_total', 'Bytes written to Redis clients', () => of.bytesOut);
   metrics.counter(

@@ -20,21 +20,25 @@ import {
 } from '../common/leader-operation.ts';
 import type { Blocking } from './blocking/blocking.ts';
 import type { Command, CommandTable } from './command-table.ts';
-import { CommandContext, type CommandLimits, type RunnableCommand, type ScriptRunner } from './context.ts';
-import { homeSlot } from './databases.ts';
-import { AbandonedError, ErrorText, ReplyError, ReplyTooLongError, unavailableText } from './errors.ts';
+import type { Configuration } from './configuration.ts';
+import { CommandContext, type RunnableCommand, type ScriptRunner } from './context.ts';
+import type { DatabaseMap } from './database-map.ts';
+import { homeSlot, isDatabaseSlot } from './databases.ts';
+import { AbandonedError, ErrorText, ReplyError, ReplyTooLongError, replyError, unavailableText } from './errors.ts';
+import { MemoryMeter } from './eviction/memory-meter.ts';
 import { Effects } from './notifications/effects.ts';
-import type { NotifySetting } from './notifications/notify-setting.ts';
 import { PendingReply, type ReplyOwner } from './pending-reply.ts';
 import type { Message } from './pubsub/kinds.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import { ReplyForm } from './reply-writer.ts';
 import type { Request } from './request.ts';
 import { hasKeysIn } from './routing.ts';
-import { SlowLog, type SlowLogLimits } from './slow-log.ts';
+import { SlowLog } from './slow-log.ts';
 import type { DoorStatistics } from './statistics.ts';
+import { Histogram, Timings } from './timings.ts';
 import type { Topology } from './topology.ts';
 import type { TurnBudget } from './turn-budget.ts';
+import { requireUpgraded } from './upgrade-gate.ts';
 
 export const WhenElsewhere = {
   /** Answer MOVED. */
@@ -63,6 +67,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
   slot: number;
   /** Where its keys are: the same, or the slot of a database (databases.ts). */
   keySlot: number;
+  /** The epoch of the database map that gave it its slot (database-map.ts). */
+  mapEpoch: number;
   readonly staleRead: boolean;
   readonly command: Command;
   readonly request: Request;
@@ -97,6 +103,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
     this.request = request;
     this.slot = homeSlot(slot);
     this.keySlot = slot;
+    this.mapEpoch = executor.databases.current.epoch;
     this.resp3 = resp3;
     this.staleRead = staleRead;
     this.whenElsewhere = whenElsewhere;
@@ -114,6 +121,10 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
     if (this.command.isScript && this.#waitsForScript()) return;
     this.#executor.router.submit(this);
     this.#executor.blocking.wakeDue();
+  }
+
+  nextTurn(): void {
+    this.submit();
   }
 
   /** What the client has sent behind it stays behind it. */
@@ -160,6 +171,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
   }
 
   complete(outcome: Outcome): void {
+    if (outcome !== Outcome.done && this.command.isWrite) this.#executor.meter?.writeFailed(this.keySlot, outcome);
     if (outcome === Outcome.done) {
       if (this.messages !== undefined) this.#executor.pubsub.publishAll(this.messages);
       if (this.wantedSlot >= 0) this.toSlot(this.wantedSlot);
@@ -173,9 +185,10 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
   }
 
   elsewhere(node: NodeId): void {
-    if (this.whenElsewhere === WhenElsewhere.redirect) this.#redirect(node);
-    else if (this.whenElsewhere === WhenElsewhere.forward) this.#executor.forwarder.forward(this, this.#executor, node);
-    else this.end(Ending.notExecuted);
+    if (this.isForwarded) this.end(Ending.notExecuted);
+    // Clients of the cluster port, who meet the slot of a database after SWAPDB, know hash slots only.
+    else if (this.whenElsewhere === WhenElsewhere.redirect && !isDatabaseSlot(this.keySlot)) this.#redirect(node);
+    else this.#executor.forwarder.forward(this, this.#executor, node);
   }
 
   answered(ending: number, bytes: Buffer): boolean {
@@ -248,11 +261,15 @@ export class Executor implements LeaderAccess {
   readonly scripts: ScriptRunner;
   readonly pubsub: PubSub;
   readonly blocking: Blocking;
-  readonly setting: NotifySetting;
+  readonly configuration: Configuration;
+  readonly databases: DatabaseMap;
+  readonly timings: Timings;
+  /** Undefined while neither `maxmemory` nor a policy is set. */
+  meter: MemoryMeter | undefined;
   readonly slowLog: SlowLog;
   readonly forwardedReplyBytes_max: number;
   readonly #logger: Logger;
-  readonly #turn: TurnBudget;
+  readonly turn: TurnBudget;
   readonly #context: CommandContext;
 
   constructor(parts: {
@@ -265,12 +282,12 @@ export class Executor implements LeaderAccess {
     forwardedReplyBytes_max: number;
     logger: Logger;
     turn: TurnBudget;
-    limits: CommandLimits & SlowLogLimits;
+    configuration: Configuration;
     prng: Prng;
     table: CommandTable;
     scripts: ScriptRunner;
     blocking: Blocking;
-    setting: NotifySetting;
+    databases: DatabaseMap;
     pubsub: PubSub;
   }) {
     this.router = parts.router;
@@ -281,14 +298,31 @@ export class Executor implements LeaderAccess {
     this.forwarder = parts.forwarder;
     this.#logger = parts.logger;
     this.forwardedReplyBytes_max = parts.forwardedReplyBytes_max;
-    this.#turn = parts.turn;
+    this.turn = parts.turn;
     this.scripts = parts.scripts;
     this.pubsub = parts.pubsub;
     this.blocking = parts.blocking;
-    this.setting = parts.setting;
-    this.slowLog = new SlowLog(parts.limits);
+    this.configuration = parts.configuration;
+    this.databases = parts.databases;
+    this.timings = new Timings(parts.configuration);
+    this.slowLog = new SlowLog(parts.configuration);
     const find = (request: Request): RunnableCommand | undefined => runnable(parts.table, request);
-    this.#context = new CommandContext(parts.limits, parts.prng, find, parts.scripts, new Effects(this));
+    this.#context = new CommandContext(parts.configuration, parts.prng, find, parts.scripts, new Effects(this));
+    this.settingsChanged();
+  }
+
+  settingsChanged(): void {
+    const { bytes_max, scope } = this.configuration.eviction;
+    const context = this.#context;
+    if (bytes_max === 0 && scope === 'noeviction') this.meter = undefined;
+    else this.meter ??= new MemoryMeter(this.configuration, this.topology, context.prng);
+    this.meter?.policyChanged();
+    context.keyspace.reader = this.meter && context;
+    context.isOutOfMemory = false;
+  }
+
+  requireUpgraded(feature: string): void {
+    requireUpgraded(this.router, feature);
   }
 
   run(operation: CommandOperation, transaction: Transaction): void {
@@ -309,6 +343,7 @@ export class Executor implements LeaderAccess {
     const start_ms = this.clock.monotonic_ms();
     operation.replyForm = ReplyForm.none;
     try {
+      this.#admit(operation, transaction);
       (command.spec.run as (context: CommandContext) => void)(context);
       context.effects.commandDone(command.fullName, operation.request);
     } catch (error) {
@@ -321,14 +356,38 @@ export class Executor implements LeaderAccess {
     // A script that starts again in another slot publishes there.
     operation.messages = context.wantedSlot < 0 ? context.effects.messages : undefined;
     const took_ms = this.clock.monotonic_ms() - start_ms;
-    if (took_ms >= this.slowLog.limits.slowCommand_ms)
-      this.slowLog.add(operation.request, transaction.now_ms, took_ms, operation.owner);
     operation.checkReply();
-    this.#turn.spend(operation.replyBytes);
+    this.#record(operation, transaction.now_ms, took_ms);
     if (command.isReadOnly) {
       this.statistics.keyspaceHits += context.keyspace.hits;
       this.statistics.keyspaceMisses += context.keyspace.misses;
     }
+  }
+
+  /** Throws the error of a command that may not run now. */
+  #admit({ command, keySlot, mapEpoch, owner }: CommandOperation, transaction: Transaction): void {
+    const context = this.#context;
+    const { meter } = this;
+    meter?.begin(keySlot, transaction);
+    if (mapEpoch < this.databases.current.epoch_min) throw replyError(ErrorText.swapped);
+    if (meter !== undefined) {
+      context.noTouch = owner.requester?.noTouch === true;
+      if (command.isWrite) context.effects.keysEvicted(meter.makeRoom(keySlot, context.keyspace));
+      context.isOutOfMemory = meter.isExhausted;
+      if (command.needsMemory) context.requireMemory();
+    }
+    if (this.pubsub.isTracked) context.effects.author = owner.requester;
+  }
+
+  #record({ command, request, owner, keySlot, replyBytes }: CommandOperation, now_ms: number, took_ms: number): void {
+    const { slowCommand_ms, hasSlotStatistics } = this.configuration;
+    this.turn.spend(replyBytes, took_ms);
+    command.times ??= new Histogram();
+    command.times.add(took_ms * 1_000);
+    this.timings.addEvent('command', now_ms, took_ms);
+    if (took_ms >= slowCommand_ms) this.slowLog.add(request, now_ms, took_ms, owner);
+    if (hasSlotStatistics && (command.hasKeys || command.isWrite))
+      this.timings.addToSlot(keySlot, took_ms, request.weight(), replyBytes);
   }
 
   /**
@@ -357,5 +416,5 @@ function runnable(table: CommandTable, request: Request): RunnableCommand | unde
     command.spec.name === '@ASUSER'
       ? runnable(table, request.tail(2))?.hasKeys === true
       : !command.isScript || hasKeysIn(command, request);
-  return { fullName: command.fullName, hasKeys, run };
+  return { fullName: command.fullName, hasKeys, needsMemory: command.needsMemory, run };
 }

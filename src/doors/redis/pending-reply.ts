@@ -5,11 +5,22 @@
 import { ErrorText, oneLine, ReplyTooLongError } from './errors.ts';
 import { Constant, ReplyForm, type ReplyHolder, type ReplyWriter } from './reply-writer.ts';
 
+/** What a leader has to know of the client whose command it evaluates. */
+export interface Requester {
+  /** CLIENT NO-TOUCH. */
+  readonly noTouch: boolean;
+  /** Its id if it tracks keys with NOLOOP, otherwise 0. */
+  readonly noLoopId: number;
+  /** Its node, if that is another one. */
+  readonly node?: number;
+}
+
 /** Who waits for a reply: a connection, a command that is spread over tablets, or another node's request. */
 export interface ReplyOwner {
   /** A connection's address and name. */
   readonly remote?: string;
   readonly name?: string;
+  readonly requester?: Requester;
   replyReady(reply: PendingReply): void;
   /** Takes nothing more from the client until `release`. False when it has taken something behind `reply` already. */
   holdBehind?(reply: PendingReply): boolean;

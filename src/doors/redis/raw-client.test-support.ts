@@ -81,6 +81,13 @@ export class RawClient {
     return this.call(...text.split(' '));
   }
 
+  /** Lines separated by `|`, one after the other. Returns the last reply. */
+  async last(lines: string): Promise<Decoded> {
+    let reply: Decoded = null;
+    for (const line of lines.split('|')) reply = await this.line(line);
+    return reply;
+  }
+
   close(): void {
     this.socket.destroy();
   }

@@ -1,23 +1,44 @@
 /**
  * A request on its way to another node:
- * version u8 (1 or 2) | flags u8 (1: RESP3) | slot u16 | arguments u32 | per argument: length u32, bytes
+ * version u8 (1 or 2) | flags u8 | slot u16 | arguments u32 | per argument: length u32, bytes | origin
+ *
+ * Flags: 1 RESP3, 2 NO-TOUCH, 4 the origin is there (version 2 only): epoch of the database map u32 | NOLOOP id u48
  */
 import { isDatabaseSlot } from './databases.ts';
+import type { Requester } from './pending-reply.ts';
 import { Request } from './request.ts';
 
 const VERSION = 1;
-/** The same layout, for the slot of a database above 0: a node of 0.1 cannot route that, and refuses this version. */
+/** For the slot of a database above 0, or with an origin. Nodes of 0.1 refuse it. */
 const VERSION_DATABASES = 2;
 const FLAG_RESP3 = 1;
+const FLAG_NO_TOUCH = 2;
+const FLAG_ORIGIN = 4;
 const HEADER_BYTES = 8;
+const ORIGIN_BYTES = 10;
 
-export function encodeRequest(request: Request, slot: number, resp3: boolean): Buffer {
+export interface DecodedRequest extends Requester {
+  readonly request: Request;
+  readonly slot: number;
+  readonly resp3: boolean;
+  readonly mapEpoch: number;
+}
+
+export function encodeRequest(
+  request: Request,
+  slot: number,
+  resp3: boolean,
+  mapEpoch = 0,
+  requester?: Requester,
+): Buffer {
+  const noLoopId = requester?.noLoopId ?? 0;
+  const hasOrigin = mapEpoch !== 0 || noLoopId !== 0;
   const count = request.count;
-  let size = HEADER_BYTES;
+  let size = HEADER_BYTES + (hasOrigin ? ORIGIN_BYTES : 0);
   for (let index = 0; index < count; index += 1) size += 4 + request.length(index);
   const bytes = Buffer.allocUnsafe(size);
-  bytes[0] = isDatabaseSlot(slot) ? VERSION_DATABASES : VERSION;
-  bytes[1] = resp3 ? FLAG_RESP3 : 0;
+  bytes[0] = isDatabaseSlot(slot) || hasOrigin ? VERSION_DATABASES : VERSION;
+  bytes[1] = (resp3 ? FLAG_RESP3 : 0) | (requester?.noTouch ? FLAG_NO_TOUCH : 0) | (hasOrigin ? FLAG_ORIGIN : 0);
   bytes.writeUInt16BE(slot, 2);
   bytes.writeUInt32BE(count, 4);
   let at = HEADER_BYTES;
@@ -27,11 +48,12 @@ export function encodeRequest(request: Request, slot: number, resp3: boolean): B
     request.buffer.copy(bytes, at + 4, request.start(index), request.end(index));
     at += 4 + length;
   }
+  if (hasOrigin) bytes.writeUIntBE(noLoopId, bytes.writeUInt32BE(mapEpoch, at), 6);
   return bytes;
 }
 
 /** undefined for bytes that are no such request. */
-export function decodeRequest(bytes: Buffer): { request: Request; slot: number; resp3: boolean } | undefined {
+export function decodeRequest(bytes: Buffer): DecodedRequest | undefined {
   if (bytes.length < HEADER_BYTES || (bytes[0] !== VERSION && bytes[0] !== VERSION_DATABASES)) return undefined;
   const count = bytes.readUInt32BE(4);
   const offsets: number[] = [];
@@ -43,7 +65,15 @@ export function decodeRequest(bytes: Buffer): { request: Request; slot: number; 
     offsets.push(at + 4, end);
     at = end;
   }
-  if (count === 0 || at !== bytes.length) return undefined;
   const flags = bytes[1] as number;
-  return { request: new Request(bytes, offsets), slot: bytes.readUInt16BE(2), resp3: (flags & FLAG_RESP3) !== 0 };
+  const hasOrigin = (flags & FLAG_ORIGIN) !== 0;
+  if (count === 0 || at + (hasOrigin ? ORIGIN_BYTES : 0) !== bytes.length) return undefined;
+  return {
+    request: new Request(bytes, offsets),
+    slot: bytes.readUInt16BE(2),
+    resp3: (flags & FLAG_RESP3) !== 0,
+    noTouch: (flags & FLAG_NO_TOUCH) !== 0,
+    mapEpoch: hasOrigin ? bytes.readUInt32BE(at) : 0,
+    noLoopId: hasOrigin ? bytes.readUIntBE(at + 4, 6) : 0,
+  };
 }

@@ -33,6 +33,11 @@ export function integerValue(reply: Buffer): number | undefined {
   return reply[0] === 0x3a ? Number(reply.latin1Slice(1, reply.indexOf(CR))) : undefined;
 }
 
+/** An array of arrays of integers; empty for an error. */
+export function integerRows(reply: Buffer): number[][] {
+  return (arrayElements(reply) ?? []).map((row) => (arrayElements(row) ?? []).map((each) => integerValue(each) ?? 0));
+}
+
 /** The text of an error reply without its sign; undefined for anything else. */
 export function errorText(reply: Buffer): string | undefined {
   return reply[0] === 0x2d ? reply.latin1Slice(1, reply.indexOf(CR)) : undefined;

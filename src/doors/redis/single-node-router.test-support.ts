@@ -202,6 +202,8 @@ export class TestCluster {
   version = 1;
   /** Empty while the nodes are in none. */
   clusterId = 'test';
+  /** Set while a node of an older version is left. */
+  upgrade: ClusterView['upgrade'];
   term = 1;
   /** What the next write ends with, instead of `done`; used up. */
   nextOutcome: Outcome | undefined;
@@ -350,9 +352,9 @@ export class TestRouter implements Router {
   }
 
   view(): ClusterView {
-    const { version, clusterId, nodes, tablets } = this.#cluster;
+    const { version, clusterId, nodes, tablets, upgrade } = this.#cluster;
     if (this.#view?.version !== version) {
-      this.#view = { version, clusterId, self: this.#self, nodes, tablets };
+      this.#view = { version, clusterId, self: this.#self, nodes, tablets, ...(upgrade && { upgrade }) };
     }
     return this.#view;
   }

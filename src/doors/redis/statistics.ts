@@ -9,6 +9,7 @@ export class DoorStatistics {
   writesProcessed = 0;
   errorReplies = 0;
   expiredKeys = 0;
+  evictedKeys = 0;
   expireCycle_ms = 0;
   keyspaceHits = 0;
   keyspaceMisses = 0;

@@ -10,7 +10,7 @@
 
 import { type Command, CommandKind } from './command-table.ts';
 import type { ClientConnection } from './connection-view.ts';
-import { DATABASE_COUNT, slotOfDatabase } from './databases.ts';
+import { DATABASE_COUNT, databaseOf, slotOfDatabase } from './databases.ts';
 import { ErrorText } from './errors.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
 import type { PendingReply, ReplyOwner } from './pending-reply.ts';
@@ -57,6 +57,7 @@ const isRun = ({ command, refusal }: Queued): boolean => command.kind === Comman
 const isFree = ({ command, request }: Queued): boolean => command.isScript && !hasKeysIn(command, request);
 
 interface Watched {
+  readonly database: number;
   readonly slot: number;
   readonly key: Buffer;
   readonly stamp: Buffer;
@@ -177,12 +178,12 @@ export class TransactionState {
     if (this.#queue.length >= QUEUED_MAX || this.#queueBytes >= QUEUED_BYTES_MAX) {
       return 'ERR too many commands or bytes in one transaction';
     }
-    const { database, kind } = this.#connection;
+    const { database, physicalDatabase, kind } = this.#connection;
     const selected = command.fullName === 'select' && kind === 'single' ? Number(request.integer(1)) : database;
     if (selected !== database && selected >= 0 && selected < DATABASE_COUNT)
       return 'ERR a transaction stays in one database: send SELECT before MULTI';
     if (!command.hasKeys) return undefined;
-    return commonSlot(command, request, database) === CROSS_SLOT ? ErrorText.crossSlot : undefined;
+    return commonSlot(command, request, physicalDatabase) === CROSS_SLOT ? ErrorText.crossSlot : undefined;
   }
 
   #seemsElsewhere(command: ConnectionCommand, request: Request): boolean {
@@ -221,8 +222,10 @@ export class TransactionState {
       return;
     }
     const keys = request.rest(1).map((key) => Buffer.from(key));
-    const { database } = connection;
-    const slots = keys.map((key) => (database !== 0 ? slotOfDatabase(database) : slotOf(key, 0, key.length)));
+    const { database, physicalDatabase } = connection;
+    const slots = keys.map((key) =>
+      physicalDatabase !== 0 ? slotOfDatabase(physicalDatabase) : slotOf(key, 0, key.length),
+    );
     const slot = slots[0] as number;
     if (slots.some((other) => other !== slot)) {
       connection.replyError(ErrorText.crossSlot);
@@ -239,7 +242,7 @@ export class TransactionState {
           const name = `${database} ${key.latin1Slice()}`;
           // The first stamp counts: the key may have been changed between two WATCHes.
           if (this.#watched.has(name)) continue;
-          this.#watched.set(name, { slot, key, stamp: Buffer.from(bulkPayload(element) as Buffer) });
+          this.#watched.set(name, { database, slot, key, stamp: Buffer.from(bulkPayload(element) as Buffer) });
         }
         reply.finishWith(Constant.ok);
       }
@@ -253,6 +256,7 @@ export class TransactionState {
     const { door, kind } = connection;
     const owner: ReplyOwner = {
       replyReady: (result: PendingReply) => done(replyBytes(result)),
+      requester: connection,
       holdBehind: () => connection.holdBehind(reply),
       release: () => connection.release(),
     };
@@ -285,7 +289,15 @@ export class TransactionState {
       connection.replyError(ErrorText.execAbort);
       return;
     }
-    const common = transactionSlot(queue, watched, connection.database);
+    const { databases } = connection.door.executor;
+    const isSwapped = watched.some(({ database, slot }) => databases.physicalOf(database) !== databaseOf(slot));
+    if (isSwapped) connection.replyBytes(connection.resp3 ? Constant.null3 : Constant.nullArray2);
+    else this.#run(queue, watched);
+  }
+
+  #run(queue: readonly Queued[], watched: readonly Watched[]): void {
+    const connection = this.#connection;
+    const common = transactionSlot(queue, watched, connection.physicalDatabase);
     const slot = common === NO_SLOT && queue.some(isRun) ? connection.door.topology.ownSlot() : common;
     if (slot === CROSS_SLOT) {
       connection.replyError(ErrorText.crossSlot);

@@ -1,7 +1,10 @@
 /** The slots that have keys, from the counts that each write keeps. */
 import type { CommandContext } from './context.ts';
-import { countKey, countRangeEnd, slotOfKey } from './key-layout.ts';
+import type { SlotRange } from './databases.ts';
+import { countKey, countRangeEnd, KEY_MOMENTS, momentRangeEnd, momentRangeStart, slotOfKey } from './key-layout.ts';
+import { WALK_START, walkKeys } from './key-walk.ts';
 import { countOf } from './keyspace.ts';
+import { expireOf } from './value.ts';
 
 /** Visits the slots first..last that have keys, in order. The visitor returns false to end. */
 export function visitCounts(
@@ -23,4 +26,28 @@ export function slotsWithKeys(context: CommandContext, first: number, last: numb
     return true;
   });
   return slots;
+}
+
+export function countKeys(context: CommandContext, { first, last }: SlotRange): number {
+  let sum = 0;
+  visitCounts(context, first, last, (_slot, count) => {
+    sum += count;
+    return true;
+  });
+  return sum;
+}
+
+const EXACT_MAX = 1_000;
+const SAMPLE_KEYS = 50;
+
+/** How many of a range's `total` keys have a time to live. Many are estimated: clients send INFO as they connect. */
+export function countExpiring({ keyspace }: CommandContext, range: SlotRange, total: number): number {
+  if (total === 0) return 0;
+  const [lo, hi] = [momentRangeStart(KEY_MOMENTS, range.first), momentRangeEnd(KEY_MOMENTS, range.last)];
+  if (keyspace.transaction.keyAt(lo, hi, EXACT_MAX) === undefined) return keyspace.transaction.count(lo, hi);
+  const { keys } = walkKeys(keyspace, range, WALK_START, SAMPLE_KEYS);
+  return Math.max(
+    EXACT_MAX,
+    Math.round((total * keys.filter(({ value }) => expireOf(value) !== 0).length) / keys.length),
+  );
 }

@@ -4,7 +4,7 @@ import type { Clock } from '../../../base/clock.ts';
 export interface AclLogEntry {
   count: number;
   readonly reason: 'auth' | 'command' | 'key' | 'channel';
-  readonly context: 'toplevel' | 'multi';
+  readonly context: 'toplevel' | 'multi' | 'lua';
   readonly object: string;
   readonly username: string;
   client: string;
@@ -13,16 +13,21 @@ export interface AclLogEntry {
   updated_ms: number;
 }
 
-const ENTRIES_MAX = 128;
+export interface AclLogLimits {
+  readonly aclLogEntries_max: number;
+}
+
 const TOGETHER_MS = 60_000;
 
 export class AclLog {
   readonly #clock: Clock;
+  readonly #limits: AclLogLimits;
   /** The newest first. */
   #entries: AclLogEntry[] = [];
   #nextId = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, limits: AclLogLimits) {
+    this.#limits = limits;
     this.#clock = clock;
   }
 
@@ -53,6 +58,6 @@ export class AclLog {
     }
     const added = { ...entry, count: 1, id: this.#nextId, created_ms: now_ms, updated_ms: now_ms };
     this.#nextId += 1;
-    this.#entries = [added, ...this.#entries].slice(0, ENTRIES_MAX);
+    this.#entries = [added, ...this.#entries].slice(0, this.#limits.aclLogEntries_max);
   }
 }

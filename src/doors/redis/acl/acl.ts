@@ -2,7 +2,6 @@
  * Users of the Redis door: the cluster's roles with the rules that Redis knows. `default` is whom connections are that have not
  * said who they are; where the cluster has no such role it may do everything if nobody is asked, and nothing otherwise.
  */
-import type { Clock } from '../../../base/clock.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { DEFAULT_REDIS_USER } from '../../../cluster/access/first-users.ts';
 import { hashesOf, hashOfPassword } from '../../../cluster/access/password-hashes.ts';
@@ -11,7 +10,7 @@ import { isPasswordOf, makeVerifier } from '../../../cluster/access/scram.ts';
 import { ACL_CATEGORIES, aclCategories } from '../command-reply.ts';
 import type { Command, CommandTable } from '../command-table.ts';
 import { replyError } from '../errors.ts';
-import { AclLog } from './acl-log.ts';
+import type { AclLog } from './acl-log.ts';
 import { changePasswords, type GivenPassword, shownHash, userAfter } from './password-rules.ts';
 import { Permissions } from './permissions.ts';
 import { AclRuleError, type AclUser, FULL_USER, NEW_USER, parseRule, rulesOf, userOfRole } from './rules.ts';
@@ -28,9 +27,9 @@ export class Acl<Connection> {
   #version = -1;
   #isOpen = false;
 
-  constructor(access: AccessControl, table: CommandTable<Connection>, clock: Clock) {
+  constructor(access: AccessControl, table: CommandTable<Connection>, log: AclLog) {
     this.access = access;
-    this.log = new AclLog(clock);
+    this.log = log;
     this.#table = table;
     const visit = (command: Command<Connection>): void => {
       this.#commands.push(command);

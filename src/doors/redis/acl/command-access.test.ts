@@ -46,7 +46,8 @@ describe.skipIf(!hasRedis())('what users may run is what Redis lets them run (sk
   test.each(Object.keys(USERS))('%s', async (user) => {
     const differences: unknown[] = [];
     for (const command of commands.values()) {
-      if (command.kind === CommandKind.refused || command.fullName === 'function|flush') continue;
+      // To its rules DEBUG is one command, without keys.
+      if (command.kind === CommandKind.refused || /^(function\|flush|debug)/.test(command.fullName)) continue;
       const words = sampleOf(command, 'app:1');
       const [here, there] = await Promise.all(
         [ours, redis.client].map((client) => client.call('ACL', 'DRYRUN', user, ...words)),

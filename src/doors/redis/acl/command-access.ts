@@ -13,9 +13,9 @@ export type Subject = 'itself' | 'all keys' | 'channels' | 'other connections' |
 const KEYLESS: Readonly<Record<Subject, string>> = {
   itself: `
     asking client|caching client|capa client|getname client|getredir client|id client|info client|no-touch client|reply client|setinfo
-    client|setname client|trackinginfo discard echo exec multi ping readonly readwrite select unwatch wait waitaof`,
+    client|setname client|trackinginfo discard echo exec multi ping readonly readwrite select unwatch wait waitaof debug|sleep`,
   'all keys':
-    'client|tracking cluster|countkeysinslot cluster|getkeysinslot dbsize flushall flushdb keys randomkey scan',
+    'client|tracking cluster|countkeysinslot cluster|getkeysinslot dbsize flushall flushdb keys randomkey scan swapdb debug|populate',
   channels: `
     psubscribe publish pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe subscribe
     unsubscribe`,
@@ -27,7 +27,8 @@ const KEYLESS: Readonly<Record<Subject, string>> = {
     command|getkeys command|getkeysandflags command|info command|list commandlog|len commandlog|reset config|get
     config|resetstat config|set function|delete function|dump function|flush function|list function|load function|restore function|stats info lastsave latency|doctor latency|graph latency|histogram latency|history
     latency|latest latency|reset lolwut memory|doctor memory|malloc-stats memory|purge memory|stats module|list pfselftest role save
-    script|exists script|flush script|load slowlog|len slowlog|reset time`,
+    script|exists script|flush script|load script|show slowlog|len slowlog|reset time
+    cluster|slot-stats debug|loadaof debug|reload debug|set-active-expire`,
   users: 'acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|list acl|log acl|setuser acl|users acl|whoami',
 };
 

@@ -13,7 +13,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { Command } from '../command-table.ts';
 import type { ClientConnection } from '../connection-view.ts';
 import { CommandOperation, WhenElsewhere } from '../operation.ts';
-import type { PendingReply, ReplyOwner } from '../pending-reply.ts';
+import type { PendingReply, ReplyOwner, Requester } from '../pending-reply.ts';
 import { Constant, ReplyForm, replyBytes } from '../reply-writer.ts';
 import { Request } from '../request.ts';
 import { errorText } from '../resp-reader.ts';
@@ -54,6 +54,10 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
     this.#slot = slot;
     this.#done = done;
     this.#ticket = connection.door.executor.blocking.add(this);
+  }
+
+  get requester(): Requester {
+    return this.#connection;
   }
 
   /** It has found nothing at least once. */

@@ -1,6 +1,7 @@
 /** Every command of the door, in the order of the documentation. A new command is added to its family and to this list. */
 
 import type { CommandSpec } from '../command-spec.ts';
+import * as eviction from '../eviction/steps.ts';
 import * as acl from './acl.ts';
 import * as bit from './bitmap-bit.ts';
 import * as field from './bitmap-field.ts';
@@ -15,6 +16,7 @@ import * as functions from './functions.ts';
 import * as dumps from './generic-dump.ts';
 import * as expire from './generic-expire.ts';
 import * as keys from './generic-keys.ts';
+import * as moving from './generic-move.ts';
 import { object } from './generic-object.ts';
 import * as scan from './generic-scan.ts';
 import * as sorting from './generic-sort.ts';
@@ -36,6 +38,8 @@ import * as pubsub from './pubsub.ts';
 import * as refused from './refused.ts';
 import * as scripting from './scripting.ts';
 import * as config from './server-config.ts';
+import { debug } from './server-debug.ts';
+import { latency } from './server-latency.ts';
 import * as misc from './server-misc.ts';
 import * as observe from './server-observe.ts';
 import * as setAlgebra from './set-algebra.ts';
@@ -76,6 +80,7 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   scan,
   sorting,
   dumps,
+  moving,
   wait,
   hashReading,
   hashWriting,
@@ -106,6 +111,7 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   command,
   config,
   observe,
+  { latency, debug },
   acl,
   cluster,
   refused,
@@ -113,6 +119,7 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   scripting,
   functions,
   internal,
+  eviction,
 ];
 
 export const commandSpecs: readonly CommandSpec[] = families.flatMap((family) => Object.values(family).filter(isSpec));

@@ -3,9 +3,11 @@ import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import type { TrackingOptions } from '../notifications/tracking.ts';
 import type { PendingReply } from '../pending-reply.ts';
+import { changedBy } from '../pubsub/kinds.ts';
 import { writeTree } from '../reply-tree.ts';
 import { Constant } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
+import { requireUpgraded } from '../upgrade-gate.ts';
 import type { Answer } from './server-subcommand.ts';
 
 const MODES = ['bcast', 'optin', 'optout'] as const;
@@ -57,7 +59,10 @@ export function startTracking(connection: ClientConnection, request: Request, pe
     return;
   }
   const options = parseOptions(connection, request);
-  connection.tracked ??= { options, isException: false, keys: new Set(), connection };
+  const { router } = connection.door;
+  requireUpgraded(router, 'CLIENT TRACKING');
+  const ownChanges = changedBy(router.view().self, connection.id);
+  connection.tracked ??= { options, isException: false, keys: new Set(), connection, ownChanges };
   connection.tracked.options = options;
   connection.hold();
   connection.door.tracking.add(connection.tracked, () => {

@@ -154,7 +154,7 @@ export const client = {
       ['KILL <option> <value> [...]', 'Close connections by ID, ADDR, LADDR, TYPE, USER, SKIPME, MAXAGE.'],
       ['LIST [TYPE <type>] [ID <id> ...]', "Tell about this node's connections."],
       ['NO-EVICT (ON|OFF)', 'Remembered; connections are never evicted here.'],
-      ['NO-TOUCH (ON|OFF)', 'Remembered; reads are never recorded here.'],
+      ['NO-TOUCH (ON|OFF)', 'Do not count reads as uses of keys.'],
       ['PAUSE <milliseconds> [WRITE|ALL]', "Hold back the commands of this node's connections."],
       ['REPLY (ON|OFF|SKIP)', 'Switch replies to this connection.'],
       ['SETINFO (LIB-NAME|LIB-VER) <text>', 'Tell the name or version of the client library.'],
@@ -186,7 +186,7 @@ export const client = {
         reply.ok();
       },
     ),
-    sub('NO-TOUCH', '7.2.0', 3, 'Remembered; reads are never recorded here.', plain, (connection, request, reply) => {
+    sub('NO-TOUCH', '7.2.0', 3, 'Keeps reads from counting as uses of keys.', plain, (connection, request, reply) => {
       connection.noTouch = onOff(request, 2);
       reply.ok();
     }),
@@ -210,7 +210,7 @@ export const client = {
         plain,
         trackingInTransaction,
       ),
-      note: 'NOLOOP is accepted and has no effect. REDIRECT names a connection of the same node.',
+      note: 'REDIRECT names a connection of the same node.',
       start: startTracking,
     },
     sub('TRACKINGINFO', '6.2.0', 2, 'Tells how keys are tracked.', plain, trackingInfo),

@@ -10,6 +10,7 @@ import type { PendingReply } from '../pending-reply.ts';
 import { ReplyForm, type ReplyHolder, ReplyWriter, replyBytes } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
 import { slotOf } from '../slot.ts';
+import { slotStats } from './cluster-slot-stats.ts';
 
 type Answer = (connection: ClientConnection, request: Request, reply: ReplyWriter) => void;
 type Start = (connection: ClientConnection, request: Request, pending: PendingReply) => void;
@@ -205,6 +206,7 @@ export const cluster = {
       ['MYSHARDID', 'Return the id of this node.'],
       ['NODES', 'Tell about all nodes.'],
       ['SHARDS', 'Tell which node leads which slots.'],
+      ['SLOT-STATS (SLOTSRANGE <first> <last>|ORDERBY <metric> [LIMIT <count>] [ASC|DESC])', 'Tell the load of slots.'],
       ['SLOTS', 'Tell which node leads which slots.'],
     ),
     sub(
@@ -253,12 +255,10 @@ export const cluster = {
       unsteady,
     ),
     { ...sub('SLAVES', '3.0.0', 3, 'Always empty: all nodes are masters.', replicas, unsteady), flags: administrative },
-    refused(
-      'SLOT-STATS',
-      '8.0.0',
-      -4,
-      'ERR statistics by tablet are in the Prometheus metrics; see also `folkmoot tablets`',
-    ),
+    {
+      ...later('SLOT-STATS', '8.0.0', -4, 'Counts the keys of the slots that this node leads.', slotStats),
+      note: 'With `cluster-slot-stats-enabled` also their time and bytes, without protocol framing and replication.',
+    },
     sub('SLOTS', '3.0.0', 2, 'Tells which node leads which slots, and who replicates them.', slots, unsteady),
     refused('SYNCSLOTS', '9.0.0', -3, PLACEMENT),
   ],

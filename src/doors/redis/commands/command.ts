@@ -68,11 +68,7 @@ const list: Answer = (connection, request, reply) => {
     if (filter(command)) names.push(command.fullName);
     for (const child of command.subcommands?.values() ?? []) visit(child);
   };
-  const filtered = request.count > 2;
-  for (const command of connection.door.table.all()) {
-    if (filtered) visit(command);
-    else names.push(command.fullName);
-  }
+  for (const command of connection.door.table.all()) visit(command);
   reply.array(names.length);
   for (const name of names) reply.text(name);
 };
@@ -89,7 +85,8 @@ function keysOf(
   if (!command.arityFits(inner.count)) throw replyError('ERR Invalid number of arguments specified for command');
   const keys = command.keyIndexes(inner);
   if (keys === undefined) throw replyError('ERR Invalid arguments specified for command');
-  return { inner, keys };
+  const named = command.spec.optionKeys?.(inner).filter(({ isPattern }) => !isPattern) ?? [];
+  return { inner, keys: [...keys, ...named] };
 }
 
 const getKeys: Answer = (connection, request, reply) => {

@@ -8,6 +8,7 @@ import { ErrorText, replyError } from '../errors.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { Constant, ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
+import { requireUpgraded } from '../upgrade-gate.ts';
 import { REDIS_VERSION } from '../version.ts';
 import { isClientText, setClientName } from './client-text.ts';
 
@@ -62,6 +63,7 @@ export const select = {
     if (database === undefined) throw replyError(ErrorText.notInteger);
     if (database !== 0n && connection.kind === 'cluster') throw replyError(ErrorText.selectInCluster);
     if (database < 0 || database >= DATABASE_COUNT) throw replyError(ErrorText.noSuchDatabase);
+    if (database !== 0n) requireUpgraded(connection.door.router, 'databases 1 to 15');
     connection.database = Number(database);
     reply.ok();
   },

@@ -15,6 +15,7 @@ import { readLargeHead } from '../collections/payload.ts';
 import { type CommandSpec, oneKey } from '../command-spec.ts';
 import type { CommandContext } from '../context.ts';
 import { replyError } from '../errors.ts';
+import { FREQUENCY_NEW } from '../eviction/access-table.ts';
 import { RdbError } from '../rdb/rdb-error.ts';
 import { isDump, type RdbValue, readDump, writeDump } from '../rdb/value.ts';
 import { dumpStream, restoreStream } from '../streams/dump.ts';
@@ -22,7 +23,7 @@ import { RedisStream } from '../streams/stream.ts';
 import { hasFlag, payloadStart, typeOf, ValueFlag, ValueType } from '../value.ts';
 
 /** The whole value at a key that is there. */
-function read(context: CommandContext, key: string, raw: Buffer): RdbValue {
+export function readValue(context: CommandContext, key: string, raw: Buffer): RdbValue {
   const { slot } = context;
   if (hasFlag(raw, ValueFlag.elementsOutside)) {
     const { count, bytes } = readLargeHead(raw);
@@ -71,18 +72,25 @@ export const dump = {
     const key = context.key(1);
     const raw = context.keyspace.find(context.slot, key);
     if (raw === undefined) context.reply.null();
-    else context.reply.bulk(writeDump(read(context, key, raw)));
+    else context.reply.bulk(writeDump(readValue(context, key, raw)));
   },
 } as const satisfies CommandSpec;
 
 interface RestoreOptions {
   replace: boolean;
   absolute: boolean;
+  used_ms: number;
+  frequency: number;
 }
 
 function parseOptions(context: CommandContext): RestoreOptions {
   const { request } = context;
-  const options: RestoreOptions = { replace: false, absolute: false };
+  const options: RestoreOptions = {
+    replace: false,
+    absolute: false,
+    used_ms: context.now_ms,
+    frequency: FREQUENCY_NEW,
+  };
   for (let index = 4; index < request.count; index += 1) {
     const word = request.word(index);
     const hasMore = index + 1 < request.count;
@@ -91,10 +99,12 @@ function parseOptions(context: CommandContext): RestoreOptions {
     else if (word === 'IDLETIME' && hasMore) {
       index += 1;
       if (context.integer(index) < 0n) throw replyError('ERR Invalid IDLETIME value, must be >= 0');
+      options.used_ms = context.now_ms - context.number(index) * 1_000;
     } else if (word === 'FREQ' && hasMore) {
       index += 1;
       const value = context.integer(index);
       if (value < 0n || value > 255n) throw replyError('ERR Invalid FREQ value, must be >= 0 and <= 255');
+      options.frequency = Number(value);
     } else context.syntaxError();
   }
   return options;
@@ -111,7 +121,7 @@ function parseDump(context: CommandContext): RdbValue {
   }
 }
 
-function write(context: CommandContext, key: string, value: RdbValue, expire_ms: number): void {
+export function writeValue(context: CommandContext, key: string, value: RdbValue, expire_ms: number): void {
   const { keyspace, slot } = context;
   if (value.type === 'string') {
     keyspace.putString(slot, key, value.value, 0, value.value.length, expire_ms);
@@ -168,7 +178,10 @@ export const restore = {
     const value = parseDump(context);
     const expire_ms = ttl_ms === 0 || options.absolute ? ttl_ms : ttl_ms + Math.floor(context.now_ms);
     if (expire_ms !== 0 && expire_ms <= context.now_ms) keyspace.remove(slot, key);
-    else write(context, key, value, Math.min(expire_ms, Number.MAX_SAFE_INTEGER));
+    else {
+      writeValue(context, key, value, Math.min(expire_ms, Number.MAX_SAFE_INTEGER));
+      context.meter?.accesses.set(slot, key, context.now_ms, options);
+    }
     context.reply.ok();
   },
 } as const satisfies CommandSpec;

@@ -6,6 +6,7 @@ import type { CommandContext } from '../context.ts';
 import { databaseOf } from '../databases.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { Constant } from '../reply-writer.ts';
+import type { Request } from '../request.ts';
 import {
   expireOf,
   hasFlag,
@@ -16,6 +17,8 @@ import {
   ValueFlag,
   type ValueType,
 } from '../value.ts';
+import { copyToDatabase, databaseAt } from './generic-move.ts';
+import { changesAll } from './scripting.ts';
 
 /** Counts the keys for which `act` is true. */
 function countKeys(context: CommandContext, act: (slot: number, key: string) => boolean): void {
@@ -91,7 +94,7 @@ export const touch = {
   name: 'TOUCH',
   group: 'generic',
   since: '3.2.1',
-  summary: 'Counts how many of the keys are there. When they were last used is not recorded.',
+  summary: 'Counts how many of the keys are there, and marks them as used.',
   complexity: 'O(N), N keys',
   arity: -2,
   flags: ['readonly', 'fast'],
@@ -174,29 +177,41 @@ export const renamenx = {
   },
 } as const satisfies CommandSpec;
 
+function copyOptions(request: Request, current: number): { replace: boolean; database: number } {
+  const options = { replace: false, database: current };
+  for (let index = 3; index < request.count; index += 1) {
+    const word = request.word(index);
+    if (word === 'REPLACE') options.replace = true;
+    else if (word === 'DB' && index + 1 < request.count) {
+      index += 1;
+      options.database = databaseAt(request, index);
+    } else throw replyError(ErrorText.syntax);
+  }
+  return options;
+}
+
 export const copy = {
   name: 'COPY',
   group: 'generic',
   since: '6.2.0',
   summary: 'Copies the value at a key to another key.',
   complexity: 'O(N), N bytes of the value',
-  note: 'DB can only name the current database.',
+  note: 'For DB see [Databases](#databases).',
   arity: -3,
   flags: ['write', 'denyoom'],
   categories: ['keyspace'],
   keys: [oneKey(1, 'RO', 'access'), oneKey(2, 'OW', 'update')],
+  startsIf: ({ database }, request) => copyOptions(request, database).database !== database,
+  start(connection, request, pending): void {
+    if (connection.kind === 'cluster') throw replyError(ErrorText.noSuchDatabase);
+    const { replace, database } = copyOptions(request, connection.database);
+    changesAll(connection, pending, copyToDatabase(connection, request, database, replace));
+  },
   run(context: CommandContext): void {
     const { keyspace, request, slot } = context;
-    let replace = false;
-    for (let index = 3; index < request.count; index += 1) {
-      const word = request.word(index);
-      if (word === 'REPLACE') replace = true;
-      else if (word === 'DB' && index + 1 < request.count) {
-        index += 1;
-        const database = context.integer(index);
-        if (Number(database) !== databaseOf(slot)) throw replyError(ErrorText.noSuchDatabase);
-      } else context.syntaxError();
-    }
+    const current = context.effects.audience.databases.numberOf(databaseOf(slot));
+    const { replace, database } = copyOptions(request, current);
+    if (database !== current) throw replyError(ErrorText.oneDatabase);
     const from = context.key(1);
     const to = context.key(2);
     if (from === to) throw replyError(ErrorText.sameObject);
@@ -209,17 +224,4 @@ export const copy = {
     else assign(context, value, to);
     context.reply.constant(Constant.one);
   },
-} as const satisfies CommandSpec;
-
-export const move = {
-  name: 'MOVE',
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Not supported: it could not be atomic.',
-  complexity: 'O(1)',
-  arity: 3,
-  flags: ['write', 'fast'],
-  categories: ['keyspace'],
-  keys: [oneKey(1, 'RW', 'access', 'update')],
-  refusal: ErrorText.moveInCluster,
 } as const satisfies CommandSpec;

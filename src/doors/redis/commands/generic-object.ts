@@ -1,11 +1,11 @@
 /** OBJECT and MEMORY USAGE: what is known about a value beside what it is. */
 
-import { ENCODING_NAMES, encodingOfCollection, readLargeHead } from '../collections/payload.ts';
+import { ENCODING_NAMES, encodingOfCollection } from '../collections/payload.ts';
 import { type CommandSpec, oneKey } from '../command-spec.ts';
 import type { CommandContext } from '../context.ts';
 import { ErrorText, replyError } from '../errors.ts';
-import { helpCommand } from '../help.ts';
-import { ELEMENT_PREFIX_BYTES } from '../key-layout.ts';
+import { sizeOfKey } from '../eviction/policy.ts';
+import { withHelp } from '../help.ts';
 import { parseInteger } from '../request.ts';
 import { hasFlag, payloadStart, typeOf, ValueFlag, ValueType } from '../value.ts';
 
@@ -25,6 +25,10 @@ export function encodingOf(value: Buffer): string {
 
 function findKey(context: CommandContext): Buffer | undefined {
   return context.keyspace.find(context.slot, context.key(2));
+}
+
+export function idleTime_s({ meter, slot, now_ms }: CommandContext, key: string): number {
+  return meter === undefined ? 0 : Math.floor((now_ms - meter.accessOf(slot, key, now_ms).used_ms) / 1_000);
 }
 
 const shared = {
@@ -53,9 +57,12 @@ const freq = {
   ...shared,
   name: 'FREQ',
   since: '4.0.0',
-  summary: 'Access frequency: not recorded.',
+  summary: 'How often the key is used, on a logarithmic scale. Needs an LFU policy.',
   run(context: CommandContext): void {
+    const { meter, slot, now_ms } = context;
     if (findKey(context) === undefined) context.reply.null();
+    else if (meter?.policy.order === 'lfu')
+      context.reply.integer(meter.accessOf(slot, context.key(2), now_ms).frequency);
     else {
       throw replyError(
         'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.',
@@ -68,11 +75,11 @@ const idletime = {
   ...shared,
   name: 'IDLETIME',
   since: '2.2.3',
-  summary: 'Seconds since the last access: not recorded, always 0.',
-  note: 'Always 0: reads are not recorded.',
+  summary: 'Seconds since the key was last used.',
+  note: '0 unless `maxmemory` or `maxmemory-policy` is set.',
   run(context: CommandContext): void {
     if (findKey(context) === undefined) context.reply.null();
-    else context.reply.integer(0);
+    else context.reply.integer(idleTime_s(context, context.key(2)));
   },
 } as const satisfies CommandSpec;
 
@@ -87,7 +94,7 @@ const refcount = {
   },
 } as const satisfies CommandSpec;
 
-export const object = {
+export const object = withHelp({
   name: 'OBJECT',
   group: 'generic',
   since: '2.2.3',
@@ -95,25 +102,8 @@ export const object = {
   complexity: 'Depends on subcommand.',
   arity: -2,
   flags: [],
-  subcommands: [
-    encoding,
-    freq,
-    helpCommand(
-      'OBJECT',
-      'generic',
-      '6.2.0',
-      ['ENCODING <key>', 'Name the encoding that Redis would use for the value.'],
-      ['FREQ <key>', 'Access frequency: not recorded.'],
-      ['IDLETIME <key>', 'Seconds since the last access: not recorded, always 0.'],
-      ['REFCOUNT <key>', 'References to the value: always 1.'],
-    ),
-    idletime,
-    refcount,
-  ],
-} as const satisfies CommandSpec;
-
-/** Bytes that a key takes in a node's memory and store, roughly: overlay or LMDB entry, key, value. */
-const ENTRY_OVERHEAD_BYTES = 56;
+  subcommands: [encoding, freq, idletime, refcount],
+});
 
 export const memoryUsage = {
   name: 'USAGE',
@@ -131,15 +121,7 @@ export const memoryUsage = {
       if (context.integer(4) < 0n) throw replyError(ErrorText.syntax);
     }
     const value = findKey(context);
-    if (value === undefined) {
-      context.reply.null();
-      return;
-    }
-    let bytes = ENTRY_OVERHEAD_BYTES + request.length(2) + value.length;
-    if (hasFlag(value, ValueFlag.elementsOutside)) {
-      const head = readLargeHead(value);
-      bytes += head.bytes + head.count * (ENTRY_OVERHEAD_BYTES + ELEMENT_PREFIX_BYTES);
-    }
-    context.reply.integer(bytes);
+    if (value === undefined) context.reply.null();
+    else context.reply.integer(sizeOfKey(context.key(2), value));
   },
 } as const satisfies CommandSpec;

@@ -1,16 +1,18 @@
 /** Commands on the whole keyspace: on the single-endpoint port all tablets, on the cluster port those led by this node. */
 
+import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { CommandSpec } from '../command-spec.ts';
 import type { ClientConnection } from '../connection-view.ts';
-import { slotOfDatabase } from '../databases.ts';
+import { type SlotRange, slotOfDatabase } from '../databases.ts';
 import { ErrorText, replyError } from '../errors.ts';
-import { rangesInScope, runOnRanges, runStep, type SlotRange } from '../fan-out.ts';
+import { rangesInScope, runOnRanges, runStep } from '../fan-out.ts';
 import { literalOf } from '../glob.ts';
+import type { KeyCounts } from '../info.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { Constant, ReplyForm, ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
-import { arrayElements, bulkPayload, errorText, integerValue } from '../resp-reader.ts';
+import { arrayElements, bulkPayload, errorText, integerRows, integerValue } from '../resp-reader.ts';
 import { formatCursor, parseCursor, type ScanPlace } from '../scan.ts';
 import { slotOfString } from '../slot.ts';
 import { TYPE_NAMES } from '../value.ts';
@@ -129,11 +131,11 @@ export const scan = {
     const place = parseCursor(request.string(1));
     if (place === undefined) throw replyError(ErrorText.invalidCursor);
     const options = parseScanOptions(request);
-    if (connection.database !== 0) {
+    if (connection.physicalDatabase !== 0 && rangesInScope(connection).length > 0) {
       const args = [request.string(1), String(options.count), options.pattern, options.type];
       runStep(
         connection.door,
-        slotOfDatabase(connection.database),
+        slotOfDatabase(connection.physicalDatabase),
         (bytes) => reply.finishWith(bytes),
         '@SCANDB',
         ...args,
@@ -161,7 +163,7 @@ export const keys = {
   start(connection: ClientConnection, request: Request, reply: PendingReply): void {
     const pattern = request.string(1);
     // A pattern with nothing special in it is one key, and one with a fixed hash tag one slot's keys.
-    const slot = connection.database === 0 ? fixedSlot(pattern) : undefined;
+    const slot = connection.physicalDatabase === 0 ? fixedSlot(pattern) : undefined;
     const ranges = rangesInScope(connection)
       .filter((range) => slot === undefined || (range.first <= slot && slot <= range.last))
       .map((range) => (slot === undefined ? range : { first: slot, last: slot }));
@@ -204,7 +206,7 @@ export const dbsize = {
   categories: ['keyspace'],
   tips: ['request_policy:all_shards', 'response_policy:agg_sum'],
   start(connection: ClientConnection, _request: Request, reply: PendingReply): void {
-    countKeys(connection, connection.database, (count, error) => {
+    countKeys(connection, connection.physicalDatabase, (count, error) => {
       if (error !== undefined) {
         reply.finishError(error);
         return;
@@ -216,20 +218,21 @@ export const dbsize = {
   },
 } as const satisfies CommandSpec;
 
-/** The number of keys by database, as far as the leaders answer. */
-export function countDatabases(connection: ClientConnection, done: (counts: readonly number[]) => void): void {
-  countKeys(connection, 0, (count, error) => {
-    const counts = error === undefined ? [count] : [];
-    const take = (replies: readonly Buffer[]): void => {
-      for (const pair of replies.flatMap((reply) => arrayElements(reply) ?? [])) {
-        const [database, keys] = (arrayElements(pair) as Buffer[]).map(integerValue) as [number, number];
-        counts[database] = keys;
-      }
-      done(counts);
-    };
-    const hasMore = connection.kind === 'single' && error === undefined;
-    runOnRanges(connection.door, hasMore ? rangesInScope(connection, 0) : [], take, '@DATABASES');
-  });
+/** The numbers of keys and of expiring keys by database, as far as the leaders answer. */
+export function countDatabases(connection: ClientConnection, done: (counts: KeyCounts) => void): void {
+  const { door, kind } = connection;
+  const counts: [number, number][] = [];
+  const take = (replies: readonly Buffer[], error: string | undefined): void => {
+    for (const [physical = 0, keys = 0, expiring = 0] of error === undefined ? replies.flatMap(integerRows) : []) {
+      const database = door.executor.databases.numberOf(physical);
+      const sum = counts[database] ?? [0, 0];
+      counts[database] = [sum[0] + keys, sum[1] + expiring];
+    }
+    done(kind === 'single' ? counts : counts.slice(0, 1));
+  };
+  if (versionObstacle(door.router.view(), ClusterVersion.v0_2, 'INFO') === null)
+    runOnRanges(door, rangesInScope(connection, 0), take, '@DATABASES');
+  else countKeys(connection, 0, (count, error) => done(error === undefined ? [[count, 0]] : []));
 }
 
 /** Keys in the scope of a connection. */
@@ -307,7 +310,7 @@ function startFlush(connection: ClientConnection, request: Request, reply: Pendi
   const isAll = request.word(0) === 'FLUSHALL';
   runOnRanges(
     connection.door,
-    rangesInScope(connection, isAll ? 0 : connection.database),
+    rangesInScope(connection, isAll ? 0 : connection.physicalDatabase),
     (replies, error) => {
       const failed = error ?? replies.map(errorText).find((text) => text !== undefined);
       if (failed === undefined) reply.finishWith(Constant.ok);

@@ -14,7 +14,7 @@ import { Request } from '../request.ts';
 import { parseCursor, scanDatabase, scanRange } from '../scan.ts';
 import { POSITION_BITS } from '../scan-hash.ts';
 import { STAMP_ABSENT, stampOf } from '../value.ts';
-import { slotsWithKeys, visitCounts } from '../visit-counts.ts';
+import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../visit-counts.ts';
 
 const shared = { group: 'server', since: '7.2.0', internal: true } as const;
 
@@ -61,6 +61,8 @@ export const execStep = {
       requests.push(new Request(packed.buffer, packed.offsets.slice(from * 2, (from + count) * 2)));
       at = from + count;
     }
+    if (context.isOutOfMemory && requests.some((request) => context.findRunnable(request)?.needsMemory))
+      throw replyError(`EXECABORT Transaction discarded because of: ${ErrorText.outOfMemory}`);
     context.isPinned = watched > 0 || requests.some((request) => context.findRunnable(request)?.hasKeys);
     reply.array(requests.length);
     for (const request of requests) runOne(context, request);
@@ -111,26 +113,34 @@ export const countStep = {
   arity: 3,
   flags: ['readonly'],
   run(context: CommandContext): void {
-    const { first, last } = slotArguments(context);
-    let sum = 0;
-    visitCounts(context, first, last, (_slot, count) => {
-      sum += count;
-      return true;
-    });
-    context.reply.integer(sum);
+    context.reply.integer(countKeys(context, slotArguments(context)));
   },
 } as const satisfies CommandSpec;
 
-/** @DATABASES first last: number and count of keys of each database above 0 that is at home there. */
+/** @COUNTS first last: each slot that has keys, with their number. */
+export const countsStep = {
+  ...countStep,
+  name: '@COUNTS',
+  run(context: CommandContext): void {
+    const { first, last } = slotArguments(context);
+    const rows: number[][] = [];
+    visitCounts(context, first, last, (slot, count) => rows.push([slot, count]) > 0);
+    writeTree(context.reply, rows);
+  },
+} as const satisfies CommandSpec;
+
+/** @DATABASES first last: each physical database there, with its numbers of keys and of expiring keys. */
 export const databasesStep = {
   ...countStep,
   name: '@DATABASES',
   run(context: CommandContext): void {
     const { first, last } = slotArguments(context);
-    writeTree(
-      context.reply,
-      databaseSlotsIn(first, last).map((slot) => [databaseOf(slot), context.keyspace.count(slot)]),
-    );
+    const ranges = [{ first, last }, ...databaseSlotsIn(first, last).map((slot) => ({ first: slot, last: slot }))];
+    const rows = ranges.map((range) => {
+      const keys = countKeys(context, range);
+      return [databaseOf(range.first), keys, countExpiring(context, range, keys)];
+    });
+    writeTree(context.reply, rows);
   },
 } as const satisfies CommandSpec;
 

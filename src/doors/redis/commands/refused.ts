@@ -87,13 +87,13 @@ export const shutdown = refused(
   ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'allow_busy'],
   'ERR a node is not stopped through this port: send SIGTERM to its process',
 );
-export const debug = refused(
-  'DEBUG',
-  'server',
-  '1.0.0',
+export const clusterscan = refused(
+  'CLUSTERSCAN',
+  'cluster',
+  '9.1.0',
   -2,
-  ['admin', 'noscript', 'loading', 'stale'],
-  'ERR DEBUG command not allowed: faults are injected with `folkmoot verify` and the folkmoot/testing package',
+  ['readonly'],
+  'ERR use SCAN on the single-endpoint port, which covers the whole cluster',
 );
 export const sentinel = refused(
   'SENTINEL',

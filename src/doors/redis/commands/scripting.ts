@@ -135,7 +135,20 @@ export const script = {
       ['FLUSH [ASYNC|SYNC]', 'Forget all scripts, on all nodes.'],
       ['KILL', 'Answer that none is running: see the setting busy-reply-threshold.'],
       ['LOAD <script>', 'Make a script known to all nodes without running it.'],
+      ['SHOW <sha1>', 'Return the text of a script.'],
     ),
+    {
+      ...plain,
+      name: 'SHOW',
+      since: '8.0.0',
+      summary: 'Returns the text of a script.',
+      arity: 3,
+      answer({ door }: ClientConnection, request: Request, reply: ReplyWriter): void {
+        const text = door.scripts.store.text(request.string(2).toLowerCase());
+        if (text === undefined) throw replyError('NOSCRIPT No matching script.');
+        reply.text(text);
+      },
+    },
     {
       ...plain,
       name: 'KILL',

@@ -1,14 +1,16 @@
 /** CONFIG. */
 
+import { commandsByName } from '../acl/command-access.ts';
 import type { CommandSpec } from '../command-spec.ts';
+import { CLUSTER_SETTINGS } from '../configuration.ts';
 import type { ClientConnection } from '../connection-view.ts';
 import { DATABASE_COUNT } from '../databases.ts';
 import { ErrorText, replyError } from '../errors.ts';
 import { globMatches } from '../glob.ts';
 import { helpCommand } from '../help.ts';
-import { NOTIFY_SETTING, normalizeClasses } from '../notifications/event-classes.ts';
 import { Constant, type ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
+import { requireUpgraded } from '../upgrade-gate.ts';
 import { changesAll } from './scripting.ts';
 
 const shared = {
@@ -25,7 +27,7 @@ function effectiveValue(connection: ClientConnection, name: string, value: strin
   }
   if (name === 'cluster-enabled') return connection.kind === 'cluster' ? 'yes' : 'no';
   if (name === 'databases' && connection.kind === 'single') return String(DATABASE_COUNT);
-  return name === NOTIFY_SETTING ? connection.door.executor.setting.text : value;
+  return value;
 }
 
 /** Changes this node's settings. Returns a promise if one of the whole cluster is among them. */
@@ -33,16 +35,15 @@ function setAll({ door }: ClientConnection, request: Request): Promise<void> | u
   if (request.count % 2 !== 0) throw replyError(ErrorText.syntax);
   const pairs: [string, string][] = [];
   for (let index = 2; index < request.count; index += 2) pairs.push([request.string(index), request.string(index + 1)]);
-  const given = pairs.find(([name]) => name.toLowerCase() === NOTIFY_SETTING)?.[1];
-  const classes = normalizeClasses(given ?? '');
-  if (classes === undefined) {
-    throw replyError(
-      `ERR CONFIG SET failed (possibly related to argument '${NOTIFY_SETTING}') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'.`,
-    );
-  }
-  const result = door.configuration.set(pairs);
-  if (!result.ok) throw replyError(result.error);
-  return given === undefined ? undefined : door.executor.setting.set(classes);
+  const values = door.configuration.check(pairs);
+  const common = values.filter(([name]) => CLUSTER_SETTINGS.includes(name));
+  const applyOwn = (): void => door.configuration.apply(values.filter((pair) => !common.includes(pair)));
+  const changed = common.find(([name, value]) => value !== door.configuration.value(name));
+  if (changed !== undefined) requireUpgraded(door.router, changed[0]);
+  const isShared = changed !== undefined || (common.length > 0 && door.router.view().upgrade === undefined);
+  if (isShared) return door.clusterSettings.set(common).then(applyOwn);
+  applyOwn();
+  return undefined;
 }
 
 export const config = {
@@ -77,7 +78,7 @@ export const config = {
       'server',
       '5.0.0',
       ['GET <pattern> [...]', 'Return settings of this node and their values.'],
-      ['SET <setting> <value> [...]', 'Change settings of this node, until it is restarted.'],
+      ['SET <setting> <value> [...]', 'Change settings. Most belong to this node and last until it is restarted.'],
       ['RESETSTAT', 'Set the counters of INFO to zero.'],
       ['REWRITE', 'Not supported: settings live in the configuration of the node.'],
     ),
@@ -89,9 +90,10 @@ export const config = {
       arity: 2,
       answer(connection: ClientConnection, _request: Request, reply: ReplyWriter): void {
         connection.door.statistics.reset();
-        for (const command of connection.door.table.all()) {
+        connection.door.executor.timings.slots.clear();
+        for (const command of commandsByName(connection.door.table.all()).values()) {
           command.calls = 0;
-          for (const sub of command.subcommands?.values() ?? []) sub.calls = 0;
+          command.times = undefined;
         }
         reply.ok();
       },
@@ -108,13 +110,13 @@ export const config = {
       ...shared,
       name: 'SET',
       since: '2.0.0',
-      summary: 'Changes settings of this node, all or none.',
+      summary: 'Changes settings, all or none.',
       arity: -4,
       tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-      note: 'Settings last until the node is restarted, except `notify-keyspace-events`. Those that mean nothing here are remembered and have no effect.',
+      note: 'See [Settings](#settings).',
       answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
         setAll(connection, request)?.catch((error: unknown) =>
-          connection.door.logger.warn({ error }, 'redis: a transaction could not set notify-keyspace-events'),
+          connection.door.logger.warn({ error }, 'redis: a transaction could not change settings of the cluster'),
         );
         reply.ok();
       },

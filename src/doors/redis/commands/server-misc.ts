@@ -2,7 +2,7 @@
 import type { CommandSpec } from '../command-spec.ts';
 import type { ClientConnection } from '../connection-view.ts';
 import { ErrorText, replyError } from '../errors.ts';
-import { infoText } from '../info.ts';
+import { infoText, type KeyCounts } from '../info.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
@@ -40,7 +40,7 @@ export const info = {
   tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     const sections = request.rest(1).map((bytes) => bytes.latin1Slice().toLowerCase());
-    const finish = (keys: readonly number[]): void => {
+    const finish = (keys: KeyCounts): void => {
       merging.begin(connection.resp3);
       merging.verbatim(infoText(connection, sections, keys));
       pending.finishFrom(merging);
@@ -122,18 +122,6 @@ export const bgrewriteaof = {
   flags: ['admin', 'noscript', 'no_async_loading'],
   answer: (_connection: ClientConnection, _request: Request, reply: ReplyWriter): void =>
     reply.status('Background append only file rewriting is not needed: the log is recycled by itself'),
-} as const satisfies CommandSpec;
-
-export const swapdb = {
-  name: 'SWAPDB',
-  group: 'server',
-  since: '4.0.0',
-  summary: 'Not supported: it could not be atomic.',
-  complexity: 'O(1)',
-  arity: 3,
-  flags: ['write', 'fast'],
-  categories: ['keyspace', 'dangerous'],
-  refusal: ErrorText.swapInCluster,
 } as const satisfies CommandSpec;
 
 export const lolwut = {

@@ -1,4 +1,4 @@
-/** MONITOR, SLOWLOG, COMMANDLOG, LATENCY, MEMORY, MODULE: what tools ask; measurements are in the node's Prometheus metrics. */
+/** MONITOR, SLOWLOG, COMMANDLOG, MEMORY, MODULE: what tools ask; measurements are in the node's Prometheus metrics. */
 
 import type { CommandFlag, CommandSpec } from '../command-spec.ts';
 import { ErrorText, replyError } from '../errors.ts';
@@ -13,7 +13,6 @@ import { type Answer, serverSubcommand } from './server-subcommand.ts';
 const administrative: readonly CommandFlag[] = ['admin', 'loading', 'stale'];
 
 const emptyArray: Answer = (_connection, _request, reply) => reply.array(0);
-const zero: Answer = (_connection, _request, reply) => reply.integer(0);
 const ok: Answer = (_connection, _request, reply) => reply.ok();
 
 export const monitor = {
@@ -88,38 +87,14 @@ export const commandlog = {
   ),
 } as const satisfies CommandSpec;
 
-const NO_LATENCY = 'Latency spikes are not sampled here: the node has histograms in its Prometheus metrics.';
-
-export const latency = {
-  name: 'LATENCY',
-  group: 'server',
-  since: '2.8.13',
-  summary: 'Samples of latency spikes: none.',
-  complexity: 'Depends on subcommand.',
-  arity: -2,
-  flags: [],
-  note: NO_LATENCY,
-  subcommands: [
-    serverSubcommand(
-      'DOCTOR',
-      '2.8.13',
-      2,
-      'Tells where latency is measured.',
-      administrative,
-      (_connection, _request, reply) => reply.verbatim(`${NO_LATENCY}\n`),
-    ),
-    serverSubcommand('GRAPH', '2.8.13', 3, 'No samples.', administrative, (_connection, request) => {
-      throw replyError(`ERR No samples available for event '${request.string(2)}'`);
-    }),
-    helpCommand('LATENCY', 'server', '2.8.13', ['DOCTOR', NO_LATENCY], ['LATEST', 'Always empty.']),
-    serverSubcommand('HISTOGRAM', '7.0.0', -2, 'Always empty.', administrative, (_connection, _request, reply) =>
-      reply.map(0),
-    ),
-    serverSubcommand('HISTORY', '2.8.13', 3, 'Always empty.', administrative, emptyArray),
-    serverSubcommand('LATEST', '2.8.13', 2, 'Always empty.', administrative, emptyArray),
-    serverSubcommand('RESET', '2.8.13', -2, 'Nothing to do.', administrative, zero),
-  ],
-} as const satisfies CommandSpec;
+const memoryDoctor: Answer = ({ door }, _request, reply) => {
+  const { meter } = door.executor;
+  const lines = [`This node holds ${memoryNow().resident} bytes of memory. Keys are stored on disk.`];
+  if (meter !== undefined)
+    lines.push(`The cluster's keys take ${meter.usedBytes} bytes; maxmemory is ${meter.policy.bytes_max}.`);
+  if (meter?.isExhausted) lines.push('Writes are refused: raise maxmemory, change maxmemory-policy or delete keys.');
+  reply.verbatim(`${lines.join('\n')}\n`);
+};
 
 const memoryStats: Answer = (connection, _request, reply) => {
   const memory = memoryNow();
@@ -135,7 +110,7 @@ const memoryStats: Answer = (connection, _request, reply) => {
     ],
     ['aof.buffer', 0],
     ['overhead.total', memory.heap],
-    ['dataset.bytes', memory.used - memory.heap],
+    ['dataset.bytes', connection.door.executor.meter?.usedBytes ?? memory.used - memory.heap],
     ['allocator.allocated', memory.used],
     ['allocator.active', memory.used],
     ['allocator.resident', memory.resident],
@@ -158,9 +133,7 @@ export const memory = {
   arity: -2,
   flags: [],
   subcommands: [
-    serverSubcommand('DOCTOR', '4.0.0', 2, 'Tells where memory is measured.', [], (_connection, _request, reply) =>
-      reply.verbatim("The node's memory is in its Prometheus metrics; user data lies in its store, not in memory.\n"),
-    ),
+    serverSubcommand('DOCTOR', '4.0.0', 2, 'Sums up the use of memory.', [], memoryDoctor),
     helpCommand(
       'MEMORY',
       'server',

@@ -1,19 +1,22 @@
 /** The families that are compared. A new family is one module and one line here. */
 
+import { aclFamily } from './acl.test-support.ts';
 import { bitmapFamily } from './bitmap.test-support.ts';
 import { blockingFamily } from './blocking.test-support.ts';
+import { databaseFamily } from './database.test-support.ts';
 import type { Family } from './family.test-support.ts';
 import { genericFamily } from './generic.test-support.ts';
 import { geoFamily } from './geo.test-support.ts';
 import { hashFamily } from './hash.test-support.ts';
 import { hyperloglogFamily } from './hyperloglog.test-support.ts';
 import { listFamily } from './list.test-support.ts';
+import { luaFamily, scriptFamily } from './script.test-support.ts';
 import { setFamily } from './set.test-support.ts';
 import { sortedSetFamily } from './sorted-set.test-support.ts';
 import { streamFamily } from './stream.test-support.ts';
 import { stringFamily } from './string.test-support.ts';
 
-export const families: readonly Family[] = [
+const onKeys: readonly Family[] = [
   stringFamily,
   hashFamily,
   setFamily,
@@ -26,3 +29,5 @@ export const families: readonly Family[] = [
   streamFamily,
   blockingFamily,
 ];
+
+export const families: readonly Family[] = [...onKeys, scriptFamily(onKeys), luaFamily, databaseFamily, aclFamily];

@@ -56,7 +56,8 @@ describe.skipIf(!hasRedis())('random commands against redis-server 7 (skipped wh
         const sequence = fc.array(drawn, { minLength: 1, maxLength: STEPS_MAX, size: 'max' });
         await fc.assert(
           fc.asyncProperty(fc.constantFrom('2', '3'), sequence, async (version, steps) => {
-            const all: Step[] = [fixed('FLUSHALL'), fixed('HELLO', version), ...steps.flat()];
+            const prelude = [['FLUSHALL'], ['SELECT', '0'], ['HELLO', version], ...(family.prelude ?? [])];
+            const all: Step[] = [...prelude.map((words) => fixed(...words)), ...steps.flat()];
             const [expected, actual] = await Promise.all([replies(theirs, all), replies(ours, all)]);
             for (const [index, each] of all.entries()) {
               // The reference is no cluster: what it did with keys of several slots is not known from here on.

@@ -23,7 +23,11 @@ describe('the arguments of a search', () => {
     noScripts,
     new Effects({
       blocking: { self: 1, queues: new WaitQueues(() => undefined) },
-      setting: { classes: '' },
+      configuration: { eventClasses: '' },
+      databases: { numberOf: (physical) => physical },
+      statistics: { evictedKeys: 0 },
+      meter: undefined,
+      requireUpgraded: () => undefined,
       pubsub: { isTracked: false, reach: () => 0 },
     }),
   );

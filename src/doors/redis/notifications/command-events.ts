@@ -95,7 +95,7 @@ function setsExpiry(command: string, request: Request, after: Buffer): boolean {
 
 function eventsOf(command: string, request: Request, { before, after }: KeyChange, isSource: boolean): KeyEvent[] {
   const name = eventName(command, request, isSource);
-  if (name === 'rename') return [['g', after === undefined ? 'rename_from' : 'rename_to']];
+  if (name === 'rename' || name === 'move') return [['g', `${name}_${after === undefined ? 'from' : 'to'}`]];
   const event: KeyEvent = [TYPE_CLASSES[typeOf(after ?? (before as Buffer))] as string, name];
   if (after === undefined) return REPLACING.test(name) ? [DELETED] : [event, DELETED];
   if (name === 'expire') return [expireOf(after) === 0 ? ['g', 'persist'] : EXPIRES];

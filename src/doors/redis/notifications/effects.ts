@@ -4,15 +4,21 @@
  */
 import type { Blocking } from '../blocking/blocking.ts';
 import { databaseOf } from '../databases.ts';
+import type { MemoryMeter } from '../eviction/memory-meter.ts';
 import type { KeyObserver } from '../keyspace.ts';
-import { CHANGED_KEYS, FLUSHED, type Message, type MessageKind } from '../pubsub/kinds.ts';
+import type { Requester } from '../pending-reply.ts';
+import { CHANGED_KEYS, changedBy, FLUSHED, type Message, type MessageKind } from '../pubsub/kinds.ts';
 import type { Request } from '../request.ts';
 import { expireOf } from '../value.ts';
 import { type KeyChange, nameEvents } from './command-events.ts';
 
 export interface Audience {
   readonly blocking: Pick<Blocking, 'self' | 'queues'>;
-  readonly setting: { readonly classes: string };
+  readonly configuration: { readonly eventClasses: string };
+  readonly databases: { numberOf(physical: number): number };
+  readonly statistics: { evictedKeys: number };
+  readonly meter: MemoryMeter | undefined;
+  requireUpgraded(feature: string): void;
   readonly pubsub: {
     /** Whether a client of some node caches keys. */
     readonly isTracked: boolean;
@@ -23,6 +29,8 @@ export interface Audience {
 export class Effects implements KeyObserver {
   readonly audience: Audience;
   messages: Message[] | undefined;
+  /** Whose changes these are. */
+  author: Requester | undefined;
   /** Those of the command that runs. */
   #changes: KeyChange[] | undefined;
   #now_ms = 0;
@@ -33,6 +41,7 @@ export class Effects implements KeyObserver {
 
   begin(now_ms: number): void {
     this.messages = undefined;
+    this.author = undefined;
     this.#changes = undefined;
     this.#now_ms = now_ms;
   }
@@ -43,10 +52,14 @@ export class Effects implements KeyObserver {
   }
 
   keyChanged(slot: number, key: string, stored: Buffer | undefined, after: Buffer | undefined): void {
-    const { blocking, setting, pubsub } = this.audience;
+    const { blocking, configuration, pubsub, meter } = this.audience;
+    meter?.keyChanged(slot, key, stored, after, this.#now_ms);
     blocking.queues.keyChanged(slot, key);
-    if (pubsub.isTracked) this.publish('tracking', CHANGED_KEYS, Buffer.from(key, 'latin1'));
-    if (setting.classes === '') return;
+    if (pubsub.isTracked) {
+      const { node = blocking.self, noLoopId = 0 } = this.author ?? {};
+      this.publish('tracking', noLoopId === 0 ? CHANGED_KEYS : changedBy(node, noLoopId), Buffer.from(key, 'latin1'));
+    }
+    if (configuration.eventClasses === '') return;
     const hasExpired = stored !== undefined && expireOf(stored) !== 0 && expireOf(stored) <= this.#now_ms;
     if (hasExpired) this.notify('x', 'expired', slot, key);
     const before = hasExpired ? undefined : stored;
@@ -56,7 +69,16 @@ export class Effects implements KeyObserver {
     this.#changes.push({ slot, key, before, after });
   }
 
+  /** The changes since the last command were evictions. */
+  keysEvicted(count: number): void {
+    if (count === 0) return;
+    this.audience.statistics.evictedKeys += count;
+    for (const { slot, key } of this.#changes ?? []) this.notify('e', 'evicted', slot, key);
+    this.#changes = undefined;
+  }
+
   slotsFlushed(first: number, last: number): void {
+    this.audience.meter?.segmentOf(first).reset(0, 0);
     this.audience.blocking.queues.slotsChanged(first, last);
     if (this.audience.pubsub.isTracked) this.publish('tracking', FLUSHED, Buffer.alloc(0));
   }
@@ -71,9 +93,9 @@ export class Effects implements KeyObserver {
 
   /** `letter`: the class of the event. */
   notify(letter: string, event: string, slot: number, key: string): void {
-    const { classes } = this.audience.setting;
+    const classes = this.audience.configuration.eventClasses;
     if (!classes.includes(letter)) return;
-    const database = databaseOf(slot);
+    const database = this.audience.databases.numberOf(databaseOf(slot));
     if (classes.includes('K')) this.publish('channel', `__keyspace@${database}__:${key}`, Buffer.from(event));
     if (classes.includes('E')) this.publish('channel', `__keyevent@${database}__:${event}`, Buffer.from(key, 'latin1'));
   }

@@ -1,6 +1,5 @@
 /** The letters of the setting `notify-keyspace-events`. */
 
-export const NOTIFY_SETTING = 'notify-keyspace-events';
 /** What `A` stands for. */
 const ALL = 'g$lshzxetd';
 const OTHERS = 'nKEm';

@@ -30,7 +30,7 @@ ZADD z 1 a 2 b 3 c 4 d 5 e 6 f|ZADD z XX INCR 1 a|ZINCRBY z 1 a|ZUNIONSTORE y 1 
 ZMPOP 1 z MIN|ZREMRANGEBYRANK z 0 0|ZREMRANGEBYSCORE z 0 9|GEOADD g 1 1 a|GEORADIUS g 1 1 5 km STORE near
 XADD x 1 f v|XADD x MAXLEN 1 2 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c STREAMS x >|XACK x g 2|XGROUP SETID x g 0
 XGROUP DELCONSUMER x g c|XGROUP DESTROY x g|XDEL x 2|XSETID x 5|XADD x 6 f v|XTRIM x MAXLEN 0
-MULTI|SET a 1|DEL a|EXEC|EVAL redis.call('set','a',1);redis.call('incr','a') 0|PUBLISH end end`;
+COPY bits copied DB 0|MULTI|SET a 1|DEL a|EXEC|EVAL redis.call('set','a',1);redis.call('incr','a') 0|PUBLISH end end`;
 
 describe('keyspace notifications', () => {
   test.skipIf(!hasRedis()).each(['KEA', 'Egl', 'Kn'])(
@@ -50,6 +50,13 @@ describe('keyspace notifications', () => {
       expect(await play(writer, reader)).toEqual(expected);
     },
   );
+
+  test('of MOVE follow its steps', async () => {
+    await reader.last('CONFIG SET notify-keyspace-events Eg|PSUBSCRIBE *');
+    await writer.last('SET a 1|MOVE a 4');
+    expect(await next(reader)).toContain('__keyevent@4__:move_to');
+    expect(await next(reader)).toContain('__keyevent@0__:move_from');
+  });
 
   test('of MSETEX follow from its options, not from its keys and values', async () => {
     await reader.line('CONFIG SET notify-keyspace-events Kg');
@@ -151,4 +158,19 @@ test('SLOWLOG keeps the newest commands above its threshold', async () => {
   ]);
   await writer.line('SLOWLOG RESET');
   expect(await writer.line('COMMANDLOG LEN slow')).toBe(0);
+});
+
+test.each([
+  [1, 'BCAST NOLOOP'],
+  [2, 'BCAST NOLOOP'],
+  [2, 'NOLOOP'],
+])('a client of node %i with %s hears only of the writes of others', async (node, options) => {
+  const client = await doors.single(node);
+  await client.last(`HELLO 3|CLIENT TRACKING ON ${options}|MGET a b l`);
+  expect(await client.last('SET a 1|MULTI|INCR a|EXEC|RPUSH l 1|BLPOP l 0|DEL a l')).toBe(1);
+  await writer.last('SET b 1|SET a 1');
+  expect([await next(client), await next(client)]).toEqual([
+    ['invalidate', ['b']],
+    ['invalidate', ['a']],
+  ]);
 });

@@ -27,6 +27,8 @@ export interface TrackedClient {
   isException: boolean;
   readonly keys: Set<string>;
   readonly connection: Recipient;
+  /** The channel on which its own changes are reported under NOLOOP. */
+  readonly ownChanges: string;
 }
 
 export class Tracking {
@@ -46,7 +48,8 @@ export class Tracking {
     this.#pubsub = pubsub;
     this.#connections = connections;
     this.#limits = limits;
-    pubsub.onInvalidation = (key) => (key === undefined ? this.#invalidateAll() : this.#invalidate(key));
+    pubsub.onInvalidation = (key, channel) =>
+      key === undefined ? this.invalidateAll() : this.#invalidate(key, channel);
   }
 
   get clientCount(): number {
@@ -71,13 +74,13 @@ export class Tracking {
 
   /** The client's command is on its way. */
   note(client: TrackedClient, command: Command, request: Request): void {
-    const { mode } = client.options;
+    const { mode, noLoop } = client.options;
     const isCached = command.isReadOnly && mode !== 'bcast' && (mode === 'optin') === client.isException;
     for (const { index } of command.keyIndexes(request) ?? []) {
       const key = request.string(index);
       if (isCached) this.#remember(client, key);
       // The leader's report may come after the reply, and a client must read its own writes.
-      else if (command.isWrite && client.keys.has(key)) this.#drop(client, key);
+      else if (command.isWrite && !noLoop && client.keys.has(key)) this.#drop(client, key);
     }
   }
 
@@ -105,14 +108,16 @@ export class Tracking {
     this.#tell(client, key);
   }
 
-  #invalidate(key: string): void {
-    for (const client of this.#readers.get(key) ?? []) this.#drop(client, key);
+  /** A NOLOOP client goes on tracking what it has written: it may have read the key again before this report came. */
+  #invalidate(key: string, channel: string | undefined): void {
+    for (const client of this.#readers.get(key) ?? []) if (client.ownChanges !== channel) this.#drop(client, key);
     for (const client of this.#broadcast) {
+      if (client.ownChanges === channel) continue;
       if (client.options.prefixes.some((prefix) => key.startsWith(prefix))) this.#tell(client, key);
     }
   }
 
-  #invalidateAll(): void {
+  invalidateAll(): void {
     this.#readers.clear();
     for (const client of this.#clients) {
       if (client.keys.size > 0 || this.#broadcast.has(client)) this.#tell(client, undefined);

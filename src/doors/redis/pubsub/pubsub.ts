@@ -20,7 +20,7 @@ const DONE = Buffer.from('ok');
 export class PubSub {
   readonly listeners = new Listeners();
   /** A key has changed; undefined: any may have. */
-  onInvalidation: (key: string | undefined) => void = () => undefined;
+  onInvalidation: (key: string | undefined, channel?: string) => void = () => undefined;
   readonly #neighbours: Neighbours;
   readonly #outbox: Outbox;
   #viewVersion = -1;
@@ -72,7 +72,7 @@ export class PubSub {
 
   #deliver(kind: MessageKind, channel: string, message: Buffer): number {
     if (kind !== 'tracking') return this.listeners.deliver(kind, channel, message);
-    this.onInvalidation(channel === FLUSHED ? undefined : message.latin1Slice());
+    this.onInvalidation(channel === FLUSHED ? undefined : message.latin1Slice(), channel);
     return 0;
   }
 

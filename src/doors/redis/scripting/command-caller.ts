@@ -4,11 +4,11 @@
  * yet, and is run again there (`context.wantedSlot`).
  */
 
-import type { Permissions } from '../acl/permissions.ts';
+import type { Denial, Permissions } from '../acl/permissions.ts';
 import type { Command, CommandTable } from '../command-table.ts';
 import type { CommandContext } from '../context.ts';
 import { databaseOf } from '../databases.ts';
-import { ReplyError } from '../errors.ts';
+import { ErrorText, ReplyError } from '../errors.ts';
 import { formatDouble } from '../number-format.ts';
 import { Constant, ReplyForm, type ReplyHolder, ReplyWriter } from '../reply-writer.ts';
 import { Request } from '../request.ts';
@@ -37,6 +37,12 @@ const DENIALS = { command: Refusal.user, key: Refusal.userKey, channel: Refusal.
 /** A script of few instructions may still take its time, in commands. */
 const CALLS_BETWEEN_CHECKS = 32;
 
+export interface CallerContext {
+  readonly table: CommandTable;
+  /** For ACL LOG. */
+  readonly denied?: (user: string, denial: Denial) => void;
+}
+
 export class CommandCaller implements ReplyHolder {
   replyForm: ReplyForm = ReplyForm.none;
   replyBuffer: Buffer = Constant.empty;
@@ -44,6 +50,7 @@ export class CommandCaller implements ReplyHolder {
   replyEnd = 0;
   readonly #machine: LuaMachine;
   readonly #table: CommandTable;
+  readonly #denied: CallerContext['denied'];
   readonly #reply = new ReplyWriter();
   readonly #checkTime: () => void;
   #calls = 0;
@@ -53,9 +60,10 @@ export class CommandCaller implements ReplyHolder {
   #isReadOnly = false;
   resp3 = false;
 
-  constructor(machine: LuaMachine, table: CommandTable, checkTime: () => void) {
+  constructor(machine: LuaMachine, { table, denied }: CallerContext, checkTime: () => void) {
     this.#machine = machine;
     this.#table = table;
+    this.#denied = denied;
     this.#checkTime = checkTime;
   }
 
@@ -175,11 +183,18 @@ export class CommandCaller implements ReplyHolder {
     if (!command.arityFits(request.count)) return Refusal.arity;
     if (command.spec.flags.includes('noscript')) return Refusal.notAllowed;
     if ((command.isWrite || command.spec.group === 'pubsub') && this.#isReadOnly) return Refusal.readOnly;
-    const denial = this.#permissions === null ? null : this.#permissions.check(command, request);
-    if (denial !== null) return DENIALS[denial.reason];
+    const refusal = this.#denialOf(context, command, request) ?? memoryRefusal(context, command);
+    if (refusal !== undefined) return refusal;
     const hasSlot = command.hasKeys && command.spec.group !== 'pubsub' && hasKeysIn(command, request);
     if (!hasSlot) return undefined;
     return this.#slotRefusal(context, commonSlot(command, request, databaseOf(context.slot)));
+  }
+
+  #denialOf({ user }: CommandContext, command: Command, request: Request): string | undefined {
+    const denial = this.#permissions?.check(command, request);
+    if (!denial) return undefined;
+    this.#denied?.(user ?? '', denial);
+    return DENIALS[denial.reason];
   }
 
   #slotRefusal(context: CommandContext, slot: number): string | undefined {
@@ -206,4 +221,12 @@ export class CommandCaller implements ReplyHolder {
     this.#fail(state, text);
     return this.#machine.raiseTop(state);
   }
+}
+
+/** As in Redis, a script that has begun to write is not stopped halfway. */
+function memoryRefusal(context: CommandContext, command: Command): string | undefined {
+  if (!context.isOutOfMemory || !command.isWrite) return undefined;
+  if (command.needsMemory) return ErrorText.outOfMemory;
+  context.isOutOfMemory = false;
+  return undefined;
 }

@@ -5,10 +5,9 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { Permissions } from '../acl/permissions.ts';
-import type { CommandTable } from '../command-table.ts';
 import type { CommandContext } from '../context.ts';
 import { AbandonedError, replyError } from '../errors.ts';
-import { CommandCaller } from './command-caller.ts';
+import { type CallerContext, CommandCaller } from './command-caller.ts';
 import { bitLibrary } from './libraries/bit.ts';
 import { jsonLibrary } from './libraries/json.ts';
 import { type JsonSettings, newJsonSettings } from './libraries/json-settings.ts';
@@ -25,8 +24,7 @@ import { SANDBOX, SANDBOX_NAME } from './sandbox.ts';
 /** Lua's memory does not shrink: above this it is given back as a whole. */
 const MEMORY_KEPT_MAX = 64 * 1_048_576;
 
-export interface EngineContext {
-  readonly table: CommandTable;
+export interface EngineContext extends CallerContext {
   readonly logger: Logger;
   readonly clock: Clock;
   /** How long a script may run. */
@@ -72,7 +70,7 @@ export class ScriptEngine {
     this.#host = host;
     const { machine } = this;
     const { lua, state } = machine;
-    this.#caller = new CommandCaller(machine, host.table, () => this.#checkTime());
+    this.#caller = new CommandCaller(machine, host, () => this.#checkTime());
     if (!machine.load(Buffer.from(SANDBOX, 'latin1'), SANDBOX_NAME)) throw new Error(machine.text(state, -1));
     const redis = redisLibrary(machine, this.#caller, host.logger);
     let redisTable = 0;

@@ -9,12 +9,12 @@ import { FunctionStore, type LibraryRecord } from './function-store.ts';
 import { type LoadedFunction, readLibraryHead } from './library-loader.ts';
 import { sha1Hex } from './redis-library.ts';
 import { ScriptStore } from './script-store.ts';
-import { scriptSaysReadOnly } from './shebang.ts';
+import { scriptFlags } from './shebang.ts';
 
 interface Compiled {
   readonly reference: number;
   /** Undefined when the script does not say. */
-  readonly isReadOnly: boolean | undefined;
+  readonly flags: readonly string[] | undefined;
 }
 
 export interface ScriptsContext extends EngineContext {
@@ -90,8 +90,7 @@ export class Scripts implements ScriptRunner {
     const engine = this.#ready();
     const known = this.#libraryFunctions(engine, record).find((each) => each.name === name);
     if (known === undefined) throw replyError('ERR Function not found');
-    const saysReadOnly = known.flags.includes('no-writes');
-    if (isReadOnly && !saysReadOnly) throw replyError(WRITES_IN_READ_ONLY);
+    const saysReadOnly = admit(context, known.flags, isReadOnly);
     engine.run(context, {
       reference: known.reference,
       name,
@@ -128,13 +127,11 @@ export class Scripts implements ScriptRunner {
   }
 
   #run(engine: ScriptEngine, context: CommandContext, sha: string, script: Compiled, isReadOnly: boolean): void {
-    if (isReadOnly && script.isReadOnly === false) {
-      throw replyError(WRITES_IN_READ_ONLY);
-    }
+    const saysReadOnly = script.flags !== undefined && admit(context, script.flags, isReadOnly);
     engine.run(context, {
       reference: script.reference,
       name: sha,
-      isReadOnly: isReadOnly || script.isReadOnly === true,
+      isReadOnly: isReadOnly || saysReadOnly,
       keyCount: keyCountOf(context),
       firstKey: 3,
       asParameters: false,
@@ -149,13 +146,13 @@ export class Scripts implements ScriptRunner {
   }
 
   #compile(engine: ScriptEngine, sha: string, text: Buffer): Compiled {
-    const { isReadOnly, end } = scriptSaysReadOnly(text);
+    const { flags, end } = scriptFlags(text);
     const reference = engine.compile(
       text.subarray(end),
       '@user_script',
       (why) => `ERR Error compiling script (new function): ${why}`,
     );
-    const compiled = { reference, isReadOnly };
+    const compiled = { reference, flags };
     this.#compiled.set(sha, compiled);
     return compiled;
   }
@@ -201,6 +198,15 @@ export class Scripts implements ScriptRunner {
     if (this.#compiled.has(sha) || sha.length !== SHA_LENGTH) return undefined;
     return this.store.text(sha) === undefined ? this.store.catchUp() : undefined;
   }
+}
+
+/** Throws when a script with these flags may not run. Returns whether they say that it only reads. */
+function admit(context: CommandContext, flags: readonly string[], isReadOnly: boolean): boolean {
+  if (flags.includes('no-writes')) return true;
+  if (isReadOnly) throw replyError(WRITES_IN_READ_ONLY);
+  if (flags.includes('allow-oom')) context.isOutOfMemory = false;
+  context.requireMemory();
+  return false;
 }
 
 export function keyCountOf({ request }: CommandContext, notInteger: string = ErrorText.notInteger): number {

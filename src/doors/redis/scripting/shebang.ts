@@ -22,12 +22,12 @@ export function readShebang(text: Buffer, invalid: string): Shebang | undefined 
 
 export const FUNCTION_FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'] as const;
 
-/** For a script: whether it says that it only reads; undefined when it says nothing at all. */
-export function scriptSaysReadOnly(text: Buffer): { readonly isReadOnly: boolean | undefined; readonly end: number } {
+/** The flags of a script, undefined without a shebang, and where its code begins. */
+export function scriptFlags(text: Buffer): { readonly flags: readonly string[] | undefined; readonly end: number } {
   const shebang = readShebang(text, 'ERR Invalid script shebang');
-  if (shebang === undefined) return { isReadOnly: undefined, end: 0 };
+  if (shebang === undefined) return { flags: undefined, end: 0 };
   if (shebang.engine !== 'lua') throw replyError(`ERR Unexpected engine in script shebang: #!${shebang.engine}`);
-  let isReadOnly = false;
+  const all: string[] = [];
   for (const setting of shebang.settings) {
     if (!setting.startsWith('flags=')) throw replyError(`ERR Unknown lua shebang option: ${setting}`);
     const flags = setting
@@ -36,7 +36,7 @@ export function scriptSaysReadOnly(text: Buffer): { readonly isReadOnly: boolean
       .filter((flag) => flag !== '');
     const unknown = flags.find((flag) => !(FUNCTION_FLAGS as readonly string[]).includes(flag));
     if (unknown !== undefined) throw replyError(`ERR Unexpected flag in script shebang: ${unknown}`);
-    isReadOnly ||= flags.includes('no-writes');
+    all.push(...new Set(flags));
   }
-  return { isReadOnly, end: shebang.end };
+  return { flags: all, end: shebang.end };
 }

@@ -22,6 +22,7 @@ import {
   writeHead,
   writeLargeHead,
 } from '../collections/payload.ts';
+import type { CommandContext } from '../context.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { expireOf, headerBytes, ValueFlag, ValueType } from '../value.ts';
 import { ID_BYTES, ID_MAX, idKey, idOfKey, readId, type StreamId, writeId } from './id.ts';
@@ -54,7 +55,9 @@ export class RedisStream {
   readonly #id: string;
 
   /** Without `raw`: a new stream, which replaces whatever is at the key when it is saved. */
-  constructor({ keyspace, slot }: { keyspace: Keyspace; slot: number }, key: string, raw?: Buffer) {
+  constructor(context: CommandContext, key: string, raw?: Buffer) {
+    if (raw === undefined) context.requireUpgraded('streams');
+    const { keyspace, slot } = context;
     this.key = key;
     this.#keyspace = keyspace;
     this.#slot = slot;
@@ -176,7 +179,7 @@ export class RedisStream {
 }
 
 /** Throws WRONGTYPE when the key holds something else. */
-export function findStream(context: { keyspace: Keyspace; slot: number }, key: string): RedisStream | undefined {
+export function findStream(context: CommandContext, key: string): RedisStream | undefined {
   const raw = context.keyspace.findType(context.slot, key, ValueType.stream);
   return raw === undefined ? undefined : new RedisStream(context, key, raw);
 }

@@ -1,0 +1,135 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Prng } from '../../../base/prng.ts';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import type { RawClient } from '../raw-client.test-support.ts';
+import { EMPTY_BYTES } from './memory-meter.ts';
+
+const PATIENCE = { timeout: 25_000 };
+const VALUE = 'v'.repeat(900);
+let doors: TestDoors;
+let client: RawClient;
+beforeEach(async () => {
+  doors = await startDoors(3, 6, { deadline_ms: 30_000 });
+  client = await doors.single(2);
+});
+afterEach(() => doors.stop());
+
+const used = async (): Promise<number> =>
+  Number(/used_memory:(\d+)/.exec(String(await client.line('INFO memory')))?.[1]);
+const keys = async (pattern: string) => (await client.call('KEYS', pattern)) as string[];
+/** Sends the line for each number in the place of `#`. */
+const repeat = (count: number, line: string) =>
+  Promise.all(Array.from({ length: count }, (_, index) => client.line(line.replace('#', String(index)))));
+
+async function trueSize(): Promise<number> {
+  let sum = EMPTY_BYTES;
+  for (const database of [3, 0]) {
+    await client.call('SELECT', database);
+    for (const size of await Promise.all((await keys('*')).map((key) => client.call('MEMORY', 'USAGE', key))))
+      sum += Number(size);
+  }
+  return sum;
+}
+
+async function shrinkTo(bytes: number): Promise<void> {
+  await client.call('CONFIG', 'SET', 'maxmemory', bytes);
+  await expect.poll(trueSize, PATIENCE).toBeLessThanOrEqual(bytes);
+}
+
+test.each([
+  ['allkeys-lru', 0],
+  ['allkeys-lru', 3],
+  ['allkeys-lfu', 0],
+  ['volatile-lru', 0],
+  ['volatile-lfu', 3],
+  ['volatile-ttl', 0],
+  ['volatile-ttl', 3],
+])('%s takes cold keys, which are in database %i', async (policy, database) => {
+  await client.line(`CONFIG SET maxmemory-policy ${policy} lfu-decay-time 0`);
+  await repeat(100, `SET hot# ${VALUE} EX 90000`);
+  await repeat(100, 'GET hot#');
+  doors.clock.offset_ms += 10_000;
+  await client.call('SELECT', database);
+  await repeat(500, `SET cold# ${VALUE} EX 9000`);
+  doors.clock.offset_ms += 10_000;
+  await client.line('SELECT 0');
+  if (policy.endsWith('lru')) await repeat(100, 'GET hot#');
+  await shrinkTo(400_000);
+  expect((await keys('hot*')).length).toBeGreaterThan(90);
+  expect(await trueSize()).toBeGreaterThan(390_000);
+});
+
+test.each(['lru', 'lfu', 'random', 'ttl'])(
+  'volatile-%s spares keys without a time to live, and then refuses',
+  async (order) => {
+    await repeat(200, `SET kept# ${VALUE}`);
+    await repeat(30, `SET brief# ${VALUE} EX 9000`);
+    await client.line(`CONFIG SET maxmemory-policy volatile-${order} maxmemory 100000`);
+    await expect.poll(() => keys('brief*'), PATIENCE).toEqual([]);
+    await expect.poll(() => client.line('SETNX kept1 v'), PATIENCE).toMatch(/^-OOM/);
+    expect(await client.line('DBSIZE')).toBe(200);
+  },
+);
+
+test('evictions are announced and counted, and leave no element behind', async () => {
+  const listener = await doors.single(3);
+  await listener.last('CONFIG SET notify-keyspace-events Eeg maxmemory-policy allkeys-random|PSUBSCRIBE *');
+  await repeat(300, 'SADD large #');
+  await shrinkTo(2_000);
+  expect(String(await listener.next())).toMatch(/:evicted\s+\$5\s+large/);
+  expect(doors.doors.reduce((sum, door) => sum + door.statistics.evictedKeys, 0)).toBe(1);
+  await expect.poll(() => doors.cluster.map.size, PATIENCE).toBe(0);
+});
+
+test('writers that outrun the evictor make room themselves', async () => {
+  doors.clock.standStill = true;
+  await client.last('CONFIG SET maxmemory 100000 maxmemory-policy allkeys-lru|SELECT 3');
+  expect(new Set(await repeat(1_000, `SET k# ${VALUE}`))).toEqual(new Set(['OK']));
+  expect(Math.abs((await trueSize()) - 105_000)).toBeLessThan(10_000);
+});
+
+test('the size is exact after recounts that run beside writes and changes of leader', async () => {
+  await client.last('SELECT 3|DEBUG POPULATE 6000 k|CONFIG SET maxmemory 1gb');
+  const prng = new Prng(1);
+  const writes = [
+    'DEL #',
+    `APPEND # ${VALUE}`,
+    'EXPIRE # 9000',
+    'RENAME # #x',
+    'MOVE # 0',
+    'XADD s * f #',
+    `RPUSH l ${VALUE}`,
+    `SET ${VALUE.repeat(3)}# v`,
+  ];
+  for (let count = 0; count < 600; count += 1) {
+    if (count % 250 === 0) doors.cluster.setLeader(2, 1 + count / 250);
+    await client.line(prng.pick(writes).replaceAll('#', `k:${prng.below(6_000)}`));
+  }
+  await expect.poll(used, PATIENCE).toBe(await trueSize());
+  await client.line('FLUSHALL');
+  await expect.poll(used, PATIENCE).toBe(EMPTY_BYTES);
+}, 120_000);
+
+test('without eviction, only what adds data is refused', async () => {
+  await client.last('SELECT 3|MSET a 1 b 2|CONFIG SET maxmemory 1');
+  const set = "return redis.call('set','c',1)";
+  for (const line of ['SET c 1', 'BLMOVE l m LEFT LEFT 0', 'COPY a c DB 0'])
+    expect(await client.line(line)).toMatch(/^-OOM/);
+  for (const script of [set, '#!lua\nreturn 1']) expect(await client.call('EVAL', script, 0)).toMatch(/^-OOM/);
+  expect(await client.last('MULTI|DEL a|SET c 1|EXEC')).toMatch(/^-EXECABORT.*OOM/);
+  expect(await client.line('GETDEL a')).toBe('1');
+  for (const start of ["redis.call('del','b') ", '#!lua flags=allow-oom\n'])
+    expect(await client.call('EVAL', start + set, 0)).toBe('OK');
+  expect(await client.last('SET d 1|CONFIG SET maxmemory 0|SET d 1')).toBe('OK');
+});
+
+test('OBJECT FREQ and IDLETIME count uses, and not inspections', async () => {
+  await client.last('CONFIG SET maxmemory-policy allkeys-lfu lfu-log-factor 0 lfu-decay-time 60|SELECT 1');
+  expect(await client.last('SET a 1|GET a|INCR a|TYPE a|TTL a|OBJECT FREQ a')).toBe(7);
+  doors.clock.offset_ms += 7_201_000;
+  expect(await client.last('CLIENT NO-TOUCH ON|GET a|OBJECT FREQ a')).toBe(5);
+  expect(await client.line('OBJECT IDLETIME a')).toBeGreaterThan(7_199);
+  expect(await client.last('TOUCH a|OBJECT IDLETIME a')).toBeLessThan(600);
+  await client.call('RESTORE', 'b', 0, String(await client.line('DUMP a')), 'FREQ', 99);
+  expect(await client.line('OBJECT FREQ b')).toBe(99);
+});

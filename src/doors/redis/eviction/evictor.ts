@@ -1,0 +1,114 @@
+/**
+ * Keeps the cluster below `maxmemory`. Every node collects the leaders' sizes. One node also compares their candidates
+ * and tells each leader how many to evict, so that the coldest keys go wherever they are (docs/internals/eviction.md).
+ */
+import type { Timer } from '../../../base/clock.ts';
+import type { DoorServices } from '../connection-view.ts';
+import { askLeader } from '../fan-out.ts';
+import { errorText, integerRows } from '../resp-reader.ts';
+import type { MemoryMeter } from './memory-meter.ts';
+
+const PERIOD_MS = 100;
+const ROUND_KEYS_MIN = 64;
+const ROUND_KEYS_MAX = 2_000;
+
+interface Offer {
+  readonly slot: number;
+  readonly rank: number;
+  readonly bytes: number;
+}
+
+export class Evictor {
+  readonly #door: DoorServices;
+  #timer: Timer | undefined;
+  #isRunning = false;
+  #isStopped = false;
+  /** The mean size of the keys that were evicted last. */
+  #keyBytes = 256;
+
+  constructor(door: DoorServices) {
+    this.#door = door;
+  }
+
+  start(): void {
+    if (this.#isStopped) return;
+    this.#timer = this.#door.clock.every(PERIOD_MS, () => {
+      if (this.#door.executor.meter !== undefined && !this.#isRunning) void this.#run();
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    while (await this.#round()) await new Promise<void>((resolve) => this.#door.clock.endOfTurn(resolve));
+    this.#isRunning = false;
+  }
+
+  /** True when the next round should follow at once. */
+  async #round(): Promise<boolean> {
+    const { meter } = this.#door.executor;
+    if (meter === undefined || this.#isStopped) return false;
+    await this.#collectSizes(meter);
+    const { nodes, self } = this.#door.topology.view();
+    if (meter.excessBytes <= 0 || nodes.some(({ id, alive }) => alive && id < self)) return false;
+    const wanted = Math.ceil(meter.excessBytes / this.#keyBytes);
+    const count = Math.min(ROUND_KEYS_MAX, Math.max(ROUND_KEYS_MIN, wanted));
+    const offers = await this.#collectOffers(meter, count);
+    // A tablet without a leader may have held that up for seconds.
+    await this.#collectSizes(meter);
+    const victims = offers.slice(0, Math.min(count, Math.ceil(offers.length / 2)));
+    return (await this.#evict(victims, meter.excessBytes)) && (wanted > ROUND_KEYS_MIN || victims.length < wanted);
+  }
+
+  async #collectSizes(meter: MemoryMeter): Promise<void> {
+    const { topology } = this.#door;
+    const { tablets, self } = topology.view();
+    const slotOfNode = new Map(tablets.filter(topology.isLed).map(({ leader, slotFirst }) => [leader, slotFirst]));
+    slotOfNode.delete(self);
+    const collect = async (slot: number): Promise<void> => {
+      for (const [first = 0, bytes = 0, volatileBytes = 0] of integerRows(
+        await askLeader(this.#door, slot, '@USAGE'),
+      )) {
+        if (!meter.leads(first)) meter.segmentOf(first).reset(bytes, volatileBytes);
+      }
+    };
+    await Promise.all([...slotOfNode.values()].map(collect));
+  }
+
+  /** Each segment samples in proportion to its size. The best offer comes first. */
+  async #collectOffers(meter: MemoryMeter, count: number): Promise<Offer[]> {
+    const { topology, prng } = this.#door;
+    const asked = [...meter.segments.values()].map(async (segment): Promise<Offer[]> => {
+      const slot = segment.first;
+      const tablet = topology.tabletOf(slot);
+      const evictable = meter.evictableBytes(segment);
+      if (evictable === 0 || tablet === undefined || !topology.isLed(tablet)) return [];
+      const share = Math.floor(count * Math.min(1, evictable / meter.evictableBytes()) + prng.fraction());
+      const reply = await askLeader(this.#door, slot, '@SAMPLE', String(share));
+      return integerRows(reply).map(([rank = 0, bytes = 0]) => ({ slot, rank, bytes }));
+    });
+    return (await Promise.all(asked)).flat().sort((a, b) => a.rank - b.rank);
+  }
+
+  /** Takes offers until they cover the excess. False when there was none, or a leader failed. */
+  async #evict(offers: readonly Offer[], excessBytes: number): Promise<boolean> {
+    const counts = new Map<number, number>();
+    let freed = 0;
+    let rank_max = 0;
+    for (const [index, { slot, rank, bytes }] of offers.entries()) {
+      if (freed >= excessBytes) break;
+      counts.set(slot, (counts.get(slot) ?? 0) + 1);
+      freed += bytes;
+      rank_max = rank;
+      this.#keyBytes = freed / (index + 1);
+    }
+    const replies = await Promise.all(
+      [...counts].map(([slot, count]) => askLeader(this.#door, slot, '@EVICT', String(count), String(rank_max))),
+    );
+    return freed > 0 && replies.every((reply) => errorText(reply) === undefined);
+  }
+}

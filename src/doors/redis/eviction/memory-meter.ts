@@ -1,0 +1,150 @@
+/**
+ * What one node knows for `maxmemory`: the sizes of all segments of the cluster, and the use of the keys that it leads
+ * (docs/internals/eviction.md). It exists only while a limit or a policy is set.
+ */
+import type { Prng } from '../../../base/prng.ts';
+import type { TabletView } from '../../../cluster/view.ts';
+import { Outcome, type Transaction } from '../../../tablet/operation.ts';
+import { isDatabaseSlot } from '../databases.ts';
+import type { Keyspace } from '../keyspace.ts';
+import type { Topology } from '../topology.ts';
+import { AccessTable, type KeyAccess } from './access-table.ts';
+import { CandidatePool } from './candidate-pool.ts';
+import type { EvictionPolicy } from './policy.ts';
+import { Segment, Usage } from './segment.ts';
+
+/** An empty cluster is not free: test suites provoke OOM with `maxmemory 1`. */
+export const EMPTY_BYTES = 1_024;
+/** Above this part of the limit, writers evict for themselves. */
+const HARD_LIMIT = 1.1;
+/** A segment below this part of an even share is not what fills the cluster, and may have no cold key. */
+const FAIR_SHARE_MIN = 0.25;
+/** Bounds the delay of one write. */
+const TRIES_MAX = 1_000;
+
+export class MemoryMeter {
+  readonly accesses: AccessTable;
+  /** By first slot. */
+  readonly segments = new Map<number, Segment>();
+  readonly #total = new Usage();
+  readonly #pools = new Map<Segment, CandidatePool>();
+  readonly #settings: { readonly eviction: EvictionPolicy };
+  readonly #topology: Topology;
+  readonly #prng: Prng;
+  /** The latest operation's segment, and its size before. */
+  #current: Segment | undefined;
+  readonly #before = new Usage();
+  /** A command that reads a key and then writes it has used it once. */
+  #touched: string | undefined;
+
+  constructor(settings: { readonly eviction: EvictionPolicy }, topology: Topology, prng: Prng) {
+    this.#settings = settings;
+    this.#topology = topology;
+    this.#prng = prng;
+    this.accesses = new AccessTable(settings, prng);
+  }
+
+  get policy(): EvictionPolicy {
+    return this.#settings.eviction;
+  }
+
+  policyChanged(): void {
+    this.#pools.clear();
+  }
+
+  get usedBytes(): number {
+    return EMPTY_BYTES + Math.max(0, this.#total.bytes);
+  }
+
+  get excessBytes(): number {
+    return this.policy.bytes_max === 0 ? 0 : this.usedBytes - this.policy.bytes_max;
+  }
+
+  /** Over the limit by more than eviction can free. */
+  get isExhausted(): boolean {
+    return this.excessBytes > this.evictableBytes();
+  }
+
+  evictableBytes(usage = this.#total): number {
+    const { scope } = this.policy;
+    if (scope === 'noeviction') return 0;
+    return Math.max(0, scope === 'allkeys' ? usage.bytes : usage.volatileBytes);
+  }
+
+  segmentOf(slot: number): Segment {
+    const tablet = isDatabaseSlot(slot) ? undefined : (this.#topology.tabletOf(slot) as TabletView);
+    const first = tablet?.slotFirst ?? slot;
+    let segment = this.segments.get(first);
+    if (segment === undefined) {
+      segment = new Segment({ first, last: tablet?.slotLast ?? slot }, this.#total);
+      this.segments.set(first, segment);
+    }
+    return segment;
+  }
+
+  leads(slot: number): boolean {
+    return this.#topology.tabletOf(slot)?.leader === this.#topology.view().self;
+  }
+
+  poolOf(segment: Segment): CandidatePool {
+    const pool = this.#pools.get(segment) ?? new CandidatePool(segment, this.policy, this.accesses, this.#prng);
+    this.#pools.set(segment, pool);
+    return pool;
+  }
+
+  /** An operation starts. */
+  begin(slot: number, transaction: Transaction): void {
+    const segment = this.segmentOf(slot);
+    segment.enter(transaction);
+    this.#current = segment;
+    this.#before.set(segment.bytes, segment.volatileBytes);
+    this.#touched = undefined;
+  }
+
+  writeFailed(slot: number, outcome: Outcome): void {
+    // These two have written nothing.
+    if (outcome === Outcome.overloaded || outcome === Outcome.unavailable) return;
+    const segment = this.segmentOf(slot);
+    segment.doubt();
+    // These are told right after the evaluation. No key may be evicted for what a runaway script had written.
+    const isRolledBack = outcome === Outcome.refused || outcome === Outcome.full;
+    const { bytes, volatileBytes } = this.#before;
+    if (isRolledBack && segment === this.#current && segment.bytes !== bytes) segment.reset(bytes, volatileBytes);
+  }
+
+  touch(slot: number, key: string, now_ms: number): void {
+    if (key !== this.#touched) this.accesses.touch(slot, key, now_ms);
+    this.#touched = key;
+  }
+
+  accessOf(slot: number, key: string, now_ms: number): KeyAccess {
+    return this.accesses.get(slot, key, now_ms, this.segmentOf(slot).ledSince_ms);
+  }
+
+  keyChanged(slot: number, key: string, before: Buffer | undefined, after: Buffer | undefined, now_ms: number): void {
+    this.segmentOf(slot).keyChanged(slot, key, before, after);
+    if (after !== undefined) this.touch(slot, key, now_ms);
+    else {
+      this.accesses.forget(slot, key);
+      this.#touched = undefined;
+    }
+  }
+
+  /** Before a write: when the evictor has fallen behind, the segment gives back what it has grown by. Counts the keys. */
+  makeRoom(slot: number, keyspace: Keyspace): number {
+    const segment = this.segmentOf(slot);
+    const { bytes_max } = this.policy;
+    if (bytes_max === 0 || this.usedBytes <= bytes_max * HARD_LIMIT) {
+      segment.bytes_max = 0;
+      return 0;
+    }
+    const floor = (bytes_max / this.segments.size) * FAIR_SHARE_MIN;
+    segment.bytes_max = Math.min(segment.bytes_max || segment.bytes, segment.bytes);
+    let evicted = 0;
+    for (let tried = 0; tried < TRIES_MAX; tried += 1) {
+      if (segment.bytes <= segment.bytes_max || this.evictableBytes(segment) <= floor) break;
+      if (this.poolOf(segment).evictSampling(keyspace)) evicted += 1;
+    }
+    return evicted;
+  }
+}
