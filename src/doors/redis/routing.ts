@@ -22,7 +22,7 @@ export function commonSlot(command: Command, request: Request, database: number)
   return slot;
 }
 
-/** False when a command that takes any number of keys was given none: it may run anywhere. */
+/** False when a command that takes any number of keys was given none, or a number that it will refuse: it may run anywhere. */
 export function hasKeysIn(command: Command, request: Request): boolean {
-  return command.singleKeyIndex !== 0 || command.keyIndexes(request)?.length !== 0;
+  return command.singleKeyIndex !== 0 || (command.keyIndexes(request)?.length ?? 0) > 0;
 }

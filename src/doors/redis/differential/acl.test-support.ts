@@ -4,7 +4,7 @@ import { command, type Family, mix, some, step } from './family.test-support.ts'
 
 const hashes = ['a', 'b'].flatMap((digit) => [`#${digit.repeat(64)}`, `!${digit.repeat(64)}`]);
 const RULES = `on off nopass resetpass reset ~a* %R~b* %W~b* allkeys resetkeys &a* allchannels resetchannels +@all -@all
-+@read +@write -@dangerous -@stream +@pubsub +get -set +xinfo -xinfo|groups +eval +nothing #short`;
++@read +@write -@dangerous -@stream +@pubsub +get -set +xinfo -xinfo|groups +eval`;
 const name = fc.constantFrom('a1', 'b1', 'c1');
 const asked = fc.oneof(
   command(fc.constantFrom('GET', 'DEL', 'XLEN', 'SUBSCRIBE', 'KEYS'), name),
@@ -19,6 +19,7 @@ export const aclFamily: Family = {
   prelude: [['ACL', 'SETUSER', 'u', 'reset']],
   steps: mix(
     [1, step(command('ACL', 'SETUSER', 'u', some(fc.constantFrom(...RULES.split(/\s/), ...hashes), 1, 3)))],
-    [2, step(command('ACL', 'DRYRUN', 'u', asked))],
+    [1, step(command('ACL', 'SETUSER', 'u', fc.constantFrom('+@all', '+nothing', '#short')))],
+    [4, step(command('ACL', 'DRYRUN', 'u', asked))],
   ),
 };
