@@ -4,9 +4,11 @@ import { type IncomingMessage, request } from 'node:http';
 import { request as secureRequest } from 'node:https';
 import { isIP } from 'node:net';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
+import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
 import type { FirstAccess } from './admin-source.ts';
 import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
 import type { ClusterStatus } from './cluster-status.ts';
+import { BINARY_TYPE } from './route.ts';
 import { isWithinMachine, plainAddress } from './socket-owner.ts';
 
 export interface AdminLogin {
@@ -25,7 +27,7 @@ export interface AdminAddress {
 
 interface Reply {
   readonly status: number;
-  readonly text: string;
+  readonly bytes: Buffer;
   /** A port of this machine has done nothing, and says where its token is. */
   readonly tokenHint: { readonly header: string; readonly from: Endpoint } | null;
 }
@@ -90,15 +92,32 @@ export class AdminClient {
 
   /** The reply's JSON. Rejects with the error that the node answered with, NODE_UNREACHABLE or TIMED_OUT. */
   async call(method: 'GET' | 'POST', path: string, body?: unknown): Promise<unknown> {
-    const { host, port } = this.#address;
+    return this.#parse(await this.#askAsUser(method, path, body), `${method} ${path}`);
+  }
+
+  /** The same for a binary route. */
+  async exchangeBytes(path: string, body: Buffer): Promise<Buffer> {
+    const reply = await this.#askAsUser('POST', path, body);
+    if (reply.status >= 300) this.#parse(reply, `POST ${path}`);
+    return reply.bytes;
+  }
+
+  async #askAsUser(method: string, path: string, body: unknown): Promise<Reply> {
+    const wasLoggedIn = this.#authorization !== undefined;
     let reply = await this.#exchange(method, path, body);
     // Not kept: the node's next start makes another one.
     const token = reply.tokenHint && (await findToken(reply.tokenHint.header, reply.tokenHint.from));
     if (token !== null) reply = await this.#exchange(method, path, body, `Bearer ${token}`);
-    if (reply.status === 401 && (await this.#logIn())) reply = await this.#exchange(method, path, body);
+    if (reply.status === 401 && !wasLoggedIn && (await this.#logIn())) reply = await this.#exchange(method, path, body);
+    return reply;
+  }
+
+  /** Throws what the node has answered with, if that is an error. */
+  #parse(reply: Reply, request: string): unknown {
+    const { host, port } = this.#address;
     let parsed: unknown;
     try {
-      parsed = JSON.parse(reply.text);
+      parsed = JSON.parse(reply.bytes.toString('utf8'));
     } catch (error) {
       throw new FolkmootError(
         'NODE_UNREACHABLE',
@@ -108,12 +127,11 @@ export class AdminClient {
       );
     }
     if (reply.status < 300) return parsed;
-    throw remoteError(parsed, `${method} ${path} answered ${reply.status}`);
+    throw remoteError(parsed, `${request} answered ${reply.status}`);
   }
 
   /** Whether it is worth asking again. */
   async #logIn(): Promise<boolean> {
-    if (this.#authorization !== undefined) return false;
     const login = (await this.#address.login?.()) ?? null;
     if (login === null) return false;
     this.#authorization = `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`;
@@ -122,12 +140,15 @@ export class AdminClient {
 
   #exchange(method: string, path: string, body: unknown, authorization = this.#authorization): Promise<Reply> {
     const { host, port, ca } = this.#address;
-    const payload = body === undefined ? undefined : JSON.stringify(body);
+    const isBinary = Buffer.isBuffer(body);
+    const payload = body === undefined || isBinary ? body : JSON.stringify(body);
     // Pages of browsers cannot say so; what was typed in front of a terminal needs no name that the node knows.
     const headers: Record<string, string | number> = { Host: `localhost:${port}` };
     if (authorization !== undefined) headers['Authorization'] = authorization;
+    // A node that refuses a long body would otherwise close the connection before its answer has been read.
+    if (isBinary) headers['Connection'] = 'keep-alive';
     if (payload !== undefined) {
-      headers['Content-Type'] = 'application/json';
+      headers['Content-Type'] = isBinary ? BINARY_TYPE : 'application/json';
       headers['Content-Length'] = Buffer.byteLength(payload);
     }
     return new Promise((resolve, reject) => {
@@ -164,12 +185,13 @@ export class AdminClient {
         incoming.on('data', (chunk: Buffer) => {
           length += chunk.length;
           chunks.push(chunk);
-          if (length > REPLY_BYTES_MAX) outgoing.destroy(new Error('the reply is too long'));
+          if (length > (isBinary ? MESSAGE_BYTES_MAX : REPLY_BYTES_MAX))
+            outgoing.destroy(new Error('the reply is too long'));
         });
         incoming.on('error', fail);
         incoming.on('end', () => {
           clearTimeout(deadline);
-          resolve({ status: incoming.statusCode ?? 0, text: Buffer.concat(chunks).toString('utf8'), tokenHint });
+          resolve({ status: incoming.statusCode ?? 0, bytes: Buffer.concat(chunks), tokenHint });
         });
       });
       outgoing.end(payload);

@@ -69,6 +69,7 @@ const source: AdminSource = {
   changeUser: async (change) => {
     calls.push(`${change.do} ${change.name}`);
   },
+  backupRequest: async (_name, message) => message,
   postgresPools: () => [{ database: 'shop', clients: 3 }],
   postgresSwitchover: async (target) => {
     calls.push(`switchover ${target}`);

@@ -96,9 +96,14 @@ export class AdminServer {
       await admit(request, path, this.#options);
       isAdmitted = true;
       const { route, parameters } = this.#route(request, path);
-      const body = request.method === 'POST' ? await readBody(request) : {};
-      const reply = await this.#connections.keepDuring(request.socket, () =>
-        route.answer(this.#options.source, { parameters, body }),
+      const { binary_bytes_max: limit } = route;
+      const body = request.method === 'POST' && limit === undefined ? await readBody(request) : {};
+      const reply = await this.#connections.keepDuring(request.socket, async () =>
+        route.answer(this.#options.source, {
+          parameters,
+          body,
+          ...(limit && { bytes: await readBytes(request, limit) }),
+        }),
       );
       send(request, response, reply.status, reply.type, reply.body);
     } catch (error) {
@@ -135,20 +140,25 @@ export class AdminServer {
   }
 }
 
-async function readBody(request: IncomingMessage): Promise<Readonly<Record<string, unknown>>> {
+async function readBytes(request: IncomingMessage, bytes_max: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let length = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     length += chunk.length;
-    if (length > BODY_BYTES_MAX) {
-      throw new FolkmootError('TOO_LARGE', `the body is longer than ${BODY_BYTES_MAX} bytes`, 'Send less.');
+    if (length > bytes_max) {
+      throw new FolkmootError('TOO_LARGE', `the body is longer than ${bytes_max} bytes`, 'Send less.');
     }
     chunks.push(chunk);
   }
-  if (length === 0) return {};
+  return Buffer.concat(chunks);
+}
+
+async function readBody(request: IncomingMessage): Promise<Readonly<Record<string, unknown>>> {
+  const bytes = await readBytes(request, BODY_BYTES_MAX);
+  if (bytes.length === 0) return {};
   let parsed: unknown;
   try {
-    parsed = JSON.parse(Buffer.concat(chunks).toString('utf8'));
+    parsed = JSON.parse(bytes.toString('utf8'));
   } catch (error) {
     throw new FolkmootError('BAD_REQUEST', 'the body is not JSON', 'Send a JSON object.', { cause: error });
   }
@@ -158,7 +168,13 @@ async function readBody(request: IncomingMessage): Promise<Readonly<Record<strin
   return parsed as Record<string, unknown>;
 }
 
-function send(request: IncomingMessage, response: ServerResponse, status: number, type: string, body: string): void {
+function send(
+  request: IncomingMessage,
+  response: ServerResponse,
+  status: number,
+  type: string,
+  body: string | Buffer,
+): void {
   response.writeHead(status, {
     'Content-Type': type,
     'Content-Length': Buffer.byteLength(body),

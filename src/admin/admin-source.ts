@@ -43,6 +43,8 @@ export interface AdminSource {
    * send gets lost on the way. Empty lists heal.
    */
   block(nodes: readonly NodeId[], deafTo: readonly NodeId[]): void;
+  /** A message of `folkmoot backup` or `restore`; resolves with the reply. */
+  backupRequest(name: string, message: Buffer): Promise<Buffer>;
   users(): readonly UserRow[];
   /** Resolves when every live node knows of it. */
   changeUser(change: UserChange): Promise<void>;

@@ -15,6 +15,8 @@ export interface ClusterStatus {
   readonly tablets: readonly TabletStatus[];
   /** Tablets that have fewer living and whole replicas than the replication factor asks for. */
   readonly underReplicated: number;
+  /** What is being restored from a backup, from the start of `folkmoot restore` until it has succeeded. */
+  readonly restoring?: string | undefined;
   /** The group of PostgreSQL servers, where there is one. */
   readonly postgres?: PostgresStatus;
   /** Version of the software of the node that answered. */

@@ -1,15 +1,19 @@
 /** What a path of the admin port is. */
 import type { AdminSource } from './admin-source.ts';
 
+export const BINARY_TYPE = 'application/octet-stream';
+
 export interface RouteRequest {
   readonly parameters: Readonly<Record<string, string>>;
   readonly body: Readonly<Record<string, unknown>>;
+  /** The body of a binary route. */
+  readonly bytes?: Buffer;
 }
 
 export interface RouteReply {
   readonly status: number;
   readonly type: string;
-  readonly body: string;
+  readonly body: string | Buffer;
 }
 
 /**
@@ -30,5 +34,7 @@ export interface Route {
   readonly path: string;
   readonly summary: string;
   readonly faultInjection?: true;
+  /** Its body is not JSON, and may be this long. */
+  readonly binary_bytes_max?: number;
   answer(source: AdminSource, request: RouteRequest): RouteReply | Promise<RouteReply>;
 }

@@ -1,6 +1,8 @@
 /** The paths of the admin port as a table. What comes in is checked here; what it does is the source's. */
+
 import { FolkmootError } from '../base/errors.ts';
 import type { AdminSource, FirstAccess } from './admin-source.ts';
+import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';
 import type { Route, RouteAccess, RouteReply, RouteRequest } from './route.ts';
 import { USER_ROUTES } from './user-routes.ts';
@@ -152,6 +154,7 @@ export const ROUTES: readonly Route[] = [
     },
   },
   ...USER_ROUTES,
+  ...BACKUP_ROUTES,
   {
     method: 'GET',
     access: 'user',
@@ -351,6 +354,7 @@ function reasonsNotReady(source: AdminSource): string[] {
   const reasons = [...source.healthy().reasons];
   const status = source.status();
   if (status.clusterId === '') reasons.push('the cluster is not formed yet');
+  if (status.restoring !== undefined) reasons.push(`the restore of ${status.restoring} is not complete`);
   const leaderless = status.tablets.filter((tablet) => tablet.leader === 0).length;
   if (leaderless > 0) reasons.push(`${leaderless} of ${status.tablets.length} tablets have no known leader`);
   const postgres = reasonOfPostgres(status);

@@ -5,7 +5,10 @@
  *
  * Each group of them is a file in `options/`. Units come last in names; an option without a unit is a count or a name.
  */
+
 import { ANNOUNCE_OPTIONS } from './options/announce-options.ts';
+import { BACKUP_OPTIONS } from './options/backup-options.ts';
+import { TARGET_OPTIONS } from './options/backup-target-options.ts';
 import { CLUSTER_OPTIONS } from './options/cluster-options.ts';
 import { COMMAND_OPTIONS } from './options/command-options.ts';
 import { LIMIT_OPTIONS } from './options/limit-options.ts';
@@ -26,6 +29,8 @@ export const OPTIONS = {
   ...LIMIT_OPTIONS,
   ...LOGGING_OPTIONS,
   ...COMMAND_OPTIONS,
+  ...BACKUP_OPTIONS,
+  ...TARGET_OPTIONS,
 };
 
 export type OptionName = keyof typeof OPTIONS;

@@ -10,6 +10,7 @@ import type { OptionSpec } from '../base/options/option-spec.ts';
 import { defaultOf, environmentName, type OptionName, optionsOf } from '../base/options.ts';
 import { VERSION } from '../base/package.ts';
 import { loadOptions } from '../node/options.ts';
+import { backupCommand } from './backup.ts';
 import { certCommand } from './cert.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { demoCommand } from './demo.ts';
@@ -19,6 +20,7 @@ import { importCommand } from './import.ts';
 import { initCommand } from './init.ts';
 import { pgCommand } from './pg.ts';
 import { removeCommand } from './remove.ts';
+import { restoreCommand } from './restore.ts';
 import { startCommand } from './start.ts';
 import { statusCommand } from './status.ts';
 import { tabletsCommand } from './tablets.ts';
@@ -39,6 +41,8 @@ export const COMMANDS: readonly Command[] = [
   pgCommand,
   userCommand,
   certCommand,
+  backupCommand,
+  restoreCommand,
   importCommand,
   exportCommand,
 ];

@@ -62,5 +62,6 @@ export function tabletSummary(status: ClusterStatus): string {
   notes.push(
     status.underReplicated === 0 ? 'all replicas in place' : `${count(status.underReplicated)} under-replicated`,
   );
+  if (status.restoring !== undefined) notes.push(`the restore of ${status.restoring} is NOT COMPLETE`);
   return notes.join(', ');
 }

@@ -4,6 +4,7 @@
  * Life: `listen` binds the peer port; a node that has an identity enters its cluster at once, another one waits until it is
  * told to form one (`form`) or a formed one takes it in (`Joining`). `drain` hands leadership over, `stop` ends.
  */
+
 import { assert } from '../base/assert.ts';
 import type { Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -18,6 +19,7 @@ import type { TabletHost } from '../tablet/tablet-host.ts';
 import { AccessControl } from './access/access-control.ts';
 import type { InitialAccess } from './access/access-records.ts';
 import { keepsPeopleOut } from './access/first-users.ts';
+import { BackupService } from './backup/backup-service.ts';
 import { type Catalog, ClusterCatalog } from './catalog/catalog.ts';
 import { ClusterClock } from './cluster-clock.ts';
 import { Administration, isSameNode } from './membership/administration.ts';
@@ -80,6 +82,7 @@ export class Cluster implements Router {
   readonly clock: ClusterClock;
   /** Users of all doors. */
   readonly access: AccessControl;
+  readonly backup: BackupService;
   readonly version: VersionWatch;
   readonly #metadataController: MetadataController;
   readonly #balancer: Balancer;
@@ -163,6 +166,7 @@ export class Cluster implements Router {
       calls: this.#calls,
       patience_ms: options.requestTimeout_ms,
     });
+    this.backup = new BackupService(this, this.#catalog, options.overlayBytesMax);
     this.access = new AccessControl({ catalog: this.#catalog, clock: this.clock, logger });
     const hasUsers = (): boolean =>
       keepsPeopleOut({ authentication: this.access.isRequired, roles: this.access.roles.values() });
@@ -386,6 +390,7 @@ export class Cluster implements Router {
     this.#joining.stop();
     this.#secrets.stop();
     this.#rebuild.stop();
+    this.backup.stop();
     for (const timer of this.#timers) timer.cancel();
     this.#timers = [];
     this.#slots.drain();
@@ -434,6 +439,8 @@ export class Cluster implements Router {
 
   ledTablets(): readonly TabletId[] {
     const led: TabletId[] = [];
+    // The background leaves alone what is being restored.
+    if (this.backup.isRestoring) return led;
     for (const tablet of this.#host?.all() ?? []) {
       if (tablet.id !== METADATA_TABLET && tablet.serving) led.push(tablet.id);
     }

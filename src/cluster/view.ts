@@ -118,4 +118,5 @@ export const Service = {
   redisPubSub: 7,
   redisBlocking: 21,
   clock: 12,
+  backup: 31,
 } as const;

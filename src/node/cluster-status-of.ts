@@ -1,6 +1,8 @@
 /** The picture that `status` and `/api/status` give, from what this node knows. */
+
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import { VERSION } from '../base/package.ts';
+import { openRestore } from '../cluster/backup/records.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 
 export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus {
@@ -47,6 +49,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     version: VERSION,
     clusterVersion: cluster.version.current,
     ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),
+    restoring: openRestore(cluster.catalog)?.plan.what,
     viewVersion: view.version,
   };
 }

@@ -1,11 +1,16 @@
 /** The doors of a node. A new door is a folder in `doors/`, its ports in `base/ports.ts`, and an entry in this list. */
+
 import type { Clock } from '../base/clock.ts';
 import type { Prng } from '../base/prng.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
+import { BACKUP_SECTION } from '../cluster/backup/records.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
 import { makeCqlDoor } from '../doors/cql/make-door.ts';
+import { ROW_LOADER } from '../doors/cql/restore/row-items.ts';
+import { SCHEMA_RESTORER } from '../doors/cql/restore/schema-restorer.ts';
+import { CQL_SECTION } from '../doors/cql/schema/records.ts';
 import { PostgresDoor } from '../doors/postgres/door.ts';
 import { RedisDoor } from '../doors/redis/door.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
@@ -30,16 +35,20 @@ export interface DoorParts {
 /** `gateway` is one of `doors`; the PostgreSQL group needs it for switchovers, and the admin port for its pools. */
 export function makeDoors(parts: DoorParts): { readonly doors: readonly Door[]; readonly gateway: PostgresDoor } {
   const gateway = postgresDoor(parts);
-  return { doors: [redisDoor(parts), cqlDoor(parts), gateway], gateway };
+  const redis = redisDoor(parts);
+  const { loaders, restorers } = parts.cluster.backup;
+  loaders.set('redis', redis.loader).set('cql', ROW_LOADER);
+  restorers.set(CQL_SECTION, SCHEMA_RESTORER);
+  return { doors: [redis, cqlDoor(parts), gateway], gateway };
 }
 
-function redisDoor({ options, budget, cluster, clock, certificates, prng }: DoorParts): Door {
+function redisDoor({ options, budget, cluster, clock, certificates, prng }: DoorParts): RedisDoor {
   const { logger } = options;
   return new RedisDoor({
     router: cluster,
     access: cluster.access,
     catalog: cluster.catalog,
-    catchUp: () => cluster.catalog.catchUp(ACCESS_SECTION),
+    catchUp: async () => (await cluster.catalog.catchUp(BACKUP_SECTION)) && cluster.catalog.catchUp(ACCESS_SECTION),
     clock,
     logger,
     createServer: doorServerFactory(

@@ -299,7 +299,7 @@ export class Node implements NodeApi, AdminSource {
 
   ready(): boolean {
     const isLeaving = this.#draining || this.#cluster.isDrained(this.#cluster.identity.node);
-    return this.#ready && !isLeaving && this.#cluster.serving;
+    return this.#ready && !isLeaving && this.#cluster.serving && !this.#cluster.backup.isRestoring;
   }
 
   healthy(): HealthReport {
@@ -326,6 +326,10 @@ export class Node implements NodeApi, AdminSource {
 
   removeNode(node: NodeId, isForced = false): Promise<void> {
     return this.#cluster.administration.request({ type: 'removeNode', node, isForced });
+  }
+
+  backupRequest(name: string, message: Buffer): Promise<Buffer> {
+    return this.#cluster.backup.answerCommand(name, message);
   }
 
   users(): readonly UserRow[] {

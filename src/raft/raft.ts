@@ -29,6 +29,7 @@
  *    that the leader is heard, steps nothing but what is about elections meanwhile, applies nothing, and calls `replaceState`
  *    when the content is durable. When that has failed half-way another snapshot has to come, whatever the log holds.
  */
+
 import { assert } from '../base/assert.ts';
 import { type RaftConfig, validateConfig } from './config.ts';
 import { RaftCore } from './core.ts';
@@ -47,6 +48,7 @@ import { transferLeader } from './transfer.ts';
 import {
   type ConfChange,
   type ConfState,
+  type Entry,
   EntryType,
   type LogIndex,
   type Message,
@@ -285,6 +287,16 @@ export class Raft {
     const confState = applyConfChange(this.#core, change);
     this.#core.invariants();
     return confState;
+  }
+
+  /** From `firstIndex` to `lastIndex`. */
+  entryAt(index: LogIndex): Entry {
+    return this.#core.log.entryAt(index);
+  }
+
+  /** Also of the entry before `firstIndex`. */
+  termAt(index: LogIndex): Term {
+    return this.#core.log.termAt(index);
   }
 
   /** Drops entries up to `index` (applied ones) from memory; those that are not durable yet are kept. */

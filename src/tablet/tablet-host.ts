@@ -90,7 +90,8 @@ export class TabletHost {
       tablets,
       counters,
       whenDurable: (batch) => turns.whenDurable(batch),
-      neededFrom: (tablet) => senders.lowestIndex(tablet),
+      neededFrom: (tablet) =>
+        Math.min(senders.lowestIndex(tablet), tablets.get(tablet)?.keepLogAfter ?? Number.POSITIVE_INFINITY),
       failed: (error) => events.failed(error),
     });
     const flusher = this.#flusher;

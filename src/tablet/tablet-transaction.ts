@@ -29,14 +29,14 @@ export class LeaderTransaction implements Transaction {
   /** The batch that collects writes, null until the first one. The tablet takes it away when it seals. */
   batch: PendingBatch | null = null;
   readonly #overlay: Overlay;
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, 'wall_ms'>;
   #batchSequence = 0;
   #active = false;
   #refusal: Outcome = Outcome.done;
   /** An entry of more has no room on the disk. */
   roomBytes = Number.POSITIVE_INFINITY;
 
-  constructor(overlay: Overlay, clock: Clock) {
+  constructor(overlay: Overlay, clock: Pick<Clock, 'wall_ms'>) {
     this.#overlay = overlay;
     this.#clock = clock;
   }

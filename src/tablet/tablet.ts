@@ -112,6 +112,10 @@ export class Tablet {
   writeDelay_ms = 0;
   /** The commit index that waits to be told to followers, 0 while none does (commit-news.ts). */
   untoldCommit = 0;
+  /** While a backup marks its moment, what is evaluated is not proposed. */
+  isHeld = false;
+  /** A backup has yet to read the log after this index. */
+  keepLogAfter = Number.POSITIVE_INFINITY;
 
   readonly #host: TabletHostLink;
   readonly #limits: TabletLimits;
@@ -285,6 +289,7 @@ export class Tablet {
 
   /** Proposes what has been evaluated. Called by the host at the end of a turn in which the disk is free. */
   seal(): void {
+    if (this.isHeld) return;
     const batch = this.#transaction.batch;
     if (batch !== null && !this.#waitsForRoom(batch)) {
       const operations = this.#openOperations;

@@ -89,8 +89,8 @@ export const COMMAND_OPTIONS = {
     type: 'boolean',
     default: false,
     placeholder: '',
-    description: 'After copying a Redis, keep copying its changes until Ctrl-C.',
-    commands: ['import'],
+    description: 'After the first copy (of a Redis, or for a backup), keep copying changes until Ctrl-C.',
+    commands: ['import', 'backup'],
     reloadable: false,
   },
   'source-password': {

@@ -13,6 +13,8 @@ export type CommandName =
   | 'pg'
   | 'user'
   | 'cert'
+  | 'backup'
+  | 'restore'
   | 'export'
   | 'import';
 
@@ -51,4 +53,14 @@ export const START: readonly CommandName[] = ['start'];
 /** Options of a node that is started by itself, or by `up`. */
 export const LOCAL: readonly CommandName[] = ['up', 'start'];
 /** Options of commands that ask a running node. */
-export const CLIENT: readonly CommandName[] = ['init', 'status', 'tablets', 'drain', 'remove', 'pg', 'user'];
+export const CLIENT: readonly CommandName[] = [
+  'init',
+  'status',
+  'tablets',
+  'drain',
+  'remove',
+  'pg',
+  'user',
+  'backup',
+  'restore',
+];

@@ -108,6 +108,17 @@ export class TransactionRecords implements CatalogRecords {
   }
 }
 
+/** The sections that have been written to. */
+export function sectionNames(transaction: Transaction): string[] {
+  const start = `${METADATA_SPACE}z`;
+  const names: string[] = [];
+  for (;;) {
+    const key = transaction.keyAt(`${start}${names.at(-1) ?? ''}\x01`, `${start}\xff`, 0);
+    if (key === undefined) return names;
+    names.push(key.slice(start.length, key.indexOf('\x00')));
+  }
+}
+
 /** 0 for a section that nobody has written to. */
 export function readVersion(transaction: Transaction, section: string): number {
   const value = transaction.get(`${sectionPrefix(section)}v`);

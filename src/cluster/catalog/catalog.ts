@@ -132,7 +132,7 @@ export class ClusterCatalog implements Catalog {
     for (;;) {
       const answer = await this.#ask({ type: 'change', section: name, request });
       if (answer.type === 'done') {
-        await this.#appliedEverywhere(name, answer.version);
+        await this.appliedEverywhere(name, answer.version);
         return answer.reply;
       }
       if (answer.type === 'refused') throw new CatalogRefusal(answer.text, answer.detail);
@@ -252,7 +252,7 @@ export class ClusterCatalog implements Catalog {
   }
 
   /** Other nodes are waited for only so long: one that lags has gates of its own for what it does not know yet. */
-  async #appliedEverywhere(section: string, version: number): Promise<void> {
+  async appliedEverywhere(section: string, version: number): Promise<void> {
     const others = this.#options.liveOthers();
     await Promise.all([
       this.#appliedHere(section, version),

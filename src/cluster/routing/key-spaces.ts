@@ -6,11 +6,14 @@
  */
 import type { ByteKey, KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 
+/** How far a restore has loaded the tablet. */
+export const RESTORE_SPACE = 31;
+
 /**
  * Redis: keys, expiry index, counters, reclaim queue, index of fields that expire; the same for databases 1 to 15.
  * CQL: expiry index, batch log, applied batches, sweeps.
  */
-const FIXED_SPACES = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 17, 18, 19];
+const FIXED_SPACES = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 17, 18, 19, RESTORE_SPACE];
 
 /** Every table and every index of the CQL door has a space of its own from here on; the numbers come from the catalog. */
 export const TABLE_SPACE_FIRST = 256;
@@ -39,7 +42,7 @@ function tableSpaces(content: KeyFinder): number[] {
   }
 }
 
-function slotKey(space: number, slot: number): ByteKey {
+export function slotKey(space: number, slot: number): ByteKey {
   const key = Buffer.allocUnsafe(6);
   key.writeUInt32BE(space, 0);
   key.writeUInt16BE(slot, 4);

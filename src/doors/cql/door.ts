@@ -8,6 +8,7 @@ import { Lobby } from '../../base/lobby.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
+import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
@@ -62,6 +63,8 @@ export class CqlDoor implements Door {
     bytesIn: 0,
     bytesOut: 0,
   };
+  /** While it is set, every request is refused. */
+  isRestoring = false;
   readonly #options: CqlDoorOptions;
   readonly #context: ConnectionContext<Connection>;
   readonly #connections = new Set<Connection>();
@@ -89,7 +92,10 @@ export class CqlDoor implements Door {
       statistics: this.statistics,
       lobby: new Lobby(),
       supported: SUPPORTED,
-      isCurrent: () => this.#isCurrent,
+      whyClosed: () => {
+        if (this.isRestoring) return RESTORING_TEXT;
+        return this.#isCurrent ? '' : 'The node is starting';
+      },
       flushLater: (connection) => flushes.add(connection),
       closed: (connection) => this.#connections.delete(connection),
     };

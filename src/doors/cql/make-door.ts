@@ -1,6 +1,8 @@
 /** Puts the Cassandra door together: schema, rows, statements, connections. */
+
 import { isIP } from 'node:net';
 import { ACCESS_SECTION } from '../../cluster/access/access-records.ts';
+import { BACKUP_SECTION, isRestoring } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
 import { CqlDoor, type CqlDoorOptions } from './door.ts';
 import { Engine } from './planning/engine.ts';
@@ -43,8 +45,14 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
   const background = new RowBackground(rows, catalog, logger);
   // The first node is recorded together with the first users.
   const catchUp = async (): Promise<boolean> =>
-    router.view().nodes.length > 0 && (await catalog.catchUp(CQL_SECTION)) && (await catalog.catchUp(ACCESS_SECTION));
+    router.view().nodes.length > 0 &&
+    (await catalog.catchUp(CQL_SECTION)) &&
+    (await catalog.catchUp(ACCESS_SECTION)) &&
+    (await catalog.catchUp(BACKUP_SECTION));
   const door = new CqlDoor({ ...options, schema, engine, background, catchUp });
+  catalog.watch(BACKUP_SECTION, () => {
+    door.isRestoring = isRestoring(catalog);
+  });
   return door;
 }
 

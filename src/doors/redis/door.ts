@@ -10,6 +10,7 @@ import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
+import { BACKUP_SECTION, isRestoring } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
 import { CALL_BYTES_MAX } from '../../cluster/transport/calls.ts';
 import type { Router } from '../../cluster/view.ts';
@@ -37,6 +38,7 @@ import { Executor } from './operation.ts';
 import { OutputAssembler } from './output.ts';
 import { PubSub } from './pubsub/pubsub.ts';
 import { ReplyWriter } from './reply-writer.ts';
+import { KeyLoader } from './restore/key-loader.ts';
 import { Scripts } from './scripting/scripts.ts';
 import { StartUp } from './start-up.ts';
 import { DoorStatistics } from './statistics.ts';
@@ -75,6 +77,7 @@ export class RedisDoor implements Door {
   readonly name = 'redis';
   readonly statistics = new DoorStatistics();
   readonly clients: ClientRegistry<ClientConnection>;
+  readonly loader: KeyLoader;
   readonly #options: RedisDoorOptions;
   readonly #services: DoorServices;
   readonly #host: ConnectionContext;
@@ -131,6 +134,8 @@ export class RedisDoor implements Door {
       blocking: new Blocking(router, topology, life),
     });
     forwarder.serve(executor);
+    this.loader = new KeyLoader(executor);
+    options.catalog.watch(BACKUP_SECTION, () => this.#admitAll());
     this.clients = new ClientRegistry<ClientConnection>(clock);
     const { clients } = this;
     this.#services = {
@@ -236,7 +241,18 @@ export class RedisDoor implements Door {
 
   #open(kind: PortKind): void {
     this.#opened.add(kind);
-    for (const connection of this.#connections) if (connection.kind === kind) connection.portOpened();
+    this.#admitAll();
+  }
+
+  #admitAll(): void {
+    for (const connection of this.#connections) this.#admit(connection);
+  }
+
+  /** Lets a connection in once its port is open, and not while the cluster is being restored. */
+  #admit(connection: Connection): void {
+    if (isRestoring(this.#options.catalog)) {
+      if (!connection.isLoading) connection.destroy();
+    } else if (connection.isLoading && this.#opened.has(connection.kind)) connection.portOpened();
   }
 
   /** Takes no new connections, answers what was asked, then closes; gives up after `patience_ms`. */
@@ -270,7 +286,7 @@ export class RedisDoor implements Door {
       return;
     }
     const connection = new Connection(this.#host, socket, kind, this.#services.clock.wall_ms());
-    if (this.#opened.has(kind)) connection.portOpened();
+    this.#admit(connection);
     this.#connections.add(connection);
     this.clients.add(connection);
   }

@@ -102,6 +102,12 @@ export class SchemaRegistry {
   }
 }
 
+/** The keyspaces that these records describe, wherever they come from. */
+export function userKeyspacesOf(records: ReadonlyMap<string, unknown>): Map<string, Keyspace> {
+  const made = [...sorted(records).byKeyspace.values()].flatMap((own) => keyspaceFrom(own, undefined) ?? []);
+  return new Map(made.map(({ keyspace }) => [keyspace.name, keyspace]));
+}
+
 function sorted(records: ReadonlyMap<string, unknown>): {
   byKeyspace: ReadonlyMap<string, KeyspaceRecords>;
   sweeps: readonly SweepRecord[];

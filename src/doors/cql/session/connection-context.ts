@@ -27,8 +27,8 @@ export interface ConnectionContext<Connection> {
   readonly statistics: DoorStatistics;
   /** What OPTIONS is answered with. */
   readonly supported: Readonly<Record<string, readonly string[]>>;
-  /** Whether this node knows schema and users; until then nothing is answered. */
-  isCurrent(): boolean;
+  /** Why nothing is answered: the node does not know schema and users yet, or a restore runs. Empty when it serves. */
+  whyClosed(): string;
   /** Asks for `connection.flush()` at the end of this turn. */
   flushLater(connection: Connection): void;
   closed(connection: Connection): void;

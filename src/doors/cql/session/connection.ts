@@ -180,12 +180,13 @@ export class Connection implements Requester, AnswerOwner {
           `Invalid message version. Got ${frame.version}/v${frame.version} but previous messages on this connection had version ${this.version}/v${this.version}`,
         );
       }
-      if (!this.#host.isCurrent()) throw new CqlError(ErrorCode.isBootstrapping, 'The node is starting');
+      const whyClosed = this.#host.whyClosed();
+      if (whyClosed !== '') throw new CqlError(ErrorCode.isBootstrapping, whyClosed);
       this.#handle(frame, stream, opcode);
     } catch (error) {
       this.#respondError(stream, errorFor(error));
       // Where nothing can be asked yet, the client connects anew.
-      if (error instanceof ProtocolError || !this.#host.isCurrent()) this.closeAfterReplies();
+      if (error instanceof ProtocolError || this.#host.whyClosed() !== '') this.closeAfterReplies();
     }
   }
 

@@ -6,17 +6,21 @@ import { slotOfKey } from '../../rows/layout.ts';
 import type { RowContext } from '../row-context.ts';
 import { enqueue, type KeyChange, type Queued } from './queue.ts';
 
+interface QueuingContext extends Pick<RowContext, 'requireSchema'> {
+  readonly slots: Pick<RowContext['slots'], 'firstSlot'>;
+}
+
 export class QueuingTransaction implements Transaction {
   readonly now_ms: number;
   readonly term: number;
   readonly sequence: number;
   readonly #inner: Transaction;
-  readonly #services: RowContext;
+  readonly #services: QueuingContext;
   readonly #slotFirst: number;
   readonly #byTarget = new Map<number, KeyChange[]>();
   #hasWritten = false;
 
-  constructor(inner: Transaction, services: RowContext, slotFirst: number) {
+  constructor(inner: Transaction, services: QueuingContext, slotFirst: number) {
     this.now_ms = inner.now_ms;
     this.term = inner.term;
     this.sequence = inner.sequence;

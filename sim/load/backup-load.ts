@@ -1,0 +1,105 @@
+/** A continuous backup through any node, by the code of the command. Its stream is restored as it comes, and every seal is checked. */
+import { Capture } from '../../src/backup/capture.ts';
+import type { Prng } from '../../src/base/prng.ts';
+import {
+  type Answer,
+  type Asker,
+  type AskOptions,
+  isRetriable,
+  unavailable,
+} from '../../src/cluster/backup/messages.ts';
+import { writeBatchesOf } from '../../src/cluster/backup/stream.ts';
+import { FIRST_DATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
+import { slotsOf } from '../../src/cluster/metadata/placement.ts';
+import type { ByteKey } from '../../src/storage/ordered-store.ts';
+import type { SimWorld } from '../cluster/sim-world.ts';
+import { checkSeal } from '../oracles/one-moment.ts';
+import { TabletModel } from '../oracles/tablet-model.ts';
+import { Violation } from '../oracles/violation.ts';
+import { EventKind } from '../world/scheduler.ts';
+
+const PAUSE_MS_MAX = 60;
+const PATIENCE_MS = 1_500;
+/** Of the seals, so many are followed by a new full backup. */
+const NEW_CHAIN_SHARE = 0.05;
+
+export class BackupLoad implements Asker {
+  seals = 0;
+  readonly #world: SimWorld;
+  readonly #prng: Prng;
+  readonly #restored = new TabletModel(() => undefined);
+
+  constructor(world: SimWorld, prng: Prng) {
+    this.#world = world;
+    this.#prng = prng;
+  }
+
+  start(): void {
+    this.#run().catch((error: Error) =>
+      this.#world.fail(error instanceof Violation ? error.rule : 'backup-failed', error.message),
+    );
+  }
+
+  ask<Result>(name: string, args: unknown, options?: AskOptions): Promise<Answer<Result>> {
+    const { scheduler, machines } = this.#world;
+    const { process } = this.#prng.pick(machines);
+    if (!process?.alive || process.cluster.host === null) return Promise.reject(unavailable('the node is down'));
+    return new Promise((resolve, reject) => {
+      const timeout = scheduler.plan(PATIENCE_MS, EventKind.client, null, () => reject(unavailable('no answer')));
+      scheduler.plan(0, EventKind.client, process.main, () => {
+        process.cluster.backup
+          .ask<Result>(name, args, options)
+          .finally(() => timeout.cancel())
+          .then(resolve, reject);
+      });
+    });
+  }
+
+  async #run(): Promise<void> {
+    const world = this.#world;
+    let capture = this.#newCapture();
+    while (!world.loadIsOver) {
+      await this.#rest();
+      try {
+        await capture.copy();
+        await capture.follow();
+        const asked = world.scheduler.stamp();
+        const moment = await capture.seal({ hold_ms: this.#prng.pick([2, 15, 60]) });
+        if (moment === null) continue;
+        // The other oracles see a commit after the event in which it happens.
+        await this.#rest();
+        checkSeal(world, this.#restored, moment.cuts, asked);
+        this.seals += 1;
+        if (this.#prng.chance(NEW_CHAIN_SHARE)) capture = this.#newCapture();
+      } catch (error) {
+        if (!isRetriable(error)) throw error;
+      }
+    }
+  }
+
+  #rest(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#world.scheduler.plan(this.#prng.fraction() * PAUSE_MS_MAX, EventKind.client, null, resolve);
+    });
+  }
+
+  #newCapture(): Capture {
+    const { tablets: count } = this.#world.swarm;
+    const tablets = Array.from({ length: count }, (_, i) => ({ id: FIRST_DATA_TABLET + i, ...slotsOf(i, count) }));
+    const restored = this.#restored;
+    const firstKey = (lo: ByteKey, hi: ByteKey) =>
+      [...restored.values.keys()].sort().find((key) => lo <= key && key < hi);
+    const write = async (records: Buffer): Promise<void> => {
+      for (const data of writeBatchesOf(records, { firstKey }))
+        restored.apply(restored.hashes.length, { term: 0, type: 0, hash: 0, data });
+    };
+    return new Capture({
+      cluster: this,
+      name: 'simulated',
+      tablets,
+      positions: [],
+      write,
+      fellBehind: () => undefined,
+    });
+  }
+}

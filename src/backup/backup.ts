@@ -1,0 +1,152 @@
+/** `folkmoot backup`: which chain is written when. One full backup, or seals for as long as the command runs. */
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { describeError } from '../base/errors.ts';
+import { isRetriable } from '../cluster/backup/messages.ts';
+import { STREAM_VERSION } from '../cluster/backup/stream.ts';
+import { Chain, type ChainOptions, type ChainStart } from './chain.ts';
+import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
+import type { TabletsPart } from './tablets-part.ts';
+
+const RETRY_MS = 5_000;
+
+export interface BackupOptions extends Omit<ChainOptions, 'writer'> {
+  /** Without it: one full backup. */
+  readonly follow?: Schedule | undefined;
+  /** Applied after each full backup. Without it nothing is deleted. */
+  readonly retention?: RetentionRule | undefined;
+}
+
+interface Schedule {
+  readonly seal_ms: number;
+  readonly full_ms: number;
+}
+
+type Run = BackupOptions & ChainOptions;
+
+/** With `follow` it resolves when the signal ends it, and outlasts errors that may pass. */
+export async function backUp(options: BackupOptions): Promise<void> {
+  const { follow, signal } = options;
+  if (follow === undefined) return asWriter(options, (run) => fullBackup(run, false).then(() => prune(run)));
+  try {
+    // A second command on the same target stands by until the first has gone.
+    await persist(
+      options,
+      () => asWriter(options, (run) => keepFollowing(run, follow)),
+      (error) => isRetriable(error) || isInUse(error),
+    );
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+}
+
+async function asWriter(options: BackupOptions, work: (run: Run) => Promise<void>): Promise<void> {
+  const writer = await options.repository.openWriter(options.link.clusterId);
+  try {
+    await work({ ...options, writer });
+  } finally {
+    await writer.close();
+  }
+}
+
+function isInUse(error: unknown): boolean {
+  return describeError(error).code === 'BACKUP_IN_USE';
+}
+
+async function keepFollowing(run: Run, schedule: Schedule): Promise<never> {
+  for (;;) {
+    const newest = await persist(run, async () =>
+      (await run.repository.seals()).findLast(({ number }) => number === 1),
+    );
+    const ending = new AbortController();
+    const own = { ...run, signal: AbortSignal.any([run.signal, ending.signal]) };
+    // The old chain gets seals until the new one has its first, however long that takes.
+    const tasks = [nextFullBackup(own, newest, schedule)];
+    if (newest !== undefined) tasks.push(persist(own, () => extend(own, newest.chain, schedule)));
+    const [first] = await Promise.allSettled([Promise.race(tasks)]);
+    ending.abort();
+    await Promise.allSettled(tasks);
+    if (first.status === 'fulfilled') continue;
+    const { code, text } = describeError(first.reason);
+    if (code !== 'BACKUP_DAMAGED') throw first.reason;
+    run.report(`${text}; taking a new full backup`);
+    await persist(run, () => fullBackup(run, true));
+  }
+}
+
+async function nextFullBackup(run: Run, last: SealRef | undefined, { full_ms }: Schedule): Promise<void> {
+  if (last !== undefined) {
+    await persist(run, () => prune(run));
+    const age_ms = Math.max(0, Date.now() - last.time_ms);
+    await pause(Math.max(0, full_ms - age_ms), null, { signal: run.signal });
+  }
+  await persist(run, () => fullBackup(run, true));
+}
+
+async function persist<T>(
+  { report, signal }: BackupOptions,
+  work: () => Promise<T>,
+  mayPass = (error: unknown): boolean => isRetriable(error) && !isInUse(error),
+): Promise<T> {
+  for (;;) {
+    try {
+      return await work();
+    } catch (error) {
+      if (!mayPass(error)) throw error;
+      report(`${describeError(error).text}; trying again`);
+      await pause(RETRY_MS, null, { signal });
+    }
+  }
+}
+
+async function fullBackup(run: Run, goesOn: boolean): Promise<void> {
+  const { report } = run;
+  const chain = new Chain(run, await startOfFull(run));
+  try {
+    report(sealLine(await chain.seal()));
+    if (!goesOn) await chain.end();
+  } finally {
+    await chain.close();
+  }
+}
+
+async function prune({ writer, retention, report }: Run): Promise<void> {
+  if (retention === undefined) return;
+  for (const name of await writer.prune(retention)) report(`deleted the backup ${name}`);
+}
+
+async function startOfFull({ writer, report }: Run): Promise<ChainStart> {
+  const found = await writer.loadProgress();
+  const saved = found?.progress as TabletsPart | undefined;
+  if (found === null || saved?.detail.version !== STREAM_VERSION) return { name: writer.newChain(Date.now()) };
+  report(`resuming the full backup ${found.chain}`);
+  return { name: found.chain, saved };
+}
+
+async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<void> {
+  const { repository, link, report, signal } = run;
+  const last = (await repository.seals())
+    .filter(({ chain }) => chain === name)
+    .sort((a, b) => a.number - b.number)
+    .at(-1);
+  if (last === undefined) return;
+  const lineage = await repository.lineage(last);
+  // Seals on top of a chain with a hole would only look like a backup.
+  await repository.checkPresent(lineage);
+  const chain = new Chain(run, { name, parent: lineage.at(-1) as Seal });
+  try {
+    for (;;) {
+      const next_ms = performance.now() + seal_ms;
+      report(sealLine(await chain.seal()));
+      await link.refresh();
+      await chain.during(pause(Math.max(0, next_ms - performance.now()), null, { signal }));
+    }
+  } finally {
+    await chain.close();
+  }
+}
+
+function sealLine({ chain, number, time_ms, pause_ms }: Seal): string {
+  const what = number === 1 ? `full backup ${chain}` : `seal ${number} of ${chain}`;
+  return `sealed ${new Date(time_ms).toISOString()}: ${what}, writes held for ${pause_ms.toFixed(1)} ms`;
+}

@@ -1,0 +1,129 @@
+/**
+ * Turns the tablets of a running cluster into one stream (cluster/backup/stream.ts). It has no clock and no I/O of its own,
+ * so the simulator runs it too. Calls do not overlap; one that fails may be repeated.
+ *
+ * Invariants:
+ *   1. A tablet's log is in the stream without a gap, from the index at which its base began.
+ *   2. A slice of a base is no older than the log before it in the stream. Where it is newer, later entries write the same again.
+ *   3. At a seal every base is complete, and every log ends exactly at its cut.
+ */
+import { assert } from '../base/assert.ts';
+import type { LogClaims } from '../cluster/backup/log-keeper.ts';
+import { type Asker, unavailable } from '../cluster/backup/messages.ts';
+import type { Cut, Moment, SealRequest } from '../cluster/backup/seal.ts';
+import { baseRecord, METADATA_SPAN, type TabletSpan } from '../cluster/backup/stream.ts';
+import type { BaseRequest, BaseResult, LogRequest, LogResult } from '../cluster/backup/tablet-reads.ts';
+import type { TabletId } from '../cluster/view.ts';
+import type { ByteKey } from '../storage/ordered-store.ts';
+
+/** How much of a tablet is in the stream. */
+export interface Position {
+  readonly log: Cut;
+  /** Where its base goes on; null when that is complete. */
+  readonly next: ByteKey | null;
+}
+
+export interface CaptureOptions {
+  readonly cluster: Asker;
+  /** Tells this backup from others. */
+  readonly name: string;
+  readonly tablets: readonly TabletSpan[];
+  readonly positions: readonly Position[];
+  /** Adds records to the stream. */
+  readonly write: (records: Buffer) => Promise<void>;
+  /** No replica has the log any more that the stream needs next: the tablet is copied again. */
+  readonly fellBehind: (tablet: TabletId) => void;
+}
+
+export class Capture {
+  readonly #options: CaptureOptions;
+  readonly #spans: readonly TabletSpan[];
+  readonly #positions: Map<TabletId, Position>;
+  /** Where a command that is started again would go on. The log is kept from there if there is room. */
+  stored: readonly Position[];
+
+  constructor(options: CaptureOptions) {
+    this.#options = options;
+    this.#spans = [METADATA_SPAN, ...options.tablets];
+    this.#positions = new Map(options.positions.map((position) => [position.log.tablet, position]));
+    this.stored = options.positions;
+  }
+
+  get positions(): Position[] {
+    return [...this.#positions.values()];
+  }
+
+  /** The tablets whose base is not complete. */
+  get uncopied(): TabletSpan[] {
+    return this.#spans.filter(({ id }) => this.#positions.get(id)?.next !== null);
+  }
+
+  /** Copies a few slices of a base. */
+  async copy(): Promise<void> {
+    const { cluster, write } = this.#options;
+    const [span] = this.uncopied;
+    if (span === undefined) return;
+    const position = this.#positions.get(span.id);
+    if (position === undefined) await this.#claimLogs(span.id);
+    const request: BaseRequest = { tablet: span.id, from: position?.next ?? '', index: position?.log.index ?? 0 };
+    const { result, data } = await cluster.ask<BaseResult>('base', request, { leaderOf: span.id });
+    await write(position === undefined ? Buffer.concat([baseRecord(span), data]) : data);
+    this.#positions.set(span.id, { log: position?.log ?? result.start, next: result.next });
+  }
+
+  /** Adds what has been committed meanwhile. True when there is more. */
+  async follow(): Promise<boolean> {
+    return this.#readLogs(this.positions.map(({ log }) => ({ after: log })));
+  }
+
+  /** Ends the stream at one moment. Null when a tablet has to be copied first. */
+  async seal(request: SealRequest): Promise<Moment | null> {
+    if (this.uncopied.length > 0) return null;
+    const { result: moment } = await this.#options.cluster.ask<Moment>('seal', request);
+    if (moment.cuts.length !== this.#spans.length) throw unavailable('the seal does not cover all tablets');
+    while (this.uncopied.length === 0) {
+      const missing = moment.cuts.flatMap(({ tablet, index }) => {
+        const after = this.#positions.get(tablet)?.log;
+        assert(after !== undefined && after.index <= index, 'a cut is not before what was committed earlier');
+        return after.index === index ? [] : [{ after, through: index }];
+      });
+      if (missing.length === 0) return moment;
+      await this.#readLogs(missing);
+    }
+    return null;
+  }
+
+  /** Nothing more will be added, so the nodes need keep nothing. */
+  async end(): Promise<void> {
+    this.#positions.clear();
+    this.stored = [];
+    await this.#claimLogs();
+  }
+
+  async #readLogs(wanted: readonly LogRequest[]): Promise<boolean> {
+    const { cluster, write, fellBehind } = this.#options;
+    await this.#claimLogs();
+    const { result, data } = await cluster.ask<LogResult[]>('logs', wanted);
+    await write(data);
+    for (const [i, { after }] of wanted.entries()) {
+      const log = result[i]?.last;
+      if (log === undefined) {
+        this.#positions.delete(after.tablet);
+        fellBehind(after.tablet);
+      } else this.#positions.set(after.tablet, { ...(this.#positions.get(after.tablet) as Position), log });
+    }
+    return result.some((each) => each?.hasMore);
+  }
+
+  /** `beginning`: a tablet whose base is about to begin, at an index that is not known yet. */
+  async #claimLogs(beginning?: TabletId): Promise<void> {
+    const { cluster, name } = this.#options;
+    const indexes = (positions: readonly Position[]) => positions.map(({ log }) => [log.tablet, log.index] as const);
+    const claims: LogClaims = {
+      [`${name} read`]: indexes(this.positions),
+      [`${name} stored`]: indexes(this.stored),
+      [`${name} beginning`]: beginning === undefined ? [] : [[beginning, 0]],
+    };
+    await cluster.ask('keep', claims);
+  }
+}

@@ -1,0 +1,176 @@
+/** Writes one chain: a full backup, then seal after seal. After an error it is closed; the next one reads where it was. */
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { FolkmootError } from '../base/errors.ts';
+import { isRetriable } from '../cluster/backup/messages.ts';
+import type { Moment } from '../cluster/backup/seal.ts';
+import { STREAM_VERSION } from '../cluster/backup/stream.ts';
+import type { TabletId } from '../cluster/view.ts';
+import { Capture } from './capture.ts';
+import type { ClusterLink } from './cluster-link.ts';
+import { Progress, type Report } from './progress.ts';
+import type { ObjectRef, Repository, RepositoryWriter, Seal, SealPart } from './repository/types.ts';
+import type { SqlCapture } from './sql-part.ts';
+import { type TabletsPart, tabletsPartOf } from './tablets-part.ts';
+
+const PIECE_BYTES = 8 * 1_048_576;
+const FOLLOW_MS = 500;
+/** Reads of the log in a row, so that a backup that barely keeps up still gets to its base and its seals. */
+const FOLLOWS_MAX = 16;
+const SAVE_MS = 10_000;
+const COPIES_MAX = 4;
+const LOST_MOMENTS_MAX = 5;
+
+export interface ChainOptions {
+  readonly link: ClusterLink;
+  readonly repository: Repository;
+  readonly writer: RepositoryWriter;
+  /** The longest that an attempt at a seal holds writes. */
+  readonly hold_ms: number;
+  readonly sql?: ((chain: string, parent: Seal | null) => SqlCapture) | undefined;
+  readonly report: Report;
+  readonly signal: AbortSignal;
+}
+
+export interface ChainStart {
+  readonly name: string;
+  readonly parent?: Seal;
+  /** Of a full backup that was interrupted. */
+  readonly saved?: TabletsPart;
+}
+
+export class Chain {
+  readonly #options: ChainOptions;
+  readonly #name: string;
+  readonly #capture: Capture;
+  readonly #sql: SqlCapture | undefined;
+  #parent: Seal | null;
+  /** Stored, and listed by no seal yet. */
+  readonly #objects: ObjectRef[];
+  #records: Buffer[] = [];
+  #recordBytes = 0;
+  #followed_ms = Number.NEGATIVE_INFINITY;
+  /** How often each tablet has had to be copied again since the last seal. */
+  readonly #copies = new Map<TabletId, number>();
+
+  constructor(options: ChainOptions, { name, parent, saved }: ChainStart) {
+    this.#options = options;
+    this.#name = name;
+    this.#parent = parent ?? null;
+    this.#objects = [...(saved?.objects ?? [])];
+    this.#capture = new Capture({
+      cluster: options.link,
+      name,
+      tablets: options.link.tablets,
+      positions: (parent === undefined ? saved : tabletsPartOf(parent))?.detail.positions ?? [],
+      write: (records) => this.#write(records),
+      fellBehind: (tablet) => this.#fellBehind(tablet),
+    });
+    this.#sql = options.sql?.(name, this.#parent);
+  }
+
+  /** Copies what is missing, and makes the present restorable. */
+  async seal(): Promise<Seal> {
+    const { link, writer } = this.#options;
+    const { time_ms, pause_ms, tablets, sql } = await this.#reachMoment();
+    const parts = sql ? { tablets, sql } : { tablets };
+    this.#parent = await writer.commit({ chain: this.#name, parent: this.#parent, time_ms, pause_ms, parts });
+    this.#sql?.committed();
+    this.#objects.splice(0, tablets.objects.length);
+    this.#capture.stored = tablets.detail.positions;
+    this.#copies.clear();
+    await link.ask('sealed', { time_ms, chain: this.#name });
+    return this.#parent;
+  }
+
+  /** Stores everything up to a moment. */
+  async #reachMoment(): Promise<Moment & { tablets: TabletsPart; sql: SealPart | null | undefined }> {
+    for (let failures = 0; ; ) {
+      await this.#copyBases();
+      await this.during(this.#sql?.prepare());
+      const moment = await this.#capture.seal({ hold_ms: this.#options.hold_ms });
+      if (moment === null) continue;
+      const tablets = await this.#part();
+      const [sql] = await this.during(Promise.allSettled([this.#sql?.complete(moment.mark)]));
+      if (sql.status === 'fulfilled') return { ...moment, tablets, sql: sql.value };
+      // A failover of PostgreSQL costs this moment, and not what has been copied.
+      failures += 1;
+      if (!isRetriable(sql.reason) || failures > LOST_MOMENTS_MAX) throw sql.reason;
+    }
+  }
+
+  /** Keeps up with the logs until `work` has ended. */
+  async during<T>(work: Promise<T> | T): Promise<T> {
+    const ended = Promise.allSettled([work]).then(() => true);
+    while (!(await Promise.race([ended, pause(FOLLOW_MS, false)]))) await this.#follow();
+    return work;
+  }
+
+  /** Nothing will be added to this chain. */
+  end(): Promise<void> {
+    return this.#capture.end();
+  }
+
+  async close(): Promise<void> {
+    await this.#sql?.close();
+  }
+
+  async #copyBases(): Promise<void> {
+    const { writer, report } = this.#options;
+    const capture = this.#capture;
+    await this.#follow();
+    const total = capture.uncopied.length;
+    const progress = new Progress(report, 'copying tablets', total, String);
+    let saved_ms = performance.now();
+    while (capture.uncopied.length > 0) {
+      await capture.copy();
+      if (performance.now() - this.#followed_ms > FOLLOW_MS) await this.#follow();
+      progress.reach(Math.max(0, total - capture.uncopied.length));
+      if (this.#parent !== null || performance.now() - saved_ms < SAVE_MS) continue;
+      const part = await this.#part();
+      await writer.saveProgress(this.#name, part);
+      capture.stored = part.detail.positions;
+      saved_ms = performance.now();
+    }
+  }
+
+  async #follow(): Promise<void> {
+    this.#options.signal.throwIfAborted();
+    let left = FOLLOWS_MAX;
+    while (left > 0 && (await this.#capture.follow())) left -= 1;
+    this.#followed_ms = performance.now();
+  }
+
+  #fellBehind(tablet: TabletId): void {
+    const copies = (this.#copies.get(tablet) ?? 0) + 1;
+    this.#copies.set(tablet, copies);
+    if (copies > COPIES_MAX) {
+      throw new FolkmootError(
+        'OVERLOADED',
+        `tablet ${tablet} is written faster than the backup can store it`,
+        'Use a faster target or network, or back up at a quieter time.',
+      );
+    }
+    this.#options.report(`the nodes no longer have the log of tablet ${tablet} that comes next; copying it again`);
+  }
+
+  async #write(records: Buffer): Promise<void> {
+    if (records.length === 0) return;
+    this.#records.push(records);
+    this.#recordBytes += records.length;
+    if (this.#recordBytes >= PIECE_BYTES) await this.#storePiece();
+  }
+
+  async #storePiece(): Promise<void> {
+    if (this.#recordBytes === 0) return;
+    this.#objects.push(await this.#options.repository.put(this.#name, 'tablets', Buffer.concat(this.#records)));
+    this.#records = [];
+    this.#recordBytes = 0;
+  }
+
+  async #part(): Promise<TabletsPart> {
+    await this.#storePiece();
+    const detail = { version: STREAM_VERSION, tablets: this.#options.link.tablets, positions: this.#capture.positions };
+    return { objects: [...this.#objects], detail };
+  }
+}

@@ -1,0 +1,92 @@
+/** A command's way into a cluster: the admin port of one node at a time, and of the next when that one cannot help. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { AdminClient } from '../admin/admin-client.ts';
+import type { ClusterStatus, NodeStatus } from '../admin/cluster-status.ts';
+import { FolkmootError } from '../base/errors.ts';
+import type { CommandRequest } from '../cluster/backup/backup-service.ts';
+import {
+  type Answer,
+  type Asker,
+  type AskOptions,
+  decodeMessage,
+  encodeMessage,
+  isRetriable,
+} from '../cluster/backup/messages.ts';
+import type { TabletSpan } from '../cluster/backup/stream.ts';
+
+const PATIENCE_MS = 60_000;
+/** Attempts at a seal are this far apart too, so those that fail hold writes for a small part of the time. */
+const RETRY_MS = 250;
+
+export interface LinkOptions {
+  readonly first: AdminClient;
+  readonly clientOf: (node: NodeStatus) => AdminClient;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export class ClusterLink implements Asker {
+  readonly clusterId: string;
+  /** In order of slots. */
+  readonly tablets: readonly TabletSpan[];
+  readonly #first: AdminClient;
+  readonly #options: LinkOptions;
+  /** The one in use comes first. */
+  #clients: AdminClient[] = [];
+
+  static async open(options: LinkOptions): Promise<ClusterLink> {
+    const status = await options.first.status();
+    if (status.tablets.length > 0) return new ClusterLink(options, status);
+    throw new FolkmootError(
+      'NOT_FORMED',
+      'the cluster is not formed yet',
+      'Start all its nodes and run folkmoot init.',
+    );
+  }
+
+  private constructor(options: LinkOptions, status: ClusterStatus) {
+    this.clusterId = status.clusterId;
+    this.tablets = status.tablets.map(({ id, slots: [slotFirst, slotLast] }) => ({ id, slotFirst, slotLast }));
+    this.#first = options.first;
+    this.#options = options;
+    this.#learn(options.first, status);
+  }
+
+  /** Learns of nodes that have joined, moved or died. */
+  async refresh(): Promise<void> {
+    const [client = this.#first] = this.#clients;
+    const status = await client.status().catch(() => null);
+    if (status?.clusterId === this.clusterId) this.#learn(client, status);
+  }
+
+  #learn(current: AdminClient, { nodes, self }: ClusterStatus): void {
+    const others = nodes.filter(({ id, alive }) => alive && id !== self).map(this.#options.clientOf);
+    this.#clients = [...new Set([current, ...others, this.#first])];
+  }
+
+  /** Tries for a minute while the error is one that may pass. */
+  async ask<Result = unknown>(
+    name: string,
+    args: unknown,
+    { data, ...where }: AskOptions = {},
+  ): Promise<Answer<Result>> {
+    const message = encodeMessage({ ...where, args, clusterId: this.clusterId } satisfies CommandRequest, data);
+    const end_ms = performance.now() + PATIENCE_MS;
+    let failure: FolkmootError | undefined;
+    for (;;) {
+      this.#options.signal?.throwIfAborted();
+      const [client = this.#first] = this.#clients;
+      try {
+        const reply = decodeMessage<{ result: Result }>(await client.exchangeBytes(`/api/backup/${name}`, message));
+        return { result: reply.head.result, data: reply.data };
+      } catch (error) {
+        // A command that its own machine trusts may have no login for the others.
+        const isStranger = client !== this.#first && error instanceof FolkmootError && error.code === 'UNAUTHORIZED';
+        if (!isStranger && !isRetriable(error)) throw error;
+        if (failure === undefined || (!isStranger && error.code !== 'NODE_UNREACHABLE')) failure = error;
+        if (performance.now() > end_ms) throw failure;
+        this.#clients = [...this.#clients.filter((other) => other !== client), client];
+        await pause(RETRY_MS);
+      }
+    }
+  }
+}

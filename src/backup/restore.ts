@@ -1,0 +1,101 @@
+/** `folkmoot restore`: its steps, in order. The cluster remembers how far they have come, so running it again resumes it. */
+import { FolkmootError } from '../base/errors.ts';
+import { VERSION } from '../base/package.ts';
+import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
+import type { RestorePlan, RestoreRecord } from '../cluster/backup/records.ts';
+import { notEmpty } from '../cluster/backup/restore-steps.ts';
+import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
+import type { ClusterLink } from './cluster-link.ts';
+import { megabytes, Progress } from './progress.ts';
+import type { Seal, SealRef } from './repository/types.ts';
+import { describeSelection, Selected, type Selection } from './selection.ts';
+import type { SqlRestore } from './sql-part.ts';
+import { type Stage, type StageOptions, withStage } from './stage.ts';
+import { bytesOfSources, Upload } from './upload.ts';
+
+export interface RestoreOptions extends StageOptions {
+  readonly link: ClusterLink;
+  readonly selection: Selection;
+  /** The newest seal that is not later; without it the newest. */
+  readonly time_ms?: number | undefined;
+  /** Of a whole restore: reads every key and row back from the cluster before the doors open. */
+  readonly compares?: boolean | undefined;
+  readonly sql?: SqlRestore | undefined;
+}
+
+/** Resolves with the seal that was restored. */
+export async function restore(options: RestoreOptions): Promise<SealRef> {
+  const { link, repository, selection, report } = options;
+  const what = describeSelection(selection);
+  const open = (await step<RestoreRecord | null>(link, 'restore-state', null))?.plan;
+  const seal = await chooseSeal(options, open?.what === what ? open.seal : undefined);
+  const plan: RestorePlan = { seal: seal.name, what, isWhole: selection.kind === 'whole', version: VERSION };
+  const lineage = await repository.lineage(seal);
+  await repository.checkPresent(lineage);
+  if (plan.isWhole && !open?.isWhole) await checkEmpty(options, lineage);
+  const subject = `${what} as of ${new Date(seal.time_ms).toISOString()}`;
+  const resumes = open?.what === what && open.seal === seal.name;
+  if (open?.isWhole === false && !resumes) report(`giving up the unfinished restore of ${open.what}`);
+  report(`${resumes ? 'resuming the restore of' : 'restoring'} ${subject}`);
+  const bytes = await withStage(options, lineage, (stage) => carryOut(options, plan, stage, lineage));
+  report(`restored ${subject} (${megabytes(bytes)} of keys and rows)`);
+  return seal;
+}
+
+/** A restore that resumes stays with its seal, although a running backup has added newer ones. */
+async function chooseSeal({ repository, time_ms }: RestoreOptions, begun: string | undefined): Promise<SealRef> {
+  const seals = begun === undefined || time_ms !== undefined ? [] : await repository.seals();
+  return seals.find(({ name }) => name === begun) ?? repository.findSeal(time_ms);
+}
+
+async function checkEmpty({ link, sql }: RestoreOptions, lineage: readonly Seal[]): Promise<void> {
+  for (const { id } of link.tablets) {
+    if ((await link.ask<boolean>('has-data', id, { leaderOf: id })).result) throw notEmpty('Redis keys');
+  }
+  await sql?.check(lineage);
+}
+
+async function carryOut(
+  options: RestoreOptions,
+  plan: RestorePlan,
+  stage: Stage,
+  lineage: readonly Seal[],
+): Promise<number> {
+  const { link, selection, report } = options;
+  const selected = new Selected(stage, selection);
+  const { sections } = selected;
+  const bytes = bytesOfSources(Object.values(selected.sources()).flat(), stage.tablets);
+  if (selection.kind === 'keys' && bytes === 0) {
+    throw new FolkmootError(
+      'NOT_FOUND',
+      `no key of the backup matches "${selection.pattern}" at that time`,
+      'Check the pattern, or choose an earlier seal with --time.',
+    );
+  }
+  const record = await step<RestoreRecord>(link, 'restore-begin', { plan, sections });
+  const { number } = record;
+  const { before, after } = selected.sources(record);
+  const upload = new Upload(link, number);
+  const progress = new Progress(report, 'loading', bytes);
+  await upload.load(before, progress);
+  await step(link, 'restore-publish', { number, sections });
+  await upload.load(after, progress);
+  if (upload.kept > 0) report(`keys that exist were left as they are: ${upload.kept}; --replace overwrites them`);
+  if (plan.isWhole && options.compares) {
+    const count = await upload.differences([...before, ...after], new Progress(report, 'comparing', bytes));
+    if (count > 0) {
+      throw new FolkmootError(
+        'DATA_DAMAGED',
+        `${count} restored records differ from the backup`,
+        'Restore into another cluster, and report this.',
+      );
+    }
+  }
+  if (plan.isWhole) await options.sql?.restore(lineage);
+  await step(link, 'restore-finish', { number, access: plan.isWhole ? stage.section(ACCESS_SECTION) : [] });
+  return bytes;
+}
+
+async function step<Result>(link: ClusterLink, name: string, args: unknown): Promise<Result> {
+  return (await link.ask<Result>(name, args, { leaderOf: METADATA_TABLET })).result;
+}

@@ -1,0 +1,69 @@
+/** What a restore takes from a backup: everything, one keyspace, or the Redis keys that match a pattern. */
+import type { Item } from '../cluster/backup/items.ts';
+import type { RestoreRecord } from '../cluster/backup/records.ts';
+import type { Sections } from '../cluster/backup/restore-steps.ts';
+import type { TabletSpan } from '../cluster/backup/stream.ts';
+import { finishOpenWork } from '../doors/cql/restore/open-work.ts';
+import { RowItems } from '../doors/cql/restore/row-items.ts';
+import { oneKeyspace, type Spaces, tablesIn } from '../doors/cql/restore/schema-restorer.ts';
+import { CQL_SECTION } from '../doors/cql/schema/records.ts';
+import { keyItems } from '../doors/redis/restore/key-items.ts';
+import type { Stage } from './stage.ts';
+
+export type Selection =
+  | { readonly kind: 'whole' }
+  | { readonly kind: 'keyspace'; readonly name: string; readonly as: string }
+  | { readonly kind: 'keys'; readonly pattern: string; readonly replaces: boolean };
+
+/** Gives the same items in the same order whenever it is asked. */
+export interface Source {
+  readonly door: string;
+  readonly replaces: boolean;
+  items(tablet: TabletSpan): Iterable<Item>;
+}
+
+/** Users come last and by themselves; the other sections describe the old cluster's machines. */
+const COPIED_SECTIONS = /^(redis-.*|decoy)$/;
+
+export function describeSelection(selection: Selection): string {
+  if (selection.kind === 'whole') return 'everything';
+  if (selection.kind === 'keys') return `keys "${selection.pattern}"${selection.replaces ? ' (replacing)' : ''}`;
+  return `keyspace ${selection.name}${selection.as === selection.name ? '' : ` as ${selection.as}`}`;
+}
+
+export class Selected {
+  readonly sections: Sections = {};
+  readonly #stage: Stage;
+  readonly #selection: Selection;
+
+  constructor(stage: Stage, selection: Selection) {
+    this.#stage = stage;
+    this.#selection = selection;
+    if (selection.kind === 'keys') return;
+    const schema = stage.section(CQL_SECTION);
+    finishOpenWork(stage, schema);
+    const names = [CQL_SECTION, ...stage.sectionNames().filter((name) => COPIED_SECTIONS.test(name))];
+    this.sections =
+      selection.kind === 'whole'
+        ? Object.fromEntries(names.map((name) => [name, stage.section(name)]))
+        : { [CQL_SECTION]: oneKeyspace(schema, selection.name, selection.as) };
+  }
+
+  /** What is loaded before the sections are published, and after. Without a record the items are good for measuring only. */
+  sources(record?: RestoreRecord): { before: Source[]; after: Source[] } {
+    const stage = this.#stage;
+    const selection = this.#selection;
+    const rows = new RowItems(
+      stage,
+      tablesIn(this.sections[CQL_SECTION] ?? []),
+      (record?.reserved[CQL_SECTION] ?? {}) as Spaces,
+    );
+    const before: Source[] = [{ door: 'cql', replaces: true, items: (tablet) => rows.rows(tablet) }];
+    if (selection.kind !== 'keyspace') {
+      const { pattern, replaces } = selection.kind === 'keys' ? selection : { pattern: '*', replaces: true };
+      const salt = `${record?.number} ${record?.plan.seal}`;
+      before.push({ door: 'redis', replaces, items: (tablet) => keyItems(stage.begin(), tablet, pattern, salt) });
+    }
+    return { before, after: [{ door: 'cql', replaces: true, items: (tablet) => rows.chores(tablet) }] };
+  }
+}

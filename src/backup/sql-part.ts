@@ -1,0 +1,20 @@
+/** SQL's part in backup and restore. Its data does not pass through tablets. */
+import type { Seal, SealPart } from './repository/types.ts';
+
+/** Adds to one chain. When `complete` fails with a retriable error, `prepare` may follow again. */
+export interface SqlCapture {
+  /** Before each seal: copies the base if the chain needs one, and the log so far. */
+  prepare(): Promise<void>;
+  /** Copies the log up to what `SealGuest.mark` gave. Null: the cluster has no SQL. */
+  complete(mark: unknown): Promise<SealPart | null>;
+  /** A seal lists that part now. */
+  committed(): void;
+  close(): void | Promise<void>;
+}
+
+export interface SqlRestore {
+  /** Before the cluster is touched: throws if it cannot take this backup. */
+  check(lineage: readonly Seal[]): Promise<void>;
+  /** While the doors are closed. May be repeated after an interruption. */
+  restore(lineage: readonly Seal[]): Promise<void>;
+}

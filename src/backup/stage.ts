@@ -1,0 +1,133 @@
+/**
+ * The state of all tablets at a seal, rebuilt in a local store. So every object has been read and checked before a restore
+ * touches the cluster, and keys can be read in the order that the new tablets need.
+ */
+import { createHash } from 'node:crypto';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { FolkmootError } from '../base/errors.ts';
+import type { SectionContent } from '../cluster/backup/restore-steps.ts';
+import { type TabletSpan, writeBatchesOf } from '../cluster/backup/stream.ts';
+import { sectionNames, TransactionRecords } from '../cluster/catalog/catalog-store.ts';
+import type { SealedState } from '../doors/cql/restore/open-work.ts';
+import { LmdbStore } from '../storage/lmdb-store.ts';
+import { Overlay } from '../storage/overlay.ts';
+import type { Transaction } from '../tablet/operation.ts';
+import { LeaderTransaction } from '../tablet/tablet-transaction.ts';
+import { Progress, type Report } from './progress.ts';
+import type { ObjectRef, Repository, Seal } from './repository/types.ts';
+import { tabletsPartOf } from './tablets-part.ts';
+
+/** How many pieces the store has. Above the keys of all tablets. */
+const PIECES_KEY = '\xff\xff\xff\xffpieces';
+const FLUSH_BYTES = 64 * 1_048_576;
+const READ_AHEAD = 4;
+
+export interface StageOptions {
+  readonly repository: Repository;
+  /** A folder in which the copy outlasts an interruption. Without it a temporary one is used. */
+  readonly scratch?: string | undefined;
+  readonly report: Report;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Runs `use` on the state at the last of these seals. */
+export async function withStage<T>(
+  options: StageOptions,
+  lineage: readonly Seal[],
+  use: (stage: Stage) => Promise<T>,
+): Promise<T> {
+  const pieces = lineage.flatMap((seal) => tabletsPartOf(seal).objects);
+  const path = await makeFolder(options.scratch, pieces).catch(refuseScratch);
+  let isNeeded = options.scratch !== undefined;
+  let store: LmdbStore | undefined;
+  try {
+    store = await openStore(path).catch(refuseScratch);
+    const result = await use(new Stage(await replay(options, store, pieces), lineage.at(-1) as Seal));
+    isNeeded = false;
+    return result;
+  } finally {
+    await store?.close();
+    if (!isNeeded) await rm(path, { recursive: true, force: true });
+  }
+}
+
+/** What is written to it stays in memory. */
+export class Stage implements SealedState {
+  readonly tablets: readonly TabletSpan[];
+  readonly #transaction: LeaderTransaction;
+
+  constructor(overlay: Overlay, seal: Seal) {
+    this.tablets = tabletsPartOf(seal).detail.tablets;
+    this.#transaction = new LeaderTransaction(overlay, { wall_ms: () => seal.time_ms });
+    this.#transaction.beginTerm(Number.MAX_SAFE_INTEGER);
+  }
+
+  begin(): Transaction {
+    this.#transaction.begin();
+    return this.#transaction;
+  }
+
+  sectionNames(): string[] {
+    return sectionNames(this.begin());
+  }
+
+  section(name: string): SectionContent {
+    return new TransactionRecords(this.begin(), name).entries();
+  }
+}
+
+async function makeFolder(scratch: string | undefined, pieces: readonly ObjectRef[]): Promise<string> {
+  if (scratch === undefined) return mkdtemp(join(tmpdir(), 'folkmoot-restore-'));
+  const content = createHash('sha256').update(JSON.stringify(pieces)).digest('hex');
+  const path = join(scratch, `folkmoot-restore-${content.slice(0, 16)}`);
+  await mkdir(path, { recursive: true, mode: 0o700 });
+  return path;
+}
+
+async function openStore(path: string): Promise<LmdbStore> {
+  const store = LmdbStore.open({ path });
+  store.waitNoMore();
+  return store;
+}
+
+/** Pieces say what keys become, so those that an interruption has left half stored are simply applied again. */
+async function replay(
+  { repository, report, signal }: StageOptions,
+  store: LmdbStore,
+  pieces: readonly ObjectRef[],
+): Promise<Overlay> {
+  const overlay = new Overlay(store);
+  const bytesOf = (some: readonly ObjectRef[]): number => some.reduce((sum, { bytes }) => sum + bytes, 0);
+  const progress = new Progress(report, 'reading the backup', bytesOf(pieces));
+  let done = Number(store.get(PIECES_KEY)?.toString() ?? 0);
+  progress.skip(bytesOf(pieces.slice(0, done)));
+  // A value in the overlay keeps its whole piece in memory.
+  let heldBytes = 0;
+  while (done < pieces.length) {
+    signal?.throwIfAborted();
+    for (const piece of await Promise.all(pieces.slice(done, done + READ_AHEAD).map((each) => repository.get(each)))) {
+      for (const batch of writeBatchesOf(piece, overlay)) overlay.applyEncoded(batch, overlay.appliedIndex + 1);
+      done += 1;
+      heldBytes += piece.length;
+      progress.add(piece.length);
+      const set =
+        done === pieces.length || Math.max(heldBytes, overlay.bytes) > FLUSH_BYTES ? overlay.beginFlush() : null;
+      if (set === null) continue;
+      await store.write(set.ranges, set.entries(), [[PIECES_KEY, Buffer.from(String(done))]]).catch(refuseScratch);
+      overlay.endFlush(set);
+      heldBytes = 0;
+    }
+  }
+  return overlay;
+}
+
+function refuseScratch(cause: Error): never {
+  throw new FolkmootError(
+    'FOLDER_UNUSABLE',
+    `cannot unpack the backup on this machine: ${cause.message}`,
+    'Set --scratch to an empty folder with room for one copy of the Redis and CQL data.',
+    { cause },
+  );
+}

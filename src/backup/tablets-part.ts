@@ -1,0 +1,22 @@
+/** What a seal says about tablets. Its objects are the pieces of the stream since the seal before, in order. */
+import { FolkmootError } from '../base/errors.ts';
+import { STREAM_VERSION, type TabletSpan } from '../cluster/backup/stream.ts';
+import type { Position } from './capture.ts';
+import type { Seal, SealPart } from './repository/types.ts';
+
+export type TabletsPart = SealPart<{
+  /** Also raised when a door stores what the restore of an earlier release would leave out. */
+  readonly version: number;
+  readonly tablets: readonly TabletSpan[];
+  readonly positions: readonly Position[];
+}>;
+
+export function tabletsPartOf({ parts, name, writtenBy }: Seal): TabletsPart {
+  const part = parts['tablets'] as TabletsPart | undefined;
+  if (part?.detail.version === STREAM_VERSION) return part;
+  throw new FolkmootError(
+    'WRONG_VERSION',
+    `${name} was written by Folkmoot ${writtenBy}, in a format that this version cannot read`,
+    'Use that version or a later one.',
+  );
+}

@@ -1,0 +1,98 @@
+/** Sends the items of a restore to the tablets in numbered batches, leaving out those that a tablet already has. */
+import { bytesOfItem, encodeItems, type Item } from '../cluster/backup/items.ts';
+import type { LoadCursor, LoadRequest } from '../cluster/backup/loading.ts';
+import type { TabletSpan } from '../cluster/backup/stream.ts';
+import type { TabletId } from '../cluster/view.ts';
+import type { ClusterLink } from './cluster-link.ts';
+import type { Progress } from './progress.ts';
+import type { Source } from './selection.ts';
+
+const BATCH_ITEMS = 2_000;
+const BATCH_BYTES = 1_048_576;
+const TABLETS_AT_ONCE = 6;
+
+export class Upload {
+  readonly #link: ClusterLink;
+  readonly #restore: number;
+  /** How far this run has come. */
+  readonly #done = new Map<TabletId, LoadCursor>();
+
+  constructor(link: ClusterLink, restore: number) {
+    this.#link = link;
+    this.#restore = restore;
+  }
+
+  /** Keys that were there already and have stayed. */
+  get kept(): number {
+    return [...this.#done.values()].reduce((sum, { kept }) => sum + kept, 0);
+  }
+
+  load(sources: readonly Source[], progress: Progress): Promise<void> {
+    return this.#eachTablet(sources, async (tablet, batches) => {
+      const restore = this.#restore;
+      let cursor = (await this.#link.ask<LoadCursor>('cursor', { tablet, restore }, { leaderOf: tablet })).result;
+      let batch = this.#done.get(tablet)?.batches ?? 0;
+      for (const [{ door, replaces }, data] of batches) {
+        batch += 1;
+        if (batch <= cursor.batches) {
+          progress.skip(data.length);
+          continue;
+        }
+        const request: LoadRequest = { tablet, restore, door, batch, replaces };
+        cursor = (await this.#link.ask<LoadCursor>('load', request, { leaderOf: tablet, data })).result;
+        progress.add(data.length);
+      }
+      this.#done.set(tablet, { ...cursor, batches: batch });
+    });
+  }
+
+  /** How many items the tablets do not have as they are. */
+  async differences(sources: readonly Source[], progress: Progress): Promise<number> {
+    let count = 0;
+    await this.#eachTablet(sources, async (tablet, batches) => {
+      for (const [{ door }, data] of batches) {
+        const { result } = await this.#link.ask<number>('compare', { tablet, door }, { leaderOf: tablet, data });
+        count += result;
+        progress.add(data.length);
+      }
+    });
+    return count;
+  }
+
+  /** Ends only when nothing reads the sources any more. */
+  async #eachTablet(
+    sources: readonly Source[],
+    work: (tablet: TabletId, batches: Iterable<[Source, Buffer]>) => Promise<void>,
+  ): Promise<void> {
+    const failed = new AbortController();
+    const waiting = this.#link.tablets.values();
+    const lane = async (): Promise<void> => {
+      for (const span of waiting) await work(span.id, batchesOf(sources, span, failed.signal));
+    };
+    await Promise.all(Array.from({ length: TABLETS_AT_ONCE }, () => lane().catch((error) => failed.abort(error))));
+    failed.signal.throwIfAborted();
+  }
+}
+
+function* batchesOf(sources: readonly Source[], span: TabletSpan, signal: AbortSignal): Generator<[Source, Buffer]> {
+  for (const source of sources) {
+    const items: Item[] = [];
+    let bytes = 0;
+    for (const item of source.items(span)) {
+      if (bytes === 0) signal.throwIfAborted();
+      bytes += bytesOfItem(item);
+      if (items.push(item) < BATCH_ITEMS && bytes < BATCH_BYTES) continue;
+      yield [source, encodeItems(items.splice(0))];
+      bytes = 0;
+    }
+    if (items.length > 0) yield [source, encodeItems(items)];
+  }
+}
+
+export function bytesOfSources(sources: readonly Source[], tablets: readonly TabletSpan[]): number {
+  let bytes = 0;
+  for (const source of sources) {
+    for (const tablet of tablets) for (const item of source.items(tablet)) bytes += bytesOfItem(item);
+  }
+  return bytes;
+}

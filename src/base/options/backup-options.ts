@@ -1,0 +1,71 @@
+/** What `folkmoot backup` and `restore` are to do. */
+import type { OptionSpec } from './option-spec.ts';
+
+const BACKUP = { group: 'Command', commands: ['backup'], reloadable: false } as const;
+const RESTORE = { group: 'Command', commands: ['restore'], reloadable: false, flagOnly: true } as const;
+const TEXT = { type: 'string', default: undefined } as const;
+
+export const BACKUP_OPTIONS = {
+  'seal-every-ms': {
+    ...BACKUP,
+    type: 'integer',
+    default: 10_000,
+    min: 100,
+    max: 3_600_000,
+    placeholder: 'MS',
+    description: 'With --follow: the time between two points that can be restored.',
+  },
+  'full-every-hours': {
+    ...BACKUP,
+    type: 'integer',
+    default: 24,
+    min: 1,
+    max: 336,
+    placeholder: 'HOURS',
+    description: 'With --follow: the time between two full backups.',
+  },
+  'max-pause-ms': {
+    ...BACKUP,
+    type: 'integer',
+    default: 15,
+    min: 1,
+    max: 5_000,
+    placeholder: 'MS',
+    description:
+      'How long a seal may hold writes before it is given up and tried again. Raise it if nodes are far apart.',
+  },
+  keep: {
+    ...BACKUP,
+    ...TEXT,
+    placeholder: 'RULE',
+    description: 'Which full backups to keep, such as last=2,daily=7,weekly=4,monthly=12. Without it none is deleted.',
+  },
+  time: {
+    ...RESTORE,
+    ...TEXT,
+    placeholder: 'TIME',
+    description: 'Restore the newest seal that is not later than this, such as 2026-03-01T14:30:00Z.',
+  },
+  keyspace: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore only this CQL keyspace.' },
+  as: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore it under this name.' },
+  keys: {
+    ...RESTORE,
+    ...TEXT,
+    placeholder: 'PATTERN',
+    description: 'Restore only the Redis keys that match, as in KEYS, in all databases.',
+  },
+  replace: {
+    ...RESTORE,
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: 'With --keys: overwrite keys that exist.',
+  },
+  scratch: {
+    ...RESTORE,
+    ...TEXT,
+    placeholder: 'DIR',
+    description:
+      'Where the backup is unpacked, and stays after an interruption; a temporary folder when it is left out.',
+  },
+} as const satisfies Record<string, OptionSpec>;

@@ -1,0 +1,13 @@
+/** `folkmoot backup TARGET`. */
+import type { Command } from './command.ts';
+
+export const backupCommand: Command = {
+  name: 'backup',
+  summary: 'back up a running cluster',
+  details: `Copies the data, schemas, users and settings of all doors, as of one moment, to a folder or an S3 bucket. With --follow it keeps running and adds a point to restore to every few seconds. Run it again after an interruption, and it resumes.
+
+  folkmoot backup /mnt/backups --host node-1
+  folkmoot backup /mnt/backups --follow --keep daily=7`,
+  argument: { name: 'target', description: 'a folder, or s3://BUCKET/PREFIX' },
+  run: async (context) => (await import('./backup/run-backup.ts')).takeBackup(context),
+};

@@ -1,0 +1,14 @@
+/** `folkmoot restore TARGET`. */
+import type { Command } from './command.ts';
+
+export const restoreCommand: Command = {
+  name: 'restore',
+  summary: 'restore a backup, or a part of it',
+  details: `Restores everything into a new, empty cluster of any size, which refuses clients until that is complete. A part is restored beside what a cluster has, while it serves. Run it again after an interruption, and it resumes.
+
+  folkmoot restore /mnt/backups --host node-1
+  folkmoot restore /mnt/backups --time 2026-03-01T14:30:00Z --keyspace shop --as shop_before
+  folkmoot restore /mnt/backups --keys 'cart:*'`,
+  argument: { name: 'target', description: 'a folder, or s3://BUCKET/PREFIX' },
+  run: async (context) => (await import('./backup/run-restore.ts')).restoreBackup(context),
+};

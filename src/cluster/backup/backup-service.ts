@@ -1,0 +1,78 @@
+/**
+ * A node's part in backup and restore. The commands (`src/backup/`) ask, and move the data; a node never sees the target.
+ * While nobody asks, nothing here runs.
+ */
+import { FolkmootError } from '../../base/errors.ts';
+import type { ClusterCatalog } from '../catalog/catalog.ts';
+import { ClusterVersion, versionObstacle } from '../cluster-version.ts';
+import { type Loader, serveLoading } from './loading.ts';
+import { LogKeeper } from './log-keeper.ts';
+import { type AskOptions, decodeMessage, encodeMessage, unavailable } from './messages.ts';
+import { BACKUP_SECTION, isRestoring, type LastSeal, RESTORING_TEXT, SEAL_KEY } from './records.ts';
+import { type BackupNode, Requests } from './requests.ts';
+import { type SectionRestorer, serveRestoreSteps } from './restore-steps.ts';
+import { Holds, type SealGuest, type SealRequest, seal } from './seal.ts';
+import { serveTabletReads } from './tablet-reads.ts';
+
+const KEPT_LOG_BYTES = 256 * 1_048_576;
+
+export interface CommandRequest extends Omit<AskOptions, 'data'> {
+  /** Another cluster may have come to listen at the address. */
+  readonly clusterId: string;
+  readonly args: unknown;
+}
+
+export class BackupService extends Requests {
+  guest: SealGuest | null = null;
+  /** By door. */
+  readonly loaders = new Map<string, Loader>();
+  /** By section of the catalog. */
+  readonly restorers = new Map<string, SectionRestorer>();
+  readonly #catalog: ClusterCatalog;
+  readonly #holds = new Holds(this);
+  readonly #logs: LogKeeper;
+
+  constructor(node: BackupNode, catalog: ClusterCatalog, keptLog_bytes = KEPT_LOG_BYTES) {
+    super(node);
+    this.#catalog = catalog;
+    this.#logs = new LogKeeper(this, keptLog_bytes);
+    serveTabletReads(this);
+    serveLoading(this, catalog, this.loaders);
+    serveRestoreSteps(this, catalog, this.restorers);
+    this.serve('seal', async (request: SealRequest) => {
+      if (this.isRestoring) throw unavailable(RESTORING_TEXT);
+      return { result: await seal(this, this.guest, request) };
+    });
+    catalog.serve(BACKUP_SECTION, (last, records) => records.put(SEAL_KEY, last));
+    this.serve('sealed', async ({ time_ms, chain }: LastSeal) => {
+      const noted = catalog.change(BACKUP_SECTION, { time_ms: Number(time_ms), chain: String(chain) });
+      return { result: await noted.catch((error: Error) => Promise.reject(unavailable(error.message))) };
+    });
+  }
+
+  get isRestoring(): boolean {
+    return isRestoring(this.#catalog);
+  }
+
+  /** The newest seal that a backup has stored. */
+  get lastSeal(): LastSeal | undefined {
+    return this.#catalog.section(BACKUP_SECTION).records.get(SEAL_KEY) as LastSeal | undefined;
+  }
+
+  /** A request that has come through the admin port. */
+  async answerCommand(name: string, message: Buffer): Promise<Buffer> {
+    const { head, data } = decodeMessage<CommandRequest>(message);
+    const view = this.node.view();
+    if (view.tablets.length === 0) throw unavailable('the node does not know its cluster yet');
+    if (head.clusterId !== view.clusterId) throw unavailable('the node belongs to another cluster');
+    const obstacle = versionObstacle(view, ClusterVersion.v0_2, 'backups');
+    if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Finish the upgrade first.');
+    const answer = await this.ask(name, head.args, { ...head, data });
+    return encodeMessage({ result: answer.result }, answer.data);
+  }
+
+  stop(): void {
+    this.#holds.letGo();
+    this.#logs.stop();
+  }
+}

@@ -1,0 +1,43 @@
+/** What the catalog says about backups: the newest seal, and a restore that has begun and not ended. */
+import type { Catalog } from '../catalog/catalog.ts';
+
+export const BACKUP_SECTION = 'backup';
+export const SEAL_KEY = 'seal';
+export const RESTORE_KEY = 'restore';
+
+export interface LastSeal {
+  readonly time_ms: number;
+  readonly chain: string;
+}
+
+/** Equal plans send equal batches, so one can go on where the other was interrupted. */
+export interface RestorePlan {
+  readonly seal: string;
+  /** What is restored, in words. */
+  readonly what: string;
+  /** True: everything, and the doors are closed meanwhile. */
+  readonly isWhole: boolean;
+  /** Of the command. */
+  readonly version: string;
+}
+
+export interface RestoreRecord {
+  readonly plan: RestorePlan;
+  /** Ascends from one restore of a cluster to the next. */
+  readonly number: number;
+  /** By section: what `SectionRestorer.reserve` has set aside. */
+  readonly reserved: Readonly<Record<string, unknown>>;
+  readonly isPublished: boolean;
+}
+
+export function openRestore(catalog: Catalog): RestoreRecord | undefined {
+  return catalog.section(BACKUP_SECTION).records.get(RESTORE_KEY) as RestoreRecord | undefined;
+}
+
+/** Whether clients must be kept out. */
+export function isRestoring(catalog: Catalog): boolean {
+  return openRestore(catalog)?.plan.isWhole === true;
+}
+
+export const RESTORING_TEXT =
+  'the cluster is being restored from a backup; if `folkmoot restore` was interrupted, run it again';

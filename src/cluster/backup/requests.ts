@@ -1,0 +1,91 @@
+/** Takes the requests of backup and restore to the node that has to answer them. Nothing here is hot. */
+import { assert } from '../../base/assert.ts';
+import type { Clock } from '../../base/clock.ts';
+import { describeError, FolkmootError } from '../../base/errors.ts';
+import type { TabletHost } from '../../tablet/tablet-host.ts';
+import { type NodeId, type Router, Service, type TabletId } from '../view.ts';
+import {
+  type Answer,
+  type Asker,
+  type AskOptions,
+  decodeMessage,
+  encodeMessage,
+  malformed,
+  NO_DATA,
+  unavailable,
+} from './messages.ts';
+
+/** The node, as backup and restore need it. */
+export interface BackupNode extends Pick<Router, 'view' | 'call' | 'serve'> {
+  readonly clock: Clock;
+  readonly host: TabletHost | null;
+  readonly leaders: { get(tablet: TabletId): { readonly node: NodeId } | undefined };
+  isAlive(node: NodeId): boolean;
+}
+
+type Served = { readonly result: unknown; readonly data?: Buffer };
+export type Handler<Args> = (args: Args, data: Buffer) => Served | Promise<Served>;
+
+interface ReplyHead {
+  readonly result?: unknown;
+  readonly error?: ReturnType<typeof describeError>;
+}
+
+export class Requests implements Asker {
+  readonly node: BackupNode;
+  readonly #handlers = new Map<string, Handler<never>>();
+
+  constructor(node: BackupNode) {
+    this.node = node;
+    node.serve(Service.backup, (_from, request, respond) => void this.#answerPeer(request).then(respond));
+  }
+
+  serve<Args>(name: string, handler: Handler<Args>): void {
+    assert(!this.#handlers.has(name), 'a request has one handler');
+    this.#handlers.set(name, handler);
+  }
+
+  /** 0 while none is known. */
+  leaderOf(tablet: TabletId): NodeId {
+    return this.node.leaders.get(tablet)?.node ?? 0;
+  }
+
+  async ask<Result>(name: string, args: unknown, options: AskOptions = {}): Promise<Answer<Result>> {
+    const { self } = this.node.view();
+    const { data = NO_DATA, leaderOf } = options;
+    const node = leaderOf === undefined ? (options.node ?? self) : this.leaderOf(leaderOf);
+    if (node === 0) throw unavailable(`tablet ${leaderOf} has no leader`);
+    if (node !== self) return (await this.#askPeer(node, encodeMessage({ name, args }, data))) as Answer<Result>;
+    const handler = this.#handlers.get(name);
+    if (handler === undefined) throw malformed(`there is no request "${name}"`);
+    return { data: NO_DATA, ...(await handler(args as never, data)) } as Answer<Result>;
+  }
+
+  async #askPeer(node: NodeId, request: Buffer): Promise<Answer> {
+    const reply = this.node.isAlive(node)
+      ? await new Promise<Buffer | null>((resolve) => this.node.call(node, Service.backup, request, resolve))
+      : null;
+    if (reply === null) throw unavailable(`node ${node} does not answer`);
+    const { head, data } = decodeMessage<ReplyHead>(reply);
+    if (head.error !== undefined) throw new FolkmootError(head.error.code, head.error.text, head.error.cure);
+    return { result: head.result, data };
+  }
+
+  async #answerPeer(request: Buffer): Promise<Buffer> {
+    try {
+      const { head, data } = decodeMessage<{ name: string; args: unknown }>(request);
+      const answer = await this.ask(head.name, head.args, { data });
+      return encodeMessage({ result: answer.result }, answer.data);
+    } catch (error) {
+      return encodeMessage({ error: describeError(error) });
+    }
+  }
+}
+
+/** Rejects with UNAVAILABLE unless `work` has ended in time. */
+export function inTime<T>(clock: Clock, limit_ms: number, what: string, work: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.after(limit_ms, () => reject(unavailable(`${what} took more than ${limit_ms} ms`)));
+    work.finally(() => timer.cancel()).then(resolve, reject);
+  });
+}

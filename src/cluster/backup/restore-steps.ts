@@ -1,0 +1,128 @@
+/**
+ * The steps of a restore that change the catalog. Each is one transaction over all the sections that it touches.
+ *
+ *   begin     records the restore, and sets aside what it will need (the key spaces of tables)
+ *   publish   makes the loaded data visible: schemas, scripts, settings
+ *   finish    puts the users in and removes the record, which opens the doors
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { FolkmootError } from '../../base/errors.ts';
+import { ACCESS_SECTION, restoreAccess } from '../access/access-records.ts';
+import type { ClusterCatalog } from '../catalog/catalog.ts';
+import { type CatalogRecords, TransactionRecords } from '../catalog/catalog-store.ts';
+import { METADATA_TABLET } from '../metadata/metadata.ts';
+import { malformed } from './messages.ts';
+import { BACKUP_SECTION, RESTORE_KEY, type RestorePlan, type RestoreRecord } from './records.ts';
+import type { Requests } from './requests.ts';
+import { ledTablet, transact } from './transact.ts';
+
+export type SectionContent = readonly (readonly [key: string, record: unknown])[];
+export type Sections = Readonly<Record<string, SectionContent>>;
+
+/** For a section that is not simply replaced. The methods throw `FolkmootError` to refuse. */
+export interface SectionRestorer {
+  reserve(records: CatalogRecords, content: SectionContent, isWhole: boolean): unknown;
+  publish(records: CatalogRecords, content: SectionContent, reserved: unknown): void;
+  /** Nothing will be published: what was loaded has to go. */
+  abandon(records: CatalogRecords, reserved: unknown): void;
+}
+
+type Open = (section: string) => CatalogRecords;
+type Restorers = ReadonlyMap<string, SectionRestorer>;
+type Step<Args> = (open: Open, current: RestoreRecord | undefined, args: Args, restorers: Restorers) => unknown;
+const FINISHED_KEY = 'restored';
+
+export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, restorers: Restorers): void {
+  const serve = <Args>(name: string, step: Step<Args>): void =>
+    requests.serve(name, async (args: Args) => {
+      const { result, version } = await transact(ledTablet(requests.node, METADATA_TABLET), (transaction) => {
+        const own = new TransactionRecords(transaction, BACKUP_SECTION);
+        const others = new Map<string, TransactionRecords>();
+        const open: Open = (section) => {
+          if (section === BACKUP_SECTION) return own;
+          const records = others.get(section) ?? new TransactionRecords(transaction, section);
+          others.set(section, records);
+          return records;
+        };
+        const result = step(open, own.get(RESTORE_KEY) as RestoreRecord | undefined, args, restorers);
+        for (const records of others.values()) records.commit();
+        return { result, version: own.commit() };
+      });
+      await catalog.appliedEverywhere(BACKUP_SECTION, version);
+      return { result };
+    });
+  serve('restore-state', (_open, current) => current ?? null);
+  serve('restore-begin', begin);
+  serve('restore-publish', publish);
+  serve('restore-finish', finish);
+}
+
+const begin: Step<{ plan: RestorePlan; sections: Sections }> = (open, current, { plan, sections }, restorers) => {
+  if (typeof plan?.what !== 'string') throw malformed('the restore has no plan');
+  if (current !== undefined && isDeepStrictEqual(current.plan, plan)) return current;
+  if (current?.plan.isWhole) {
+    throw new FolkmootError(
+      'BAD_REQUEST',
+      `this cluster holds an unfinished restore of ${current.plan.seal}, begun with version ${current.plan.version}`,
+      'Run that restore again, or start a new cluster with empty data folders.',
+    );
+  }
+  if (current?.isPublished === false) {
+    for (const [name, reserved] of Object.entries(current.reserved)) restorers.get(name)?.abandon(open(name), reserved);
+  }
+  const reserved = Object.fromEntries(
+    Object.entries(sections).map(([name, content]) => [
+      name,
+      restorers.get(name)?.reserve(open(name), content, plan.isWhole),
+    ]),
+  );
+  const record: RestoreRecord = {
+    plan,
+    reserved,
+    number: open(BACKUP_SECTION).nextId(RESTORE_KEY),
+    isPublished: false,
+  };
+  open(BACKUP_SECTION).put(RESTORE_KEY, record);
+  return record;
+};
+
+const publish: Step<{ number: number; sections: Sections }> = (open, current, { number, sections }, restorers) => {
+  if (current === undefined || current.number !== number) throw displaced();
+  if (current.isPublished) return;
+  for (const [name, content] of Object.entries(sections)) {
+    const restorer = restorers.get(name);
+    if (restorer === undefined) replace(open(name), content);
+    else restorer.publish(open(name), content, current.reserved[name]);
+  }
+  open(BACKUP_SECTION).put(RESTORE_KEY, { ...current, isPublished: true });
+};
+
+const finish: Step<{ number: number; access: SectionContent }> = (open, current, { number, access }) => {
+  const own = open(BACKUP_SECTION);
+  if (own.get(FINISHED_KEY) === number) return;
+  if (current?.number !== number || !current.isPublished) throw displaced();
+  if (current.plan.isWhole) restoreAccess(open(ACCESS_SECTION), new Map(access));
+  own.delete(RESTORE_KEY);
+  own.put(FINISHED_KEY, number);
+};
+
+function replace(records: CatalogRecords, content: SectionContent): void {
+  for (const [key] of records.entries()) records.delete(key);
+  for (const [key, record] of content) records.put(key, record);
+}
+
+export function displaced(): FolkmootError {
+  return new FolkmootError(
+    'BAD_REQUEST',
+    'another restore has taken the place of this one',
+    'Run one restore at a time.',
+  );
+}
+
+export function notEmpty(what: string): FolkmootError {
+  return new FolkmootError(
+    'BAD_REQUEST',
+    `the cluster is not empty: it has ${what}`,
+    'Restore everything into a new cluster, or choose a part with --keyspace or --keys.',
+  );
+}

@@ -1,0 +1,136 @@
+/**
+ * Finds a moment, and where the log of each tablet ended at that moment (docs/internals/backup.md).
+ *
+ *   1. Every leader stops appending, and names its term and last index.
+ *   2. When all have answered, the guest (SQL) marks its own log. That is the moment.
+ *   3. Every leader appends again. It vouches that its log has not grown, that it still leads, and that the entry has committed.
+ *
+ * A leader ends its hold by itself when the time is up. No clock decides whether a seal is right: step 3 does.
+ */
+import type { Timer } from '../../base/clock.ts';
+import type { Tablet } from '../../tablet/tablet.ts';
+import { delay } from '../metadata/group.ts';
+import { METADATA_TABLET } from '../metadata/metadata.ts';
+import type { NodeId, TabletId } from '../view.ts';
+import { malformed, unavailable } from './messages.ts';
+import { inTime, type Requests } from './requests.ts';
+import { ledTablet, transact } from './transact.ts';
+
+const HOLD_MS_MAX = 5_000;
+/** How long an answer is waited for beyond the hold. Clients do not wait with it. */
+const PATIENCE_MS = 2_000;
+const COMMIT_POLL_MS = 5;
+
+/** Data that does not live in tablets. */
+export interface SealGuest {
+  /** Runs before anything is held. */
+  prepare?(): Promise<void>;
+  /** Marks this instant under a unique name, and resolves with JSON that says where. Writes wait meanwhile. */
+  mark(name: string): Promise<unknown>;
+}
+
+export interface Cut {
+  readonly tablet: TabletId;
+  readonly term: number;
+  readonly index: number;
+}
+
+export interface Moment {
+  readonly time_ms: number;
+  /** The longest that a leader has held. */
+  readonly pause_ms: number;
+  readonly cuts: readonly Cut[];
+  /** The guest's; null without one. */
+  readonly mark: unknown;
+}
+
+export interface SealRequest {
+  readonly hold_ms: number;
+}
+
+/** One attempt, on any node. Rejects with UNAVAILABLE when it is given up. */
+export async function seal(requests: Requests, guest: SealGuest | null, { hold_ms }: SealRequest): Promise<Moment> {
+  const { clock } = requests.node;
+  const step = <T>(what: string, work: Promise<T>): Promise<T> => inTime(clock, hold_ms + PATIENCE_MS, what, work);
+  await guest?.prepare?.();
+  const holds = tabletsByLeader(requests).map(async ([node, tablets]) => {
+    const { result } = await requests.ask<Cut[]>('hold', { tablets, hold_ms }, { node });
+    return { node, cuts: result };
+  });
+  const held = await step('holding the tablets', Promise.all(holds));
+  const name = `folkmoot-${requests.node.view().self}-${Math.floor(clock.wall_ms())}-${clock.monotonic_ms().toFixed(3)}`;
+  const mark = guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name));
+  const time_ms = Math.ceil(clock.wall_ms());
+  const releases = held.map(({ node, cuts }) => requests.ask<number>('release', cuts, { node }));
+  const pauses = await step('confirming the seal', Promise.all(releases));
+  return {
+    time_ms,
+    mark,
+    cuts: held.flatMap(({ cuts }) => cuts),
+    pause_ms: Math.max(...pauses.map(({ result }) => result)),
+  };
+}
+
+function tabletsByLeader(requests: Requests): [NodeId, TabletId[]][] {
+  const led = new Map<NodeId, TabletId[]>();
+  for (const tablet of [METADATA_TABLET, ...requests.node.view().tablets.map(({ id }) => id)]) {
+    const node = requests.leaderOf(tablet);
+    if (node === 0 || !requests.node.isAlive(node)) throw unavailable(`tablet ${tablet} has no leader`);
+    led.set(node, [...(led.get(node) ?? []), tablet]);
+  }
+  return [...led];
+}
+
+/** A leader's part in a seal. */
+export class Holds {
+  readonly #node: Requests['node'];
+  #held: { readonly tablets: readonly Tablet[]; readonly timer: Timer; readonly since_ms: number } | null = null;
+  #pause_ms = 0;
+
+  constructor(requests: Requests) {
+    this.#node = requests.node;
+    requests.serve('hold', ({ tablets, hold_ms }: SealRequest & { tablets: TabletId[] }) => ({
+      result: this.#hold(tablets, hold_ms),
+    }));
+    requests.serve('release', async (cuts: Cut[]) => {
+      this.letGo();
+      await Promise.all(cuts.map((cut) => this.#confirm(cut)));
+      return { result: this.#pause_ms };
+    });
+  }
+
+  #hold(ids: readonly TabletId[], hold_ms: number): Cut[] {
+    if (!(hold_ms > 0 && hold_ms <= HOLD_MS_MAX)) throw malformed(`a hold lasts at most ${HOLD_MS_MAX} ms`);
+    if (this.#held !== null) throw unavailable('another seal is under way');
+    const { clock } = this.#node;
+    const tablets = ids.map((id) => ledTablet(this.#node, id));
+    for (const tablet of tablets) tablet.isHeld = true;
+    this.#held = { tablets, timer: clock.after(hold_ms, () => this.letGo()), since_ms: clock.monotonic_ms() };
+    return tablets.map(({ id, raft }) => ({ tablet: id, term: raft.term, index: raft.lastIndex }));
+  }
+
+  letGo(): void {
+    if (this.#held === null) return;
+    const { tablets, timer, since_ms } = this.#held;
+    this.#held = null;
+    timer.cancel();
+    this.#pause_ms = this.#node.clock.monotonic_ms() - since_ms;
+    for (const tablet of tablets) {
+      tablet.isHeld = false;
+      this.#node.host?.markDirty(tablet);
+    }
+  }
+
+  async #confirm({ tablet: id, term, index }: Cut): Promise<void> {
+    const { clock } = this.#node;
+    const tablet = ledTablet(this.#node, id);
+    if (tablet.raft.lastIndex !== index) throw unavailable('the nodes did not all answer within --max-pause-ms');
+    // A linearizable read: had a successor been elected before the moment, its writes would be missing.
+    await transact(tablet, () => null);
+    const end_ms = clock.monotonic_ms() + PATIENCE_MS;
+    while (tablet.raft.appliedIndex < index && clock.monotonic_ms() < end_ms) await delay(clock, COMMIT_POLL_MS);
+    // Within its term a leader replaces no entry.
+    if (tablet.raft.term !== term || tablet.raft.appliedIndex < index)
+      throw unavailable(`tablet ${id} did not commit its last entry`);
+  }
+}

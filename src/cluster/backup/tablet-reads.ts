@@ -1,0 +1,160 @@
+/**
+ * Reads tablets for a backup: their keys in slices, and their applied log. A request says where to go on, so any replica can
+ * answer it, and a node remembers nothing.
+ */
+import { type Entry, EntryType } from '../../raft/types.ts';
+import type { ByteKey } from '../../storage/ordered-store.ts';
+import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_ENTRIES } from '../../storage/snapshot.ts';
+import { encodeWriteBatch } from '../../storage/write-batch.ts';
+import type { Tablet } from '../../tablet/tablet.ts';
+import { delay } from '../metadata/group.ts';
+import type { TabletId } from '../view.ts';
+import { type Answer, isRetriable, malformed, NO_DATA, unavailable } from './messages.ts';
+import { type BackupNode, inTime, type Requests } from './requests.ts';
+import type { Cut } from './seal.ts';
+import { batchRecords } from './stream.ts';
+
+const SLICES_MAX = 8;
+const LOG_BYTES_MAX = 2 * 1_048_576;
+const LOGS_BYTES_MAX = 32 * 1_048_576;
+const REPLICA_PATIENCE_MS = 20_000;
+/** A node with other work rests this many times as long as a slice took. */
+const REST_FACTOR = 12;
+const REST_MS_MAX = 100;
+/** A turn of the event loop that takes longer has served somebody. */
+const IDLE_TURN_MS = 0.3;
+
+export interface BaseRequest {
+  readonly tablet: TabletId;
+  readonly from: ByteKey;
+  /** How far the stream has the log. An older state would undo those entries. */
+  readonly index: number;
+}
+
+export interface BaseResult {
+  /** What was applied when reading began. */
+  readonly start: Cut;
+  /** Null at the end of the tablet. */
+  readonly next: ByteKey | null;
+}
+
+export interface LogRequest {
+  readonly after: Cut;
+  readonly through?: number | undefined;
+}
+
+/** Null: the log does not reach back that far. */
+export type LogResult = { readonly last: Cut; readonly hasMore: boolean } | null;
+
+export function serveTabletReads(requests: Requests): void {
+  const { node } = requests;
+  requests.serve('base', (request: BaseRequest) => readBase(node, request));
+  requests.serve('log', (request: LogRequest & { bytes_max: number }) => readLog(node, request, request.bytes_max));
+  requests.serve('logs', async (wanted: LogRequest[]) => {
+    const bytes_max = Math.min(LOG_BYTES_MAX, LOGS_BYTES_MAX / wanted.length);
+    const answers = await Promise.all(wanted.map((request) => findLog(requests, request, bytes_max)));
+    let bytes = 0;
+    // One entry may be far above its share.
+    const taken = answers.map((answer, i) => {
+      if (bytes > LOGS_BYTES_MAX) return { result: { last: wanted[i]?.after, hasMore: true }, data: NO_DATA };
+      bytes += answer.data.length;
+      return answer;
+    });
+    return { result: taken.map(({ result }) => result), data: Buffer.concat(taken.map(({ data }) => data)) };
+  });
+}
+
+/** From the leader, or else from a replica that has kept more of it. */
+async function findLog(requests: Requests, request: LogRequest, bytes_max: number): Promise<Answer<LogResult>> {
+  const { tablet } = request.after;
+  const { tablets, nodes } = requests.node.view();
+  const replicas = tablets.find(({ id }) => id === tablet)?.replicas ?? nodes.map(({ id }) => id);
+  let isGone = false;
+  for (const node of new Set([requests.leaderOf(tablet), ...replicas])) {
+    try {
+      const asked = requests.ask<LogResult>('log', { ...request, bytes_max }, { node });
+      const answer = await inTime(requests.node.clock, REPLICA_PATIENCE_MS, 'reading a log', asked);
+      if (answer.result !== null) return answer;
+      isGone = true;
+    } catch (error) {
+      if (!isRetriable(error)) throw error;
+    }
+  }
+  if (!isGone) throw unavailable(`no replica of tablet ${tablet} can give its log`);
+  return { result: null, data: NO_DATA };
+}
+
+function readLog(node: BackupNode, { after, through }: LogRequest, bytes_max: number): Answer<LogResult> {
+  const { raft } = replicaAt(node, after.tablet, through ?? after.index);
+  if (after.index < raft.firstIndex - 1 || raft.termAt(after.index) !== after.term)
+    return { result: null, data: NO_DATA };
+  const end = through ?? raft.appliedIndex;
+  const batches: Uint8Array[] = [];
+  let { index } = after;
+  for (let bytes = 0; index < end && bytes < bytes_max; ) {
+    index += 1;
+    const { type, data }: Entry = raft.entryAt(index);
+    if (type !== EntryType.confChange && data.length > 0) batches.push(data);
+    bytes += data.length;
+  }
+  const last = { tablet: after.tablet, index, term: raft.termAt(index) };
+  return { result: { last, hasMore: index < end }, data: batchRecords(batches) };
+}
+
+async function readBase(node: BackupNode, { tablet, from, index }: BaseRequest): Promise<Answer<BaseResult>> {
+  const { raft, appliedTerm } = replicaAt(node, tablet, index);
+  const start = { tablet, index: raft.appliedIndex, term: appliedTerm };
+  const batches: Buffer[] = [];
+  let next: ByteKey | null = String(from);
+  for (let bytes = 0; next !== null && batches.length < SLICES_MAX && bytes < SLICES_MAX * SNAPSHOT_CHUNK_BYTES; ) {
+    const began_ms = node.clock.monotonic_ms();
+    const slice = readSlice(replicaAt(node, tablet, start.index), next);
+    batches.push(slice.batch);
+    bytes += slice.batch.length;
+    next = slice.next;
+    await giveWay(node, node.clock.monotonic_ms() - began_ms);
+  }
+  return { result: { start, next }, data: batchRecords(batches) };
+}
+
+function readSlice(tablet: Tablet, from: ByteKey): { batch: Buffer; next: ByteKey | null } {
+  const entries: { key: ByteKey }[] = [];
+  const values: Buffer[] = [];
+  let bytes = 0;
+  let next: ByteKey | null = null;
+  const visit = (key: ByteKey, value: Buffer): boolean => {
+    entries.push({ key });
+    // The encoder may write into the room before a large value, which is the tablet's.
+    values.push(value.length < SNAPSHOT_CHUNK_BYTES ? value : Buffer.from(value));
+    bytes += key.length + value.length;
+    if (entries.length >= SNAPSHOT_CHUNK_ENTRIES || bytes >= SNAPSHOT_CHUNK_BYTES) next = `${key}\0`;
+    return next === null;
+  };
+  const ranges = tablet.ranges(tablet.overlay)?.toSorted((a, b) => (a.lo < b.lo ? -1 : 1));
+  const isRead = tablet.readLocal((transaction) => {
+    for (const { lo, hi } of ranges ?? []) {
+      if (next === null && from < hi) transaction.scan(from > lo ? from : lo, hi, false, visit);
+    }
+  });
+  if (!isRead || ranges === undefined) throw unavailable(`the replica of tablet ${tablet.id} cannot be read now`);
+  return { batch: encodeWriteBatch([], entries, values), next };
+}
+
+/** An idle node reads as fast as it can. */
+async function giveWay({ clock, host }: BackupNode, worked_ms: number): Promise<void> {
+  const proposals = host?.counters.proposals;
+  const since_ms = clock.monotonic_ms();
+  // The first only ends this turn.
+  for (let turn = 0; turn < 2; turn += 1) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+  const isBusy = host?.counters.proposals !== proposals || clock.monotonic_ms() - since_ms > IDLE_TURN_MS;
+  if (isBusy) await delay(clock, Math.min(worked_ms * REST_FACTOR, REST_MS_MAX));
+}
+
+function replicaAt({ host }: BackupNode, id: TabletId, index: number): Tablet {
+  if (!Number.isSafeInteger(index)) throw malformed('a log index is no integer');
+  const tablet = host?.get(id);
+  if (tablet === undefined || tablet.installing || tablet.raft.appliedIndex < index) {
+    throw unavailable(`the replica of tablet ${id} is behind the backup`);
+  }
+  return tablet;
+}

@@ -1,0 +1,102 @@
+/** A state with open batches and undelivered view updates, moved into another number of tablets. */
+import { expect, it } from 'vitest';
+import { entriesIn } from '../../../cluster/backup/items.ts';
+import { TABLE_SPACE_FIRST } from '../../../cluster/routing/key-spaces.ts';
+import { Outcome } from '../../../tablet/operation.ts';
+import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
+import type { Modification } from '../language/ast.ts';
+import { parse } from '../language/parse.ts';
+import { planModification } from '../planning/modification.ts';
+import { PrepareContext } from '../planning/prepare-context.ts';
+import { writesOf } from '../planning/write-execution.ts';
+import { TestCluster } from '../routing/cluster.test-support.ts';
+import { spaceBytes } from '../rows/layout.ts';
+import { LongKeys } from '../rows/long-keys.ts';
+import { Space } from '../rows/tablet-keys.ts';
+import { TestTablet } from '../rows/test-tablet.test-support.ts';
+import { CQL_SECTION } from '../schema/records.ts';
+import { SchemaRig } from '../schema/schema.test-support.ts';
+import type { Evaluation } from '../types/value.ts';
+import { finishOpenWork, type SealedState } from './open-work.ts';
+import { ROW_LOADER, RowItems } from './row-items.ts';
+import { tablesIn } from './schema-restorer.ts';
+
+const ROWS = 12;
+const END = '\xff';
+
+/** One logged batch, of whose operations only the first `done` succeed. */
+async function clusterAfterBatch(
+  rig: SchemaRig,
+  tablets: number,
+  done = Number.POSITIVE_INFINITY,
+): Promise<TestCluster> {
+  const cluster = new TestCluster(rig, 1, tablets);
+  await cluster.settle();
+  const parts = Array.from({ length: ROWS }, (_, k) => {
+    const text = `INSERT INTO t (k, c, v) VALUES (${k}, '${'c'.repeat(1 + (k % 2) * 3_000)}', ${k + 50}) USING TTL 1000`;
+    const plan = planModification(parse(text).statement as Modification, new PrepareContext(rig.schema, 'ks', []));
+    return writesOf(plan.mutations({ bound: [] } as unknown as Evaluation));
+  }).flat();
+  let left = done;
+  cluster.outcomeOf = () => (left-- > 0 ? Outcome.done : Outcome.unavailable);
+  void cluster.node(1).execute({ kind: 'batch', parts }, parts[0]?.slot ?? 0);
+  await cluster.settle(2);
+  cluster.stop(1);
+  return cluster;
+}
+
+function sealed({ stores, tablets, clock }: TestCluster): SealedState {
+  const transaction = new LeaderTransaction(new TestTablet().overlay, clock);
+  transaction.beginTerm(100);
+  const begin = (): LeaderTransaction => {
+    transaction.begin();
+    return transaction;
+  };
+  for (const store of stores) for (const [key, value] of store.entries('', END)) begin().put(key, value);
+  return { tablets, begin };
+}
+
+/** By tablet: the keys of rows, views and indexes, and the rows that the expiry index names. */
+function keysOf({ stores }: TestCluster): string[][] {
+  return stores.map((store) =>
+    store.run((transaction) => {
+      const keys = (lo: string, hi: string) =>
+        Array.from(entriesIn(new LongKeys().over(transaction, store.slotFirst), lo, hi), ([key]) => key);
+      const expiring = keys(spaceBytes(Space.expiry), spaceBytes(Space.expiry + 1)).map(
+        (key) => key.slice(0, 6) + key.slice(12),
+      );
+      return [...keys(spaceBytes(TABLE_SPACE_FIRST), END), ...expiring].sort();
+    }),
+  );
+}
+
+it.each([
+  { done: 1, tablets: 8 },
+  { done: 6, tablets: 2 },
+  { done: 20, tablets: 1 },
+])('a batch sealed after $done operations is whole in $tablets tablets', async ({ done, tablets }) => {
+  const rig = await SchemaRig.withKeyspace();
+  await rig.run('CREATE TABLE t (k int, c text, v int, PRIMARY KEY (k, c))');
+  await rig.run('CREATE INDEX ON t (v)');
+  await rig.run(
+    'CREATE MATERIALIZED VIEW by_v AS SELECT * FROM t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)',
+  );
+  const expected = keysOf(await clusterAfterBatch(rig, tablets));
+  const source = await clusterAfterBatch(rig, 4, done);
+  expect(keysOf(source).flat().length).toBeLessThan(expected.flat().length);
+
+  const state = sealed(source);
+  const schema = [...rig.catalog.section(CQL_SECTION).records];
+  finishOpenWork(state, schema);
+  const items = new RowItems(state, tablesIn(schema), {});
+  const target = new TestCluster(rig, 1, tablets);
+  for (const span of target.tablets) {
+    const own = [...items.rows(span), ...items.chores(span)];
+    target.storeOf(span.slotFirst).run((transaction) => {
+      expect(ROW_LOADER.differences(transaction, own, span)).toBe(own.length);
+      ROW_LOADER.load(transaction, own, span, true);
+      expect(ROW_LOADER.differences(transaction, own, span)).toBe(0);
+    });
+  }
+  expect(keysOf(target)).toEqual(expected);
+});

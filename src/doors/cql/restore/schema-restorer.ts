@@ -1,0 +1,101 @@
+/**
+ * The schema in a restore. Tables and indexes get new key spaces, are filled while no record names them, and then appear
+ * together: a keyspace is never seen half restored.
+ */
+import { createHash } from 'node:crypto';
+import { FolkmootError } from '../../../base/errors.ts';
+import { notEmpty, type SectionContent, type SectionRestorer } from '../../../cluster/backup/restore-steps.ts';
+import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
+import { isValidName, NAME_LENGTH_MAX } from '../schema/ddl-keyspaces.ts';
+import { newSpace } from '../schema/ddl-tables.ts';
+import {
+  type KeyspaceRecord,
+  keyspaceRecord,
+  type SweepRecord,
+  sweepKey,
+  type TableRecord,
+} from '../schema/records.ts';
+import { userKeyspacesOf } from '../schema/schema-registry.ts';
+import { ALL_SLOTS } from '../schema/slot-ranges.ts';
+import { SYSTEM_KEYSPACES } from '../schema/system/names.ts';
+
+/** The new space for each of the backup's. */
+export type Spaces = Readonly<Record<number, number>>;
+
+export const SCHEMA_RESTORER: SectionRestorer = {
+  reserve(records, content, isWhole): Spaces {
+    const [other] = keyspaceNames(records.entries('keyspace/'));
+    if (isWhole && other !== undefined) throw notEmpty(`the keyspace ${other}`);
+    check(records, content);
+    const owners = tablesIn(content).flatMap((table) => [table, ...table.indexes]);
+    return Object.fromEntries(owners.map(({ space }) => [space, newSpace(records)]));
+  },
+
+  publish(records, content, spaces: Spaces) {
+    check(records, content);
+    for (const [key, record] of content) {
+      if (key.startsWith('table/')) {
+        const table = record as TableRecord;
+        const indexes = table.indexes.map((index) => ({ ...index, space: spaces[index.space] }));
+        records.put(key, { ...table, indexes, space: spaces[table.space], version: records.nextVersion });
+      } else if (!key.startsWith('sweep/')) records.put(key, record);
+    }
+  },
+
+  abandon(records, spaces: Spaces) {
+    for (const space of Object.values(spaces))
+      records.put(sweepKey(space), { space, slots: ALL_SLOTS } satisfies SweepRecord);
+  },
+};
+
+/** Also throws for records that nodes of this version could not read. */
+function check(records: CatalogRecords, content: SectionContent): void {
+  for (const name of userKeyspacesOf(new Map(content)).keys()) {
+    if (keyspaceRecord(records, name) === undefined && !SYSTEM_KEYSPACES.has(name)) continue;
+    throw new FolkmootError(
+      'BAD_REQUEST',
+      `the cluster already has a keyspace ${name}`,
+      'Restore it under another name with --as, or drop it first.',
+    );
+  }
+}
+
+export function tablesIn(content: SectionContent): TableRecord[] {
+  return content.filter(([key]) => key.startsWith('table/')).map(([, record]) => record as TableRecord);
+}
+
+function keyspaceNames(content: SectionContent): string[] {
+  return content.filter(([key]) => key.startsWith('keyspace/')).map(([, record]) => (record as KeyspaceRecord).name);
+}
+
+/** The records of one keyspace, under the name `as`. Its tables get new ids, since the originals may still be there. */
+export function oneKeyspace(content: SectionContent, name: string, as: string): SectionContent {
+  const names = keyspaceNames(content);
+  if (!names.includes(name)) {
+    throw new FolkmootError(
+      'NOT_FOUND',
+      `the backup has no keyspace ${name} at that time`,
+      `It has ${names.join(', ') || 'none'}. Choose an earlier seal with --time.`,
+    );
+  }
+  if (!isValidName(as)) {
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      `"${as}" cannot name a keyspace`,
+      `Use up to ${NAME_LENGTH_MAX} letters, digits and underscores.`,
+    );
+  }
+  return content.flatMap(([key, record]) => {
+    const [kind, keyspace, ...rest] = key.split('/');
+    if (keyspace !== name || kind === 'sweep') return [];
+    const own = kind === 'table' ? withNewIds(record as TableRecord, as) : (record as object);
+    return [[[kind, as, ...rest].join('/'), { ...own, [kind === 'keyspace' ? 'name' : 'keyspace']: as }] as const];
+  });
+}
+
+function withNewIds(table: TableRecord, keyspace: string): TableRecord {
+  const renewed = (id: string): string =>
+    createHash('sha256').update(`${keyspace}/${id}`).digest('hex').slice(0, id.length);
+  const { id, view } = table;
+  return { ...table, id: renewed(id), ...(view && { view: { ...view, baseId: renewed(view.baseId) } }) };
+}

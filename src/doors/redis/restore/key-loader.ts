@@ -1,0 +1,74 @@
+/** Stores the items of key-items.ts. Keys go through `Keyspace` like any write, so counts, expiry and WATCH stay right. */
+import type { Item } from '../../../cluster/backup/items.ts';
+import type { Loaded, Loader } from '../../../cluster/backup/loading.ts';
+import type { Transaction } from '../../../tablet/operation.ts';
+import type { TabletRange } from '../../common/background.ts';
+import { collectionIdOf } from '../collections/payload.ts';
+import type { ExpiryContext } from '../expiry.ts';
+import { elementPrefix } from '../key-layout.ts';
+import { Keyspace } from '../keyspace.ts';
+import { Effects } from '../notifications/effects.ts';
+import { expireOf, hasFlag, payloadStart, ValueFlag } from '../value.ts';
+import { ELEMENT_ITEM, slotsIn } from './key-items.ts';
+
+export class KeyLoader implements Loader {
+  readonly #executor: ExpiryContext['executor'];
+
+  constructor(executor: ExpiryContext['executor']) {
+    this.#executor = executor;
+  }
+
+  load(transaction: Transaction, items: readonly Item[], _range: TabletRange, replaces: boolean): Loaded {
+    const keyspace = keyspaceOver(transaction);
+    const effects = new Effects(this.#executor);
+    effects.begin(transaction.now_ms);
+    keyspace.observer = effects;
+    let kept = 0;
+    for (const { slot, key, value } of items) {
+      const name = key.slice(1);
+      if (key[0] === ELEMENT_ITEM) {
+        keyspace.transaction.put(elementPrefix(slot, name), value);
+        continue;
+      }
+      const isTaken = !replaces && keyspace.find(slot, name) !== undefined;
+      if (isTaken) kept += 1;
+      if (!isTaken && !hasExpired(value, transaction)) {
+        // Stores it with a stamp of this tablet.
+        keyspace.setExpire(slot, name, value, expireOf(value));
+        effects.notify('g', 'restore', slot, name);
+      } else if (hasFlag(value, ValueFlag.elementsOutside)) keyspace.discard(slot, collectionIdOf(value));
+    }
+    return { kept, committed: () => this.#executor.pubsub.publishAll(effects.messages ?? []) };
+  }
+
+  differences(transaction: Transaction, items: readonly Item[]): number {
+    const keyspace = keyspaceOver(transaction);
+    return items.filter(({ slot, key, value }) => {
+      if (key[0] === ELEMENT_ITEM) return !transaction.get(elementPrefix(slot, key.slice(1)))?.equals(value);
+      const stored = keyspace.findStored(slot, key.slice(1));
+      return stored === undefined ? !hasExpired(value, transaction) : !isSameValue(stored, value);
+    }).length;
+  }
+
+  hasData(transaction: Transaction, range: TabletRange): boolean {
+    const keyspace = keyspaceOver(transaction);
+    return slotsIn(range).some((slot) => keyspace.count(slot) > 0);
+  }
+}
+
+function keyspaceOver(transaction: Transaction): Keyspace {
+  const keyspace = new Keyspace();
+  keyspace.bind(transaction);
+  return keyspace;
+}
+
+function hasExpired(value: Buffer, { now_ms }: Transaction): boolean {
+  return expireOf(value) !== 0 && expireOf(value) <= now_ms;
+}
+
+/** Apart from their stamps. */
+function isSameValue(a: Buffer, b: Buffer): boolean {
+  return (
+    a[0] === b[0] && expireOf(a) === expireOf(b) && a.subarray(payloadStart(a)).equals(b.subarray(payloadStart(b)))
+  );
+}
