@@ -177,7 +177,8 @@ export class Load {
 }
 
 function hotKey(name: string, operations: number): string {
-  return `{${name}:${Math.floor(operations / OPERATIONS_PER_HOT_KEY)}}`;
+  const { operationsPerKey = OPERATIONS_PER_HOT_KEY } = workloadNamed(name);
+  return `{${name}:${Math.floor(operations / operationsPerKey)}}`;
 }
 
 /** Two characters for the client, the others for its operation. */

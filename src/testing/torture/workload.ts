@@ -42,6 +42,8 @@ export interface Workload<Input = unknown, Output = unknown, S = AnySession> {
    * so that all tablets are written to.
    */
   readonly keys: 'hot' | 'fresh';
+  /** After how many operations a hot key is left for a new one, where that has to be sooner than usual. */
+  readonly operationsPerKey?: number;
   /** Clients on each door, where one operation is much work. */
   readonly clients_max?: number;
   /** Wall clocks decide what is right: left out where they are made to jump. */

@@ -17,8 +17,9 @@ import {
   postgresRegisterWorkload,
   postgresTransactionsWorkload,
 } from './postgres.ts';
+import { blockingQueueWorkload, streamWorkload } from './queues.ts';
 import { registerWorkload } from './register.ts';
-import { transactionsWorkload } from './transactions.ts';
+import { scriptsWorkload, transactionsWorkload } from './transactions.ts';
 
 export const WORKLOADS: readonly Workload[] = [
   registerWorkload,
@@ -26,6 +27,9 @@ export const WORKLOADS: readonly Workload[] = [
   appendWorkload,
   lockWorkload,
   transactionsWorkload,
+  scriptsWorkload,
+  blockingQueueWorkload,
+  streamWorkload,
   listWorkload,
   setWorkload,
   sortedSetWorkload,

@@ -32,3 +32,11 @@ export function tokens(reply: RespValue | undefined): string[] {
   for (let at = 0; at < text.length; at += TOKEN_LENGTH) items.push(text.slice(at, at + TOKEN_LENGTH));
   return items;
 }
+
+/** A handler of rejections, for an error reply that a workload expects. */
+export function onError<T>(prefix: string, instead: () => T): (error: unknown) => T {
+  return (error) => {
+    if (error instanceof WrongReply && error.message.startsWith(prefix)) return instead();
+    throw error;
+  };
+}
