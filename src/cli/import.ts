@@ -6,7 +6,7 @@ import { importCassandra } from './import/cassandra/import-cassandra.ts';
 import { CqlServer } from './import/cassandra/server.ts';
 import { importCsv } from './import/csv/import-csv.ts';
 import { importDump, isPostgresUrl } from './import/postgres/dump-files.ts';
-import { importRdbFile } from './import/redis/import-file.ts';
+import { importRedisFile } from './import/redis/import-file.ts';
 import { importRedis } from './import/redis/import-redis.ts';
 import { parseRedisUrl } from './import/redis/server.ts';
 import { listenForStop } from './stop-signals.ts';
@@ -34,7 +34,7 @@ const fromDump: Importer = async ({ argument, options, print }) => {
 const redisTarget = (options: CommandContext['options']) =>
   parseRedisUrl(options.to ?? 'redis://127.0.0.1', 6380, options['target-password']);
 
-const fromRdbFile: Importer = ({ argument, options, print }) => importRdbFile(argument, redisTarget(options), print);
+const fromRedisFile: Importer = ({ argument, options, print }) => importRedisFile(argument, redisTarget(options), print);
 
 const fromRedis: Importer = ({ argument, options, print }) =>
   importRedis({
@@ -63,7 +63,7 @@ function importerOf({ argument, options: { to } }: CommandContext): Importer | u
   if (argument.includes('://')) return IMPORTERS.get(argument.split('://')[0] ?? '');
   if (isPostgresUrl(to)) return fromDump;
   if (to?.startsWith('cassandra')) return fromCsv;
-  return argument.endsWith('.rdb') ? fromRdbFile : undefined;
+  return /\.(csv|sql|dump)$/i.test(argument) ? undefined : fromRedisFile;
 }
 
 export const importCommand: Command = {
@@ -73,11 +73,12 @@ export const importCommand: Command = {
 
   folkmoot import redis://old-host --follow
   folkmoot import dump.rdb
+  folkmoot import appendonlydir
   folkmoot import cassandra://old-host
   folkmoot import cassandra://reader@old-host/shop --to cassandras://admin@node-1
   folkmoot import orders.csv --to cassandra://node-1/shop/orders
   folkmoot import shop.dump --to postgres://admin@node-1/shop`,
-  argument: { name: 'source', description: 'URL of what to copy, or a file: RDB, CSV, or one of pg_dump' },
+  argument: { name: 'source', description: 'URL of what to copy, or a file: RDB, AOF, CSV, or one of pg_dump' },
   async run(context) {
     const importer = importerOf(context);
     if (importer === undefined) {
@@ -85,7 +86,7 @@ export const importCommand: Command = {
       throw new FolkmootError(
         'OPTION_INVALID',
         'The source is of no known kind.',
-        `Begin it with ${schemes.join(' or ')}, or give an .rdb file. For CSV or pg_dump's files, set --to.`,
+        `Begin it with ${schemes.join(' or ')}, or give an .rdb file or an AOF. For CSV or pg_dump's files, set --to.`,
       );
     }
     if (context.options.follow && importer !== fromRedis) {

@@ -7,7 +7,7 @@ import { startDoors, type TestDoors } from '../../../doors/redis/door.test-suppo
 import type { RawClient } from '../../../doors/redis/raw-client.test-support.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { exportRdbFile } from './export-file.ts';
-import { importRdbFile } from './import-file.ts';
+import { importRedisFile } from './import-file.ts';
 import { importRedis, type RedisImport } from './import-redis.ts';
 import { parseRedisUrl } from './server.ts';
 
@@ -73,6 +73,22 @@ describe.skipIf(!hasRedis())('import from redis-server 7 (skipped where it is no
     expect(await send(target, 'EXISTS b|XPENDING x g - + 9')).toEqual([0, []]);
   });
 
+  test('following deletes no key that only the target has', async () => {
+    await send(source, 'MSET copied 1 kept 1');
+    await send(target, 'SET own mine');
+    const stop = { asked: false };
+    const done = run({ follow: () => stop });
+    await expect.poll(() => printed.join(), PATIENCE).toContain('Following');
+    await send(source, 'DEL copied');
+    await expect.poll(() => target.line('EXISTS copied'), PATIENCE).toBe(0);
+    await send(target, 'SET copied mine');
+    await send(source, 'SELECT 2|MSET own other copied other');
+    stop.asked = true;
+    expect(await done).toBe(true);
+    expect(await target.line('MGET own copied')).toEqual(['mine', 'mine']);
+    expect(printed.at(-1)).toContain('database 0: 2 keys are only in the target');
+  });
+
   test('reads each primary of a cluster', async () => {
     const cluster = await startDoors(3);
     onTestFinished(() => cluster.stop());
@@ -100,11 +116,11 @@ describe.skipIf(!hasRedis())('import from redis-server 7 (skipped where it is no
     const saved = readFileSync(path);
     for (const damaged of [saved.subarray(0, -20), Buffer.from(saved).fill(0, 9_000, 9_001), '']) {
       writeFileSync(path, damaged);
-      await expect(importRdbFile(path, at(target), print)).rejects.toThrow(/cut off|checksum/);
+      await expect(importRedisFile(path, at(target), print)).rejects.toThrow(/cut off|checksum/);
     }
     expect(doors.cluster.map.size).toBe(0);
     writeFileSync(path, saved);
-    expect(await importRdbFile(path, at(target), print)).toBe(true);
+    expect(await importRedisFile(path, at(target), print)).toBe(true);
     expect(await send(target, reads)).toEqual(expected);
   });
 

@@ -1,7 +1,8 @@
 /** Copies a running Redis or Valkey, follows its changes if asked to, and compares both sides at the end. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { FolkmootError } from '../../../base/errors.ts';
-import { BATCH_KEYS, copyKeys, Tally } from './key-copier.ts';
+import { CopiedKeys } from './copied-keys.ts';
+import { BATCH_KEYS, copyKeys, PROGRESS_MS, Tally } from './key-copier.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 import { findPrimaries, type Primary, requireSingleEndpoint } from './source.ts';
 
@@ -14,7 +15,6 @@ export interface RedisImport {
 }
 
 const POLL_MS = 100;
-const PROGRESS_MS = 5_000;
 
 /** Resolves with true when a whole pass has found every key of the source in the target. */
 export async function importRedis(job: RedisImport): Promise<boolean> {
@@ -27,11 +27,13 @@ export async function importRedis(job: RedisImport): Promise<boolean> {
   }
   const primaries = await findPrimaries(job.source);
   const target = new RedisServer(job.target);
+  const copied = job.follow === undefined ? undefined : new CopiedKeys();
   try {
     await requireSingleEndpoint(target);
-    return await new Importer(job, primaries, target).run();
+    return await new Importer(job, primaries, target, copied).run();
   } finally {
     for (const each of [target, ...primaries]) each.close();
+    await copied?.close();
   }
 }
 
@@ -39,12 +41,14 @@ class Importer {
   readonly #job: RedisImport;
   readonly #primaries: readonly Primary[];
   readonly #target: RedisServer;
+  readonly #copied: CopiedKeys | undefined;
   #reported_ms = performance.now();
 
-  constructor(job: RedisImport, primaries: readonly Primary[], target: RedisServer) {
+  constructor(job: RedisImport, primaries: readonly Primary[], target: RedisServer, copied: CopiedKeys | undefined) {
     this.#job = job;
     this.#primaries = primaries;
     this.#target = target;
+    this.#copied = copied;
   }
 
   async run(): Promise<boolean> {
@@ -57,8 +61,24 @@ class Importer {
     if (check.written > 0) check = await this.#pass('second check');
     if (check.written > 0) print('The source is still being written to. Stop its clients, or use --follow.');
     const isWhole = check.written + check.failed + unfollowed === 0 && hasFunctions;
-    if (isWhole) print('Every key of the source is in the target, with the same value.');
-    return isWhole;
+    if (!isWhole) return false;
+    print('Every key of the source is in the target, with the same value.');
+    await this.#reportSurplus();
+    return true;
+  }
+
+  async #reportSurplus(): Promise<void> {
+    const surplus = new Map<number, number>();
+    for (const primary of this.#primaries) {
+      for (const from of await primary.databases()) {
+        const to = this.#job.target.database ?? from;
+        const size = surplus.get(to) ?? Number(await this.#target.ask(to, 'DBSIZE'));
+        surplus.set(to, size - Number(await primary.server.ask(from, 'DBSIZE')));
+      }
+    }
+    for (const [database, count] of surplus) {
+      if (count > 0) this.#job.print(`database ${database}: ${count} keys are only in the target, and were left alone`);
+    }
   }
 
   async #pass(name: string): Promise<Tally> {
@@ -92,7 +112,7 @@ class Importer {
   async #copy(name: string, { server }: Primary, number: number, keys: readonly string[], tally: Tally): Promise<void> {
     const to = { server: this.#target, number: this.#job.target.database ?? number };
     for (let at = 0; at < keys.length; at += BATCH_KEYS) {
-      await copyKeys({ server, number }, to, keys.slice(at, at + BATCH_KEYS), tally);
+      await copyKeys({ server, number }, to, keys.slice(at, at + BATCH_KEYS), tally, this.#copied);
       if (performance.now() - this.#reported_ms > PROGRESS_MS) this.#report(`${name}, so far`, tally);
     }
   }

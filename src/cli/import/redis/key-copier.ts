@@ -3,9 +3,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { RdbError } from '../../../doors/redis/rdb/rdb-error.ts';
 import { readDump } from '../../../doors/redis/rdb/value.ts';
 import { RespError, type RespValue } from '../../../testing/redis/resp-connection.ts';
+import type { CopiedKeys } from './copied-keys.ts';
 import type { RedisServer } from './server.ts';
 
 export const BATCH_KEYS = 250;
+export const PROGRESS_MS = 5_000;
 /** The two sides are not asked at the same instant. */
 const TTL_TOLERANCE_MS = 5_000;
 const PERSISTENT = -1;
@@ -22,7 +24,7 @@ export class Tally {
   /** The first few. */
   readonly failures: string[] = [];
 
-  fail(key: string, { text }: RespError): void {
+  fail(key: string, { text }: { readonly text: string }): void {
     this.failed += 1;
     if (this.failures.length < 20) this.failures.push(`${JSON.stringify(key.slice(0, 200))}: ${text}`);
   }
@@ -72,11 +74,20 @@ function isSame(wanted: Exclude<KeyState, RespError>, found: KeyState): boolean 
   }
 }
 
-export async function copyKeys(from: Database, to: Database, keys: readonly string[], tally: Tally): Promise<void> {
+/** Without `copied`, nothing is deleted. */
+export async function copyKeys(
+  from: Database,
+  to: Database,
+  keys: readonly string[],
+  tally: Tally,
+  copied?: CopiedKeys,
+): Promise<void> {
   const [source, target] = await Promise.all([readKeys(from, keys), readKeys(to, keys)]);
+  const gone = copied?.note(from.number, keys, (index) => source[index] !== null);
   const writes: [command: string, key: string, ...rest: string[]][] = [];
   for (const [index, key] of keys.entries()) {
     const wanted = source[index] ?? null;
+    if (wanted === null && gone?.has(key) !== true) continue;
     if (wanted instanceof RespError) tally.fail(key, wanted);
     else if (!isSame(wanted, target[index] ?? null)) {
       writes.push(
