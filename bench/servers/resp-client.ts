@@ -64,6 +64,14 @@ export class RespClient {
     return reply;
   }
 
+  /** As `ask`, in one write. */
+  askAll(commands: readonly (readonly string[])[]): Promise<Reply[]> {
+    this.#socket.cork();
+    const replies = commands.map((words) => this.ask(...words));
+    this.#socket.uncork();
+    return Promise.all(replies);
+  }
+
   close(): void {
     this.#lose('closed here');
   }
