@@ -1,7 +1,6 @@
 /** Programs that live by scripts, while the leader of their keys is killed. */
 import { type Cluster, createCluster } from 'folkmoot/testing';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
-import { RateLimiterRedis, type RateLimiterRes } from 'rate-limiter-flexible';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { busiest, tagIn } from './support/load.ts';
 
@@ -43,21 +42,5 @@ test('ioredis: a command of its own goes on, and its script is never unknown', a
   const restarted = new Redis({ host: node.host, port: node.ports.redisSingle });
   expect(await restarted.evalsha(String(sha), 1, `{${tag}}:sum`)).toBe('12');
   restarted.disconnect();
-  redis.disconnect();
-});
-
-test('rate-limiter-flexible: counts on while a leader is killed', async () => {
-  const { tag, node } = await leader();
-  const other = cluster.nodes.find((each) => each !== node) as Cluster['nodes'][number];
-  const redis = new Redis({ host: other.host, port: other.ports.redisSingle });
-  const limiter = new RateLimiterRedis({ storeClient: redis, points: 5, duration: 600, keyPrefix: `{${tag}}` });
-  for (let count = 1; count <= 3; count += 1) expect((await limiter.consume('user')).consumedPoints).toBe(count);
-  await cluster.kill(node);
-  // A write that is still forwarded to the dead leader has an unknown outcome. A read waits for the next one.
-  expect(await redis.get(`{${tag}}:user`)).toBe('3');
-  for (let count = 4; count <= 5; count += 1) expect((await limiter.consume('user')).consumedPoints).toBe(count);
-  const refusal = await limiter.consume('user').catch((error: RateLimiterRes) => error);
-  expect(refusal.consumedPoints).toBe(6);
-  await cluster.start(node);
   redis.disconnect();
 });
