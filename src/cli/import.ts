@@ -34,7 +34,8 @@ const fromDump: Importer = async ({ argument, options, print }) => {
 const redisTarget = (options: CommandContext['options']) =>
   parseRedisUrl(options.to ?? 'redis://127.0.0.1', 6380, options['target-password']);
 
-const fromRedisFile: Importer = ({ argument, options, print }) => importRedisFile(argument, redisTarget(options), print);
+const fromRedisFile: Importer = ({ argument, options, print }) =>
+  importRedisFile(argument, redisTarget(options), print);
 
 const fromRedis: Importer = ({ argument, options, print }) =>
   importRedis({
