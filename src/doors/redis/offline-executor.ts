@@ -45,7 +45,11 @@ export class OfflineExecutor {
     { whenKnown: refuseScript, runText: refuseScript, runKnown: refuseScript, runFunction: refuseScript },
     new Effects({
       blocking: { self: 0, queues: new WaitQueues(() => undefined) },
-      setting: { classes: '' },
+      configuration: { eventClasses: '' },
+      databases: { numberOf: (database) => database },
+      statistics: { evictedKeys: 0 },
+      meter: undefined,
+      requireUpgraded: () => undefined,
       pubsub: { isTracked: false, reach: () => 0 },
     }),
   );
