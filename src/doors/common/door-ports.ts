@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { listenError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import { type NodePorts, PORTS, type PortName } from '../../base/ports.ts';
+import { ClientMemory } from './client-memory.ts';
 import type { ConnectionBudget } from './connection-budget.ts';
 import type { DoorState } from './door.ts';
 
@@ -14,6 +15,8 @@ export interface ListenOptions {
   readonly host: string;
   /** Shared by the doors of a node; no limit when left out. */
   readonly budget?: ConnectionBudget;
+  /** Likewise. */
+  readonly memory?: ClientMemory;
   /** Makes the listening side; plain TCP when left out. */
   readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => Server;
 }
@@ -22,6 +25,7 @@ const BACKLOG = 1_024;
 const DRAIN_CHECK_MS = 20;
 
 export class DoorPorts {
+  readonly memory: ClientMemory;
   readonly #options: ListenOptions;
   readonly #socketOptions: ServerOpts;
   readonly #servers = new Map<PortName, Server>();
@@ -29,6 +33,7 @@ export class DoorPorts {
 
   constructor(options: ListenOptions, socketOptions: ServerOpts = {}) {
     this.#options = options;
+    this.memory = options.memory ?? new ClientMemory();
     this.#socketOptions = { noDelay: true, ...socketOptions };
   }
 

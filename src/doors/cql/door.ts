@@ -83,6 +83,7 @@ export class CqlDoor implements Door {
     this.#options = options;
     this.#ports = new DoorPorts(options);
     const { clock, access, engine, router } = options;
+    this.#ports.memory.watch(() => this.#connections);
     const flushes = new FlushQueue(clock);
     this.#context = {
       clock,
@@ -91,6 +92,7 @@ export class CqlDoor implements Door {
       statements: new PreparedStatements(engine),
       statistics: this.statistics,
       lobby: new Lobby(),
+      memory: this.#ports.memory,
       supported: SUPPORTED,
       whyClosed: () => {
         if (this.isRestoring) return RESTORING_TEXT;

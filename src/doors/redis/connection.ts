@@ -13,6 +13,7 @@
 import type { Socket } from 'node:net';
 import type { Lobby } from '../../base/lobby.ts';
 import type { Role } from '../../cluster/access/role.ts';
+import type { ClientMemory } from '../common/client-memory.ts';
 import { DEFAULT_REDIS_USER } from './acl/acl.ts';
 import type { AclLogEntry } from './acl/acl-log.ts';
 import type { Denial, Permissions } from './acl/permissions.ts';
@@ -54,6 +55,7 @@ const SWAPPED = Buffer.from('-SWAPPED\r\n');
 export interface ConnectionContext {
   readonly door: DoorServices;
   readonly lobby: Lobby<Connection>;
+  readonly memory: ClientMemory;
   readonly output: OutputAssembler;
   readonly turn: TurnBudget;
   /** For replies of commands that this node answers itself. */
@@ -190,6 +192,15 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     return this.#socket.writableLength;
   }
 
+  get bufferedBytes(): number {
+    return this.inputBytes + this.#transaction.queuedBytes + this.#inFlightBytes + this.outputBytes;
+  }
+
+  evict(reason: string): void {
+    if (this.#inFlight === 0) this.#socket.write(`-OOM ${reason}\r\n`);
+    this.destroy();
+  }
+
   // --- input
 
   #onData(chunk: Buffer): void {
@@ -199,6 +210,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     const statistics = this.door.statistics;
     statistics.bytesIn += chunk.length;
     statistics.readsProcessed += 1;
+    this.#host.memory.noteTraffic(chunk.length);
     this.#parser.push(chunk);
     if (this.#parser.heldBytes > this.door.configuration.queryBytes_max) {
       this.destroy();
@@ -654,6 +666,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     if (reply === undefined) this.#allReplied();
     const bytes = output.end();
     this.bytesOut += bytes;
+    this.#host.memory.noteTraffic(bytes);
     statistics.bytesOut += bytes;
     statistics.writesProcessed += 1;
     const { outputBytes_max, listenerOutputBytes_max } = this.door.configuration;

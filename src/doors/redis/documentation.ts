@@ -158,8 +158,7 @@ are named and left out.
   the slot of the others; one without declared keys goes to the slot of the first key that it touches. An error in the middle leaves what was written
   before it, as in Redis.
 * All nodes know a script as soon as one has answered its EVAL or SCRIPT LOAD, and after any failover. SCRIPT FLUSH is for all of them.
-* A script that runs for longer than \`busy-reply-threshold\` is ended, whatever it catches, and nothing of it is executed. What Lua does inside of one
-  call is not interrupted: a pattern for \`string.find\` that never ends holds up the node, as in Redis.
+* A script that runs for longer than \`busy-reply-threshold\` is ended, whatever it catches, and nothing of it is executed.
 * A message of PUBLISH goes to the nodes where somebody listens, and only there. A subscription is confirmed when all live nodes know it. As in Redis a
   message is sent once and kept nowhere: who is not connected when it comes misses it, and so do the clients of a node that dies.
 * Shard channels reach listeners on any node; nobody has to subscribe anew when a leader moves.

@@ -163,10 +163,12 @@ export class RedisDoor implements Door {
       startedWall_ms: clock.wall_ms(),
       ports: () => ({ cluster: this.clusterPort, single: this.singlePort }),
     };
+    this.#ports.memory.watch(() => this.#connections);
     const flushes = new FlushQueue(clock);
     this.#host = {
       door: this.#services,
       lobby: new Lobby(),
+      memory: this.#ports.memory,
       output: new OutputAssembler(),
       writer: new ReplyWriter(),
       turn,

@@ -8,6 +8,7 @@
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/copy-bytes.ts';
 import { growBuffer } from '../../base/grow-buffer.ts';
+import { REQUEST_MEMORY_BYTES } from '../../base/process-memory.ts';
 import { DECIMAL_DIGITS_MAX, putDecimal } from './decimal.ts';
 import { oneLine, ReplyTooLongError } from './errors.ts';
 import { formatDouble } from './number-format.ts';
@@ -54,7 +55,7 @@ const DOLLAR = 0x24;
 const COUNT_BYTES_MAX = DECIMAL_DIGITS_MAX + 3;
 const SIZE_START = 16_384;
 /** Buffers can be twice as long, but a reply is copied when it is finished. */
-const REPLY_BYTES_MAX = 2 ** 31;
+const REPLY_BYTES_MAX = Math.min(2 ** 31, REQUEST_MEMORY_BYTES);
 /** Above this the buffer is given back after a large reply. */
 const SIZE_KEPT_MAX = 1_048_576;
 

@@ -141,6 +141,8 @@ export class RespParser {
       if (this.#missing < 0) {
         if (this.#at >= this.#end) {
           this.#begin = this.#at;
+          // An idle connection must not keep its last request, which may be huge.
+          this.#buffer = EMPTY;
           return undefined;
         }
         this.#begin = this.#at;

@@ -90,6 +90,10 @@ export class TransactionState {
     return this.#active ? this.#queue.length : -1;
   }
 
+  get queuedBytes(): number {
+    return this.#queueBytes;
+  }
+
   get watchedCount(): number {
     return this.#watched.size;
   }

@@ -1,6 +1,8 @@
+const EMPTY = Buffer.alloc(0);
+
 /** Bytes as they come from a socket, put together only when enough are there: a long message is copied once, not once for each chunk. */
 export class ByteQueue {
-  #first: Buffer = Buffer.alloc(0);
+  #first: Buffer = EMPTY;
   #others: Buffer[] = [];
   #length = 0;
 
@@ -25,9 +27,8 @@ export class ByteQueue {
 
   /** Forgets bytes that `front` has given. */
   drop(count: number): void {
-    this.#first = this.#first.subarray(count);
     this.#length -= count;
-    const next = this.#first.length === 0 ? this.#others.shift() : undefined;
-    if (next !== undefined) this.#first = next;
+    // An empty view would keep the whole message in memory.
+    this.#first = count < this.#first.length ? this.#first.subarray(count) : (this.#others.shift() ?? EMPTY);
   }
 }

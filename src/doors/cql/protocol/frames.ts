@@ -53,6 +53,12 @@ export class FrameParser {
     return this.#held.length + this.#inner.length;
   }
 
+  /** The stream of a frame whose body has not arrived in full. */
+  get awaitedStream(): number | undefined {
+    if (this.#awaited === HEADER_BYTES) return undefined;
+    return (this.segmented ? this.#inner : this.#held).front(HEADER_BYTES).readInt16BE(2);
+  }
+
   push(chunk: Buffer): void {
     this.#held.push(chunk);
   }

@@ -225,7 +225,10 @@ function errorOf(ending: LeaderEnding, command: RowCommand): CqlError {
     case Ending.unknown:
       return unknownOutcome(writeTypeOf(command));
     case Ending.overloaded:
-      return new CqlError(ErrorCode.overloaded, 'The queue of writes in flight is full; nothing was done');
+      return new CqlError(
+        ErrorCode.overloaded,
+        'The queue of writes in flight is full, or the memory for writes that await the disk is used up; nothing was done: write more slowly',
+      );
     default:
       return new CqlError(ErrorCode.unavailable, 'No leader could be reached; nothing was done');
   }

@@ -3,6 +3,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Lobby } from '../../../base/lobby.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
+import type { ClientMemory } from '../../common/client-memory.ts';
 import type { StatementEngine } from './engine.ts';
 import type { PreparedStatements } from './statements.ts';
 
@@ -22,6 +23,7 @@ export interface ConnectionContext<Connection> {
   readonly clock: Clock;
   readonly access: AccessControl;
   readonly lobby: Lobby<{ destroy(): void }>;
+  readonly memory: ClientMemory;
   readonly engine: StatementEngine;
   readonly statements: PreparedStatements;
   readonly statistics: DoorStatistics;

@@ -127,6 +127,7 @@ export class Connection implements Requester, AnswerOwner {
   #onData(chunk: Buffer): void {
     if (this.#closing) return;
     this.#host.statistics.bytesIn += chunk.length;
+    this.#host.memory.noteTraffic(chunk.length);
     this.#parser.push(chunk);
     this.#take();
   }
@@ -472,6 +473,7 @@ export class Connection implements Requester, AnswerOwner {
     if (this.#closed || this.#out.length === 0) return;
     const bytes = this.#out.take();
     this.#host.statistics.bytesOut += bytes.length;
+    this.#host.memory.noteTraffic(bytes.length);
     if (!this.#parser.segmented) {
       this.#socket.write(bytes);
       return;
@@ -487,6 +489,17 @@ export class Connection implements Requester, AnswerOwner {
   #endIfDue(): void {
     if (this.#closing && this.#requests === 0 && !this.#closed && this.#out.length === 0)
       this.#socket.end(() => this.#socket.destroy());
+  }
+
+  get bufferedBytes(): number {
+    return this.#parser.heldBytes + this.#out.length + this.#socket.writableLength;
+  }
+
+  evict(reason: string): void {
+    const stream = this.#parser.awaitedStream;
+    if (stream !== undefined) this.#respondError(stream, new CqlError(ErrorCode.overloaded, reason));
+    this.#write();
+    this.destroy();
   }
 
   destroy(): void {

@@ -1,5 +1,8 @@
 /** Bytes that are made one after the other, for what libraries encode. */
 import { growBuffer } from '../../../../base/grow-buffer.ts';
+import { AbandonedError } from '../../errors.ts';
+import { USABLE_BYTES } from '../lua/machine.ts';
+
 export class ByteWriter {
   #buffer: Buffer = Buffer.allocUnsafe(256);
   length = 0;
@@ -13,6 +16,9 @@ export class ByteWriter {
     const at = this.length;
     this.length += bytes;
     if (this.length > this.#buffer.length) {
+      if (this.length > USABLE_BYTES) {
+        throw new AbandonedError('ERR the script encodes more than fits into its memory; nothing of it was executed');
+      }
       this.#buffer = growBuffer(this.#buffer, at, this.length);
     }
     return at;

@@ -10,6 +10,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { assert } from '../../../../base/assert.ts';
 import { copyBytes } from '../../../../base/copy-bytes.ts';
+import { REQUEST_MEMORY_BYTES } from '../../../../base/process-memory.ts';
 import { meteredModule, setMeter } from '../../../common/wasm/metering.ts';
 import {
   functionWrapper,
@@ -24,6 +25,8 @@ import { GLOBALS_INDEX, type LuaExports, type LuaFunction, LuaType, REGISTRY_IND
 const PAGE_BYTES = 65_536;
 /** What scripts may hold at a time, the engine's own memory included. */
 export const MEMORY_BYTES_MAX = 512 * 1_048_576;
+/** The same on this machine. */
+export const USABLE_BYTES = Math.min(MEMORY_BYTES_MAX, REQUEST_MEMORY_BYTES);
 const SCRATCH_BYTES = 65_536;
 const COPIES_BETWEEN_CALLS = 64;
 /** What this program does with a string is not metered, so `atWork` is called before each long one. */
@@ -135,8 +138,8 @@ export class LuaMachine {
     this.atWork();
     const { memory } = this.lua;
     const now = memory.buffer.byteLength;
-    if (needed > MEMORY_BYTES_MAX) return 0;
-    const wanted = Math.min(MEMORY_BYTES_MAX, Math.max(needed, now * 1.5));
+    if (needed > USABLE_BYTES) return 0;
+    const wanted = Math.min(USABLE_BYTES, Math.max(needed, now * 1.5));
     memory.grow(Math.ceil((wanted - now) / PAGE_BYTES));
     this.bytes = Buffer.from(memory.buffer);
     this.#words = new Uint32Array(memory.buffer);
