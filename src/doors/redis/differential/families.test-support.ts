@@ -1,5 +1,6 @@
 /** The families that are compared. A new family is one module and one line here. */
 
+import { aclFamily } from './acl.test-support.ts';
 import { bitmapFamily } from './bitmap.test-support.ts';
 import { blockingFamily } from './blocking.test-support.ts';
 import { databaseFamily } from './database.test-support.ts';
@@ -9,7 +10,7 @@ import { geoFamily } from './geo.test-support.ts';
 import { hashFamily } from './hash.test-support.ts';
 import { hyperloglogFamily } from './hyperloglog.test-support.ts';
 import { listFamily } from './list.test-support.ts';
-import { luaFamily } from './script.test-support.ts';
+import { luaFamily, scriptFamily } from './script.test-support.ts';
 import { setFamily } from './set.test-support.ts';
 import { sortedSetFamily } from './sorted-set.test-support.ts';
 import { streamFamily } from './stream.test-support.ts';
@@ -29,4 +30,4 @@ const onKeys: readonly Family[] = [
   blockingFamily,
 ];
 
-export const families: readonly Family[] = [...onKeys, luaFamily, databaseFamily];
+export const families: readonly Family[] = [...onKeys, scriptFamily(onKeys), luaFamily, databaseFamily, aclFamily];
