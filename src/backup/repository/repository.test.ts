@@ -155,7 +155,7 @@ describe.skipIf(!hasS3)(`a bucket${hasS3 ? '' : ' (skipped: needs rclone 1.65 or
 
   test('wrong keys and a missing bucket are refused', async () => {
     const wrong = { target: 's3://backups', s3: { ...s3, secretKey: 'wrong' } };
-    await refuses(openRepository(wrong), 'BACKUP_TARGET_REFUSED', 'answers 403');
+    await refuses(openRepository(wrong), 'BACKUP_TARGET_REFUSED', 'SignatureDoesNotMatch');
     await refuses(
       openRepository({ target: 's3://none', s3 }, { create: true }),
       'BACKUP_TARGET_REFUSED',

@@ -75,8 +75,10 @@ export class S3Target implements Target {
     }
   }
 
-  #explained(cause: Error & { status?: number; code?: string }): FolkmootError {
-    const { status = 0, code = '' } = cause;
+  #explained(cause: Error & { status?: number; code?: string; body?: string }): FolkmootError {
+    const { status = 0, body = '' } = cause;
+    // The library looks for it only under one of the content types that servers send.
+    const code = /<Code>(\w+)</.exec(body)?.[1] ?? cause.code ?? '';
     const silence = cause.cause instanceof Error && code === '' ? cause.cause.message : cause.message;
     const reason = `${this.#origin} ${status === 0 ? `does not answer (${silence})` : `answers ${status} ${code}`}`;
     if (status === 507 || /Quota|StorageFull/.test(code)) {
