@@ -111,6 +111,7 @@ function postgresDoor({
     secure: certificates === null ? null : socketUpgrade(certificates, 'postgresql'),
     tlsRequired: certificates !== null && !options.plainClients,
     knowsUsers,
+    isRestoring: () => cluster.backup.isRestoring,
     findServer: findPostgres,
   });
 }

@@ -19,6 +19,7 @@ export function registerNodeMetrics(
   for (const door of doors) door.registerMetrics(metrics);
   registerTablets(metrics, cluster);
   registerStorage(metrics, cluster);
+  registerBackup(metrics, cluster);
   registerLiveness(metrics, liveness);
 }
 
@@ -27,6 +28,14 @@ export function registerCertificateMetrics(metrics: Metrics, certificates: Certi
     'folkmoot_certificate_expires_seconds',
     'When the certificate of this node ends, in seconds since 1970',
     () => certificates.current.expires.getTime() / 1_000,
+  );
+}
+
+function registerBackup(metrics: Metrics, { backup }: Cluster): void {
+  metrics.gauge(
+    'folkmoot_backup_last_seal_age_seconds',
+    'Age of the newest moment that a backup has stored; infinite before the first',
+    () => Math.max(0, backup.node.clock.wall_ms() - (backup.lastSeal?.time_ms ?? Number.NEGATIVE_INFINITY)) / 1_000,
   );
 }
 

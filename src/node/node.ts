@@ -26,8 +26,9 @@ import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts'
 import { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { PostgresDoor } from '../doors/postgres/door.ts';
+import { serveSqlBackups } from '../pg/backup/serve.ts';
 import { GROUP_SECTION } from '../pg/group/group-record.ts';
-import { type LocalOptions, PostgresGroup } from '../pg/group/postgres-group.ts';
+import { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { groupRemovalGuard } from '../pg/group/removal.ts';
 import { pretendFull } from '../storage/free-space.ts';
 import { Wal } from '../storage/wal.ts';
@@ -40,7 +41,7 @@ import { clientFiles_max, fittedToMemory, memoryLimit_bytes } from './machine-li
 import type { NodeApi, NodeOptions } from './node-api.ts';
 import { registerCertificateMetrics, registerNodeMetrics, registerPostgresMetrics } from './node-metrics.ts';
 import { openStore } from './open-store.ts';
-import { openPostgres, postgresStatus } from './postgres.ts';
+import { type LocalPostgres, openPostgres, postgresStatus } from './postgres.ts';
 import { closeToOthers } from './private-folder.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
@@ -73,7 +74,8 @@ export class Node implements NodeApi, AdminSource {
   readonly #doors: readonly Door[];
   readonly #group: PostgresGroup;
   readonly #postgres: PostgresDoor;
-  #local: LocalOptions | null = null;
+  readonly #stopSqlBackups: () => Promise<void>;
+  #local: LocalPostgres | null = null;
   readonly #admin: AdminServer;
   #lock: FolderLock | null = null;
   #listening: Promise<void> | null = null;
@@ -166,6 +168,7 @@ export class Node implements NodeApi, AdminSource {
     });
     this.#doors = doors;
     this.#postgres = gateway;
+    this.#stopSqlBackups = serveSqlBackups(this.#cluster.backup, this.#group, () => this.#local?.server ?? null);
     this.#group.gateway = this.#postgres;
     this.#cluster.administration.guardRemoval(GROUP_SECTION, groupRemovalGuard);
     this.#admin = new AdminServer({
@@ -280,7 +283,7 @@ export class Node implements NodeApi, AdminSource {
     if (this.#stopped) return;
     this.#stopped = true;
     for (const door of this.#doors) await door.stop();
-    await this.#group.stop();
+    await Promise.all([this.#stopSqlBackups(), this.#group.stop()]);
     await this.#cluster.stop();
     await this.#admin.stop();
     this.#certificates?.stop();

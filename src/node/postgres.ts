@@ -19,8 +19,10 @@ const POSTGRES_FOLDER = 'postgres';
 /** With `/.s.PGSQL.5432` behind it, the path of a socket may have 103 bytes. */
 const SOCKET_FOLDER_BYTES_MAX = 103 - '/.s.PGSQL.5432'.length;
 
+export type LocalPostgres = LocalOptions & { readonly server: PostgresServer };
+
 /** Null when the node is to have none, or has no programs for it and is not told that it must. */
-export async function openPostgres(options: NodeOptions, logger: Logger): Promise<LocalOptions | null> {
+export async function openPostgres(options: NodeOptions, logger: Logger): Promise<LocalPostgres | null> {
   const { postgres, postgresBin, postgresUser, dataFolder } = options;
   if (postgres === 'off') return null;
   const folder = join(dataFolder, POSTGRES_FOLDER);

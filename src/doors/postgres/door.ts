@@ -58,6 +58,8 @@ export interface PostgresDoorOptions extends ListenOptions {
   readonly managedSettings?: ReadonlySet<string>;
   /** Whether the node knows the users as they are now; nobody is let in before. Left out: always. */
   readonly knowsUsers?: () => boolean;
+  /** Meanwhile nobody is let in, and roles are left alone. */
+  readonly isRestoring?: () => boolean;
   /** Asked once, by `start`: the ports stay closed on a node without PostgreSQL. Left out: they are opened. */
   readonly findServer?: () => Promise<boolean>;
 }
@@ -143,6 +145,10 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
       if (request[0] === Ask.renew) this.#renewHere();
       respond(Buffer.alloc(0));
     });
+  }
+
+  get isRestoring(): boolean {
+    return this.#options.isRestoring?.() ?? false;
   }
 
   get knowsUsers(): boolean {

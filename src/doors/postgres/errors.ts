@@ -2,6 +2,7 @@
  * Errors that the gateway itself tells clients, in PostgreSQL's words where PostgreSQL has words for them. What is `FATAL` ends the
  * connection, as there.
  */
+import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
 
 export interface Failure {
   readonly severity: 'NOTICE' | 'WARNING' | 'ERROR' | 'FATAL';
@@ -65,6 +66,10 @@ export function passwordFailed(user: string): Failure {
 /** Who may log in is not known yet. */
 export function startingUp(): Failure {
   return failure('FATAL', '57P03', 'the database system is starting up');
+}
+
+export function restoring(): Failure {
+  return failure('FATAL', '57P03', RESTORING_TEXT);
 }
 
 export function throttled(): Failure {

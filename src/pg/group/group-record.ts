@@ -97,7 +97,9 @@ export interface GroupRecord {
   readonly version?: number;
   /** The last major upgrade that was asked for (upgrade.ts), and why it failed if it did. */
   readonly upgrade?: { readonly epoch: number; readonly version: number; readonly problem: string };
-  /** The system identifier of today's data, once an upgrade was asked for. */
+  /** The last restore that was asked for (restore.ts), and the node that has its data. */
+  readonly restore?: { readonly epoch: number; readonly node: NodeId; readonly restorePoint: string };
+  /** The system identifier of today's data, once an upgrade or a restore was asked for. */
   readonly dataIdentifier?: string;
 }
 

@@ -25,10 +25,12 @@ import {
   type Voter,
 } from './group-record.ts';
 import { changeMembers, type MembershipRequest } from './membership-rules.ts';
+import { beginRestore, type RestoreRequest } from './restore.ts';
 import { beginUpgrade, type PromotedData, withData } from './upgrade.ts';
 
 export type GroupRequest =
   | MembershipRequest
+  | RestoreRequest
   /** From the metadata group's leader, when it is clear which nodes have PostgreSQL. */
   | { readonly type: 'form'; readonly voters: readonly Voter[] }
   /** The leader considers the primary (or the node that was to be it) dead. `successor` founds the group if nobody has served yet. */
@@ -96,6 +98,7 @@ function applied(
 ): GroupRecord | string {
   if (request.type === 'set') return withSetting(record, request.name, request.value);
   if (request.type === 'upgrade') return beginUpgrade(record, request.epoch, request.version);
+  if (request.type === 'restore') return beginRestore(record, request);
   if ('seen' in request) return changeMembers(record, request);
   if (request.epoch !== record.epoch) return stale(record, request);
   switch (request.type) {

@@ -295,6 +295,11 @@ export class PostgresGroup {
     return epoch + 1;
   }
 
+  /** Begins to make the data that this node has recovered the group's. */
+  restore(epoch: number, restorePoint: string): Promise<void> {
+    return this.#change({ type: 'restore', epoch, node: this.#self, restorePoint });
+  }
+
   async override(epoch: number): Promise<void> {
     await this.#change({ type: 'override', epoch });
   }

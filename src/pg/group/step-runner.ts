@@ -17,6 +17,7 @@ import { afterChange, type GroupRecord, lastRecordOf, learnerName, recordForLeas
 import type { GroupRequest } from './group-rules.ts';
 import { whyNotReplaced } from './last-copy.ts';
 import { copied, mayAnswerEmpty, mayJoin, nextStep, ruleOf, type ServerView, type Step } from './next-step.ts';
+import { isRestoreDue } from './restore.ts';
 import { upgradeDue } from './upgrade.ts';
 
 export interface StepRunnerOptions {
@@ -398,6 +399,7 @@ export class StepRunner {
             this.#upgradeProblem = await server.upgrade(upgradeDue(record));
             this.#timeline = (await server.position()).timeline;
           }
+          if (isRestoreDue(record)) await this.#adoptRestored(step.epoch);
           this.#fork = await server.forkOf(this.#timeline);
         });
       case 'open-epoch':
@@ -436,6 +438,14 @@ export class StepRunner {
       default:
         return;
     }
+  }
+
+  async #adoptRestored(epoch: number): Promise<void> {
+    const { server } = this.#options;
+    if (!(await server.adoptRestored())) return;
+    // All of it is of this epoch, though its log may end before the place where the replaced one forked.
+    await this.#file.write({ ...this.#file.state, branch: { epoch, fork: '0' } });
+    this.#timeline = (await server.position()).timeline;
   }
 
   /** All have ended when this ends, also when one of them failed. */

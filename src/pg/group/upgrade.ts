@@ -33,14 +33,14 @@ export function withData(
 ): GroupRecord {
   const { upgrade } = record;
   const known = version === undefined ? record : { ...record, version };
-  if (upgrade === undefined) return { ...known, systemIdentifier };
-  // Members know their group by the first identifier, so that one stays. pg_upgrade makes a new one.
+  if (upgrade === undefined && record.restore === undefined) return { ...known, systemIdentifier };
+  // Members know their group by the first identifier, so that one stays. An upgrade or a restore brings a new one.
   const isSame = systemIdentifier === (record.dataIdentifier ?? record.systemIdentifier);
   return {
     ...known,
     dataIdentifier: systemIdentifier,
     chain: isSame ? record.chain : [],
-    upgrade: upgradeDue(record) === 0 ? upgrade : { ...upgrade, problem: upgradeProblem ?? '' },
+    ...(upgrade?.epoch === record.epoch ? { upgrade: { ...upgrade, problem: upgradeProblem ?? '' } } : {}),
   };
 }
 

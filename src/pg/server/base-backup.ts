@@ -111,9 +111,11 @@ function checkVersion(theirs: number, ours: number): void {
   );
 }
 
+type UnpackOptions = Pick<BackupOptions, 'folder' | 'tablespaces' | 'user' | 'onSize' | 'onProgress'>;
+
 /** Pieces of the stream begin with a letter: n a new archive, d its data, p progress, m the manifest (which was not asked for). */
-class Unpacker {
-  readonly #options: BackupOptions;
+export class Unpacker {
+  readonly #options: UnpackOptions;
   readonly #onStart: (place: bigint, timeline: number) => void;
   readonly #files: FileWriter;
   #archive: TarReader | null = null;
@@ -122,7 +124,7 @@ class Unpacker {
   #received = 0;
   #hasBegun = false;
 
-  constructor(options: BackupOptions, onStart: (place: bigint, timeline: number) => void) {
+  constructor(options: UnpackOptions, onStart: (place: bigint, timeline: number) => void) {
     this.#options = options;
     this.#onStart = onStart;
     this.#files = new FileWriter(options.user);
@@ -137,14 +139,18 @@ class Unpacker {
   async piece(piece: Buffer): Promise<void> {
     switch (String.fromCharCode(piece[0] ?? 0)) {
       case 'n':
-        await this.#beginArchive(piece.toString('utf8', 1, piece.indexOf(0, 1)));
+        await this.beginArchive(piece.toString('utf8', 1, piece.indexOf(0, 1)));
         return;
       case 'd':
-        this.#received += piece.length - 1;
-        await this.#archive?.write(piece.subarray(1));
-        this.#options.onProgress(this.#received, Math.max(this.#total, this.#received));
+        await this.data(piece.subarray(1));
         return;
     }
+  }
+
+  async data(bytes: Buffer): Promise<void> {
+    this.#received += bytes.length;
+    await this.#archive?.write(bytes);
+    this.#options.onProgress(this.#received, Math.max(this.#total, this.#received));
   }
 
   finish(): void {
@@ -157,7 +163,7 @@ class Unpacker {
   }
 
   /** `base.tar`, and `<oid>.tar` for each tablespace. */
-  async #beginArchive(name: string): Promise<void> {
+  async beginArchive(name: string): Promise<void> {
     const { folder, tablespaces, user, onSize } = this.#options;
     if (!this.#hasBegun) {
       const { bavail, bsize } = await statfs(folder);

@@ -270,7 +270,7 @@ export function conninfoOf(follow: Follow): string {
 }
 
 /** An identifier of SQL. */
-function quotedName(name: string): string {
+export function quotedName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 

@@ -5,6 +5,8 @@
  *   data.part/    one that is being made by initdb or a clone
  *   data.new/     one that is complete and takes the place of data/
  *   data.old/     what was replaced; is being deleted
+ *   recovery/     a backup that is being recovered, with folders like these (backup/recovery.ts)
+ *   data.restored/  its result, until the group adopts it
  *   rewinding     exists while pg_rewind changes data/, which is not usable until it has ended well
  *   former-primary  exists while data/ may have slots of a time as primary
  *   tablespaces/  of a clone whose source has some; a folder for each clone
@@ -29,6 +31,8 @@ export interface ServerFolders {
   readonly root: string;
   readonly data: string;
   readonly part: string;
+  readonly recovery: string;
+  readonly restored: string;
   readonly conf: string;
   readonly socket: string;
   readonly tablespaces: string;
@@ -48,15 +52,16 @@ export async function prepareFolders(folder: string, user: SystemUser | null): P
     await mkdir(folders.conf, { recursive: true, mode: 0o711 });
     await makePrivate(folders.socket, user);
     await finishReplacement(folders);
+    await removeRecovery(folders);
     return folders;
   } catch (error) {
     throw folderError(error, folder);
   }
 }
 
-/** Puts the complete `part` in the place of `data`. */
-export async function replaceData(folders: ServerFolders): Promise<void> {
-  await rename(folders.part, newDataOf(folders));
+/** Puts a complete folder in the place of `data`. */
+export async function replaceData(folders: ServerFolders, by = folders.part): Promise<void> {
+  await rename(by, newDataOf(folders));
   await finishReplacement(folders);
 }
 
@@ -75,6 +80,11 @@ export async function deleteData(folders: ServerFolders): Promise<void> {
   if (await isThere(folders.data)) await rename(folders.data, oldData);
   await syncFolder(folders.root);
   await rm(oldData, { recursive: true, force: true });
+}
+
+/** Removes what an earlier restore has left. */
+export async function removeRecovery({ recovery, restored }: ServerFolders): Promise<void> {
+  for (const path of [recovery, restored]) await rm(path, { recursive: true, force: true, maxRetries: 3 });
 }
 
 /** Deletes what is in a folder, but for `kept`. */
@@ -162,6 +172,8 @@ function foldersIn(root: string): ServerFolders {
     root,
     data: join(root, 'data'),
     part: join(root, 'data.part'),
+    recovery: join(root, 'recovery'),
+    restored: join(root, 'data.restored'),
     conf: join(root, 'conf'),
     socket: isUsable ? inRoot : join(tmpdir(), `folkmoot-pg-${id}`),
     tablespaces: join(root, 'tablespaces'),

@@ -137,6 +137,8 @@ export interface LocalServer {
    * the reason.
    */
   upgrade(version: number): Promise<string>;
+  /** For a primary that serves nobody: restarts it with the data that a restore has left for it. False when there is none. */
+  adoptRestored(): Promise<boolean>;
   /** Where that timeline forked off its parent. Throws NOT_FOUND when this server does not know it. */
   forkOf(timeline: number): Promise<bigint>;
   /** The timelines before that one, oldest first, each with where it was left. Empty for the first timeline. */

@@ -14,7 +14,7 @@ import { historyFileName } from './timeline-history.ts';
 import { WireClient } from './wire-client.ts';
 
 /** Pieces of the stream: a letter, then for w (log) and k (a sign of life) places and a time, 8 bytes each. */
-const LOG_AT = 25;
+export const LOG_AT = 25;
 const REPLY_WANTED_AT = 17;
 /** The source forgets log only when it hears how far we are. */
 const REPLY_BYTES = 1024 * 1024;
@@ -154,9 +154,7 @@ export class LogStream {
 
   async #openSegment(): Promise<FileHandle> {
     const { folder, user } = this.#options;
-    const number = this.#end / this.#segmentBytes;
-    const each = NAME_BYTES / this.#segmentBytes;
-    const name = [BigInt(this.#timeline), number / each, number % each].map(hexOf).join('');
+    const name = segmentFileName(this.#timeline, this.#end, this.#segmentBytes);
     const file = await open(join(folder, 'pg_wal', name), 'w', 0o600);
     if (user !== null) await file.chown(user.uid, user.gid);
     return file;
@@ -193,6 +191,10 @@ export class LogStream {
     this.#reject(error);
     this.#onProgress();
   }
+}
+
+export function segmentFileName(timeline: number, lsn: bigint, segmentBytes: bigint): string {
+  return [BigInt(timeline), lsn / NAME_BYTES, (lsn % NAME_BYTES) / segmentBytes].map(hexOf).join('');
 }
 
 function hexOf(part: bigint): string {

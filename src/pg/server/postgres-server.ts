@@ -9,7 +9,7 @@ import { type Logger, silentLogger } from '../../base/log.ts';
 import type { Binaries } from './binaries.ts';
 import { Configuration, replaceFile } from './configuration.ts';
 import { readShutdown, readSystemIdentifier } from './control-file.ts';
-import { isComplete, prepareFolders, syncFolder } from './folders.ts';
+import { isComplete, prepareFolders, type ServerFolders, syncFolder } from './folders.ts';
 import { InstalledVersions } from './installed-versions.ts';
 import type { Ancestor, Follow, LocalServer, Position, Replica, Row, ServerState } from './local-server.ts';
 import { untilSome } from './operations.ts';
@@ -44,6 +44,13 @@ export interface PostgresServerOptions {
   /** As whom it runs; null when this process is not root. */
   readonly user: SystemUser | null;
   readonly logger: Logger;
+}
+
+/** What it takes to recover a backup beside a server. */
+export interface RecoveryPlace {
+  readonly folders: ServerFolders;
+  readonly binaries: Binaries;
+  readonly user: SystemUser | null;
 }
 
 export class PostgresServer implements LocalServer {
@@ -148,6 +155,17 @@ export class PostgresServer implements LocalServer {
 
   upgrade(version: number): Promise<string> {
     return this.#data.upgrade(version);
+  }
+
+  adoptRestored(): Promise<boolean> {
+    return this.#data.adoptRestored();
+  }
+
+  /** Null when this machine lacks that major version. */
+  async placeFor(version: number): Promise<RecoveryPlace | null> {
+    const { folders, user, versions } = this.#life;
+    const binaries = await versions.find(version);
+    return binaries && { folders, binaries, user };
   }
 
   roomForLog(): Promise<number> {

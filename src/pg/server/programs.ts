@@ -79,7 +79,7 @@ export async function checkpointAt(socketPath: string, signal: AbortSignal): Pro
 }
 
 /** Runs one of PostgreSQL's programs to its end. Gives what it printed; throws with its last line when it failed. */
-function runProgram(
+export function runProgram(
   binaries: Binaries,
   program: string,
   list: readonly string[],

@@ -7,6 +7,7 @@ import { freeSpace } from '../../storage/free-space.ts';
 import { receiveBackup } from './base-backup.ts';
 import {
   deleteData,
+  isThere,
   logBytes,
   removeData,
   removeOthers,
@@ -134,6 +135,18 @@ export class ServerData {
       await (problem === '' ? replaceData(folders) : rm(folders.part, { recursive: true, force: true }));
       await this.#life.start('primary', signal);
       return problem;
+    });
+  }
+
+  adoptRestored(): Promise<boolean> {
+    const { operations, folders } = this.#life;
+    return operations.run(async (signal) => {
+      this.#life.mustRunAs('primary');
+      if (!(await isThere(folders.restored))) return false;
+      await this.#life.shutDown();
+      await replaceData(folders, folders.restored);
+      await this.#life.start('primary', signal);
+      return true;
     });
   }
 

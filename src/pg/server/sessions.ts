@@ -29,6 +29,10 @@ const DATABASE = 'postgres';
 /** From then on users' triggers may run when somebody logs in, also on standbys: one that writes keeps everybody out there. */
 const LOGIN_TRIGGERS_SINCE = 17;
 
+export function ownParameters(majorVersion: number): StartupParameters {
+  return majorVersion < LOGIN_TRIGGERS_SINCE ? PARAMETERS : { ...PARAMETERS, event_triggers: 'off' };
+}
+
 export class Sessions {
   readonly #socketPath: string;
   readonly #parameters: StartupParameters;
@@ -40,7 +44,7 @@ export class Sessions {
 
   constructor(socketPath: string, majorVersion: number) {
     this.#socketPath = socketPath;
-    this.#parameters = majorVersion < LOGIN_TRIGGERS_SINCE ? PARAMETERS : { ...PARAMETERS, event_triggers: 'off' };
+    this.#parameters = ownParameters(majorVersion);
   }
 
   async look(sql: string): Promise<readonly Row[]> {
@@ -87,7 +91,7 @@ export class Sessions {
 }
 
 /** A connection that is made when it is needed, and again when it was lost. Those who ask at the same time share one. */
-class LastingClient {
+export class LastingClient {
   readonly #open: () => Promise<WireClient>;
   #opening: Promise<WireClient> | null = null;
   #client: WireClient | null = null;

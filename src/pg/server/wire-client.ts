@@ -9,6 +9,7 @@ import type { Row } from './local-server.ts';
 import { type Message, MessageReader, rowOf, textFields, zeroEnded } from './wire-messages.ts';
 
 const PROTOCOL_3_0 = 196_608;
+const TERMINATE = Buffer.from('X\0\0\0\x04', 'latin1');
 /** What may wait unread before the stream is asked to pause. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 
@@ -92,6 +93,11 @@ export class WireClient {
       }
       await this.#rowsUntilReady();
     });
+  }
+
+  /** Asks the server to close the connection, which keeps a complaint out of its log. */
+  terminate(): void {
+    if (this.#failure === null) this.#stream.write(TERMINATE);
   }
 
   /** At once; what is going on is rejected. */

@@ -28,6 +28,7 @@ export type RoleSync = (typeof RoleSync)[keyof typeof RoleSync];
 export interface RoleKeeperContext extends PoolContext {
   readonly access: AccessControl;
   readonly knowsUsers: boolean;
+  readonly isRestoring: boolean;
 }
 
 /** A role that a client's open transaction has locked is skipped. The end of that is counted, which brings a new look. */
@@ -114,8 +115,8 @@ export class RoleKeeper {
 
   /** This node has the primary, and knows the cluster's roles as they are. */
   get #isHere(): boolean {
-    const { knowsUsers, routes } = this.#host;
-    return knowsUsers && !this.#isEnded && !routes.isHeld('primary') && routes.primary === this.#self;
+    const { knowsUsers, isRestoring, routes } = this.#host;
+    return knowsUsers && !isRestoring && !this.#isEnded && !routes.isHeld('primary') && routes.primary === this.#self;
   }
 
   async #lookAll(): Promise<void> {

@@ -17,6 +17,7 @@ export interface LoginContext extends SessionContext {
   readonly lobby: Lobby<{ destroy(): void }>;
   /** It knows the users as they are now. */
   readonly knowsUsers: boolean;
+  readonly isRestoring: boolean;
   /** Null without certificates. */
   readonly secure: SocketUpgrade | null;
   readonly tlsRequired: boolean;

@@ -20,6 +20,7 @@ import {
   protocolViolation,
   queueTimeout,
   replicationRefused,
+  restoring,
   settingRefused,
   startingUp,
   startupTimeout,
@@ -256,6 +257,7 @@ export class Login {
   #objection(options: StartupOptions | null): Failure | null {
     if (options === null) return null;
     if (!this.#host.knowsUsers) return startingUp();
+    if (this.#host.isRestoring) return restoring();
     if (this.#host.tlsRequired && !this.#isSecure) return tlsRequired();
     if (options.user === '') return noUserName();
     if (options.isReplication) return replicationRefused();

@@ -1,0 +1,25 @@
+import { randomUUID } from 'node:crypto';
+import type { Answer, Asker, AskOptions } from '../../cluster/backup/messages.ts';
+import type { BasePiece, SqlCalls } from '../../pg/backup/calls.ts';
+
+export function askSql<Name extends keyof SqlCalls>(
+  cluster: Asker,
+  name: Name,
+  args: SqlCalls[Name][0],
+  options?: AskOptions,
+): Promise<Answer<SqlCalls[Name][1]>> {
+  return cluster.ask(name, args, options);
+}
+
+/** A new base backup of the primary. Throws NOT_FOUND when it is broken off. */
+export async function* basePieces(cluster: Asker, signal: AbortSignal): AsyncGenerator<Answer<BasePiece>> {
+  const id = randomUUID();
+  for (let index = 0; ; ) {
+    signal.throwIfAborted();
+    const { result, data } = await askSql(cluster, 'sql-base', { id, index });
+    if (result === null) continue;
+    yield { result, data };
+    if (result.isLast) return;
+    index += 1;
+  }
+}

@@ -1,0 +1,137 @@
+/** Sends a backup of SQL to a node that recovers it: to become the group's data, or for one database to be copied from. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { FolkmootError } from '../../base/errors.ts';
+import { unavailable } from '../../cluster/backup/messages.ts';
+import type { NodeId } from '../../cluster/view.ts';
+import type { GroupState, RecoveryPlan } from '../../pg/backup/calls.ts';
+import { Progress } from '../progress.ts';
+import type { Seal } from '../repository/types.ts';
+import type { SqlRestore } from '../sql-part.ts';
+import { askSql } from './ask.ts';
+import type { SqlOptions } from './capture.ts';
+import { type Piece, piecesOf, type SqlDetail, sqlPartOf } from './detail.ts';
+
+const LOOK_MS = 200;
+const LOOKS_PER_REPORT = 50;
+const ADOPTIONS_MAX = 4;
+const NAME_BYTES_MAX = 63;
+
+export class PostgresRestore implements SqlRestore {
+  protected readonly options: SqlOptions;
+
+  constructor(options: SqlOptions) {
+    this.options = options;
+  }
+
+  async check(lineage: readonly Seal[]): Promise<void> {
+    const detail = sqlPartOf(lineage.at(-1))?.detail;
+    if (detail === undefined) return;
+    const { link, repository, report, signal } = this.options;
+    const { primary, standbys } = await this.#serving();
+    const pieces = piecesOf(lineage);
+    const plan = planOf(detail, pieces);
+    for (const node of [primary, ...standbys]) await askSql(link, 'sql-check', plan, { node });
+    // Damage that is found later leaves a cluster that can take no other moment.
+    const progress = new Progress(report, 'checking SQL', plan.bytes);
+    for (const { object } of pieces) {
+      signal.throwIfAborted();
+      progress.add((await repository.get(object)).length);
+    }
+  }
+
+  async restore(lineage: readonly Seal[]): Promise<void> {
+    const detail = sqlPartOf(lineage.at(-1))?.detail;
+    if (detail === undefined) return;
+    const { link, report } = this.options;
+    let group = await this.#serving();
+    if (hasAdopted(group, detail)) return;
+    await this.#applySettings(detail.settings, group);
+    const node = group.standbys[0] ?? group.primary;
+    const pieces = piecesOf(lineage);
+    const id = await this.#recover(node, planOf(detail, pieces), pieces);
+    report('SQL is recovered; the servers of the group take it over');
+    group = await this.#serving();
+    for (let attempt = 0; !hasAdopted(group, detail); attempt += 1) {
+      if (attempt === ADOPTIONS_MAX) throw unavailable(`node ${node}, which has the SQL data, does not become primary`);
+      await askSql(link, 'sql-adopt', { id, epoch: group.epoch }, { node });
+      group = await this.#serving(group.epoch + 1);
+    }
+  }
+
+  /** One database, beside those of a cluster that goes on serving. */
+  async restoreDatabase(name: string, as: string, time_ms?: number): Promise<void> {
+    const { repository, report } = this.options;
+    if (as === '' || Buffer.byteLength(as) > NAME_BYTES_MAX) {
+      throw new FolkmootError('OPTION_INVALID', `a database's name has 1 to ${NAME_BYTES_MAX} bytes`, 'Correct --as.');
+    }
+    const seal = await repository.findSeal(time_ms);
+    const lineage = await repository.lineage(seal);
+    const detail = sqlPartOf(lineage.at(-1))?.detail;
+    const subject = `database "${name}" as of ${new Date(seal.time_ms).toISOString()}`;
+    if (!detail?.server.databases.includes(name)) {
+      const cure = `It has ${detail?.server.databases.join(', ') ?? 'no SQL'}. Choose an earlier seal with --time.`;
+      throw new FolkmootError('NOT_FOUND', `the backup has no ${subject}`, cure);
+    }
+    report(`restoring the ${subject}`);
+    const pieces = piecesOf(lineage);
+    await this.#recover((await this.#serving()).primary, { ...planOf(detail, pieces), database: { name, as } }, pieces);
+    report(`restored the ${subject} into "${as}"`);
+  }
+
+  /** Resolves with the id of the node's stage. */
+  async #recover(node: NodeId, plan: RecoveryPlan, pieces: readonly Piece[]): Promise<string> {
+    const { link, repository, report, signal } = this.options;
+    const { id, next } = (await askSql(link, 'sql-stage', plan, { node })).result;
+    const progress = new Progress(report, 'loading SQL', plan.bytes);
+    progress.skip(bytesOf(pieces.slice(0, next)));
+    const read = (index: number) => pieces[index] && repository.get(pieces[index].object);
+    for (let index = next, data = await read(index); data !== undefined; index += 1) {
+      signal.throwIfAborted();
+      const { content, object } = pieces[index] as Piece;
+      [data] = await Promise.all([read(index + 1), askSql(link, 'sql-put', { id, index, content }, { node, data })]);
+      progress.add(object.bytes);
+    }
+    report('PostgreSQL replays its log');
+    while (!(await askSql(link, 'sql-recover', { id }, { node })).result.isDone) signal.throwIfAborted();
+    return id;
+  }
+
+  /** What was set on the new cluster stays: its machines may be smaller. */
+  async #applySettings(settings: SqlDetail['settings'], group: GroupState): Promise<void> {
+    const own = new Set(Object.keys(group.settings).map((name) => name.toLowerCase()));
+    for (const [name, value] of Object.entries(settings)) {
+      if (own.has(name.toLowerCase())) continue;
+      await askSql(this.options.link, 'sql-set', { name, value }).catch((cause: unknown) => {
+        if (!(cause instanceof FolkmootError && cause.code === 'BAD_REQUEST')) throw cause;
+        this.options.report(`the setting ${name} = ${value} is left out: ${cause.message}`);
+      });
+    }
+  }
+
+  /** Waits without a limit: after a restore the group serves only when a standby has copied all of it. */
+  async #serving(epoch = 0): Promise<GroupState> {
+    const { link, report, signal } = this.options;
+    for (let looks = 1; ; looks += 1) {
+      const { result: group } = await askSql(link, 'sql-group', {});
+      if (group === null) {
+        const cure = 'Install PostgreSQL on the nodes, and wait until folkmoot pg status shows a primary.';
+        throw new FolkmootError('BAD_REQUEST', 'the backup has SQL, but the cluster has no PostgreSQL', cure);
+      }
+      if (group.primary !== 0 && group.epoch >= epoch) return group;
+      if (looks % LOOKS_PER_REPORT === 0) report(`waiting for PostgreSQL: ${group.reason}`);
+      await pause(LOOK_MS, null, { signal });
+    }
+  }
+}
+
+function hasAdopted(group: GroupState, { server, restorePoint }: SqlDetail): boolean {
+  return group.systemIdentifier === server.systemIdentifier && group.restorePoint === restorePoint;
+}
+
+function planOf({ server, restorePoint }: SqlDetail, pieces: readonly Piece[]): RecoveryPlan {
+  return { server, restorePoint, bytes: bytesOf(pieces) };
+}
+
+function bytesOf(pieces: readonly Piece[]): number {
+  return pieces.reduce((sum, { object }) => sum + object.bytes, 0);
+}

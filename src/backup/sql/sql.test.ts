@@ -1,0 +1,146 @@
+/** Capture and recovery with real servers. The group is left out: test/backup-histories.test.ts has it. */
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { type Asker, NO_DATA } from '../../cluster/backup/messages.ts';
+import type { SqlHandlers } from '../../pg/backup/calls.ts';
+import { CaptureService } from '../../pg/backup/capture-service.ts';
+import { RestoreService } from '../../pg/backup/restore-service.ts';
+import type { PostgresGroup } from '../../pg/group/postgres-group.ts';
+import { makePrivate } from '../../pg/server/folders.ts';
+import {
+  binaries,
+  needsPostgres,
+  oneValue,
+  PATIENCE,
+  systemUser,
+  until,
+  useServers,
+} from '../../pg/server/postgres.test-support.ts';
+import type { PostgresServer } from '../../pg/server/postgres-server.ts';
+import { openRepository } from '../repository/repository.ts';
+import type { Seal, SealPart } from '../repository/types.ts';
+import { PostgresCapture } from './capture.ts';
+import { PostgresRestore } from './restore.ts';
+
+async function backupOf(first: PostgresServer, folder: string) {
+  let server = first;
+  const group = {
+    record: { phase: 'serving', primary: 1, epoch: 1, settings: {} },
+    view: () => ({ servers: [] }),
+    watch: () => () => undefined,
+    connect: () => connect(server.socketPath),
+  } as unknown as PostgresGroup;
+  const source = new CaptureService(group);
+  const sink = new RestoreService({ group, primary: source.primary, server: () => server, isRestoring: () => false });
+  const handlers: SqlHandlers = { ...source.handlers, ...sink.handlers };
+  const hooks = { before: (_name: string, _args: { index?: number }): void => undefined };
+  const link = {
+    ask: (name: keyof SqlHandlers, args: never, { data = NO_DATA } = {}) => {
+      hooks.before(name, args);
+      return handlers[name](args, data);
+    },
+  } as Asker;
+  const repository = await openRepository({ target: join(folder, 'backups') }, { create: true });
+  const writer = await repository.openWriter('one');
+  const reports: string[] = [];
+  const options = {
+    link,
+    repository,
+    report: (line: string) => reports.push(line),
+    signal: new AbortController().signal,
+  };
+  onTestFinished(async () => {
+    source.stop();
+    await Promise.all([sink.stop(), writer.close()]);
+  });
+  let parent: Seal | null = null;
+  return {
+    hooks,
+    restore: new PostgresRestore(options),
+    recopies: () => reports.filter((line) => line.startsWith('copying SQL again')),
+    async failOverTo(next: PostgresServer) {
+      await server.fence();
+      await next.follow(null);
+      await next.setSynchronous([], 0);
+      await next.promote();
+      server = next;
+      source.primary.disconnect();
+    },
+    async seal(time_ms: number, afterMark?: () => Promise<unknown>) {
+      const capture = new PostgresCapture(options, 'chain', parent);
+      try {
+        await capture.prepare();
+        const mark = await source.mark();
+        await afterMark?.();
+        const sql = (await capture.complete(mark)) as SealPart;
+        parent = await writer.commit({ chain: 'chain', parent, time_ms, pause_ms: 0, parts: { sql } });
+      } finally {
+        capture.close();
+      }
+    },
+  };
+}
+
+describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, () => {
+  const rig = useServers();
+
+  test('go on across a failover, and an interrupted restore ends exactly at the mark', async () => {
+    const a = await rig.primary('a');
+    await a.query('CREATE TABLE t AS SELECT 1 AS n');
+    const b = await rig.standby('b', a);
+    const backup = await backupOf(a, rig.folder);
+    await backup.seal(1);
+    await a.query('INSERT INTO t VALUES (2); SELECT pg_switch_wal()');
+    const failOver = async (): Promise<void> => {
+      await a.query('INSERT INTO t VALUES (3)');
+      await until(async () => (await oneValue(b, 'SELECT max(n) FROM t').catch(() => '')) === '3');
+      await backup.failOverTo(b);
+    };
+    await expect(backup.seal(2, failOver)).rejects.toThrow('changed during the seal');
+    await b.query('INSERT INTO t VALUES (4)');
+    await backup.seal(3, () => b.query('DROP TABLE t'));
+    expect(backup.recopies()).toEqual([]);
+
+    const sent: unknown[] = [];
+    backup.hooks.before = (name, { index }) => {
+      if (name === 'sql-put' && sent.push(index) === 3) throw new Error('interrupted');
+    };
+    await expect(backup.restore.restoreDatabase('postgres', 'Was "So"')).rejects.toThrow('interrupted');
+    await backup.restore.restoreDatabase('postgres', 'Was "So"');
+    expect(sent.slice(0, 5)).toEqual([0, 1, 2, 2, 3]);
+    expect(await b.query('SELECT array_agg(n ORDER BY n) FROM public.t', 'Was "So"')).toEqual([['{1,2,3,4}']]);
+    await expect(backup.restore.restoreDatabase('postgres', 'Was "So"')).rejects.toThrow('exists');
+  });
+
+  test('take a new base after lost transactions, removed log, and a new tablespace', async () => {
+    const a = await rig.primary('a');
+    const b = await rig.standby('b', a);
+    await until(() =>
+      b.position().then(
+        () => true,
+        () => false,
+      ),
+    );
+    await b.follow(null);
+    const backup = await backupOf(a, rig.folder);
+    await backup.seal(1);
+    await backup.failOverTo(b);
+    const passLog = async (): Promise<void> => {
+      for (let n = 0; n < 4; n++) await b.query('SELECT pg_switch_wal(); CHECKPOINT');
+    };
+    await passLog();
+    await backup.seal(2);
+    await b.setSettings({ wal_keep_size: '0' });
+    await passLog();
+    await b.setSettings({});
+    await backup.seal(3);
+    await makePrivate(join(rig.folder, 'space'), systemUser);
+    await b.query(`CREATE TABLESPACE space LOCATION '${join(rig.folder, 'space')}'`);
+    await b.query('CREATE TABLE t TABLESPACE space AS SELECT 7 AS n');
+    await backup.seal(4);
+    expect(backup.recopies().join('\n')).toMatch(/given up transactions.*\n.*no longer has.*\n.*tablespace/);
+    await backup.restore.restoreDatabase('postgres', 'copy');
+    expect(await b.query('SELECT n FROM public.t', 'copy')).toEqual([['7']]);
+  });
+});

@@ -1,0 +1,95 @@
+/** What the backup and restore commands ask a node about SQL. LSNs are decimal text, as JSON has no 64-bit integers. */
+import type { NodeId } from '../../cluster/view.ts';
+
+/** The most bytes of data that one call carries. */
+export const PIECE_BYTES = 8 * 1024 * 1024;
+/** A call that waits for longer work answers after this time, and is repeated. */
+export const POLL_MS = 1_000;
+
+/** A restore point in the primary's log. It counts only once a `PrimaryState` of the same reign was read after it. */
+export interface SqlMark {
+  readonly restorePoint: string;
+  /** Tells one primary's time from any other's: no server is primary twice without a restart. */
+  readonly reign: string;
+}
+
+/** What recovery has to know of the server that a backup was taken from. */
+export interface SourceServer {
+  readonly systemIdentifier: string;
+  readonly version: number;
+  readonly segmentBytes: number;
+  readonly timeline: number;
+  /** The timeline's history file. */
+  readonly history: string;
+  readonly recoverySettings: Readonly<Record<string, string>>;
+  readonly databases: readonly string[];
+  /** Oids. */
+  readonly tablespaces: readonly string[];
+}
+
+export interface PrimaryState {
+  readonly server: SourceServer;
+  readonly reign: string;
+  /** A quorum has the log up to here, so every later primary has the same. */
+  readonly committed: string;
+}
+
+export interface GroupState {
+  /** 0 unless the group serves. */
+  readonly primary: NodeId;
+  readonly reason: string;
+  readonly epoch: number;
+  readonly standbys: readonly NodeId[];
+  readonly systemIdentifier: string;
+  readonly settings: Readonly<Record<string, string>>;
+  /** Of the last restore that was asked for. */
+  readonly restorePoint: string | null;
+}
+
+/** What a piece of a backup is: the next bytes of one of the base's tar archives, or the log from an LSN on. */
+export type Content = { readonly archive: string } | { readonly lsn: string };
+
+export interface BasePiece {
+  /** Where recovery from this base begins. */
+  readonly start: string;
+  readonly archive: string;
+  /** An estimate, for all pieces together. */
+  readonly totalBytes: number;
+  readonly isLast: boolean;
+}
+
+export interface RecoveryPlan {
+  readonly server: SourceServer;
+  readonly restorePoint: string;
+  /** Of base and log together. */
+  readonly bytes: number;
+  /** Only this database is wanted, beside those that the group has. */
+  readonly database?: { readonly name: string; readonly as: string } | undefined;
+}
+
+/** Arguments and result of each. All can be repeated. Those about a stage go to one node throughout. */
+export interface SqlCalls {
+  /** Null for a cluster without SQL. */
+  'sql-group': [object, GroupState | null];
+  'sql-primary': [object, PrimaryState];
+  /** With data, unless the primary has removed that log. */
+  'sql-log': [{ timeline: number; from: string; bytes: number }, { isRemoved: boolean }];
+  /** With data; null when it is not ready yet. Index 0 begins a base backup. */
+  'sql-base': [{ id: string; index: number }, BasePiece | null];
+  /** Throws if the plan cannot be carried out on this node. */
+  'sql-check': [RecoveryPlan, null];
+  'sql-set': [{ name: string; value: string }, null];
+  /** `next`: the first piece that the node lacks. */
+  'sql-stage': [RecoveryPlan, { id: string; next: number }];
+  'sql-put': [{ id: string; index: number; content: Content }, null];
+  'sql-recover': [{ id: string }, { isDone: boolean }];
+  /** Makes the recovered data the group's, in the epoch after this one. */
+  'sql-adopt': [{ id: string; epoch: number }, null];
+}
+
+export type SqlHandlers = {
+  readonly [Name in keyof SqlCalls]: (
+    args: SqlCalls[Name][0],
+    data: Buffer,
+  ) => Promise<{ readonly result: SqlCalls[Name][1]; readonly data?: Buffer }>;
+};

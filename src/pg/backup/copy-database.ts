@@ -1,0 +1,66 @@
+/** Copies one database from a recovered server into the primary. It gets its name only when it is complete. */
+import { createHash } from 'node:crypto';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { FolkmootError } from '../../base/errors.ts';
+import { conninfoOf, quotedName } from '../server/configuration.ts';
+import { makePrivate, SOCKET_NAME } from '../server/folders.ts';
+import type { RecoveryPlace } from '../server/postgres-server.ts';
+import { runProgram } from '../server/programs.ts';
+import { ownParameters } from '../server/sessions.ts';
+import { WireClient } from '../server/wire-client.ts';
+
+export interface DatabaseCopy extends RecoveryPlace {
+  readonly name: string;
+  readonly as: string;
+  /** The socket folder of the recovered server. The node's own server is the primary. */
+  readonly source: string;
+  readonly signal: AbortSignal;
+}
+
+export async function copyDatabase({ name, as, source, folders, binaries, user, signal }: DatabaseCopy): Promise<void> {
+  // The same at the next attempt, which removes what this one may leave.
+  const interim = `folkmoot_restoring_${createHash('sha256').update(as).digest('hex').slice(0, 8)}`;
+  const drop = `DROP DATABASE IF EXISTS ${interim} WITH (FORCE)`;
+  const dump = join(folders.recovery, 'dump');
+  const run = (program: string, socketFolder: string, database: string, ...list: string[]): Promise<string> => {
+    const server = conninfoOf({ socketFolder, applicationName: 'folkmoot restore' });
+    const to = `--dbname=${server} dbname=${database} connect_timeout=60 options='-c default_transaction_read_only=off'`;
+    return runProgram(binaries, program, [to, ...list], user, signal);
+  };
+  try {
+    // Renamed before the dump, so that its owner, locale, grants and settings come along.
+    const rename = `ALTER DATABASE ${quotedName(name)} RENAME TO ${interim}`;
+    await execute(source, name === 'postgres' ? 'template1' : 'postgres', drop, rename);
+    await makePrivate(dump, user);
+    await run('pg_dump', source, interim, '--format=directory', '--compress=1', '--no-sync', `--file=${dump}`);
+    await execute(folders.socket, 'postgres', drop);
+    await run(
+      'pg_restore',
+      folders.socket,
+      'postgres',
+      '--create',
+      '--exit-on-error',
+      '--no-subscriptions',
+      '--no-tablespaces',
+      dump,
+    );
+    await execute(folders.socket, 'postgres', `ALTER DATABASE ${interim} RENAME TO ${quotedName(as)}`);
+  } catch (cause) {
+    if (!signal.aborted) await execute(folders.socket, 'postgres', drop).catch(() => undefined);
+    const text = `the database "${name}" was not restored: ${(cause as Error).message}`;
+    throw new FolkmootError('BAD_REQUEST', text, 'Provide the roles and extensions that it uses, and try again.', {
+      cause,
+    });
+  }
+
+  async function execute(socketFolder: string, database: string, ...statements: string[]): Promise<void> {
+    const socket = connect({ path: join(socketFolder, SOCKET_NAME), signal });
+    const client = await WireClient.open(socket, { ...ownParameters(binaries.majorVersion), database });
+    try {
+      for (const sql of statements) await client.query(sql);
+    } finally {
+      client.close();
+    }
+  }
+}

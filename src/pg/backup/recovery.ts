@@ -1,0 +1,140 @@
+/**
+ * Unpacks a backup beside the node's own server, and has PostgreSQL recover it to the restore point. PostgreSQL fails if the
+ * log ends before that point, so what starts is whole.
+ */
+import { randomUUID } from 'node:crypto';
+import { constants } from 'node:fs';
+import { open, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { FolkmootError } from '../../base/errors.ts';
+import { Unpacker } from '../server/base-backup.ts';
+import { Configuration, replaceFile } from '../server/configuration.ts';
+import { makePrivate, prepareFolders, removeRecovery, type ServerFolders, syncTree } from '../server/folders.ts';
+import { Guardian } from '../server/guardian.ts';
+import { segmentFileName } from '../server/log-stream.ts';
+import { untilSome } from '../server/operations.ts';
+import type { RecoveryPlace } from '../server/postgres-server.ts';
+import { Postmaster } from '../server/postmaster.ts';
+import { giveTo } from '../server/system-user.ts';
+import { historyFileName } from '../server/timeline-history.ts';
+import type { Content, RecoveryPlan } from './calls.ts';
+import { segmentStart, timelineAt } from './log-layout.ts';
+
+const LOOK_MS = 50;
+/** The log is in pg_wal already. Subscriptions and background workers must not act on the world from here. */
+const SETTINGS = [
+  'restore_command=exit 1',
+  'recovery_target_action=promote',
+  'hot_standby=off',
+  'autovacuum=off',
+  'max_logical_replication_workers=0',
+  'max_worker_processes=0',
+  'wal_keep_size=0',
+  'fsync=off',
+];
+
+export class Recovery {
+  readonly #plan: RecoveryPlan;
+  readonly #place: RecoveryPlace;
+  readonly #folders: ServerFolders;
+  readonly #tablespaces: string;
+  readonly #unpacker: Unpacker;
+  #archive = '';
+
+  static async open(plan: RecoveryPlan, place: RecoveryPlace): Promise<Recovery> {
+    await removeRecovery(place.folders);
+    const folders = await prepareFolders(place.folders.recovery, place.user);
+    await makePrivate(folders.data, place.user);
+    await makePrivate(join(folders.data, 'pg_wal'), place.user);
+    return new Recovery(plan, place, folders);
+  }
+
+  private constructor(plan: RecoveryPlan, place: RecoveryPlace, folders: ServerFolders) {
+    this.#plan = plan;
+    this.#place = place;
+    this.#folders = folders;
+    // Links lead to them, so those that are to stay are unpacked where they stay.
+    this.#tablespaces = join((plan.database === undefined ? place.folders : folders).tablespaces, String(Date.now()));
+    const quiet = { onSize: async () => undefined, onProgress: () => undefined };
+    const options = { folder: folders.data, tablespaces: this.#tablespaces, user: place.user, ...quiet };
+    this.#unpacker = new Unpacker(options, () => undefined);
+  }
+
+  async put(content: Content, data: Buffer): Promise<void> {
+    if ('lsn' in content) return this.#writeLog(BigInt(content.lsn), data);
+    if (content.archive !== this.#archive) await this.#unpacker.beginArchive(content.archive);
+    this.#archive = content.archive;
+    await this.#unpacker.data(data);
+  }
+
+  /** `use` gets the socket folder of the recovered server, which is shut down afterwards. */
+  async run(signal: AbortSignal, use?: (socketFolder: string) => Promise<void>): Promise<void> {
+    const { binaries, user } = this.#place;
+    const folders = this.#folders;
+    this.#unpacker.finish();
+    await this.#unpacker.close();
+    const clusterName = `folkmoot-${randomUUID().slice(0, 8)}`;
+    const list = await this.#configure(clusterName);
+    const guardian = await Guardian.start({ dataFolder: folders.data, clusterName }, user);
+    try {
+      const postmaster = await Postmaster.start(binaries, folders, user, list, signal);
+      await untilSome(async () => (postmaster.hasEnded || (await postmaster.isReady()) ? true : null), signal, LOOK_MS);
+      if (postmaster.hasEnded) {
+        const text = `the recovery of SQL failed: ${await postmaster.lastWords()}`;
+        throw new FolkmootError('DATA_DAMAGED', text, 'Remove the cause, or restore an earlier moment.');
+      }
+      await use?.(folders.socket);
+      postmaster.signal('SIGINT');
+      await postmaster.ended;
+    } finally {
+      await guardian.release();
+    }
+  }
+
+  /** Leaves the recovered data where `LocalServer.adoptRestored` finds it. */
+  async keep(): Promise<void> {
+    await syncTree(this.#folders.data);
+    await syncTree(this.#tablespaces);
+    await rename(this.#folders.data, this.#place.folders.restored);
+  }
+
+  /** Removes all but what was kept. */
+  async close(): Promise<void> {
+    await this.#unpacker.close().catch(() => undefined);
+    for (const path of [this.#folders.socket, this.#folders.root]) await rm(path, { recursive: true, force: true });
+  }
+
+  /** Gives the arguments of the program `postgres`. */
+  async #configure(clusterName: string): Promise<string[]> {
+    const { server, restorePoint } = this.#plan;
+    const { binaries, user } = this.#place;
+    const { data } = this.#folders;
+    await replaceFile(join(data, 'recovery.signal'), '', user);
+    if (server.timeline > 1)
+      await replaceFile(join(data, 'pg_wal', historyFileName(server.timeline)), server.history, user);
+    const configuration = await Configuration.open(this.#folders, user, clusterName, binaries);
+    await configuration.setUsers(server.recoverySettings, true);
+    await configuration.cleanAutomatic();
+    const target = [`recovery_target_timeline=${server.timeline}`, `recovery_target_name=${restorePoint}`];
+    return [...configuration.arguments(), ...[...SETTINGS, ...target].flatMap((setting) => ['-c', setting])];
+  }
+
+  async #writeLog(from: bigint, data: Buffer): Promise<void> {
+    const { server } = this.#plan;
+    for (let at = 0; at < data.length; ) {
+      const lsn = from + BigInt(at);
+      const offset = Number(lsn - segmentStart(lsn, server.segmentBytes));
+      const name = segmentFileName(timelineAt(server, lsn).timeline, lsn, BigInt(server.segmentBytes));
+      const path = join(this.#folders.data, 'pg_wal', name);
+      const file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
+      try {
+        await file.truncate(server.segmentBytes);
+        at += (await file.write(data, at, Math.min(data.length - at, server.segmentBytes - offset), offset))
+          .bytesWritten;
+      } finally {
+        await file.close();
+      }
+      await giveTo(this.#place.user, path);
+    }
+  }
+}
