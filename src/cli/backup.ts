@@ -7,7 +7,14 @@ export const backupCommand: Command = {
   details: `Copies the data, schemas, users and settings of all doors, as of one moment, to a folder or an S3 bucket. With --follow it keeps running and adds a point to restore to every few seconds. Run it again after an interruption, and it resumes.
 
   folkmoot backup /mnt/backups --host node-1
-  folkmoot backup /mnt/backups --follow --keep daily=7`,
-  argument: { name: 'target', description: 'a folder, or s3://BUCKET/PREFIX' },
-  run: async (context) => (await import('./backup/run-backup.ts')).takeBackup(context),
+  folkmoot backup /mnt/backups --follow --keep daily=7
+  folkmoot backup list /mnt/backups      the times that can be restored
+  folkmoot backup verify /mnt/backups    reads every file; with --restore it also tries a restore
+  folkmoot backup status [TARGET]        the age of the last seal`,
+  argument: {
+    name: 'target',
+    description: 'a folder, or s3://BUCKET/PREFIX; list, verify or status may come first',
+    isMany: true,
+  },
+  run: async (context) => (await import('./backup/actions.ts')).runBackupCommand(context),
 };

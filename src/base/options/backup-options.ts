@@ -40,13 +40,24 @@ export const BACKUP_OPTIONS = {
     placeholder: 'RULE',
     description: 'Which full backups to keep, such as last=2,daily=7,weekly=4,monthly=12. Without it none is deleted.',
   },
+  restore: {
+    ...BACKUP,
+    flagOnly: true,
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description:
+      'With verify: also restore into a scratch node on this machine, and compare. Takes --time and --scratch.',
+  },
   time: {
     ...RESTORE,
+    commands: ['restore', 'backup'],
     ...TEXT,
     placeholder: 'TIME',
     description: 'Restore the newest seal that is not later than this, such as 2026-03-01T14:30:00Z.',
   },
   keyspace: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore only this CQL keyspace.' },
+  database: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore only this SQL database.' },
   as: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore it under this name.' },
   keys: {
     ...RESTORE,
@@ -63,6 +74,7 @@ export const BACKUP_OPTIONS = {
   },
   scratch: {
     ...RESTORE,
+    commands: ['restore', 'backup'],
     ...TEXT,
     placeholder: 'DIR',
     description:

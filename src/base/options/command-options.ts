@@ -80,7 +80,8 @@ export const COMMAND_OPTIONS = {
     type: 'string',
     default: undefined,
     placeholder: 'URL',
-    description: 'The single-endpoint Redis port to read from. Left out: redis://127.0.0.1:6380.',
+    description:
+      'What to read: the single-endpoint Redis port, a CQL table or an SQL database. Left out: redis://127.0.0.1:6380.',
     commands: ['export'],
     reloadable: false,
   },
@@ -139,7 +140,7 @@ export const COMMAND_OPTIONS = {
     default: false,
     placeholder: '',
     description: 'Print JSON, for scripts.',
-    commands: ['status', 'tablets', 'pg', 'user'],
+    commands: ['status', 'tablets', 'pg', 'user', 'backup'],
     reloadable: false,
     flagOnly: true,
   },

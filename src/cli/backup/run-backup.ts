@@ -2,6 +2,7 @@
 import { backUp } from '../../backup/backup.ts';
 import { openRepository } from '../../backup/repository/repository.ts';
 import { parseRetention } from '../../backup/repository/retention.ts';
+import { PostgresCapture } from '../../backup/sql/capture.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { openLink, stopSignal } from './link.ts';
 import { repositoryOptionsOf } from './target.ts';
@@ -20,6 +21,7 @@ export async function takeBackup({ argument, options, print }: CommandContext): 
     retention,
     signal,
     report: print,
+    sql: (chain, parent) => new PostgresCapture({ link, repository, signal, report: print }, chain, parent),
     hold_ms: options['max-pause-ms'],
     follow: options.follow ? schedule : undefined,
   });

@@ -2,6 +2,7 @@
 import { openRepository } from '../../backup/repository/repository.ts';
 import { restore } from '../../backup/restore.ts';
 import type { Selection } from '../../backup/selection.ts';
+import { PostgresRestore } from '../../backup/sql/restore.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { OptionValues } from '../../base/options.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
@@ -14,15 +15,21 @@ export async function restoreBackup({ argument, options, print }: CommandContext
   const repository = await openRepository(await repositoryOptionsOf(argument, options), { create: false });
   const signal = stopSignal();
   const link = await openLink(options, signal);
-  await restore({ link, repository, selection, time_ms, signal, scratch: options.scratch, report: print });
+  const sql = new PostgresRestore({ link, repository, signal, report: print });
+  if (selection.kind === 'database') await sql.restoreDatabase(selection.name, selection.as, time_ms);
+  else await restore({ sql, link, repository, selection, time_ms, signal, scratch: options.scratch, report: print });
   return ExitCode.ok;
 }
 
-function selectionOf({ keyspace, keys, as, replace }: OptionValues): Selection {
-  if (keyspace !== undefined && keys !== undefined)
-    throw invalid('--keyspace and --keys exclude each other', 'Restore one, then the other.');
-  if (as !== undefined && keyspace === undefined) throw invalid('--as has nothing to rename', 'Add --keyspace.');
+type OneDatabase = { readonly kind: 'database'; readonly name: string; readonly as: string };
+
+function selectionOf({ keyspace, database, keys, as, replace }: OptionValues): Selection | OneDatabase {
+  if ([keyspace, database, keys].filter((part) => part !== undefined).length > 1)
+    throw invalid('--keyspace, --database and --keys exclude each other', 'Restore one, then the other.');
+  if (as !== undefined && (keyspace ?? database) === undefined)
+    throw invalid('--as has nothing to rename', 'Add --keyspace or --database.');
   if (replace && keys === undefined) throw invalid('--replace applies to Redis keys only', 'Add --keys.');
+  if (database !== undefined) return { kind: 'database', name: database, as: as ?? database };
   if (keyspace !== undefined) return { kind: 'keyspace', name: keyspace, as: as ?? keyspace };
   return keys === undefined ? { kind: 'whole' } : { kind: 'keys', pattern: keys, replaces: replace };
 }

@@ -44,6 +44,7 @@ export class BackupService extends Requests {
       return { result: await seal(this, this.guest, request) };
     });
     catalog.serve(BACKUP_SECTION, (last, records) => records.put(SEAL_KEY, last));
+    this.serve('last-seal', () => ({ result: this.lastSeal ?? null }));
     this.serve('sealed', async ({ time_ms, chain }: LastSeal) => {
       const noted = catalog.change(BACKUP_SECTION, { time_ms: Number(time_ms), chain: String(chain) });
       return { result: await noted.catch((error: Error) => Promise.reject(unavailable(error.message))) };

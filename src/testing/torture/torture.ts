@@ -55,6 +55,8 @@ export interface TortureOptions {
   readonly logFolder?: string;
   /** Told of the cluster when it runs, so that whoever is interrupted can close it. */
   readonly onCluster?: (cluster: Cluster) => void;
+  /** Gives another cluster for the last reads, such as one restored from a backup. The caller closes it. */
+  readonly successor?: (cluster: Cluster) => Promise<Cluster>;
   /** Gets the history before it is checked, so that it can outlive a check that does not end. */
   readonly onHistory?: (history: History) => Promise<void>;
   /** What happens, as it happens. */
@@ -132,7 +134,7 @@ function swarm(seed: number): Readonly<Record<string, number>> {
 }
 
 class Run {
-  readonly #cluster: Cluster;
+  #cluster: Cluster;
   readonly #options: TortureOptions;
   readonly #begin_ms = performance.now();
   readonly #meter = new Meter();
@@ -204,6 +206,11 @@ class Run {
     const whole = await this.#attempt('mending', () => mend(this.#cluster, this.#wire));
     if (!whole) return { terms: 0, compared: 0 };
     const terms = await this.#terms();
+    if (this.#options.successor !== undefined) {
+      const before = this.#cluster;
+      this.#cluster = await this.#options.successor(before);
+      this.#problems.push(...before.nodes.flatMap(({ crashes }) => crashes));
+    }
     if (!(await this.#attempt('the last start', () => cutPower(this.#cluster)))) return { terms, compared: 0 };
     const readers = Object.values(DOORS)
       .flat()
