@@ -118,3 +118,23 @@ test('what was forwarded to a machine without power is over within a second', as
   });
   expect(replies).toEqual([{ reply: null, sent: true }]);
 });
+
+test.each(['in', 'out'])(
+  'a leader whose TCP is blocked (%s) while UDP passes is replaced, and comes back',
+  async (direction) => {
+    const { gap_ms, isBack } = await play(({ world, leader }) => {
+      const { links, machines, scheduler } = world;
+      const ways = machines.map(({ number }): [number, number] =>
+        direction === 'in' ? [number, leader.number] : [leader.number, number],
+      );
+      for (const way of ways) links.clog(...way);
+      const gap_ms = writeGap_ms(world);
+      world.run(scheduler.now_ms + 10_000);
+      for (const way of ways) links.unclog(...way);
+      world.run(scheduler.now_ms + 5_000);
+      return { gap_ms, isBack: world.leaderOf(METADATA_TABLET + 1)?.machine === leader };
+    });
+    expect(gap_ms).toBeLessThan(6_000);
+    expect(isBack).toBe(true);
+  },
+);

@@ -49,6 +49,7 @@ import { LeadershipNews } from './routing/leadership-news.ts';
 import { PeerWatch } from './routing/peer-watch.ts';
 import { SlotRouter } from './routing/slot-router.ts';
 import { rangesOf, SlotTable } from './routing/slot-table.ts';
+import { StreamWatch } from './routing/stream-watch.ts';
 import { PeerCalls } from './transport/calls.ts';
 import { Transport } from './transport/transport.ts';
 import { Channel } from './transport/types.ts';
@@ -93,6 +94,7 @@ export class Cluster implements Router {
   readonly #firstRecords: FirstRecords;
   readonly #joining: Joining;
   readonly #watch: PeerWatch;
+  readonly #streams: StreamWatch;
   readonly #news: LeadershipNews;
   readonly #identity: IdentityKeeper;
   readonly #removal: RemovalWatch;
@@ -147,6 +149,7 @@ export class Cluster implements Router {
     const host = (): TabletHost | null => this.#host;
     const leaders = this.#leaders;
     this.#watch = new PeerWatch({ clock, liveness: options.liveness, leaders, self });
+    this.#streams = new StreamWatch(this.#transport, options.liveness, logger);
     this.#news = new LeadershipNews({ clock, leaders, self, host, send: (bytes) => this.#toEverybody(bytes) });
     this.#slots = new SlotRouter({
       clock,
@@ -409,7 +412,7 @@ export class Cluster implements Router {
   /** Fault injection: exchanges nothing with `nodes` from now on, and hears nothing of `deafTo`; empty lists heal. */
   block(nodes: readonly NodeId[], deafTo: readonly NodeId[] = []): void {
     this.#transport.block(nodes, deafTo);
-    this.#options.liveness.block(nodes, deafTo);
+    this.#streams.block(nodes, deafTo);
   }
 
   // Router.
@@ -704,6 +707,7 @@ export class Cluster implements Router {
   #doDuties(): void {
     const record = this.metadata.nodes.get(this.#identity.current.node);
     if (record !== undefined && !this.#news.draining) this.#administration.move(record, this.#self);
+    this.#streams.step(DUTIES_INTERVAL_MS);
     this.#duties.step();
     this.#balancer.step();
     this.version.step();

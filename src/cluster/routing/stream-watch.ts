@@ -1,0 +1,58 @@
+/**
+ * Finds peers whose datagrams arrive while their TCP stream does not. Their leaders would keep this node's support, and could not
+ * replicate. So liveness is made deaf to them until the stream is heard again, which makes it an ordinary partition. That is always
+ * safe: it is no more than a loss of datagrams.
+ */
+import type { Logger } from '../../base/log.ts';
+import type { Liveness } from '../liveness/liveness.ts';
+import type { Transport } from '../transport/transport.ts';
+import type { NodeId } from '../view.ts';
+
+/** An idle peer pings every two seconds, and keeps its support for 1.7 s at most when its main loop stalls. */
+export const UNHEARD_MS = 4_000;
+
+export class StreamWatch {
+  readonly #transport: Transport;
+  readonly #liveness: Liveness;
+  readonly #log: Logger;
+  readonly #streams = new Map<NodeId, { received_bytes: number; unheard_ms: number }>();
+  readonly #ignored = new Set<NodeId>();
+  #blocked: readonly NodeId[] = [];
+  #deafTo: readonly NodeId[] = [];
+
+  constructor(transport: Transport, liveness: Liveness, logger: Logger) {
+    this.#transport = transport;
+    this.#liveness = liveness;
+    this.#log = logger;
+  }
+
+  /** Intervals are added up, and no clock is read: after a stall of this node the peers' bytes are read first. */
+  step(interval_ms: number): void {
+    for (const { node, received_bytes } of this.#transport.stats().links) {
+      const stream = this.#streams.get(node) ?? { received_bytes, unheard_ms: 0 };
+      this.#streams.set(node, stream);
+      const isHeard = received_bytes !== stream.received_bytes;
+      stream.received_bytes = received_bytes;
+      stream.unheard_ms = isHeard || this.#liveness.supportFor(node) === 0 ? 0 : stream.unheard_ms + interval_ms;
+      if (isHeard && this.#ignored.delete(node)) this.#tellLiveness();
+      if (stream.unheard_ms < UNHEARD_MS || this.#ignored.has(node)) continue;
+      this.#log.warn(
+        { peer: node },
+        'a node is heard by UDP and not by TCP, and counts as dead: open its peer port for both',
+      );
+      this.#ignored.add(node);
+      this.#tellLiveness();
+    }
+  }
+
+  /** Fault injection, as `Liveness.block`. */
+  block(nodes: readonly NodeId[], deafTo: readonly NodeId[]): void {
+    this.#blocked = nodes;
+    this.#deafTo = deafTo;
+    this.#tellLiveness();
+  }
+
+  #tellLiveness(): void {
+    this.#liveness.block(this.#blocked, [...this.#deafTo, ...this.#ignored]);
+  }
+}
