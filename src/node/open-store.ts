@@ -17,11 +17,12 @@ export async function openStore(
   canRebuild: boolean,
   logger: Logger,
 ): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'>> {
+  const options = { path: folder, nextTurn, now_ms: () => performance.now() };
   const aside = `${folder}.damaged`;
   const discardDamaged = (): Promise<void> => rm(aside, { recursive: true, force: true });
   await mkdir(folder, { recursive: true, mode: 0o700 });
   try {
-    return { store: LmdbStore.open({ path: folder, nextTurn }), discardDamaged };
+    return { store: LmdbStore.open(options), discardDamaged };
   } catch (error) {
     if (!(error instanceof StoreOpenError && error.cause instanceof DamagedError)) throw error;
     const what = `the store ${error.path} is damaged: ${error.cause.message}`;
@@ -38,6 +39,6 @@ export async function openStore(
     if (existsSync(aside)) await rm(folder, { recursive: true, force: true });
     else await rename(folder, aside);
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    return { store: LmdbStore.open({ path: folder, nextTurn }), discardDamaged };
+    return { store: LmdbStore.open(options), discardDamaged };
   }
 }

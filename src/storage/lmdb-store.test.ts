@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { StoreOpenError } from './errors.ts';
 import { LmdbStore } from './lmdb-store.ts';
 import { MemoryStore } from './memory-store.test-support.ts';
-import type { ByteKey, OrderedStore } from './ordered-store.ts';
+import { type ByteKey, type OrderedStore, storeChange } from './ordered-store.ts';
 import { type FlushSet, Overlay } from './overlay.ts';
 import { write } from './write-changes.test-support.ts';
 
@@ -357,3 +357,26 @@ describe('the LMDB store', () => {
     }
   });
 });
+
+it.each([
+  { sync_ms: 1, freeBytes: 2 ** 40, syncs: 8 },
+  { sync_ms: 40, freeBytes: 2 ** 40, syncs: 2 },
+  { sync_ms: 40, freeBytes: 2 ** 28, syncs: 8 },
+])(
+  '8,000 changes take $syncs syncs of $sync_ms ms with $freeBytes bytes free',
+  async ({ sync_ms, freeBytes, syncs }) => {
+    const commits = (): number => (databases.at(-1) as { getStats(): { lastTxnId: number } }).getStats().lastTxnId;
+    const store = LmdbStore.open({ path: folder, now_ms: () => commits() * sync_ms });
+    opened.push(store);
+    store.freeBytes = () => Promise.resolve(freeBytes);
+    for (const key of ['a', 'b', 'c']) await store.write([], [], [[key, Buffer.alloc(1)]]);
+    const before = commits();
+    await store.write(
+      [],
+      Array.from({ length: 8_000 }, (_, i) => storeChange(`key${i}`, Buffer.alloc(1))),
+      [],
+    );
+    expect(commits() - before).toBe(syncs);
+    expect(store.count('k', 'l')).toBe(8_000);
+  },
+);

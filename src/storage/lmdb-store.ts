@@ -5,7 +5,7 @@
  * It is not the point of durability: with `overlappingSync` and `safeRestore` it opens, after any crash, at a transaction
  * that was flushed whole, possibly an earlier one than the last that was visible. The WAL replays from there.
  *
- * Rules that come from measurements: at most 1,000 changes a transaction (after a transaction of 20,000 every later one of
+ * Rules that come from measurements: small transactions (transaction-size.ts; after a transaction of 20,000 every later one of
  * a single put cost 83 ms of CPU), and never `transactionSync` (it blocks the event loop on an fsync).
  *
  * Measured (2 cores, ext4, Node 20, 18-byte keys, 100-byte values, 100,000-300,000 keys, random): get 1.9 us (0.5 us when
@@ -28,12 +28,12 @@ import {
   type KeyRange,
   type OrderedStore,
   STORE_TRANSACTION_BYTES,
-  STORE_TRANSACTION_CHANGES_MAX,
   type StoreChange,
   storeChange,
   type Visitor,
 } from './ordered-store.ts';
 import { SortedChanges } from './sorted-changes.ts';
+import { TransactionSize } from './transaction-size.ts';
 
 export interface LmdbStoreOptions {
   /** A folder that holds nothing else. */
@@ -42,6 +42,8 @@ export interface LmdbStoreOptions {
   readonly mapBytes?: number;
   /** Resolves when the event loop has come round: large flushes are sorted in parts. Default: does not wait. */
   readonly nextTurn?: () => Promise<void>;
+  /** A monotonic clock, to tell a slow disk. Default: every disk counts as fast. */
+  readonly now_ms?: () => number;
 }
 
 /** Reserved addresses, not memory. How much a store may ever hold. */
@@ -119,6 +121,8 @@ export class LmdbStore implements OrderedStore {
   readonly #nextTurn: () => Promise<void>;
   readonly damagedKeys: readonly ByteKey[];
   readonly #room: StoreRoom;
+  readonly #now_ms: () => number;
+  readonly #size = new TransactionSize();
   #spaceError: StoreFullError | null = null;
   #waitsForRoom = true;
   #tryAgain: () => void = () => undefined;
@@ -126,14 +130,14 @@ export class LmdbStore implements OrderedStore {
   #closed = false;
 
   private constructor(
-    path: string,
+    { path, nextTurn = () => Promise.resolve(), now_ms = () => 0 }: LmdbStoreOptions,
     database: RootDatabase<Buffer, ByteKey>,
-    nextTurn: () => Promise<void>,
     check: StoreCheck | null,
   ) {
     this.#path = path;
     this.#database = database;
     this.#nextTurn = nextTurn;
+    this.#now_ms = now_ms;
     this.#room = new StoreRoom(`${path}/${FILE_NAME}`);
     this.damagedKeys = check?.damagedKeys ?? [];
   }
@@ -160,17 +164,16 @@ export class LmdbStore implements OrderedStore {
     try {
       mkdirSync(options.path, { recursive: true, mode: 0o700 });
       const file = `${options.path}/${FILE_NAME}`;
-      const nextTurn = options.nextTurn ?? (() => Promise.resolve());
       const isNew = !checkFile(file);
       const database = openMapped(options.path, settings);
       // LMDB makes them readable for everybody.
       if (isNew) for (const name of [FILE_NAME, 'lock.mdb']) chmodSync(`${options.path}/${name}`, 0o600);
       Object.assign(database, SHARED_VALUES);
-      if (isNew) return new LmdbStore(options.path, database, nextTurn, null);
+      if (isNew) return new LmdbStore(options, database, null);
       try {
         const check = checkStoreFile(file);
         if (check.damagedKeys.length >= DAMAGED_KEYS_MAX) throw new DamagedError('more than 1,000 values are damaged');
-        return new LmdbStore(options.path, database, nextTurn, check);
+        return new LmdbStore(options, database, check);
       } catch (error) {
         void database.close();
         throw error;
@@ -272,12 +275,13 @@ export class LmdbStore implements OrderedStore {
     assert(!this.#closed && !this.#writing, 'one write at a time, on an open store');
     this.#writing = true;
     try {
-      for (const range of ranges) await this.#removeRange(range);
+      const changes_max = await this.#size.changes(() => this.freeBytes());
+      for (const range of ranges) await this.#removeRange(range, changes_max);
       // In key order neighbouring keys share a transaction and so the pages that it copies: 30 % less CPU at 10,000
       // random keys, for a sort that costs less than 1 us a key.
       const changes = await SortedChanges.of(entries, this.#nextTurn);
-      let part = changes.take(STORE_TRANSACTION_CHANGES_MAX, STORE_TRANSACTION_BYTES);
-      for (; changes.left > 0; part = changes.take(STORE_TRANSACTION_CHANGES_MAX, STORE_TRANSACTION_BYTES)) {
+      let part = changes.take(changes_max, STORE_TRANSACTION_BYTES);
+      for (; changes.left > 0; part = changes.take(changes_max, STORE_TRANSACTION_BYTES)) {
         await this.#transaction(part);
       }
       for (const [key, value] of trailer) part.push(storeChange(key, value));
@@ -292,14 +296,14 @@ export class LmdbStore implements OrderedStore {
     }
   }
 
-  async #removeRange(range: KeyRange): Promise<void> {
+  async #removeRange(range: KeyRange, changes_max: number): Promise<void> {
     let from = range.lo === '' ? LOWEST_KEY : range.lo;
     while (from < range.hi) {
-      const keys = [...this.#database.getKeys({ start: from, end: range.hi, limit: STORE_TRANSACTION_CHANGES_MAX })];
+      const keys = [...this.#database.getKeys({ start: from, end: range.hi, limit: changes_max })];
       const last = keys[keys.length - 1];
       if (last === undefined) return;
       await this.#transaction(keys.map((key) => storeChange(key, null)));
-      if (keys.length < STORE_TRANSACTION_CHANGES_MAX) return;
+      if (keys.length < changes_max) return;
       from = `${last}\0`;
     }
   }
@@ -319,6 +323,7 @@ export class LmdbStore implements OrderedStore {
     await this.#takeRoom(changes.length, size);
     if (isLarge) await this.#packInSlices(block, changes);
     let end = 0;
+    const begin_ms = this.#now_ms();
     // `batch` is what makes it one transaction, and gives the only promise there is: with single puts lmdb-js makes
     // promises of its own that nobody can catch when a commit fails.
     await this.#database.batch(() => {
@@ -335,6 +340,7 @@ export class LmdbStore implements OrderedStore {
         void this.#database.put(key, handed);
       }
     });
+    if (!isLarge) this.#size.committed(changes.length, this.#now_ms() - begin_ms);
   }
 
   /** Resolves when the disk has room for whatever a transaction may add to the file. */
