@@ -139,6 +139,9 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   #blockedIn = 0;
   #skipReplies = 0;
   #closing = false;
+  /** What was refused while the node started, and later commands of the client may count on. */
+  #missedTransaction = false;
+  #missedSelect = false;
   #closed = false;
 
   constructor(host: ConnectionContext, socket: Socket, kind: PortKind, now_ms: number) {
@@ -416,7 +419,11 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     if (command.fullName === 'info') this.replyBytes(bulkOf(infoText(this, ['persistence'], [])));
     else {
       this.replyError(this.door.topology.view().clusterId === '' ? ErrorText.noCluster : ErrorText.loading);
-      if (command.fullName === 'quit') this.closeAfterReplies();
+      const name = command.fullName;
+      if (name === 'quit') this.closeAfterReplies();
+      else if (name === 'select') this.#missedSelect = true;
+      else if (name === 'multi' || name === 'watch') this.#missedTransaction = true;
+      else if (name === 'exec' || name === 'discard') this.#missedTransaction = false;
     }
   }
 
@@ -424,6 +431,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   portOpened(): void {
     this.isLoading = false;
     this.#beNobody();
+    // The rest of a pipeline would run outside its transaction, or in the wrong database.
+    if (this.#missedTransaction || this.#missedSelect) this.closeAfterReplies();
   }
 
   /** An error before the command is run: it also spoils a transaction under way. */

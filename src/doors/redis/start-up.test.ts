@@ -22,7 +22,16 @@ describe('a node that starts', () => {
     await untilAnswers(first);
     const second = [await doors.single(2), await doors.clustered(2)];
     for (const client of second) {
-      for (const line of ['PING', 'GET k', 'AUTH secret', 'HELLO 3', 'CLUSTER SLOTS', 'MULTI', 'CONFIG GET *']) {
+      for (const line of [
+        'PING',
+        'GET k',
+        'AUTH secret',
+        'HELLO 3',
+        'CLUSTER SLOTS',
+        'MULTI',
+        'EXEC',
+        'CONFIG GET *',
+      ]) {
         expect(await client.line(line), line).toMatch(LOADING);
       }
       expect(await client.line('INFO')).toContain('\r\nloading:1\r\n');
@@ -35,6 +44,15 @@ describe('a node that starts', () => {
       expect(await client.line('AUTH secret')).toBe('OK');
       expect(await client.line('INFO')).toContain('\r\nloading:0\r\n');
     }
+  });
+
+  test.each(['MULTI', 'WATCH k', 'SELECT 1'])('runs nothing that was sent behind a refused %s', async (line) => {
+    let knowsUsers = false;
+    doors = await startDoors(1, 4, { catchUp: () => Promise.resolve(knowsUsers) });
+    const client = await doors.single();
+    expect(await client.line(line)).toMatch(LOADING);
+    knowsUsers = true;
+    await client.closed;
   });
 
   test('says so when it is in no cluster', async () => {
