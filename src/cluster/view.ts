@@ -116,6 +116,7 @@ export const Service = {
   postgresGateway: 5,
   postgresGroup: 6,
   redisPubSub: 7,
+  redisScan: 17,
   redisBlocking: 21,
   clock: 12,
   backup: 31,

@@ -15,6 +15,7 @@ import type { Executor } from './operation.ts';
 import type { PendingReply, Requester } from './pending-reply.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Subscriptions } from './pubsub/subscriptions.ts';
+import type { ScanShares } from './scan-shares.ts';
 import type { Scripts } from './scripting/scripts.ts';
 import type { DoorStatistics } from './statistics.ts';
 import type { Topology } from './topology.ts';
@@ -34,6 +35,7 @@ export interface DoorServices {
   readonly acl: Acl<ClientConnection>;
   readonly table: CommandTable<ClientConnection>;
   readonly topology: Topology;
+  readonly scanShares: ScanShares;
   readonly executor: Executor;
   readonly scripts: Scripts;
   readonly pubsub: PubSub;

@@ -116,7 +116,7 @@ are named and left out.
   later. The cluster does not try it again by itself. \`CLUSTERDOWN\`, \`TRYAGAIN\` and \`LOADING\` mean that
   nothing was executed.
 * A node that starts answers \`LOADING\`, and INFO with \`loading:1\`, until it knows its users and, on the cluster port, who
-  leads what.
+  leads what. It then closes connections on which it has refused SELECT or the beginning of a transaction.
 * CLUSTER SLOTS, SHARDS and NODES cover every slot: while a tablet has no leader they name the last one. CLUSTER INFO says
   \`cluster_state:fail\` when some tablet has lost so many replicas that it cannot have one.
 * Reads are linearizable. A connection that asked READONLY may be answered by a replica, and what it reads may be stale.
@@ -124,7 +124,9 @@ are named and left out.
   Commands on the whole keyspace (SCAN, KEYS, DBSIZE, FLUSHALL, RANDOMKEY, INFO) cannot be part of one.
 * On the cluster port SCAN, KEYS, DBSIZE, RANDOMKEY, FLUSHALL and FLUSHDB act on the node's share of the tablets, those that it leads when
   all is well, on the single-endpoint port on the whole cluster. A share stays the same while leaders move, so who asks one master after the
-  other finds every key, unless a node dies or comes back meanwhile. FLUSHALL is atomic for each tablet.
+  other finds every key. Shares change when a node comes or goes or a replica moves. SCAN still misses nothing, and may
+  return keys twice, if it begins with a current list of masters, ends within 15 minutes, and no master restarts before
+  it has been scanned. FLUSHALL is atomic for each tablet.
 * A node is master of the slots it leads and replica of others. CLUSTER SLOTS names replicas only when the setting
   \`cluster-announce-replicas\` is yes on every node: clients that send READONLY to all nodes (redis-py) read from them then,
   while ioredis (\`scaleReads\`) and node-redis (\`useReplicas\`) do not expect such nodes and end in redirections.

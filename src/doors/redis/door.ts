@@ -39,6 +39,7 @@ import { OutputAssembler } from './output.ts';
 import { PubSub } from './pubsub/pubsub.ts';
 import { ReplyWriter } from './reply-writer.ts';
 import { KeyLoader } from './restore/key-loader.ts';
+import { ScanShares } from './scan-shares.ts';
 import { Scripts } from './scripting/scripts.ts';
 import { StartUp } from './start-up.ts';
 import { DoorStatistics } from './statistics.ts';
@@ -154,6 +155,7 @@ export class RedisDoor implements Door {
       pubsub,
       table,
       topology,
+      scanShares: new ScanShares(router, topology, clock),
       executor,
       deadline_ms,
       randomHex: (digits) =>

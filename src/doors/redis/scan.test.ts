@@ -100,6 +100,21 @@ describe('SCAN', () => {
     expect(size).toBe(keys.length);
   });
 
+  test.each(['comes back', 'is drained'])('finds every key, master after master, while a node %s', async (event) => {
+    const keys = Array.from({ length: 300 }, (_, index) => `key:${index}`);
+    await Promise.all(keys.map((key) => client.call('SET', key, '1')));
+    const { cluster } = doors;
+    const moving = cluster.tablets.filter(({ leader }) => leader === 3);
+    const [before, after, masters] = event === 'comes back' ? [1, 3, [2, 1]] : [3, 1, [1, 2, 3]];
+    for (const { id } of moving) cluster.setLeader(id, before);
+    const found = new Set<string>();
+    for (const node of masters) {
+      for (const key of await scanAll([], async () => undefined, await doors.clustered(node))) found.add(key);
+      for (const { id } of moving) cluster.setLeader(id, after);
+    }
+    expect(found).toEqual(new Set(keys));
+  });
+
   test.each(['is dead', 'was removed'])('the share of a master that %s is with the others', async (state) => {
     const keys = Array.from({ length: 300 }, (_, index) => `k${index}`);
     const client = await doors.single();

@@ -60,7 +60,7 @@ class Scan {
 
   constructor(connection: ClientConnection, place: ScanPlace, options: ScanOptions, reply: PendingReply) {
     this.#connection = connection;
-    this.#ranges = rangesInScope(connection);
+    this.#ranges = connection.kind === 'cluster' ? connection.door.scanShares.ranges() : rangesInScope(connection);
     this.#place = place;
     this.#options = options;
     this.#reply = reply;
@@ -143,8 +143,11 @@ export const scan = {
       return;
     }
     const known = options.type === '' || (TYPE_NAMES as readonly string[]).includes(options.type);
-    const scanning = new Scan(connection, known ? place : { slot: SLOT_COUNT, position: 0 }, options, reply);
-    scanning.step();
+    const step = (): void =>
+      new Scan(connection, known ? place : { slot: SLOT_COUNT, position: 0 }, options, reply).step();
+    if (connection.kind === 'cluster' && place.slot === 0 && place.position === 0)
+      connection.door.scanShares.begin(step);
+    else step();
   },
 } as const satisfies CommandSpec;
 
