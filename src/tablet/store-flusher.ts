@@ -27,6 +27,8 @@ import { NODE_TABLETS, WritePace } from './write-pace.ts';
 
 /** In so many parts of the flush interval is looked which tablets are due. */
 const FLUSH_ROUNDS = 20;
+/** A short interval has fewer rounds, down to two: an idle node is not to wake hundreds of times a second. */
+const ROUND_MS_MIN = 50;
 /** A tablet with so much of its limit is flushed: a few large values are many bytes and few changes. Below what slows writers down. */
 const LARGE_PART = 1 / 8;
 const PACE_INTERVAL_MS = 100;
@@ -73,7 +75,8 @@ export class StoreFlusher {
 
   start(): Timer {
     const { clock, flushInterval_ms } = this.#options;
-    const flushes = clock.every(flushInterval_ms / FLUSH_ROUNDS, () => this.#flushInBackground());
+    const round_ms = Math.max(flushInterval_ms / FLUSH_ROUNDS, Math.min(ROUND_MS_MIN, flushInterval_ms / 2));
+    const flushes = clock.every(round_ms, () => this.#flushInBackground());
     const paces = clock.every(PACE_INTERVAL_MS, () => this.#setPace());
     return {
       cancel: () => {

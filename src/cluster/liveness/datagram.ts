@@ -65,7 +65,8 @@ const NO_KEY = Buffer.alloc(0);
 /** `clusterId` as 16 bytes; `key` empty for no seal. */
 export function encodeDatagram(datagram: Datagram, clusterId: Uint8Array, key: Buffer = NO_KEY): Buffer {
   const isHeartbeat = datagram.type === DatagramType.heartbeat;
-  const bytes = Buffer.alloc(DATAGRAM_BYTES);
+  // From the pool: `Buffer.alloc` would take memory outside the heap for each.
+  const bytes = Buffer.allocUnsafe(DATAGRAM_BYTES).fill(0);
   bytes.writeUInt32LE(MAGIC, 0);
   bytes[4] = VERSION;
   bytes[5] = datagram.type;

@@ -5,7 +5,7 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Outcome } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
-import { type NodeId, type RoutedOperation, SLOT_COUNT, type TabletId } from '../view.ts';
+import type { NodeId, RoutedOperation, TabletId } from '../view.ts';
 import type { LeaderTable } from './leader-table.ts';
 
 export interface Place {
@@ -32,7 +32,7 @@ export class SlotRouter {
   /** Runs only while something waits: an idle node does not wake up for it. */
   #timer: Timer | null = null;
   /** Index: slot. Undefined before the cluster is formed. */
-  #places: (Place | undefined)[] = new Array(SLOT_COUNT).fill(undefined);
+  #places: (Place | undefined)[] = [];
   /** By tablet; key 0 holds what came before the slots were known. */
   readonly #waiting = new Map<TabletId, Waiting[]>();
   #waitingCount = 0;

@@ -8,11 +8,11 @@ import type { Place } from './slot-router.ts';
 
 /** Which tablet and replica a slot belongs to. */
 export class SlotTable {
-  #places: (Place | undefined)[] = [];
+  readonly #places = new Array<Place | undefined>(SLOT_COUNT);
   /** What the table was made of. */
-  #made: readonly (Place & { readonly first: number; readonly last: number })[] | null = null;
+  #made: readonly (Place & { readonly first: number; readonly last: number })[] = [];
 
-  /** Index: slot. Most changes of the metadata change nothing here, and the same table is given again. */
+  /** Index: slot. Always the same array; most changes of the metadata change nothing in it. */
   of(metadata: Metadata, host: TabletHost | null): (Place | undefined)[] {
     const wanted = [...metadata.tablets.values()].map(({ id, slotFirst, slotLast }) => ({
       tablet: id,
@@ -22,14 +22,18 @@ export class SlotTable {
     }));
     const made = this.#made;
     const isSame = ({ tablet, replica, first, last }: (typeof wanted)[number], at: number): boolean => {
-      const other = made?.[at];
+      const other = made[at];
       return other?.tablet === tablet && other.replica === replica && other.first === first && other.last === last;
     };
-    if (made?.length === wanted.length && wanted.every(isSame)) return this.#places;
+    if (made.length === wanted.length && wanted.every(isSame)) return this.#places;
     this.#made = wanted;
-    this.#places = new Array<Place | undefined>(SLOT_COUNT).fill(undefined);
-    for (const place of wanted) this.#places.fill(place, place.first, place.last + 1);
+    for (const { first, last } of made) this.#fill(undefined, first, last);
+    for (const place of wanted) this.#fill(place, place.first, place.last);
     return this.#places;
+  }
+
+  #fill(place: Place | undefined, first: number, last: number): void {
+    for (let slot = first; slot <= last; slot++) this.#places[slot] = place;
   }
 }
 

@@ -47,8 +47,8 @@ export class LinkOutput {
   /** Forgets everything: the connection is gone. */
   clear(): void {
     // The network may still read the buffer that it has: it is given up, not used again.
+    if (this.#inFlight !== null) this.#spare = new FrameBuffer();
     this.#inFlight = null;
-    this.#spare = new FrameBuffer();
     this.filling.cancel();
     this.filling.reset(KEEP_BYTES);
   }
