@@ -1,8 +1,13 @@
-// Compiles the simulator and the sources that it runs into sim/dist/.
-import { spawnSync } from 'node:child_process';
+// Bundles each program of the simulator, with the sources that it runs, into sim/dist/. `npm run types` checks the types.
+import { isAbsolute } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { build } from 'rolldown';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
-const compiler = fileURLToPath(new URL('../node_modules/@typescript/native/bin/tsc', import.meta.url));
-const result = spawnSync(process.execPath, [compiler, '-p', 'sim/tsconfig.json'], { cwd: root, stdio: 'inherit' });
-process.exit(result.status ?? 1);
+const cwd = fileURLToPath(new URL('../sim', import.meta.url));
+await build({
+  cwd,
+  input: ['./main.ts', './mutations.ts', './seed-process.ts'],
+  platform: 'node',
+  external: (id) => !id.startsWith('.') && !isAbsolute(id),
+  output: { dir: 'dist', cleanDir: true },
+});

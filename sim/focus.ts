@@ -7,9 +7,9 @@ import type { FaultKind } from './faults/fault.ts';
 import type { Swarm } from './swarm.ts';
 
 const PARTS = ['snapshots', 'members', 'leaders', 'disks'] as const;
-export const FOCUS_NAMES = ['anything', 'machines', ...PARTS] as const;
-/** The two whose seeds are expensive come half as often. */
-const ROTATION = ['machines', ...PARTS, 'anything', ...PARTS] as const;
+export const FOCUS_NAMES = ['anything', 'machines', 'redis', 'cql', ...PARTS] as const;
+/** Those whose seeds are expensive come a quarter as often. */
+const ROTATION = ['machines', ...PARTS, 'redis', ...PARTS, 'anything', ...PARTS, 'cql', ...PARTS] as const;
 export type FocusName = (typeof FOCUS_NAMES)[number];
 
 export interface Focus {
@@ -18,6 +18,8 @@ export interface Focus {
   /** Each is on in half of the seeds, each of the others in `otherShare` of them. */
   readonly kinds: readonly FaultKind[];
   readonly otherShare: number;
+  /** Of its seeds, those in which disks lose what was durable; a quarter when left out. */
+  readonly damageShare?: number;
   /** Addresses change, and a clock is far off. */
   readonly changesMachines?: true;
 }
@@ -41,13 +43,23 @@ function small(prng: Prng, sizes: readonly number[]): Partial<Swarm> {
     think_ms: prng.pick([20, 50]),
     clientTimeout_ms: prng.pick([100, 500]),
     piece_bytes: 0,
-    faultsFrom_ms: 1_500,
-    safety_ms: 8_000,
+    faultsFrom_ms: 800,
+    safety_ms: 4_000,
+  };
+}
+
+function doorFocus(door: Swarm['door']): Focus {
+  return {
+    shape: (prng) => ({ ...small(prng, [3, 3, 4]), tablets: prng.pick([3, 4]), door, clients: 0, chunkEntries: 20 }),
+    kinds: ['transfer', 'moveReplica', 'drain', 'crash', 'pause', 'partitionOne', 'clog', 'loseReplies'],
+    otherShare: 0.06,
   };
 }
 
 const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   anything: { shape: () => ({}), kinds: [], otherShare: 0.35 },
+  redis: doorFocus('redis'),
+  cql: doorFocus('cql'),
   machines: {
     shape: (prng) => ({ ...small(prng, [2, 3, 3, 4]), tablets: prng.pick([2, 4]), balanceAfter_ms: 500 }),
     kinds: ['addNode', 'removeNode', 'diskFull', 'suspend', 'crash', 'drain'],
@@ -92,6 +104,9 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
       'transfer',
       'deposeTwice',
       'failedTransfer',
+      'restartSupporter',
+      'pauseLeader',
+      'firewall',
       'partitionOne',
       'partitionBridge',
       'pause',
@@ -101,8 +116,19 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     otherShare: 0.06,
   },
   disks: {
-    shape: (prng) => small(prng, [1, 3, 3]),
-    kinds: ['crashAtChange', 'powerCutAll', 'diskError', 'diskFull', 'diskStall', 'drain', 'oversizedWrite'],
+    damageShare: 0.5,
+    shape: (prng) => ({ ...small(prng, [1, 3, 3]), calmShare: 0.3, flushInterval_ms: prng.pick([100, 300, 1_000]) }),
+    kinds: [
+      'crashAtChange',
+      'crashInWrite',
+      'stallAndCrash',
+      'powerCutAll',
+      'diskError',
+      'diskFull',
+      'diskStall',
+      'drain',
+      'oversizedWrite',
+    ],
     otherShare: 0.06,
   },
 };

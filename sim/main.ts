@@ -93,9 +93,8 @@ async function isRepeated(result: RunResult): Promise<boolean> {
 }
 
 function pinnedSeeds(): PinnedSeed[] {
-  // From sim/dist/sim/ and from sim/ alike: the file stays where the sources are.
-  const here = import.meta.url.includes('/dist/') ? '../../pinned-seeds.json' : './pinned-seeds.json';
-  return JSON.parse(readFileSync(new URL(here, import.meta.url), 'utf8')) as PinnedSeed[];
+  // From sim/dist/.
+  return JSON.parse(readFileSync(new URL('../pinned-seeds.json', import.meta.url), 'utf8')) as PinnedSeed[];
 }
 
 main().then(

@@ -1,8 +1,10 @@
 /** Spreads seeds over processes. */
 import { type ChildProcess, fork } from 'node:child_process';
-import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { RunResult } from './run.ts';
+
+/** Most of what a seed allocates dies with it, and the other cores have seeds of their own. */
+const NODE_FLAGS = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'];
 
 /** Calls `ended` for each seed as it ends; begins no more once `isOver`. */
 export async function runSeeds(
@@ -10,12 +12,12 @@ export async function runSeeds(
   jobs: number,
   isOver: () => boolean,
   ended: (result: RunResult) => void,
+  file = fileURLToPath(new URL('./seed-process.js', import.meta.url)),
 ): Promise<void> {
-  const file = fileURLToPath(new URL(`./seed-process${extname(import.meta.url)}`, import.meta.url));
   let next = 0;
   const work = (): Promise<void> =>
     new Promise((resolve, reject) => {
-      const child: ChildProcess = fork(file);
+      const child: ChildProcess = fork(file, { execArgv: [...process.execArgv, ...NODE_FLAGS] });
       const give = (): void => {
         const seed = isOver() ? undefined : seeds[next];
         next += 1;

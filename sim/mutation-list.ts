@@ -424,6 +424,62 @@ export const MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'scan-follows-the-leaders',
+    focus: 'redis',
+    edits: [
+      {
+        file: 'src/doors/redis/scan-shares.ts',
+        find: 'isHeld(tablet) || tablet.replicas[0] === self || this.#topology.visitorOf(tablet) === self',
+        replace: 'tablet.leader === self',
+      },
+    ],
+  },
+  {
+    name: 'scan-share-not-held',
+    focus: 'redis',
+    edits: [{ file: 'src/doors/redis/scan-shares.ts', find: 'isHeld(tablet) || ', replace: '' }],
+  },
+  {
+    name: 'slot-map-with-holes',
+    focus: 'redis',
+    edits: [
+      {
+        file: 'src/doors/redis/topology.ts',
+        find: '    const leader = ownerOf(tablet);',
+        replace: '    const { leader } = tablet;\n    if (leader === 0) continue;',
+      },
+    ],
+  },
+  {
+    name: 'unknown-write-repeated',
+    focus: 'cql',
+    edits: [
+      {
+        file: 'src/doors/common/leader-operation.ts',
+        find: 'if (operation.isRepeatable) tryAgain',
+        replace: 'if (true) tryAgain',
+      },
+    ],
+  },
+  {
+    name: 'lost-reply-told-as-refused',
+    focus: 'redis',
+    edits: [
+      {
+        file: 'src/doors/common/leader-operation.ts',
+        find: 'else if (sent) loseOutcome(operation, access);',
+        replace: 'else if (sent) operation.end(Ending.unavailable);',
+      },
+    ],
+  },
+  {
+    name: 'silent-peer-is-waited-for',
+    focus: 'leaders',
+    edits: [
+      { file: 'src/cluster/cluster.ts', find: 'if (!change.supported) this.#calls.peerSilent(node);', replace: '' },
+    ],
+  },
+  {
     name: 'expiry-by-the-own-clock',
     focus: 'machines',
     edits: [

@@ -1,68 +1,62 @@
 /**
- * Breaks a copy of the sources in one way after the other and counts how many seeds it takes until a run fails. A mutation that no
- * seed catches says that an oracle or a fault is missing. The shipped sources are never touched.
+ * Builds the simulator with one mistake after the other and runs seeds until one fails. A mutation that no seed catches says that an
+ * oracle or a fault is missing. The sources are edited in memory only. Prints the rows of the table in sim/mutations.md.
  *
- *   npm run sim:mutations [-- NAME ...] [--seeds=2000] [--jobs=2]
+ *   npm run sim:mutations [-- NAME ...] [--seeds=2000]
  */
-import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync, rmSync } from 'node:fs';
+import { isAbsolute, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { MUTATIONS, type Mutation } from './mutation-list.ts';
+import { build } from 'rolldown';
+import { focusNameOf } from './focus.ts';
+import { runSeeds } from './many-seeds.ts';
+import { type Edit, MUTATIONS, type Mutation } from './mutation-list.ts';
+import type { RunResult } from './run.ts';
 
-/** From sim/dist/sim/. */
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const FIRST_SEED = 1;
+/** From sim/dist/. */
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const MUTANT = join(ROOT, `sim/dist/mutant-${process.pid}.js`);
 
-function tryMutation(mutation: Mutation, seeds: number, jobs: string): string {
-  const copy = mkdtempSync(join(tmpdir(), 'folkmoot-mutation-'));
-  try {
-    for (const part of ['src', 'sim', 'package.json', 'tsconfig.json', 'tsconfig.build.json']) {
-      cpSync(join(ROOT, part), join(copy, part), {
-        recursive: true,
-        filter: (source) => !source.endsWith('/sim/dist'),
-      });
-    }
-    symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
-    for (const { file, find, replace } of mutation.edits) {
-      const path = join(copy, file);
-      const text = readFileSync(path, 'utf8');
-      if (text.split(find).length !== 2)
-        return `NOT APPLIED: ${file} does not hold the text to be replaced exactly once`;
-      writeFileSync(
-        path,
-        text.replace(find, () => replace),
-      );
-    }
-    // What a mutation leaves unused is no error that matters here; it compiles all the same.
-    const compiler = join(ROOT, 'node_modules/@typescript/native/bin/tsc');
-    spawnSync(process.execPath, [compiler, '-p', 'sim/tsconfig.json', '--noCheck'], { cwd: copy });
-    const focus = mutation.focus === undefined ? [] : [`--focus=${mutation.focus}`];
-    const run = spawnSync(
-      process.execPath,
-      ['sim/dist/sim/main.js', `--from=${FIRST_SEED}`, `--seeds=${seeds}`, '--first', `--jobs=${jobs}`, ...focus],
-      { cwd: copy, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 },
-    );
-    const failure = /^Seed (\d+) failed.*\n(.*)/m.exec(run.stdout);
-    if (failure !== null) return `caught by seed ${failure[1]}: ${(failure[2] ?? '').trim().slice(0, 110)}`;
-    return run.status === 0 ? `NOT CAUGHT by ${seeds} seeds` : `did not run: ${run.stderr.slice(0, 300)}`;
-  } finally {
-    rmSync(copy, { recursive: true, force: true });
+async function buildMutant(edits: readonly Edit[]): Promise<void> {
+  const edited = new Map<string, string>();
+  for (const { file, find, replace } of edits) {
+    const path = join(ROOT, file);
+    const parts = (edited.get(path) ?? readFileSync(path, 'utf8')).split(find);
+    if (parts.length !== 2) throw new Error(`${file} does not hold this exactly once: ${find}`);
+    edited.set(path, parts.join(replace));
   }
+  await build({
+    input: join(ROOT, 'sim/seed-process.ts'),
+    platform: 'node',
+    external: (id) => !id.startsWith('.') && !isAbsolute(id),
+    plugins: [{ name: 'mutation', load: (path) => edited.get(path) }],
+    output: { file: MUTANT, codeSplitting: false },
+  });
+}
+
+async function firstFailure({ edits, focus }: Mutation, lastSeed: number): Promise<RunResult | undefined> {
+  const all = Array.from({ length: lastSeed }, (_, i) => i + 1);
+  const seeds = all.filter((seed) => focus === undefined || focusNameOf(seed) === focus);
+  let failed: RunResult | undefined;
+  const ended = (result: RunResult): void => {
+    if (result.failure !== null) failed = result;
+  };
+  await buildMutant(edits);
+  await runSeeds(seeds, 1, () => failed !== undefined, ended, MUTANT).finally(() => rmSync(MUTANT));
+  return failed;
 }
 
 const { values, positionals } = parseArgs({
-  args: process.argv.slice(2),
-  options: { seeds: { type: 'string', default: '2000' }, jobs: { type: 'string', default: '2' } },
+  options: { seeds: { type: 'string', default: '2000' } },
   allowPositionals: true,
 });
-let missed = 0;
+const unknown = positionals.find((wanted) => !MUTATIONS.some(({ name }) => name === wanted));
+if (unknown !== undefined) throw new Error(`sim/mutation-list.ts has no mutation ${unknown}`);
 for (const mutation of MUTATIONS) {
   if (positionals.length > 0 && !positionals.includes(mutation.name)) continue;
-  const verdict = tryMutation(mutation, Number(values.seeds), values.jobs);
-  if (!verdict.startsWith('caught')) missed += 1;
-  console.log(`${mutation.name.padEnd(36)} ${verdict}`);
+  const failed = await firstFailure(mutation, Number(values.seeds));
+  if (failed === undefined) process.exitCode = 1;
+  const rule = failed?.failure?.rule ?? `NOT CAUGHT by ${values.seeds} seeds`;
+  console.log(`| \`${mutation.name}\` | ${failed?.seed ?? ''} | ${rule} |`);
 }
-process.exitCode = missed === 0 ? 0 : 1;

@@ -16,12 +16,14 @@ import { Violation } from './oracles/violation.ts';
 import { applySizes, drawSwarm, type Swarm } from './swarm.ts';
 import { requireMicrotaskCheckpoint } from './world/microtasks.ts';
 import { EventKind } from './world/scheduler.ts';
+import { withSeededCrypto } from './world/seeded-crypto.ts';
 
 /** How long a cluster may take until it has converged, in simulated time. */
 const CONVERGENCE_MS = 40_000;
 /** Less than the time after which the stream of a silent node is given up. */
 const ELECTION_MS = 20_000;
 const POLL_MS = 100;
+const LAST_LOAD_MS = 500;
 const LAST_PATIENCE_MS = 20_000;
 
 export interface RunOptions {
@@ -57,7 +59,7 @@ export function runSeed(options: RunOptions): Promise<RunResult> {
         rejections.push(reason);
       };
       process.on('unhandledRejection', onRejection);
-      const result = new Run(options).run();
+      const result = withSeededCrypto(options.seed, () => new Run(options).run());
       // Rejections that nobody handled are told after this task.
       setImmediate(() => {
         process.off('unhandledRejection', onRejection);
@@ -102,8 +104,7 @@ class Run {
       for (const line of describeReplicas(this.#world)) this.#options.trace?.(`replicas ${line}`);
     }
     const { scheduler, swarm, raft } = this.#world;
-    let operations = 0;
-    let acknowledged = 0;
+    let { operations, acknowledged } = this.#world.doors?.total ?? { operations: 0, acknowledged: 0 };
     for (const history of this.#world.histories()) {
       operations += history.attempts.length;
       for (const { outcome } of history.attempts) if (outcome === 0) acknowledged += 1;
@@ -129,6 +130,7 @@ class Run {
     world.start();
     this.#injector.start();
     world.run(swarm.faultsFrom_ms + swarm.safety_ms);
+    world.run(Math.max(world.scheduler.now_ms, this.#injector.calmUntil_ms));
     const { vanished } = this.#injector;
     if (vanished !== null) {
       this.#injector.heal(new Set([vanished.number]));
@@ -136,13 +138,15 @@ class Run {
     }
     this.#injector.heal(new Set());
     this.#converge('everything has healed');
-    world.loadIsOver = true;
     this.#askEverySlot();
+    world.doors?.finish();
     this.#converge('the load is over');
     world.checkAnswers();
     const down = this.#minority();
     if (down.size > 0) {
       this.#injector.heal(down);
+      // Until their promises have run out, the others take them for alive.
+      world.run(world.scheduler.now_ms + swarm.supportDuration_ms);
       this.#converge(`machines ${[...down].join(', ')} are gone`);
       this.#askEverySlot();
     }
@@ -152,8 +156,9 @@ class Run {
   #converge(after: string, whyNot = whyNotConverged, limit_ms = CONVERGENCE_MS): void {
     const world = this.#world;
     const deadline_ms = world.scheduler.now_ms + limit_ms;
-    // While clients write, replicas are never all alike: the load goes on for a second, then stops.
-    world.run(world.scheduler.now_ms + 1_000);
+    // While clients write, replicas are never all alike: the load goes on for a moment, then stops.
+    world.stir();
+    world.run(world.scheduler.now_ms + (world.loadIsOver ? POLL_MS : LAST_LOAD_MS));
     world.loadIsOver = true;
     for (;;) {
       const why = whyNot(world);

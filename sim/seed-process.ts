@@ -1,6 +1,9 @@
 /** Runs the seeds that its parent sends, one after the other. */
 import { runSeed } from './run.ts';
 
+// Each block of a log would otherwise be an allocation outside the heap.
+Buffer.poolSize = 256 * 1024;
+
 process.on('message', (seed: number) => {
   void runSeed({ seed }).then((result) => process.send?.(result));
 });

@@ -31,8 +31,8 @@ export function moveSenderOnce(injector: Injector, fault: Fault): void {
     if (left > 0) return false;
     world.scheduler.plan(0, EventKind.fault, null, () => {
       if (!process.alive || !tablet.installing || injector.healed) return;
-      injector.freeze([process.main, process.worker], 3_000 + fault.for_ms);
-      injector.keepCalm(fault, 6_000);
+      injector.freeze([process.main, process.worker], 3_500 + fault.for_ms);
+      injector.keepCalm(fault, 3_500);
       world.loadIsOver = true;
       moveReplica(injector, tablet.id);
     });
@@ -59,11 +59,11 @@ function freeNode(injector: Injector, tablet: number): number | undefined {
   return undefined;
 }
 
-/** Moves the replica of node `from`, or that of the leader, to a node that has none. */
-export function moveReplica(injector: Injector, tablet: number, from?: number): void {
+/** Moves the replica of node `from`, or that of the leader, to a node that has none. False when there is no such node. */
+export function moveReplica(injector: Injector, tablet: number, from?: number): boolean {
   const process = injector.world.leaderOf(tablet);
   const node = freeNode(injector, tablet);
-  if (process === undefined || node === undefined) return;
+  if (process === undefined || node === undefined) return false;
   const { administration, identity } = process.cluster;
   const ignore = (): undefined => undefined;
   injector.world.scheduler.enter(EventKind.fault, process.main, () => {
@@ -72,6 +72,7 @@ export function moveReplica(injector: Injector, tablet: number, from?: number): 
       .then(() => administration.request({ type: 'removeReplica', tablet, node: from ?? identity.node }))
       .then(ignore, ignore);
   });
+  return true;
 }
 
 /**

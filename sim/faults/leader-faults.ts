@@ -11,8 +11,10 @@ import { FRAME_BYTES_MAX } from '../swarm.ts';
 import { EventKind } from '../world/scheduler.ts';
 import type { Fault } from './fault.ts';
 import type { Injector } from './injector.ts';
-import { moveReplica } from './install-events.ts';
+import { moveReplica, moveSenderOnce } from './install-events.ts';
 
+/** Where logs are short, a replica that was away for so long needs a snapshot. */
+export const LEFT_BEHIND_MS = 400;
 const BURST_WRITES = 20;
 const BURST_STEP_MS = 5;
 const OVERSIZED = Buffer.alloc(FRAME_BYTES_MAX + 1);
@@ -24,7 +26,16 @@ interface Target {
   readonly tablet: Tablet;
 }
 
-const FAULTS = { lagAndBreak, deposeTwice, failedTransfer, oversizedWrite, vanishAfterChange };
+const FAULTS = {
+  lagAndBreak,
+  deposeTwice,
+  failedTransfer,
+  restartSupporter,
+  pauseLeader,
+  moveSender,
+  oversizedWrite,
+  vanishAfterChange,
+};
 
 export function strikeLeader(injector: Injector, kind: keyof typeof FAULTS, fault: Fault): void {
   const { slots, machines } = injector.world;
@@ -51,9 +62,14 @@ function lagAndBreak(injector: Injector, target: Target, fault: Fault): void {
   if (slow === undefined) return;
   const lag_ms = 400 + for_ms;
   injector.keepCalm(fault, lag_ms + 1_000);
-  injector.stallDisk(slow, lag_ms + 100 + (amount % 300));
+  injector.stallDisk(slow, lag_ms + 100 + amount);
+  const stallOthers = (stall_ms: number): void => {
+    for (const other of others) injector.stallDisk(other, stall_ms);
+  };
   injector.step(lag_ms - 50, () => {
-    for (const other of others) injector.stallDisk(other, 600);
+    // One write gets through while the connection is broken: the follower does not hear that it is committed.
+    stallOthers(55);
+    injector.step(55, () => stallOthers(1_200));
     burst(injector, target);
   });
   injector.step(lag_ms, () => world.network.breakConnections(target.process.machine.number, slow.number));
@@ -94,6 +110,49 @@ function failedTransfer(injector: Injector, { process, tablet }: Target, fault: 
   world.restartLater(heir, fault.for_ms);
 }
 
+/** The leader's lease comes to rest on one follower, which restarts out of its reach and has forgotten its promise. */
+function restartSupporter(injector: Injector, { process, tablet }: Target, fault: Fault): void {
+  const { world } = injector;
+  const [supporter, ...others] = followersOf(world, tablet);
+  if (supporter === undefined) return;
+  const leader = process.machine.number;
+  const lapse_ms = world.swarm.supportDuration_ms + 100;
+  injector.keepCalm(fault, 2 * lapse_ms);
+  for (const { number } of others) injector.cut([[leader, number]], 2 * lapse_ms);
+  injector.step(lapse_ms, () => {
+    injector.cut([[leader, supporter.number]], lapse_ms);
+    supporter.crash(false);
+    world.restartLater(supporter, fault.for_ms);
+  });
+}
+
+/** A leader stands still until its successor has taken writes. The first that it hears when it goes on is a read. */
+function pauseLeader(injector: Injector, { slot, process, tablet }: Target, fault: Fault): void {
+  const { world } = injector;
+  const pause_ms = world.swarm.supportDuration_ms + 500 + fault.for_ms;
+  injector.keepCalm(fault, pause_ms);
+  injector.freeze([process.main, process.worker], pause_ms);
+  injector.isolate(process.machine.number, pause_ms + 50);
+  injector.step(pause_ms - 120, () => {
+    const heir = world.machines.find(
+      (other) => other !== process.machine && other.process?.cluster.host?.get(tablet.id)?.serving,
+    );
+    if (heir !== undefined) send(world, heir, slot, 'add', 0);
+  });
+  injector.step(pause_ms - 20, () => send(world, process.machine, slot, 'get', 0));
+}
+
+/** A follower misses writes of so many keys that its snapshot has more chunks than the network holds. */
+function moveSender(injector: Injector, target: Target, fault: Fault): void {
+  const [follower] = followersOf(injector.world, target.tablet);
+  if (follower?.up !== true) return;
+  injector.keepCalm(fault, LEFT_BEHIND_MS + 500);
+  follower.crash(false);
+  injector.world.restartLater(follower, LEFT_BEHIND_MS);
+  burst(injector, target, BURST_WRITES);
+  moveSenderOnce(injector, fault);
+}
+
 /** Writes more than a frame between nodes takes. What it has written before that must never be seen. */
 function oversizedWrite({ world }: Injector, { slot, process, tablet }: Target): void {
   world.scheduler.enter(EventKind.fault, process.main, () =>
@@ -110,14 +169,16 @@ function oversizedWrite({ world }: Injector, { slot, process, tablet }: Target):
 }
 
 /** A follower is moved. The voters that stay do not hear that the change is complete, and soon afterwards the leader is gone. */
-function vanishAfterChange(injector: Injector, { process, tablet }: Target): void {
+function vanishAfterChange(injector: Injector, { process, tablet }: Target, fault: Fault): void {
   const { world } = injector;
   const [moved] = followersOf(world, tablet);
   if (moved === undefined) return;
-  moveReplica(injector, tablet.id, moved.nodeId);
+  if (!moveReplica(injector, tablet.id, moved.nodeId)) return;
+  injector.keepCalm(fault, 1_500);
   world.transitionWatchers.add((transition, replica) => {
     if (transition !== 'jointLeft' || replica !== tablet) return false;
     for (const { number } of followersOf(world, tablet)) injector.clog(process.machine.number, number, 1_000);
+    injector.keepCalm(fault, 1_000);
     injector.step(800, () => injector.vanish(process.machine));
     return true;
   });
@@ -129,12 +190,13 @@ function followersOf({ machines }: SimWorld, { confState, replica }: Tablet): Ma
 }
 
 /** Writes of clients that do not wait for each other. */
-function burst(injector: Injector, { slot, process }: Target): void {
-  const { world } = injector;
-  const operation: SlotOperation = { kind: 'add', key: 0, other: 0, value: '', reverse: false };
+function burst(injector: Injector, { slot, process }: Target, keys = 1): void {
   for (let i = 0; i < BURST_WRITES; i += 1) {
-    injector.step(i * BURST_STEP_MS, () => {
-      new ClientAttempt(world, slot, operation, process.machine.number, world.swarm.clientTimeout_ms, () => undefined);
-    });
+    injector.step(i * BURST_STEP_MS, () => send(injector.world, process.machine, slot, 'add', i % keys));
   }
+}
+
+function send(world: SimWorld, machine: Machine, slot: number, kind: SlotOperation['kind'], key: number): void {
+  const operation = { kind, key, other: 0, value: '', reverse: false };
+  new ClientAttempt(world, slot, operation, machine.number, world.swarm.clientTimeout_ms, () => undefined);
 }

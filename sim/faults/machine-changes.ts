@@ -26,6 +26,10 @@ export function spikeClock(injector: Injector, machine: Machine, fault: Fault): 
   const { world } = injector;
   const { lives } = machine;
   machine.clock.wallError_ms += CLOCK_SPIKE_MS;
+  if (machine.up && fault.amount % 2 === 0) {
+    machine.crash(false);
+    world.restartLater(machine, 0);
+  }
   injector.later(fault.for_ms, () => {
     const misled = world.machines.find((other) => (other !== machine || other.lives === lives) && followsSpike(other));
     if (misled !== undefined) world.fail('expiry-follows-one-clock', `machine ${misled.number} is a day ahead`);

@@ -10,8 +10,6 @@ import { Violation } from '../oracles/violation.ts';
 import { EventKind } from '../world/scheduler.ts';
 
 const SECTION = 'simulated';
-/** The mean; schemas change rarely, but simulated time is short. */
-const PAUSE_MS = 200;
 const REFUSED_SHARE = 0.1;
 
 interface Request {
@@ -45,8 +43,8 @@ export class CatalogLoad {
   }
 
   start(): void {
-    const { scheduler } = this.#world;
-    scheduler.plan(this.#prng.fraction() * 2 * PAUSE_MS, EventKind.client, null, () => {
+    const { scheduler, swarm } = this.#world;
+    scheduler.plan(this.#prng.fraction() * 2 * swarm.catalogPause_ms, EventKind.client, null, () => {
       if (this.#world.loadIsOver) return;
       const { process } = this.#prng.pick(this.#world.machines);
       if (process?.alive && !process.suspended && process.cluster.host !== null) this.#change(process);

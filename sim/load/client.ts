@@ -47,6 +47,7 @@ export class Client {
     const rest_ms = Math.max(0, this.#world.loadRestsUntil_ms - scheduler.now_ms);
     scheduler.plan(rest_ms + this.#prng.fraction() * 2 * swarm.think_ms, EventKind.client, null, () => {
       if (this.#world.loadIsOver) return;
+      if (!this.#world.wantsLoad(this.#prng)) return this.#next();
       const { slots } = this.#world;
       const slot = this.#prng.pick(slots);
       this.run(slot, drawOperation(this.#prng, this.#world.uniqueText(), swarm), swarm.clientTimeout_ms, () =>

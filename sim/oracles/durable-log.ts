@@ -66,7 +66,8 @@ export class DurableLog implements DiskObserver {
   }
 
   torn(path: string, position: number, length: number, contents: Buffer): void {
-    if (path.startsWith(this.#folder)) this.#take(path, position, contents.subarray(position, position + length));
+    // A copy: entries are kept, and the file is written again.
+    this.written(path, position, Buffer.from(contents.subarray(position, position + length)));
   }
 
   #take(path: string, position: number, data: Buffer): void {

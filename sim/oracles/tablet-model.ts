@@ -2,12 +2,12 @@
  * The state of a tablet as its committed log makes it, kept entry by entry, with a hash for every index. The hash is a sum over
  * keys, so that it can be compared with what any replica has applied at any index.
  */
-import { crc32 } from 'node:zlib';
 import type { ByteKey } from '../../src/storage/ordered-store.ts';
 import { decodeWriteBatch } from '../../src/storage/write-batch.ts';
 import type { DurableEntry } from './durable-log.ts';
 
 const ENTRY_NORMAL = 0;
+const FNV_PRIME = 0x01000193;
 
 export class TabletModel {
   readonly values = new Map<ByteKey, Buffer>();
@@ -50,5 +50,9 @@ export class TabletModel {
 
 /** What one entry adds to the hash of a state: sums of a million of them stay exact. */
 export function hashOf(key: ByteKey, value: Buffer): number {
-  return crc32(value, crc32(Buffer.from(key, 'latin1')));
+  let hash = key.length;
+  for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key.charCodeAt(at), FNV_PRIME);
+  for (let at = 0; at < value.length; at += 1) hash = Math.imul(hash ^ (value[at] as number), FNV_PRIME);
+  // Mixed once more, or changes in the last bytes of two values could cancel out in the sum.
+  return Math.imul(hash ^ (hash >>> 15), 0x85ebca6b) >>> 0;
 }

@@ -47,6 +47,8 @@ export class SimDisk {
   failed = false;
   stalledUntil_ms = 0;
   slowness = 1;
+  /** A call that has met a stall waits to its end, also when the fault is undone before. */
+  heldUntil_ms = 0;
   readonly #folders = new Set<string>();
   readonly #scheduler: Scheduler;
   readonly #prng: Prng;
@@ -95,6 +97,7 @@ export class SimDisk {
   /** The process that uses the disk is gone; without `power` what it was writing may be garbled. */
   crash(power: boolean): void {
     if (power) this.#dropCache?.();
+    this.heldUntil_ms = 0;
     const pending = this.#pending;
     this.#pending = new Set();
     for (const call of pending) {
@@ -121,14 +124,14 @@ export class SimDisk {
     path: string,
     file: SimFile,
     position: number,
-    data: Uint8Array,
+    pieces: readonly Uint8Array[],
     done: (error: Error | null) => void,
   ): void {
+    const copy = Buffer.concat(pieces);
     if (file.writing !== null) throw new Error('two durable writes at once on one file');
-    if (position + data.length > file.data.length) throw new Error('a durable write beyond the end of the file');
+    if (position + copy.length > file.data.length) throw new Error('a durable write beyond the end of the file');
     this.onChange?.();
     this.#dropCache?.();
-    const copy = Buffer.from(data);
     const event = this.#scheduler.plan(this.#latency_ms(), EventKind.disk, null, () => {
       file.writing = null;
       if (this.isFull && this.#shape.copiesOnWrite) {
@@ -180,6 +183,7 @@ export class SimDisk {
   }
 
   #latency_ms(): number {
+    this.heldUntil_ms = Math.max(this.heldUntil_ms, this.stalledUntil_ms);
     const { sync_ms, syncJitter_ms } = this.#shape;
     const latency_ms = (sync_ms + this.#prng.fraction() * syncJitter_ms) * this.slowness;
     return Math.max(0, this.stalledUntil_ms - this.#scheduler.now_ms) + latency_ms;
@@ -243,7 +247,7 @@ export class SimDisk {
     return {
       size: file.data.length,
       read: (position, length) => this.#read(lane, () => Buffer.from(file.data.subarray(position, position + length))),
-      writeDurably: (position, pieces, done) => this.write(lane, path, file, position, Buffer.concat(pieces), done),
+      writeDurably: (position, pieces, done) => this.write(lane, path, file, position, pieces, done),
       close: () => Promise.resolve(),
     };
   }

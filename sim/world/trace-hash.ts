@@ -1,5 +1,7 @@
 /** A running hash over everything that happens: two runs of a seed must agree in it. */
-import { crc32 } from 'node:zlib';
+
+/** Of longer messages only about so many bytes are hashed, evenly spread: checksums of everything took 3 % of a run. */
+const SAMPLES = 16;
 
 export class TraceHash {
   #a = 0x811c9dc5;
@@ -14,7 +16,11 @@ export class TraceHash {
   }
 
   bytes(bytes: Uint8Array): void {
-    this.#mix(crc32(bytes));
+    const { length } = bytes;
+    const stride = 1 + Math.floor(length / SAMPLES);
+    let word = length;
+    for (let at = 0; at < length; at += stride) word = (Math.imul(word, 31) + (bytes[at] as number)) | 0;
+    this.#mix(word);
   }
 
   digest(): string {

@@ -1,7 +1,7 @@
 import type { ByteReader } from '../../doors/cql/protocol/byte-reader.ts';
 import type { ByteWriter } from '../../doors/cql/protocol/byte-writer.ts';
 import { Consistency, Opcode } from '../../doors/cql/protocol/messages.ts';
-import { type Answer, CqlServerError, FrameConnection, readError } from './frame-connection.ts';
+import { type CqlConnectionOptions, CqlServerError, FrameConnection, readError } from './frame-connection.ts';
 import { type CqlColumn, type CqlValue, decodeValue, readType, writeValue } from './values.ts';
 
 export interface CqlStatement {
@@ -24,10 +24,23 @@ interface Prepared {
   readonly variables: readonly CqlColumn[];
 }
 
+interface Paging {
+  readonly rows: number | undefined;
+  readonly state: Buffer | null;
+}
+
+const QueryFlag = { values: 1, pageSize: 4, pagingState: 8 } as const;
 const BATCH_TYPES = { logged: 0, unlogged: 1, counter: 2 } as const;
 
 export class CqlConnection extends FrameConnection {
   readonly #prepared = new Map<string, Promise<Prepared | CqlServerError>>();
+  readonly #pageRows: number | undefined;
+
+  /** With `pageRows`, results are fetched in pages of that size. */
+  constructor(host: string, port: number, options: CqlConnectionOptions & { readonly pageRows?: number | undefined }) {
+    super(host, port, options);
+    this.#pageRows = options.pageRows;
+  }
 
   /** Rejects with `ConnectionLost`. Requests of one turn of the event loop leave in one write. */
   async send(request: CqlRequest): Promise<CqlReply> {
@@ -40,11 +53,18 @@ export class CqlConnection extends FrameConnection {
       if (one instanceof CqlServerError) return one;
       prepared.push(one);
     }
-    const answer =
-      'batch' in request
-        ? await this.ask(Opcode.batch, true, (writer) => writeBatch(writer, request, prepared))
-        : await this.ask(Opcode.execute, true, (writer) => writeExecute(writer, request.statement, prepared));
-    return this.#reply(answer, statements);
+    const rows: CqlRow[] = [];
+    let state: Buffer | null = null;
+    do {
+      const paging: Paging = { rows: this.#pageRows, state };
+      const { opcode, body } =
+        'batch' in request
+          ? await this.ask(Opcode.batch, true, (writer) => writeBatch(writer, request, prepared))
+          : await this.ask(Opcode.execute, true, (writer) => writeExecute(writer, request.statement, prepared, paging));
+      if (opcode === Opcode.error) return this.#refusal(body, statements);
+      state = readPage(body, rows);
+    } while (state !== null);
+    return rows;
   }
 
   #prepare(text: string): Promise<Prepared | CqlServerError> {
@@ -60,21 +80,28 @@ export class CqlConnection extends FrameConnection {
     return made;
   }
 
-  #reply({ opcode, body }: Answer, statements: readonly CqlStatement[]): CqlReply {
-    if (opcode !== Opcode.error) return readRows(body);
+  #refusal(body: ByteReader, statements: readonly CqlStatement[]): CqlServerError {
     // A server that has forgotten a statement is told of it before it is asked again.
     for (const { text } of statements) this.#prepared.delete(text);
     return readError(body);
   }
 }
 
-function writeExecute(writer: ByteWriter, { values }: CqlStatement, [prepared]: readonly Prepared[]): void {
+function writeExecute(
+  writer: ByteWriter,
+  { values }: CqlStatement,
+  [prepared]: readonly Prepared[],
+  { rows, state }: Paging,
+): void {
   const { id, variables } = prepared as Prepared;
   writer.shortBytes(id);
   writer.short(Consistency.QUORUM);
-  // Values follow.
-  writer.byte(1);
+  writer.byte(
+    QueryFlag.values | (rows === undefined ? 0 : QueryFlag.pageSize) | (state === null ? 0 : QueryFlag.pagingState),
+  );
   writeValues(writer, variables, values);
+  if (rows !== undefined) writer.int(rows);
+  if (state !== null) writer.bytes(state);
 }
 
 function writeBatch(
@@ -102,6 +129,7 @@ function writeValues(writer: ByteWriter, variables: readonly CqlColumn[], values
 
 const PREPARED_RESULT = 4;
 const ROWS_RESULT = 2;
+const HAS_MORE_PAGES = 2;
 
 function readPrepared(body: ByteReader): Prepared {
   const kind = body.int();
@@ -113,16 +141,19 @@ function readPrepared(body: ByteReader): Prepared {
   return { id, variables: readColumns(body, count, flags) };
 }
 
-/** One page: nobody here asks for more. */
-function readRows(body: ByteReader): readonly CqlRow[] {
-  if (body.int() !== ROWS_RESULT) return [];
+/** Adds its rows to `rows`; returns the paging state, null after the last page. */
+function readPage(body: ByteReader, rows: CqlRow[]): Buffer | null {
+  if (body.int() !== ROWS_RESULT) return null;
   const flags = body.int();
-  const columns = readColumns(body, body.int(), flags);
-  return Array.from({ length: body.int() }, () => {
+  const count = body.int();
+  const state = (flags & HAS_MORE_PAGES) === 0 ? null : body.bytes();
+  const columns = readColumns(body, count, flags);
+  for (let left = body.int(); left > 0; left -= 1) {
     const row: Record<string, CqlValue> = {};
     for (const { name, type } of columns) row[name] = decodeValue(type, body.bytes());
-    return row;
-  });
+    rows.push(row);
+  }
+  return state;
 }
 
 function readColumns(body: ByteReader, count: number, flags: number): CqlColumn[] {

@@ -22,6 +22,8 @@ export interface CqlConnectionOptions {
   readonly user: string;
   readonly password: string;
   readonly isTls?: boolean;
+  /** One that is connecting already, in place of a new one. */
+  readonly socket?: Socket;
 }
 
 export interface Answer {
@@ -54,7 +56,8 @@ export class FrameConnection {
   #lost: ConnectionLost | undefined;
 
   constructor(host: string, port: number, options: CqlConnectionOptions) {
-    this.#socket = (options.isTls ? connectTls({ host, port }) : connect({ host, port })).setNoDelay();
+    this.#socket =
+      options.socket ?? (options.isTls ? connectTls({ host, port }) : connect({ host, port })).setNoDelay();
     this.#socket.on('data', (chunk: Buffer) => {
       try {
         this.#receive(chunk);

@@ -28,6 +28,8 @@ export interface RespConnectionOptions {
   /** With latin1, texts are bytes. Default: utf8. */
   readonly encoding?: BufferEncoding;
   readonly isTls?: boolean;
+  /** One that is connecting already, in place of a new one. */
+  readonly socket?: Socket;
   readonly onPush?: ((value: RespValue) => void) | undefined;
 }
 
@@ -55,9 +57,11 @@ export class RespConnection {
 
   constructor(host: string, port: number, options: RespConnectionOptions = {}) {
     this.#options = options;
-    this.#socket = options.isTls
-      ? connectTls({ host, port, ...(isIP(host) === 0 ? { servername: host } : {}) })
-      : connect({ host, port, noDelay: true });
+    this.#socket =
+      options.socket ??
+      (options.isTls
+        ? connectTls({ host, port, ...(isIP(host) === 0 ? { servername: host } : {}) })
+        : connect({ host, port, noDelay: true }));
     this.#socket.on('connect', () => {
       this.#connected = true;
     });
