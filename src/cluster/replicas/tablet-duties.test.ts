@@ -1,8 +1,10 @@
 import { expect, it } from 'vitest';
+import type { TabletHost } from '../../tablet/tablet-host.ts';
+import { replicaId } from '../../tablet/replica-id.ts';
 import { silentLogger } from '../../base/log.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { Administration } from '../membership/administration.ts';
-import { EMPTY_METADATA } from '../metadata/metadata.ts';
+import { EMPTY_METADATA, type TabletRecord } from '../metadata/metadata.ts';
 import { LeaderTable } from '../routing/leader-table.ts';
 import { LeadershipNews } from '../routing/leadership-news.ts';
 import { PeerWatch } from '../routing/peer-watch.ts';
@@ -10,12 +12,12 @@ import { ManualClock } from '../transport/world.test-support.ts';
 import { TabletDuties } from './tablet-duties.ts';
 import { TabletMembers } from './tablet-members.ts';
 
-function duties(): TabletDuties {
+function duties(parts: Partial<ConstructorParameters<typeof TabletDuties>[0]> = {}, liveness: Partial<Liveness> = {}): TabletDuties {
   const clock = new ManualClock();
   const leaders = new LeaderTable(() => undefined);
   const self = (): number => 1;
   const host = (): null => null;
-  const watch = new PeerWatch({ clock, leaders, self, liveness: {} as Liveness });
+  const watch = new PeerWatch({ clock, leaders, self, liveness: liveness as Liveness });
   return new TabletDuties({
     clock,
     host,
@@ -24,6 +26,7 @@ function duties(): TabletDuties {
     tabletMembers: new TabletMembers({ logger: silentLogger, aliveFor_ms: () => 0 }),
     news: new LeadershipNews({ clock, leaders, self, host, send: () => undefined }),
     administration: {} as Administration,
+    ...parts,
   });
 }
 
@@ -40,4 +43,17 @@ it('a node that stops is given nothing back, whoever asks for that meanwhile', a
   await node.drain(1_000);
   node.leadAgain();
   expect(node.isDrained).toBe(true);
+});
+
+it.each([0, 1])('leadership returns only to a node that hears this one (its support: %i)', (support) => {
+  let transfers = 0;
+  const record = { replicas: [replicaId(2, 1), replicaId(1, 1)] } as unknown as TabletRecord;
+  const parts = {
+    host: () => ({ all: () => [{ id: 2, serving: true }], markDirty: () => undefined }) as unknown as TabletHost,
+    metadata: () => ({ ...EMPTY_METADATA, tablets: new Map([[2, record]]) }),
+    tabletMembers: { manageMembers: () => true, returnLeadership: () => ++transfers } as unknown as TabletMembers,
+    administration: { confirm: () => undefined } as unknown as Administration,
+  };
+  duties(parts, { supportFrom: () => support }).step();
+  expect(transfers).toBe(support);
 });

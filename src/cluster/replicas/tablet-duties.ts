@@ -1,5 +1,6 @@
 /** What a node does for the tablets that it leads, again and again, and what it does for them before it leaves. */
 import type { Clock } from '../../base/clock.ts';
+import { preferredLeader } from '../metadata/balance.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
@@ -56,7 +57,8 @@ export class TabletDuties {
       if (record === undefined || !tablet.serving) continue;
       if (this.#tabletMembers.manageMembers(tablet, record)) {
         this.#administration.confirm(tablet.id, record);
-        if (!transferred) transferred = this.#tabletMembers.returnLeadership(tablet, record);
+        const mayReturn = this.#watch.hearsThisNode(nodeOf(preferredLeader(record) ?? tablet.replica));
+        if (!transferred && mayReturn) transferred = this.#tabletMembers.returnLeadership(tablet, record);
       }
       host.markDirty(tablet);
     }

@@ -38,6 +38,11 @@ export class PeerWatch {
     return lostAt_ms === undefined || this.#clock.monotonic_ms() - lostAt_ms > SUSPICION_MS;
   }
 
+  /** A node behind a firewall that drops incoming datagrams is alive, but learns of no support and so cannot lead. */
+  hearsThisNode(node: NodeId): boolean {
+    return this.#liveness.supportFrom(node) !== 0;
+  }
+
   isDraining(node: NodeId): boolean {
     return this.#leaders.isDraining(node);
   }
