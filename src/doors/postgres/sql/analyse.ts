@@ -124,7 +124,7 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   const isLocal = wordAt(tokens, 1) === 'local';
   const first = isLocal || (wordAt(tokens, 1) === 'session' && wordAt(tokens, 2) !== 'authorization') ? 2 : 1;
   const { name, end } = settingAt(tokens, first);
-  if (name === SYNCHRONOUS_COMMIT && wordAt(tokens, end + 1) !== 'default') effects.refused = name;
+  if (name === SYNCHRONOUS_COMMIT && !/^(default|on)$/.test(nameAt(tokens, end + 1))) effects.refused = name;
   refuseMd5(tokens, first, effects);
   if (ROLE_SETTINGS.has(name)) effects.switchesRole = true;
   if (wordAt(tokens, end + 1) === 'default') effects.resets = true;
