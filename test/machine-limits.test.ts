@@ -57,12 +57,45 @@ test.runIf(hasPrlimit)(
 );
 
 test('with a small heap, more keys are written than fit into it', { timeout: 3 * PATIENCE_MS }, async () => {
-  const { node, client } = await nodeUnder('env', 'NODE_OPTIONS=--max-old-space-size=96');
+  const { node, client } = await nodeUnder(
+    'env',
+    'NODE_OPTIONS=--max-old-space-size=96',
+    `FOLKMOOT_PROTO_MAX_BULK_LEN=${512 * MIB}`,
+  );
+  // A limit that was set is not lowered, even if it equals the default.
+  expect(String(await client.command('CONFIG', 'GET', 'proto-max-bulk-len'))).toContain(String(512 * MIB));
   const [rounds, keys] = [200, 1_000];
   for (let round = 0; round < rounds; round++) {
     const pairs = Array.from({ length: keys }, (_, n) => [`{${round}}${n}`.padEnd(300, '.'), 'v']);
     expect(await client.command('MSET', ...pairs.flat())).toBe('OK');
   }
   expect(await client.command('DBSIZE')).toBe(rounds * keys);
+  expect(node.crashes).toEqual([]);
+});
+
+test('clients that buffer the most are closed, whatever their door, and others are served', async () => {
+  const { node, client } = await nodeUnder('env', `FOLKMOOT_MAX_CLIENT_BUFFER_BYTES=${8 * MIB}`);
+  const send = (port: number, ...pieces: (string | Buffer)[]) => {
+    const socket = connect(port, node.host).on('error', () => undefined);
+    onTestFinished(() => void socket.destroy());
+    for (const piece of pieces) socket.write(piece);
+    return socket;
+  };
+  const evictions = () => node.logTail(100).split('memory for client buffers is used up').length - 1;
+  const options = { timeout: PATIENCE_MS };
+
+  // Each stays below the limit by itself: a Redis command and a CQL query that are never completed.
+  const redis = send(node.ports.redis, `*2\r\n$4\r\nECHO\r\n$${16 * MIB}\r\n`, Buffer.alloc(6 * MIB)).resume();
+  const [startup, query] = ['0400000001000000020000', '040000010701000000'];
+  const cql = send(node.ports.cql, Buffer.from(startup + query, 'hex'), Buffer.alloc(3 * MIB)).resume();
+  await expect.poll(() => [redis.destroyed, cql.destroyed, evictions()], options).toEqual([true, false, 1]);
+  cql.write(Buffer.alloc(6 * MIB));
+  await expect.poll(() => [cql.destroyed, evictions()], options).toEqual([true, 2]);
+
+  await client.command('SET', 'large', 'v'.repeat(MIB));
+  // It does not read its reply.
+  send(node.ports.redis, `MGET${' large'.repeat(64)}\r\n`);
+  await expect.poll(evictions, options).toBe(3);
+  expect(await client.command('STRLEN', 'large')).toBe(MIB);
   expect(node.crashes).toEqual([]);
 });

@@ -222,11 +222,13 @@ function unknownVariables(environment: OptionSources['environment']): string[] {
 }
 
 /** The flags that give another process the same values; only what differs from the defaults. */
-export function flagsFor(values: OptionValues, command: CommandName): string[] {
+export function flagsFor(values: OptionValues, command: CommandName, given?: ReadonlySet<OptionName>): string[] {
   const flags: string[] = [];
   for (const [name, spec] of optionsOf(command)) {
     const value = values[name];
-    if (value === undefined || name === 'config' || String(value) === String(spec.default)) continue;
+    if (value === undefined || name === 'config') continue;
+    // A size that is left out may be lowered to fit the memory.
+    if (String(value) === String(spec.default) && !(spec.type === 'bytes' && given?.has(name))) continue;
     flags.push(spec.type === 'boolean' && value === true ? `--${name}` : `--${name}=${String(value)}`);
   }
   return flags;

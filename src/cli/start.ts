@@ -4,6 +4,7 @@ import type { OptionValues } from '../base/options.ts';
 import { allowGarbage } from '../node/garbage.ts';
 import { report } from '../node/launch/supervision.ts';
 import { createLogger, type RootLogger } from '../node/logger.ts';
+import { fittedToMemory, memoryLimit_bytes } from '../node/machine-limits.ts';
 import type { NodeApi } from '../node/node-api.ts';
 import { nodeOptionsFrom, portsFrom } from '../node/options.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
@@ -44,7 +45,8 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
     // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
     const { Node } = await import('../node/node.ts');
     const access = await accessRequest(options, false);
-    const node = new Node(nodeOptionsFrom(options, options.data, logger.child({ name: nodeName(options) }), access));
+    const asked = nodeOptionsFrom(options, options.data, logger.child({ name: nodeName(options) }), access);
+    const node = new Node(fittedToMemory(asked, memoryLimit_bytes(), context.given));
     const before = await Promise.race([serve(node, context, logger), told]);
     if (before !== 'stop') await Promise.race([told, node.whenRemoved()]);
     await stopNode(node, options, logger);

@@ -85,7 +85,7 @@ async function localCertificates(folder: string, hosts: readonly string[]): Prom
 function nodeFlags({ options, given }: CommandContext): string[] {
   const ports = portList.map(([, { option }]) => option).join('|');
   const own = new RegExp(`^--(data|tls|name|listen|join|auto-init|supervised|${ports})\\b`);
-  const flags = flagsFor(options, 'start').filter((flag) => !own.test(flag));
+  const flags = flagsFor(options, 'start', given).filter((flag) => !own.test(flag));
   // What three nodes tell each other while they form a cluster is not what somebody in front of a terminal waits for.
   return given.has('log-level') ? flags : [...flags, '--log-level=warn'];
 }

@@ -5,6 +5,7 @@ import type { Prng } from '../base/prng.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { BACKUP_SECTION } from '../cluster/backup/records.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import type { ClientMemory } from '../doors/common/client-memory.ts';
 import type { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
 import { makeCqlDoor } from '../doors/cql/make-door.ts';
@@ -25,6 +26,7 @@ export interface DoorParts {
   readonly group: PostgresGroup;
   readonly clock: Clock;
   readonly budget: ConnectionBudget;
+  readonly memory: ClientMemory;
   readonly prng: Prng;
   readonly certificates: CertificateFiles | null;
   readonly knowsUsers: () => boolean;
@@ -42,7 +44,7 @@ export function makeDoors(parts: DoorParts): { readonly doors: readonly Door[]; 
   return { doors: [redis, cqlDoor(parts), gateway], gateway };
 }
 
-function redisDoor({ options, budget, cluster, clock, certificates, prng }: DoorParts): RedisDoor {
+function redisDoor({ options, budget, memory, cluster, clock, certificates, prng }: DoorParts): RedisDoor {
   const { logger } = options;
   return new RedisDoor({
     router: cluster,
@@ -57,6 +59,7 @@ function redisDoor({ options, budget, cluster, clock, certificates, prng }: Door
       Buffer.from('-ERR this port takes TLS only\r\n'),
     ),
     budget,
+    memory,
     host: options.host,
     clusterPort: options.ports.redis,
     singlePort: options.ports.redisSingle,
@@ -69,7 +72,7 @@ function redisDoor({ options, budget, cluster, clock, certificates, prng }: Door
   });
 }
 
-function cqlDoor({ options, budget, cluster, clock, certificates }: DoorParts): Door {
+function cqlDoor({ options, budget, memory, cluster, clock, certificates }: DoorParts): Door {
   const { logger } = options;
   return makeCqlDoor({
     router: cluster,
@@ -79,6 +82,7 @@ function cqlDoor({ options, budget, cluster, clock, certificates }: DoorParts): 
     logger,
     createServer: doorServerFactory(certificates, !options.plainClients),
     budget,
+    memory,
     host: options.host,
     port: options.ports.cql,
     clients_max: options.clients_max,
@@ -89,6 +93,7 @@ function cqlDoor({ options, budget, cluster, clock, certificates }: DoorParts): 
 function postgresDoor({
   options,
   budget,
+  memory,
   cluster,
   clock,
   certificates,
@@ -104,6 +109,7 @@ function postgresDoor({
     clock,
     logger,
     budget,
+    memory,
     host: options.host,
     port: options.ports.postgres,
     readPort: options.ports.postgresRead,

@@ -1,7 +1,8 @@
 /** What the machine, its control group or `ulimit` allow this process, and what a node makes of that. */
 import { readFileSync } from 'node:fs';
-import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
+import type { OptionName } from '../base/options.ts';
+import { PROCESS_MEMORY_BYTES } from '../base/process-memory.ts';
 import type { NodeOptions } from './node-api.ts';
 
 const MIB = 1_024 * 1_024;
@@ -12,25 +13,34 @@ const OWN_FILES = 512;
 
 /** Half of a node's memory is outside V8's heap, in buffers. */
 export function memoryLimit_bytes(): number {
-  return Math.min(
-    totalmem(),
-    process.constrainedMemory() || Number.POSITIVE_INFINITY,
-    2 * getHeapStatistics().heap_size_limit,
-  );
+  return Math.min(PROCESS_MEMORY_BYTES, 2 * getHeapStatistics().heap_size_limit);
 }
 
-/** Lowers the sizes of buffers and caches to shares of a small memory: writers are slowed down or refused before it runs out. */
-export function fittedToMemory(options: NodeOptions, memory_bytes: number): NodeOptions {
+/** Client buffers are outside V8's heap, so its limit does not count. */
+export function clientBuffer_bytes_max(options: NodeOptions): number {
+  return options.clientBuffer_bytes_max || Math.floor(PROCESS_MEMORY_BYTES / 4);
+}
+
+/**
+ * Lowers the default sizes of buffers and caches to shares of a small memory: writers are slowed down or refused before it
+ * runs out. Options that were `given` stay as they are.
+ */
+export function fittedToMemory(
+  options: NodeOptions,
+  memory_bytes: number,
+  given: ReadonlySet<OptionName>,
+): NodeOptions {
   if (memory_bytes >= AMPLE_MEMORY_BYTES) return options;
-  const share = (parts: number, most_bytes = Number.POSITIVE_INFINITY): number =>
-    Math.min(most_bytes, Math.ceil(memory_bytes / parts / MIB) * MIB);
+  const share = (parts: number): number => Math.ceil(memory_bytes / parts / MIB) * MIB;
+  const fitted = (name: OptionName, bytes: number, parts: number): number =>
+    given.has(name) ? bytes : Math.min(bytes, share(parts));
   const sizes = {
-    bulkLength_bytes_max: share(16, options.bulkLength_bytes_max),
-    inflight_bytes_max: share(32, options.inflight_bytes_max),
-    readCache_bytes: share(32, options.readCache_bytes),
-    unflushed_bytes_max: share(32, options.unflushed_bytes_max),
+    bulkLength_bytes_max: fitted('proto-max-bulk-len', options.bulkLength_bytes_max, 16),
+    inflight_bytes_max: fitted('max-inflight-bytes', options.inflight_bytes_max, 32),
+    readCache_bytes: fitted('read-cache-bytes', options.readCache_bytes, 32),
+    unflushed_bytes_max: share(32),
   };
-  options.logger.info({ memory_bytes, ...sizes }, 'limits are lowered to fit the memory');
+  options.logger.info({ memory_bytes, ...sizes }, 'default limits are lowered to fit the memory');
   return { ...options, ...sizes };
 }
 

@@ -76,6 +76,8 @@ export interface NodeOptions {
   readonly bulkLength_bytes_max: number;
   /** Bytes of writes in flight in one node; past it the answer is "busy". */
   readonly inflight_bytes_max: number;
+  /** Memory for the buffers of all clients; a quarter of the machine's when 0 or left out. */
+  readonly clientBuffer_bytes_max?: number;
   /** Memory for values that were read from the store lately. */
   readonly readCache_bytes: number;
   /** Memory for one tablet's changes that the store does not have yet; follows the machine's memory when left out. */

@@ -23,6 +23,7 @@ import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import { ProvingNetwork } from '../cluster/transport/proving-network.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
+import { ClientMemory } from '../doors/common/client-memory.ts';
 import { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { PostgresDoor } from '../doors/postgres/door.ts';
@@ -37,7 +38,7 @@ import { clusterStatus } from './cluster-status-of.ts';
 import { makeDoors } from './doors.ts';
 import { decideAccess } from './first-access.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
-import { clientFiles_max, fittedToMemory, memoryLimit_bytes } from './machine-limits.ts';
+import { clientBuffer_bytes_max, clientFiles_max } from './machine-limits.ts';
 import type { NodeApi, NodeOptions } from './node-api.ts';
 import { registerCertificateMetrics, registerNodeMetrics, registerPostgresMetrics } from './node-metrics.ts';
 import { openStore } from './open-store.ts';
@@ -92,8 +93,7 @@ export class Node implements NodeApi, AdminSource {
     this.#tellRemoved = resolve;
   });
 
-  constructor(asked: NodeOptions) {
-    const options = fittedToMemory(asked, memoryLimit_bytes());
+  constructor(options: NodeOptions) {
     this.#options = options;
     this.#log = options.logger;
     // The process may be older than this object; what an earlier life promised ran out counted from its end.
@@ -158,6 +158,7 @@ export class Node implements NodeApi, AdminSource {
       group: this.#group,
       clock: this.#cluster.clock,
       budget: new ConnectionBudget(clientFiles_max(), logger),
+      memory: new ClientMemory(clientBuffer_bytes_max(options), logger),
       prng,
       certificates,
       knowsUsers: () => this.#knowsUsers,
@@ -212,6 +213,7 @@ export class Node implements NodeApi, AdminSource {
         throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
       await this.#sleep(POLL_MS);
     }
+    while (!this.#stopped && this.#cluster.version.isAboutToRise()) await this.#sleep(POLL_MS);
     for (const door of this.#doors) await door.whenServing();
     await this.#untilPostgresServes();
     this.#ready = true;

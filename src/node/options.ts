@@ -10,6 +10,7 @@ import type { CommandName } from '../base/options/option-spec.ts';
 import { OPTIONS, type OptionValues } from '../base/options.ts';
 import { type NodePorts, portsBy } from '../base/ports.ts';
 import { NO_USERS } from './first-access.ts';
+import { fittedToMemory, memoryLimit_bytes } from './machine-limits.ts';
 import type { Announce, NodeOptions } from './node-api.ts';
 
 /** Flags, then the environment, then the config file that one of these names. */
@@ -90,6 +91,7 @@ export function nodeOptionsFrom(
     clients_max: values['max-clients'],
     bulkLength_bytes_max: values['proto-max-bulk-len'],
     inflight_bytes_max: values['max-inflight-bytes'],
+    clientBuffer_bytes_max: values['max-client-buffer-bytes'],
     readCache_bytes: values['read-cache-bytes'],
   };
 }
@@ -115,5 +117,5 @@ export function completeNodeOptions(input: NodeOptionsInput): NodeOptions {
   const defaults = Object.fromEntries(Object.entries(OPTIONS).map(([name, spec]) => [name, spec.default]));
   const base = nodeOptionsFrom(defaults as unknown as OptionValues, input.dataFolder, silentLogger);
   const alone = (input.join ?? base.join).length === 0;
-  return { ...base, autoInit: alone, ...input };
+  return { ...fittedToMemory(base, memoryLimit_bytes(), new Set()), autoInit: alone, ...input };
 }

@@ -37,6 +37,18 @@ export const LIMIT_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  'max-client-buffer-bytes': {
+    group: 'Limits',
+    type: 'bytes',
+    default: 0,
+    min: 0,
+    max: 1_024 * 1_024 * MIB,
+    placeholder: 'BYTES',
+    description:
+      'Memory for the requests and replies of all clients of one node; past it the largest connections are closed. 0 is a quarter of the memory.',
+    commands: LOCAL,
+    reloadable: false,
+  },
   'read-cache-bytes': {
     group: 'Limits',
     type: 'bytes',

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { replicaId } from '../../tablet/replica-id.ts';
 import { silentLogger } from '../../base/log.ts';
+import { replicaId } from '../../tablet/replica-id.ts';
+import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { Administration } from '../membership/administration.ts';
 import { EMPTY_METADATA, type TabletRecord } from '../metadata/metadata.ts';
@@ -12,7 +12,10 @@ import { ManualClock } from '../transport/world.test-support.ts';
 import { TabletDuties } from './tablet-duties.ts';
 import { TabletMembers } from './tablet-members.ts';
 
-function duties(parts: Partial<ConstructorParameters<typeof TabletDuties>[0]> = {}, liveness: Partial<Liveness> = {}): TabletDuties {
+function duties(
+  parts: Partial<ConstructorParameters<typeof TabletDuties>[0]> = {},
+  liveness: Partial<Liveness> = {},
+): TabletDuties {
   const clock = new ManualClock();
   const leaders = new LeaderTable(() => undefined);
   const self = (): number => 1;

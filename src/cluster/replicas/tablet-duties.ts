@@ -1,11 +1,11 @@
 /** What a node does for the tablets that it leads, again and again, and what it does for them before it leaves. */
 import type { Clock } from '../../base/clock.ts';
-import { preferredLeader } from '../metadata/balance.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Administration } from '../membership/administration.ts';
+import { preferredLeader } from '../metadata/balance.ts';
 import type { Metadata } from '../metadata/metadata.ts';
 import type { LeadershipNews } from '../routing/leadership-news.ts';
 import type { PeerWatch } from '../routing/peer-watch.ts';

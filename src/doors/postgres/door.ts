@@ -13,6 +13,7 @@ import type { NodePorts } from '../../base/ports.ts';
 import { MANAGED_SETTINGS, SHARED_SETTINGS } from '../../base/postgres-settings.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { type Router, Service } from '../../cluster/view.ts';
+import type { ClientMemory } from '../common/client-memory.ts';
 import type { Door, DoorState } from '../common/door.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { roleRemoved, tooManyClients } from './errors.ts';
@@ -79,6 +80,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly name = 'postgres';
   readonly statistics: GatewayStatistics = newStatistics();
   readonly lobby = new Lobby();
+  readonly memory: ClientMemory;
   readonly servers: PostgresServers;
   readonly routes: Routes;
   readonly room: ServerRoom;
@@ -110,6 +112,8 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   constructor(options: PostgresDoorOptions) {
     this.#options = options;
     this.#ports = new DoorPorts(options, { pauseOnConnect: true });
+    this.memory = this.#ports.memory;
+    this.memory.watch(() => this.#sessions.values());
     const { router, servers, clock } = options;
     this.servers = servers;
     this.routes = new Routes(servers, () => router.view().self);

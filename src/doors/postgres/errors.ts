@@ -146,6 +146,10 @@ export function rolesNotKnown(): Failure {
   return failure('WARNING', '01000', 'not every node knows of the change of roles yet', detail);
 }
 
+export function outOfMemory(reason: string): Failure {
+  return failure('FATAL', '53200', reason);
+}
+
 export function md5Dropped(): Failure {
   const hint = "Set it again with password_encryption = 'scram-sha-256'.";
   return failure('WARNING', '01000', 'a password was hashed with MD5 and has been removed', '', hint);

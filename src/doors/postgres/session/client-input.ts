@@ -89,6 +89,7 @@ export class ClientInput {
 
   received(chunk: Buffer): void {
     this.#host.statistics.bytesIn += chunk.length;
+    this.#host.memory.noteTraffic(chunk.length);
     this.lastActive_ms = this.#host.now_ms;
     if (this.#canTake && this.#pending.length === 0) {
       this.#reader.push(chunk);
@@ -139,6 +140,10 @@ export class ClientInput {
   described(isOther: boolean): void {
     this.#translator.described(isOther);
     this.resume();
+  }
+
+  get bufferedBytes(): number {
+    return this.#pendingBytes + this.#reader.heldBytes + this.#translator.keptBytes;
   }
 
   /** Something has come that has not been taken. */

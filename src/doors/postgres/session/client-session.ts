@@ -22,6 +22,7 @@ import {
   type Failure,
   noServer,
   outcomeUnknown,
+  outOfMemory,
   shuttingDown,
   tooManyNotifications,
 } from '../errors.ts';
@@ -423,6 +424,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   /** A NotificationResponse for a channel that it listens to; it gets it between its transactions, as from PostgreSQL. */
   notify(bytes: Buffer): void {
     if (this.#state === 'closed') return;
+    // Results wait in PostgreSQL for a client that does not read; notifications pile up here.
+    this.#host.memory.noteTraffic(bytes.length);
     const count = this.#output.keepNotification(bytes);
     if (!this.isInTransaction) {
       this.#output.addNotifications();
@@ -456,6 +459,15 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     const isOpen = connection?.mayHaveCommitted && connection.isBusy && this.pool.kind === 'primary';
     if (connection?.isMidMessage) this.destroy();
     else this.fail(isOpen ? outcomeUnknown('The session was ended by an administrator.') : failure);
+  }
+
+  get bufferedBytes(): number {
+    return this.#input.bufferedBytes + this.#socket.writableLength;
+  }
+
+  evict(reason: string): void {
+    this.terminate(outOfMemory(reason));
+    this.#socket.destroy();
   }
 
   /** A cancel request with its key has come. */

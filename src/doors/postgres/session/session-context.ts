@@ -1,4 +1,6 @@
 /** What all sessions of a gateway share. */
+
+import type { ClientMemory } from '../../common/client-memory.ts';
 import type { CausalReads } from '../pool/causal-reads.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
@@ -8,6 +10,7 @@ import type { Listeners } from './listeners.ts';
 import type { PreparedStatements } from './prepared-statements.ts';
 
 export interface SessionContext extends PoolContext {
+  readonly memory: ClientMemory;
   readonly prepared: PreparedStatements;
   readonly managed: ReadonlySet<string>;
   readonly causalReads: CausalReads;

@@ -97,6 +97,13 @@ export class Translator {
     return this.#awaited !== null || this.#isChecking;
   }
 
+  /** This session's share of the texts of prepared statements, each of which is also its own key. */
+  get keptBytes(): number {
+    let bytes = this.#unnamed?.message.length ?? 0;
+    for (const { text } of this.#prepared.values()) bytes += (2 * text.body.length) / text.sessions;
+    return Math.round(bytes);
+  }
+
   /** A statement cannot be made again on another connection. */
   get needsConnection(): boolean {
     if (this.#unnamed === UNSEEN && this.#awaitsBind) return true;
