@@ -7,6 +7,7 @@ import { finishOpenWork } from '../doors/cql/restore/open-work.ts';
 import { RowItems } from '../doors/cql/restore/row-items.ts';
 import { oneKeyspace, type Spaces, tablesIn } from '../doors/cql/restore/schema-restorer.ts';
 import { CQL_SECTION } from '../doors/cql/schema/records.ts';
+import { DATABASES_SECTION } from '../doors/redis/database-map.ts';
 import { keyItems } from '../doors/redis/restore/key-items.ts';
 import type { Stage } from './stage.ts';
 
@@ -42,7 +43,12 @@ export class Selected {
     if (selection.kind === 'keys') return;
     const schema = stage.section(CQL_SECTION);
     finishOpenWork(stage, schema);
-    const names = [CQL_SECTION, ...stage.sectionNames().filter((name) => COPIED_SECTIONS.test(name))];
+    // The numbers of databases are replaced also by a backup that has never seen SWAPDB.
+    const names = [
+      CQL_SECTION,
+      DATABASES_SECTION,
+      ...stage.sectionNames().filter((name) => COPIED_SECTIONS.test(name)),
+    ];
     this.sections =
       selection.kind === 'whole'
         ? Object.fromEntries(names.map((name) => [name, stage.section(name)]))

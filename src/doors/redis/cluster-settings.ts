@@ -11,12 +11,15 @@ export class ClusterSettings {
   readonly #catalog: Catalog;
   readonly #configuration: Configuration;
   readonly #onChange: () => void;
+  /** A restore may remove records. */
+  readonly #defaults: SettingValues;
   #version = 0;
 
   constructor(catalog: Catalog, configuration: Configuration, onChange: () => void) {
     this.#catalog = catalog;
     this.#configuration = configuration;
     this.#onChange = onChange;
+    this.#defaults = CLUSTER_SETTINGS.map((name) => [name, configuration.value(name)]);
     catalog.serve(SETTINGS_SECTION, (values, records) => {
       for (const [name, value] of values as SettingValues) records.put(name, value);
     });
@@ -29,8 +32,7 @@ export class ClusterSettings {
     // A replica that is being rebuilt begins without records.
     if (version <= this.#version) return;
     this.#version = version;
-    const names = CLUSTER_SETTINGS.filter((name) => records.has(name));
-    this.#configuration.apply(names.map((name) => [name, String(records.get(name))]));
+    this.#configuration.apply(this.#defaults.map(([name, value]) => [name, String(records.get(name) ?? value)]));
     this.#onChange();
   }
 

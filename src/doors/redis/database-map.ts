@@ -28,6 +28,7 @@ export class DatabaseMap {
   current = UNSWAPPED;
   onSwap: () => void = () => undefined;
   readonly #catalog: Catalog;
+  #version = 0;
 
   constructor(catalog: Catalog) {
     this.#catalog = catalog;
@@ -58,12 +59,13 @@ export class DatabaseMap {
   }
 
   #load(): void {
-    const record = (this.#catalog.section(DATABASES_SECTION).records.get(RECORD) ?? UNSWAPPED) as MapRecord;
+    const { version, records } = this.#catalog.section(DATABASES_SECTION);
     const { epoch } = this.current;
-    // A replica that is being rebuilt begins without records.
-    if (record.epoch < epoch) return;
-    this.current = record;
-    if (record.epoch > epoch) this.onSwap();
+    // A replica that is being rebuilt begins without records. The epoch cannot tell: a restore may lower it.
+    if (version <= this.#version) return;
+    this.#version = version;
+    this.current = (records.get(RECORD) ?? UNSWAPPED) as MapRecord;
+    if (this.current.epoch !== epoch) this.onSwap();
   }
 }
 

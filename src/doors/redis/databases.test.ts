@@ -1,13 +1,16 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Service } from '../../cluster/view.ts';
 import { Outcome } from '../../tablet/operation.ts';
+import type { Connection } from './connection.ts';
 import { KEY_NAME_BYTES_MAX } from './context.ts';
 import { slotOfDatabase } from './databases.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
+import { askLeader } from './fan-out.ts';
 import { storedKey, USER_KEY_BYTES_MAX } from './key-layout.ts';
 import { type Decoded, encode, type RawClient } from './raw-client.test-support.ts';
 import { Request } from './request.ts';
 import { encodeRequest } from './request-codec.ts';
+import { slotOfString } from './slot.ts';
 
 let doors: TestDoors;
 let client: RawClient;
@@ -162,4 +165,23 @@ test('what a node of 0.1 would misread waits for the upgrade', async () => {
   expect(doors.cluster.map.size).toBe(0);
   expect(await last('CONFIG SET maxmemory 0')).toBe('OK');
   expect(await last('SET a 1|INFO keyspace')).toContain('db0:keys=1,');
+});
+
+test('after SWAPDB no master scans the former database 0', async () => {
+  await last('DEBUG POPULATE 50|SWAPDB 0 2');
+  for (const node of [1, 2, 3]) expect(await (await doors.clustered(node)).line('SCAN 0')).toEqual(['0', []]);
+});
+
+test('a blocked client that wakes as its node learns of a SWAPDB stays out of its former database', async () => {
+  const popped = last('BLPOP l 0');
+  const connection = () => doors.doors[0]?.clients.all()[0] as Connection;
+  await expect.poll(() => connection()?.blocked?.isWaiting, { timeout: 15_000 }).toBe(true);
+  const { door } = connection();
+  await door.executor.databases.swap(0, 2);
+  doors.cluster.setLeader(doors.cluster.tabletOf(slotOfString('l')).id, 1);
+  const pushed = askLeader(door, slotOfString('l'), 'RPUSH', 'l', 'x');
+  connection().blocked?.checkLeader();
+  await pushed;
+  expect(await popped).toMatch(/^-TRYAGAIN/);
+  expect(await last('SELECT 2|LLEN l')).toBe(1);
 });

@@ -178,7 +178,7 @@ export class RedisDoor implements Door {
       closed: (connection) => this.#closed(connection),
     };
     this.#background = new RedisBackground(this.#services);
-    this.#evictor = new Evictor(this.#services);
+    this.#evictor = new Evictor(this.#services, () => isRestoring(options.catalog));
     // Not while the catalog is being applied: blocked clients run commands.
     executor.databases.onSwap = () => clock.endOfTurn(() => this.#databasesSwapped());
     this.#startUp = new StartUp({

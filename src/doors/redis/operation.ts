@@ -342,8 +342,10 @@ export class Executor implements LeaderAccess {
     context.effects.begin(transaction.now_ms);
     const start_ms = this.clock.monotonic_ms();
     operation.replyForm = ReplyForm.none;
+    let evictionMessages = 0;
     try {
       this.#admit(operation, transaction);
+      evictionMessages = context.effects.messages?.length ?? 0;
       (command.spec.run as (context: CommandContext) => void)(context);
       context.effects.commandDone(command.fullName, operation.request);
     } catch (error) {
@@ -354,7 +356,8 @@ export class Executor implements LeaderAccess {
     reply.takeInto(operation);
     operation.wantedSlot = context.wantedSlot;
     // A script that starts again in another slot publishes there.
-    operation.messages = context.wantedSlot < 0 ? context.effects.messages : undefined;
+    const { messages } = context.effects;
+    operation.messages = context.wantedSlot < 0 ? messages : messages?.slice(0, evictionMessages);
     const took_ms = this.clock.monotonic_ms() - start_ms;
     operation.checkReply();
     this.#record(operation, transaction.now_ms, took_ms);
@@ -365,14 +368,15 @@ export class Executor implements LeaderAccess {
   }
 
   /** Throws the error of a command that may not run now. */
-  #admit({ command, keySlot, mapEpoch, owner }: CommandOperation, transaction: Transaction): void {
+  #admit({ command, keySlot, mapEpoch, owner, staleRead }: CommandOperation, transaction: Transaction): void {
     const context = this.#context;
     const { meter } = this;
     meter?.begin(keySlot, transaction);
     if (mapEpoch < this.databases.current.epoch_min) throw replyError(ErrorText.swapped);
     if (meter !== undefined) {
       context.noTouch = owner.requester?.noTouch === true;
-      if (command.isWrite) context.effects.keysEvicted(meter.makeRoom(keySlot, context.keyspace));
+      // @ASUSER counts as a write, also when it carries EVAL_RO to a replica.
+      if (command.isWrite && !staleRead) context.effects.keysEvicted(meter.makeRoom(keySlot, context.keyspace));
       context.isOutOfMemory = meter.isExhausted;
       if (command.needsMemory) context.requireMemory();
     }
@@ -404,7 +408,7 @@ export class Executor implements LeaderAccess {
       this.#logger.error({ command: fullName, error }, 'a command failed by a defect of this program');
       text = `ERR '${fullName}' failed by a defect of the server, see its log; nothing was executed`;
     }
-    return isReadOnly ? text : operation.refuse(text);
+    return isReadOnly || operation.staleRead ? text : operation.refuse(text);
   }
 }
 

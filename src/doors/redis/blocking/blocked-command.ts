@@ -12,6 +12,7 @@ import type { NodeId } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Command } from '../command-table.ts';
 import type { ClientConnection } from '../connection-view.ts';
+import { databaseOf } from '../databases.ts';
 import { CommandOperation, WhenElsewhere } from '../operation.ts';
 import type { PendingReply, ReplyOwner, Requester } from '../pending-reply.ts';
 import { Constant, ReplyForm, replyBytes } from '../reply-writer.ts';
@@ -31,6 +32,7 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
   interruption: Buffer | undefined;
   readonly #connection: ClientConnection;
   readonly #slot: number;
+  readonly #mapEpoch: number;
   readonly #ticket: string;
   readonly #done: (reply: Buffer) => void;
   #notice: WaitNotice | undefined;
@@ -52,6 +54,7 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
     this.command = command;
     this.request = request;
     this.#slot = slot;
+    this.#mapEpoch = connection.door.executor.databases.current.epoch;
     this.#done = done;
     this.#ticket = connection.door.executor.blocking.add(this);
   }
@@ -76,7 +79,7 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
     const head = ['@BLOCK', String(door.executor.blocking.self), this.#ticket, this.isWaiting ? 'again' : 'first'];
     const whenElsewhere = kind === 'cluster' ? WhenElsewhere.redirect : WhenElsewhere.forward;
     const request = Request.from([...head, ...words, ...last]);
-    new Attempt(
+    const attempt = new Attempt(
       this,
       door.executor,
       door.table.internal('@BLOCK'),
@@ -85,7 +88,10 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
       resp3,
       false,
       whenElsewhere,
-    ).submit();
+    );
+    // A swap ends the wait only at the end of the turn.
+    if (databaseOf(this.#slot) !== this.#connection.physicalDatabase) attempt.mapEpoch = this.#mapEpoch;
+    attempt.submit();
   }
 
   checkLeader(): void {

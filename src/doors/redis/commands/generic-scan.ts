@@ -60,7 +60,8 @@ class Scan {
 
   constructor(connection: ClientConnection, place: ScanPlace, options: ScanOptions, reply: PendingReply) {
     this.#connection = connection;
-    this.#ranges = connection.kind === 'cluster' ? connection.door.scanShares.ranges() : rangesInScope(connection);
+    const hasShares = connection.kind === 'cluster' && connection.physicalDatabase === 0;
+    this.#ranges = hasShares ? connection.door.scanShares.ranges() : rangesInScope(connection);
     this.#place = place;
     this.#options = options;
     this.#reply = reply;

@@ -20,14 +20,17 @@ interface Offer {
 
 export class Evictor {
   readonly #door: DoorServices;
+  /** A restore compares what it has loaded with the backup. */
+  readonly #isRestoring: () => boolean;
   #timer: Timer | undefined;
   #isRunning = false;
   #isStopped = false;
   /** The mean size of the keys that were evicted last. */
   #keyBytes = 256;
 
-  constructor(door: DoorServices) {
+  constructor(door: DoorServices, isRestoring: () => boolean) {
     this.#door = door;
+    this.#isRestoring = isRestoring;
   }
 
   start(): void {
@@ -51,7 +54,7 @@ export class Evictor {
   /** True when the next round should follow at once. */
   async #round(): Promise<boolean> {
     const { meter } = this.#door.executor;
-    if (meter === undefined || this.#isStopped) return false;
+    if (meter === undefined || this.#isStopped || this.#isRestoring()) return false;
     await this.#collectSizes(meter);
     const { nodes, self } = this.#door.topology.view();
     if (meter.excessBytes <= 0 || nodes.some(({ id, alive }) => alive && id < self)) return false;
