@@ -113,3 +113,12 @@ test('a blocked node is cut off from tunnels, open ones and new ones', () => {
   expect(refused.events).toHaveLength(1);
   expect(refused.events).not.toContain('open');
 });
+
+test('a tunnel waits ten seconds for a node that is too busy to accept it', () => {
+  network.silence('127.0.0.2', PORT, true);
+  const { near } = tunnel();
+  clock.advance(9_900);
+  expect(near.events).toEqual([]);
+  clock.advance(200);
+  expect(near.events).toEqual(['no tunnel to node 2: no answer within 10000 ms']);
+});

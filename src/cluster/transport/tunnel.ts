@@ -98,9 +98,9 @@ export class DialledTunnel extends Tunnel {
 
   constructor(node: NodeId, connection: Connection, hello: Buffer, owner: StreamOwner, forget: () => void) {
     super(node, connection, forget);
-    const { connect_timeout_ms } = owner.options;
-    this.#timeout = owner.world.clock.after(connect_timeout_ms, () =>
-      this.#fail(`no answer within ${connect_timeout_ms} ms`),
+    const { tunnel_timeout_ms } = owner.options;
+    this.#timeout = owner.world.clock.after(tunnel_timeout_ms, () =>
+      this.#fail(`no answer within ${tunnel_timeout_ms} ms`),
     );
     const reader = HandshakeReader.forAnswer();
     connection.onConnect = () => connection.write(hello);

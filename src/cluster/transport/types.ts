@@ -23,6 +23,11 @@ export interface TransportOptions {
   readonly queue_bytes_max: number;
   /** From the first packet to the answer to the hello. */
   readonly connect_timeout_ms: number;
+  /**
+   * The same for a tunnel. After a failover all pools dial the primary at once, and Node.js accepts one connection in a
+   * turn of its loop: if they gave up and dialled again while they wait in line, a busy node would never catch up.
+   */
+  readonly tunnel_timeout_ms: number;
   readonly reconnect_ms_min: number;
   readonly reconnect_ms_max: number;
   readonly ping_interval_ms: number;
@@ -43,6 +48,7 @@ export const defaultTransportOptions: TransportOptions = {
   frame_bytes_max: 1024 * 1024 * 1024,
   queue_bytes_max: 256 * 1024 * 1024,
   connect_timeout_ms: 1000,
+  tunnel_timeout_ms: 10_000,
   reconnect_ms_min: 50,
   reconnect_ms_max: 1000,
   ping_interval_ms: 1000,
