@@ -47,8 +47,8 @@ export class Nemesis {
 
   start(): void {
     this.#done = this.#run();
-    // It is awaited at the end of the run; until then nobody listens.
-    this.#done.catch(() => undefined);
+    // `stop` reports it in the verdict; whoever watches a long run should know now.
+    this.#done.catch((error: unknown) => this.#options.say(`the disruptions have failed: ${String(error)}`));
   }
 
   /** Undoes what is under way. Rejects with what went wrong while the plan was carried out. */

@@ -6,7 +6,8 @@ import { untilGroupIsWhole } from './sql-operator.ts';
 
 /** Nodes that a run adds at most. */
 const ADDED_MAX = 2;
-const REMOVAL_TIMEOUT_MS = 120_000;
+/** A removal includes a copy of PostgreSQL's data. */
+const REMOVAL_TIMEOUT_MS = 240_000;
 
 export const transfer: Fault = async ({ cluster, key, node, say }) => {
   const target = node(0);
