@@ -16,6 +16,7 @@ import { IndexSweep } from './index-sweep.ts';
 import { KeySweep } from './key-sweep.ts';
 import type { RowServices } from './row-services.ts';
 import { News } from './schema-news.ts';
+import { TombstoneSweep } from './tombstone-sweep.ts';
 import { BuildSweep, QueueSweep, WithViews } from './views/sweeps.ts';
 
 const PIECES_MAX = 30;
@@ -53,6 +54,7 @@ export class RowBackground extends Background {
     const keys = new LongKeys();
     return [
       new BatchSweep(services, tablet),
+      new TombstoneSweep(services.clock, tablet.slotFirst),
       new WithViews(services, tablet, new ExpirySweep(tablet, services.tables)),
       drops,
       indexes,

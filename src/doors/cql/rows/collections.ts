@@ -87,12 +87,7 @@ export class CollectionWriter {
   }
 
   #elementKey(column: Column, part: Buffer): ByteKey {
-    const { type } = column;
-    const prefix = this.#row + elementPrefix(column.id);
-    // The position of a field is its key as it is.
-    if (type.kind === 'udt') return prefix + part.latin1Slice();
-    assert(type.kind === 'map' || type.kind === 'set', 'elements with keys are those of maps and sets');
-    return prefix + boundedPart(encodeKeyPart(type.kind === 'map' ? type.key : type.element, part));
+    return this.#row + elementName(column, part);
   }
 
   #add(column: Column, values: readonly Buffer[], atEnd: boolean): void {
@@ -167,4 +162,12 @@ export class CollectionWriter {
   #open(): Transaction {
     return this.#transaction as Transaction;
   }
+}
+
+/** The key of an element of a set or a map, or of a field, within its row. */
+export function elementName({ id, type }: Column, part: Buffer): ByteKey {
+  // The position of a field is its key as it is.
+  if (type.kind === 'udt') return elementPrefix(id) + part.latin1Slice();
+  assert(type.kind === 'map' || type.kind === 'set', 'elements with keys are those of maps and sets');
+  return elementPrefix(id) + boundedPart(encodeKeyPart(type.kind === 'map' ? type.key : type.element, part));
 }

@@ -1,5 +1,5 @@
 /**
- * Deletions of rows, of slices of a partition and of partitions. Nothing stays behind of what is deleted: there are no tombstones. Only cells
+ * Deletions of rows, of slices of a partition and of partitions. Nothing of what is deleted stays among the rows. Only cells
  * whose stamp a client has given may survive, when it is later than the deletion.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';

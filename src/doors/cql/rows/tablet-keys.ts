@@ -9,6 +9,7 @@
  *   space 19 | slot u16 | 'k' space of the table u32               its rows have the keys that their values have now (renew-keys.ts)
  *   space 19 | slot u16 | 'q' and 'w'                              changes of views on their way (routing/views/queue.ts)
  *   space 19 | slot u16 | 'b' and 'f'                              the rest of keys that are too long for the store (long-keys.ts)
+ *   space 19 | slot u16 | 'x'                                      recent deletions (tombstones.ts)
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { SPACE_BYTES, spaceBytes } from './layout.ts';
@@ -62,7 +63,11 @@ export function aheadOfTimeKey(slot: number, tableSpace: number): ByteKey {
   return `${tabletHead(Space.records, slot)}t${spaceBytes(tableSpace)}`;
 }
 
-function u48(value: number): string {
+export function tombstoneHead(slotFirst: number): ByteKey {
+  return `${tabletHead(Space.records, slotFirst)}x`;
+}
+
+export function u48(value: number): string {
   const high = Math.floor(value / 0x1_0000_0000);
   return String.fromCharCode(
     (high >>> 8) & 0xff,

@@ -6,6 +6,8 @@ import { Overlay } from '../../../storage/overlay.ts';
 import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../../tablet/operation.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 
+import { tombstoneHead } from './tablet-keys.ts';
+
 /** Stands still until the test moves it. */
 export class StillClock implements Clock {
   now_ms = 1_700_000_000_000;
@@ -118,12 +120,12 @@ export class TestTablet {
     this.overlay.endFlush(set);
   }
 
-  /** All keys from `lo` to `hi` and their values. */
+  /** All keys from `lo` to `hi` and their values; tombstones only where `lo` is given. */
   entries(lo = '', hi = '\xff\xff\xff\xff'): Map<string, Buffer> {
     const entries = new Map<string, Buffer>();
     this.run((transaction) =>
       transaction.scan(lo, hi, false, (key, value) => {
-        entries.set(key, value);
+        if (lo !== '' || !key.startsWith(tombstoneHead(this.slotFirst))) entries.set(key, value);
         return true;
       }),
     );

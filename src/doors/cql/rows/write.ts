@@ -11,6 +11,7 @@ import { deleteIndexedRow, deletePartition, deleteSlice } from './delete.ts';
 import { hasEntries, IndexKeeper } from './index-keeper.ts';
 import { CLUSTERING_BYTES_MAX, keyTooLong, rowKey } from './layout.ts';
 import { findPlace, type ListPlaces } from './list-places.ts';
+import { leaveTombstones, withoutDeleted } from './tombstones.ts';
 import { type RowPlace, upsertRow } from './upsert.ts';
 import { checkViewKeys } from './view-rows.ts';
 
@@ -31,9 +32,11 @@ export function writeRows(transaction: Transaction, write: RowWrite, slotFirst: 
     const current = unmetConditions(transaction, write.conditions);
     if (current !== null) return { applied: false, current };
   }
-  const places = prepare(transaction, write);
-  let isWhole = true;
-  for (const mutation of write.mutations) isWhole = mutate(transaction, mutation, slotFirst, age_ms, places) && isWhole;
+  const left = age_ms === 0 ? write : withoutDeleted(transaction, write, slotFirst, age_ms);
+  const places = prepare(transaction, left);
+  leaveTombstones(transaction, left, slotFirst, age_ms);
+  let isWhole = left === write;
+  for (const mutation of left.mutations) isWhole = mutate(transaction, mutation, slotFirst, age_ms, places) && isWhole;
   return isWhole ? APPLIED : YIELDED;
 }
 
