@@ -51,7 +51,7 @@ export function printFunctionName({ keyspace, name }: QualifiedName): string {
   return `${printName(keyspace)}.${printed}`;
 }
 
-function printTypeName({ keyspace, name }: QualifiedName): string {
+export function printTypeName({ keyspace, name }: Pick<QualifiedName, 'keyspace' | 'name'>): string {
   const keyword = KEYWORD_OF_WORD.get(name);
   const isAllowed = keyword === undefined ? !RESERVED_TYPE_NAMES.has(name) : TYPE_NAME_KEYWORDS.has(keyword);
   const printed = isAllowed ? printName(name) : quoteName(name);

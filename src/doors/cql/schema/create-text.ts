@@ -1,5 +1,5 @@
 /** Parts of the schema as the statements that make them, set as Cassandra 4.1 sets them: tools compare these texts. */
-import { type DataType, quotedName, typeText } from '../types/data-type.ts';
+import { type DataType, quotedName, quotedTypeName, typeText } from '../types/data-type.ts';
 import { targetText } from './ddl-indexes.ts';
 import type { Column, DroppedColumn, Index, Keyspace, Table, UserTypeDefinition, View } from './model.ts';
 import { TABLE_OPTIONS } from './options.ts';
@@ -21,7 +21,7 @@ export function keyspaceText({ name, replication, durableWrites, kind }: Keyspac
 
 export function typeDefinitionText({ keyspace, name, fields }: UserTypeDefinition): string {
   const lines = fields.map((field) => `${INDENT}${quotedName(field.name)} ${typeText(field.type)}`);
-  return `CREATE TYPE ${qualified(keyspace, name)} (\n${lines.join(',\n')}\n);`;
+  return `CREATE TYPE ${quotedName(keyspace)}.${quotedTypeName(name)} (\n${lines.join(',\n')}\n);`;
 }
 
 export function indexText({ keyspace, table, name, column, kind, options }: Index): string {

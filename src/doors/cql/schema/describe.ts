@@ -18,7 +18,7 @@ export interface DescribeContext {
   readonly view: ClusterView;
 }
 
-/** Of the table `system.describe`, which there is not. Rows are few, so a reader may leave out those before an offset for paging. */
+/** Rows of `system.describe`, a table that exists only in the metadata of results. */
 export interface Description {
   readonly columns: readonly { readonly name: string; readonly type: DataType }[];
   readonly rows: readonly (readonly Cell[])[];
@@ -236,7 +236,8 @@ function oneOf(
 }
 
 function missing(said: string, name: string, keyspace: Keyspace): CqlError {
-  return invalidRequest(said.replace('%', () => name).replace('%', () => keyspace.name));
+  const names = [name, keyspace.name];
+  return invalidRequest(said.replaceAll('%', () => names.shift() ?? ''));
 }
 
 function tableAndDependents(keyspace: Keyspace, name: string, withInternals: boolean): Element[] | undefined {

@@ -5,6 +5,9 @@
  * Format 1: the first. Fields with `?` came later, and records without them mean what they meant.
  */
 import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
+import { invalidRequest } from '../errors.ts';
+import { parseType } from '../language/parse.ts';
+import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { type DataType, typeText } from '../types/data-type.ts';
 import type { TextFolding } from '../types/text-folding.ts';
 import {
@@ -94,11 +97,11 @@ export interface TableRecord {
   readonly compact?: boolean;
   readonly dropped: readonly DroppedColumnRecord[];
   readonly indexes: readonly IndexRecord[];
-  /** Of a materialized view; values in hexadecimal digits. */
+  /** The definition of a materialized view; values in hexadecimal digits. */
   readonly view?: ViewDefinition<string>;
   /** Those that were given. */
   readonly options: TableOptions;
-  /** Of the section when the record was changed last. */
+  /** The version of the section when the record was changed last. */
   readonly version: number;
 }
 
@@ -220,7 +223,15 @@ export function keyspaceOf(
 }
 
 export function storedType(type: DataType): string {
-  return typeText(type);
+  const text = typeText(type);
+  // A record that cannot be read would keep every node from applying any later change of the schema.
+  try {
+    parseType(text);
+  } catch (error) {
+    if (!(error instanceof CqlSyntaxError)) throw error;
+    throw invalidRequest(`The type cannot be stored in its full form, with every frozen<>: ${error.message}`);
+  }
+  return text;
 }
 
 /** Resolves user types from records, on the leader. */

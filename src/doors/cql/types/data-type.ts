@@ -2,6 +2,7 @@
  * The data types of CQL. Types are compared by `sameType`, never by identity: each schema version makes its own.
  */
 import { unreachable } from '../../../base/assert.ts';
+import { printTypeName } from '../language/print-expression.ts';
 
 export type NativeName =
   | 'ascii'
@@ -220,7 +221,7 @@ export function typeText(type: DataType): string {
     case 'tuple':
       return `frozen<tuple<${type.elements.map(typeText).join(', ')}>>`;
     case 'udt':
-      return frozenText(type.frozen, quotedName(type.name));
+      return frozenText(type.frozen, quotedTypeName(type.name));
     case 'vector':
       return `vector<${typeText(type.element)}, ${type.dimensions}>`;
     default:
@@ -237,10 +238,15 @@ export function quotedName(name: string): string {
   return /^[a-z][a-z0-9_]*$/.test(name) && !RESERVED.has(name) ? name : `"${name.replaceAll('"', '""')}"`;
 }
 
+/** The same for a user type, whose name must not be taken for a built-in type or one of some more keywords. */
+export function quotedTypeName(name: string): string {
+  return RESERVED.has(name) ? quotedName(name) : printTypeName({ keyspace: undefined, name });
+}
+
 const RESERVED: ReadonlySet<string> = new Set(
   (
     'add allow alter and apply asc authorize batch begin by columnfamily create default delete desc describe drop entries execute from full ' +
     'grant if in index infinity insert into is keyspace limit materialized mbean mbeans modify nan norecursive not null of on or order ' +
-    'primary rename replace revoke schema select set table to token truncate unlogged unset update use using view where with'
+    'primary rename replace revoke schema select set table to token truncate unlogged unset update use using view where with true false'
   ).split(' '),
 );
