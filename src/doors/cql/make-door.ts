@@ -6,6 +6,7 @@ import { BACKUP_SECTION, isRestoring } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
 import { CqlDoor, type CqlDoorOptions } from './door.ts';
 import { Engine } from './planning/engine.ts';
+import { SizeEstimates } from './planning/size-estimates.ts';
 import { RowBackground } from './routing/background.ts';
 import { RowServices } from './routing/row-services.ts';
 import { CQL_SECTION } from './schema/records.ts';
@@ -29,6 +30,7 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
   const schema = new SchemaRegistry(catalog, SYSTEM_SCHEMA);
   const rows = new RowServices({ router, clock, deadline_ms, schema, logger });
   rows.serve();
+  const estimates = new SizeEstimates(rows);
   const system = (requester: Requester): SystemContext => ({
     view: router.view(),
     schema: schema.schema,
@@ -38,10 +40,11 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     prepared: () => door.prepared(),
     clients: () => door.clients(),
     roles: () => access.roles.values(),
+    sizeOf: (table) => estimates.sizeOf(table),
     viewBacklog: () => rows.views.backlog(),
     settings: () => [],
   });
-  const engine = new Engine({ router, access, catalog, schema, rows, clock, logger, system });
+  const engine = new Engine({ router, access, catalog, schema, rows, clock, logger, system, estimates });
   const background = new RowBackground(rows, catalog, logger);
   // The first node is recorded together with the first users.
   const catchUp = async (): Promise<boolean> =>

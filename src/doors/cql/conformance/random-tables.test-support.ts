@@ -24,6 +24,7 @@ export class RandomTable {
   readonly schema: string[] = [];
   readonly #prng: Prng;
   readonly #base: Shape;
+  readonly #isCompact: boolean;
   readonly #shapes: Shape[];
   readonly #others: readonly string[];
   readonly #types = new Map<string, string>();
@@ -35,10 +36,14 @@ export class RandomTable {
     const clustering = ['a', 'b', 'c'].slice(0, this.#prng.below(4));
     this.#base = { name: `t${seed}`, partition, clustering };
     this.#shapes = [this.#base];
-    this.#others = kind === 'compact' && clustering.length > 0 ? ['v'] : ['v', 'w'];
+    this.#isCompact = kind === 'compact';
+    const statics = clustering.length > 0 && (kind === 'indexes' || kind === 'attached') ? this.#one([[], ['s']]) : [];
+    this.#others = this.#isCompact && clustering.length > 0 ? ['v'] : ['v', 'w', ...statics];
     for (const column of [...partition, ...clustering, ...this.#others])
       this.#types.set(column, this.#one(Object.keys(VALUES)));
-    const columns = [...this.#types].map((column) => column.join(' ')).join(', ');
+    const columns = [...this.#types]
+      .map(([name, type]) => `${name} ${type}${name === 's' ? ' STATIC' : ''}`)
+      .join(', ');
     const compact = kind === 'compact' ? ' AND COMPACT STORAGE' : '';
     this.schema.push(
       `CREATE TABLE ${this.#base.name} (${columns}, ${keyOf(this.#base)}) ${this.#options(this.#base)}${compact}`,
@@ -50,17 +55,40 @@ export class RandomTable {
   /** A command of a script. */
   next(): string {
     const { name, partition, clustering } = this.#base;
-    const key = [...partition, ...clustering];
+    const given = this.#isCompact && this.#prng.below(4) === 0 ? 1 + this.#prng.below(2) : clustering.length;
+    const key = [...partition, ...clustering.slice(0, given)];
     const column = this.#one(this.#others);
     const all = [...key, ...this.#others];
-    const row = (): string => key.map((part) => this.#exact(part)).join(' AND ');
+    const row = (): string => (column === 's' ? partition : key).map((part) => this.#exact(part)).join(' AND ');
     const kind = this.#prng.below(20);
     if (kind < 5)
       return `> INSERT INTO ${name} (${all.join(', ')}) VALUES (${all.map((part) => this.#value(part)).join(', ')})`;
     if (kind < 8) return `> UPDATE ${name} SET ${column} = ${this.#value(column)} WHERE ${row()}`;
     if (kind < 9) return `> DELETE ${column} FROM ${name} WHERE ${row()}`;
     if (kind < 10) return `> DELETE FROM ${name} WHERE ${this.#slice(this.#base)}`;
+    if (kind < 11)
+      return `> UPDATE ${name} SET v = ${this.#value('v')} WHERE ${row()} IF v ${this.#one(['=', '!=', '<'])} ${this.#value('v')}`;
+    if (kind < 14) return this.#shapedSelect(this.#one(this.#shapes));
     return `${this.#one(['>', '# 2'])} ${this.#select(this.#one(this.#shapes))}`;
+  }
+
+  /** Groups, orders, distinct partitions, ranges of tokens, and the metadata of a prepared statement. */
+  #shapedSelect(shape: Shape): string {
+    const { name, partition, clustering } = shape;
+    const prefix = clustering.slice(0, this.#prng.below(4));
+    const limit = this.#one(['', '', 'LIMIT 3']);
+    const limits = `${this.#one(['', '', 'PER PARTITION LIMIT 2'])} ${limit}`;
+    const tokens = `token(${partition}) ${this.#one(['<', '<=', '>', '>='])} token(${partition.map((column) => this.#value(column))})`;
+    const where = this.#one(['', `WHERE ${tokens}`, `WHERE ${this.#slice(shape)}`]);
+    const key = [...partition, ...prefix];
+    const order = `${clustering[0] ?? 'v'} ${this.#one(['ASC', 'DESC'])}`;
+    return this.#one([
+      `# 2 SELECT ${key}, count(*), count(v) FROM ${name} ${where} GROUP BY ${key} ${limits}`,
+      `> SELECT * FROM ${name} WHERE ${this.#slice(shape)} ORDER BY ${order} ${limits}`,
+      `# 2 SELECT DISTINCT ${this.#one([`${partition}`, `token(${partition})`])} FROM ${name} ${where} ${limit}`,
+      `# 3 SELECT JSON * FROM ${name} ${where} ${limits}`,
+      `? SELECT * FROM ${name} WHERE ${key.map((column) => `${column} ${this.#one(['=', '=', 'IN'])} ?`).join(' AND ')}`,
+    ]);
   }
 
   #select(shape: Shape): string {

@@ -180,9 +180,9 @@ export class WireClient {
 }
 
 function resultLines({ opcode, body, warnings }: Answer): Page {
-  // Cassandra says this of every view of its own.
+  // Cassandra says this of every view and SASI index.
   const warned = warnings
-    .filter((text) => !text.startsWith('Materialized views are experimental'))
+    .filter((text) => !/^(Materialized views|SASI indexes) are experimental/.test(text))
     .map((text) => `warning ${text}`);
   if (opcode === Opcode.error) {
     const code = body.int().toString(16).padStart(4, '0');

@@ -14,9 +14,11 @@ import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { type BatchRequest, Consistency, type QueryOptions } from '../protocol/messages.ts';
 import { PagedRead } from '../routing/paged-read.ts';
 import type { RowServices } from '../routing/row-services.ts';
+import type { RowRead } from '../rows/commands.ts';
 import { DESCRIPTION_TABLE, describe } from '../schema/describe.ts';
 import type { SchemaRegistry } from '../schema/schema-registry.ts';
 import type { SystemContext } from '../schema/system/context.ts';
+import { isEstimateTable } from '../schema/system/estimate-tables.ts';
 import type { ColumnSpec, Requester, ResultSink, Statement, StatementEngine } from '../session/engine.ts';
 import { statementId } from '../session/statements.ts';
 import type { FunctionEnvironment } from '../types/function.ts';
@@ -32,7 +34,9 @@ import { executeRoleStatement, isRoleStatement } from './roles.ts';
 import { sandbox } from './routines/sandbox.ts';
 import { type PageSource, SelectExecution } from './select-execution.ts';
 import { SelectPlan } from './select-plan.ts';
+import type { SizeEstimates } from './size-estimates.ts';
 import { readSystem } from './system-select.ts';
+import { checkKeyVersion, checkStatementVersion, mayPageGroups } from './version-gate.ts';
 import { batchConditions, batchWrites, conditionsOf, WriteExecution, writesOf } from './write-execution.ts';
 
 export interface EngineOptions {
@@ -41,6 +45,7 @@ export interface EngineOptions {
   readonly catalog: Catalog;
   readonly schema: SchemaRegistry;
   readonly rows: RowServices;
+  readonly estimates: SizeEstimates;
   readonly clock: Clock;
   readonly logger: Logger;
   /** What system tables are computed from, as seen by who asks. */
@@ -190,7 +195,7 @@ export class Engine implements StatementEngine {
   #select(
     plan: SelectPlan,
     at: Evaluation,
-    { pageSize, pagingState }: QueryOptions,
+    { pageSize: asked, pagingState }: QueryOptions,
     requester: Requester,
     sink: ResultSink,
   ): void {
@@ -206,12 +211,24 @@ export class Engine implements StatementEngine {
           isClients = false;
           new PagedRead(rows, reads, from, limit, owner).start();
         };
+    const pageSize = plan.isGathered && !mayPageGroups(router.view()) ? 0 : asked;
     const key = router.view().clusterId;
-    new SelectExecution(source, plan, at, { pageSize, pagingState, key, clock }, sink).start();
+    const execution = new SelectExecution(source, plan, at, { pageSize, pagingState, key, clock }, sink);
+    if (isEstimateTable(plan.table)) this.#withEstimates(plan.reads(at), execution, sink);
+    else execution.start();
+  }
+
+  #withEstimates(reads: readonly RowRead[], execution: SelectExecution, sink: ResultSink): void {
+    const { estimates, schema } = this.#options;
+    estimates
+      .refresh(reads, schema.schema)
+      .then(() => execution.start())
+      .catch((error: unknown) => sink.error(this.#errorOf(error, 'estimating sizes')));
   }
 
   #modify(plan: ModificationPlan, at: Evaluation, sink: ResultSink): void {
     const planned = plan.mutations(at);
+    checkKeyVersion(this.#options.router, planned);
     if (planned.length === 0) {
       sink.done();
       return;
@@ -237,6 +254,7 @@ export class Engine implements StatementEngine {
       throw invalidRequest('Counter and non-counter mutations cannot exist in the same batch');
     }
     const planned = parts.flatMap(({ modification, at }) => modification.mutations(at));
+    checkKeyVersion(this.#options.router, planned);
     if (planned.length === 0) {
       sink.done();
       return;
@@ -250,6 +268,7 @@ export class Engine implements StatementEngine {
 
   #other(statement: Planned, requester: Requester, sink: ResultSink): void {
     const { syntax, text, keyspace } = statement;
+    checkStatementVersion(this.#options.router.view(), syntax);
     if (syntax.kind === 'use') {
       if (!this.#options.schema.schema.keyspaces.has(syntax.keyspace))
         throw invalidRequest(`Keyspace '${syntax.keyspace}' does not exist`);

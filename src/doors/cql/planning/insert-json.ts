@@ -71,6 +71,7 @@ function parsed(text: Buffer): Map<string, JsonValue> {
     if (!(error instanceof MarshalError)) throw error;
     throw refuse(error.message);
   }
+  if (value === null) throw invalidRequest('Got null for INSERT JSON values');
   if (!(value instanceof Map)) throw refuse('it is no object');
   return jsonFields(value);
 }

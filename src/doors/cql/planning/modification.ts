@@ -22,6 +22,7 @@ import { ConditionPlan } from './conditions.ts';
 import { insertJsonPlan } from './insert-json.ts';
 import type { PrepareContext } from './prepare-context.ts';
 import { Where } from './where/where.ts';
+import { checkWrittenRows } from './where/where-values.ts';
 
 /** One mutation with the conditions under which it is done. */
 export interface PlannedMutation {
@@ -287,6 +288,7 @@ abstract class WherePlan extends ModificationPlan {
 
   protected places(at: Evaluation): { places: PartitionPlace[]; slices: readonly Slice[] | null } {
     const { partitions, slices } = this.where.evaluate(at);
+    checkWrittenRows(partitions?.length ?? 1, slices?.length ?? 1);
     return { places: (partitions ?? []).map((values) => partitionPlace(this.table, values)), slices };
   }
 }

@@ -7,11 +7,12 @@ import type { ResultSink } from '../session/engine.ts';
 import { compareValues } from '../types/compare.ts';
 import type { Cell } from '../types/composite.ts';
 import type { Evaluation } from '../types/value.ts';
+import { Grouping } from './grouping.ts';
 import { decodePagingState, encodePagingState } from './paging-state.ts';
 import { ResultWriter } from './result-writer.ts';
 import { eachRow } from './row-cells.ts';
-import { NO_LIMIT, type SelectPlan } from './select-plan.ts';
-import type { Group, RowEvaluation } from './selection.ts';
+import type { SelectPlan } from './select-plan.ts';
+import type { RowEvaluation } from './selection.ts';
 
 /** Rows that are read at once where all of them have to be looked at. */
 const GATHERED_ROWS = 10_000;
@@ -54,13 +55,11 @@ export class SelectExecution {
   readonly #reads: readonly RowRead[];
   #left: number;
   readonly #writer = new ResultWriter();
-  // The current group.
-  #group: Group | null = null;
-  /** The sort keys of its first row, for the order of groups. */
-  #groupOrder: readonly Cell[] = [];
-  #groupKey: readonly Cell[] | null = null;
-  /** The groups of the partition at hand that are given out. */
-  #partitionGroups = 0;
+  #grouping: Grouping | null = null;
+  /** Where the page before has ended. */
+  #from: PagePosition | null = null;
+  /** How many rows the last read for groups has asked for. */
+  #gathered = 0;
   // Keys and values of rows that are put in order.
   readonly #sorted: { readonly keys: readonly Cell[]; readonly values: readonly Cell[] }[] = [];
   #plain: Buffer[] = [];
@@ -79,28 +78,41 @@ export class SelectExecution {
 
   start(): void {
     const { pagingState, key } = this.#options;
-    let from: PagePosition | null = null;
+
     if (pagingState !== null && !this.#isWhole) {
       const state = decodePagingState(pagingState, key);
       if (state.position.read === BEHIND_ALL.read) {
         this.#sink.rows(this.#plan.selection.columns, 0, Buffer.alloc(0), null);
         return;
       }
-      from = state.position;
+      this.#from = state.position;
       this.#left = state.left;
     }
-    this.#read(from);
+    this.#read(this.#from);
   }
 
-  /** Groups, and rows that are put in order, are one page. */
+  /** One page: rows that are put in order, aggregates of all rows, and groups of system tables, whose rows have no keys. */
   get #isWhole(): boolean {
-    return this.#plan.isGathered || this.#plan.order.length > 0;
+    const { order, isGathered, groupBy, table } = this.#plan;
+    return order.length > 0 || (isGathered && (groupBy.length === 0 || table.isSystem));
+  }
+
+  /** The most rows that this page of the result may have. */
+  get #room(): number {
+    const { pageSize } = this.#options;
+    return pageSize > 0 && !this.#isWhole ? Math.min(pageSize, this.#left) : this.#left;
   }
 
   #read(from: PagePosition | null): void {
-    const page = this.#isWhole ? GATHERED_ROWS : this.#options.pageSize > 0 ? this.#options.pageSize : NO_LIMIT;
-    const limit = this.#isWhole ? page : Math.min(page, this.#left);
-    this.#source(this.#reads, from, limit, this);
+    this.#source(this.#reads, from, this.#rowsToRead(), this);
+  }
+
+  #rowsToRead(): number {
+    if (this.#isWhole) return GATHERED_ROWS;
+    if (!this.#plan.isGathered) return this.#room;
+    // The size of groups is not known: doubling reads at most about twice what the page needs.
+    this.#gathered = Math.min(GATHERED_ROWS, Math.max(this.#room + 1, 2 * this.#gathered));
+    return this.#gathered;
   }
 
   /** Pages under a lease are answered within `#read`: others get their turn between two of them. */
@@ -115,7 +127,8 @@ export class SelectExecution {
     }
     // Functions may fail on what a row has. Pages of other nodes come when nobody is left above who would catch that.
     try {
-      if (this.#isWhole) this.#gather(read);
+      if (this.#plan.isGathered) this.#group(read);
+      else if (this.#isWhole) this.#gather(read);
       else this.#givePage(read);
     } catch (error) {
       if (!(error instanceof CqlError)) throw error;
@@ -163,77 +176,63 @@ export class SelectExecution {
   }
 
   #gather(read: PageOfRows): void {
-    if (this.#plan.isGathered) this.#each(read, () => this.#addToGroup());
-    else this.#each(read, () => this.#addToSorted());
+    this.#each(read, () => this.#addToSorted(this.#plan.selection.values(this.#at), this.#at.cells));
     if (read.next !== null) this.#readOn(read.next);
-    else this.#finish();
+    else this.#finish(null);
   }
 
-  #addToGroup(): void {
-    const { groupBy, selection } = this.#plan;
-    const key = groupBy.map((column) => this.#at.cells[selection.placeOf(column)] ?? null);
-    if (this.#group === null || this.#groupKey === null || !isSameKey(key, this.#groupKey)) {
-      this.#endGroup();
-      if (!this.#isSamePartition(key)) this.#partitionGroups = 0;
-      this.#group = selection.group(this.#at);
-      this.#groupKey = key.map(copy);
-      this.#groupOrder = this.#orderKeys();
+  #group(read: PageOfRows): void {
+    // Made only now, when the source has checked the client's position.
+    this.#grouping ??= new Grouping(this.#plan, this.#at, this.#from?.after ?? null);
+    const grouping = this.#grouping;
+    const room = this.#room;
+    this.#each(read, () => {
+      if (grouping.isAtBoundary) this.#endGroup(grouping);
+      if (this.#writer.rowCount < room) grouping.add();
+    });
+    if (this.#writer.rowCount === room) this.#finish(room < this.#left ? grouping.position(this.#reads) : null);
+    else if (read.next !== null) this.#readOn(read.next);
+    else {
+      this.#endGroup(grouping);
+      this.#finish(room < this.#left ? this.#afterFullPage(this.#writer.rowCount) : null);
     }
-    this.#group.add(this.#at);
   }
 
-  #endGroup(): void {
-    if (this.#group === null || this.#writer.rowCount >= this.#left) return;
-    if (this.#partitionGroups >= this.#plan.partitionLimit(this.#at)) return;
-    this.#partitionGroups += 1;
+  #endGroup(grouping: Grouping): void {
+    const group = grouping.end();
+    if (group === null) return;
     // Groups of several partitions are put in order before they are limited, as rows are.
-    if (this.#plan.order.length === 0) this.#writer.row(this.#group.result());
-    else this.#sorted.push({ keys: this.#groupOrder, values: this.#group.result().map(copy) });
+    if (this.#plan.order.length === 0) this.#writer.row(group.values);
+    else this.#addToSorted(group.values, group.first);
   }
 
-  /** Whether the last group was of the same partition. Columns that are not grouped by have one value anyway. */
-  #isSamePartition(key: readonly Cell[]): boolean {
-    const parts = this.#plan.groupBy.filter(({ kind }) => kind === 'partition_key').length;
-    return this.#groupKey !== null && isSameKey(key.slice(0, parts), this.#groupKey);
-  }
-
-  #addToSorted(): void {
-    this.#sorted.push({ keys: this.#orderKeys(), values: this.#plan.selection.values(this.#at).map(copy) });
-  }
-
-  #orderKeys(): Cell[] {
+  #addToSorted(values: readonly Cell[], cells: readonly Cell[]): void {
     const { order, selection } = this.#plan;
-    return order.map(({ column }) => copy(this.#at.cells[selection.placeOf(column)] ?? null));
+    const keys = order.map(({ column }) => copy(cells[selection.placeOf(column)] ?? null));
+    this.#sorted.push({ keys, values: values.map(copy) });
   }
 
-  #finish(): void {
-    const { selection, order, groupBy, isGathered } = this.#plan;
-    if (isGathered) {
-      this.#endGroup();
-      // Without groups there is a row about all rows, also where there is none.
-      if (this.#group === null && groupBy.length === 0) this.#writer.row(selection.group(this.#at).result());
-    }
+  #finish(next: PagePosition | null): void {
+    const { selection, order } = this.#plan;
     this.#sorted.sort((a, b) => {
       for (const [i, { column, isDescending }] of order.entries()) {
         const [x, y] = [a.keys[i] ?? null, b.keys[i] ?? null];
-        const by =
-          x === null || y === null ? Number(x !== null) - Number(y !== null) : compareValues(column.type, x, y);
+        if (x === y) continue;
+        // A column that a row leaves out is first in the stored order, whichever way the values go.
+        const nulls = (x === null) === column.isDescending ? 1 : -1;
+        const by = x === null || y === null ? nulls : compareValues(column.type, x, y);
         if (by !== 0) return isDescending ? -by : by;
       }
       return 0;
     });
     for (const { values } of this.#sorted.slice(0, this.#left)) this.#writer.row(values);
-    this.#sink.rows(selection.columns, this.#writer.rowCount, this.#writer.take(), null);
+    const { rowCount } = this.#writer;
+    const state =
+      next === null ? null : encodePagingState({ position: next, left: this.#left - rowCount }, this.#options.key);
+    this.#sink.rows(selection.columns, rowCount, this.#writer.take(), state);
   }
 }
 
 function copy(cell: Cell): Cell {
   return cell === null ? null : Buffer.from(cell);
-}
-
-function isSameKey(a: readonly Cell[], b: readonly Cell[]): boolean {
-  return a.every((cell, i) => {
-    const other = b[i] ?? null;
-    return cell === null || other === null ? cell === other : cell.equals(other);
-  });
 }

@@ -1,6 +1,6 @@
 /** SELECT, planned once: at each execution the row reads whose rows, in their order, make the result. */
 import { invalidRequest } from '../errors.ts';
-import type { Ordering, Select, Selector } from '../language/ast.ts';
+import type { Ordering, Select } from '../language/ast.ts';
 import type { RowRead } from '../rows/commands.ts';
 import { partitionPlace } from '../rows/layout.ts';
 import { columnOf } from '../schema/column-of.ts';
@@ -15,8 +15,8 @@ import { Selection } from './selection.ts';
 import { Where } from './where/where.ts';
 import { isWithin } from './where/where-values.ts';
 
+export const ALL_TOKENS = { first: -(2n ** 63n), last: 2n ** 63n - 1n };
 /** More rows than any page has. */
-const ALL_TOKENS = { first: -(2n ** 63n), last: 2n ** 63n - 1n };
 export const NO_LIMIT = 0xffffffff;
 
 export class SelectPlan {
@@ -44,9 +44,12 @@ export class SelectPlan {
     this.#reversed = reversed;
     this.order = order;
     this.#distinct = statement.isDistinct;
-    if (this.#distinct) checkDistinct(statement, table, this.where, this.groupBy);
-    const extra = [...this.groupBy, ...order.map(({ column }) => column)];
+
+    // A page of groups ends behind a row, which its key names.
+    const key = this.groupBy.length === 0 ? [] : [...table.partitionKey, ...table.clustering];
+    const extra = [...key, ...order.map(({ column }) => column)];
     this.selection = new Selection(table, statement.selectors, statement.isJson, extra, context);
+    if (this.#distinct) checkDistinct(this.selection.selected, table, this.where, this.groupBy);
     this.#limit =
       statement.limit === undefined ? null : context.valueFor(statement.limit, table, '[limit]', Native.int);
     this.#partitionLimit =
@@ -59,7 +62,7 @@ export class SelectPlan {
       throw invalidRequest('PER PARTITION LIMIT is not allowed with aggregate queries.');
   }
 
-  /** All rows have to be read before the first can be given out. */
+  /** Each row of the result is made of a group of rows, or of all. */
   get isGathered(): boolean {
     return this.selection.isAggregate || this.groupBy.length > 0;
   }
@@ -97,7 +100,7 @@ export class SelectPlan {
       reversed: this.#reversed,
       staticOnly: where.isOfPartitions,
       limit: NO_LIMIT,
-      perPartitionLimit: this.#distinct ? 1 : this.isGathered ? NO_LIMIT : this.partitionLimit(at),
+      perPartitionLimit: this.#rowsPerPartition(at),
       after: null,
     };
     if (partitions === null) {
@@ -112,6 +115,13 @@ export class SelectPlan {
         ? { ...common, source: { kind: 'partition', partition: prefix } }
         : { ...common, source: { kind: 'index', index: where.index, predicate, partition: prefix, first, last } },
     );
+  }
+
+  #rowsPerPartition(at: Evaluation): number {
+    if (this.#distinct) return 1;
+    if (this.isGathered) return NO_LIMIT;
+    // Partitions are read in the order asked for, so the first rows of all are among the first of each.
+    return Math.min(this.partitionLimit(at), this.order.length > 0 ? this.limit(at) : NO_LIMIT);
   }
 
   #ordering(orderings: readonly Ordering[]): { reversed: boolean; order: SelectPlan['order'] } {
@@ -188,33 +198,26 @@ function groupColumns({ groupBy }: Select, table: Table, where: Where): Column[]
   return columns;
 }
 
-function checkDistinct({ selectors: written }: Select, table: Table, where: Where, groupBy: readonly Column[]): void {
+function checkDistinct(selected: readonly Column[], table: Table, where: Where, groupBy: readonly Column[]): void {
   if (!where.isOfPartitions) {
     throw invalidRequest(
       'SELECT DISTINCT with WHERE clause only supports restriction by partition key and/or static columns.',
     );
   }
-  const selectors: readonly Selector[] =
-    written.length > 0
-      ? written
-      : table.columns.map(({ name }) => ({ selectable: { kind: 'column', name }, alias: undefined }));
+
   if (groupBy.some(({ kind }) => kind === 'clustering'))
     throw invalidRequest('Grouping on clustering columns is not allowed for SELECT DISTINCT queries');
-  const names: string[] = [];
-  for (const { selectable } of selectors) {
-    if (selectable.kind !== 'column') continue;
-    const column = columnOf(table, selectable.name);
+  for (const column of selected) {
     if (column.kind !== 'partition_key' && column.kind !== 'static') {
       throw invalidRequest(
         `SELECT DISTINCT queries must only request partition key columns and/or static columns (not ${column.name})`,
       );
     }
-    names.push(column.name);
   }
   // Who names the partitions need not be told them.
   if (where.hasPartition) return;
   for (const { name } of table.partitionKey) {
-    if (!names.includes(name))
+    if (!selected.some((column) => column.name === name))
       throw invalidRequest(`SELECT DISTINCT queries must request all the partition key columns (missing ${name})`);
   }
 }

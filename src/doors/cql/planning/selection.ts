@@ -25,7 +25,7 @@ import { aggregateOf, packerOf, scalarOf } from './routines/callable.ts';
 /** One row of an execution: its cells, by their place in the projection. */
 export interface RowEvaluation extends Evaluation {
   cells: readonly Cell[];
-  /** Of a group: the results of its aggregates. */
+  /** The results of a group's aggregates. */
   aggregates: readonly Cell[];
 }
 
@@ -34,7 +34,7 @@ type HomeOf = (called: QualifiedName) => string;
 
 interface Output {
   readonly spec: ColumnSpec;
-  /** Of each row; of the first row of a group where there are aggregates. */
+  /** Evaluated on each row, or on the first row of a group where there are aggregates. */
   readonly value: Evaluable;
 }
 
@@ -46,6 +46,8 @@ interface AggregateCall {
 
 export class Selection {
   readonly projection: Projection;
+  /** The columns that the selectors look at. */
+  readonly selected: readonly Column[];
   readonly columns: readonly ColumnSpec[];
   /** The rows of the tablets are those of the result. */
   readonly isPlain: boolean;
@@ -73,6 +75,7 @@ export class Selection {
     this.#aggregates = maker.aggregates;
     this.isAggregate = this.#aggregates.length > 0;
     const isPlain = !isJson && this.#outputs.every(({ value }, i) => value instanceof ItemValue && value.place === i);
+    this.selected = wanted.items.map(({ column }) => column);
     for (const column of extra) wanted.place({ column, what: 'value' });
     this.projection = new Projection(wanted.items);
     this.isPlain = isPlain && wanted.items.length === this.#outputs.length;
@@ -90,7 +93,7 @@ export class Selection {
     return this.#shown(this.#outputs.map(({ value }) => cellOf(value.evaluate(at))));
   }
 
-  /** Of a group of rows; `at` is the execution. */
+  /** A new group of rows; `at` is the execution. */
   group(at: RowEvaluation): Group {
     return new Group(this.#aggregates, (cells, aggregates) => this.values({ ...at, cells, aggregates }));
   }

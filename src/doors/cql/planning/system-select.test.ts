@@ -35,6 +35,7 @@ function read(rig: SchemaRig, text: string, from: PagePosition | null = null, li
     prepared: () => [],
     clients: () => [],
     roles: () => [],
+    sizeOf: () => undefined,
     viewBacklog: () => [],
     settings: () => [['tablets', '12']],
   };

@@ -53,10 +53,11 @@ function currentRows(transaction: Transaction, { rows, projection }: Conditions)
     shown.add(clustering);
     if (enter(transaction, clustering)) view.write(projection, page);
   }
-  // For a partition without these rows its static columns are shown, if they have been looked at: with its first row, where keys are shown.
+  // For a partition without these rows its static columns are shown, if they have been looked at: with its first row, unless rows were named.
   const hasStatics = projection.wanted.some(({ column }) => column.kind === 'static');
   if (page.rowCount === 0 && hasStatics && enter(transaction, null)) {
-    if (!projection.hasClustering || !enterFirst(transaction)) enter(transaction, null);
+    const showsFirst = projection.hasClustering && shown.size === 0;
+    if (!showsFirst || !enterFirst(transaction)) enter(transaction, null);
     view.write(projection, page);
   }
   return page.take(null, false);

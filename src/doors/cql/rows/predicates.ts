@@ -1,6 +1,7 @@
 /** Whether a row passes the filter of a read, or the conditions of IF. */
 
-import { indexFor } from '../schema/index-kinds.ts';
+import { delimiterOf, indexFor, sasiIndexOn } from '../schema/index-kinds.ts';
+import type { Index } from '../schema/model.ts';
 import { compareValues } from '../types/compare.ts';
 import { type Cell, splitCollection, splitFields } from '../types/composite.ts';
 import { type DataType, isCollection, isMultiCell } from '../types/data-type.ts';
@@ -17,6 +18,8 @@ export function passes(view: RowView, filter: readonly Predicate[]): boolean {
 /** For WHERE, in which texts are compared as their index has them. */
 export function matches(view: RowView, predicate: Predicate): boolean {
   const { column, operator, element, values } = predicate;
+  const sasi = operator === 'like' ? sasiIndexOn(view.table, column) : undefined;
+  if (sasi !== undefined) return hasTermLike(sasi, view.value(column), values[0] as Buffer);
   const index = indexFor(view.table, column, operator, element !== null);
   if (index?.folding === undefined) return holds(view, predicate);
   const whole = view.value(column);
@@ -25,6 +28,17 @@ export function matches(view: RowView, predicate: Predicate): boolean {
     whole !== null &&
     indexedValues(index, column.type, whole).some((value) => foldText(value, index.folding).equals(wanted))
   );
+}
+
+function hasTermLike({ folding, options }: Index, value: Cell, pattern: Buffer): boolean {
+  if (value === null) return false;
+  const delimiter = delimiterOf(options);
+  const termsOf = (bytes: Buffer): string[] => {
+    const text = foldText(bytes, folding).toString('utf8');
+    return delimiter === undefined ? [text] : text.split(delimiter).filter((term) => term !== '');
+  };
+  const terms = termsOf(value);
+  return termsOf(pattern).some((wanted) => terms.some((term) => isLike(term, wanted)));
 }
 
 export function holds(view: RowView, predicate: Predicate): boolean {

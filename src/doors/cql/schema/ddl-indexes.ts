@@ -6,7 +6,7 @@ import { type DataType, isCollection, isMultiCell, quotedName } from '../types/d
 import { checkCompactIndex } from './compact-storage.ts';
 import { keyspaceNameOf, keyspaceOfName, sweepSpace } from './ddl-keyspaces.ts';
 import { newSpace } from './ddl-tables.ts';
-import { foldingOf, indexedType, isAttachedClass } from './index-kinds.ts';
+import { foldingOf, indexedType, isAttachedClass, isSasiClass, sasiFolding } from './index-kinds.ts';
 import type { Index, SlotRange } from './model.ts';
 import {
   type ColumnRecord,
@@ -49,7 +49,7 @@ export function createIndex(statement: CreateIndex, context: DdlContext): DdlRep
   if (table.compact) checkCompactIndex(table, column);
   checkTarget(kind, column, table, type);
   const options = optionsOf(statement.properties);
-  const folding = isAttachedClass(statement.class) ? foldingOf(options, indexedType(type, { kind })) : undefined;
+  const folding = foldingOfClass(statement.class, options, type, kind);
   if (folding !== undefined && column.id < 0)
     throw invalidRequest(`Cannot specify index analyzer on primary key column: ${column.name}`);
   const name = statement.name ?? freeName(records, keyspace, `${wordOf(table.name)}_${wordOf(target.column)}_idx`);
@@ -88,10 +88,20 @@ export function targetText(kind: Index['kind'], column: string): string {
   return kind === 'simple' ? quotedName(column) : `${kind}(${quotedName(column)})`;
 }
 
-/** Cassandra's storage-attached indexes are stored as ordinary ones. */
+function foldingOfClass(
+  name: string | undefined,
+  options: Index['options'],
+  type: DataType,
+  kind: Index['kind'],
+): Index['folding'] {
+  if (isSasiClass(name)) return sasiFolding(options, type);
+  return isAttachedClass(name) ? foldingOf(options, indexedType(type, { kind })) : undefined;
+}
+
+/** Cassandra's SAI and SASI indexes are stored as ordinary ones. */
 function checkClass(name: string | undefined): void {
   if (name === undefined) throw invalidRequest('CUSTOM index requires specifying the index class');
-  if (isAttachedClass(name) || /(^|\.)legacy_local_table$/i.test(name)) return;
+  if (isAttachedClass(name) || isSasiClass(name) || /(^|\.)legacy_local_table$/i.test(name)) return;
   throw invalidRequest(
     `Custom index class ${name} is not supported, because classes of Java cannot be loaded; leave CUSTOM and USING out`,
   );

@@ -1,13 +1,46 @@
 /** What an index holds, and which relations it answers. */
 
-import { invalidRequest } from '../errors.ts';
-import { type DataType, tupleOf, typeText } from '../types/data-type.ts';
+import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
+import { type DataType, isMultiCell, tupleOf, typeText } from '../types/data-type.ts';
 import type { TextFolding } from '../types/text-folding.ts';
 import type { Column, Index, Table } from './model.ts';
 
 /** Storage-attached (SAI). */
 export function isAttachedClass(name: string | undefined): boolean {
   return /(^|\.)(sai|storageattachedindex)$/i.test(name ?? '');
+}
+
+/** SSTable-attached (SASI), the kind that answers LIKE. */
+export function isSasiClass(name: string | undefined): boolean {
+  return name === 'org.apache.cassandra.index.sasi.SASIIndex';
+}
+
+export function sasiIndexOn({ indexes }: Table, column: Column): Index | undefined {
+  for (const index of indexes)
+    if (index.column === column.name && isSasiClass(index.options['class_name'])) return index;
+  return undefined;
+}
+
+/** Checks the options of a SASI index on values of this type, and says what they do to texts. */
+export function sasiFolding(options: Index['options'], type: DataType): TextFolding | undefined {
+  if (isMultiCell(type)) throw new CqlError(ErrorCode.configError, 'complex columns are not yet supported by SASI');
+  const { mode = 'PREFIX', analyzer_class: analyzer = '.NoOpAnalyzer' } = options;
+  if (!/^(PREFIX|CONTAINS|SPARSE)$/i.test(mode))
+    throw new CqlError(ErrorCode.configError, `Incorrect index mode: ${mode}`);
+  if (analyzer.endsWith('.NoOpAnalyzer')) return undefined;
+  if (!/\.(NonTokenizing|Delimiter)Analyzer$/.test(analyzer))
+    throw invalidRequest(`Analyzer ${analyzer} is not supported; use NonTokenizingAnalyzer or DelimiterAnalyzer`);
+  if (!isText(type))
+    throw new CqlError(ErrorCode.configError, `${analyzer.split('.').at(-1)} does not support type ${typeText(type)}`);
+  const says = (name: string, value: string): boolean => options[name]?.toLowerCase() === value;
+  const lowerCase =
+    says('case_sensitive', 'false') || says('normalize_lowercase', 'true') || says('normalize_uppercase', 'true');
+  return lowerCase && delimiterOf(options) === undefined ? { lowerCase, normalize: false, ascii: false } : undefined;
+}
+
+/** Where a SASI index cuts texts into the terms that LIKE looks at. */
+export function delimiterOf(options: Index['options']): string | undefined {
+  return options['analyzer_class']?.endsWith('.DelimiterAnalyzer') ? options['delimiter'] || ',' : undefined;
 }
 
 /** `hasKey`: the relation is on an element of a map. */

@@ -88,7 +88,7 @@ export interface Index {
   readonly kind: 'simple' | 'values' | 'keys' | 'entries' | 'full';
   /** What is done to texts before they are compared. */
   readonly folding?: TextFolding;
-  /** Of its entries. */
+  /** The key space of its entries. */
   readonly space: number;
   /** False while rows that were there before are being added. */
   readonly isReady: boolean;
@@ -137,7 +137,7 @@ export interface Table {
   readonly name: string;
   /** 32 hexadecimal digits, a uuid for drivers. */
   readonly id: string;
-  /** Of its rows; another one after TRUNCATE. 0 for tables of the system, whose rows are computed (`system/system-tables.ts`). */
+  /** The key space of its rows; another one after TRUNCATE. 0 for tables of the system, whose rows are computed (`system/system-tables.ts`). */
   readonly space: number;
   readonly partitionKey: readonly Column[];
   readonly clustering: readonly Column[];
@@ -158,7 +158,7 @@ export interface Table {
   readonly isCounter: boolean;
   /** COMPACT STORAGE (compact-storage.ts). */
   readonly isCompact: boolean;
-  /** Of the system: its rows are computed, and nobody changes them. */
+  /** A system table: its rows are computed, and nobody changes them. */
   readonly isSystem: boolean;
   /** Seconds; 0: rows live for ever. */
   readonly defaultTtl_s: number;

@@ -69,7 +69,7 @@ export function tableOptions(before: TableOptions, properties: Properties): Tabl
   const options: Record<string, string | Readonly<Record<string, string>>> = { ...before };
   for (const [name, value] of properties) {
     if (IGNORED.has(name)) continue;
-    if (TABLE_OPTIONS[name] === undefined) throw syntax(`Unknown property '${name}'`);
+    if (!Object.hasOwn(TABLE_OPTIONS, name)) throw syntax(`Unknown property '${name}'`);
     options[name] = optionOf(name, value);
   }
   checkRelations({ ...TABLE_OPTIONS, ...options });

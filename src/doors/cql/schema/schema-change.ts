@@ -7,7 +7,7 @@ export interface SchemaChange {
   readonly keyspace: string;
   /** Empty for a keyspace. */
   readonly name: string;
-  /** Of a function or an aggregate. */
+  /** The argument types of a function or an aggregate. */
   readonly argumentTypes?: readonly string[];
 }
 

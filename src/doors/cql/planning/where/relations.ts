@@ -7,6 +7,7 @@ import { OPERATORS } from '../../language/relation-operators.ts';
 import type { Operator } from '../../rows/commands.ts';
 import { columnOf, comparedType } from '../../schema/column-of.ts';
 import type { Column, Table } from '../../schema/model.ts';
+import { referencesDuration } from '../../schema/type-syntax.ts';
 import { isMultiCell, listOf, Native, typeText } from '../../types/data-type.ts';
 import type { Evaluable } from '../../types/value.ts';
 import type { PrepareContext } from '../prepare-context.ts';
@@ -69,7 +70,7 @@ function restrictionsOfOne(relation: Relation, table: Table, context: PrepareCon
         ...simple,
         columns: [own],
         operator,
-        values: [[context.valueFor(term, table, own.name, own.type)]],
+        values: [[context.valueFor(term, table, own.name, comparedType(own, operator))]],
       });
       return [bound(relation.low, '>='), bound(relation.high, '<=')];
     }
@@ -159,7 +160,11 @@ function checkOperator({ columns, operator, comparison, isTuple, text }: Restric
     throw invalidRequest(`Slice restrictions are not supported on the clustering columns in UPDATE statements`);
   }
   if (isTuple || column === undefined) return;
-  if (column.type.kind === 'native' && column.type.name === 'duration' && operator !== '=' && operator !== 'in') {
-    throw invalidRequest('Slice restrictions are not supported on duration columns');
+  if (/^[<>]/.test(operator) && referencesDuration(column.type)) {
+    const { kind } = column.type;
+    const holders = kind === 'udt' ? 'UDTs' : kind === 'tuple' ? 'tuples' : 'collections';
+    throw invalidRequest(
+      `Slice restrictions are not supported on ${kind === 'native' ? 'duration columns' : `${holders} containing durations`}`,
+    );
   }
 }

@@ -11,7 +11,7 @@
  * What may be asked without ALLOW FILTERING, what excludes what, and the texts are Cassandra's.
  */
 import { invalidRequest } from '../../errors.ts';
-import { hasRanges, indexFor, isAttachedClass, serves } from '../../schema/index-kinds.ts';
+import { hasRanges, indexFor, isAttachedClass, sasiIndexOn, serves } from '../../schema/index-kinds.ts';
 import type { Column, Index, Table } from '../../schema/model.ts';
 import type { Restriction, WhereUse } from './restriction.ts';
 
@@ -148,7 +148,7 @@ function refuseLeft(table: Table, left: readonly Restriction[], clustering: read
 
 function refuseFiltering(table: Table, { partition, clustering, index, indexed, filters }: WhereRules): void {
   if (index === null) refuseGap(table, filters, clustering);
-  const like = filters.find(({ operator }) => operator === 'like');
+  const like = filters.find((each) => each.operator === 'like' && !hasAttachedIndex(table, each));
   if (like !== undefined) {
     throw invalidRequest(
       `LIKE restriction is only supported on properly indexed columns. ${like.columns[0]?.name} LIKE ? is not valid.`,
@@ -208,8 +208,8 @@ function findIndex(
   return null;
 }
 
-/** Storage-attached indexes answer ranges, too, and any number of relations together. */
-function hasAttachedIndex({ indexes }: Table, restriction: Restriction): boolean {
+/** SAI and SASI indexes answer ranges, too, and any number of relations together; SASI also LIKE. */
+function hasAttachedIndex(table: Table, restriction: Restriction): boolean {
   const {
     columns: [column, other],
     operator,
@@ -217,7 +217,8 @@ function hasAttachedIndex({ indexes }: Table, restriction: Restriction): boolean
   } = restriction;
   if (column === undefined || other !== undefined) return false;
   const isRange = isBound(restriction) && hasRanges(column.type);
-  return indexes.some(
+  if (sasiIndexOn(table, column)?.isReady && (isRange || operator === 'like' || operator === '=')) return true;
+  return table.indexes.some(
     (index) =>
       index.isReady &&
       index.column === column.name &&

@@ -1,6 +1,6 @@
 /** Values of restrictions at one execution. */
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
-import { invalidRequest } from '../../errors.ts';
+import { type CqlError, invalidRequest } from '../../errors.ts';
 import type { Operator, Predicate, Slice } from '../../rows/commands.ts';
 import { clusteringPart, compareRows } from '../../rows/layout.ts';
 import { type Bound, boundsOf, slicesBehind, unionOfSlices } from '../../rows/slices.ts';
@@ -23,7 +23,9 @@ export function tokenRange(tokens: readonly Restriction[], at: Evaluation): Toke
   let first = TOKEN_MIN;
   let last = 2n ** 63n - 1n;
   for (const { comparison, values } of tokens) {
-    const token = comparedValue('partition key token', values[0]?.[0] as Evaluable, at).readBigInt64BE(0);
+    const value = comparedValue('partition key token', values[0]?.[0] as Evaluable, at);
+    if (value.length === 0) throw invalidRequest('Invalid empty value for partition key token');
+    const token = value.readBigInt64BE(0);
     if (comparison === '=' || comparison === '>=') first = max(first, token);
     if (comparison === '>') first = max(first, token + 1n);
     // No key has the least token: as an upper bound it is the end of the ring, as programs that walk the ring have it.
@@ -77,8 +79,21 @@ function checkCombinations(lists: readonly (readonly unknown[])[], what: string)
   const several = lists.filter(({ length }) => length !== 1);
   const count = several.reduce((product, { length }) => product * length, 1);
   if (several.length < 2 || count <= COMBINATIONS_MAX) return;
-  throw invalidRequest(
-    `Guardrail in_select_cartesian_product violated: Aborting query because the cartesian product of the IN restrictions on ${what} produces ${count} values, this exceeds fail threshold of ${COMBINATIONS_MAX}.`,
+  throw tooManyCombinations(what, count, COMBINATIONS_MAX);
+}
+
+/** A write makes the changes of all its partitions at once, whereas a read takes one partition after the other. */
+const WRITTEN_ROWS_MAX = 100_000;
+
+export function checkWrittenRows(partitions: number, rowsOfEach: number): void {
+  const count = partitions * rowsOfEach;
+  if (partitions > 1 && rowsOfEach > 1 && count > WRITTEN_ROWS_MAX)
+    throw tooManyCombinations('primary key', count, WRITTEN_ROWS_MAX);
+}
+
+function tooManyCombinations(what: string, count: number, max: number): CqlError {
+  return invalidRequest(
+    `Guardrail in_select_cartesian_product violated: Aborting query because the cartesian product of the IN restrictions on ${what} produces ${count} values, this exceeds fail threshold of ${max}.`,
   );
 }
 

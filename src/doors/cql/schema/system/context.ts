@@ -1,7 +1,7 @@
 /** What tables of the system are computed from: everything that they may say about the cluster, given by the session for each read. */
 import type { Role } from '../../../../cluster/access/role.ts';
 import type { ClusterView, NodeView } from '../../../../cluster/view.ts';
-import type { Schema } from '../model.ts';
+import type { Schema, Table } from '../model.ts';
 
 export interface SystemContext {
   readonly view: ClusterView;
@@ -16,6 +16,7 @@ export interface SystemContext {
   readonly replication: 'asWritten' | 'single';
   readonly prepared: () => Iterable<PreparedView>;
   readonly clients: () => Iterable<ClientView>;
+  readonly sizeOf: (table: Table) => TableSize | undefined;
   readonly viewBacklog: () => Iterable<ViewBacklog>;
   readonly roles: () => Iterable<Role>;
   readonly settings: () => Iterable<readonly [name: string, value: string]>;
@@ -45,4 +46,10 @@ export interface ViewBacklog {
   readonly target: number;
   /** The age of the oldest. */
   readonly behind_ms: number;
+}
+
+export interface TableSize {
+  readonly partitions: number;
+  /** The mean. */
+  readonly partitionBytes: number;
 }

@@ -50,6 +50,7 @@ function contextOf(schema: Schema, fields: Partial<SystemContext> = {}): SystemC
     prepared: () => [],
     clients: () => [],
     roles: () => [],
+    sizeOf: () => undefined,
     viewBacklog: () => [],
     settings: () => [],
     ...fields,

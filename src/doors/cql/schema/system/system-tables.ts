@@ -16,6 +16,7 @@ import { encodeRow, type SystemRow } from './cells.ts';
 import { localRows, peerRows, peerRowsV2 } from './cluster-tables.ts';
 import type { SystemContext } from './context.ts';
 import { SYSTEM_TABLES } from './definitions.ts';
+import { estimateRows } from './estimate-tables.ts';
 import { builtViewRows, viewBacklogRows, viewBuildRows, viewRows, viewStatusRows } from './materialized-view-tables.ts';
 import { VIRTUAL_KEYSPACES } from './names.ts';
 import {
@@ -106,6 +107,11 @@ function sourceOf(table: Table): Source | undefined {
       return each(table, localRows);
     case 'system.IndexInfo':
       return each(table, builtIndexRows);
+    case 'system.size_estimates':
+    case 'system.table_estimates':
+      return ofKeyspaces(false, (keyspace, context) =>
+        Array.from(estimateRows(table, keyspace, context), (row) => encodeRow(table, row)),
+      );
     case 'system.peers':
       return each(table, peerRows);
     case 'system.peers_v2':

@@ -1,0 +1,84 @@
+/** GROUP BY and aggregates: rows come in the order of their keys, and a group ends where the next one begins. */
+
+import type { PagePosition } from '../routing/paged-read.ts';
+import type { Position, RowRead } from '../rows/commands.ts';
+import { clusteringKey, partitionValues, placeOfValues, rowKey, SPACE_BYTES, spaceBytes } from '../rows/layout.ts';
+import type { Cell } from '../types/composite.ts';
+import type { SelectPlan } from './select-plan.ts';
+import type { Group, RowEvaluation } from './selection.ts';
+
+export interface EndedGroup {
+  readonly values: readonly Cell[];
+  /** The cells of its first row. */
+  readonly first: readonly Cell[];
+}
+
+export class Grouping {
+  readonly #plan: SelectPlan;
+  readonly #at: RowEvaluation;
+  /** Places in the projection. */
+  readonly #grouped: readonly number[];
+  readonly #partitionKey: readonly number[];
+  #group: Group | null = null;
+  #first: readonly Cell[] = [];
+  readonly #last: Cell[] = [];
+  /** The partition of the group that ended last, and how many of its groups were given out. */
+  #partition: readonly Cell[] = [];
+  #partitionGroups = 0;
+
+  /** `after`: where the page before has ended. */
+  constructor(plan: SelectPlan, at: RowEvaluation, after: Position | null) {
+    const { table, selection, groupBy } = plan;
+    this.#plan = plan;
+    this.#at = at;
+    this.#grouped = groupBy.map((column) => selection.placeOf(column));
+    this.#partitionKey = table.partitionKey.map((column) => selection.placeOf(column));
+    if (after === null) return;
+    this.#partition = partitionValues(table, spaceBytes(table.space) + after.row);
+    this.#partitionGroups = after.partitionRows;
+  }
+
+  /** Whether the current row is the first behind the open group. */
+  get isAtBoundary(): boolean {
+    return this.#group !== null && !this.#grouped.every((place) => isSame(this.#at.cells[place], this.#first[place]));
+  }
+
+  /** Adds the current row. */
+  add(): void {
+    const { cells } = this.#at;
+    for (let i = 0; i < cells.length; i += 1) this.#last[i] = cells[i] ?? null;
+    if (this.#group === null) {
+      this.#group = this.#plan.selection.group(this.#at);
+      this.#first = [...cells];
+    }
+    this.#group.add(this.#at);
+  }
+
+  /** Ends the open group. Null when there is none, or PER PARTITION LIMIT leaves it out. */
+  end(): EndedGroup | null {
+    // Without GROUP BY there is a row about all rows, also where there is none.
+    const group = this.#group ?? (this.#grouped.length === 0 ? this.#plan.selection.group(this.#at) : null);
+    if (group === null) return null;
+    this.#group = null;
+    const partition = this.#partitionKey.map((place) => this.#first[place] ?? null);
+    if (!partition.every((cell, i) => isSame(cell, this.#partition[i]))) this.#partitionGroups = 0;
+    this.#partition = partition;
+    if (this.#partitionGroups >= this.#plan.partitionLimit(this.#at)) return null;
+    this.#partitionGroups += 1;
+    return { values: group.result(), first: this.#first };
+  }
+
+  /** Behind the group that has just ended. It counts the partition's groups where other positions count rows. */
+  position(reads: readonly RowRead[]): PagePosition {
+    const { table, selection } = this.#plan;
+    const { prefix } = placeOfValues(table, this.#partition as readonly Buffer[]);
+    const clustering = table.clustering.map((column) => this.#last[selection.placeOf(column)] ?? null);
+    const row = rowKey(prefix, clustering[0] === null ? null : clusteringKey(table, clustering));
+    const read = reads.findIndex(({ source }) => source.kind === 'tokens' || (source.partition ?? prefix) === prefix);
+    return { read, after: { row: row.slice(SPACE_BYTES), partitionRows: this.#partitionGroups } };
+  }
+}
+
+function isSame(a: Cell = null, b: Cell = null): boolean {
+  return a === null || b === null ? a === b : a.equals(b);
+}
