@@ -87,7 +87,11 @@ describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, (
 
   test('go on across a failover, and an interrupted restore ends exactly at the mark', async () => {
     const a = await rig.primary('a');
+    await a.stop('fast');
+    await a.setSettings({ max_prepared_transactions: '1' });
+    await a.startPrimary();
     await a.query('CREATE TABLE t AS SELECT 1 AS n');
+    await a.query("BEGIN; CREATE TABLE undecided (); PREPARE TRANSACTION 'open'");
     const b = await rig.standby('b', a);
     const backup = await backupOf(a, rig.folder);
     await backup.seal(1);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
 import { conninfoOf, quotedName } from '../server/configuration.ts';
 import { makePrivate, SOCKET_NAME } from '../server/folders.ts';
+import type { Row } from '../server/local-server.ts';
 import type { RecoveryPlace } from '../server/postgres-server.ts';
 import { runProgram } from '../server/programs.ts';
 import { ownParameters } from '../server/sessions.ts';
@@ -18,6 +19,10 @@ export interface DatabaseCopy extends RecoveryPlace {
   readonly signal: AbortSignal;
 }
 
+/** Transactions that were only prepared at the seal would keep the database locked. */
+const ROLLBACKS =
+  "SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts WHERE database = current_database()";
+
 export async function copyDatabase({ name, as, source, folders, binaries, user, signal }: DatabaseCopy): Promise<void> {
   // The same at the next attempt, which removes what this one may leave.
   const interim = `folkmoot_restoring_${createHash('sha256').update(as).digest('hex').slice(0, 8)}`;
@@ -29,6 +34,8 @@ export async function copyDatabase({ name, as, source, folders, binaries, user, 
     return runProgram(binaries, program, [to, ...list], user, signal);
   };
   try {
+    const rollbacks = await execute(source, name, ROLLBACKS);
+    await execute(source, name, ...rollbacks.map(([sql]) => sql ?? ''));
     // Renamed before the dump, so that its owner, locale, grants and settings come along.
     const rename = `ALTER DATABASE ${quotedName(name)} RENAME TO ${interim}`;
     await execute(source, name === 'postgres' ? 'template1' : 'postgres', drop, rename);
@@ -54,11 +61,13 @@ export async function copyDatabase({ name, as, source, folders, binaries, user, 
     });
   }
 
-  async function execute(socketFolder: string, database: string, ...statements: string[]): Promise<void> {
+  async function execute(socketFolder: string, database: string, ...statements: string[]): Promise<readonly Row[]> {
     const socket = connect({ path: join(socketFolder, SOCKET_NAME), signal });
     const client = await WireClient.open(socket, { ...ownParameters(binaries.majorVersion), database });
     try {
-      for (const sql of statements) await client.query(sql);
+      let rows: readonly Row[] = [];
+      for (const sql of statements) rows = await client.query(sql);
+      return rows;
     } finally {
       client.close();
     }
