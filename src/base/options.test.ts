@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ANNOUNCE_OPTIONS } from './options/announce-options.ts';
+import { BACKUP_OPTIONS } from './options/backup-options.ts';
+import { TARGET_OPTIONS } from './options/backup-target-options.ts';
 import { CLUSTER_OPTIONS } from './options/cluster-options.ts';
 import { COMMAND_OPTIONS } from './options/command-options.ts';
 import { LIMIT_OPTIONS } from './options/limit-options.ts';
@@ -20,6 +22,8 @@ const GROUPS = [
   LIMIT_OPTIONS,
   LOGGING_OPTIONS,
   COMMAND_OPTIONS,
+  BACKUP_OPTIONS,
+  TARGET_OPTIONS,
 ];
 
 describe('the option table', () => {
@@ -32,7 +36,7 @@ describe('the option table', () => {
   });
 
   test.each(optionList)('%s is named in lower case and described in sentences', (name, spec) => {
-    expect(name).toMatch(/^[a-z]+(-[a-z]+)*$/);
+    expect(name).toMatch(/^[a-z]+\d*(-[a-z]+)*$/);
     expect(spec.description).toMatch(/[.]$/);
     expect(spec.commands.length).toBeGreaterThan(0);
   });
