@@ -1,8 +1,11 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { Keyspace } from '../keyspace.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
+import { slotOfString } from '../slot.ts';
 import { EMPTY_BYTES } from './memory-meter.ts';
+import { Segment, Usage } from './segment.ts';
 
 const PATIENCE = { timeout: 25_000 };
 const VALUE = 'v'.repeat(900);
@@ -132,4 +135,24 @@ test('OBJECT FREQ and IDLETIME count uses, and not inspections', async () => {
   expect(await client.last('TOUCH a|OBJECT IDLETIME a')).toBeLessThan(600);
   await client.call('RESTORE', 'b', 0, String(await client.line('DUMP a')), 'FREQ', 99);
   expect(await client.line('OBJECT FREQ b')).toBe(99);
+});
+
+test('a recount follows the changes on both sides of its cursor', async () => {
+  await client.line('DEBUG POPULATE 1000');
+  const segment = new Segment({ first: 0, last: 16_383 }, new Usage());
+  const keyspace = new Keyspace();
+  keyspace.observer = segment;
+  keyspace.bind(doors.cluster.transaction());
+  const names = await keys('*');
+  while (segment.recount(keyspace)) {
+    for (const key of names.filter((_, index) => index % 7 === 0)) keyspace.remove(slotOfString(key), key);
+  }
+  expect(EMPTY_BYTES + segment.bytes).toBe(await trueSize());
+});
+
+test('what a script wrote before it was ended does not count', async () => {
+  doors.clock.standStill = true;
+  await client.last('CONFIG SET maxmemory 1mb busy-reply-threshold 20|SELECT 3');
+  expect(await client.call('EVAL', "redis.call('set','a',1) while true do end", 0)).toMatch(/^-/);
+  expect(await used()).toBe(EMPTY_BYTES);
 });
