@@ -1,8 +1,10 @@
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
+import { Ending, encodeAnswer } from '../../common/leader-operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { Keyspace } from '../keyspace.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
+import type { TestRouter } from '../single-node-router.test-support.ts';
 import { slotOfString } from '../slot.ts';
 import { EMPTY_BYTES } from './memory-meter.ts';
 import { Segment, Usage } from './segment.ts';
@@ -155,4 +157,22 @@ test('what a script wrote before it was ended does not count', async () => {
   await client.last('CONFIG SET maxmemory 1mb busy-reply-threshold 20|SELECT 3');
   expect(await client.call('EVAL', "redis.call('set','a',1) while true do end", 0)).toMatch(/^-/);
   expect(await used()).toBe(EMPTY_BYTES);
+});
+
+test('an excess is evicted once although reports of sizes fail', async () => {
+  await client.last('CONFIG SET maxmemory-policy allkeys-lru|SELECT 3|DEBUG POPULATE 500 k 900');
+  client = await doors.single(1);
+  await expect.poll(used, PATIENCE).toBe(await trueSize());
+  const router = doors.cluster.routers[0] as TestRouter;
+  const call = router.call.bind(router);
+  let failed = 0;
+  vi.spyOn(router, 'call').mockImplementation((node, service, request, onReply) => {
+    if (!String(request).includes('@USAGE')) return call(node, service, request, onReply);
+    failed += 1;
+    onReply(encodeAnswer(Ending.unavailable), true);
+  });
+  await shrinkTo(400_000);
+  failed = 0;
+  await expect.poll(() => failed, PATIENCE).toBeGreaterThan(8);
+  expect(await trueSize()).toBeGreaterThan(390_000);
 });

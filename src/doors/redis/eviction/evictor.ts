@@ -64,7 +64,7 @@ export class Evictor {
     // A tablet without a leader may have held that up for seconds.
     await this.#collectSizes(meter);
     const victims = offers.slice(0, Math.min(count, Math.ceil(offers.length / 2)));
-    return (await this.#evict(victims, meter.excessBytes)) && (wanted > ROUND_KEYS_MIN || victims.length < wanted);
+    return (await this.#evict(meter, victims)) && (wanted > ROUND_KEYS_MIN || victims.length < wanted);
   }
 
   async #collectSizes(meter: MemoryMeter): Promise<void> {
@@ -98,7 +98,8 @@ export class Evictor {
   }
 
   /** Takes offers until they cover the excess. False when there was none, or a leader failed. */
-  async #evict(offers: readonly Offer[], excessBytes: number): Promise<boolean> {
+  async #evict(meter: MemoryMeter, offers: readonly Offer[]): Promise<boolean> {
+    const { excessBytes, policy } = meter;
     const counts = new Map<number, number>();
     let freed = 0;
     let rank_max = 0;
@@ -106,6 +107,8 @@ export class Evictor {
       if (freed >= excessBytes) break;
       counts.set(slot, (counts.get(slot) ?? 0) + 1);
       freed += bytes;
+      // If the leader's next report fails, the same excess must not be evicted again.
+      if (!meter.leads(slot)) meter.segmentOf(slot).add(-bytes, policy.scope === 'volatile' ? -bytes : 0);
       rank_max = rank;
       this.#keyBytes = freed / (index + 1);
     }
