@@ -14,7 +14,7 @@ async function nodeUnder(...launcher: string[]): Promise<{ node: ClusterNode; cl
   const cluster = await createCluster({
     nodes: 1,
     addresses: (await freeAddresses(1)).map((address) => ({ ...address, launcher })),
-    options: { postgres: 'off', 'wal-segment-bytes': MIB, 'request-timeout-ms': PATIENCE_MS },
+    options: { postgres: 'off', auth: 'off', 'wal-segment-bytes': MIB, 'request-timeout-ms': PATIENCE_MS },
   });
   onTestFinished(() => cluster.close());
   const [node] = cluster.nodes as [ClusterNode];

@@ -95,7 +95,7 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     // Only the client's own commit is to make the keeper look.
     door.roles.sweep = () => undefined;
     await one.ask(ask("DO $$BEGIN SET LOCAL password_encryption = md5; ALTER ROLE anna PASSWORD 'x'; END$$"));
-    expect((await one.until('N'))[0]?.bytes.toString()).toContain('hashed with MD5');
+    await expect.poll(() => one.received[0]?.bytes.toString(), PATIENCE).toContain('hashed with MD5');
   });
 
   test('signals other sessions with the rights of the role that it has set', async () => {

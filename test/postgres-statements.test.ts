@@ -111,7 +111,9 @@ describe.skipIf(!hasPostgres)(`prepared statements over pooled connections${need
   test('a changed shape fails in its place, with what is sent behind it', async () => {
     const [session, other] = await Promise.all([open(), open()]);
     await other.ask(ask('DROP TABLE IF EXISTS acc; CREATE TABLE acc (a int); INSERT INTO acc VALUES (1)'));
-    expect(await session.ask(parse('one', 'SELECT 1'), parse('all', 'TABLE acc'), sync)).toBe('11Z');
+    // With a parameter, so that the long Bind is valid if the session gets its first connection back.
+    const all = parse('all', 'SELECT * FROM acc WHERE $1::text IS NOT NULL');
+    expect(await session.ask(parse('one', 'SELECT 1'), all, sync)).toBe('11Z');
     await other.ask(ask('ALTER TABLE acc ADD b int'));
     const both = [bind('one'), execute, bind('all', 'x'.repeat(200_000)), execute, parse('late', 'SELECT 1'), sync];
     await other.ask(ask('BEGIN'));
@@ -121,7 +123,7 @@ describe.skipIf(!hasPostgres)(`prepared statements over pooled connections${need
       );
     await other.ask(ask('ROLLBACK'));
     await other.ask(ask('ALTER TABLE acc DROP b'));
-    for (let i = 0; i < 2; i += 1) expect(await session.ask(bind('all'), execute, sync)).toBe('2DCZ');
+    for (let i = 0; i < 2; i += 1) expect(await session.ask(bind('all', 'x'), execute, sync)).toBe('2DCZ');
   });
 
   test('a client that has just connected can prepare what another one has prepared before a change', async () => {
