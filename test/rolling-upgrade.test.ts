@@ -1,5 +1,5 @@
 /** A cluster of the last release is upgraded node by node. */
-import { cp, mkdtemp, rm } from 'node:fs/promises';
+import { cp, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -47,7 +47,7 @@ test.skipIf(!hasRelease)(
     expect(await redis('SELECT', '1')).toMatch(/until all nodes run Folkmoot 0\.2 .*node-3/);
 
     await nodes.stop(2);
-    await cp(join(nodes.dataOf(2), 'node.json'), join(folder, 'node.json'));
+    await cp(nodes.dataOf(2), join(folder, 'before'), { recursive: true });
     expect(await status()).toMatchObject({ clusterVersion: 1 });
     await start(2).ready(WAIT_MS);
     await expect.poll(() => redis('SELECT', '1'), POLL).toBe('OK');
@@ -57,7 +57,8 @@ test.skipIf(!hasRelease)(
     await start(3, release).printed(refusal, WAIT_MS);
     // As if it had been rolled back just before it heard of the new version.
     await nodes.stop(2);
-    await cp(join(folder, 'node.json'), join(nodes.dataOf(2), 'node.json'));
+    await rm(nodes.dataOf(2), { recursive: true });
+    await rename(join(folder, 'before'), nodes.dataOf(2));
     await start(2, release).printed(refusal, WAIT_MS);
     await nodes.stop(0);
     expect((await start(0, release).ended).stderr).toContain('not the identity of a node of this version');

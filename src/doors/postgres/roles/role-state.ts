@@ -103,7 +103,8 @@ export function withChangesOf(role: Role, { state, agreed }: FoundRole): Role {
   if (isNews('password')) {
     const verifier = parseVerifier(state.password);
     // An MD5 hash counts as no password. If it were news for ever, no other change would reach PostgreSQL.
-    if (verifier !== null || known.password !== '') changed = withPasswords(changed, verifier === null ? [] : [verifier], []);
+    if (verifier !== null || known.password !== '')
+      changed = withPasswords(changed, verifier === null ? [] : [verifier], []);
   }
   if (isNews('validUntil_ms')) changed = withLimit(changed, 'validUntil_ms', state.validUntil_ms);
   if (isNews('sessions_max')) changed = withLimit(changed, 'sessions_max', state.sessions_max);
