@@ -6,6 +6,9 @@ import type { MergedCells } from './merged-cells.ts';
 import type { ByteKey, KeyRange, OrderedStore } from './ordered-store.ts';
 import type { RangeSet } from './range-set.ts';
 
+/** Lower indexes are asked for in short ranges, where a second look into the store would double the cost. */
+const PROBED_INDEX_MIN = 256;
+
 /** The keys of [lo, hi) as the cells show them above the store, of which `hidden` is not seen. */
 export class CountedKeys {
   readonly #store: OrderedStore;
@@ -46,7 +49,7 @@ export class CountedKeys {
     let from = this.#lo;
     for (let key = cells?.nextKey() ?? null; cells !== null && key !== null; key = cells.nextKey()) {
       for (const { lo, hi } of this.#shown(from, key)) {
-        const count = this.#store.count(lo, hi);
+        const count = this.#countBeyond(lo, hi, left);
         if (left < count) return this.#store.keyAt(lo, hi, left);
         left -= count;
       }
@@ -60,11 +63,17 @@ export class CountedKeys {
     const rest = this.#shown(from, this.#hi);
     const last = rest.pop();
     for (const { lo, hi } of rest) {
-      const count = this.#store.count(lo, hi);
+      const count = this.#countBeyond(lo, hi, left);
       if (left < count) return this.#store.keyAt(lo, hi, left);
       left -= count;
     }
     return last === undefined ? undefined : this.#store.keyAt(last.lo, last.hi, left);
+  }
+
+  /** The store's count, or any number above `index` if it has more: millions are not counted to skip thousands. */
+  #countBeyond(lo: ByteKey, hi: ByteKey, index: number): number {
+    const hasMore = index >= PROBED_INDEX_MIN && this.#store.keyAt(lo, hi, index) !== undefined;
+    return hasMore ? index + 1 : this.#store.count(lo, hi);
   }
 
   /** The parts of [lo, hi) in which the store is seen. */

@@ -89,24 +89,12 @@ key. When a node or a leader comes or goes, tracking clients are told to drop th
 
 ## Importing and exporting
 
-    folkmoot import redis://old-host --to redis://node-1:6380 --follow
-    folkmoot import redis://old-host/0 --to redis://node-1:6380/1
+[\`folkmoot import\` and \`folkmoot export\`](../redis-import.md) move data from and to servers, clusters and files.
 
-This copies the keys, times to live and functions of a running server or cluster through the single-endpoint port. It
-then compares every key, and exits with 0 only if none differs. With \`--follow\` (Redis 6 or newer) it keeps copying
-changes. To switch over, stop the source's clients, press Ctrl-C, wait for the check, and start the clients on Folkmoot.
+## Tested libraries
 
-* Keys of the same name in the target are replaced. Do not write to the target before the check has ended.
-* Follow into empty databases only. Redis reports a change without its database, so \`--follow\` deletes a key that only
-  the target has when a key of that name changes in any database of the source.
-* A changed key is copied whole, so a large collection that changes all the time is expensive to follow.
-* After a break, run the command again: it writes only what differs. Keys that the source deleted meanwhile stay.
-* Values that RESTORE does not take are named and left out. Users and cached scripts are not copied.
-
-\`folkmoot import dump.rdb\` checks a file and then loads it; an AOF has to be loaded into a redis-server first.
-\`folkmoot export dump.rdb\` writes a file for Redis 7.0 or newer while the cluster keeps working. Each key in it is
-consistent, but the file is not a snapshot of one instant. Hashes with fields that expire and collections above 256 MB
-are named and left out.
+\`test/redis-libraries.test.ts\` kills the leader under BullMQ, Celery, RQ, Sidekiq, Lettuce, redlock, connect-redis,
+rate-limiter-flexible and socket.io's three adapters. [Limits](../LIMITS.md#doors) says what a failover can cost them.
 
 ## What differs from Redis
 
@@ -161,6 +149,8 @@ are named and left out.
   before it, as in Redis.
 * All nodes know a script as soon as one has answered its EVAL or SCRIPT LOAD, and after any failover. SCRIPT FLUSH is for all of them.
 * A script that runs for longer than \`busy-reply-threshold\` is ended, whatever it catches, and nothing of it is executed.
+  Until then its node answers nobody. Other nodes take over its tablets after a second or two, and writes that were
+  forwarded to it meanwhile have an unknown outcome.
 * A message of PUBLISH goes to the nodes where somebody listens, and only there. A subscription is confirmed when all live nodes know it. As in Redis a
   message is sent once and kept nowhere: who is not connected when it comes misses it, and so do the clients of a node that dies.
 * Shard channels reach listeners on any node; nobody has to subscribe anew when a leader moves.

@@ -9,6 +9,7 @@ export function formatDouble(value: number): string {
   if (value === Number.NEGATIVE_INFINITY) return '-inf';
   if (Number.isNaN(value)) return 'nan';
   if (Object.is(value, -0)) return '-0';
+  if (Number.isSafeInteger(value)) return String(value);
   if (Number.isInteger(value) && Math.abs(value) <= WHOLE_MAX) return BigInt(value).toString();
   const [mantissa, exponent] = Math.abs(value).toExponential().split('e') as [string, string];
   const text = layOut(mantissa.replace('.', ''), Number(exponent));

@@ -112,14 +112,22 @@ export class CountedIndex {
     const tree = this.#tree;
     const known = last ? tree.last : tree.first;
     if (known !== undefined) return known;
-    const found = this.#space.first(this.#order, this.#orderEnd, last)?.key.slice(1);
-    if (last) tree.last = found;
-    else tree.first = found;
+    const hi = tree.ceiling === undefined ? this.#orderEnd : `${this.#order}${tree.ceiling}\0`;
+    const found = this.#space.first(this.#order + tree.floor, hi, last)?.key.slice(1);
+    if (last) [tree.last, tree.ceiling] = [found, found];
+    else [tree.first, tree.floor] = [found, found ?? ''];
     return found;
+  }
+
+  /** Where to begin reading the block with this separator. */
+  #start(separator: string): string {
+    return separator === '' ? (this.end(false) ?? '') : separator;
   }
 
   /** The number of elements below `key`, which need not be there. */
   rankOf(key: string): number {
+    const { ceiling } = this.#tree;
+    if (ceiling !== undefined && key > ceiling) return this.count;
     let rank = 0;
     let from = '';
     for (let level = this.levels, node = this.#top(); node !== undefined; level -= 1) {
@@ -128,14 +136,16 @@ export class CountedIndex {
       from = node.keys[at] as string;
       node = this.#below(level, node, at);
     }
-    return rank + this.#space.count(this.#order + from, this.#order + key);
+    const start = this.#start(from);
+    return key <= start ? rank : rank + this.#space.count(this.#order + start, this.#order + key);
   }
 
   /** The element with so many below it; undefined past the end. */
   at(rank: number): string | undefined {
     if (rank < 0 || rank >= this.count) return undefined;
+    if (rank === 0 || rank === this.count - 1) return this.end(rank > 0);
     let rest = rank;
-    let from = '';
+    let block: Step | undefined;
     for (let level = this.levels, node = this.#top(); node !== undefined; level -= 1) {
       let at = 0;
       while (rest >= (node.counts[at] as number)) {
@@ -143,10 +153,10 @@ export class CountedIndex {
         at += 1;
         assert(at < node.counts.length, 'counters add up');
       }
-      from = node.keys[at] as string;
+      block = { node, at };
       node = this.#below(level, node, at);
     }
-    return this.#element(from, rest);
+    return this.#element(block, rest);
   }
 
   /** Makes the index of a space whose elements are `keys`, ascending, and which has none yet. */
@@ -192,10 +202,9 @@ export class CountedIndex {
   /** The block of elements at the end of the path is too large. */
   #splitLeaf(path: Step[]): void {
     const { node, at } = path[0] as Step;
-    const from = node.keys[at] as string;
     const count = node.counts[at] as number;
     const middle = count >>> 1;
-    const boundary = shortestBetween(this.#element(from, middle - 1), this.#element(from, middle));
+    const boundary = shortestBetween(this.#element(path[0], middle - 1), this.#element(path[0], middle));
     this.#insert(1, node, at, { boundary, count: count - middle, below: undefined });
     this.#splitNode(1, path);
   }
@@ -270,9 +279,11 @@ export class CountedIndex {
     }
   }
 
-  /** The element of the block that begins at `from` with so many of it before it. */
-  #element(from: string, index: number): string {
-    const found = this.#space.keyAt(this.#order + from, this.#orderEnd, index);
+  /** The element of a block with so many of it before it. An index without levels has no blocks. */
+  #element(block: Step | undefined, index: number): string {
+    const lo = this.#order + this.#start(block?.node.keys[block.at] ?? '');
+    const end = block?.node.keys[block.at + 1] ?? block?.node.end;
+    const found = this.#space.keyAt(lo, end === undefined ? this.#orderEnd : this.#order + end, index);
     assert(found !== undefined, 'counters are true');
     return found.slice(1);
   }
@@ -312,6 +323,10 @@ export class CountedIndex {
   #noteEnds(gone: string, come: string | undefined): void {
     const tree = this.#tree;
     tree.stamp = undefined;
+    if (come !== undefined) {
+      if (come < tree.floor) tree.floor = come;
+      if (tree.ceiling !== undefined && come > tree.ceiling) tree.ceiling = come;
+    }
     if (tree.first !== undefined) {
       if (come !== undefined && come < tree.first) tree.first = come;
       else if (gone === tree.first) tree.first = undefined;

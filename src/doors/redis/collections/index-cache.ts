@@ -27,6 +27,12 @@ export class IndexTree {
   /** The first and the last element, when they are known. */
   first: string | undefined;
   last: string | undefined;
+  /**
+   * No element is below `floor` or above `ceiling`. A new end is looked for from there: beyond lie the tombstones of all
+   * that was popped since the last flush.
+   */
+  floor = '';
+  ceiling: string | undefined;
   /** Undefined when it is not that of any metadata value (yet). */
   stamp: string | undefined;
   /** The entries of all nodes that were read, and so many of them as the cache has counted. */

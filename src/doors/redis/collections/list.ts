@@ -59,19 +59,9 @@ export class RedisList extends Collection {
     }
     if (index < 0 || index >= large.count) return;
     const step = (key: string, data: Buffer): boolean => visit(data, 0, data.length, key.slice(1));
-    // The ends need no look into the index.
-    if (reverse) {
-      const last = index === large.count - 1 ? undefined : (large.index.at(index) as string);
-      large.space.scan(
-        Order.position,
-        last === undefined ? OrderEnd.position : `${Order.position}${last}\0`,
-        true,
-        step,
-      );
-    } else {
-      const first = index === 0 ? '' : (large.index.at(index) as string);
-      large.space.scan(Order.position + first, OrderEnd.position, false, step);
-    }
+    const start = Order.position + (large.index.at(index) as string);
+    if (reverse) large.space.scan(Order.position, `${start}\0`, true, step);
+    else large.space.scan(start, OrderEnd.position, false, step);
   }
 
   #visitPacked(index: number, reverse: boolean, visit: ListVisitor): void {

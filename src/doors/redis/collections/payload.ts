@@ -13,6 +13,7 @@
  * small (limits.ts), the second follows Redis's rules, since tools and tests look at it.
  */
 import { assert } from '../../../base/assert.ts';
+import { copyText } from '../../../base/copy-bytes.ts';
 import { type ByteCursor, getVarint, putVarint, sizeOfVarint } from '../../../storage/varint.ts';
 import { COLLECTION_ID_BYTES } from '../key-layout.ts';
 import { hasFlag, payloadStart, ValueFlag } from '../value.ts';
@@ -104,8 +105,7 @@ export function packedTextBytes(text: string): number {
 }
 
 export function putText(value: Buffer, position: number, text: string): number {
-  const at = putVarint(value, position, text.length);
-  return at + value.latin1Write(text, at);
+  return copyText(text, value, putVarint(value, position, text.length));
 }
 
 /** Walks over packed texts: `next` leaves the bytes of one at [start, end). */

@@ -107,14 +107,9 @@ export class RedisSortedSet extends Collection {
       const more = visit(memberOf(key.slice(1 + SCORE_BYTES), data, 1), scoreOfEntry(key, data));
       return more && rest > 0;
     };
-    // The ends need no look into the index.
-    if (reverse) {
-      const last = to === large.count ? undefined : large.index.at(to);
-      large.space.scan(Order.score, last === undefined ? OrderEnd.score : Order.score + last, true, step);
-    } else {
-      const first = from === 0 ? '' : (large.index.at(from) as string);
-      large.space.scan(Order.score + first, OrderEnd.score, false, step);
-    }
+    const start = Order.score + (large.index.at(reverse ? to - 1 : from) as string);
+    if (reverse) large.space.scan(Order.score, `${start}\0`, true, step);
+    else large.space.scan(start, OrderEnd.score, false, step);
   }
 
   at(rank: number): ScoredMember {

@@ -4,6 +4,7 @@
  * yet, and is run again there (`context.wantedSlot`).
  */
 
+import { copyBytes } from '../../../base/copy-bytes.ts';
 import type { Denial, Permissions } from '../acl/permissions.ts';
 import type { Command, CommandTable } from '../command-table.ts';
 import type { CommandContext } from '../context.ts';
@@ -172,7 +173,7 @@ export class CommandCaller implements ReplyHolder {
       const from = places[index] as number;
       const to = offsets[index * 2] as number;
       const length = (offsets[index * 2 + 1] as number) - to;
-      bytes.copy(buffer, to, from, from + length);
+      copyBytes(bytes, from, from + length, buffer, to);
     }
     return new Request(buffer, offsets);
   }

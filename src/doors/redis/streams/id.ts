@@ -1,4 +1,5 @@
 /** Ids of stream entries: milliseconds and a sequence number, 64 bits each, held as one number of 128 bits. */
+import { copyBytes, copyText } from '../../../base/copy-bytes.ts';
 import { replyError } from '../errors.ts';
 
 export type StreamId = bigint;
@@ -51,25 +52,34 @@ export function parseEnd(text: string): StreamId {
   return id - 1n;
 }
 
+/** Ids pass through a DataView, since Buffer's methods for 64 bits make several bigints each. */
+const scratch = Buffer.alloc(ID_BYTES);
+const view = new DataView(scratch.buffer, scratch.byteOffset, ID_BYTES);
+const fromScratch = (): StreamId => makeId(view.getBigUint64(0), view.getBigUint64(8));
+
+function toScratch(id: StreamId): Buffer {
+  view.setBigUint64(0, timeOf(id));
+  view.setBigUint64(8, id);
+  return scratch;
+}
+
 export function readId(bytes: Buffer, at: number): StreamId {
-  return makeId(bytes.readBigUInt64BE(at), bytes.readBigUInt64BE(at + 8));
+  copyBytes(bytes, at, at + ID_BYTES, scratch, 0);
+  return fromScratch();
 }
 
 /** Returns the position behind it. */
 export function writeId(bytes: Buffer, at: number, id: StreamId): number {
-  return bytes.writeBigUInt64BE(sequenceOf(id), bytes.writeBigUInt64BE(timeOf(id), at));
+  return copyBytes(toScratch(id), 0, ID_BYTES, bytes, at);
 }
-
-const scratch = Buffer.alloc(ID_BYTES);
 
 /** Sixteen chars whose order is that of the ids. */
 export function idKey(id: StreamId): string {
-  writeId(scratch, 0, id);
-  return scratch.latin1Slice();
+  return toScratch(id).latin1Slice();
 }
 
 /** The id that a key ends with. */
 export function idOfKey(key: string): StreamId {
-  scratch.latin1Write(key.slice(-ID_BYTES));
-  return readId(scratch, 0);
+  copyText(key.slice(-ID_BYTES), scratch, 0);
+  return fromScratch();
 }

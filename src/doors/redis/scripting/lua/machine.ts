@@ -9,7 +9,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { assert } from '../../../../base/assert.ts';
-import { copyBytes } from '../../../../base/copy-bytes.ts';
+import { copyBytes, copyText } from '../../../../base/copy-bytes.ts';
 import { REQUEST_MEMORY_BYTES } from '../../../../base/process-memory.ts';
 import { meteredModule, setMeter } from '../../../common/wasm/metering.ts';
 import {
@@ -199,7 +199,7 @@ export class LuaMachine {
       this.pushBytes(state, Buffer.from(text, 'latin1'), 0, text.length);
       return;
     }
-    this.bytes.latin1Write(text, this.#scratch);
+    copyText(text, this.bytes, this.#scratch);
     this.lua.lua_pushlstring(state, this.#scratch, text.length);
   }
 
