@@ -99,6 +99,7 @@ describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, (
     const failOver = async (): Promise<void> => {
       await a.query('INSERT INTO t VALUES (3)');
       await until(async () => (await oneValue(b, 'SELECT max(n) FROM t').catch(() => '')) === '3');
+      await b.setSettings({ max_prepared_transactions: '1' });
       await backup.failOverTo(b);
     };
     await expect(backup.seal(2, failOver)).rejects.toThrow('changed during the seal');
