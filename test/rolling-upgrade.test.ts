@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { AdminClient } from '../src/admin/admin-client.ts';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
+import { RespError } from '../src/testing/redis/resp-connection.ts';
 import { buildRelease, hasRelease, needsRelease } from './support/released-build.ts';
 import { RespClient } from './support/resp-client.ts';
 import { StartedNodes } from './support/started-nodes.ts';
@@ -32,9 +33,9 @@ test.skipIf(!hasRelease)(
     const status = () => new AdminClient({ host, port: ports.admin }, WAIT_MS).status();
     const redis = async (...command: [string, ...string[]]): Promise<string> => {
       const client = new RespClient({ host, port: ports.redisSingle }, WAIT_MS);
-      const reply = await client.command(...command).then(String, String);
+      const reply = await client.command(...command).catch(String);
       client.close();
-      return reply;
+      return reply instanceof RespError ? reply.text : String(reply);
     };
 
     await Promise.all(members.map((_, node) => start(node, release).ready(WAIT_MS)));
