@@ -101,6 +101,8 @@ export class ClusterCatalog implements Catalog {
   readonly #handlers = new Map<string, CatalogHandler>();
   readonly #sections = new Map<string, Held>();
   readonly #watched = new Map<string, Set<() => void>>();
+  /** The versions that listeners know of. `section` may load a newer one before `refresh` does. */
+  readonly #told = new Map<string, number>();
   #waiters: Waiter[] = [];
 
   constructor(options: CatalogOptions) {
@@ -114,7 +116,7 @@ export class ClusterCatalog implements Catalog {
 
   watch(name: string, listener: () => void): () => void {
     // From here on changes of the section are looked for.
-    this.section(name);
+    if (!this.#watched.has(name)) this.#told.set(name, this.section(name).version);
     const listeners = this.#watched.get(name) ?? new Set();
     this.#watched.set(name, listeners);
     listeners.add(listener);
@@ -156,8 +158,9 @@ export class ClusterCatalog implements Catalog {
   /** The metadata group's replica on this node has applied something. */
   refresh(): void {
     for (const name of new Set([...this.#sections.keys(), ...this.#watched.keys()])) {
-      const before = this.#sections.get(name)?.version ?? 0;
-      if ((this.#load(name)?.version ?? before) === before) continue;
+      const version = this.#load(name)?.version;
+      if (version === undefined || version === this.#told.get(name)) continue;
+      this.#told.set(name, version);
       for (const listener of this.#watched.get(name) ?? []) listener();
     }
     const waiting = this.#waiters;

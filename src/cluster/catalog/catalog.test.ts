@@ -1,0 +1,25 @@
+import { expect, test, vi } from 'vitest';
+import { MemoryStore } from '../../storage/memory-store.test-support.ts';
+import { Overlay } from '../../storage/overlay.ts';
+import type { Transaction } from '../../tablet/operation.ts';
+import { LeaderTransaction } from '../../tablet/tablet-transaction.ts';
+import { type CatalogOptions, ClusterCatalog } from './catalog.ts';
+import { TransactionRecords } from './catalog-store.ts';
+
+test('at start-up a listener hears of a stored section that somebody else has read first', () => {
+  const stored = new LeaderTransaction(new Overlay(new MemoryStore()), { wall_ms: () => 0 });
+  stored.begin();
+  const records = new TransactionRecords(stored, 'section');
+  records.put('key', 1);
+  records.commit();
+  let replica: { readLocal(read: (transaction: Transaction) => void): void } | undefined;
+  const options = { calls: { serve: () => undefined }, host: () => ({ get: () => replica }) };
+  const catalog = new ClusterCatalog(options as unknown as CatalogOptions);
+  const listener = vi.fn();
+  catalog.watch('section', listener);
+  replica = { readLocal: (read) => read(stored) };
+  expect(catalog.section('section').records.get('key')).toBe(1);
+  catalog.refresh();
+  catalog.refresh();
+  expect(listener).toHaveBeenCalledOnce();
+});
