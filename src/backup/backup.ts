@@ -10,7 +10,7 @@ import type { TabletsPart } from './tablets-part.ts';
 
 const RETRY_MS = 5_000;
 
-export interface BackupOptions extends Omit<ChainOptions, 'writer'> {
+export interface BackupOptions extends Omit<ChainOptions, 'writer' | 'isPatient'> {
   /** Without it: one full backup. */
   readonly follow?: Schedule | undefined;
   /** Applied after each full backup. Without it nothing is deleted. */
@@ -43,7 +43,7 @@ export async function backUp(options: BackupOptions): Promise<void> {
 async function asWriter(options: BackupOptions, work: (run: Run) => Promise<void>): Promise<void> {
   const writer = await options.repository.openWriter(options.link.clusterId);
   try {
-    await work({ ...options, writer });
+    await work({ ...options, writer, isPatient: options.follow !== undefined });
   } finally {
     await writer.close();
   }

@@ -27,6 +27,8 @@ export interface ChainOptions {
   readonly writer: RepositoryWriter;
   /** The longest that an attempt at a seal holds writes. */
   readonly hold_ms: number;
+  /** It goes on trying for as long as the cluster gives no seal. */
+  readonly isPatient: boolean;
   readonly sql?: ((chain: string, parent: Seal | null) => SqlCapture) | undefined;
   readonly report: Report;
   readonly signal: AbortSignal;
@@ -88,7 +90,7 @@ export class Chain {
     for (let failures = 0; ; ) {
       await this.#copyBases();
       await this.during(this.#sql?.prepare());
-      const moment = await this.#capture.seal({ hold_ms: this.#options.hold_ms });
+      const moment = await this.#findMoment();
       if (moment === null) continue;
       const tablets = await this.#part();
       const [sql] = await this.during(Promise.allSettled([this.#sql?.complete(moment.mark)]));
@@ -96,6 +98,18 @@ export class Chain {
       // A failover of PostgreSQL costs this moment, and not what has been copied.
       failures += 1;
       if (!isRetriable(sql.reason) || failures > LOST_MOMENTS_MAX) throw sql.reason;
+    }
+  }
+
+  /** Null: try again. A new chain for each attempt would fill the target with copies that no seal lists. */
+  async #findMoment(): Promise<Moment | null> {
+    const { hold_ms, isPatient, report } = this.#options;
+    try {
+      return await this.#capture.seal({ hold_ms });
+    } catch (error) {
+      if (!(isPatient && error instanceof FolkmootError && error.code === 'UNAVAILABLE')) throw error;
+      report(`${error.message}; trying again`);
+      return null;
     }
   }
 

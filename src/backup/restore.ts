@@ -32,12 +32,16 @@ export async function restore(options: RestoreOptions): Promise<SealRef> {
   const plan: RestorePlan = { seal: seal.name, what, isWhole: selection.kind === 'whole', version: VERSION };
   const lineage = await repository.lineage(seal);
   await repository.checkPresent(lineage);
-  if (plan.isWhole && !open?.isWhole) await checkEmpty(options, lineage);
+  const needsEmpty = plan.isWhole && !open?.isWhole;
+  if (needsEmpty) {
+    await checkEmpty(options, lineage);
+    await options.sql?.verify(lineage);
+  }
   const subject = `${what} as of ${new Date(seal.time_ms).toISOString()}`;
   const resumes = open?.what === what && open.seal === seal.name;
   if (open?.isWhole === false && !resumes) report(`giving up the unfinished restore of ${open.what}`);
   report(`${resumes ? 'resuming the restore of' : 'restoring'} ${subject}`);
-  const bytes = await withStage(options, lineage, (stage) => carryOut(options, plan, stage, lineage));
+  const bytes = await withStage(options, lineage, (stage) => carryOut(options, plan, stage, lineage, needsEmpty));
   report(`restored ${subject} (${megabytes(bytes)} of keys and rows)`);
   return seal;
 }
@@ -60,6 +64,7 @@ async function carryOut(
   plan: RestorePlan,
   stage: Stage,
   lineage: readonly Seal[],
+  needsEmpty: boolean,
 ): Promise<number> {
   const { link, selection, report } = options;
   const selected = new Selected(stage, selection);
@@ -72,6 +77,8 @@ async function carryOut(
       'Check the pattern, or choose an earlier seal with --time.',
     );
   }
+  // Again, since the doors were open while the backup was read.
+  if (needsEmpty) await checkEmpty(options, lineage);
   const record = await step<RestoreRecord>(link, 'restore-begin', { plan, sections });
   const { number } = record;
   const { before, after } = selected.sources(record);

@@ -28,6 +28,15 @@ export class Files {
     return this.#envelope.unwrap(name, file);
   }
 
+  async checkPresent(chain: string, objects: readonly ObjectRef[]): Promise<void> {
+    const sizes = await this.target.list(`data/${chain}`);
+    for (const { name, storedBytes } of objects) {
+      const size = sizes.get(name);
+      if (size === undefined) throw damaged(name, 'is missing');
+      if (size !== storedBytes) throw damaged(name, `is damaged: it has ${size} bytes instead of ${storedBytes}`);
+    }
+  }
+
   async putJson(name: string, value: unknown): Promise<void> {
     await this.put(name, Buffer.from(JSON.stringify(value)));
   }

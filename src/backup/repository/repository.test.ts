@@ -118,6 +118,32 @@ describe('a folder', () => {
     expect(await repository.storedBytes('next')).toBe(0);
   });
 
+  test('a full backup that has lost an object gets no seal, and is not resumed', async () => {
+    const target = newFolder();
+    const { repository, writer } = await filled({ target }, [10]);
+    const chain = writer.newChain(20);
+    const text = { objects: [await repository.put(chain, 'text', Buffer.from('x'))], detail: null };
+    await writer.saveProgress(chain, text);
+    rmSync(join(target, 'data', chain), { recursive: true });
+    const full = { chain, parent: null, time_ms: 20, pause_ms: 0, parts: { text } };
+    await refuses(writer.commit(full), 'BACKUP_DAMAGED', 'is missing');
+    expect(await writer.loadProgress()).toBeNull();
+    expect(await textsAt({ target })).toEqual(['secret 10']);
+  });
+
+  test('a damaged seal lets no other cluster in', async () => {
+    const target = newFolder();
+    const { repository, writer } = await filled({ target }, [10, 20]);
+    await writer.close();
+    writeFileSync(join(target, (await repository.findSeal()).name), '');
+    await refuses(repository.openWriter('two'), 'WRONG_CLUSTER', 'another cluster');
+  });
+
+  test('the newest full backup stays, although an older chain has a later seal', async () => {
+    const { repository } = await filled({ target: newFolder() }, [10, 30], [20]);
+    expect(keptChains(await repository.seals(), parseRetention('last=0')).size).toBe(2);
+  });
+
   test('has one writer, of one cluster', async () => {
     const target = newFolder();
     const { repository, writer } = await filled({ target }, [10]);

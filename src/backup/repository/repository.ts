@@ -38,7 +38,7 @@ export async function openRepository(options: RepositoryOptions, { create = fals
     readSeal: ({ name }) => readSeal(files, name),
     findSeal: (time_ms) => findSeal(files, time_ms),
     lineage: (seal) => lineageOf(files, seal),
-    checkPresent: (lineage) => checkPresent(target, lineage),
+    checkPresent: (lineage) => files.checkPresent(lineage[0]?.chain ?? '', lineage.flatMap(objectsOf)),
     storedBytes: async (chain) => [...(await target.list(`data/${chain}`)).values()].reduce((a, b) => a + b, 0),
     openWriter: (clusterId) => Writer.open(files, clusterId),
   };
@@ -123,15 +123,6 @@ async function lineageOf(files: Files, last: SealRef): Promise<Seal[]> {
     name = seal.parent;
   }
   return lineage.reverse();
-}
-
-async function checkPresent(target: Target, lineage: readonly Seal[]): Promise<void> {
-  const sizes = await target.list(`data/${lineage[0]?.chain}`);
-  for (const { name, storedBytes } of lineage.flatMap(objectsOf)) {
-    const size = sizes.get(name);
-    if (size === undefined) throw damaged(name, 'is missing');
-    if (size !== storedBytes) throw damaged(name, `is damaged: it has ${size} bytes instead of ${storedBytes}`);
-  }
 }
 
 export function objectsOf({ parts }: Seal): ObjectRef[] {

@@ -32,7 +32,8 @@ export function keptChains(seals: readonly SealRef[], rule: RetentionRule): Set<
   const fulls = new Map<string, SealRef>();
   for (const seal of seals) if (!fulls.has(seal.chain)) fulls.set(seal.chain, seal);
   const newestFirst = [...fulls.values()].reverse();
-  const kept = new Set(seals.slice(-1).map(({ chain }) => chain));
+  // The chain before the newest may have had one more seal while that was being stored.
+  const kept = new Set([...newestFirst.slice(0, 1), ...seals.slice(-1)].map(({ chain }) => chain));
   for (const [name, periodOf] of Object.entries(PERIODS)) {
     const seen = new Set<number | string>();
     for (const full of newestFirst) {

@@ -24,8 +24,7 @@ export class Writer implements RepositoryWriter {
   #newChain = '';
 
   static async open(files: Files, clusterId: string): Promise<Writer> {
-    const newest = (await files.seals()).at(-1);
-    const seal = newest === undefined ? null : await files.getJson<Seal>(newest.name).catch(nullIfDamaged);
+    const seal = await newestReadableSeal(files);
     if (seal !== null && seal.clusterId !== clusterId) {
       throw new FolkmootError(
         'WRONG_CLUSTER',
@@ -53,7 +52,8 @@ export class Writer implements RepositoryWriter {
     const { target } = this.#files;
     await this.#lease.check();
     // The target may have been emptied or unmounted under a backup that runs for months.
-    if (parent !== null && (await target.read(parent.name)) === null) throw damaged(parent.name, 'is missing');
+    if (parent === null) await this.#checkFull(content);
+    else if ((await target.read(parent.name)) === null) throw damaged(parent.name, 'is missing');
     const number = (parent?.number ?? 0) + 1;
     const time_ms = Math.max(Math.floor(content.time_ms), parent?.time_ms ?? 0);
     const seal: Seal = {
@@ -69,6 +69,16 @@ export class Writer implements RepositoryWriter {
     // `loadProgress` ignores one that is left.
     if (parent === null) await target.remove(PROGRESS).catch(() => undefined);
     return seal;
+  }
+
+  /** Its first objects may be days old, and older backups are deleted in its favour. */
+  async #checkFull({ chain, parts }: Pick<NewSeal, 'chain' | 'parts'>): Promise<void> {
+    const objects = Object.values(parts).flatMap((part) => part.objects);
+    await this.#files.checkPresent(chain, objects).catch(async (cause: FolkmootError) => {
+      if (cause.code !== 'BACKUP_DAMAGED') throw cause;
+      await this.#files.target.remove(PROGRESS);
+      throw new FolkmootError(cause.code, cause.message, 'Run the backup again; it starts from the beginning.');
+    });
   }
 
   saveProgress(chain: string, progress: unknown): Promise<void> {
@@ -99,6 +109,14 @@ export class Writer implements RepositoryWriter {
   close(): Promise<void> {
     return this.#lease.release().catch(() => undefined);
   }
+}
+
+async function newestReadableSeal(files: Files): Promise<Seal | null> {
+  for (const { name } of (await files.seals()).reverse()) {
+    const seal = await files.getJson<Seal>(name).catch(nullIfDamaged);
+    if (seal !== null) return seal;
+  }
+  return null;
 }
 
 function isOfOtherChain(name: string, chains: ReadonlySet<string>): boolean {

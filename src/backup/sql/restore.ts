@@ -26,13 +26,15 @@ export class PostgresRestore implements SqlRestore {
   async check(lineage: readonly Seal[]): Promise<void> {
     const detail = sqlPartOf(lineage.at(-1))?.detail;
     if (detail === undefined) return;
-    const { link, repository, report, signal } = this.options;
     const { primary, standbys } = await this.#serving();
+    const plan = planOf(detail, piecesOf(lineage));
+    for (const node of [primary, ...standbys]) await askSql(this.options.link, 'sql-check', plan, { node });
+  }
+
+  async verify(lineage: readonly Seal[]): Promise<void> {
+    const { repository, report, signal } = this.options;
     const pieces = piecesOf(lineage);
-    const plan = planOf(detail, pieces);
-    for (const node of [primary, ...standbys]) await askSql(link, 'sql-check', plan, { node });
-    // Damage that is found later leaves a cluster that can take no other moment.
-    const progress = new Progress(report, 'checking SQL', plan.bytes);
+    const progress = new Progress(report, 'checking SQL', bytesOf(pieces));
     for (const { object } of pieces) {
       signal.throwIfAborted();
       progress.add((await repository.get(object)).length);

@@ -9,7 +9,7 @@ import { elementPrefix } from '../key-layout.ts';
 import { Keyspace } from '../keyspace.ts';
 import { Effects } from '../notifications/effects.ts';
 import { expireOf, hasFlag, payloadStart, ValueFlag } from '../value.ts';
-import { ELEMENT_ITEM, slotsIn } from './key-items.ts';
+import { ELEMENT_ITEM, partsOfKeyItem, slotsIn } from './key-items.ts';
 
 export class KeyLoader implements Loader {
   readonly #executor: ExpiryContext['executor'];
@@ -25,14 +25,16 @@ export class KeyLoader implements Loader {
     keyspace.observer = effects;
     let kept = 0;
     for (const { slot, key, value } of items) {
-      const name = key.slice(1);
       if (key[0] === ELEMENT_ITEM) {
-        keyspace.transaction.put(elementPrefix(slot, name), value);
+        keyspace.transaction.put(elementPrefix(slot, key.slice(1)), value);
         continue;
       }
+      const { first, name } = partsOfKeyItem(key);
+      // FLUSHDB between two batches has taken the elements so far, so the key counts as flushed.
+      const isFlushed = first !== '' && transaction.get(elementPrefix(slot, first)) === undefined;
       const isTaken = !replaces && keyspace.find(slot, name) !== undefined;
       if (isTaken) kept += 1;
-      if (!isTaken && !hasExpired(value, transaction)) {
+      if (!isTaken && !isFlushed && !hasExpired(value, transaction)) {
         // Stores it with a stamp of this tablet.
         keyspace.setExpire(slot, name, value, expireOf(value));
         effects.notify('g', 'restore', slot, name);
@@ -45,7 +47,7 @@ export class KeyLoader implements Loader {
     const keyspace = keyspaceOver(transaction);
     return items.filter(({ slot, key, value }) => {
       if (key[0] === ELEMENT_ITEM) return !transaction.get(elementPrefix(slot, key.slice(1)))?.equals(value);
-      const stored = keyspace.findStored(slot, key.slice(1));
+      const stored = keyspace.findStored(slot, partsOfKeyItem(key).name);
       return stored === undefined ? !hasExpired(value, transaction) : !isSameValue(stored, value);
     }).length;
   }

@@ -1,0 +1,53 @@
+/** The commands against scripted answers, for turns of events that real nodes do not take on demand. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { NO_DATA, unavailable } from '../cluster/backup/messages.ts';
+import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
+import { backUp } from './backup.ts';
+import type { ClusterLink } from './cluster-link.ts';
+import { openRepository } from './repository/repository.ts';
+import { restore } from './restore.ts';
+
+const TABLET = { id: 2, slotFirst: 0, slotLast: 9 };
+const cutOf = (tablet: number) => ({ tablet, term: 1, index: 1 });
+const MOMENT = { time_ms: 1, pause_ms: 0, cuts: [METADATA_TABLET, TABLET.id].map(cutOf), mark: null };
+
+async function emptyCluster() {
+  const target = mkdtempSync(join(tmpdir(), 'folkmoot-backup-'));
+  onTestFinished(() => rmSync(target, { recursive: true }));
+  const asked: string[] = [];
+  const answers: Record<string, (args: never) => unknown> = {
+    base: ({ tablet }) => ({ start: cutOf(tablet), next: null }),
+    logs: (wanted: { after: unknown }[]) => wanted.map(({ after }) => ({ last: after })),
+    seal: () => MOMENT,
+  };
+  const ask = async (name: string, args: never) => {
+    asked.push(name);
+    return { result: await answers[name]?.(args), data: NO_DATA };
+  };
+  const link = { clusterId: 'one', tablets: [TABLET], ask } as unknown as ClusterLink;
+  const repository = await openRepository({ target }, { create: true });
+  const stop = new AbortController();
+  const options = { link, repository, hold_ms: 1, signal: stop.signal, report: () => undefined };
+  return { asked, answers, stop, options };
+}
+
+test('a continuous backup that gets no seal does not copy everything again', async () => {
+  const { asked, answers, stop, options } = await emptyCluster();
+  let attempts = 0;
+  answers['seal'] = () => (attempts++ === 0 ? Promise.reject(unavailable('too slow')) : MOMENT);
+  answers['sealed'] = () => stop.abort();
+  await backUp({ ...options, follow: { seal_ms: 1, full_ms: 1 } });
+  expect(asked.filter((name) => name === 'base')).toHaveLength(MOMENT.cuts.length);
+});
+
+test('a cluster that is written to while the backup is read is left alone', async () => {
+  const { asked, answers, options } = await emptyCluster();
+  await backUp(options);
+  let looks = 0;
+  answers['has-data'] = () => looks++ > 0;
+  await expect(restore({ ...options, selection: { kind: 'whole' } })).rejects.toThrow('not empty');
+  expect(asked).not.toContain('restore-begin');
+});

@@ -1,0 +1,21 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { startDoors } from '../door.test-support.ts';
+import { keyItems } from './key-items.ts';
+
+test.each([
+  ['PING', 1_000],
+  ['FLUSHDB', 0],
+])('after %s between its batches a restored set is whole or absent', async (between, size) => {
+  const { cluster, doors, single, stop } = await startDoors(1, 1);
+  onTestFinished(stop);
+  const client = await single();
+  await client.line(`SADD set ${Array.from({ length: 1_000 }, (_, n) => `member-${n}`).join(' ')}`);
+  const tablet = cluster.tabletOf(0);
+  const items = [...keyItems(cluster.transaction(), tablet, '*', 'salt')];
+  await client.line('DEL set');
+  doors[0]?.loader.load(cluster.transaction(), items.slice(0, 500), tablet, false);
+  await client.line(between);
+  doors[0]?.loader.load(cluster.transaction(), items.slice(500), tablet, false);
+  expect(await client.line('SCARD set')).toBe(size);
+  expect(await client.line('SMEMBERS set')).toHaveLength(size);
+});
