@@ -149,7 +149,7 @@ export class Cluster implements Router {
     const host = (): TabletHost | null => this.#host;
     const leaders = this.#leaders;
     this.#watch = new PeerWatch({ clock, liveness: options.liveness, leaders, self });
-    this.#streams = new StreamWatch(this.#transport, options.liveness, logger);
+    this.#streams = new StreamWatch(this.#transport, options.liveness, logger, options.supportDuration_ms);
     this.#news = new LeadershipNews({ clock, leaders, self, host, send: (bytes) => this.#toEverybody(bytes) });
     this.#slots = new SlotRouter({
       clock,

@@ -8,22 +8,26 @@ import type { Liveness } from '../liveness/liveness.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { NodeId } from '../view.ts';
 
-/** An idle peer pings every two seconds, and keeps its support for 1.7 s at most when its main loop stalls. */
+/** An idle peer pings every two seconds, and its support is renewed for one more when its main loop stalls. */
+const QUIET_MS = 3_000;
+/** The shortest silence that counts; a long support duration extends it. */
 export const UNHEARD_MS = 4_000;
 
 export class StreamWatch {
   readonly #transport: Transport;
   readonly #liveness: Liveness;
   readonly #log: Logger;
+  readonly #unheard_ms_max: number;
   readonly #streams = new Map<NodeId, { received_bytes: number; unheard_ms: number }>();
   readonly #ignored = new Set<NodeId>();
   #blocked: readonly NodeId[] = [];
   #deafTo: readonly NodeId[] = [];
 
-  constructor(transport: Transport, liveness: Liveness, logger: Logger) {
+  constructor(transport: Transport, liveness: Liveness, logger: Logger, supportDuration_ms: number) {
     this.#transport = transport;
     this.#liveness = liveness;
     this.#log = logger;
+    this.#unheard_ms_max = Math.max(UNHEARD_MS, QUIET_MS + supportDuration_ms);
   }
 
   /** Intervals are added up, and no clock is read: after a stall of this node the peers' bytes are read first. */
@@ -35,7 +39,7 @@ export class StreamWatch {
       stream.received_bytes = received_bytes;
       stream.unheard_ms = isHeard || this.#liveness.supportFor(node) === 0 ? 0 : stream.unheard_ms + interval_ms;
       if (isHeard && this.#ignored.delete(node)) this.#tellLiveness();
-      if (stream.unheard_ms < UNHEARD_MS || this.#ignored.has(node)) continue;
+      if (stream.unheard_ms < this.#unheard_ms_max || this.#ignored.has(node)) continue;
       this.#log.warn(
         { peer: node },
         'a node is heard by UDP and not by TCP, and counts as dead: open its peer port for both',

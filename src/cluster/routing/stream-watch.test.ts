@@ -1,0 +1,26 @@
+import { expect, test } from 'vitest';
+import { silentLogger } from '../../base/log.ts';
+import type { Liveness } from '../liveness/liveness.ts';
+import type { Transport } from '../transport/transport.ts';
+import { StreamWatch } from './stream-watch.ts';
+
+test.each([600, 10_000])('only a peer whose support of %i ms is renewed without TCP is ignored', (support_ms) => {
+  const link = { node: 2, received_bytes: 0 };
+  let ignored: number[] = [];
+  const liveness: Partial<Liveness> = {
+    supportFor: () => 1,
+    block: (_nodes, deafTo = []) => {
+      ignored = [...deafTo];
+    },
+  };
+  const transport = { stats: () => ({ links: [link] }) } as unknown as Transport;
+  const watch = new StreamWatch(transport, liveness as Liveness, silentLogger, support_ms);
+  // So far it may have been paused or killed just before a ping.
+  watch.step(2_000 + support_ms);
+  expect(ignored).toEqual([]);
+  watch.step(2_000);
+  expect(ignored).toEqual([2]);
+  link.received_bytes += 1;
+  watch.step(250);
+  expect(ignored).toEqual([]);
+});
