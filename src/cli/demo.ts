@@ -19,12 +19,13 @@ import { count, left, right, table } from './table.ts';
 const NODES = 3;
 const READ_ATTEMPTS = 5;
 const SILENCE_MS = 3_000;
+const STANDBY_PATIENCE_MS = 15_000;
 const ADMIN_TIMEOUT_MS = 5_000;
 
 export const demoCommand: Command = {
   name: 'demo',
   summary: 'see a cluster survive: write, kill -9, read back',
-  details: `Starts three nodes in a temporary folder on free addresses, writes through the Redis, the Cassandra and, where its programs are installed, the PostgreSQL door, kills the node that leads most with SIGKILL, starts it again, and reads every acknowledged write back through each node; then does the same with all three nodes killed at once, and with a node that falls silent (SIGSTOP). Exit code 1 when anything is lost.`,
+  details: `Starts three nodes in a temporary folder on free addresses, writes through the Redis, the Cassandra and, where its programs are installed, the PostgreSQL door, kills a node that leads at every door with SIGKILL, starts it again, and reads every acknowledged write back through each node; then does the same with all three nodes killed at once, and with a node that falls silent (SIGSTOP). Exit code 1 when anything is lost.`,
   run: runDemo,
 };
 
@@ -125,7 +126,7 @@ class Demo {
     await sleep((seconds * 1_000) / 3);
     const victim = this.#busiest(await this.#status());
     await victim.node.kill();
-    this.say(`kill -9 ${victim.node.name}, leader of ${victim.leads} of ${status.tablets.length} tablets`);
+    this.say(`kill -9 ${victim.node.name}, ${victim.roles}`);
     await sleep((seconds * 1_000) / 3);
     const again_ms = await timed(() => startAll([victim.node]));
     this.say(`${victim.node.name} is back after ${Math.round(again_ms)} ms`);
@@ -152,8 +153,8 @@ class Demo {
    * other two nodes, which forward to it.
    */
   async #silence(): Promise<DoorUnderLoad[]> {
-    const status = await this.#status();
-    const { node, leads } = this.#busiest(status);
+    const status = await this.#statusWithStandbys();
+    const { node, roles } = this.#busiest(status);
     const others = this.#nodes.filter((other) => other !== node);
     const doors = this.#doors(status, others, 'redisSingle').map((door) => ({
       ...door,
@@ -166,9 +167,7 @@ class Demo {
       if (doors.every(({ writers }) => writers.log.acknowledged.size > 0)) break;
     }
     node.pause();
-    this.say(
-      `kill -STOP ${node.name}, leader of ${leads} tablets: silent for ${SILENCE_MS / 1_000} s, its connections open`,
-    );
+    this.say(`kill -STOP ${node.name}, ${roles}: silent for ${SILENCE_MS / 1_000} s, its connections open`);
     await sleep(SILENCE_MS);
     node.resume();
     await Promise.all(doors.map(({ writers }) => writers.stop().then(() => writers.abandon())));
@@ -266,13 +265,27 @@ class Demo {
     return ExitCode.ok;
   }
 
-  #busiest(status: ClusterStatus): { node: ChildNode; leads: number } {
-    const leads = (node: ChildNode): number => {
-      const id = status.nodes.find(({ name }) => name === node.name)?.id;
-      return status.tablets.filter((tablet) => tablet.leader === id).length;
-    };
-    const [node] = this.#nodes.toSorted((a, b) => leads(b) - leads(a));
-    return { node: node as ChildNode, leads: leads(node as ChildNode) };
+  /** The node whose loss is felt at every door: that of PostgreSQL's primary if it leads tablets, or else the one that leads most. */
+  #busiest({ nodes, tablets, postgres }: ClusterStatus): { node: ChildNode; roles: string } {
+    const candidates = this.#nodes.map((node) => {
+      const id = nodes.find(({ name }) => name === node.name)?.id;
+      const leads = tablets.filter(({ leader }) => leader === id).length;
+      const isPrimary = leads > 0 && id === postgres?.primary;
+      const roles = `leader of ${leads} of ${tablets.length} tablets${isPrimary ? ' and primary of PostgreSQL' : ''}`;
+      return { node, roles, weight: isPrimary ? tablets.length : leads };
+    });
+    return candidates.reduce((most, other) => (other.weight > most.weight ? other : most));
+  }
+
+  /** After a restart of all nodes PostgreSQL serves before it has both standbys, and cannot fail over until then. */
+  async #statusWithStandbys(): Promise<ClusterStatus> {
+    const deadline_ms = performance.now() + STANDBY_PATIENCE_MS;
+    for (;;) {
+      const status = await this.#status();
+      const standbys = status.postgres?.servers.filter(({ role }) => role === 'standby').length;
+      if (!this.#hasPostgres || standbys === NODES - 1 || performance.now() > deadline_ms) return status;
+      await sleep(100);
+    }
   }
 
   #status(): Promise<ClusterStatus> {

@@ -5,10 +5,15 @@ import { SABOTAGES } from '../testing/torture/sabotage.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { runAndShow } from './verify/run.ts';
 
+/** The measurement would take longer than a shorter run itself. */
+const GAPS_SECONDS_MIN = 30;
+
 export const verifyCommand: Command = {
   name: 'verify',
   summary: 'see that a cluster keeps its promises: disturb it, check every answer',
   details: `Starts a cluster of throw-away nodes on free addresses of this machine. Clients use it through every door while its nodes are killed, paused, cut off from each other and restarted. Every answer goes through a linearizability checker, and in the end everything is read back. Needs no privileges.
+
+A run of 30 seconds or more on three or more nodes also measures the write gap at each door after one node is killed, and after one falls silent (SIGSTOP).
 
 Exit code 0: valid. 1: a violation. 2: the command line is wrong. 3: it could not run to its end, or proved nothing. The history is written to --out, with pictures when there is a violation.
 
@@ -26,6 +31,7 @@ async function runVerify({ options, print }: CommandContext): Promise<ExitCode> 
     nodes: options.nodes,
     out: options.out,
     print,
+    showsGaps: options.seconds >= GAPS_SECONDS_MIN && options.nodes >= 3 && process.platform !== 'win32',
     ...(sabotage === undefined ? {} : { sabotage }),
     onCluster: closeAtSignals,
   });

@@ -59,6 +59,8 @@ export interface TortureOptions {
   readonly successor?: (cluster: Cluster) => Promise<Cluster>;
   /** Gets the history before it is checked, so that it can outlive a check that does not end. */
   readonly onHistory?: (history: History) => Promise<void>;
+  /** Has the cluster to itself, after everything has been read back from it. */
+  readonly afterReads?: (cluster: Cluster, hasPostgres: boolean) => Promise<void>;
   /** What happens, as it happens. */
   readonly onProgress?: (progress: Progress) => void;
 }
@@ -222,6 +224,7 @@ class Run {
     if (unread > 0) this.#problems.push(`${unread} keys could not be read at the end`);
     const { compared, differences } = await compareReplicas(this.#cluster, found);
     for (const difference of differences.slice(0, SHOWN)) this.#problems.push(`replicas differ: ${difference}`);
+    await this.#options.afterReads?.(this.#cluster, this.#noPostgres === undefined);
     return { terms, compared };
   }
 
