@@ -117,7 +117,12 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   },
   disks: {
     damageShare: 0.5,
-    shape: (prng) => ({ ...small(prng, [1, 3, 3]), calmShare: 0.3, flushInterval_ms: prng.pick([100, 300, 1_000]) }),
+    shape: (prng) => ({
+      ...small(prng, [1, 3, 3]),
+      calmShare: 0.3,
+      storeChanges: prng.pick([2, 2, 20]),
+      flushInterval_ms: prng.pick([100, 300, 1_000]),
+    }),
     kinds: [
       'crashAtChange',
       'crashInWrite',

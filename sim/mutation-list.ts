@@ -1,4 +1,4 @@
-/** Ways to break the code on purpose: each is a textual edit of a copy of the sources. sim/mutations.md says what catches each. */
+/** Ways to break the code on purpose: each is a textual edit of the sources. sim/mutations.md says what catches each. */
 import type { FocusName } from './focus.ts';
 
 export interface Edit {

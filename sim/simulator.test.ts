@@ -8,8 +8,8 @@ import { runSeed } from './run.ts';
 import { shrink } from './shrink.ts';
 import { drawSwarm } from './swarm.ts';
 
-/** Small ones that differ in what they do. */
-const SEEDS = [8, 10, 16, 23, 24, 34, 36, 41];
+/** Each has another focus. */
+const SEEDS = [5, 8, 10, 15, 16, 22, 24, 40];
 
 test('a seed run twice does the same, event for event', async () => {
   for (const seed of SEEDS) {
