@@ -519,7 +519,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'full-disk-is-full-for-ever',
-    focus: 'machines',
+    focus: 'disks',
     edits: [{ file: 'src/tablet/disk-room.ts', find: 'wal.tryAgain();', replace: 'void 0;' }],
   },
 ];

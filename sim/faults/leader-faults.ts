@@ -32,6 +32,7 @@ const FAULTS = {
   failedTransfer,
   restartSupporter,
   pauseLeader,
+  leaveBehind,
   moveSender,
   oversizedWrite,
   vanishAfterChange,
@@ -143,13 +144,17 @@ function pauseLeader(injector: Injector, { slot, process, tablet }: Target, faul
 }
 
 /** A follower misses writes of so many keys that its snapshot has more chunks than the network holds. */
-function moveSender(injector: Injector, target: Target, fault: Fault): void {
+function leaveBehind(injector: Injector, target: Target, fault: Fault): void {
   const [follower] = followersOf(injector.world, target.tablet);
   if (follower?.up !== true) return;
   injector.keepCalm(fault, LEFT_BEHIND_MS + 500);
   follower.crash(false);
   injector.world.restartLater(follower, LEFT_BEHIND_MS);
   burst(injector, target, BURST_WRITES);
+}
+
+function moveSender(injector: Injector, target: Target, fault: Fault): void {
+  leaveBehind(injector, target, fault);
   moveSenderOnce(injector, fault);
 }
 
