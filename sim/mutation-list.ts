@@ -16,10 +16,26 @@ export interface Mutation {
 
 const TURN = 'src/tablet/turn-driver.ts';
 const RECOVERED = 'src/tablet/recovered-state.ts';
+const SEAL = 'src/cluster/backup/seal.ts';
 const TABLET = 'src/tablet/tablet.ts';
 const FOLLOWING = 'src/raft/following.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'leader-does-not-hold-for-a-seal',
+    edits: [
+      { file: TABLET, find: 'if (this.isHeld) return;', replace: '' },
+      { file: SEAL, find: 'tablet.raft.lastIndex !== index', replace: 'false' },
+    ],
+  },
+  {
+    name: 'seal-trusts-a-hold-that-ran-out',
+    edits: [{ file: SEAL, find: 'tablet.raft.lastIndex !== index', replace: 'false' }],
+  },
+  {
+    name: 'backup-skips-log-between-slices',
+    edits: [{ file: 'src/backup/capture.ts', find: 'position?.log ?? result.start', replace: 'result.start' }],
+  },
   {
     name: 'acknowledge-before-fsync',
     focus: 'disks',

@@ -2,6 +2,7 @@
  * One seed from beginning to end. Safety phase: load and faults. Liveness phase: everything heals, and the cluster must converge;
  * then, for some seeds, a minority is taken away for good, and the rest must do without it.
  */
+
 import type { LogFields } from '../src/base/log.ts';
 import { Prng } from '../src/base/prng.ts';
 import { SimWorld } from './cluster/sim-world.ts';
@@ -9,6 +10,7 @@ import type { Fault } from './faults/fault.ts';
 import { Injector } from './faults/injector.ts';
 import { describeFault, drawSchedule } from './faults/schedule.ts';
 import { focusOf } from './focus.ts';
+import { BackupLoad, hasBackup } from './load/backup-load.ts';
 import { Client } from './load/client.ts';
 import type { SlotOperation } from './load/slot-operation.ts';
 import { canDoWithout, describeReplicas, whyLeaderless, whyNotConverged } from './oracles/convergence.ts';
@@ -129,6 +131,7 @@ class Run {
     const { swarm } = world;
     world.start();
     this.#injector.start();
+    if (hasBackup(this.#options.seed)) new BackupLoad(world, this.#prng.fork()).start();
     world.run(swarm.faultsFrom_ms + swarm.safety_ms);
     world.run(Math.max(world.scheduler.now_ms, this.#injector.calmUntil_ms));
     const { vanished } = this.#injector;

@@ -1,4 +1,5 @@
 /** A continuous backup through any node, by the code of the command. Its stream is restored as it comes, and every seal is checked. */
+
 import { Capture } from '../../src/backup/capture.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import {
@@ -6,9 +7,12 @@ import {
   type Asker,
   type AskOptions,
   isRetriable,
+  NO_DATA,
   unavailable,
 } from '../../src/cluster/backup/messages.ts';
 import { writeBatchesOf } from '../../src/cluster/backup/stream.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import { delay } from '../../src/cluster/metadata/group.ts';
 import { FIRST_DATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
 import { slotsOf } from '../../src/cluster/metadata/placement.ts';
 import type { ByteKey } from '../../src/storage/ordered-store.ts';
@@ -19,24 +23,36 @@ import { Violation } from '../oracles/violation.ts';
 import { EventKind } from '../world/scheduler.ts';
 
 const PAUSE_MS_MAX = 60;
+const LATE_HOLD_SHARE = 0.3;
+const LATE_HOLD_MS_MAX = 100;
 const PATIENCE_MS = 1_500;
 /** Of the seals, so many are followed by a new full backup. */
 const NEW_CHAIN_SHARE = 0.05;
 
+/** A share of the seeds of every focus. */
+export function hasBackup(seed: number): boolean {
+  return seed % 11 === 2;
+}
+
 export class BackupLoad implements Asker {
-  seals = 0;
   readonly #world: SimWorld;
   readonly #prng: Prng;
+  /** Then the log is often gone before it is read, and tablets are copied again. */
+  readonly #losesClaims: boolean;
   readonly #restored = new TabletModel(() => undefined);
 
   constructor(world: SimWorld, prng: Prng) {
     this.#world = world;
     this.#prng = prng;
+    this.#losesClaims = prng.chance(0.3);
   }
 
   start(): void {
     this.#run().catch((error: Error) =>
-      this.#world.fail(error instanceof Violation ? error.rule : 'backup-failed', error.message),
+      this.#world.fail(
+        error instanceof Violation ? error.rule : 'backup-failed',
+        error.message.replace(/^[a-z-]+: /, ''),
+      ),
     );
   }
 
@@ -44,6 +60,8 @@ export class BackupLoad implements Asker {
     const { scheduler, machines } = this.#world;
     const { process } = this.#prng.pick(machines);
     if (!process?.alive || process.cluster.host === null) return Promise.reject(unavailable('the node is down'));
+    if (name === 'keep' && this.#losesClaims) return Promise.resolve({ result: null as Result, data: NO_DATA });
+    this.#delayHolds(process.cluster);
     return new Promise((resolve, reject) => {
       const timeout = scheduler.plan(PATIENCE_MS, EventKind.client, null, () => reject(unavailable('no answer')));
       scheduler.plan(0, EventKind.client, process.main, () => {
@@ -55,6 +73,17 @@ export class BackupLoad implements Asker {
     });
   }
 
+  /** Links alone rarely differ so much that a client can finish one write and send the next between two holds. */
+  #delayHolds({ backup, clock }: Cluster): void {
+    if (Object.hasOwn(backup, 'ask')) return;
+    const ask = backup.ask.bind(backup);
+    backup.ask = async (name, args, options) => {
+      if (name === 'hold' && this.#prng.chance(LATE_HOLD_SHARE))
+        await delay(clock, this.#prng.fraction() * LATE_HOLD_MS_MAX);
+      return ask(name, args, options);
+    };
+  }
+
   async #run(): Promise<void> {
     const world = this.#world;
     let capture = this.#newCapture();
@@ -64,12 +93,11 @@ export class BackupLoad implements Asker {
         await capture.copy();
         await capture.follow();
         const asked = world.scheduler.stamp();
-        const moment = await capture.seal({ hold_ms: this.#prng.pick([2, 15, 60]) });
+        const moment = await capture.seal({ hold_ms: this.#prng.pick([15, 100]) });
         if (moment === null) continue;
         // The other oracles see a commit after the event in which it happens.
         await this.#rest();
         checkSeal(world, this.#restored, moment.cuts, asked);
-        this.seals += 1;
         if (this.#prng.chance(NEW_CHAIN_SHARE)) capture = this.#newCapture();
       } catch (error) {
         if (!isRetriable(error)) throw error;
