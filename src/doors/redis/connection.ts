@@ -13,6 +13,7 @@
 import type { Socket } from 'node:net';
 import type { Lobby } from '../../base/lobby.ts';
 import type { Role } from '../../cluster/access/role.ts';
+import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
 import type { ClientMemory } from '../common/client-memory.ts';
 import { DEFAULT_REDIS_USER } from './acl/acl.ts';
 import type { AclLogEntry } from './acl/acl-log.ts';
@@ -95,6 +96,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   /** Since when it has been expected to log in; never where it need not. */
   strangerSince_ms = Number.POSITIVE_INFINITY;
   isLoading = true;
+  isRestoring = false;
   user: string = DEFAULT_REDIS_USER;
   noEvict = false;
   noTouch = false;
@@ -418,7 +420,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   #answerWhileLoading(command: ConnectionCommand): void {
     if (command.fullName === 'info') this.replyBytes(bulkOf(infoText(this, ['persistence'], [])));
     else {
-      this.replyError(this.door.topology.view().clusterId === '' ? ErrorText.noCluster : ErrorText.loading);
+      const starting = this.door.topology.view().clusterId === '' ? ErrorText.noCluster : ErrorText.loading;
+      this.replyError(this.isRestoring ? `LOADING ${RESTORING_TEXT}` : starting);
       const name = command.fullName;
       if (name === 'quit') this.closeAfterReplies();
       else if (name === 'select') this.#missedSelect = true;

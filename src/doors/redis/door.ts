@@ -254,7 +254,8 @@ export class RedisDoor implements Door {
 
   /** Lets a connection in once its port is open, and not while the cluster is being restored. */
   #admit(connection: Connection): void {
-    if (isRestoring(this.#options.catalog)) {
+    connection.isRestoring = isRestoring(this.#options.catalog);
+    if (connection.isRestoring) {
       if (!connection.isLoading) connection.destroy();
     } else if (connection.isLoading && this.#opened.has(connection.kind)) connection.portOpened();
   }
