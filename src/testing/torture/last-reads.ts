@@ -12,7 +12,8 @@ import type { Wire } from './wire.ts';
 import type { AnySession } from './workload.ts';
 import { workloadNamed } from './workloads/all.ts';
 
-const WHOLE_TIMEOUT_MS = 90_000;
+/** A node may need a snapshot of every tablet, which takes minutes late in a long run on a busy machine. */
+const WHOLE_TIMEOUT_MS = 300_000;
 const READ_TIMEOUT_MS = 20_000;
 const READ_ATTEMPTS = 50;
 const READ_PAUSE_MS = 100;
