@@ -49,6 +49,18 @@ it.each([
   }
 });
 
+it.each([
+  ['short_tuples', 'tuple<int, int, int>', '(1, 2), (3, 3), (4, 1, 1)'],
+  ['padded_varints', 'varint', 'blobAsVarint(0x0001), blobAsVarint(0x0002), 3'],
+])('each group comes once where keys are read in other bytes than were written: %s', async (name, type, keys) => {
+  await client.query(`CREATE TABLE ${name} (k ${type}, c int, v int, PRIMARY KEY (k, c))`);
+  await client.query(`UPDATE ${name} SET v = 1 WHERE k IN (${keys}) AND c IN (1, 2)`);
+  for (const where of ['', `WHERE k IN (${keys})`]) {
+    const { lines, pagingState } = await client.page(`SELECT k, c FROM ${name} ${where} GROUP BY k, c`, 1, null);
+    expect([rowsIn(lines).length, pagingState]).toEqual([6, null]);
+  }
+});
+
 it.each(['SELECT count(*) FROM many GROUP BY k LIMIT 2', 'SELECT * FROM t WHERE k IN (1, 2) ORDER BY a DESC LIMIT 2'])(
   '%s reads few rows',
   async (text) => {

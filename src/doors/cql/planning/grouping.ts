@@ -3,7 +3,9 @@
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { Position, RowRead } from '../rows/commands.ts';
 import { clusteringKey, partitionValues, placeOfValues, rowKey, SPACE_BYTES, spaceBytes } from '../rows/layout.ts';
+import type { Table } from '../schema/model.ts';
 import type { Cell } from '../types/composite.ts';
+import type { NativeName } from '../types/data-type.ts';
 import type { SelectPlan } from './select-plan.ts';
 import type { Group, RowEvaluation } from './selection.ts';
 
@@ -11,6 +13,19 @@ export interface EndedGroup {
   readonly values: readonly Cell[];
   /** The cells of its first row. */
   readonly first: readonly Cell[];
+}
+
+/** A value of these types, like a composite one, may be read in other bytes than those that its token was made of. */
+const SEVERAL_FORMS: ReadonlySet<NativeName> = new Set(['boolean', 'decimal', 'double', 'float', 'varint']);
+
+/** Whether the stored key of a row follows from its cells, as `Grouping.position` needs. */
+export function hasDerivableKeys({ isSystem, partitionKey, clustering }: Table): boolean {
+  return (
+    !isSystem &&
+    partitionKey.every(({ type }) => type.kind === 'native' && !SEVERAL_FORMS.has(type.name)) &&
+    // A key may be older than a field of a user type in it.
+    clustering.every(({ type }) => type.kind === 'native')
+  );
 }
 
 export class Grouping {

@@ -7,7 +7,7 @@ import type { ResultSink } from '../session/engine.ts';
 import { compareValues } from '../types/compare.ts';
 import type { Cell } from '../types/composite.ts';
 import type { Evaluation } from '../types/value.ts';
-import { Grouping } from './grouping.ts';
+import { Grouping, hasDerivableKeys } from './grouping.ts';
 import { decodePagingState, encodePagingState } from './paging-state.ts';
 import { ResultWriter } from './result-writer.ts';
 import { eachRow } from './row-cells.ts';
@@ -91,10 +91,10 @@ export class SelectExecution {
     this.#read(this.#from);
   }
 
-  /** One page: rows that are put in order, aggregates of all rows, and groups of system tables, whose rows have no keys. */
+  /** One page: rows that are put in order, aggregates of all rows, and groups whose position cannot be told. */
   get #isWhole(): boolean {
     const { order, isGathered, groupBy, table } = this.#plan;
-    return order.length > 0 || (isGathered && (groupBy.length === 0 || table.isSystem));
+    return order.length > 0 || (isGathered && (groupBy.length === 0 || !hasDerivableKeys(table)));
   }
 
   /** The most rows that this page of the result may have. */

@@ -73,6 +73,16 @@ export function withoutDeleted(transaction: Transaction, write: RowWrite, slotFi
   return [...byPartition.values()].some(({ hasShadowed }) => hasShadowed) ? { ...write, mutations } : write;
 }
 
+/** `keyAt` would count all that is stored below the first key not yet flushed: a minute's tombstones, or more. */
+function firstKey(transaction: Transaction, lo: ByteKey, hi: ByteKey): ByteKey | undefined {
+  let first: ByteKey | undefined;
+  transaction.scan(lo, hi, false, (key) => {
+    first = key;
+    return false;
+  });
+  return first;
+}
+
 function minuteHead(slotFirst: number, moment_ms: number): ByteKey {
   return tombstoneHead(slotFirst) + u48(Math.floor(moment_ms / MINUTE_MS));
 }
@@ -137,7 +147,7 @@ class LaterDeletions {
     this.#logged_us = logged_ms * 1_000;
     const end = afterPrefix(tombstoneHead(slotFirst));
     let from = minuteHead(slotFirst, logged_ms);
-    for (let found = transaction.keyAt(from, end, 0); found !== undefined; found = transaction.keyAt(from, end, 0)) {
+    for (let found = firstKey(transaction, from, end); found !== undefined; found = firstKey(transaction, from, end)) {
       const minute = found.slice(0, minuteHead(slotFirst, 0).length);
       const head = minute + partition.slice(0, HEAD_BYTES);
       transaction.scan(head + u48(logged_ms + 1), afterPrefix(head), false, (_key, value) => {
