@@ -11,8 +11,9 @@ const FAILURE = /^error (0000|000a|1300)/m;
 
 const KNOWN: Readonly<Record<string, (difference: Difference) => boolean>> = {
   'Cassandra fails': ({ theirs }) => FAILURE.test(theirs),
-  'the row that a failed write of static columns alone shows': ({ command, ours, theirs }) =>
-    /WHERE k = \d IF|INTO t \(k, s/.test(command) && [ours, theirs].every((answer) => answer.includes('\n= false')),
+  'the row that a failed condition on static columns alone shows': ({ command, ours, theirs }) =>
+    /WHERE k = \d IF|IF s = \w+$|INTO t \(k, s/.test(command) &&
+    [ours, theirs].every((answer) => answer.includes('\n= false')),
   'what a failed IF EXISTS shows beside [applied], with static columns': ({ schema, command, ours, theirs }) =>
     schema.includes('STATIC') &&
     command.includes('IF EXISTS') &&
