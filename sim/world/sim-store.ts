@@ -29,6 +29,8 @@ interface Room {
 export class SimStore {
   isFull = false;
   onChange: (() => void) | null = null;
+  /** A value has become visible. */
+  onPut: (key: ByteKey, value: Buffer) => void = () => undefined;
   stalledUntil_ms = 0;
   readonly #scheduler: Scheduler;
   readonly #prng: Prng;
@@ -157,8 +159,11 @@ export class SimStore {
       for (const [key, value] of changes) {
         this.#unreadable.delete(key);
         if (value === null) this.#visible.delete(key);
-        else this.#visible.set(key, value as Buffer);
-        if (value !== null) this.#scheduler.hash.bytes(value);
+        else {
+          this.#visible.set(key, value as Buffer);
+          this.#scheduler.hash.bytes(value);
+          this.onPut(key, value as Buffer);
+        }
       }
     });
   }
