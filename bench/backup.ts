@@ -15,22 +15,27 @@ import { Cluster as RedisCluster } from 'ioredis';
 import pg from 'pg';
 import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
-import { spreadOf } from './statistics.ts';
+import { spreadOf, sum } from './statistics.ts';
 
 const flags = Flags.parse('Measures backup and restore of all three doors.', {
   rows: { default: '100000', help: 'values behind each door' },
-  rounds: { default: '3', help: 'pairs of measurements with and without a backup' },
-  seconds: { default: '3', help: 'how long one door is measured in a round' },
+  rounds: { default: '5', help: 'measurements with a backup, each between two without' },
+  seconds: { default: '10', help: 'how long one lasts; a seal comes every 10' },
 });
 const ROWS = flags.number('rows');
 const VALUE_BYTES = 512;
-const CLIENTS = 32;
+/** At each door. */
+const CLIENTS = 16;
+const SEALS = 100;
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const folder = makeWorkFolder(root, undefined);
 const target = join(folder, 'quiet');
+const busyTarget = join(folder, 'busy');
 const ending = new AbortController();
 
 type Write = (key: number) => Promise<unknown>;
+type Writes = Record<string, Write>;
+type Command = ReturnType<typeof command>;
 
 const value = (): string => randomBytes(VALUE_BYTES / 2).toString('hex');
 const row = (name: string, figure: string) => process.stdout.write(`| ${name} | ${figure} |\n`);
@@ -50,7 +55,12 @@ function command({ nodes: [node] }: Cluster, ...words: string[]) {
     if (code !== 0) throw new Error(`folkmoot ${words[0]} failed: ${output}`);
     return { output, seconds: (performance.now() - began_ms) / 1_000 };
   });
-  return { child, ended, pauses: () => [...output.matchAll(/held for ([\d.]+) ms/g)].map(([, ms]) => Number(ms)) };
+  const seals = () => [...output.matchAll(/(\S+), writes held for ([\d.]+) ms/g)];
+  const sealed = async (count: number) => {
+    while (seals().length < count) await Promise.race([sleep(100), ended]);
+    return seals().map(([, chain = '', ms]) => ({ chain, pause_ms: Number(ms) }));
+  };
+  return { child, ended, sealed };
 }
 
 async function fill({ host, ports }: ClusterNode) {
@@ -71,7 +81,7 @@ async function fill({ host, ports }: ClusterNode) {
     'Redis SET': (key) => redis.set(`key:${key}`, value()),
     'CQL INSERT': (key) => cql.execute('INSERT INTO b.t (k, v) VALUES (?, ?)', [key, value()], { prepare: true }),
     'SQL UPDATE': (key) => sql.query('UPDATE t SET v = $2 WHERE k = $1', [key, value()]),
-  } satisfies Record<string, Write>;
+  } satisfies Writes;
   let next = 0;
   await inParallel(500, async () => {
     for (let key = next++; key < ROWS; key = next++)
@@ -85,10 +95,7 @@ function inParallel(length: number, work: () => Promise<void>): Promise<unknown>
   return Promise.all(Array.from({ length }, work));
 }
 
-async function perSecond(
-  write: Write,
-  end: Promise<unknown> = sleep(flags.number('seconds') * 1_000),
-): Promise<number> {
+async function perSecond(write: Write, end: Promise<unknown>): Promise<number> {
   const began_ms = performance.now();
   let [count, isOver] = [0, false];
   const clients = inParallel(CLIENTS, async () => {
@@ -98,40 +105,72 @@ async function perSecond(
   return (count * 1_000) / (performance.now() - began_ms);
 }
 
-function cost(without: readonly number[], during: readonly number[]): string {
-  const [a, b] = [spreadOf(without), spreadOf(during)];
-  const [before, after] = [a, b].map(
-    ({ median, min, max }) => `${median.toFixed(0)} (${min.toFixed(0)} to ${max.toFixed(0)})`,
-  );
-  return `${before} without, ${after} with: ${((b.median / a.median - 1) * 100).toFixed(0)} %`;
+/** Writes a second at each door, while all are under load. */
+function rates(writes: Writes, end: Promise<unknown> = sleep(flags.number('seconds') * 1_000)): Promise<number[]> {
+  return Promise.all(Object.values(writes).map((write) => perSecond(write, end)));
 }
 
-async function measureCost(cluster: Cluster, writes: Record<string, Write>): Promise<void> {
-  const doors = Object.entries(writes).map(([name, write]) => ({
-    name,
-    write,
-    without: [] as number[],
-    during: [] as number[],
-  }));
-  const pauses: number[] = [];
-  const busy = join(folder, 'busy');
-  const [first] = doors as [(typeof doors)[number]];
-  for (const { write } of doors) await perSecond(write, sleep(1_000));
-  const full = command(cluster, 'backup', busy).ended;
-  const duringFull = await perSecond(first.write, full);
+function range(values: readonly number[], digits: number): string {
+  const { median, min, max } = spreadOf(values);
+  return `${median.toFixed(digits)} (${min.toFixed(digits)} to ${max.toFixed(digits)})`;
+}
+
+/** Each measurement is divided by the mean of its neighbours without a backup, since a machine's speed drifts. */
+async function measureCost(what: string, writes: Writes, withBackup: () => Promise<number[]>): Promise<void> {
+  const without = [await rates(writes)];
+  const during: number[][] = [];
   for (let round = 0; round < flags.number('rounds'); round++) {
-    const backup = command(cluster, 'backup', busy, '--follow', `--seal-every-ms=${flags.number('seconds') * 1_000}`);
-    while (backup.pauses().length === 0) await Promise.race([sleep(50), backup.ended]);
-    for (const { write, during } of doors) during.push(await perSecond(write));
-    backup.child.kill();
-    await backup.ended;
-    pauses.push(...backup.pauses().slice(1));
-    for (const { write, without } of doors) without.push(await perSecond(write));
+    during.push(await withBackup());
+    without.push(await rates(writes));
   }
-  row(`${first.name} a second, full backup (${(await full).seconds.toFixed(0)} s)`, cost(first.without, [duringFull]));
-  for (const { name, without, during } of doors) row(`${name} a second, --follow`, cost(without, during));
-  const { median, max, count } = spreadOf(pauses);
-  row('Pause at a seal, under load', `median ${median.toFixed(1)} ms, longest ${max.toFixed(1)} ms of ${count}`);
+  for (const [door, name] of Object.keys(writes).entries()) {
+    const base = without.map((each) => each[door] as number);
+    const ratios = during.map((each, round) => (2 * (each[door] as number)) / sum(base.slice(round, round + 2)));
+    row(`${name}, ${what}`, `${range(ratios, 2)} of ${range(base, 0)} a second`);
+  }
+}
+
+async function following<T>(cluster: Cluster, words: string[], work: (backup: Command) => Promise<T>): Promise<T> {
+  const backup = command(cluster, 'backup', busyTarget, '--follow', ...words);
+  const [full] = await backup.sealed(2);
+  const result = await work(backup);
+  backup.child.kill();
+  await backup.ended;
+  await releaseLog(cluster, full?.chain ?? '');
+  rmSync(busyTarget, { recursive: true });
+  return result;
+}
+
+/** Nodes keep the log for a command that may come back, which would weigh on the measurement without one. */
+async function releaseLog(cluster: Cluster, chain: string): Promise<void> {
+  const { host, ports } = cluster.nodes[0] as ClusterNode;
+  const { clusterId } = await cluster.status();
+  const json = JSON.stringify({ clusterId, args: { [`${chain} read`]: [], [`${chain} stored`]: [] } });
+  const body = Buffer.from(`    ${json}`);
+  body.writeUInt32BE(json.length);
+  const reply = await fetch(`http://${host}:${ports.admin}/api/backup/keep`, { method: 'POST', body });
+  if (!reply.ok) throw new Error(await reply.text());
+}
+
+async function measureUnderLoad(cluster: Cluster, writes: Writes): Promise<void> {
+  // Warms up.
+  await rates(writes);
+  await measureCost('with `--follow`', writes, () => following(cluster, [], () => rates(writes)));
+  await following(cluster, ['--seal-every-ms=100'], async ({ sealed }) => {
+    const seals = sealed(2 + SEALS);
+    await rates(writes, seals);
+    const pauses = (await seals).slice(-SEALS).map(({ pause_ms }) => pause_ms);
+    row('Pause at a seal', `${range(pauses, 1)} ms; ${pauses.filter((ms) => ms < 20).length} of ${SEALS} below 20`);
+  });
+  const seconds: number[] = [];
+  await measureCost('during a full backup', writes, () => {
+    const { ended } = command(cluster, 'backup', busyTarget);
+    return rates(
+      writes,
+      ended.then((full) => seconds.push(full.seconds)),
+    );
+  });
+  row('That full backup', `${range(seconds, 0)} s`);
 }
 
 async function withCluster(work: (cluster: Cluster) => Promise<void>): Promise<void> {
@@ -149,7 +188,7 @@ try {
     row('Full backup of an idle cluster', speed(await command(cluster, 'backup', target).ended));
     const { backups } = JSON.parse((await command(cluster, 'backup', 'list', target, '--json').ended).output);
     row('Its size', `${(backups[0].stored_bytes / 1e6).toFixed(0)} MB for ${values_mb.toFixed(0)} MB of values`);
-    await measureCost(cluster, writes).finally(close);
+    await measureUnderLoad(cluster, writes).finally(close);
   });
   await withCluster(async (cluster) => void row('Restore', speed(await command(cluster, 'restore', target).ended)));
 } finally {

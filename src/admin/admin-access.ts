@@ -65,6 +65,9 @@ export async function admit(request: IncomingMessage, path: string, policy: Admi
   }
 }
 
+/** Finding an owner reads the list of all sockets of the machine. */
+const owners = new WeakMap<Socket, number | null>();
+
 async function isTrusted(socket: Socket, access: RouteAccess, trust: AdminTrust): Promise<boolean> {
   if (trust === 'none') return false;
   if (trust === 'loopback') {
@@ -72,7 +75,8 @@ async function isTrusted(socket: Socket, access: RouteAccess, trust: AdminTrust)
     if (access === 'superuser' && isLoopback(plainAddress(socket.localAddress))) return true;
   }
   // These two can read the token anyway.
-  const account = await ownerOfPeer(socket);
+  const account = owners.get(socket) ?? (await ownerOfPeer(socket));
+  owners.set(socket, account);
   return account === 0 || account === process.getuid?.();
 }
 

@@ -1,7 +1,7 @@
 /** Asks a node's admin port; used by the command line and by `folkmoot/testing`. */
 
-import { type IncomingMessage, request } from 'node:http';
-import { request as secureRequest } from 'node:https';
+import { Agent, type IncomingMessage, request } from 'node:http';
+import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 import { isIP } from 'node:net';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
@@ -33,15 +33,23 @@ interface Reply {
 }
 
 const REPLY_BYTES_MAX = 64 * 1_024 * 1_024;
+/** Shorter than the time after which a node closes an unused connection. */
+const KEPT_MS = 3_000;
 
 export class AdminClient {
   readonly #address: AdminAddress;
   readonly #timeout_ms: number;
+  /**
+   * Keeps the connections of binary requests, which come many times a second. Without it, too, a node that refuses a long
+   * body would close the connection before its answer has been read.
+   */
+  readonly #binaryAgent: Agent;
   #authorization: string | undefined;
 
   constructor(address: AdminAddress, timeout_ms: number) {
     this.#address = address;
     this.#timeout_ms = timeout_ms;
+    this.#binaryAgent = new (address.ca === undefined ? Agent : SecureAgent)({ keepAlive: true, timeout: KEPT_MS });
   }
 
   async status(): Promise<ClusterStatus> {
@@ -145,8 +153,6 @@ export class AdminClient {
     // Pages of browsers cannot say so; what was typed in front of a terminal needs no name that the node knows.
     const headers: Record<string, string | number> = { Host: `localhost:${port}` };
     if (authorization !== undefined) headers['Authorization'] = authorization;
-    // A node that refuses a long body would otherwise close the connection before its answer has been read.
-    if (isBinary) headers['Connection'] = 'keep-alive';
     if (payload !== undefined) {
       headers['Content-Type'] = isBinary ? BINARY_TYPE : 'application/json';
       headers['Content-Length'] = Buffer.byteLength(payload);
@@ -160,7 +166,7 @@ export class AdminClient {
         port,
         method,
         path,
-        agent: false,
+        agent: isBinary && this.#binaryAgent,
         headers,
       });
       const deadline = setTimeout(() => {

@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { request } from 'node:http';
@@ -476,4 +477,15 @@ test('the PostgreSQL group is changed with what the body says, and with nothing 
   ] as const) {
     await expect(client.call('POST', `/api/postgres/${path}`, body)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
   }
+});
+
+test('the requests of a backup share one connection', async () => {
+  const { port } = await serve();
+  const accepted = vi.fn();
+  subscribe('net.server.socket', accepted);
+  onTestFinished(() => void unsubscribe('net.server.socket', accepted));
+  const client = new AdminClient({ host: '127.0.0.1', port }, 10_000);
+  for (const text of ['one', 'two', 'three'])
+    expect(String(await client.exchangeBytes('/api/backup/logs', Buffer.from(text)))).toBe(text);
+  expect(accepted).toHaveBeenCalledTimes(1);
 });

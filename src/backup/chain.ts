@@ -8,15 +8,16 @@ import { STREAM_VERSION } from '../cluster/backup/stream.ts';
 import type { TabletId } from '../cluster/view.ts';
 import { Capture } from './capture.ts';
 import type { ClusterLink } from './cluster-link.ts';
+import type { Pace } from './pace.ts';
 import { Progress, type Report } from './progress.ts';
 import type { ObjectRef, Repository, RepositoryWriter, Seal, SealPart } from './repository/types.ts';
 import type { SqlCapture } from './sql-part.ts';
 import { type TabletsPart, tabletsPartOf } from './tablets-part.ts';
 
 const PIECE_BYTES = 8 * 1_048_576;
-const FOLLOW_MS = 500;
+const FOLLOW_MS = 1_000;
 /** Reads of the log in a row, so that a backup that barely keeps up still gets to its base and its seals. */
-const FOLLOWS_MAX = 16;
+const FOLLOWS_MAX = 32;
 const SAVE_MS = 10_000;
 const COPIES_MAX = 4;
 const LOST_MOMENTS_MAX = 5;
@@ -29,6 +30,8 @@ export interface ChainOptions {
   readonly hold_ms: number;
   /** It goes on trying for as long as the cluster gives no seal. */
   readonly isPatient: boolean;
+  /** Without it bases are copied at full speed. */
+  readonly pace?: Pace;
   readonly sql?: ((chain: string, parent: Seal | null) => SqlCapture) | undefined;
   readonly report: Report;
   readonly signal: AbortSignal;
@@ -116,7 +119,7 @@ export class Chain {
   /** Keeps up with the logs until `work` has ended. */
   async during<T>(work: Promise<T> | T): Promise<T> {
     const ended = Promise.allSettled([work]).then(() => true);
-    while (!(await Promise.race([ended, pause(FOLLOW_MS, false)]))) await this.#follow();
+    while (!(await Promise.race([ended, pause(FOLLOW_MS, false, { ref: false })]))) await this.#follow();
     return work;
   }
 
@@ -130,14 +133,16 @@ export class Chain {
   }
 
   async #copyBases(): Promise<void> {
-    const { writer, report } = this.#options;
+    const { writer, report, pace } = this.#options;
     const capture = this.#capture;
     await this.#follow();
     const total = capture.uncopied.length;
     const progress = new Progress(report, 'copying tablets', total, String);
     let saved_ms = performance.now();
     while (capture.uncopied.length > 0) {
+      const began_ms = performance.now();
       await capture.copy();
+      await this.during(pace?.restAfter(performance.now() - began_ms));
       if (performance.now() - this.#followed_ms > FOLLOW_MS) await this.#follow();
       progress.reach(Math.max(0, total - capture.uncopied.length));
       if (this.#parent !== null || performance.now() - saved_ms < SAVE_MS) continue;

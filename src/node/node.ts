@@ -18,6 +18,7 @@ import { NO_PORTS } from '../base/ports.ts';
 import { Prng } from '../base/prng.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
+import { serveUtilization } from '../cluster/backup/utilization.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
@@ -169,6 +170,7 @@ export class Node implements NodeApi, AdminSource {
     });
     this.#doors = doors;
     this.#postgres = gateway;
+    serveUtilization(this.#cluster.backup, () => performance.eventLoopUtilization().active);
     this.#stopSqlBackups = serveSqlBackups(this.#cluster.backup, this.#group, () => this.#local?.server ?? null);
     this.#group.gateway = this.#postgres;
     this.#cluster.administration.guardRemoval(GROUP_SECTION, groupRemovalGuard);

@@ -4,6 +4,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import { type Asker, unavailable } from '../../cluster/backup/messages.ts';
 import { PIECE_BYTES, type SourceServer, type SqlMark } from '../../pg/backup/calls.ts';
 import { segmentStart } from '../../pg/backup/log-layout.ts';
+import type { Pace } from '../pace.ts';
 import { Progress, type Report } from '../progress.ts';
 import type { Repository, Seal, SealPart } from '../repository/types.ts';
 import type { SqlCapture } from '../sql-part.ts';
@@ -16,6 +17,8 @@ export interface SqlOptions {
   readonly repository: Repository;
   readonly report: Report;
   readonly signal: AbortSignal;
+  /** Without it bases are copied at full speed. */
+  readonly pace?: Pace;
 }
 
 const FOLLOW_MS = 2_000;
@@ -94,10 +97,11 @@ export class PostgresCapture implements SqlCapture {
   }
 
   async #copyBase(): Promise<void> {
-    const { link, report } = this.#options;
+    const { link, report, pace } = this.#options;
     const { server, reign } = (await askSql(link, 'sql-primary', {})).result;
     let log: LogCopy | undefined;
     let progress: Progress | undefined;
+    let began_ms = performance.now();
     for await (const { result, data } of basePieces(link, this.#signal)) {
       log ??= this.#newLog(server, { lsn: String(segmentStart(BigInt(result.start), server.segmentBytes)), tail: '' });
       progress ??= new Progress(report, 'copying SQL', result.totalBytes);
@@ -106,7 +110,9 @@ export class PostgresCapture implements SqlCapture {
       progress.add(data.length);
       // The base may have pages that only its own primary's log explains.
       if (result.isLast && (await log.catchUp(0)).reign !== reign) log.obstacle = 'the primary has changed';
-      if (log.obstacle !== '') return;
+      if (log.obstacle !== '' || result.isLast) return;
+      await pace?.restAfter(performance.now() - began_ms);
+      began_ms = performance.now();
     }
   }
 

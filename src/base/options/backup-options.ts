@@ -34,6 +34,16 @@ export const BACKUP_OPTIONS = {
     description:
       'How long a seal may hold writes before it is given up and tried again. Raise it if nodes are far apart.',
   },
+  'copy-percent': {
+    ...BACKUP,
+    type: 'integer',
+    default: 10,
+    min: 1,
+    max: 100,
+    placeholder: 'PERCENT',
+    description:
+      'How much of the time a full backup copies while a node is busy with clients. With 100 it never rests.',
+  },
   keep: {
     ...BACKUP,
     ...TEXT,

@@ -1,5 +1,6 @@
 /** From the command line of `folkmoot backup TARGET` to a backup. */
 import { backUp } from '../../backup/backup.ts';
+import { Pace } from '../../backup/pace.ts';
 import { openRepository } from '../../backup/repository/repository.ts';
 import { parseRetention } from '../../backup/repository/retention.ts';
 import { PostgresCapture } from '../../backup/sql/capture.ts';
@@ -15,13 +16,11 @@ export async function takeBackup({ argument, options, print }: CommandContext): 
   const link = await openLink(options, signal);
   const repository = await openRepository(await repositoryOptionsOf(argument, options), { create: true });
   const schedule = { seal_ms: options['seal-every-ms'], full_ms: options['full-every-hours'] * HOUR_MS };
+  const shared = { link, repository, signal, report: print, pace: new Pace(link, options['copy-percent']) };
   await backUp({
-    link,
-    repository,
+    ...shared,
     retention,
-    signal,
-    report: print,
-    sql: (chain, parent) => new PostgresCapture({ link, repository, signal, report: print }, chain, parent),
+    sql: (chain, parent) => new PostgresCapture(shared, chain, parent),
     hold_ms: options['max-pause-ms'],
     follow: options.follow ? schedule : undefined,
   });

@@ -7,7 +7,6 @@ import type { ByteKey } from '../../storage/ordered-store.ts';
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_ENTRIES } from '../../storage/snapshot.ts';
 import { encodeWriteBatch } from '../../storage/write-batch.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
-import { delay } from '../metadata/group.ts';
 import type { TabletId } from '../view.ts';
 import { type Answer, isRetriable, malformed, NO_DATA, unavailable } from './messages.ts';
 import { type BackupNode, inTime, type Requests } from './requests.ts';
@@ -18,11 +17,6 @@ const SLICES_MAX = 8;
 const LOG_BYTES_MAX = 2 * 1_048_576;
 const LOGS_BYTES_MAX = 32 * 1_048_576;
 const REPLICA_PATIENCE_MS = 20_000;
-/** A node with other work rests this many times as long as a slice took. */
-const REST_FACTOR = 12;
-const REST_MS_MAX = 100;
-/** A turn of the event loop that takes longer has served somebody. */
-const IDLE_TURN_MS = 0.3;
 
 export interface BaseRequest {
   readonly tablet: TabletId;
@@ -107,12 +101,11 @@ async function readBase(node: BackupNode, { tablet, from, index }: BaseRequest):
   const batches: Buffer[] = [];
   let next: ByteKey | null = String(from);
   for (let bytes = 0; next !== null && batches.length < SLICES_MAX && bytes < SLICES_MAX * SNAPSHOT_CHUNK_BYTES; ) {
-    const began_ms = node.clock.monotonic_ms();
     const slice = readSlice(replicaAt(node, tablet, start.index), next);
     batches.push(slice.batch);
     bytes += slice.batch.length;
     next = slice.next;
-    await giveWay(node, node.clock.monotonic_ms() - began_ms);
+    await giveWay(node);
   }
   return { result: { start, next }, data: batchRecords(batches) };
 }
@@ -140,14 +133,10 @@ function readSlice(tablet: Tablet, from: ByteKey): { batch: Buffer; next: ByteKe
   return { batch: encodeWriteBatch([], entries, values), next };
 }
 
-/** An idle node reads as fast as it can. */
-async function giveWay({ clock, host }: BackupNode, worked_ms: number): Promise<void> {
-  const proposals = host?.counters.proposals;
-  const since_ms = clock.monotonic_ms();
+/** Serves the clients that have asked meanwhile. */
+async function giveWay({ clock }: BackupNode): Promise<void> {
   // The first only ends this turn.
   for (let turn = 0; turn < 2; turn += 1) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
-  const isBusy = host?.counters.proposals !== proposals || clock.monotonic_ms() - since_ms > IDLE_TURN_MS;
-  if (isBusy) await delay(clock, Math.min(worked_ms * REST_FACTOR, REST_MS_MAX));
 }
 
 function replicaAt({ host }: BackupNode, id: TabletId, index: number): Tablet {
