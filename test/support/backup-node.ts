@@ -1,0 +1,41 @@
+/** A cluster of one node that lasts for one test, with clients for it. */
+import { Redis } from 'ioredis';
+import { onTestFinished } from 'vitest';
+import { AdminClient } from '../../src/admin/admin-client.ts';
+import { ClusterLink } from '../../src/backup/cluster-link.ts';
+import { CqlServer } from '../../src/cli/import/cassandra/server.ts';
+import { type ClusterNode, createCluster } from '../../src/testing/index.ts';
+
+export async function startBackupNode(postgres: 'on' | 'off' = 'off') {
+  const options = { postgres, 'request-timeout-ms': 30_000 };
+  const cluster = await createCluster({ nodes: 1, tablets: 2, options, startTimeout_ms: 120_000 });
+  onTestFinished(() => cluster.close());
+  const { host, ports } = cluster.nodes[0] as ClusterNode;
+  const admin = new AdminClient({ host, port: ports.admin }, 60_000);
+  const redis = new Redis({ host, port: ports.redisSingle, lazyConnect: true, enableReadyCheck: false });
+  // It connects again and again while a restore keeps it out.
+  redis.on('error', () => undefined);
+  onTestFinished(() => redis.disconnect());
+  return {
+    redis,
+    hostFlag: `--host=${host}:${ports.admin}`,
+    sql: { host, port: ports.postgres, user: 'postgres', password: 'postgres' },
+    cql(login = ''): CqlServer {
+      const server = new CqlServer(`cassandra://${login}${host}:${ports.cql}`);
+      onTestFinished(() => server.close());
+      return server;
+    },
+    /** `before`: what happens just before each request of that name. */
+    async link(before: Readonly<Record<string, () => unknown>> = {}): Promise<ClusterLink> {
+      const link = await ClusterLink.open({ first: admin, clientOf: () => admin });
+      const ask = link.ask.bind(link);
+      link.ask = async (name, args, where) => {
+        await before[name]?.();
+        return ask(name, args, where);
+      };
+      return link;
+    },
+  };
+}
+
+export type BackupNode = Awaited<ReturnType<typeof startBackupNode>>;
