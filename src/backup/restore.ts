@@ -3,7 +3,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { VERSION } from '../base/package.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import type { RestorePlan, RestoreRecord } from '../cluster/backup/records.ts';
-import { notEmpty } from '../cluster/backup/restore-steps.ts';
+import { type BeginRequest, notEmpty } from '../cluster/backup/restore-steps.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import { megabytes, Progress } from './progress.ts';
@@ -79,7 +79,8 @@ async function carryOut(
   }
   // Again, since the doors were open while the backup was read.
   if (needsEmpty) await checkEmpty(options, lineage);
-  const record = await step<RestoreRecord>(link, 'restore-begin', { plan, sections });
+  const request: BeginRequest = { plan, sections, onlyResumes: plan.isWhole && !needsEmpty };
+  const record = await step<RestoreRecord>(link, 'restore-begin', request);
   const { number } = record;
   const { before, after } = selected.sources(record);
   const upload = new Upload(link, number);

@@ -22,7 +22,9 @@ export type Sections = Readonly<Record<string, SectionContent>>;
 /** For a section that is not simply replaced. The methods throw `FolkmootError` to refuse. */
 export interface SectionRestorer {
   reserve(records: CatalogRecords, content: SectionContent, isWhole: boolean): unknown;
-  publish(records: CatalogRecords, content: SectionContent, reserved: unknown): void;
+  publish(records: CatalogRecords, content: SectionContent, reserved: unknown, isWhole: boolean): void;
+  /** Whether clients have removed all that was published. */
+  isDropped(records: CatalogRecords, content: SectionContent, reserved: unknown): boolean;
   /** Nothing will be published: what was loaded has to go. */
   abandon(records: CatalogRecords, reserved: unknown): void;
 }
@@ -57,9 +59,21 @@ export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, r
   serve('restore-finish', finish);
 }
 
-const begin: Step<{ plan: RestorePlan; sections: Sections }> = (open, current, { plan, sections }, restorers) => {
+export interface BeginRequest {
+  readonly plan: RestorePlan;
+  readonly sections: Sections;
+  /** The command has not checked that the cluster is empty, since a whole restore was unfinished. */
+  readonly onlyResumes?: boolean;
+}
+
+const begin: Step<BeginRequest> = (open, current, { plan, sections, onlyResumes }, restorers) => {
   if (typeof plan?.what !== 'string') throw malformed('the restore has no plan');
-  if (current !== undefined && isDeepStrictEqual(current.plan, plan)) return current;
+  if (onlyResumes && !current?.plan.isWhole) throw displaced();
+  if (current !== undefined && isDeepStrictEqual(current.plan, plan)) {
+    const isDropped = ([name, content]: [string, SectionContent]) =>
+      restorers.get(name)?.isDropped(open(name), content, current.reserved[name]);
+    if (plan.isWhole || !current.isPublished || !Object.entries(sections).some(isDropped)) return current;
+  }
   if (current?.plan.isWhole) {
     throw new FolkmootError(
       'BAD_REQUEST',
@@ -92,7 +106,7 @@ const publish: Step<{ number: number; sections: Sections }> = (open, current, { 
   for (const [name, content] of Object.entries(sections)) {
     const restorer = restorers.get(name);
     if (restorer === undefined) replace(open(name), content);
-    else restorer.publish(open(name), content, current.reserved[name]);
+    else restorer.publish(open(name), content, current.reserved[name], current.plan.isWhole);
   }
   open(BACKUP_SECTION).put(RESTORE_KEY, { ...current, isPublished: true });
 };

@@ -28,7 +28,7 @@ export interface CatalogRecords {
 
 const SECTION_NAME = /^[a-z][a-z-]{0,31}$/;
 /** A catalog key that fits a key of the store with everything before it. */
-const CATALOG_KEY_BYTES_MAX = 1_024;
+export const CATALOG_KEY_BYTES_MAX = 1_024;
 
 /** Changes are kept back until `commit`, since a transaction of a tablet knows no way back and a handler may refuse at its end. */
 export class TransactionRecords implements CatalogRecords {

@@ -6,18 +6,13 @@ import { createHash } from 'node:crypto';
 import { FolkmootError } from '../../../base/errors.ts';
 import { notEmpty, type SectionContent, type SectionRestorer } from '../../../cluster/backup/restore-steps.ts';
 import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
-import { isValidName, NAME_LENGTH_MAX } from '../schema/ddl-keyspaces.ts';
+import { CATALOG_KEY_BYTES_MAX } from '../../../cluster/catalog/catalog-store.ts';
+import { isValidName, NAME_LENGTH_MAX, removeKeyspace, sweepSpace } from '../schema/ddl-keyspaces.ts';
 import { newSpace } from '../schema/ddl-tables.ts';
-import {
-  type KeyspaceRecord,
-  keyspaceRecord,
-  type SweepRecord,
-  sweepKey,
-  type TableRecord,
-} from '../schema/records.ts';
+import { type KeyspaceRecord, keyspaceRecord, type TableRecord } from '../schema/records.ts';
 import { userKeyspacesOf } from '../schema/schema-registry.ts';
-import { ALL_SLOTS } from '../schema/slot-ranges.ts';
 import { SYSTEM_KEYSPACES } from '../schema/system/names.ts';
+import { withKeyspace } from '../schema/view-filter.ts';
 
 /** The new space for each of the backup's. */
 export type Spaces = Readonly<Record<number, number>>;
@@ -31,7 +26,9 @@ export const SCHEMA_RESTORER: SectionRestorer = {
     return Object.fromEntries(owners.map(({ space }) => [space, newSpace(records)]));
   },
 
-  publish(records, content, spaces: Spaces) {
+  publish(records, content, spaces: Spaces, isWhole) {
+    // Made by statements that were under way when the doors closed. Nobody could drop them now.
+    if (isWhole) for (const name of keyspaceNames(records.entries('keyspace/'))) removeKeyspace(records, name);
     check(records, content);
     for (const [key, record] of content) {
       if (key.startsWith('table/')) {
@@ -42,9 +39,14 @@ export const SCHEMA_RESTORER: SectionRestorer = {
     }
   },
 
+  isDropped(records, content, spaces: Spaces) {
+    const own = new Set(Object.values(spaces));
+    if (own.size === 0) return keyspaceNames(content).some((name) => keyspaceRecord(records, name) === undefined);
+    return !tablesIn(records.entries('table/')).some(({ space }) => own.has(space));
+  },
+
   abandon(records, spaces: Spaces) {
-    for (const space of Object.values(spaces))
-      records.put(sweepKey(space), { space, slots: ALL_SLOTS } satisfies SweepRecord);
+    for (const space of Object.values(spaces)) sweepSpace(records, space);
   },
 };
 
@@ -78,24 +80,27 @@ export function oneKeyspace(content: SectionContent, name: string, as: string): 
       `It has ${names.join(', ') || 'none'}. Choose an earlier seal with --time.`,
     );
   }
-  if (!isValidName(as)) {
-    throw new FolkmootError(
-      'OPTION_INVALID',
-      `"${as}" cannot name a keyspace`,
-      `Use up to ${NAME_LENGTH_MAX} letters, digits and underscores.`,
-    );
-  }
+  if (!isValidName(as)) throw unusable(as, `Use up to ${NAME_LENGTH_MAX} letters, digits and underscores.`);
+  if (SYSTEM_KEYSPACES.has(as.toLowerCase())) throw unusable(as, "It is the system's. Choose another with --as.");
   return content.flatMap(([key, record]) => {
     const [kind, keyspace, ...rest] = key.split('/');
     if (keyspace !== name || kind === 'sweep') return [];
-    const own = kind === 'table' ? withNewIds(record as TableRecord, as) : (record as object);
-    return [[[kind, as, ...rest].join('/'), { ...own, [kind === 'keyspace' ? 'name' : 'keyspace']: as }] as const];
+    const own = kind === 'table' ? movedTable(record as TableRecord, as) : (record as object);
+    const moved = [kind, as, ...rest].join('/');
+    if (Buffer.byteLength(moved) > CATALOG_KEY_BYTES_MAX)
+      throw unusable(as, 'Choose a shorter one: together with the name of one of its types it is too long.');
+    return [[moved, { ...own, [kind === 'keyspace' ? 'name' : 'keyspace']: as }] as const];
   });
 }
 
-function withNewIds(table: TableRecord, keyspace: string): TableRecord {
+function unusable(name: string, cure: string): FolkmootError {
+  return new FolkmootError('OPTION_INVALID', `"${name}" cannot name a keyspace`, cure);
+}
+
+function movedTable(table: TableRecord, keyspace: string): TableRecord {
   const renewed = (id: string): string =>
     createHash('sha256').update(`${keyspace}/${id}`).digest('hex').slice(0, id.length);
   const { id, view } = table;
-  return { ...table, id: renewed(id), ...(view && { view: { ...view, baseId: renewed(view.baseId) } }) };
+  const moved = view && { ...withKeyspace(view, table.keyspace, keyspace), baseId: renewed(view.baseId) };
+  return { ...table, id: renewed(id), ...(moved && { view: moved }) };
 }

@@ -64,6 +64,11 @@ export function dropKeyspace(statement: DropKeyspace, { records }: DdlContext): 
     if (statement.ifExists) return null;
     throw noSuchKeyspace(name);
   }
+  removeKeyspace(records, name);
+  return { change: 'DROPPED', target: 'KEYSPACE', keyspace: name, name: '' };
+}
+
+export function removeKeyspace(records: CatalogRecords, name: string): void {
   for (const table of tableRecords(records, name)) {
     sweepTable(records, table);
     records.delete(tableKey(name, table.name));
@@ -71,7 +76,6 @@ export function dropKeyspace(statement: DropKeyspace, { records }: DdlContext): 
   for (const [key] of [...records.entries(`type/${name}/`), ...records.entries(`routine/${name}/`)])
     records.delete(key);
   records.delete(keyspaceKey(name));
-  return { change: 'DROPPED', target: 'KEYSPACE', keyspace: name, name: '' };
 }
 
 /** The rows and index entries of a table are nobody's from now on. */

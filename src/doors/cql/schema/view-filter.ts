@@ -75,11 +75,23 @@ function restrictionsOf(relation: Relation): ViewRestriction<Term>[] {
   throw invalidRequest(`Cannot use ${printRelation(relation)} when defining a materialized view`);
 }
 
+function relationsOf({ where }: ViewDefinition<string>): readonly Relation[] {
+  const { statement } = parse(`SELECT * FROM base WHERE ${where}`);
+  assert(statement.kind === 'select', 'the WHERE of a view is read as it was printed');
+  return statement.where;
+}
+
+/** The definition in a keyspace of another name. A cast, at any depth of a term, may name a type with its keyspace. */
+export function withKeyspace(view: ViewDefinition<string>, from: string, to: string): ViewDefinition<string> {
+  const renamed = JSON.stringify(relationsOf(view), (key, value) =>
+    key === 'keyspace' && value === from ? to : value,
+  );
+  return { ...view, where: printWhere(JSON.parse(renamed) as Relation[]) };
+}
+
 /** The definition after a column of the base has been renamed. */
 export function withRenamed(view: ViewDefinition<string>, nameOf: (name: string) => string): ViewDefinition<string> {
-  const { statement } = parse(`SELECT * FROM base WHERE ${view.where}`);
-  assert(statement.kind === 'select', 'the WHERE of a view is read as it was printed');
-  const where = statement.where.map((relation) => {
+  const where = relationsOf(view).map((relation) => {
     if ('columns' in relation) return { ...relation, columns: relation.columns.map(nameOf) };
     return 'column' in relation ? { ...relation, column: nameOf(relation.column) } : relation;
   });
