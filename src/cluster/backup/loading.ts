@@ -22,6 +22,8 @@ export interface Loader {
   load(transaction: Transaction, items: readonly Item[], span: TabletSpan, replaces: boolean): Loaded;
   /** How many of the items are not stored as they are. */
   differences(transaction: Transaction, items: readonly Item[], span: TabletSpan): number;
+  /** Removes what `Loaded.unfinished` has named, since the rest will never come. */
+  discard?(transaction: Transaction, unfinished: unknown): void;
   /** Of doors whose data the catalog does not list. */
   hasData?(transaction: Transaction, span: TabletSpan): boolean;
 }
@@ -29,6 +31,8 @@ export interface Loader {
 export interface Loaded {
   /** Items that were left out because their name is taken. */
   readonly kept: number;
+  /** JSON. What is stored so far and belongs to nothing until a later batch has come. */
+  readonly unfinished?: unknown;
   committed?(): void;
 }
 
@@ -36,6 +40,9 @@ export interface LoadCursor {
   readonly restore: number;
   readonly batches: number;
   readonly kept: number;
+  /** Both of the last batch. */
+  readonly door?: string;
+  readonly unfinished?: unknown;
 }
 
 export interface LoadRequest {
@@ -59,6 +66,16 @@ export function serveLoading(requests: Requests, catalog: Catalog, loaders: Read
     if (loader === undefined) throw malformed(`there is no door "${door}"`);
     return loader;
   };
+  /** A restore asks every tablet, also those that it has nothing for, and so clears up after one that was given up. */
+  const cursorOf = (transaction: Transaction, span: TabletSpan, restore: number): LoadCursor => {
+    const cursor = readCursor(transaction, span);
+    if (cursor !== undefined && cursor.restore === restore) return cursor;
+    if (cursor !== undefined && cursor.restore > restore) throw displaced();
+    checkOpen(catalog, span.id, restore);
+    if (cursor?.unfinished !== undefined) loaders.get(cursor.door ?? '')?.discard?.(transaction, cursor.unfinished);
+    // From here on late batches of the earlier restore are refused, whatever a leader knows of the catalog.
+    return putCursor(transaction, span, { restore, batches: 0, kept: 0 });
+  };
   requests.serve('has-data', (tablet: TabletId) =>
     on(tablet, (transaction, span) => [...loaders.values()].some((loader) => loader.hasData?.(transaction, span))),
   );
@@ -73,26 +90,30 @@ export function serveLoading(requests: Requests, catalog: Catalog, loaders: Read
     const answer = await on(tablet, (transaction, span): LoadCursor => {
       const cursor = cursorOf(transaction, span, restore);
       if (batch <= cursor.batches) return cursor;
-      const open = openRestore(catalog)?.number ?? 0;
-      if (open > restore) throw displaced();
-      if (open === 0 || open !== restore)
-        throw unavailable(`the leader of tablet ${tablet} does not know of this restore`);
+      checkOpen(catalog, tablet, restore);
       if (batch !== cursor.batches + 1) throw unavailable(`tablet ${tablet} lacks an earlier batch`);
       loaded = loaderOf(door).load(transaction, itemsOf(data, span), span, replaces);
-      const next = { restore, batches: batch, kept: cursor.kept + loaded.kept };
-      transaction.put(slotKey(RESTORE_SPACE, span.slotFirst), Buffer.from(JSON.stringify(next)));
-      return next;
+      const { kept, unfinished } = loaded;
+      return putCursor(transaction, span, { restore, batches: batch, kept: cursor.kept + kept, door, unfinished });
     });
     loaded?.committed?.();
     return answer;
   });
 }
 
-function cursorOf(transaction: Transaction, { slotFirst }: TabletSpan, restore: number): LoadCursor {
+function checkOpen(catalog: Catalog, tablet: TabletId, restore: number): void {
+  const open = openRestore(catalog)?.number ?? 0;
+  if (open > restore) throw displaced();
+  if (open === 0 || open !== restore) throw unavailable(`the leader of tablet ${tablet} does not know of this restore`);
+}
+
+function readCursor(transaction: Transaction, { slotFirst }: TabletSpan): LoadCursor | undefined {
   const stored = transaction.get(slotKey(RESTORE_SPACE, slotFirst));
-  const cursor = stored === undefined ? undefined : (JSON.parse(stored.toString()) as LoadCursor);
-  if (cursor === undefined || cursor.restore < restore) return { restore, batches: 0, kept: 0 };
-  if (cursor.restore !== restore) throw displaced();
+  return stored === undefined ? undefined : (JSON.parse(stored.toString()) as LoadCursor);
+}
+
+function putCursor(transaction: Transaction, { slotFirst }: TabletSpan, cursor: LoadCursor): LoadCursor {
+  transaction.put(slotKey(RESTORE_SPACE, slotFirst), Buffer.from(JSON.stringify(cursor)));
   return cursor;
 }
 

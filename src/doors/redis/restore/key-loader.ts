@@ -5,11 +5,16 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { TabletRange } from '../../common/background.ts';
 import { collectionIdOf } from '../collections/payload.ts';
 import type { ExpiryContext } from '../expiry.ts';
-import { elementPrefix } from '../key-layout.ts';
+import { COLLECTION_ID_BYTES, elementPrefix } from '../key-layout.ts';
 import { Keyspace } from '../keyspace.ts';
 import { Effects } from '../notifications/effects.ts';
 import { expireOf, hasFlag, payloadStart, ValueFlag } from '../value.ts';
 import { ELEMENT_ITEM, partsOfKeyItem, slotsIn } from './key-items.ts';
+
+interface Collection {
+  readonly slot: number;
+  readonly id: string;
+}
 
 export class KeyLoader implements Loader {
   readonly #executor: ExpiryContext['executor'];
@@ -40,7 +45,12 @@ export class KeyLoader implements Loader {
         effects.notify('g', 'restore', slot, name);
       } else if (hasFlag(value, ValueFlag.elementsOutside)) keyspace.discard(slot, collectionIdOf(value));
     }
-    return { kept, committed: () => this.#executor.pubsub.publishAll(effects.messages ?? []) };
+    const committed = () => this.#executor.pubsub.publishAll(effects.messages ?? []);
+    return { kept, committed, unfinished: collectionWithoutKey(items) };
+  }
+
+  discard(transaction: Transaction, { slot, id }: Collection): void {
+    keyspaceOver(transaction).discard(slot, id);
   }
 
   differences(transaction: Transaction, items: readonly Item[]): number {
@@ -56,6 +66,14 @@ export class KeyLoader implements Loader {
     const keyspace = keyspaceOver(transaction);
     return slotsIn(range).some((slot) => keyspace.count(slot) > 0);
   }
+}
+
+/** A key comes right after its elements, so only the last collection can lack one. */
+function collectionWithoutKey(items: readonly Item[]): Collection | undefined {
+  const last = items.at(-1);
+  return last?.key[0] === ELEMENT_ITEM
+    ? { slot: last.slot, id: last.key.slice(1, 1 + COLLECTION_ID_BYTES) }
+    : undefined;
 }
 
 function keyspaceOver(transaction: Transaction): Keyspace {
