@@ -16,7 +16,7 @@ import { type Router, Service } from '../../cluster/view.ts';
 import type { ClientMemory } from '../common/client-memory.ts';
 import type { Door, DoorState } from '../common/door.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
-import { roleRemoved, tooManyClients } from './errors.ts';
+import { restoring, roleRemoved, tooManyClients } from './errors.ts';
 import { DEFAULT_LIMITS, type GatewayLimits } from './limits.ts';
 import { registerGatewayMetrics } from './metrics.ts';
 import { CausalReads } from './pool/causal-reads.ts';
@@ -59,7 +59,7 @@ export interface PostgresDoorOptions extends ListenOptions {
   readonly managedSettings?: ReadonlySet<string>;
   /** Whether the node knows the users as they are now; nobody is let in before. Left out: always. */
   readonly knowsUsers?: () => boolean;
-  /** Meanwhile nobody is let in, and roles are left alone. */
+  /** Meanwhile sessions are ended, nobody is let in, and roles are left alone. */
   readonly isRestoring?: () => boolean;
   /** Asked once, by `start`: the ports stay closed on a node without PostgreSQL. Left out: they are opened. */
   readonly findServer?: () => Promise<boolean>;
@@ -500,6 +500,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
 
   #sweep(): void {
     this.now_ms = this.#options.clock.monotonic_ms();
+    if (this.isRestoring) for (const session of [...this.#sessions.values()]) session.terminate(restoring());
     for (const [key, pool] of this.#pools) {
       pool.sweep();
       if (pool.isUnused) this.#forget(key, pool.user);

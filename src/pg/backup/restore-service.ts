@@ -69,9 +69,10 @@ export class RestoreService {
   }
 
   async #checkEmpty({ server }: RecoveryPlan): Promise<void> {
-    const { primary } = this.#options;
+    const { primary, isRestoring } = this.#options;
     const cure = 'Restore into a new cluster, or one database with --database.';
-    const made = await primary.json<string | null>(MADE_BY_USERS);
+    // It was empty just before the doors closed. What has slipped in is replaced, since nobody could drop it now.
+    const made = isRestoring() ? null : await primary.json<string | null>(MADE_BY_USERS);
     if (made !== null) throw new FolkmootError('BAD_REQUEST', `the cluster is not empty: SQL has the ${made}`, cure);
     // Standbys would take the restored data for a continuation of their own.
     if ((await primary.state()).server.systemIdentifier === server.systemIdentifier) {
