@@ -141,6 +141,7 @@ class Run {
     }
     this.#injector.heal(new Set());
     this.#converge('everything has healed');
+    this.#injector.operatorsRest = true;
     this.#askEverySlot();
     world.doors?.finish();
     this.#converge('the load is over');

@@ -71,6 +71,7 @@ class Member {
       lostNamed: () => undefined,
       discardDamaged: () => Promise.resolve(),
       failed: () => undefined,
+      removed: () => undefined,
     });
   }
 

@@ -46,6 +46,8 @@ export interface RebuildOptions {
   /** Removes a store that was put aside, if there is one. */
   readonly discardDamaged: () => Promise<void>;
   readonly failed: (error: Error) => void;
+  /** This node is no member any more. */
+  readonly removed: (error: Error) => void;
 }
 
 export class Rebuild {
@@ -83,15 +85,13 @@ export class Rebuild {
 
   /** Asks for the replacement of data replicas that are lost. Called again and again. */
   step(): void {
-    const { host, metadata, failed } = this.#options;
+    const { host, metadata } = this.#options;
     const self = this.#options.identity().node;
     // Whoever was damaged when this node was sound may have been rebuilt since.
     if (!this.#isDamaged) this.#isSound.clear();
     for (const [tablet, { replica }] of host()?.lost ?? []) {
       if (tablet === METADATA_TABLET) {
-        this.restoreMetadata().catch((error: unknown) => {
-          if (!gaveUpWaitingForRoom(error)) failed(asError(error));
-        });
+        this.restoreMetadata().catch((error: unknown) => this.#giveUp(error));
         continue;
       }
       const record = metadata().tablets.get(tablet);
@@ -104,6 +104,11 @@ export class Rebuild {
       }
     }
     this.#discardIfDone(self);
+  }
+
+  #giveUp(error: unknown): void {
+    if (error instanceof FolkmootError && error.code === 'NODE_REMOVED') this.#options.removed(error);
+    else if (!gaveUpWaitingForRoom(error)) this.#options.failed(asError(error));
   }
 
   /** Every lost replica is out of its group and gone: a store that was put aside holds nothing that anybody needs. */
@@ -127,17 +132,17 @@ export class Rebuild {
   #askFor(tablet: TabletId, node: NodeId, replica: number): void {
     if (this.#asking.has(tablet)) return;
     this.#asking.add(tablet);
-    const { administration, failed } = this.#options;
+    const { administration } = this.#options;
     administration
       .rebuildReplica({ type: 'rebuildReplica', tablet, node, replica })
       .then(
         (answer) => {
-          if (FATAL.has(answer.code)) failed(errorOf(answer));
+          if (FATAL.has(answer.code)) this.#giveUp(errorOf(answer));
           else if (answer.error !== '')
             this.#log.warn({ tablet, error: answer.error }, 'a lost replica is not replaced yet');
           else if (!answer.again && replica === 0) this.#name(tablet, replicaId(node, answer.generation));
         },
-        (error: unknown) => failed(asError(error)),
+        (error: unknown) => this.#giveUp(error),
       )
       .finally(() => this.#asking.delete(tablet));
   }

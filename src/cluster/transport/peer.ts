@@ -57,6 +57,8 @@ export interface LinkOwner {
   linkIsDirty(link: PeerLink): void;
   linkUp(link: PeerLink): void;
   linkDown(link: PeerLink): void;
+  /** The peer has begun another life. */
+  linkRestarted(link: PeerLink): void;
   linkFrame(link: PeerLink, channel: number, payload: Buffer): void;
   linkRefused(link: PeerLink, reason: string, verdict: Verdict): void;
 }
@@ -437,6 +439,7 @@ export class PeerLink {
     this.#goDown('the peer was restarted');
     this.#dropIncoming();
     if (this.#accepted) this.#dropOutgoing();
+    this.#owner.linkRestarted(this);
   }
 
   #dropOutgoing(): void {

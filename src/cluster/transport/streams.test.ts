@@ -269,6 +269,20 @@ describe('bulk streams', () => {
     expect(sink.events).toEqual(['abort: the sender stalled']);
   });
 
+  it('end in both directions when the peer is back in another life', async () => {
+    const [a, b] = await pair();
+    const sink = new Sink();
+    a.onBulk = () => sink;
+    b.onBulk = () => new Sink();
+    const closed: unknown[] = [];
+    a.transport.openBulk(2, Buffer.alloc(0), (error) => closed.push(error?.message));
+    b.transport.openBulk(1, Buffer.alloc(0), () => undefined);
+    clock.advance(100);
+    b.join(2, 2, [{ node: 1, host: '127.0.0.1', port: PORT }]);
+    clock.advance(1000);
+    expect([closed, sink.events]).toEqual([['the peer was restarted'], ['abort: the peer was restarted']]);
+  });
+
   it('take one chunk at a time, within the limit', async () => {
     const [a, b] = await pair({ bulk_chunk_bytes_max: 100 });
     b.onBulk = () => new Sink();

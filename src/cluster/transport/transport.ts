@@ -14,7 +14,7 @@ import type { Insertion } from '../../base/insertions.ts';
 import type { Connection, Listener } from '../../base/network.ts';
 import type { NodeId } from '../view.ts';
 import { Acceptor } from './acceptor.ts';
-import { BulkPacer, type BulkReceiver, BulkSender } from './bulk.ts';
+import { BulkPacer, BulkReceiver, BulkSender } from './bulk.ts';
 import type { FrameBuffer } from './frame-buffer.ts';
 import { guestCall } from './guest.ts';
 import {
@@ -370,6 +370,17 @@ export class Transport {
 
   linkDown(link: PeerLink): void {
     this.#callbacks.onPeerDown?.(link.node);
+  }
+
+  /**
+   * A machine that lost power has closed nothing, and its old stream would keep the next snapshot waiting until it counts as
+   * stalled. Tunnels stay: they are opened without the link, so they may be of the new life.
+   */
+  linkRestarted(link: PeerLink): void {
+    for (const bulk of [...this.#bulks]) {
+      const isSnapshot = bulk instanceof BulkSender || bulk instanceof BulkReceiver;
+      if (isSnapshot && bulk.node === link.node) bulk.cut('the peer was restarted');
+    }
   }
 
   linkFrame(link: PeerLink, channel: number, payload: Buffer): void {
