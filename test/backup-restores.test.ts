@@ -160,3 +160,24 @@ test.skipIf(!hasPostgres)(`a restore ends SQL sessions, and replaces what slippe
   const { rows } = await later.query("SELECT tablename FROM pg_tables WHERE schemaname = 'public'");
   expect(rows).toEqual([{ tablename: 'saved' }]);
 });
+
+test.skipIf(!hasPostgres)(`a backup of a local cluster does not open a protected one${needsPostgres}`, async () => {
+  const local = await startBackupNode('on');
+  await local.redis.set('key', 'value');
+  await sqlSession(local);
+  const target = await backUp(local);
+  const node = await startBackupNode('on', { superuser: 'folkmoot', 'superuser-password': 'a-real-secret' });
+  expect(await restoreFrom(target, await node.link())).toContain('left out: folkmoot, cassandra, postgres, default');
+  await expect(node.redis.get('key')).rejects.toThrow('NOAUTH');
+  await sqlSession({
+    ...node,
+    sql: { ...node.sql, user: 'folkmoot', password: 'a-real-secret', database: 'postgres' },
+  });
+  await expect(sqlSession(node)).rejects.toThrow('password authentication failed');
+  const readAs = (username: string, password: string) => {
+    const redis = node.redis.duplicate({ username, password }).on('error', () => undefined);
+    return redis.get('key').finally(() => redis.disconnect());
+  };
+  for (const name of ['folkmoot', 'cassandra']) await expect(readAs(name, name)).rejects.toThrow('WRONGPASS');
+  expect(await readAs('folkmoot', 'a-real-secret')).toBe('value');
+});

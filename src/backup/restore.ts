@@ -2,8 +2,9 @@
 import { FolkmootError } from '../base/errors.ts';
 import { VERSION } from '../base/package.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
+import { wellKnownUsers } from '../cluster/access/restored-users.ts';
 import type { RestorePlan, RestoreRecord } from '../cluster/backup/records.ts';
-import { type BeginRequest, notEmpty } from '../cluster/backup/restore-steps.ts';
+import { type BeginRequest, type FinishRequest, notEmpty } from '../cluster/backup/restore-steps.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import { megabytes, Progress } from './progress.ts';
@@ -100,7 +101,11 @@ async function carryOut(
     }
   }
   if (plan.isWhole) await options.sql?.restore(lineage);
-  await step(link, 'restore-finish', { number, access: plan.isWhole ? stage.section(ACCESS_SECTION) : [] });
+  const access = plan.isWhole ? stage.section(ACCESS_SECTION) : [];
+  const finish: FinishRequest = { number, access, wellKnown: await wellKnownUsers(new Map(access)) };
+  const locked = await step<string[]>(link, 'restore-finish', finish);
+  if (locked.length > 0)
+    report(`the well-known log-ins of folkmoot up were left out: ${locked.join(', ')}; see folkmoot user passwd`);
   return bytes;
 }
 

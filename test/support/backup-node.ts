@@ -6,8 +6,8 @@ import { ClusterLink } from '../../src/backup/cluster-link.ts';
 import { CqlServer } from '../../src/cli/import/cassandra/server.ts';
 import { type ClusterNode, createCluster } from '../../src/testing/index.ts';
 
-export async function startBackupNode(postgres: 'on' | 'off' = 'off') {
-  const options = { postgres, 'request-timeout-ms': 30_000 };
+export async function startBackupNode(postgres: 'on' | 'off' = 'off', more: object = {}) {
+  const options = { postgres, 'request-timeout-ms': 30_000, ...more };
   const cluster = await createCluster({ nodes: 1, tablets: 2, options, startTimeout_ms: 120_000 });
   onTestFinished(() => cluster.close());
   const { host, ports } = cluster.nodes[0] as ClusterNode;

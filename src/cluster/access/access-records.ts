@@ -3,7 +3,7 @@
  * asks for it decides on what it has read, and the leader needs to know no meaning.
  */
 import type { CatalogRecords } from '../catalog/catalog-store.ts';
-import { newRole, type Role } from './role.ts';
+import type { Role } from './role.ts';
 
 export const ACCESS_SECTION = 'access';
 const SETTINGS_KEY = 'settings';
@@ -27,19 +27,6 @@ export interface InitialAccess extends AccessSettings {
 export function putInitialAccess(records: CatalogRecords, access: InitialAccess): void {
   records.put(SETTINGS_KEY, { authentication: access.authentication });
   for (const role of access.roles) records.put(roleKey(role.name), role);
-}
-
-/**
- * The roles of a backup replace those of the same name, and others stay. A restore never turns authentication off. Roles are
- * linked to those of PostgreSQL anew, since that has been replaced too.
- */
-export function restoreAccess(records: CatalogRecords, restored: ReadonlyMap<string, unknown>): void {
-  const present = new Map(records.entries());
-  const roles = [...readRoles(present).values(), ...readRoles(restored).values()];
-  putInitialAccess(records, {
-    authentication: readSettings(present).authentication || readSettings(restored).authentication,
-    roles: roles.map(({ postgres: _link, ...role }) => newRole(role.name, role)),
-  });
 }
 
 /** The handler of the section. Answers whether all of it was exchanged; otherwise none was. */

@@ -7,7 +7,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { FolkmootError } from '../../base/errors.ts';
-import { ACCESS_SECTION, restoreAccess } from '../access/access-records.ts';
+import { ACCESS_SECTION } from '../access/access-records.ts';
+import { restoreAccess } from '../access/restored-users.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { type CatalogRecords, TransactionRecords } from '../catalog/catalog-store.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
@@ -111,13 +112,20 @@ const publish: Step<{ number: number; sections: Sections }> = (open, current, { 
   open(BACKUP_SECTION).put(RESTORE_KEY, { ...current, isPublished: true });
 };
 
-const finish: Step<{ number: number; access: SectionContent }> = (open, current, { number, access }) => {
+export interface FinishRequest {
+  readonly number: number;
+  readonly access: SectionContent;
+  readonly wellKnown?: readonly string[];
+}
+
+/** Answers with the users who have come without their log-in. */
+const finish: Step<FinishRequest> = (open, current, { number, access, wellKnown = [] }) => {
   const own = open(BACKUP_SECTION);
-  if (own.get(FINISHED_KEY) === number) return;
+  if (own.get(FINISHED_KEY) === number) return [];
   if (current?.number !== number || !current.isPublished) throw displaced();
-  if (current.plan.isWhole) restoreAccess(open(ACCESS_SECTION), new Map(access));
   own.delete(RESTORE_KEY);
   own.put(FINISHED_KEY, number);
+  return current.plan.isWhole ? restoreAccess(open(ACCESS_SECTION), new Map(access), wellKnown) : [];
 };
 
 function replace(records: CatalogRecords, content: SectionContent): void {

@@ -1,0 +1,46 @@
+/** What a restore makes of the users of a backup and those of the new cluster. */
+import type { CatalogRecords } from '../catalog/catalog-store.ts';
+import { putInitialAccess, readRoles, readSettings } from './access-records.ts';
+import { DEFAULT_REDIS_USER, keepsPeopleOut, LOCAL_SUPERUSERS } from './first-users.ts';
+import { withPasswords } from './password-hashes.ts';
+import { newRole, type Role } from './role.ts';
+import { isPasswordOf } from './scram.ts';
+
+/** In a backup of a cluster of `folkmoot up`: those as whom anybody can log in who has read the manual. */
+export async function wellKnownUsers(restored: ReadonlyMap<string, unknown>): Promise<string[]> {
+  const roles = readRoles(restored);
+  const names = new Set<string>();
+  for (const name of LOCAL_SUPERUSERS) {
+    for (const verifier of roles.get(name)?.passwords ?? []) if (await isPasswordOf(verifier, name)) names.add(name);
+  }
+  if (names.size > 0 && roles.get(DEFAULT_REDIS_USER)?.redis?.noPassword) names.add(DEFAULT_REDIS_USER);
+  return [...names];
+}
+
+/**
+ * The roles of a backup replace those of the same name, and others stay. Roles are linked to those of PostgreSQL anew, since
+ * that has been replaced too. A restore never turns authentication off, and brings no well-known log-in into a cluster that
+ * keeps people out. Returns the users whose log-in was left behind for that reason.
+ */
+export function restoreAccess(
+  records: CatalogRecords,
+  restored: ReadonlyMap<string, unknown>,
+  wellKnown: readonly string[],
+): readonly string[] {
+  const present = new Map(records.entries());
+  const { authentication } = readSettings(present);
+  const roles = readRoles(present);
+  const locked = keepsPeopleOut({ authentication, roles: roles.values() }) ? wellKnown : [];
+  for (const [name, role] of readRoles(restored)) {
+    roles.set(name, locked.includes(name) ? (roles.get(name) ?? withoutLogin(role)) : role);
+  }
+  putInitialAccess(records, {
+    authentication: authentication || readSettings(restored).authentication,
+    roles: [...roles.values()].map(({ postgres: _link, ...role }) => newRole(role.name, role)),
+  });
+  return locked;
+}
+
+function withoutLogin(role: Role): Role {
+  return { ...withPasswords(role, [], []), redis: role.redis && { ...role.redis, noPassword: false } };
+}
