@@ -26,6 +26,7 @@ export function mayDamage(world: SimWorld): boolean {
   const metadata = group === null ? undefined : metadataOf(world, group);
   if (group === null || metadata === undefined || !isSettled(group)) return false;
   for (const machine of world.machines) {
+    if ([...(machine.process?.cluster.host?.all() ?? [])].some(needsEveryOldVoter)) return false;
     if (!machine.damaged) continue;
     if (!isWhole(machine, metadata)) return false;
     machine.damaged = false;
@@ -42,6 +43,11 @@ export function mayDamage(world: SimWorld): boolean {
 
 function isSettled({ confState }: Tablet): boolean {
   return confState.voters.length >= VOTERS_MIN && confState.votersOutgoing.length === 0;
+}
+
+/** It has yet to hear that its group has grown from one or two voters. */
+function needsEveryOldVoter({ confState: { votersOutgoing } }: Tablet): boolean {
+  return votersOutgoing.length > 0 && votersOutgoing.length < VOTERS_MIN;
 }
 
 function isWhole(machine: Machine, metadata: Metadata): boolean {

@@ -90,6 +90,7 @@ class MetadataChange<T> implements TabletOperation {
   }
 
   execute(transaction: Transaction): void {
+    this.#error = null;
     try {
       this.#result = { value: this.#change(transaction) };
     } catch (error) {
@@ -100,7 +101,8 @@ class MetadataChange<T> implements TabletOperation {
   }
 
   complete(outcome: Outcome): void {
-    if (this.#error !== null) this.#reject(this.#error);
+    // A refusal is a read: it holds only if the state that it saw was the newest, and has committed.
+    if (this.#error !== null) this.#reject(outcome === Outcome.done ? this.#error : new NotMetadataLeader());
     else if (outcome === Outcome.done && this.#result !== null) this.#resolve(this.#result.value);
     else if (outcome === Outcome.unknown) this.#reject(new OutcomeUnknown());
     else this.#reject(new NotMetadataLeader());
