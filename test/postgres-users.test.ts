@@ -1,7 +1,8 @@
+import { createHash } from 'node:crypto';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { newRole, type Role } from '../src/cluster/access/role.ts';
-import { makeVerifier } from '../src/cluster/access/scram.ts';
+import { isPasswordOf, makeVerifier } from '../src/cluster/access/scram.ts';
 import type { PostgresDoor } from '../src/doors/postgres/door.ts';
 import { PASSWORD, startGateway } from '../src/doors/postgres/gateway.test-support.ts';
 import {
@@ -82,6 +83,12 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     return typeof (await door.access.authenticate(name, password, 'here')) === 'object';
   }
 
+  async function expectPassword(name: string, right: string, wrong: string): Promise<void> {
+    await expect(connect(name, wrong)).rejects.toMatchObject({ code: '28P01' });
+    await connect(name, right);
+    expect([await isLet(name, wrong), await isLet(name, right)]).toEqual([false, true]);
+  }
+
   async function changeElsewhere(name: string, change: Partial<Role>): Promise<void> {
     await door.access.change(() => [
       { name, before: role(name) as Role, after: { ...(role(name) as Role), ...change } },
@@ -145,8 +152,23 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     await expect(next.query('TABLE secrets')).rejects.toMatchObject({ code: '42501' });
   });
 
-  test('who is a member of a superuser is none whom others may change', async () => {
-    await admin.query("CREATE ROLE chief SUPERUSER; CREATE ROLE boss LOGIN PASSWORD 'b'; GRANT chief TO boss");
+  test('a member of a superuser by SQL is one only after SET ROLE', async () => {
+    await admin.query("CREATE ROLE root SUPERUSER; CREATE ROLE lena LOGIN PASSWORD 'l' IN ROLE root");
+    const lena = await connect('lena', 'l');
+    await expect(lena.query('TABLE pg_authid')).rejects.toMatchObject({ code: '42501' });
+    await admin.query('ALTER ROLE root RENAME TO wheel');
+    await expect(lena.query('TABLE pg_authid')).rejects.toMatchObject({ code: '42501' });
+    await lena.query('SET ROLE wheel; TABLE pg_authid; RESET ROLE');
+    expect(door.access.mayChange('somebody', 'lena')).toBe(false);
+    await changeElsewhere('lena', { memberOf: [] });
+    await changeElsewhere('lena', { memberOf: ['wheel'] });
+    await lena.query('TABLE pg_authid');
+  });
+
+  test('whom another door has made a member of a superuser is none whom others may change', async () => {
+    await admin.query("CREATE ROLE leader SUPERUSER; CREATE ROLE boss LOGIN PASSWORD 'b'");
+    await changeElsewhere('boss', { memberOf: ['leader'] });
+    await admin.query('ALTER ROLE leader RENAME TO chief');
     await admin.query("CREATE ROLE clerk LOGIN CREATEROLE PASSWORD 'c'");
     const clerk = await connect('clerk', 'c');
     await expect(clerk.query("ALTER ROLE boss PASSWORD 'x'")).rejects.toMatchObject({ code: '42501' });
@@ -156,6 +178,36 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     await admin.query('GRANT boss TO clerk WITH ADMIN OPTION');
     await clerk.query("ALTER ROLE boss PASSWORD 'x'");
     expect(await isLet('boss', 'x')).toBe(true);
+  });
+
+  test('an MD5 hash is kept and opens every door, until the role gets another password or name', async () => {
+    const hash = `md5${createHash('md5').update('ältersjörg').digest('hex')}`;
+    const kept = async () => (await admin.query("SELECT rolpassword FROM pg_authid WHERE rolname = 'jörg'")).rows;
+    await admin.query(`CREATE ROLE jörg LOGIN PASSWORD '${hash}'`);
+    expect(await kept()).toEqual([{ rolpassword: hash }]);
+    await expectPassword('jörg', 'älters', hash);
+    // Everybody may read this table, and could try passwords against a digest of the hash.
+    const { rows } = await admin.query("SELECT setconfig FROM pg_db_role_setting WHERE setrole = 'jörg'::regrole");
+    expect(String(rows[0].setconfig)).toContain('"password":"md5"');
+    await admin.query("SET password_encryption = md5; ALTER ROLE jörg PASSWORD 'second'");
+    await expectPassword('jörg', 'second', 'älters');
+    await changeElsewhere('jörg', { passwords: [...(role('jörg') as Role).passwords, await makeVerifier('third')] });
+    await expectPassword('jörg', 'third', 'second');
+    expect(await kept()).toEqual([{ rolpassword: expect.stringMatching(/^SCRAM/) }]);
+    await admin.query("ALTER ROLE jörg PASSWORD 'fourth'");
+    await expectPassword('jörg', 'fourth', 'third');
+    await admin.query('ALTER ROLE jörg RENAME TO georg');
+    expect(role('georg')?.passwords).toEqual([]);
+  });
+
+  test('to version 0.1 an MD5 hash is a password that nobody knows', async () => {
+    await admin.query('CREATE ROLE karl LOGIN');
+    await changeElsewhere('karl', { redis: { noPassword: true, rules: [] } });
+    await admin.query("SET password_encryption = md5; ALTER ROLE karl PASSWORD 'k'");
+    const { redis, passwords } = role('karl') as Role;
+    expect(redis?.noPassword).toBe(false);
+    const answers = passwords.flatMap(({ md5: _, ...known }) => [isPasswordOf(known, 'k'), isPasswordOf(known, '')]);
+    expect(await Promise.all(answers)).toEqual([false, false]);
   });
 
   test('VALID UNTIL and CONNECTION LIMIT count for clients, on all nodes', async () => {
@@ -214,9 +266,6 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     for (const sql of ['ALTER ROLE CURRENT_USER NOLOGIN', 'DO $$BEGIN ALTER USER postgres NOSUPERUSER; END$$']) {
       await expect(admin.query(sql)).rejects.toMatchObject({ code: '55006' });
     }
-    await expect(admin.query(`CREATE ROLE old PASSWORD 'md5${'0'.repeat(32)}'`)).rejects.toMatchObject({
-      code: '0A000',
-    });
     await admin.query("ALTER ROLE postgres PASSWORD 'new'");
     await expect(connect('postgres', PASSWORD)).rejects.toMatchObject({ code: '28P01' });
     await (await connect('postgres', 'new')).query(`ALTER ROLE postgres PASSWORD '${PASSWORD}'`);

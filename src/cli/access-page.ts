@@ -75,7 +75,7 @@ function postgresSection(): string {
   return `## PostgreSQL ports
 
 What the gateway decides by itself. Everything else is for PostgreSQL to allow, by its own GRANT and roles. Roles that are made and changed there
-are users of all doors: who has CREATEROLE may give every user a new password who is no superuser.
+are users of all doors: who has CREATEROLE may give every user a new password who is no superuser in PostgreSQL.
 
 ${table(['request', 'for', 'remarks'], [...Object.values(PACKET_ACCESS), ...REFUSALS].map(row))}`;
 }

@@ -6,10 +6,13 @@
  * 3. A new role gets neither from an earlier one of its name. Version 0.1 has left some behind, and so does a grant that
  *    crosses a removal.
  * 4. A role that has a password is asked for it at the Redis door, too.
+ * 5. Any other password ends an MD5 hash, also one that Redis would only add.
+ * 6. That SQL has granted a membership is forgotten with the membership.
  */
 import { randomUUID } from 'node:crypto';
 import { FolkmootError } from '../../base/errors.ts';
 import type { AccessExchange } from './access-records.ts';
+import { hashesOf, withPasswords } from './password-hashes.ts';
 import { type Role, roleResource } from './role.ts';
 
 /** What a key of the catalog has room for behind `role/`. */
@@ -28,7 +31,7 @@ export function withConsequences(asked: readonly AccessExchange[], roles: Readon
     if (after === null) continue;
     // One change may make a role and give it members.
     const untied = withoutTies(after, own === undefined ? removedOrMade : removed);
-    if (untied !== after) exchanges.set(name, { name, before, after: untied });
+    if (untied !== after) exchanges.set(name, { name, before, after: withoutEndedGrants(untied) });
   }
   return [...exchanges.values()];
 }
@@ -42,7 +45,21 @@ function completed({ name, before, after }: AccessExchange): AccessExchange {
   let role = before === null ? { ...after, id: randomUUID() } : after;
   if (role.redis?.noPassword && role.passwords.length > 0)
     role = { ...role, redis: { ...role.redis, noPassword: false } };
-  return { name, before, after: role };
+  return { name, before, after: withoutEndedGrants(withoutReplacedMd5(role)) };
+}
+
+function withoutEndedGrants(role: Role): Role {
+  const { grantedBySql, ...others } = role;
+  if (grantedBySql === undefined) return role;
+  const left = grantedBySql.filter((name) => role.memberOf.includes(name));
+  return left.length === 0 ? others : { ...role, grantedBySql: left };
+}
+
+function withoutReplacedMd5(role: Role): Role {
+  const others = role.passwords.filter(({ md5 }) => md5 === undefined);
+  const hashes = hashesOf(role);
+  const isReplaced = others.length < role.passwords.length && others.length + hashes.length > 0;
+  return isReplaced ? withPasswords(role, others, hashes) : role;
 }
 
 /** The same object when it has nothing to do with any of `others`. */

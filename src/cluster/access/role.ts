@@ -41,6 +41,8 @@ export interface Role {
   /** The role of PostgreSQL that it is, once it is there: in which system, and its number in it. */
   readonly postgres?: { readonly system: string; readonly oid: string };
   readonly memberOf: readonly string[];
+  /** Those of `memberOf` that SQL has granted. Left out: none. */
+  readonly grantedBySql?: readonly string[];
   readonly permissions: Readonly<Record<Resource, readonly Permission[]>>;
   /** Null: nothing but what a superuser may do anyway. */
   readonly redis: RedisRules | null;

@@ -4,6 +4,7 @@
  * back into the password.
  */
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto';
+import { isMd5Of, type Md5Password } from './md5-password.ts';
 import { saslprep } from './saslprep.ts';
 
 /** Bytes in base64. */
@@ -12,6 +13,8 @@ export interface ScramVerifier {
   readonly salt: string;
   readonly storedKey: string;
   readonly serverKey: string;
+  /** Where this is all that is known of the password; no password makes the keys then. */
+  readonly md5?: Md5Password;
 }
 
 /** PostgreSQL's default, and what RFC 7677 asks for at least. About a millisecond of a thread of the pool. */
@@ -24,10 +27,15 @@ export async function makeVerifier(password: string, salt: Buffer = randomBytes(
   return verifierOf(await saltedPassword(saslprep(password), salt, SCRAM_ITERATIONS), salt, SCRAM_ITERATIONS);
 }
 
+export function md5Verifier(md5: Md5Password): ScramVerifier {
+  return { ...verifierOf(randomBytes(KEY_BYTES), randomBytes(SALT_BYTES), SCRAM_ITERATIONS), md5 };
+}
+
 /** Takes the same time whether the password is right or not. */
 export async function isPasswordOf(verifier: ScramVerifier, password: string): Promise<boolean> {
   const prepared = saslprep(password);
   if (await isPreparedOf(verifier, prepared)) return true;
+  if (verifier.md5 !== undefined && isMd5Of(verifier.md5, password)) return true;
   // Earlier versions have made verifiers so.
   const older = password.normalize('NFKC');
   return older !== prepared && (await isPreparedOf(verifier, older));
@@ -43,7 +51,7 @@ async function isPreparedOf(verifier: ScramVerifier, password: string): Promise<
 /** PostgreSQL's text form of a verifier, as in pg_authid. */
 export function verifierText(verifier: ScramVerifier): string {
   const { iterations, salt, storedKey, serverKey } = verifier;
-  return `SCRAM-SHA-256$${iterations}:${salt}$${storedKey}:${serverKey}`;
+  return verifier.md5?.hash ?? `SCRAM-SHA-256$${iterations}:${salt}$${storedKey}:${serverKey}`;
 }
 
 /** Null when the text is no verifier. */

@@ -150,11 +150,6 @@ export function outOfMemory(reason: string): Failure {
   return failure('FATAL', '53200', reason);
 }
 
-export function md5Dropped(): Failure {
-  const hint = "Set it again with password_encryption = 'scram-sha-256'.";
-  return failure('WARNING', '01000', 'a password was hashed with MD5 and has been removed', '', hint);
-}
-
 export function idleSession(): Failure {
   return failure('FATAL', '57P05', 'terminating connection due to idle-session timeout');
 }

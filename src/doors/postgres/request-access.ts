@@ -19,7 +19,11 @@ export const PACKET_ACCESS: Readonly<Record<keyof typeof StartupCode, RequestAcc
     who: 'everybody',
     remark: 'who has the key that the session was given; no answer either way',
   },
-  protocol3: { what: 'StartupMessage', who: 'users', remark: 'with a password (SCRAM-SHA-256)' },
+  protocol3: {
+    what: 'StartupMessage',
+    who: 'users',
+    remark: 'with a password (SCRAM-SHA-256, or MD5 for a role with such a hash)',
+  },
 };
 
 export interface StatementRefusal extends RequestAccess {
@@ -78,12 +82,5 @@ export const REFUSALS: readonly StatementRefusal[] = [
     remark: 'the nodes use it',
     code: '55006',
     examples: ['ALTER ROLE postgres NOLOGIN', 'ALTER ROLE postgres NOSUPERUSER'],
-  },
-  {
-    what: 'passwords as MD5 hashes, and `password_encryption = md5`',
-    who: 'nobody',
-    remark: 'other doors could not use them',
-    code: '0A000',
-    examples: ['SET password_encryption = md5', "ALTER ROLE weak PASSWORD 'md500000000000000000000000000000000'"],
   },
 ];

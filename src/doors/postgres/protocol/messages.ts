@@ -30,6 +30,10 @@ export function readyForQuery(status: number): Buffer {
   return Buffer.from([Server.readyForQuery, 0, 0, 0, 5, status]);
 }
 
+export function authenticationMd5(salt: Buffer): Buffer {
+  return message(Server.authentication, int32(5), salt);
+}
+
 export function saslContinue(step: string): Buffer {
   return message(Server.authentication, int32(11), Buffer.from(step));
 }

@@ -20,8 +20,6 @@ export const ASK_ROLES = 4;
 export const RoleSync = {
   failed: 0,
   done: 1,
-  /** Done, but a role had been given an MD5 hash where the gateway could not see it, and has no password now. */
-  droppedMd5: 2,
 } as const;
 export type RoleSync = (typeof RoleSync)[keyof typeof RoleSync];
 
@@ -50,8 +48,6 @@ export class RoleKeeper {
   #waiting: ((result: RoleSync) => void)[] = [];
   #isLooking = false;
   #isEnded = false;
-  /** Until no look is waited for any more: the client that caused it may ask while an earlier look finds it. */
-  #hasDroppedMd5 = false;
   /** As of the last look that went well: the reign, and the version of the cluster's roles. */
   #epoch = -1;
   #version = -1;
@@ -127,14 +123,13 @@ export class RoleKeeper {
       let result: RoleSync = RoleSync.failed;
       try {
         await this.#makeSame();
-        result = this.#hasDroppedMd5 ? RoleSync.droppedMd5 : RoleSync.done;
+        result = RoleSync.done;
       } catch (error) {
         this.#notBefore_ms = this.#host.clock.monotonic_ms() + RETRY_MS;
         if (this.#isHere) this.#host.logger.warn({ error }, 'the roles of PostgreSQL were not compared; trying again');
       }
       for (const done of waiting) done(result);
     }
-    this.#hasDroppedMd5 = false;
     this.#isLooking = false;
   }
 
@@ -162,10 +157,6 @@ export class RoleKeeper {
         this.#version = version;
         if (access.version === version) return;
         continue;
-      }
-      for (const { found: role } of plan.altered.filter((each) => each.found.state.password.startsWith('md5'))) {
-        this.#hasDroppedMd5 = true;
-        logger.warn({ role: role.name }, 'a password that PostgreSQL has hashed with MD5 is dropped; set it again');
       }
       const oids = await carryOut(query, found.version, plan, cluster, refused);
       const { system } = found;

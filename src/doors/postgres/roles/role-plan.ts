@@ -7,6 +7,7 @@
  * yet, and a new one from an old one of the same name.
  */
 import type { AccessExchange } from '../../../cluster/access/access-records.ts';
+import { isMd5Hash } from '../../../cluster/access/md5-password.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import {
   agreedOn,
@@ -59,12 +60,13 @@ export function planRoles(
     next.set(each.name, role);
     altered.push({ found: each, role });
   };
+  const formerNames = new Map(found.map(({ name, oid }) => [name, byOid.get(oid)?.name]));
   const others: FoundRole[] = [];
   for (const each of found) {
     const role = byOid.get(each.oid);
     if (role === undefined) others.push(each);
     else {
-      const changed = withChangesOf(role, each);
+      const changed = withChangesOf(role, each, formerNames);
       keep(each, changed.name === each.name ? changed : { ...changed, name: each.name });
     }
   }
@@ -96,6 +98,9 @@ export function planRoles(
     const { agreed, state } = each;
     if (agreed !== null && agreed.password !== agreedOn(state).password) {
       keep(each, { ...newRoleOf(each), postgres: { system, oid: each.oid } });
+    } else if (isMd5Hash(state.password)) {
+      // It opens no door, and the next one could not be told from it.
+      altered.push({ found: each, role: { ...newRoleOf(each), passwords: [] } });
     } else if (agreed === null) altered.push({ found: each, role: newRoleOf(each) });
   }
 }

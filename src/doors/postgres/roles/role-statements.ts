@@ -81,7 +81,7 @@ export async function carryOut(
     try {
       return await query(sql);
     } catch (error) {
-      refused(sql.replaceAll(/SCRAM-SHA-256\$[^']*/g, '...'), error);
+      refused(sql.replaceAll(/SCRAM-SHA-256\$[^']*|md5[0-9a-f]{32}/g, '...'), error);
       return null;
     }
   };

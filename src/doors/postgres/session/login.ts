@@ -2,7 +2,7 @@
  * A client from its first byte to the end of its log-in.
  *
  *   start-up packet: (TLS | GSS refused)* -> cancel request -> end
- *                                        \-> start-up -> (SCRAM) -> session
+ *                                        \-> start-up -> (SCRAM | MD5) -> session
  *
  * A client without TLS may be told anything by anybody in between, so what came in clear together with the wish for TLS ends the
  * connection (CVE-2021-23222).
@@ -10,6 +10,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Timer } from '../../../base/clock.ts';
+import { isMd5Answer } from '../../../cluster/access/md5-password.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { SCRAM_ITERATIONS, type ScramVerifier } from '../../../cluster/access/scram.ts';
 import {
@@ -37,6 +38,7 @@ import {
   ANSWER_TLS,
   AUTHENTICATION_OK,
   AUTHENTICATION_SCRAM,
+  authenticationMd5,
   backendKeyData,
   errorResponse,
   negotiateVersion,
@@ -58,6 +60,7 @@ const MINOR_MAX = 2;
 const KEY_BYTES = 4;
 /** From 3.2 on. */
 const LONG_KEY_BYTES = 32;
+const MD5_SALT_BYTES = 4;
 const NOTHING = Buffer.alloc(0);
 
 /** Settings that a session cannot have later; clients that want the same ones share connections. */
@@ -85,6 +88,7 @@ export class Login {
   #options: StartupOptions | null = null;
   #minor = 0;
   #exchange: ScramExchange | null = null;
+  #md5Salt: Buffer = NOTHING;
   /** What the exchange goes by; undefined where that is a decoy. */
   #verifier: ScramVerifier | undefined;
   #welcome: Welcome | null = null;
@@ -163,7 +167,7 @@ export class Login {
       this.#received = received.subarray(at + length);
       if (!hasType) this.#packet(received.subarray(0, length));
       else if (received[0] === Client.password) this.#password(received.subarray(5, 1 + length));
-      else this.#refuse(protocolViolation('expected SASL response'));
+      else this.#refuse(protocolViolation(`expected ${this.#exchange === null ? 'password' : 'SASL'} response`));
     }
   }
 
@@ -240,6 +244,12 @@ export class Login {
       return;
     }
     this.#verifier = this.#verifierOf(options.user);
+    if (this.#verifier?.md5 !== undefined) {
+      this.#md5Salt = randomBytes(MD5_SALT_BYTES);
+      this.#state = 'proof';
+      this.#socket.write(authenticationMd5(this.#md5Salt));
+      return;
+    }
     this.#exchange = new ScramExchange(
       this.#verifier ?? decoyVerifier(access.decoySecret.bytes(), options.user, SCRAM_ITERATIONS),
     );
@@ -266,11 +276,10 @@ export class Login {
     return null;
   }
 
-  /** A step of SASL. */
+  /** A step of SASL, or the only one of MD5. */
   #password(body: Buffer): void {
     const exchange = this.#exchange;
-    if (exchange === null) return;
-    if (this.#state === 'scram') {
+    if (exchange !== null && this.#state === 'scram') {
       const nameEnd = body.indexOf(0);
       const mechanism = body.toString('latin1', 0, Math.max(0, nameEnd));
       const first = mechanism === 'SCRAM-SHA-256' ? body.toString('utf8', nameEnd + 5) : '';
@@ -282,21 +291,29 @@ export class Login {
       }
       return;
     }
-    this.#checkProof(exchange, body.toString('utf8'));
+    this.#checkProof(body);
+  }
+
+  /** Null for a wrong proof; else what the client is told. */
+  #answerTo(proof: Buffer): Buffer[] | null {
+    const md5 = this.#verifier?.md5;
+    if (md5 !== undefined) return isMd5Answer(md5, this.#md5Salt, proof) ? [AUTHENTICATION_OK] : null;
+    const signature = this.#exchange?.finish(proof.toString('utf8')) ?? null;
+    return signature === null ? null : [saslFinal(signature), AUTHENTICATION_OK];
   }
 
   /** The client chooses when it sends this: other guesses may have failed since it began, and the role may have changed. */
-  #checkProof(exchange: ScramExchange, proof: string): void {
+  #checkProof(proof: Buffer): void {
     const { access, statistics } = this.#host;
     const user = this.#options?.user ?? '';
     if (!access.mayTry(this.#from, user)) {
       this.#refuse(throttled());
       return;
     }
-    const answer = exchange.finish(proof);
+    const answer = this.#answerTo(proof);
     if (answer !== null && this.#verifierOf(user)?.storedKey === this.#verifier?.storedKey) {
       access.noteSuccess(user, this.#from);
-      this.#begin([saslFinal(answer), AUTHENTICATION_OK]);
+      this.#begin(answer);
       return;
     }
     statistics.loginsFailed += 1;

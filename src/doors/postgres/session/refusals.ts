@@ -3,7 +3,7 @@
  * and ends what it must end.
  */
 import { SHARED_SETTINGS } from '../../../base/postgres-settings.ts';
-import { MD5_PASSWORD, OWN_DATABASE, OWN_ROLE } from '../sql/statement-effects.ts';
+import { OWN_DATABASE, OWN_ROLE } from '../sql/statement-effects.ts';
 
 /** `what`: as in `Effects.refused`. */
 export function refusal(what: string): string {
@@ -19,12 +19,6 @@ export function refusal(what: string): string {
         '55006',
         'the role postgres has to stay a superuser that may log in',
         'The nodes themselves log in as postgres. Give it another password instead.',
-      );
-    case MD5_PASSWORD:
-      return raise(
-        '0A000',
-        'passwords are not kept as MD5 hashes here',
-        'Clients log in with SCRAM-SHA-256: give the password itself, or its SCRAM-SHA-256 secret.',
       );
     default: {
       const hint = SHARED_SETTINGS.has(what)

@@ -6,7 +6,7 @@
  *
  * Each of these only where there is something to do; mostly there is not, and all of it happens within one call.
  */
-import { md5Dropped, rolesNotKnown } from '../errors.ts';
+import { rolesNotKnown } from '../errors.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { errorResponse, fieldOf } from '../protocol/messages.ts';
@@ -133,7 +133,6 @@ export class Settling {
     session.beginSettling();
     this.#output.hold();
     this.#host.roles.committed((result) => {
-      if (result === RoleSync.droppedMd5) this.#output.add(errorResponse(md5Dropped()));
       if (result === RoleSync.failed) this.#output.add(errorResponse(rolesNotKnown()));
       this.#output.release();
       if (session.isClosed) session.settled(connection);

@@ -15,7 +15,7 @@ import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
 import { effectsOf } from '../sql/effects.ts';
-import { type Effects, forgets, MD5_PASSWORD, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
+import { type Effects, forgets, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { noTablespace, refusal } from './refusals.ts';
 import type { SessionContext } from './session-context.ts';
@@ -252,10 +252,8 @@ export class Translator {
     return problem === '' ? null : noTablespace(problem);
   }
 
-  #refused({ demotesSelf, hashesPassword, refused }: Effects, to: ServerConnection): string {
-    if (demotesSelf && to.user === 'postgres') return OWN_ROLE;
-    const hash = hashesPassword ? this.#session.knownSettings?.get('password_encryption') : undefined;
-    return hash?.toLowerCase() === 'md5' ? MD5_PASSWORD : refused;
+  #refused({ demotesSelf, refused }: Effects, to: ServerConnection): string {
+    return demotesSelf && to.user === 'postgres' ? OWN_ROLE : refused;
   }
 
   /** Most effects count from the Bind on, since FETCH can run a portal without an Execute. `start`: of the Bind. */

@@ -1,13 +1,6 @@
 /** The second step of `effectsOf`: statements that may do more than their transaction, token by token. */
 import { lookAtGrant, lookAtRole, lookForRoles } from './roles.ts';
-import {
-  type Effects,
-  MD5_PASSWORD,
-  type MutableEffects,
-  noEffects,
-  OWN_DATABASE,
-  type PinReason,
-} from './statement-effects.ts';
+import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
 import { statementsOf, type Token } from './tokens.ts';
 
 /** They tell what a statement before has done in this session. */
@@ -75,7 +68,6 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, man
       lookAtRole(tokens, effects);
       return;
     case 'alter':
-      refuseMd5(tokens, tokens.findIndex(isSetOrReset) + 1, effects);
       if (wordAt(tokens, 1) === 'system' && wordAt(tokens, 2) === 'set') {
         refuseManaged(settingAt(tokens, 3).name, effects, managed);
       }
@@ -125,16 +117,10 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   const first = isLocal || (wordAt(tokens, 1) === 'session' && wordAt(tokens, 2) !== 'authorization') ? 2 : 1;
   const { name, end } = settingAt(tokens, first);
   if (name === SYNCHRONOUS_COMMIT && !/^(default|on)$/.test(nameAt(tokens, end + 1))) effects.refused = name;
-  refuseMd5(tokens, first, effects);
   if (ROLE_SETTINGS.has(name)) effects.switchesRole = true;
   if (wordAt(tokens, end + 1) === 'default') effects.resets = true;
   if (isLocal || NOT_SETTINGS.has(name)) return;
   noteSetting(name, effects);
-}
-
-/** `at`: the name of a setting, whose value follows behind `=`, `TO` or a comma. */
-function refuseMd5(tokens: readonly Token[], at: number, effects: MutableEffects): void {
-  if (nameAt(tokens, at) === 'password_encryption' && nameAt(tokens, at + 2) === 'md5') effects.refused = MD5_PASSWORD;
 }
 
 function noteSetting(name: string, effects: MutableEffects): void {
@@ -170,7 +156,6 @@ function lookAtSetConfig(tokens: readonly Token[], index: number, effects: Mutab
   const name = tokens[index + 2];
   const setting = name?.kind === 'text' ? name.value.toLowerCase() : null;
   if (setting === SYNCHRONOUS_COMMIT) effects.refused = setting;
-  refuseMd5(tokens, index + 2, effects);
   if (setting === null || ROLE_SETTINGS.has(setting)) effects.switchesRole = true;
   if (endsWithTrue(tokens, index + 1)) return;
   if (setting === null || tokens[index + 3]?.value === '|') pin(effects, 'setting');

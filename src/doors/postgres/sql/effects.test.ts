@@ -80,10 +80,7 @@ describe('what a statement does beside its transaction', () => {
       ["DO $$BEGIN EXECUTE 'CREATE ROLE anna'; END$$", { roles: true }],
       ['ALTER USER postgres WITH NOSUPERUSER', { refused: 'role postgres' }],
       ["ALTER ROLE postgres PASSWORD 'x'", { roles: true, refused: '' }],
-      ["SELECT set_config('password_encryption', 'MD5', true)", { refused: 'md5 password' }],
-      ['ALTER DATABASE d SET password_encryption TO md5', { refused: 'md5 password' }],
       ['SET synchronous_commit = on', { refused: '' }],
-      ["SET password_encryption = 'md5'", { refused: 'md5 password' }],
       ['ALTER USER x IN DATABASE y SET synchronous_commit = off', { refused: 'synchronous_commit' }],
     ];
     for (const [sql, expected] of cases) expect(effects(sql), sql).toMatchObject(expected);

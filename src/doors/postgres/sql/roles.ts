@@ -1,5 +1,5 @@
 /** Statements that make, change and drop roles: the cluster has to know of them before their client is told that they are done. */
-import { MD5_PASSWORD, type MutableEffects, OWN_ROLE } from './statement-effects.ts';
+import { type MutableEffects, OWN_ROLE } from './statement-effects.ts';
 import type { Token } from './tokens.ts';
 
 const ROLES_HIDDEN = /\b(?:create|alter|drop)\s+(?:role|user|group)\b|\b(?:grant|revoke)\b/i;
@@ -19,11 +19,6 @@ export function lookAtRole(tokens: readonly Token[], effects: MutableEffects): v
   const loses = first?.value === 'alter' && words.some(isLoss);
   if (loses && third?.value === 'postgres') effects.refused = OWN_ROLE;
   if (loses && third?.kind === 'word' && SELF.test(third.value)) effects.demotesSelf = true;
-  const password = tokens.findIndex(({ kind, value }) => kind === 'word' && value === 'password');
-  const given = password < 0 ? undefined : tokens[password + 1];
-  if (given?.kind !== 'text') return;
-  if (/^md5[0-9a-f]{32}$/.test(given.value)) effects.refused = MD5_PASSWORD;
-  else if (given.value !== '' && !given.value.startsWith('SCRAM-SHA-256$')) effects.hashesPassword = true;
 }
 
 /** GRANT and REVOKE of roles; those of privileges say on what. */

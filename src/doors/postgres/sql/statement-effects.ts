@@ -16,8 +16,6 @@ export const OWN_DATABASE = 'database postgres';
 
 /** As refused: the nodes log in as `postgres`. */
 export const OWN_ROLE = 'role postgres';
-/** As refused: clients log in by SCRAM, which such a hash is of no use for. */
-export const MD5_PASSWORD = 'md5 password';
 
 /** What pg_cancel_backend and pg_terminate_backend ask for. */
 export type Signal = 'cancel' | 'terminate';
@@ -38,8 +36,6 @@ export interface Effects {
   readonly deallocate: readonly string[];
   /** It takes the log-in or the superuser's rights from the role that runs it. */
   readonly demotesSelf: boolean;
-  /** It gives a role a password in clear, which PostgreSQL hashes as `password_encryption` says. */
-  readonly hashesPassword: boolean;
   /** It may change `current_user`, if only for its transaction. */
   readonly switchesRole: boolean;
   /** It makes a relation unlogged. */
@@ -74,7 +70,6 @@ export function noEffects(): MutableEffects {
     refused: '',
     deallocate: [],
     demotesSelf: false,
-    hashesPassword: false,
     switchesRole: false,
     unlogged: false,
     signal: null,

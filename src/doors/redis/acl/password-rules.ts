@@ -44,7 +44,8 @@ export function changePasswords(
   const otherHashes = hashes.filter((other) => other !== hash);
   if (step.type === 'addPassword' && password !== undefined) {
     // One that is set again is not kept twice.
-    return withPasswords(role, [...otherPasswords, role.passwords.find(isIt) ?? password.verifier], otherHashes);
+    const kept = role.passwords.find((verifier) => isIt(verifier) && verifier.md5 === undefined);
+    return withPasswords(role, [...otherPasswords, kept ?? password.verifier], otherHashes);
   }
   const removed = role.passwords.length + hashes.length - otherPasswords.length - otherHashes.length;
   if (removed === 0) throw new AclRuleError(NO_SUCH_PASSWORD);
