@@ -1,8 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { Sabotage } from './model/broken-rules.test-support.ts';
 import { GroupModel, type ModelResult } from './model/group-model.test-support.ts';
+import { FIRST_VERSION } from './model/sim-server.test-support.ts';
 
 const FAULTS_MS = 20_000;
+const OPERATOR_SEEDS = Number(process.env['GROUP_MODEL_SEEDS'] ?? 30);
 
 describe('a group of simulated servers with faults', () => {
   test('loses nothing that was acknowledged or read, has one primary at a time, and serves in the end', () => {
@@ -68,7 +70,7 @@ describe('with operators who add, remove and lose machines, load in bulk and res
   test('nothing is lost, and the group ends with the members that it should have', async ({ annotate }) => {
     let revisions = 0;
     let healing_ms = 0;
-    for (let seed = 1; seed <= Number(process.env['GROUP_MODEL_SEEDS'] ?? 30); seed++) {
+    for (let seed = 1; seed <= OPERATOR_SEEDS; seed++) {
       const result = run(seed);
       expect(result.violations, `seed ${seed}`).toEqual([]);
       revisions += result.revisions;
@@ -88,6 +90,44 @@ describe('with operators who add, remove and lose machines, load in bulk and res
     ['removes-any-node', 1, /does not serve/],
   ])('the mistake %s is noticed', (sabotage, first, violation) => {
     expect(isNoticed(first, (seed) => run(seed, [sabotage]), violation)).toBe(true);
+  });
+});
+
+describe('with operators who also change settings and upgrade', () => {
+  const run = (seed: number, sabotage: readonly Sabotage[] = []) =>
+    new GroupModel(seed, sabotage, 1 + (seed % 3)).run(FAULTS_MS, { hasOperators: true, hasMaintenance: true });
+
+  test('nothing is lost, and all servers run in the end, with one version', async ({ annotate }) => {
+    const results = Array.from({ length: OPERATOR_SEEDS }, (_, index) => run(index + 1));
+    for (const [index, { violations }] of results.entries()) expect(violations, `seed ${index + 1}`).toEqual([]);
+    const upgraded = results.filter(({ record }) => record.version !== FIRST_VERSION).length;
+    expect(upgraded).toBeGreaterThan(5);
+    expect(results.some(({ record }) => record.upgrade?.problem)).toBe(true);
+    const healing_ms = Math.max(...results.map((result) => result.healing_ms));
+    await annotate(`${upgraded} groups upgraded; whole again within ${healing_ms} simulated ms`);
+  });
+
+  test.each<[Sabotage, number, RegExp]>([
+    ['sets-without-a-trial', 3, /no server starts/],
+    ['sets-without-a-primary', 3, /no server starts/],
+    ['resets-only-with-a-primary', 1, /cannot be reset/],
+    ['keeps-bad-settings', 13, /keeps failing/],
+    ['ignores-the-control-file', 3, /keeps failing/],
+    ['forgets-what-the-failed-start-had', 17, /keeps failing/],
+    ['never-lowers', 1, /more than users have set/],
+    ['lowers-again-and-again', 45, /keeps failing/],
+    ['upgrades-without-asking', 45, /keeps failing/],
+    ['upgrades-in-every-epoch', 1, /tried twice/],
+    ['keeps-the-history-of-old-data', 4, /rewound to another system/],
+    ['takes-the-new-identifier', 3, /does not serve/],
+    ['drops-old-data-before-the-clone', 11, /an election could miss/],
+  ])('the mistake %s is noticed', (sabotage, first, violation) => {
+    expect(isNoticed(first, (seed) => run(seed, [sabotage]), violation)).toBe(true);
+  });
+
+  test('an upgrade that begins during an election breaks an assertion', () => {
+    const search = () => isNoticed(1, (seed) => run(seed, ['upgrades-during-an-election']), /./);
+    expect(search).toThrow('the primary is an elected voter');
   });
 });
 

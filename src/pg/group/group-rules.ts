@@ -26,6 +26,7 @@ import {
 } from './group-record.ts';
 import { changeMembers, type MembershipRequest } from './membership-rules.ts';
 import { beginRestore, type RestoreRequest } from './restore.ts';
+import { withSetting } from './setting-rules.ts';
 import { beginUpgrade, type PromotedData, withData } from './upgrade.ts';
 
 export type GroupRequest =
@@ -96,7 +97,7 @@ function applied(
   request: Exclude<GroupRequest, { type: 'form' }>,
   now_ms: number,
 ): GroupRecord | string {
-  if (request.type === 'set') return withSetting(record, request.name, request.value);
+  if (request.type === 'set') return { ...record, settings: withSetting(record.settings, request.name, request.value) };
   if (request.type === 'upgrade') return beginUpgrade(record, request.epoch, request.version);
   if (request.type === 'restore') return beginRestore(record, request);
   if ('seen' in request) return changeMembers(record, request);
@@ -250,11 +251,6 @@ function switchover(record: GroupRecord, target: NodeId): GroupRecord | string {
     return `node ${target} is no server of the group`;
   }
   return { ...record, phase: 'switching', target };
-}
-
-function withSetting(record: GroupRecord, name: string, value: string | null): GroupRecord {
-  const { [name]: _before, ...others } = record.settings;
-  return { ...record, settings: value === null ? others : { ...others, [name]: value } };
 }
 
 function override(record: GroupRecord, now_ms: number): GroupRecord | string {

@@ -41,6 +41,7 @@ import { isHeldElsewhere } from './last-copy.ts';
 import { LogRetention } from './log-retention.ts';
 import { planMembers } from './membership-plan.ts';
 import { PrimaryLease } from './primary-lease.ts';
+import { refusalAfterTrial } from './setting-rules.ts';
 import { joinWhenPrimary, StandbySocket } from './standby-socket.ts';
 import { StepRunner } from './step-runner.ts';
 import { Suspicion } from './suspicion.ts';
@@ -249,10 +250,7 @@ export class PostgresGroup {
     return after.primary;
   }
 
-  /**
-   * Resolves with the names that take effect only after a restart. The primary takes the setting before it is in the record: one that
-   * PostgreSQL refuses would keep servers from starting. To take one back needs nobody: it may be why there is no primary.
-   */
+  /** Resolves with the names that take effect only after a restart. The primary takes it before it is in the record. */
   async set(asked: string, value: string | null): Promise<readonly string[]> {
     const { primary } = this.view();
     // PostgreSQL compares names without regard to case.
@@ -262,12 +260,8 @@ export class PostgresGroup {
     const refusal = value === null ? null : await refusalOf(name, value, null);
     if (refusal !== null) throw new FolkmootError('BAD_REQUEST', refusal, 'Leave it out.');
     const answer = primary === 0 ? null : await this.#ask(primary, { type: 'try', name, value }, TRY_MS);
-    if (answer?.problem !== undefined && value !== null) {
-      throw new FolkmootError('BAD_REQUEST', answer.problem, 'Check the name and the value.');
-    }
-    if (answer?.afterRestart === undefined && value !== null) {
-      throw new FolkmootError('UNAVAILABLE', 'the primary does not answer; nothing was changed', 'Try again.');
-    }
+    const failure = refusalAfterTrial(value, answer);
+    if (failure !== null) throw failure;
     await this.#change({ type: 'set', name, value });
     return answer?.afterRestart ?? [];
   }

@@ -18,6 +18,7 @@ import type { GroupRequest } from './group-rules.ts';
 import { whyNotReplaced } from './last-copy.ts';
 import { copied, mayAnswerEmpty, mayJoin, nextStep, ruleOf, type ServerView, type Step } from './next-step.ts';
 import { isRestoreDue } from './restore.ts';
+import { withSetting } from './setting-rules.ts';
 import { upgradeDue } from './upgrade.ts';
 
 export interface StepRunnerOptions {
@@ -191,8 +192,7 @@ export class StepRunner {
     const record = this.#options.record();
     const { server } = this.#options;
     if (record === null || server.state !== 'primary') return {};
-    const { [name]: _before, ...others } = record.settings;
-    const settings = value === null ? others : { ...others, [name]: value };
+    const settings = withSetting(record.settings, name, value);
     try {
       if (value !== null) await server.trySetting(name, settings);
       this.#settings = null;

@@ -49,12 +49,12 @@ export async function upgradeObstacle(
   nodes: readonly { readonly id: NodeId; readonly name: string }[],
   ask: (node: NodeId) => Promise<GroupAnswer | null>,
 ): Promise<string> {
-  const problems = await Promise.all(
-    nodes.map(async ({ id, name }) => {
-      const answer = await ask(id);
-      if (answer === null) return `${name} does not answer`;
-      return answer.yes === true ? '' : `${name}: ${answer.problem ?? 'its version of Folkmoot cannot upgrade'}`;
-    }),
-  );
+  const problems = await Promise.all(nodes.map(async ({ id, name }) => obstacleIn(name, await ask(id))));
   return problems.find((problem) => problem !== '') ?? '';
+}
+
+/** The same for one node, by its answer. */
+export function obstacleIn(name: string, answer: GroupAnswer | null): string {
+  if (answer === null) return `${name} does not answer`;
+  return answer.yes === true ? '' : `${name}: ${answer.problem ?? 'its version of Folkmoot cannot upgrade'}`;
 }

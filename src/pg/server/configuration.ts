@@ -21,7 +21,7 @@ import { type Binaries, findLibraries } from './binaries.ts';
 import { readOrderedValues } from './control-file.ts';
 import { isThere, type ServerFolders, syncFolder } from './folders.ts';
 import type { Follow } from './local-server.ts';
-import { exceeding, type OrderedValues, orderedValuesIn } from './required-settings.ts';
+import { type OrderedValues, orderedValuesIn, SettingsOrder } from './required-settings.ts';
 import { SETTINGS, type SettingContext, settingLine, settingValue } from './settings.ts';
 import type { SystemUser } from './system-user.ts';
 import { refusalOf, withoutRefused } from './user-settings.ts';
@@ -32,14 +32,12 @@ const MAIN = ['defaults', 'users', 'required', 'log', 'room', 'following', 'sync
   .join('');
 
 export class Configuration {
+  readonly order = new SettingsOrder();
   readonly #folders: ServerFolders;
   readonly #user: SystemUser | null;
   readonly #context: SettingContext;
   /** The folder of PostgreSQL's libraries; null when it is not known. */
   #libraries: string | null;
-  /** The last start had these beyond the settings of users, and those in all. */
-  #required: OrderedValues = new Map();
-  #started: OrderedValues = new Map();
   #conninfo = '';
   #synchronous = '';
 
@@ -136,32 +134,25 @@ export class Configuration {
     await this.#write('users.conf', text);
   }
 
-  /**
-   * Gives the next start of a standby what it must have. After a failed start it keeps what that one had as well: the log
-   * that it replays again may need both.
-   */
+  /** Gives the next start of a standby what it must have. */
   async learnRequired(hasFailed: boolean): Promise<void> {
-    const wanted = orderedValuesIn(await this.users());
     const needed = await readOrderedValues(this.#folders.data);
-    await this.#require(exceeding(wanted, needed, hasFailed ? this.#required : needed));
+    await this.#require(this.order.startStandby(await this.wanted(), needed, hasFailed));
   }
 
   /** The next start has just what users have set. */
-  dropRequired(): Promise<void> {
-    return this.#require(new Map());
+  async dropRequired(): Promise<void> {
+    await this.#require(this.order.startPrimary(await this.wanted()));
   }
 
-  /** The settings, as users want them, of which the last start had more; empty for none. */
-  async lowered(): Promise<string> {
-    const wanted = orderedValuesIn(await this.users());
-    return [...exceeding(wanted, this.#started).keys()].map((name) => `${name} = ${wanted.get(name)}`).join(', ');
+  /** The ordered settings as users have set them. */
+  async wanted(): Promise<OrderedValues> {
+    return orderedValuesIn(await this.users());
   }
 
   async #require(values: OrderedValues): Promise<void> {
     const text = [...values].map(([name, value]) => settingLine(name, String(value))).join('');
     if (text !== (await readFile(this.#path('required.conf'), 'utf8'))) await this.#write('required.conf', text);
-    this.#required = values;
-    this.#started = orderedValuesIn((await this.users()) + text);
   }
 
   /** False when that is so already. */

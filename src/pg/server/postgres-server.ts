@@ -57,8 +57,6 @@ export class PostgresServer implements LocalServer {
   readonly #life: ServerLife;
   readonly #data: ServerData;
   readonly #settings: ServerSettings;
-  /** The lower settings of a promotion that has not succeeded. */
-  #triedToLower = '';
 
   /** Prepares the folders and ends what an earlier life has left running. */
   static async open(options: PostgresServerOptions): Promise<PostgresServer> {
@@ -278,7 +276,7 @@ export class PostgresServer implements LocalServer {
       // pg_promote() would look every 100 ms whether it is done.
       postmaster.signal('SIGUSR1');
       await promotionIsComplete(sessions, signal);
-      this.#triedToLower = '';
+      this.#life.configuration.order.promoted();
       sessions.endReplication();
       this.#life.become('primary');
       return primaryPosition(sessions);
@@ -341,11 +339,11 @@ export class PostgresServer implements LocalServer {
    */
   async #prepareForPromotion(signal: AbortSignal): Promise<void> {
     const { configuration, logger } = this.#life;
-    const lowered = await configuration.lowered();
-    const lowers = this.#life.state === 'standby' && lowered !== '' && lowered !== this.#triedToLower;
+    const wanted = await configuration.wanted();
+    const lowered = this.#life.state === 'standby' ? configuration.order.tryToLower(wanted) : '';
+    const lowers = lowered !== '';
     if (!lowers && this.#life.mute === null) return;
     if (lowers) {
-      this.#triedToLower = lowered;
       logger.info({ lowered }, 'PostgreSQL restarts with lower settings before its promotion');
       if (this.#life.running !== null) await this.#life.shutDown();
       await configuration.setFollow(null);

@@ -157,9 +157,7 @@ describe.skipIf(binaries === null)(`replication of real PostgreSQL servers${need
   test('a primary that is fenced while it hands over tells no last record', async () => {
     const primary = await rig.primary('a');
     // It writes the last record, and must not be faster than the fence.
-    const [checkpointer] = await primary.query(
-      "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'",
-    );
+    const [checkpointer] = await primary.query("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
     process.kill(Number(checkpointer?.[0]), 'SIGSTOP');
     const handing = primary.handOver();
     await primary.fence();

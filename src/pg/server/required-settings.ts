@@ -30,11 +30,52 @@ function integerOf(text: string): number {
 }
 
 /** The highest of the `others` for each setting where that is more than `wanted`. */
-export function exceeding(wanted: OrderedValues, ...others: readonly OrderedValues[]): OrderedValues {
+function exceeding(wanted: OrderedValues, ...others: readonly OrderedValues[]): OrderedValues {
   const higher = new Map<string, number>();
   for (const [name, value] of wanted) {
     const highest = Math.max(0, ...others.map((values) => values.get(name) ?? 0));
     if (highest > value) higher.set(name, highest);
   }
   return higher;
+}
+
+/** Decides the values of each start of one server. `wanted` is what users have set. */
+export class SettingsOrder {
+  /** The last start had these beyond the settings of users, and those in all. */
+  #required: OrderedValues = new Map();
+  #started: OrderedValues = new Map();
+  /** The lower settings of a promotion that has not succeeded. */
+  #triedToLower = '';
+
+  /**
+   * What a standby starts with beyond `wanted`. After a failed start it keeps what that one had as well: the log that it
+   * replays again may need both.
+   */
+  startStandby(wanted: OrderedValues, needed: OrderedValues, hasFailed: boolean): OrderedValues {
+    return this.#start(wanted, exceeding(wanted, needed, hasFailed ? this.#required : needed));
+  }
+
+  /** Likewise for a server that has no primary to match. */
+  startPrimary(wanted: OrderedValues): OrderedValues {
+    return this.#start(wanted, new Map());
+  }
+
+  /** The lower settings to restart with before a promotion, in words; empty for none, or when they were tried in vain. */
+  tryToLower(wanted: OrderedValues): string {
+    const names = [...exceeding(wanted, this.#started).keys()];
+    const lowered = names.map((name) => `${name} = ${wanted.get(name)}`).join(', ');
+    if (lowered === '' || lowered === this.#triedToLower) return '';
+    this.#triedToLower = lowered;
+    return lowered;
+  }
+
+  promoted(): void {
+    this.#triedToLower = '';
+  }
+
+  #start(wanted: OrderedValues, required: OrderedValues): OrderedValues {
+    this.#required = required;
+    this.#started = new Map([...wanted, ...required]);
+    return required;
+  }
 }

@@ -7,6 +7,20 @@ import type { SimNetwork } from './sim-network.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';
 
 export type Sabotage =
+  | 'sets-without-a-trial'
+  | 'sets-without-a-primary'
+  | 'resets-only-with-a-primary'
+  | 'keeps-bad-settings'
+  | 'ignores-the-control-file'
+  | 'forgets-what-the-failed-start-had'
+  | 'never-lowers'
+  | 'lowers-again-and-again'
+  | 'upgrades-without-asking'
+  | 'upgrades-during-an-election'
+  | 'upgrades-in-every-epoch'
+  | 'keeps-the-history-of-old-data'
+  | 'takes-the-new-identifier'
+  | 'drops-old-data-before-the-clone'
   | 'changes-voters-at-once'
   | 'completes-without-the-barrier'
   | 'completes-under-the-old-rule'
@@ -57,6 +71,18 @@ export class BrokenRules {
     }
     if (this.has('takes-late-changes') && 'seen' in request) {
       return changeGroup(before, { ...request, seen: seenOf(before) }, now_ms) as GroupRecord;
+    }
+    if (this.has('upgrades-during-an-election') && request.type === 'upgrade' && before.phase === 'recruiting') {
+      return changeGroup({ ...before, phase: 'serving' }, request, now_ms) as GroupRecord | string;
+    }
+    if (request.type === 'promoted' && request.epoch === before.upgrade?.epoch && before.phase === 'promoting') {
+      const { systemIdentifier } = request;
+      if (this.has('keeps-the-history-of-old-data')) {
+        return changeGroup({ ...before, dataIdentifier: systemIdentifier }, request, now_ms) as GroupRecord;
+      }
+      if (this.has('takes-the-new-identifier')) {
+        return { ...(changeGroup(before, request, now_ms) as GroupRecord), systemIdentifier };
+      }
     }
     if (this.has('too-few-pledges') && before.voters.length - before.k > 1) {
       const after = changeGroup({ ...before, k: before.k + 1 }, request, now_ms) as GroupRecord | string;

@@ -2,12 +2,13 @@
  * The decisions of a group (`nextStep`, `changeGroup`, `PrimaryLease`) with simulated servers, on a simulated clock: nodes are killed,
  * paused and cut off, servers are killed, everything takes time, and one seed makes one run.
  *
- *   ModelClock -> SimNetwork -> SimLiveness -> SimMetadata -> SimReplication -> SimMembers -> SimClients, Nemesis -> Operators
+ *   ModelClock -> SimNetwork -> SimLiveness -> SimMetadata -> SimReplication -> SimMembers -> SimClients, Nemesis -> Operators, Maintenance
  *
  * What is known to be wrong is found by `Oracles`; and when the faults end, the group has to serve.
  */
-import { acknowledgersOf, hasNode, VOTERS_MAX } from '../group-record.ts';
+import { acknowledgersOf, type GroupRecord, hasNode, VOTERS_MAX } from '../group-record.ts';
 import { BrokenRules, type Sabotage } from './broken-rules.test-support.ts';
+import { Maintenance } from './maintenance.test-support.ts';
 import { ModelClock } from './model-clock.test-support.ts';
 import { Nemesis } from './nemesis.test-support.ts';
 import { Operators } from './operators.test-support.ts';
@@ -32,6 +33,8 @@ export interface ModelResult {
   readonly epochs: number;
   /** How often the members changed. */
   readonly revisions: number;
+  /** As the run ends. */
+  readonly record: GroupRecord;
   /** From the end of the faults until the group was whole. */
   readonly healing_ms: number;
   readonly outcome: string;
@@ -48,6 +51,7 @@ export class GroupModel {
   readonly #clients: SimClients;
   readonly #nemesis: Nemesis;
   readonly #operators: Operators;
+  readonly #maintenance: Maintenance;
 
   constructor(seed: number, sabotage: readonly Sabotage[] = [], size = 3) {
     const oracles = this.#oracles;
@@ -80,6 +84,7 @@ export class GroupModel {
     this.#members = members;
     this.#clients = new SimClients({ ...parts, metadata, members });
     this.#nemesis = new Nemesis({ ...parts, metadata, replication, members });
+    this.#maintenance = new Maintenance({ ...parts, metadata, replication, members, nemesis: this.#nemesis });
     this.#operators = new Operators({
       ...parts,
       metadata,
@@ -91,7 +96,7 @@ export class GroupModel {
     });
   }
 
-  run(duration_ms: number, { hasOperators = false } = {}): ModelResult {
+  run(duration_ms: number, { hasOperators = false, hasMaintenance = false } = {}): ModelResult {
     const { violations } = this.#oracles;
     for (const node of this.#nodes) this.#start(node);
     this.#nemesis.begin();
@@ -99,7 +104,9 @@ export class GroupModel {
       this.#operators.begin();
       this.#checkQuorums();
     }
+    if (hasMaintenance) this.#maintenance.begin();
     this.#runUntil(duration_ms);
+    this.#maintenance.end();
     this.#operators.end();
     this.#nemesis.heal();
     const end_ms = duration_ms + HEALING_MS;
@@ -115,6 +122,7 @@ export class GroupModel {
       acknowledged,
       epochs: epoch,
       revisions: revision,
+      record: this.#metadata.record,
       healing_ms: this.#clock.now_ms - duration_ms,
       outcome,
     };
@@ -164,10 +172,13 @@ export class GroupModel {
     const { phase, primary, voters, k } = this.#metadata.record;
     const node = this.#nodes[primary - 1];
     if (phase !== 'serving' || node === undefined || !this.#members.isOpen(node)) return false;
-    const { replicas, firstRecord } = node.server;
+    const { replicas, firstRecord, systemIdentifier } = node.server;
     const staying = this.#nodes.filter(({ isLeaving, isGone }) => !isLeaving && !isGone);
     const size = Math.min(VOTERS_MAX, staying.length);
-    const whole = staying.filter(({ id, server }) => hasNode(voters, id) && server.log.length >= firstRecord);
+    const whole = staying.filter(
+      ({ id, server }) =>
+        hasNode(voters, id) && server.systemIdentifier === systemIdentifier && server.log.length >= firstRecord,
+    );
     return voters.length === size && whole.length === size && k === acknowledgersOf(size) && replicas.size === size - 1;
   }
 

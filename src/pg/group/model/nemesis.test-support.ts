@@ -1,6 +1,7 @@
 /** Faults: nodes are killed, paused, cut off from each other and from the metadata group, servers are killed, and all of it is healed. */
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
+import { StartMemory } from './sim-installation.test-support.ts';
 import type { SimLiveness } from './sim-liveness.test-support.ts';
 import type { SimMembers } from './sim-members.test-support.ts';
 import type { SimMetadata } from './sim-metadata.test-support.ts';
@@ -77,6 +78,7 @@ export class Nemesis {
     node.isUp = false;
     node.isPaused = false;
     node.busyUntil_ms = 0;
+    node.installation.starts = new StartMemory();
     node.counted.clear();
     node.supportUntil_ms.clear();
     for (const other of nodes) if (other.upstream === node) replication.disconnect(other);

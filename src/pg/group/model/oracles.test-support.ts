@@ -1,15 +1,20 @@
 /**
  * What must not be: an acknowledged entry that is missing from a primary that opens, or one that a client has seen; two primaries that
- * serve at once.
+ * serve at once; a server that settings or versions keep from starting.
  */
 import { type GroupRecord, hasNode } from '../group-record.ts';
+import { fitsInto, MEMORY_GB } from './sim-installation.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';
-import type { Entry, SimServer } from './sim-server.test-support.ts';
+import { type Entry, hasAtLeast, type SimServer } from './sim-server.test-support.ts';
+
+/** Each failed start teaches something, and the operators use few values. */
+const FAILED_STARTS_MAX = 10;
 
 export class Oracles {
   readonly violations: string[] = [];
   readonly #acknowledged = new Set<number>();
   readonly #seen = new Set<number>();
+  readonly #triedVersions = new Set<number>();
   #newest: Entry | null = null;
 
   get acknowledged(): number {
@@ -37,6 +42,7 @@ export class Oracles {
     const missing = (of: ReadonlySet<number>): number => [...of].filter((id) => !ids.has(id)).length;
     const lost = missing(this.#acknowledged);
     if (lost > 0) this.violations.push(`epoch ${record.epoch} opens without ${lost} acknowledged entries`);
+    if (record.version !== primary.version) this.violations.push(`epoch ${record.epoch} names the wrong version`);
     const unseen = missing(this.#seen);
     if (unseen > 0) this.violations.push(`epoch ${record.epoch} opens without ${unseen} entries that were read`);
   }
@@ -45,7 +51,9 @@ export class Oracles {
   checkCopies({ voters, k }: GroupRecord, nodes: readonly SimNode[]): void {
     const entry = this.#newest;
     if (entry === null) return;
-    const copies = nodes.filter(({ id, server }) => hasNode(voters, id) && server.log.lastIndexOf(entry) >= 0).length;
+    const copies = nodes.filter(
+      ({ id, server }) => hasNode(voters, id) && server.log.findLast((each) => each.id === entry.id),
+    ).length;
     if (copies <= k) this.violations.push(`an election could miss entry ${entry.id}: ${copies} voters have it`);
   }
 
@@ -53,6 +61,32 @@ export class Oracles {
   checkLease({ voters, k }: GroupRecord, primary: SimNode, isBound: (node: number) => boolean): void {
     if (voters.filter(({ node }) => node !== primary.id && isBound(node)).length >= k) return;
     this.violations.push(`node ${primary.id} serves without the support of ${k} voters`);
+  }
+
+  checkSettings({ settings }: GroupRecord): void {
+    if (!fitsInto(MEMORY_GB.large, settings)) this.violations.push(`no server starts with ${JSON.stringify(settings)}`);
+  }
+
+  checkStarts({ id, installation: { starts } }: SimNode): void {
+    if (Math.max(starts.failures, starts.failedToLower) > FAILED_STARTS_MAX)
+      this.violations.push(`node ${id} keeps failing to start`);
+  }
+
+  /** At a promotion, the only time at which ordered settings can fall. */
+  checkLowered({ id, server, installation }: SimNode): void {
+    if (installation.starts.failedToLower > 0 || hasAtLeast(installation.wanted, server.values)) return;
+    this.violations.push(`node ${id} is promoted with more than users have set`);
+  }
+
+  /** Each attempt is an outage, and operators ask for each version once. */
+  noteUpgradeAttempt(version: number): void {
+    if (this.#triedVersions.has(version)) this.violations.push(`the upgrade to ${version} is tried twice`);
+    this.#triedVersions.add(version);
+  }
+
+  checkSameSystem(node: SimNode, source: SimNode): void {
+    if (node.server.systemIdentifier === source.server.systemIdentifier) return;
+    this.violations.push(`node ${node.id} is rewound to another system`);
   }
 
   /** `open`: those who serve clients now. */

@@ -4,6 +4,7 @@ import {
   currentStart,
   type GroupRecord,
   hasNode,
+  learnerName,
   pledgesNeeded,
   recordForLease,
   synchronousNames,
@@ -12,14 +13,16 @@ import {
 import { copied, nextStep, ruleOf, type ServerView, type Step } from '../next-step.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
+import type { Oracles } from './oracles.test-support.ts';
 import type { SimLiveness } from './sim-liveness.test-support.ts';
 import type { SimMetadata } from './sim-metadata.test-support.ts';
 import type { SimNetwork } from './sim-network.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';
 import type { SimReplication } from './sim-replication.test-support.ts';
+import { REPLAY_MAX } from './sim-server.test-support.ts';
+import { SimStarts } from './sim-starts.test-support.ts';
 
-/** What a server that starts has to replay, and how long that takes. */
-const REPLAY_MAX = 100;
+const RETRY_MS = 200;
 const REPLAY_MS_MAX = 300;
 const COPY_LACKS_MAX = 200;
 const STOP_PATIENCE_MS = 5_000;
@@ -33,15 +36,18 @@ export interface SimMembersOptions {
   readonly liveness: SimLiveness;
   readonly metadata: SimMetadata;
   readonly replication: SimReplication;
+  readonly oracles: Oracles;
   readonly rules: BrokenRules;
   readonly nodes: readonly SimNode[];
 }
 
 export class SimMembers {
   readonly #options: SimMembersOptions;
+  readonly #starts: SimStarts;
 
   constructor(options: SimMembersOptions) {
     this.#options = options;
+    this.#starts = new SimStarts(options);
   }
 
   /** Whether clients are served there at this moment. */
@@ -77,7 +83,9 @@ export class SimMembers {
     const { clock, metadata, liveness, nodes, rules } = this.#options;
     const record = metadata.recordOf(node);
     this.#fenceWhatIsWrong(node, record);
+    if (this.#starts.isOutgrown(node)) this.stopServer(node);
     if (clock.now_ms < node.busyUntil_ms) return;
+    this.#starts.applySettings(node, record);
     const stage = `${record.epoch} ${record.phase}`;
     if (stage !== node.stage) {
       node.stage = stage;
@@ -111,7 +119,7 @@ export class SimMembers {
     node.busyUntil_ms = clock.now_ms + 20;
   }
 
-  #viewOf({ server, isPartial, isRefused }: SimNode, record: GroupRecord): ServerView {
+  #viewOf({ server, installation, isPartial, isRefused }: SimNode, record: GroupRecord): ServerView {
     const { rules } = this.#options;
     const first = server.firstRecord;
     const names = new Set(record.voters.map((voter) => rules.named(voterName(voter.node, record.epoch))));
@@ -126,11 +134,11 @@ export class SimMembers {
       primaryEpoch: server.primaryEpoch,
       timeline: server.timeline,
       fork: BigInt(server.fork),
-      systemIdentifier: 'model',
+      systemIdentifier: server.systemIdentifier,
       rule: skipsRule ? ruleOf(synchronousNames(next), next.k) : ruleOf(server.rule.names, server.rule.k),
       flushedBy: first === -1 ? -1 : flushedBy,
       barrierFlushedBy: this.#barrierFlushedBy(server, next),
-      failures: 0,
+      failures: installation.starts.failures,
       isPartial: isPartial && !rules.has('keeps-silent-without-the-rest-of-a-copy'),
       isRefused: isRefused && server.follows !== '' && !rules.has('waits-for-log-that-is-gone'),
     };
@@ -144,11 +152,12 @@ export class SimMembers {
   }
 
   #carryOut(node: SimNode, step: Step, record: GroupRecord): void {
-    const { clock, metadata, replication } = this.#options;
+    const { clock, metadata, replication, rules } = this.#options;
     const { server } = node;
     if (step.do === 'nothing') return;
     if (step.do === 'tell') {
-      metadata.tell(node, step.request);
+      const data = { version: server.version, upgradeProblem: node.installation.starts.upgradeProblem };
+      metadata.tell(node, step.request.type === 'promoted' ? { ...step.request, ...data } : step.request);
       node.busyUntil_ms = clock.now_ms + clock.between(5, 60);
       return;
     }
@@ -176,6 +185,8 @@ export class SimMembers {
     // The process may end between this and the end of the promotion.
     if (step.do === 'promote' && server.is === 'standby') server.beginTimeline(step.epoch);
     if (step.do === 'rebuild' && step.by === 'rewind') server.is = 'absent';
+    const isOutdated = step.do === 'rebuild' && server.version !== record.version;
+    if (isOutdated && rules.has('drops-old-data-before-the-clone')) server.empty('absent');
     clock.after(duration_ms, () => {
       if (node.life === life && node.isUp) this.#finish(node, step, record);
     });
@@ -205,6 +216,10 @@ export class SimMembers {
       case 'start':
         node.isPartial = step.as === '' && !server.isConsistent;
         if (node.isPartial) return;
+        if (!this.#starts.startStandby(node)) {
+          node.busyUntil_ms = clock.now_ms + RETRY_MS;
+          return;
+        }
         this.#replay(node, step.as);
         if (step.as === '') rules.startedAlone(node, record);
         return;
@@ -217,7 +232,7 @@ export class SimMembers {
         else this.stopServer(node);
         return;
       case 'promote':
-        if (server.is === 'standby') server.promote(record.epoch);
+        if (server.is === 'standby' && !this.#starts.promote(node, record)) this.stopServer(node);
         return;
       case 'open-epoch':
         if (server.is === 'primary') server.openEpoch(record.epoch);
@@ -284,13 +299,17 @@ export class SimMembers {
     if (source === undefined || !network.reaches(node, source)) return;
     if (source.server.is !== 'primary' || source.server.primaryEpoch !== record.epoch) return;
     if (currentStart(record) === null || metadata.recordOf(node).epoch !== record.epoch) return;
+    if (by === 'rewind') this.#options.oracles.checkSameSystem(node, source);
     node.server.copyFrom(source.server, by === 'rewind' ? clock.between(0, COPY_LACKS_MAX) : 0);
     node.isPartial = false;
     node.isRefused = false;
     // The copy is written down after it is complete; in between the process may end.
     const { life } = node;
     clock.after(clock.between(1, 20), () => {
-      if (node.life === life && node.isUp) node.state = copied(node.state, record);
+      if (node.life !== life || !node.isUp) return;
+      node.state = copied(node.state, record);
+      // The runner starts a copy at once. Only after failures would `nextStep` decide otherwise.
+      if (node.installation.starts.failures > 0) this.#finish(node, { do: 'start', as: learnerName(node.id) }, record);
     });
     node.busyUntil_ms = clock.now_ms + 25;
   }

@@ -1,11 +1,13 @@
 /** A node: its process, its server, and what it knows of the others. */
 import { type DurableState, NEW_MEMBER } from '../durable-state.ts';
 import type { PrimaryLease } from '../primary-lease.ts';
+import { SimInstallation } from './sim-installation.test-support.ts';
 import type { Replica, SimServer } from './sim-server.test-support.ts';
 
 export class SimNode {
   readonly id: number;
   readonly server: SimServer;
+  readonly installation = new SimInstallation();
   isUp = true;
   isPaused = false;
   /** An operator has asked for its removal. */

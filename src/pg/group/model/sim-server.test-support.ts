@@ -3,9 +3,22 @@
  * the listed names have reported it, whoever has these names; a promotion takes the next timeline number that the server knows of; a
  * server that crashed shows what it had not acknowledged.
  */
+import { type OrderedValues, orderedValuesIn } from '../../server/required-settings.ts';
+
+export const FIRST_VERSION = 15;
+/** The most that a server which starts has to replay. */
+export const REPLAY_MAX = 100;
+const DEFAULTS = orderedValuesIn('');
+
+export function hasAtLeast(values: OrderedValues, needed: OrderedValues): boolean {
+  return [...needed].every(([name, value]) => (values.get(name) ?? 0) >= value);
+}
+
 export interface Entry {
   readonly id: number;
   readonly epoch: number;
+  /** The primary has these from here on. */
+  readonly values?: OrderedValues;
 }
 
 /** A connection of a standby, as its primary sees it: a name, and what it has reported. */
@@ -29,6 +42,13 @@ export interface SimServerOptions {
 export class SimServer {
   is: 'absent' | 'stopped' | 'standby' | 'primary' = 'absent';
   log: Entry[] = [];
+  version = FIRST_VERSION;
+  systemIdentifier = 'model';
+  /** The ordered settings that it runs with, and those in its control file. */
+  values = DEFAULTS;
+  needed = DEFAULTS;
+  /** How much of the log they were compared with. */
+  #compared = 0;
   /** The histories that it has files of, by their number: also one that a promotion began which came to nothing. */
   timelines: readonly Timeline[] = [];
   /** A copy is consistent when it has so many entries. */
@@ -83,6 +103,9 @@ export class SimServer {
     this.log = source.log.slice(0, Math.max(0, source.log.length - missing));
     this.consistentAt = source.log.length;
     this.keptFrom = source.keptFrom;
+    this.version = source.version;
+    this.systemIdentifier = source.systemIdentifier;
+    this.needed = source.needed;
     this.timelines = source.timelines;
     this.replayed = this.log.length;
     this.is = 'stopped';
@@ -94,6 +117,33 @@ export class SimServer {
     this.lastRecord = null;
     this.replayed = replayed;
     this.follows = follows;
+  }
+
+  /** False when it meets a record of a primary that had more of a setting. It notes the values first. */
+  compareSettings(): boolean {
+    for (; this.#compared < this.log.length; this.#compared++) {
+      const { values } = this.log[this.#compared] as Entry;
+      if (values === undefined) continue;
+      this.needed = values;
+      if (!hasAtLeast(this.values, values)) return false;
+    }
+    return true;
+  }
+
+  /** The same for a start. */
+  compareFromCheckpoint(): boolean {
+    this.#compared = Math.max(0, this.log.length - REPLAY_MAX);
+    return hasAtLeast(this.values, this.needed) && this.compareSettings();
+  }
+
+  /** The same rows in another system, which shares no log with the old one and begins with the first timeline. */
+  upgrade(version: number): void {
+    this.version = version;
+    this.systemIdentifier = `upgraded in ${this.primaryEpoch}`;
+    this.log = this.log.map(({ id, epoch }) => ({ id, epoch }));
+    this.needed = this.values;
+    this.timelines = [];
+    this.fork = 0;
   }
 
   cut(): void {
@@ -126,7 +176,8 @@ export class SimServer {
   }
 
   #writeMark(epoch: number): void {
-    this.log.push({ id: -epoch, epoch });
+    this.log.push({ id: -epoch, epoch, values: this.values });
+    this.needed = this.values;
   }
 
   /** It writes its last record, and acknowledges nothing any more. */

@@ -1,0 +1,24 @@
+/** How a setting gets into the group's record. */
+import { FolkmootError } from '../../base/errors.ts';
+import type { GroupAnswer } from './group-calls.ts';
+import type { GroupRecord } from './group-record.ts';
+
+export type Settings = GroupRecord['settings'];
+
+/** `value`: null takes it back. */
+export function withSetting(settings: Settings, name: string, value: string | null): Settings {
+  const { [name]: _before, ...others } = settings;
+  return value === null ? others : { ...others, [name]: value };
+}
+
+/**
+ * Why the record must not get the value, by the primary's `answer`; null when it may. One that PostgreSQL refuses would keep
+ * servers from starting. To take one back needs nobody: it may be why there is no primary.
+ */
+export function refusalAfterTrial(value: string | null, answer: GroupAnswer | null): FolkmootError | null {
+  if (value === null) return null;
+  if (answer?.problem !== undefined)
+    return new FolkmootError('BAD_REQUEST', answer.problem, 'Check the name and the value.');
+  if (answer?.afterRestart !== undefined) return null;
+  return new FolkmootError('UNAVAILABLE', 'the primary does not answer; nothing was changed', 'Try again.');
+}
