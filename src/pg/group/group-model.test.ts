@@ -85,7 +85,7 @@ describe('with operators who add, remove and lose machines, load in bulk and res
     ['completes-without-the-barrier', 7, /an election could miss/],
     ['completes-under-the-old-rule', 2, /an election could miss/],
     ['keeps-the-lease-of-the-old-voters', 183, /serves without the support/],
-    ['takes-late-changes', 139, /an election could miss|does not serve/],
+    ['takes-late-changes', 266, /an election could miss|does not serve/],
     ['leaves-as-a-voter', 4, /does not serve/],
     ['removes-any-node', 1, /does not serve/],
   ])('the mistake %s is noticed', (sabotage, first, violation) => {
@@ -113,7 +113,7 @@ describe('with operators who also change settings and upgrade', () => {
     ['resets-only-with-a-primary', 1, /cannot be reset/],
     ['keeps-bad-settings', 13, /keeps failing/],
     ['ignores-the-control-file', 3, /keeps failing/],
-    ['forgets-what-the-failed-start-had', 17, /keeps failing/],
+    ['forgets-what-the-failed-start-had', 178, /keeps failing/],
     ['never-lowers', 1, /more than users have set/],
     ['lowers-again-and-again', 45, /keeps failing/],
     ['upgrades-without-asking', 45, /keeps failing/],
@@ -123,6 +123,10 @@ describe('with operators who also change settings and upgrade', () => {
     ['drops-old-data-before-the-clone', 11, /an election could miss/],
   ])('the mistake %s is noticed', (sabotage, first, violation) => {
     expect(isNoticed(first, (seed) => run(seed, [sabotage]), violation)).toBe(true);
+  });
+
+  test('a node that starts on an old view of the record is not promoted and upgraded a second time', () => {
+    expect([948, 2_239].flatMap((seed) => run(seed).violations)).toEqual([]);
   });
 
   test('an upgrade that begins during an election breaks an assertion', () => {

@@ -187,6 +187,8 @@ function asPrimary(view: MemberView): Step {
       const remember: Step = { do: 'remember', state: branched(state, epoch, server.replayed) };
       return isRuled ? remember : { do: 'together', steps: [remember, synchronous] };
     }
+    // It was promoted in a life before, and has started again on an old view of the record (rule 1).
+    if (server.replayed > BigInt(state.branch.fork)) return down(view);
     // Before anybody can write: not one transaction of the epoch is acknowledged by an older rule.
     return isRuled ? { do: 'promote', epoch } : synchronous;
   }

@@ -50,12 +50,12 @@ export class SimReplication {
       return;
     }
     if (node.upstream === null) this.#connect(node, primary);
-    node.isRefused = !primary.server.isFollowedBy(server);
+    node.isRefused = !primary.server.isFollowedBy(server) || !isBeginning(server.log, primary.server.log);
     const { epoch } = metadata.recordOf(node);
     if (server.isConsistent && server.follows === voterName(node.id, epoch)) {
       node.known = { epoch, replayed: server.replayed };
     }
-    if (!node.isRefused && isBeginning(server.log, primary.server.log)) this.#send(primary, node);
+    if (!node.isRefused) this.#send(primary, node);
   }
 
   /** A primary that is shut down cleanly sends all that it has, to those that can still take it. */

@@ -130,9 +130,9 @@ export class SimServer {
     return true;
   }
 
-  /** The same for a start. */
+  /** The same for a start. A copy begins with the values of its source. */
   compareFromCheckpoint(): boolean {
-    this.#compared = Math.max(0, this.log.length - REPLAY_MAX);
+    this.#compared = Math.max(this.consistentAt, this.log.length - REPLAY_MAX);
     return hasAtLeast(this.values, this.needed) && this.compareSettings();
   }
 
