@@ -10,8 +10,7 @@ import type { ByteKey, Visitor } from '../storage/ordered-store.ts';
  * when what it read is known to be committed.
  *
  * `execute` validates before its first write: there is no rollback. It may run again, on this or another node, only after
- * an attempt that is known to have had no effect: after `Outcome.notLeader`, or without any `complete` in between when the
- * attempt wrote nothing and could not be confirmed. So it starts from the operation's inputs each time, and forgets its errors.
+ * an attempt that is known to have had no effect (`Outcome.notLeader`), so it starts from the operation's inputs each time.
  * The one way to end it in the middle is `RefusedError`, thrown by `Transaction.put` or by the operation itself.
  */
 export interface TabletOperation {

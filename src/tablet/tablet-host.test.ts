@@ -158,21 +158,6 @@ describe('reads', () => {
     expect(read.outcome).toBe(Outcome.notLeader);
   });
 
-  it('of a write in flight without a lease run again later instead of trusting its commit', async () => {
-    const rig = await threeNodes();
-    const { tablet } = rig.leader();
-    rig.endSupport(2, 1);
-    rig.endSupport(3, 1);
-    const write = put('k', 'v');
-    tablet.submit(write);
-    tablet.seal();
-    const read = get('k');
-    tablet.submit(read);
-    await rig.until(() => read.outcome !== null);
-    expect(write.outcome).toBe(Outcome.done);
-    expect(read.executions).toBeGreaterThan(1);
-  });
-
   it('of a replica that does not lead are refused, or stale by request', async () => {
     const rig = await threeNodes();
     await rig.run(rig.leader(), put('k', 'v'));

@@ -14,6 +14,7 @@
  *   2. Batches commit in the order in which they were evaluated, or a batch and everything evaluated after it is dropped
  *      (leadership was lost, or a proposal was refused).
  *   3. `done` is said after commit and apply; `notLeader` only when the effect is impossible; everything else is `unknown`.
+ *   4. An operation is evaluated once, when it is submitted. Run later, it would fall behind its client's next commands.
  *
  * Called by TabletHost only, on one thread.
  */
@@ -73,8 +74,14 @@ interface Proposal {
   term: number;
 }
 
+interface UnconfirmedRead {
+  readonly operation: TabletOperation;
+  /** Sequence of the newest batch in flight that it saw; 0 for none. */
+  readonly dependsOn: number;
+}
+
 interface ConfirmedRead {
-  readonly operations: TabletOperation[];
+  readonly operations: UnconfirmedRead[];
   readonly context: number;
   readonly askedAt_ms: number;
 }
@@ -133,10 +140,8 @@ export class Tablet {
    */
   readonly #orphans = new Map<number, Proposal[]>();
   /** Reads that ran without a lease and wait for a quorum to confirm that this replica still led. */
-  #unconfirmedReads: TabletOperation[] = [];
+  #unconfirmedReads: UnconfirmedRead[] = [];
   #askedReads: ConfirmedRead[] = [];
-  /** Reads that saw a write in flight while there was no lease; they run again when that may have changed. */
-  #deferredReads: TabletOperation[] = [];
   /** Sequence of the newest batch when `expire` ran last. */
   #sequenceAtTick = 0;
   #readContext = 0;
@@ -239,9 +244,7 @@ export class Tablet {
     } else if (this.raft.hasLease()) {
       operation.complete(Outcome.done);
     } else {
-      // The state that was read is the newest if this replica still led afterwards: a quorum is asked.
-      this.#unconfirmedReads.push(operation);
-      this.#host.markDirty(this);
+      this.#awaitQuorum(0, operation);
     }
   }
 
@@ -412,13 +415,12 @@ export class Tablet {
       }
       if (orphans.length === 0) this.#orphans.delete(index);
     }
-    this.#retryDeferredReads();
     while (this.#askedReads.length > 0) {
       const read = this.#askedReads[0] as ConfirmedRead;
       // A read has no effect: the router may ask again, here or elsewhere, until the operation's own deadline.
       if (read.askedAt_ms > now_ms - 1_000) break;
       this.#askedReads.shift();
-      for (const operation of read.operations) this.#host.completeLater(operation, Outcome.notLeader);
+      for (const { operation } of read.operations) this.#host.completeLater(operation, Outcome.notLeader);
     }
   }
 
@@ -524,27 +526,18 @@ export class Tablet {
     this.#inFlightHead = 0;
     this.#inFlightBytes = 0;
     this.overlay.discardPending();
-    for (const operation of this.#unconfirmedReads) this.#host.completeLater(operation, Outcome.notLeader);
+    for (const { operation } of this.#unconfirmedReads) this.#host.completeLater(operation, Outcome.notLeader);
     this.#unconfirmedReads = [];
     for (const read of this.#askedReads) {
-      for (const operation of read.operations) this.#host.completeLater(operation, Outcome.notLeader);
+      for (const { operation } of read.operations) this.#host.completeLater(operation, Outcome.notLeader);
     }
     this.#askedReads = [];
-    this.#retryDeferredReads();
   }
 
   /** Rethrows what is not damage. */
   #foundDamage(error: unknown): void {
     if (!(error instanceof DamagedError)) throw error;
     this.#host.damaged(this, error);
-  }
-
-  #retryDeferredReads(): void {
-    const reads = this.#deferredReads;
-    if (reads.length === 0) return;
-    this.#deferredReads = [];
-    // `submit` tells them notLeader when this replica does not serve any more.
-    for (const operation of reads) this.submit(operation);
   }
 
   /** A read that saw a write in flight is true only once that write has committed. */
@@ -555,11 +548,23 @@ export class Tablet {
     }
     // Votes for the batch may already be under way while their givers elect someone else: its commit alone does not prove
     // that this replica led when the read ran. A lease does; so does a batch that is proposed after the read (above).
-    if (!this.raft.hasLease()) {
-      this.#deferredReads.push(operation);
+    if (this.raft.hasLease()) this.#completeAfterCommit(sequence, operation);
+    else this.#awaitQuorum(sequence, operation);
+  }
+
+  /** The state that was read is the newest if this replica still led afterwards. */
+  #awaitQuorum(dependsOn: number, operation: TabletOperation): void {
+    this.#unconfirmedReads.push({ operation, dependsOn });
+    this.#host.markDirty(this);
+  }
+
+  /** Within one leadership, a proposed batch that is no longer in flight has committed. */
+  #completeAfterCommit(sequence: number, operation: TabletOperation): void {
+    const head = this.#inFlight[this.#inFlightHead];
+    if (head === undefined || sequence < head.sequence) {
+      this.#host.completeLater(operation, Outcome.done);
       return;
     }
-    const head = this.#proposal(this.#inFlightHead);
     const proposal = this.#proposal(this.#inFlightHead + sequence - head.sequence);
     assert(proposal.sequence === sequence, 'batches in flight are numbered without gaps');
     proposal.prompt.push(operation);
@@ -568,7 +573,7 @@ export class Tablet {
   #askToConfirmReads(): void {
     const context = ++this.#readContext;
     if (!this.raft.readIndex(context)) {
-      for (const operation of this.#unconfirmedReads) this.#host.completeLater(operation, Outcome.notLeader);
+      for (const { operation } of this.#unconfirmedReads) this.#host.completeLater(operation, Outcome.notLeader);
       this.#unconfirmedReads = [];
       return;
     }
@@ -586,7 +591,7 @@ export class Tablet {
       const read = this.#askedReads[0] as ConfirmedRead;
       if (read.context > context) return;
       this.#askedReads.shift();
-      for (const operation of read.operations) this.#host.completeLater(operation, Outcome.done);
+      for (const { operation, dependsOn } of read.operations) this.#completeAfterCommit(dependsOn, operation);
     }
   }
 
