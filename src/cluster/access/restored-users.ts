@@ -13,7 +13,9 @@ export async function wellKnownUsers(restored: ReadonlyMap<string, unknown>): Pr
   for (const name of LOCAL_SUPERUSERS) {
     for (const verifier of roles.get(name)?.passwords ?? []) if (await isPasswordOf(verifier, name)) names.add(name);
   }
-  if (names.size > 0 && roles.get(DEFAULT_REDIS_USER)?.redis?.noPassword) names.add(DEFAULT_REDIS_USER);
+  const everybody = roles.get(DEFAULT_REDIS_USER);
+  // A cluster's first users have no id. One that has was made on purpose.
+  if (everybody?.redis?.noPassword && (names.size > 0 || everybody.id === undefined)) names.add(DEFAULT_REDIS_USER);
   return [...names];
 }
 
