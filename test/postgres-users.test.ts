@@ -180,6 +180,21 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     expect(await isLet('boss', 'x')).toBe(true);
   });
 
+  test('a member who may not SET ROLE is no superuser at other doors', async ({ skip }) => {
+    if (Number((await admin.query('SHOW server_version_num')).rows[0].server_version_num) < 160_000) skip();
+    await admin.query("CREATE ROLE top SUPERUSER; CREATE ROLE heir LOGIN PASSWORD 'h'");
+    await admin.query('GRANT top TO heir WITH INHERIT TRUE, SET FALSE');
+    await expect((await connect('heir', 'h')).query('SET ROLE top')).rejects.toMatchObject({ code: '42501' });
+    expect(door.access.isSuperuser('heir')).toBe(false);
+  });
+
+  test('a grant at other doors protects also the member of a member by SQL', async () => {
+    await admin.query("CREATE ROLE apex SUPERUSER; CREATE ROLE crew IN ROLE apex; CREATE ROLE mia LOGIN PASSWORD 'm'");
+    await changeElsewhere('mia', { memberOf: ['crew'] });
+    expect(door.access.isSuperuser('mia')).toBe(true);
+    await (await connect('mia', 'm')).query('TABLE pg_authid');
+  });
+
   test('an MD5 hash is kept and opens every door, until the role gets another password or name', async () => {
     const hash = `md5${createHash('md5').update('ältersjörg').digest('hex')}`;
     const kept = async () => (await admin.query("SELECT rolpassword FROM pg_authid WHERE rolname = 'jörg'")).rows;

@@ -74,10 +74,12 @@ export function stateOf(role: Role, isSuperuser: boolean): RoleState {
 export function superusersOf(roles: ReadonlyMap<string, Role>): Set<string> {
   const found = new Set([OWN_ROLE]);
   for (const { name, superuser } of roles.values()) if (superuser) found.add(name);
-  for (let before = 0; before !== found.size; ) {
-    before = found.size;
+  const members = new Set(found);
+  for (let before = 0; before !== members.size; ) {
+    before = members.size;
     for (const { name, memberOf, grantedBySql } of roles.values()) {
-      if (memberOf.some((group) => found.has(group) && !grantedBySql?.includes(group))) found.add(name);
+      if (memberOf.some((group) => members.has(group))) members.add(name);
+      if (memberOf.some((group) => members.has(group) && !grantedBySql?.includes(group))) found.add(name);
     }
   }
   return found;

@@ -19,8 +19,8 @@ const NAME_BYTES_MAX = 63;
 /** Version of PostgreSQL. */
 const GRANTORS_SINCE = 160_000;
 
-/** From 16 on, whoever creates a role gets such a membership of it, which gives none of its rights. */
-const ADMIN_ONLY = '{"inherit_option": false, "set_option": false}';
+/** From 16 on, a member may lack the right to become the role, as its creator does. Other doors would give it all. */
+const WITHOUT_SET = '{"set_option": false}';
 
 const IDENTIFY =
   "SELECT system_identifier, pg_catalog.current_setting('server_version_num') FROM pg_catalog.pg_control_system()";
@@ -29,7 +29,7 @@ const READ = `SELECT r.oid, r.rolname, r.rolcanlogin, r.rolsuper, coalesce(r.rol
       ELSE pg_catalog.floor(EXTRACT(epoch FROM r.rolvaliduntil) * 1000) END,
     r.rolconnlimit,
     (SELECT pg_catalog.json_agg(DISTINCT g.rolname) FROM pg_catalog.pg_auth_members m JOIN pg_catalog.pg_authid g ON g.oid = m.roleid
-      WHERE m.member = r.oid AND NOT pg_catalog.to_jsonb(m) @> '${ADMIN_ONLY}'),
+      WHERE m.member = r.oid AND NOT pg_catalog.to_jsonb(m) @> '${WITHOUT_SET}'),
     (SELECT pg_catalog.substr(s, ${AGREED.length + 2}) FROM pg_catalog.pg_db_role_setting d, pg_catalog.unnest(d.setconfig) s
       WHERE d.setrole = r.oid AND d.setdatabase = (SELECT oid FROM pg_catalog.pg_database WHERE datname = 'template0')
         AND pg_catalog.starts_with(s, '${AGREED}=')),
