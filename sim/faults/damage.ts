@@ -46,8 +46,8 @@ function isSettled({ confState }: Tablet): boolean {
 }
 
 /** It has yet to hear that its group has grown from one or two voters. */
-function needsEveryOldVoter({ confState: { votersOutgoing } }: Tablet): boolean {
-  return votersOutgoing.length > 0 && votersOutgoing.length < VOTERS_MIN;
+function needsEveryOldVoter({ confState: { voters, votersOutgoing } }: Tablet): boolean {
+  return [voters, votersOutgoing].some(({ length }) => length > 0 && length < VOTERS_MIN);
 }
 
 function isWhole(machine: Machine, metadata: Metadata): boolean {
