@@ -171,7 +171,7 @@ test.skipIf(!hasPostgres)(`a backup of a local cluster does not open a protected
   await expect(node.redis.get('key')).rejects.toThrow('NOAUTH');
   await sqlSession({
     ...node,
-    sql: { ...node.sql, user: 'folkmoot', password: 'a-real-secret', database: 'postgres' },
+    sql: { ...node.sql, user: 'folkmoot', password: 'a-real-secret' },
   });
   await expect(sqlSession(node)).rejects.toThrow('password authentication failed');
   const readAs = (username: string, password: string) => {

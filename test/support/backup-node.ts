@@ -19,7 +19,7 @@ export async function startBackupNode(postgres: 'on' | 'off' = 'off', more: obje
   return {
     redis,
     hostFlag: `--host=${host}:${ports.admin}`,
-    sql: { host, port: ports.postgres, user: 'postgres', password: 'postgres' },
+    sql: { host, port: ports.postgres, user: 'postgres', password: 'postgres', database: 'postgres' },
     cql(login = ''): CqlServer {
       const server = new CqlServer(`cassandra://${login}${host}:${ports.cql}`);
       onTestFinished(() => server.close());

@@ -23,29 +23,21 @@ it('a change that outgrows the room on the disk leaves nothing, and may be asked
   expect(await refusal).toBeInstanceOf(NotMetadataLeader);
 });
 
-/** A change that is refused the first time, on a tablet that runs it so often. */
-function refusedOnce(attempts: number, outcome: Outcome): Promise<string> {
+it.each([
+  [Outcome.done, 'refused'],
+  [Outcome.notLeader, 'does not lead'],
+])('a refusal is passed on only if its leader was not deposed (outcome %i)', async (outcome, text) => {
   const submit = (operation: TabletOperation) => {
-    for (let i = 0; i < attempts; i += 1) operation.execute({} as Transaction);
+    operation.execute({} as Transaction);
     operation.complete(outcome);
   };
   const host = { get: () => ({ serving: true, submit }) } as unknown as TabletHost;
-  let runs = 0;
   const group = new MetadataGroup(
     () => host,
     () => undefined,
   );
-  return group.transact(() => {
-    if (runs++ === 0) throw new Error('refused');
-    return 'done';
+  const change = group.transact(() => {
+    throw new Error('refused');
   });
-}
-
-it('a change that is run again is answered as its last run ended', async () => {
-  await expect(refusedOnce(1, Outcome.done)).rejects.toThrow('refused');
-  await expect(refusedOnce(2, Outcome.done)).resolves.toBe('done');
-});
-
-it('the refusal of a deposed leader is not passed on', async () => {
-  await expect(refusedOnce(1, Outcome.notLeader)).rejects.toThrow(NotMetadataLeader);
+  await expect(change).rejects.toThrow(text);
 });

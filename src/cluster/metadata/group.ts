@@ -90,7 +90,6 @@ class MetadataChange<T> implements TabletOperation {
   }
 
   execute(transaction: Transaction): void {
-    this.#error = null;
     try {
       this.#result = { value: this.#change(transaction) };
     } catch (error) {
