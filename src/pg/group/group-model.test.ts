@@ -129,6 +129,10 @@ describe('with operators who also change settings and upgrade', () => {
     expect([948, 2_239].flatMap((seed) => run(seed).violations)).toEqual([]);
   });
 
+  test('a learner that is removed while it is made a voter does not hold up the next election', () => {
+    expect(run(1_912).violations).toEqual([]);
+  });
+
   test('an upgrade that begins during an election breaks an assertion', () => {
     const search = () => isNoticed(1, (seed) => run(seed, ['upgrades-during-an-election']), /./);
     expect(search).toThrow('the primary is an elected voter');

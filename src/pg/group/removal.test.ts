@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import type { GroupRecord } from './group-record.ts';
 import { changeGroup } from './group-rules.ts';
-import { refuseRemoval } from './removal.ts';
+import { changeMembers, seenOf } from './membership-rules.ts';
+import { needsNode, refuseRemoval } from './removal.ts';
 
 function groupOf(...nodes: number[]): GroupRecord {
   const voters = nodes.map((node) => ({ node, name: `node-${node}` }));
@@ -37,6 +38,28 @@ it('keeps a dead server that may have the only copy of a commit', () => {
 
 it('does not count on a server that is still on its way in', () => {
   expect(removal({ ...groupOf(1, 2), k: 0 }, 1)).toThrow('node 1 has the last server');
+});
+
+const GROWING: GroupRecord = {
+  ...groupOf(1),
+  phase: 'serving',
+  hasServed: true,
+  learners: [{ node: 2, name: 'node-2' }],
+};
+
+it('keeps a learner as long as a late request can make it a voter', () => {
+  const seen = seenOf(GROWING);
+  const late = { type: 'begin-change', seen, voters: [1, 2] } as const;
+  expect(needsNode(GROWING, 2)).toBe(true);
+  expect(needsNode(changeMembers(GROWING, late), 2)).toBe(true);
+  const dropped = changeMembers(GROWING, { type: 'set-learners', seen, learners: [] });
+  expect(needsNode(dropped, 2)).toBe(false);
+  expect(changeMembers(dropped, late)).toBe(dropped);
+});
+
+it('lets a learner go while there is no primary', () => {
+  const electing = changeGroup(GROWING, { type: 'suspect', epoch: 1, node: 1, successor: 0 }, 0) as GroupRecord;
+  expect(needsNode(electing, 2)).toBe(false);
 });
 
 it('has no say about other nodes', () => {

@@ -1,18 +1,27 @@
 /**
  * What the group of PostgreSQL servers says to the removal of a node from the cluster. A removal begins only if the
- * remaining voters can work on their own, and ends only when the node is no voter any more (membership-plan.ts).
+ * remaining voters can work on their own, and ends only when the node is no voter and cannot become one.
  */
 import { FolkmootError } from '../../base/errors.ts';
 import type { NodeStanding, RemovalGuard } from '../../cluster/membership/removal-guards.ts';
 import type { NodeId } from '../../cluster/view.ts';
-import { acknowledgersOf, type GroupRecord, hasNode, pledgesNeeded, readGroup } from './group-record.ts';
+import { acknowledgersOf, type GroupRecord, hasNode, membersOf, pledgesNeeded, readGroup } from './group-record.ts';
+import { mayChangeMembers } from './membership-rules.ts';
 
 const GIVE_UP = 'To do without the SQL databases from now on, save them with pg_dump and use --give-up-postgres.';
 
 export const groupRemovalGuard: RemovalGuard = {
   check: (records, node, standing) => refuseRemoval(readGroup(records), node, standing),
-  needs: (records, node) => hasNode(readGroup(records)?.voters ?? [], node),
+  needs: (records, node) => needsNode(readGroup(records), node),
 };
+
+/**
+ * A request that makes a learner a voter may be on its way, and elections would then wait for a node that cannot come back.
+ * That request is void once the learner is dropped or the epoch ends, so a group without a primary holds no learner back.
+ */
+export function needsNode(record: GroupRecord | null, node: NodeId): boolean {
+  return record !== null && hasNode(mayChangeMembers(record) ? membersOf(record) : record.voters, node);
+}
 
 /** Throws when the removal of `node` would cost the majority or the last copy. */
 export function refuseRemoval(record: GroupRecord | null, node: NodeId, { stays, isAlive }: NodeStanding): void {

@@ -1,7 +1,7 @@
 /** What people do to a group while the faults go on: they add, remove and lose machines, load in bulk, and restart. */
 import { FolkmootError } from '../../../base/errors.ts';
 import { hasNode, openChange, VOTERS_MAX } from '../group-record.ts';
-import { refuseRemoval } from '../removal.ts';
+import { needsNode, refuseRemoval } from '../removal.ts';
 import type { Nemesis, NemesisOptions } from './nemesis.test-support.ts';
 import type { SimClients } from './sim-clients.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';
@@ -58,7 +58,7 @@ export class Operators {
     const { clock, nodes, metadata, nemesis, rules } = this.#options;
     for (const node of nodes) {
       if (node.isGone && !node.isLeaving && clock.chance(0.01)) this.#remove(node);
-      const isNeeded = hasNode(metadata.record.voters, node.id) && !rules.has('leaves-as-a-voter');
+      const isNeeded = needsNode(metadata.record, node.id) && !rules.has('leaves-as-a-voter');
       if (node.isLeaving && !isNeeded) nemesis.destroy(node);
     }
     this.#strikeChange();
