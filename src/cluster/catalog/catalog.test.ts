@@ -4,6 +4,7 @@ import { Overlay } from '../../storage/overlay.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { LeaderTransaction } from '../../tablet/tablet-transaction.ts';
 import { type CatalogOptions, ClusterCatalog } from './catalog.ts';
+import { encode } from './catalog-messages.ts';
 import { TransactionRecords } from './catalog-store.ts';
 
 test('at start-up a listener hears of a stored section that somebody else has read first', () => {
@@ -22,4 +23,22 @@ test('at start-up a listener hears of a stored section that somebody else has re
   catalog.refresh();
   catalog.refresh();
   expect(listener).toHaveBeenCalledOnce();
+});
+
+test('a node has not caught up while its replica is lost, or new and empty', async () => {
+  let replica: object | undefined;
+  const call = (_node: number, _service: number, _request: Buffer, onReply: (reply: Uint8Array) => void) =>
+    onReply(encode({ type: 'done', version: 0, reply: null }));
+  const catalog = new ClusterCatalog({
+    calls: { serve: () => undefined, call },
+    host: () => ({ get: () => replica }),
+    metadata: { leading: false },
+    leader: () => 1,
+    self: () => 2,
+  } as unknown as CatalogOptions);
+  expect(await catalog.catchUp('section')).toBe(false);
+  replica = { readLocal: () => false, raft: { appliedIndex: 0 } };
+  expect(await catalog.catchUp('section')).toBe(false);
+  replica = { readLocal: () => false, raft: { appliedIndex: 9 } };
+  expect(await catalog.catchUp('section')).toBe(true);
 });

@@ -152,7 +152,8 @@ export class ClusterCatalog implements Catalog {
     if (answer.type === 'refused') return true;
     if (answer.type !== 'done') return false;
     await this.#appliedHere(name, answer.version);
-    return true;
+    // What was read from a replica that is lost since may be current, but is forgotten when an empty one takes its place.
+    return (this.#options.host()?.get(METADATA_TABLET)?.raft.appliedIndex ?? 0) > 0;
   }
 
   /** The metadata group's replica on this node has applied something. */
