@@ -391,6 +391,17 @@ describe('membership', () => {
     expect(third.failures).toEqual([]);
   });
 
+  it('replica reads are served neither before a replica has a state, nor while it is wiped', async () => {
+    const rig = await withFourth();
+    await addFourth(rig);
+    const { tablet, host } = rig.station(4);
+    expect.soft(tablet.readApplied(get('k'))).toBe(false);
+    await rig.until(() => tablet.confState.learners.includes(fourth) && tablet.readApplied(get('k')));
+    const removed = host.remove(TABLET);
+    expect(tablet.readApplied(get('k'))).toBe(false);
+    await removed;
+  });
+
   it('a replica is replaced by a joint change, and the group goes on without it', async () => {
     const rig = await withFourth();
     await addFourth(rig);

@@ -259,6 +259,8 @@ export class Tablet {
 
   /** Serves a read from what is applied here, however old; false when this replica's state is not fit to be read. */
   readApplied(operation: TabletOperation): boolean {
+    // One that waits for its first snapshot, or is being wiped, would deny keys that have always been there.
+    if (this.raft.appliedIndex === 0 || this.overlay.isClosed) return false;
     if (!this.readLocal((transaction) => operation.execute(transaction))) return false;
     operation.complete(Outcome.done);
     return true;
