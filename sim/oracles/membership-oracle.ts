@@ -2,6 +2,7 @@
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { METADATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
+import type { DurableLog } from './durable-log.ts';
 import { Violation } from './violation.ts';
 
 /** An operator switches a machine off as soon as any node says that it has been removed. */
@@ -16,10 +17,10 @@ export function checkRemovals({ metadata, host }: Cluster): void {
 }
 
 /** For a node that starts on sound disks. A rebuild would hide that a mere crash has cost it a replica. */
-export function checkNothingLost({ host, identity }: Cluster): void {
+export function checkNothingLost({ host, identity }: Cluster, log: DurableLog): void {
   for (const [tablet, { reason }] of host?.lost ?? []) {
-    // What a crash in the middle of its removal leaves.
-    if (reason === 'the log has lost it') continue;
+    // What a crash in the middle of its removal leaves, also at the starts after the first.
+    if (reason === 'the log has lost it' || log.group(tablet) === undefined) continue;
     throw new Violation('lost-without-damage', `node ${identity.node} gives up tablet ${tablet}: ${reason}`);
   }
 }
