@@ -9,7 +9,7 @@ import type { Logger } from '../base/log.ts';
 import type { Message } from '../raft/types.ts';
 import { DamagedError } from '../storage/errors.ts';
 import { SnapshotReader } from '../storage/snapshot.ts';
-import type { PeerLink, SnapshotStream } from './peer-link.ts';
+import type { PeerLink, SnapshotStream, SupportSource } from './peer-link.ts';
 import { RaftFrameWriter } from './raft-frame.ts';
 import { nodeOf } from './replica-id.ts';
 import type { Tablet } from './tablet.ts';
@@ -26,6 +26,7 @@ interface Transfer {
 
 export class SnapshotSender {
   readonly #peers: PeerLink;
+  readonly #support: SupportSource;
   readonly #log: Logger;
   readonly #report: (tablet: Tablet, replica: number, complete: boolean) => void;
   readonly #damaged: (tablet: Tablet, error: DamagedError) => void;
@@ -34,12 +35,14 @@ export class SnapshotSender {
 
   constructor(
     peers: PeerLink,
+    support: SupportSource,
     logger: Logger,
     report: (tablet: Tablet, replica: number, complete: boolean) => void,
     damaged: (tablet: Tablet, error: DamagedError) => void,
   ) {
     this.#damaged = damaged;
     this.#peers = peers;
+    this.#support = support;
     this.#log = logger;
     this.#report = report;
   }
@@ -78,6 +81,19 @@ export class SnapshotSender {
   abortAll(): void {
     this.#queue = [];
     for (const transfer of this.#running) transfer.stream?.abort();
+  }
+
+  /**
+   * The stream to a node that has fallen silent stays open for many seconds and carries nothing. Snapshots for the living
+   * do not wait behind it: without that node a tablet may need just them for its majority.
+   */
+  tick(): void {
+    if (this.#queue.length === 0) return;
+    const isHeard = ({ message }: Transfer): boolean => this.#support.supportFrom(nodeOf(message.to)) !== 0;
+    const transfer = this.#queue.find(isHeard);
+    if (transfer === undefined || this.#running.filter(isHeard).length >= CONCURRENT_MAX) return;
+    this.#queue.splice(this.#queue.indexOf(transfer), 1);
+    this.#run(transfer);
   }
 
   #next(): void {

@@ -77,7 +77,7 @@ export class TabletHost {
       tablet.raft.reportSnapshot(replica, complete);
       this.markDirty(tablet);
     };
-    this.#senders = new SnapshotSender(peers, logger, reportSnapshot, damaged);
+    this.#senders = new SnapshotSender(peers, options.support, logger, reportSnapshot, damaged);
     const senders = this.#senders;
     this.#outbox = new PeerOutbox(peers, (node) => this.peerDown(node));
     const outbox = this.#outbox;
@@ -362,6 +362,7 @@ export class TabletHost {
       if (tablet.raft.hasReady()) this.markDirty(tablet);
     }
     this.#lost.tick();
+    this.#senders.tick();
     this.#options.wal.settle();
   }
 
