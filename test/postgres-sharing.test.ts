@@ -88,14 +88,15 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     },
   );
 
-  test('is refused a password that would be hashed with MD5, or is warned if that was hidden', async () => {
+  test('has passwords hashed as it has asked for itself', async () => {
     const [one] = await begin();
     const old = await open({ password_encryption: 'md5' });
-    expect(await old.ask(ask("ALTER ROLE anna PASSWORD 'x'"))).toBe('E0A000 Z');
-    // Only the client's own commit is to make the keeper look.
-    door.roles.sweep = () => undefined;
-    await one.ask(ask("DO $$BEGIN SET LOCAL password_encryption = md5; ALTER ROLE anna PASSWORD 'x'; END$$"));
-    await expect.poll(() => one.received[0]?.bytes.toString(), PATIENCE).toContain('hashed with MD5');
+    const hashBy = async (client: RawClient) => {
+      expect(await client.ask(ask("ALTER ROLE anna PASSWORD 'x'"))).toMatch(/CZ$/);
+      return one.value("SELECT rolpassword FROM pg_authid WHERE rolname = 'anna'");
+    };
+    expect(await hashBy(old)).toMatch(/^md5/);
+    expect(await hashBy(one)).toMatch(/^SCRAM/);
   });
 
   test('signals other sessions with the rights of the role that it has set', async () => {
