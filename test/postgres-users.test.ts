@@ -188,6 +188,16 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     expect(door.access.isSuperuser('heir')).toBe(false);
   });
 
+  test('nothing is inherited from a removed role, or by one, without SET either', async ({ skip }) => {
+    if (Number((await admin.query('SHOW server_version_num')).rows[0].server_version_num) < 160_000) skip();
+    await admin.query(`CREATE ROLE above; CREATE ROLE middle; CREATE ROLE below; CREATE SCHEMA AUTHORIZATION middle;
+      GRANT above TO middle WITH SET FALSE; GRANT middle TO below WITH SET FALSE`);
+    await door.access.change((roles) => [{ name: 'middle', before: roles.get('middle') ?? null, after: null }]);
+    await new Promise((resolve) => door.roles.look(resolve));
+    const left = "SELECT FROM pg_auth_members WHERE roleid = 'above'::regrole OR member = 'below'::regrole";
+    expect((await admin.query(left)).rowCount).toBe(0);
+  });
+
   test('a grant at other doors protects also the member of a member by SQL', async () => {
     await admin.query("CREATE ROLE apex SUPERUSER; CREATE ROLE crew IN ROLE apex; CREATE ROLE mia LOGIN PASSWORD 'm'");
     await changeElsewhere('mia', { memberOf: ['crew'] });

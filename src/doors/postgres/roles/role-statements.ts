@@ -162,6 +162,16 @@ function revoke(group: string, member: string, version: number): string {
   return `DO ${text(`DECLARE giver record; BEGIN ${loop}; END`)}`;
 }
 
+/** Memberships of the role, and in it, that give rights here although the cluster does not know of them. */
+function revokeInherited(name: string): string {
+  const columns = ['roleid', 'member', 'grantor'].map((column) => `${column}::pg_catalog.regrole`).join(', ');
+  const loop = `FOR link IN SELECT ${columns} FROM pg_catalog.pg_auth_members
+      WHERE ${oidOf(name)} IN (roleid, member) AND inherit_option AND NOT set_option LOOP
+      EXECUTE pg_catalog.format('REVOKE %s FROM %s GRANTED BY %s CASCADE', link.roleid, link.member, link.grantor);
+    END LOOP`;
+  return `DO ${text(`DECLARE link record; BEGIN ${loop}; END`)}`;
+}
+
 function oidOf(name: string): string {
   return `(SELECT oid FROM pg_catalog.pg_authid WHERE rolname = ${text(name)})`;
 }
@@ -174,6 +184,7 @@ function retire({ name, oid, state }: FoundRole, version: number): string {
   const none = 'NOLOGIN NOSUPERUSER NOCREATEDB NOCREATEROLE NOREPLICATION NOBYPASSRLS PASSWORD NULL';
   return [
     ...state.memberOf.map((group) => revoke(group, name, version)),
+    ...(version < GRANTORS_SINCE ? [] : [revokeInherited(name)]),
     `ALTER ROLE ${role} ${none}`,
     setAgreed(role, REMOVED),
     `ALTER ROLE ${role} RENAME TO ${quoted(retired)}`,
