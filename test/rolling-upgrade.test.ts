@@ -54,7 +54,7 @@ test.skipIf(!hasRelease)(
     await expect.poll(() => redis('SELECT', '1'), POLL).toBe('OK');
     await expect.poll(() => redis('GET', 'city'), POLL).toBe('Oulu');
 
-    const refusal = /this cluster needs Folkmoot 0\.2/;
+    const refusal = /this cluster needs Folkmoot 0\.3/;
     await start(3, release).printed(refusal, WAIT_MS);
     // As if it had been rolled back just before it heard of the new version.
     await nodes.stop(2);

@@ -6,11 +6,16 @@
 import type { ClusterView } from './view.ts';
 
 /** Named after the release that introduced each. Also the version of the peer protocol and of `node.json`. */
-export const ClusterVersion = { v0_1: 1, v0_2: 2 } as const;
+export const ClusterVersion = { v0_1: 1, v0_2: 2, v0_3: 3 } as const;
 export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion];
 
 /** The version of this software. */
-export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_2;
+export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_3;
+
+/** Whether all members understand what `version` introduced. */
+export function hasVersion({ upgrade }: ClusterView, version: ClusterVersion): boolean {
+  return upgrade === undefined || upgrade.from >= version;
+}
 
 /** Why `feature` cannot be used yet, in one line with the cure; null when it can. */
 export function versionObstacle({ upgrade }: ClusterView, needed: ClusterVersion, feature: string): string | null {

@@ -1,5 +1,6 @@
 /** CONFIG. */
 
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { commandsByName } from '../acl/command-access.ts';
 import type { CommandSpec } from '../command-spec.ts';
 import { CLUSTER_SETTINGS } from '../configuration.ts';
@@ -40,7 +41,7 @@ function setAll({ door }: ClientConnection, request: Request): Promise<void> | u
   const applyOwn = (): void => door.configuration.apply(values.filter((pair) => !common.includes(pair)));
   const changed = common.find(([name, value]) => value !== door.configuration.value(name));
   if (changed !== undefined) requireUpgraded(door.router, changed[0]);
-  const isShared = changed !== undefined || (common.length > 0 && door.router.view().upgrade === undefined);
+  const isShared = changed !== undefined || (common.length > 0 && hasVersion(door.router.view(), ClusterVersion.v0_2));
   if (isShared) return door.clusterSettings.set(common).then(applyOwn);
   applyOwn();
   return undefined;
