@@ -46,5 +46,7 @@ export function buildView(from: {
         rebuilding: rebuildingNodes(tablet),
       };
     });
-  return { version: from.version, clusterId: identity.clusterId, self: identity.node, nodes, tablets, upgrade };
+  const { clusterId, node: self } = identity;
+  const formedVersion = metadata.cluster?.formedVersion;
+  return { version: from.version, clusterId, self, nodes, tablets, upgrade, formedVersion };
 }

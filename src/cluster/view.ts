@@ -68,6 +68,8 @@ export interface ClusterView {
   /** In order of slots; together they cover every slot once the cluster is formed. */
   readonly tablets: readonly TabletView[];
   readonly upgrade?: PendingUpgrade | undefined;
+  /** The cluster version at which the cluster was formed; undefined when that was before 3. */
+  readonly formedVersion?: number | undefined;
 }
 
 /** An operation on one slot that waits for a leader, and may find that the leader is on another node. */

@@ -38,6 +38,7 @@ export class FirstRecords {
           nextNode: initialNodes + 1,
           nextTablet: METADATA_TABLET + 1,
           version: NEWEST_VERSION,
+          formedVersion: NEWEST_VERSION,
         });
         putNode(transaction, { id: FIRST_NODE, ...self });
         if (access === undefined) return;

@@ -35,6 +35,8 @@ export interface ClusterRecord {
   readonly nextTablet: TabletId;
   /** The cluster version (cluster-version.ts); 1 when left out. */
   readonly version?: number;
+  /** The version at which it was formed; left out before 3. */
+  readonly formedVersion?: number;
 }
 
 export interface NodeRecord {
