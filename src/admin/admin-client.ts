@@ -90,6 +90,10 @@ export class AdminClient {
     await this.call('POST', `/api/nodes/${node}/remove`, { giveUpPostgres });
   }
 
+  async setReplicationFactor(factor: number): Promise<void> {
+    await this.call('POST', '/api/replication-factor', { factor });
+  }
+
   async transfer(tablet: number, node: number): Promise<void> {
     await this.call('POST', `/api/tablets/${tablet}/transfer`, { node });
   }

@@ -62,6 +62,7 @@ const source: AdminSource = {
   removeReplica: async () => {
     throw new TypeError('a bug');
   },
+  setReplicationFactor: async () => undefined,
   removeNode: async () => undefined,
   block: (nodes, deafTo) => {
     calls.push(`block ${nodes.join(' ')}, deaf to ${deafTo.join(' ')}`);

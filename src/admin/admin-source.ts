@@ -38,6 +38,8 @@ export interface AdminSource {
    * its own.
    */
   removeNode(node: NodeId, isForced?: boolean): Promise<void>;
+  /** Resolves when the factor is stored; the replicas follow. */
+  setReplicationFactor(factor: number): Promise<void>;
   /**
    * From now on exchanges nothing with `nodes`, which notice it at once, and hears nothing of `deafTo`, which do not: what they
    * send gets lost on the way. Empty lists heal.

@@ -13,15 +13,17 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeStatus[];
   /** In order of slots. */
   readonly tablets: readonly TabletStatus[];
-  /** Tablets that have fewer living and whole replicas than the replication factor asks for. */
+  /** Tablets that have fewer living and whole replicas than the replication factor asks for and the nodes allow. */
   readonly underReplicated: number;
+  /** Replicas that each tablet is to have, once there are enough nodes. Left out before 0.3. */
+  readonly replicationFactor?: number | undefined;
   /** What is being restored from a backup, from the start of `folkmoot restore` until it has succeeded. */
   readonly restoring?: string | undefined;
   /** The group of PostgreSQL servers, where there is one. */
   readonly postgres?: PostgresStatus;
   /** Version of the software of the node that answered. */
   readonly version: string;
-  /** What all members understand: 1 for release 0.1, which leaves the field out, and 2 for 0.2. */
+  /** What all members understand: 1 for release 0.1, which leaves the field out, 2 for 0.2 and 3 for 0.3. */
   readonly clusterVersion?: number;
   /** During an upgrade: names of the members that run older software or cannot be reached. */
   readonly upgradeWaitsFor?: readonly string[];

@@ -1,6 +1,7 @@
 /** The paths of the admin port as a table. What comes in is checked here; what it does is the source's. */
 
 import { FolkmootError } from '../base/errors.ts';
+import { isReplicationFactor } from '../cluster/metadata/replication-factor.ts';
 import type { AdminSource, FirstAccess } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';
@@ -151,6 +152,19 @@ export const ROUTES: readonly Route[] = [
       }
       await source.removeNode(node, giveUpPostgres);
       return json(202, { node, leaving: true });
+    },
+  },
+  {
+    method: 'POST',
+    access: 'superuser',
+    path: '/api/replication-factor',
+    summary: '`{"factor": 3}`: changes the number of replicas of each tablet; they are copied or given up afterwards.',
+    answer: async (source, { body: { factor } }) => {
+      if (!isReplicationFactor(factor)) {
+        throw new FolkmootError('BAD_REQUEST', 'the factor is not a whole number from 1 to 7', 'Give one that is.');
+      }
+      await source.setReplicationFactor(factor);
+      return json(202, { replicationFactor: factor });
     },
   },
   ...USER_ROUTES,

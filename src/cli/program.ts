@@ -20,6 +20,7 @@ import { importCommand } from './import.ts';
 import { initCommand } from './init.ts';
 import { pgCommand } from './pg.ts';
 import { removeCommand } from './remove.ts';
+import { replicationFactorCommand } from './replication-factor.ts';
 import { restoreCommand } from './restore.ts';
 import { startCommand } from './start.ts';
 import { statusCommand } from './status.ts';
@@ -38,6 +39,7 @@ export const COMMANDS: readonly Command[] = [
   tabletsCommand,
   drainCommand,
   removeCommand,
+  replicationFactorCommand,
   pgCommand,
   userCommand,
   certCommand,

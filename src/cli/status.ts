@@ -5,6 +5,9 @@ import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
 import { count, left, right, table } from './table.ts';
 
+/** The fewest replicas of which a majority is left without one. */
+const SURVIVING_FACTOR = 3;
+
 export const statusCommand: Command = {
   name: 'status',
   summary: 'show the nodes of a cluster',
@@ -44,8 +47,18 @@ export function statusLines(status: ClusterStatus): string[] {
     rows,
   );
   const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
+  if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
   if (status.upgradeWaitsFor) summary.push(`upgrade in progress: waiting for ${status.upgradeWaitsFor.join(', ')}`);
   return [...summary, '', ...nodes];
+}
+
+export function replicationLine({ replicationFactor: factor = 0, nodes }: ClusterStatus): string {
+  const line = `replication factor ${factor}`;
+  const lacking = factor - nodes.length;
+  if (lacking > 0)
+    return `${line}, reached when ${lacking === 1 ? 'another node joins' : `${lacking} more nodes join`}`;
+  if (factor >= SURVIVING_FACTOR || nodes.length < SURVIVING_FACTOR) return line;
+  return `${line}: tablets DO NOT SURVIVE the loss of a node; raise it with "folkmoot replication-factor ${SURVIVING_FACTOR}"`;
 }
 
 function headline(status: ClusterStatus): string {

@@ -26,6 +26,7 @@ import { Administration, isSameNode } from './membership/administration.ts';
 import type { Seed } from './membership/cluster-messages.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
 import { FirstRecords } from './membership/first-records.ts';
+import { FormingVotes } from './membership/forming-votes.ts';
 import type { Identity } from './membership/identity.ts';
 import { IdentityKeeper } from './membership/identity-keeper.ts';
 import { Joining, type Membership } from './membership/joining.ts';
@@ -51,6 +52,7 @@ import { SlotRouter } from './routing/slot-router.ts';
 import { rangesOf, SlotTable } from './routing/slot-table.ts';
 import { StreamWatch } from './routing/stream-watch.ts';
 import { PeerCalls } from './transport/calls.ts';
+import type { HostPort } from './transport/peer-addresses.ts';
 import { Transport } from './transport/transport.ts';
 import { Channel } from './transport/types.ts';
 import type { ClusterView, NodeId, RoutedOperation, Router, Slot, TabletId } from './view.ts';
@@ -200,6 +202,7 @@ export class Cluster implements Router {
       isAlive: (node) => this.isAlive(node),
       isDamaged: () => this.#rebuild.isDamaged,
       heardDamaged: (node) => this.#rebuild.heardDamaged(node),
+      vote: (request) => votes.answer(request),
       calls: this.#calls,
       seeds: () => this.#seeds(),
       hasUsers,
@@ -245,8 +248,11 @@ export class Cluster implements Router {
       sealChanged: () => this.#tellLiveness(),
     });
     this.#firstRecords = new FirstRecords(options, this.#metadata);
+    const place = (): HostPort => ({ host: this.#self.host, port: this.#self.ports.peer });
+    const votes = new FormingVotes({ clock, identity: this.#identity, join: options.join, self: place, ask });
     this.#joining = new Joining({
       ...options,
+      votes,
       identity: () => this.#identity.current,
       self: () => this.#self,
       secrets: this.#secrets,
@@ -482,7 +488,7 @@ export class Cluster implements Router {
 
   async #becomeMember(membership: Membership): Promise<void> {
     assert(this.#identity.current.node === 0, 'a node joins one cluster, once');
-    await this.#identity.change(membership);
+    await this.#identity.change({ ...membership, vote: undefined });
     await this.#enter();
   }
 

@@ -4,17 +4,20 @@ import type { ClusterStatus } from '../admin/cluster-status.ts';
 import { VERSION } from '../base/package.ts';
 import { openRestore } from '../cluster/backup/records.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { replicasWanted } from '../cluster/metadata/replication-factor.ts';
 
 export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus {
   const view = cluster.view();
   const alive = new Set(view.nodes.filter((node) => node.alive).map((node) => node.id));
-  const replicationFactor = cluster.metadata.cluster?.replicationFactor ?? 0;
+  const { metadata } = cluster;
   let underReplicated = 0;
   const tablets = view.tablets.map((tablet) => {
     const leadership = cluster.leaders.get(tablet.id);
     const whole = tablet.replicas.filter((node) => !tablet.rebuilding.includes(node));
     const living = whole.filter((node) => alive.has(node)).length;
-    if (living < replicationFactor || (leadership?.behind ?? 0) > 0) underReplicated += 1;
+    const record = metadata.tablets.get(tablet.id);
+    const wanted = record === undefined ? 0 : replicasWanted(metadata, record);
+    if (living < wanted || (leadership?.behind ?? 0) > 0) underReplicated += 1;
     // A leader that is gone is nobody's leader, even before another one is elected.
     const leader = alive.has(tablet.leader) ? tablet.leader : 0;
     return {
@@ -46,6 +49,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     })),
     tablets,
     underReplicated,
+    replicationFactor: metadata.cluster?.replicationFactor,
     version: VERSION,
     clusterVersion: cluster.version.current,
     ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),

@@ -20,6 +20,7 @@ import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { serveUtilization } from '../cluster/backup/utilization.ts';
 import { Cluster } from '../cluster/cluster.ts';
+import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import { ProvingNetwork } from '../cluster/transport/proving-network.ts';
@@ -333,6 +334,12 @@ export class Node implements NodeApi, AdminSource {
 
   removeNode(node: NodeId, isForced = false): Promise<void> {
     return this.#cluster.administration.request({ type: 'removeNode', node, isForced });
+  }
+
+  async setReplicationFactor(factor: number): Promise<void> {
+    const obstacle = versionObstacle(this.#cluster.view(), ClusterVersion.v0_3, 'folkmoot replication-factor');
+    if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Finish the upgrade first.');
+    await this.#cluster.administration.request({ type: 'setReplicationFactor', factor });
   }
 
   backupRequest(name: string, message: Buffer): Promise<Buffer> {

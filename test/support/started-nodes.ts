@@ -8,6 +8,8 @@ import { killCommands, portFlags, RunningCommand } from './command.ts';
 export class StartedNodes {
   /** The `folkmoot` command of the nodes that are started next; this build when undefined. */
   script: string | undefined;
+  /** False: nodes wait for `folkmoot init`. */
+  autoInit = true;
   readonly #folder: string;
   readonly #flags: readonly string[];
   /** By number of the node, from 0. */
@@ -38,7 +40,7 @@ export class StartedNodes {
       `--name=node-${node + 1}`,
       `--listen=${address.host}`,
       `--join=${members.map(({ host, ports }) => `${host}:${ports.peer}`).join(',')}`,
-      '--auto-init',
+      ...(this.autoInit ? ['--auto-init'] : []),
       '--auth=off',
       ...portFlags(address.ports),
       ...this.#flags,

@@ -43,7 +43,7 @@ export const CLUSTER_OPTIONS = {
     max: 7,
     placeholder: 'N',
     description:
-      'Replicas of each tablet. A majority of them must be up; an even number survives no more than the odd one below.',
+      'Replicas of each tablet in a new cluster, reached as nodes join; `folkmoot replication-factor` changes it later. A majority of them must be up; an even number survives no more than the odd one below.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -10,6 +10,7 @@ export type CommandName =
   | 'tablets'
   | 'drain'
   | 'remove'
+  | 'replication-factor'
   | 'pg'
   | 'user'
   | 'cert'
@@ -59,6 +60,7 @@ export const CLIENT: readonly CommandName[] = [
   'tablets',
   'drain',
   'remove',
+  'replication-factor',
   'pg',
   'user',
   'backup',

@@ -32,6 +32,7 @@ import {
   putTablet,
   type TabletRecord,
 } from '../metadata/metadata.ts';
+import { setReplicationFactor } from '../metadata/replication-factor.ts';
 import type { PeerCalls } from '../transport/calls.ts';
 import { GuestCallError } from '../transport/guest.ts';
 import { Verdict } from '../transport/handshake.ts';
@@ -46,6 +47,7 @@ import {
   encode,
   errorOf,
   errorReply,
+  type FactorRequest,
   type HelloRequest,
   type JoinRequest,
   type MoveRequest,
@@ -56,6 +58,7 @@ import {
   reply,
   type Seed,
   type TransferRequest,
+  type VoteRequest,
 } from './cluster-messages.ts';
 import type { Identity } from './identity.ts';
 import { samePorts } from './node-ports.ts';
@@ -69,10 +72,16 @@ const MOVED_PAUSE_MS = 2_000;
 const strangerTo = (member: string): string =>
   `the nodes of this cluster know a secret, and this one does not: copy the file peer-secret from the data folder of ${member} into this node's; it is taken over within seconds`;
 
-const GUEST_REQUESTS: ReadonlySet<ClusterRequest['type']> = new Set(['hello', 'join', 'rebuildNode']);
+const GUEST_REQUESTS: ReadonlySet<ClusterRequest['type']> = new Set([
+  'hello',
+  'join',
+  'rebuildNode',
+  'vote',
+  'returnVote',
+]);
 
-type OperatorRequest = ReplicaRequest | TransferRequest | RemoveNodeRequest;
-type MetadataRequest = Exclude<ClusterRequest, HelloRequest | TransferRequest>;
+type OperatorRequest = ReplicaRequest | TransferRequest | RemoveNodeRequest | FactorRequest;
+type MetadataRequest = Exclude<ClusterRequest, HelloRequest | TransferRequest | VoteRequest>;
 
 export interface AdministrationOptions {
   readonly clock: Clock;
@@ -85,6 +94,7 @@ export interface AdministrationOptions {
   readonly isDamaged: () => boolean;
   /** Another node says that of itself. */
   readonly heardDamaged: (node: NodeId) => void;
+  readonly vote: (request: VoteRequest) => Promise<ClusterReply>;
   readonly calls: PeerCalls;
   readonly seeds: () => Seed[];
   readonly hasUsers: () => boolean;
@@ -230,6 +240,7 @@ export class Administration {
   }
 
   async #answer(request: ClusterRequest, mayPassOn: boolean): Promise<ClusterReply> {
+    if (isVote(request)) return await this.#options.vote(request);
     const { clusterId } = this.#options.identity();
     if (clusterId === '') return reply({ again: true });
     if (request.type === 'hello') return this.#hello(request);
@@ -269,6 +280,10 @@ export class Administration {
         return reply({ generation: await metadata.write((t, state) => rebuildReplica(t, state, request)) });
       case 'rebuildNode':
         return await this.#rebuildNode(request);
+      case 'setReplicationFactor':
+        await metadata.write((transaction, state) => setReplicationFactor(transaction, state, request.factor, isAlive));
+        logger.info({ factor: request.factor }, 'the replication factor was changed');
+        return reply({});
       case 'removeNode':
         await metadata.write((transaction, state) => {
           if (request.isForced !== true) this.#askGuards(transaction, state, request.node);
@@ -409,4 +424,8 @@ function changed(state: Metadata, record: TabletRecord, request: ReplicaRequest)
   if (request.type === 'chooseLeader') return pinned(state, { ...record, chosenLeader: node });
   if (record.replicas.length === 1) throw new Error(`node ${node} has the only replica of tablet ${record.id}`);
   return pinned(state, withoutNode(record, node));
+}
+
+function isVote(request: ClusterRequest): request is VoteRequest {
+  return request.type === 'vote' || request.type === 'returnVote';
 }

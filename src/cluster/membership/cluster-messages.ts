@@ -2,9 +2,14 @@
  * What nodes, joining processes and operators ask each other outside the hot paths: small JSON documents. Input from the network
  * is checked here, so that the rest may rely on its shape.
  */
+
 import { ERRORS, type ErrorCode, FolkmootError } from '../../base/errors.ts';
+import { isReplicationFactor } from '../metadata/replication-factor.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../view.ts';
 import { isPorts } from './node-ports.ts';
+
+/** A host name and a port. */
+const ADDRESS_LENGTH_MAX = 255 + 6;
 
 export interface Seed {
   readonly node: NodeId;
@@ -91,7 +96,24 @@ export interface MoveRequest {
   readonly announced?: Announced | undefined;
 }
 
+/** Asks the leader of the metadata group to change the number of replicas of each tablet. */
+export interface FactorRequest {
+  readonly type: 'setReplicationFactor';
+  readonly factor: number;
+}
+
+/** A process that is to form the cluster asks for a vote, or gives it back (forming-votes.ts). */
+export interface VoteRequest {
+  readonly type: 'vote' | 'returnVote';
+  /** Host and peer port. */
+  readonly founder: string;
+  /** Goes up with each attempt of this founder. */
+  readonly attempt: number;
+}
+
 export type ClusterRequest =
+  | FactorRequest
+  | VoteRequest
   | MoveRequest
   | JoinRequest
   | HelloRequest
@@ -192,6 +214,15 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
     case 'rebuildReplica':
       return isId(value['tablet']) && isId(value['node']) && Number.isSafeInteger(value['replica'])
         ? (value as unknown as RebuildReplicaRequest)
+        : null;
+    case 'setReplicationFactor':
+      return isReplicationFactor(value['factor']) ? (value as unknown as FactorRequest) : null;
+    case 'vote':
+    case 'returnVote':
+      return typeof value['founder'] === 'string' &&
+        value['founder'].length <= ADDRESS_LENGTH_MAX &&
+        isId(value['attempt'])
+        ? (value as unknown as VoteRequest)
         : null;
     case 'removeNode':
       return isId(value['node']) ? (value as unknown as RemoveNodeRequest) : null;

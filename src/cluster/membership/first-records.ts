@@ -33,7 +33,7 @@ export class FirstRecords {
           clusterId,
           initialNodes,
           initialMembers: join,
-          replicationFactor: Math.min(replicationFactor, initialNodes),
+          replicationFactor,
           tabletCount: tablets > 0 ? tablets : defaultTabletCount(initialNodes),
           nextNode: initialNodes + 1,
           nextTablet: METADATA_TABLET + 1,

@@ -34,6 +34,8 @@ export interface Identity {
   readonly firstAccess?: InitialAccess;
   /** Who does not know the cluster's secret is refused (secret-watch.ts). */
   readonly isStrict?: boolean;
+  /** Who may form the cluster, while this node belongs to none (forming-votes.ts). */
+  readonly vote?: { readonly founder: string; readonly attempt: number } | undefined;
   /** As last heard; 1 when left out. Stored as the version of the file, so that older software does not open the folder. */
   readonly clusterVersion?: number;
 }
@@ -90,7 +92,17 @@ async function read(disk: Disk, folder: string): Promise<Identity> {
   }
   const raised = parsed.version > ClusterVersion.v0_1 ? { clusterVersion: parsed.version } : {};
   const { clusterId, node, epoch, token = '', seeds, voters = [], begun = node !== 0, firstAccess, isStrict } = parsed;
-  const known = { clusterId, node, epoch, token, seeds, voters, begun, ...raised };
+  const known = {
+    clusterId,
+    node,
+    epoch,
+    token,
+    seeds,
+    voters,
+    begun,
+    ...raised,
+    ...(parsed.vote && { vote: parsed.vote }),
+  };
   const identity = isStrict === true ? { ...known, isStrict } : known;
   return firstAccess === undefined ? identity : { ...identity, firstAccess };
 }

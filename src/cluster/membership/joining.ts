@@ -2,8 +2,8 @@
  * How a process that belongs to no cluster comes to belong to one: it is told to form one, or it asks the initial members
  * again and again until one of them takes it in.
  */
+
 import type { Clock, Timer } from '../../base/clock.ts';
-import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { InitialAccess } from '../access/access-records.ts';
@@ -13,6 +13,7 @@ import { FIRST_NODE } from '../metadata/metadata.ts';
 import type { NodeId } from '../view.ts';
 import type { ClusterReply, ClusterRequest, Seed } from './cluster-messages.ts';
 import type { Self } from './cluster-options.ts';
+import { alreadyFormed, type FormingVotes } from './forming-votes.ts';
 import type { Identity } from './identity.ts';
 import type { SecretWatch } from './secret-watch.ts';
 
@@ -34,6 +35,7 @@ export interface JoiningOptions {
   readonly self: () => Self;
   /** Null when the process at that address cannot be reached or does not understand. */
   readonly ask: (seed: { host: string; port: number }, request: ClusterRequest) => Promise<ClusterReply | null>;
+  readonly votes: FormingVotes;
   readonly secrets: Pick<SecretWatch, 'form' | 'joined'>;
   /** The node is a member from now on. */
   readonly becomeMember: (membership: Membership) => Promise<void>;
@@ -51,7 +53,7 @@ export class Joining {
     this.#options = options;
   }
 
-  /** Forms a new cluster with this node as its first; without `access` it has no authentication. Rejects when this node or one of its seeds belongs to one already. */
+  /** Forms a new cluster with this node as its first; without `access` it has no authentication. Rejects when this node or one of its seeds belongs to one already, or too few of them agree. */
   form(access?: InitialAccess): Promise<void> {
     this.#forming ??= this.#form(access).finally(() => {
       this.#forming = null;
@@ -97,6 +99,7 @@ export class Joining {
     const answers = await Promise.all(this.otherSeeds().map((seed) => ask(seed, { type: 'hello' })));
     const formed = answers.find((answer) => answer !== null && answer.clusterId !== '');
     if (formed) throw alreadyFormed(`a member named by --join already belongs to cluster ${formed.clusterId}`);
+    await this.#options.votes.win();
     const isStrict = await secrets.form(
       access !== undefined && keepsPeopleOut(access),
       join.map(({ host }) => host),
@@ -129,10 +132,6 @@ export class Joining {
       return;
     }
   }
-}
-
-function alreadyFormed(text: string): FolkmootError {
-  return new FolkmootError('ALREADY_FORMED', text, 'A cluster is formed once; this node joins it by itself.');
 }
 
 function randomHex(prng: Prng, digits: number): string {

@@ -6,6 +6,7 @@ import { balanceStep, pinned } from './balance.ts';
 import { beginRemoval } from './membership-changes.ts';
 import type { ClusterRecord, NodeRecord, TabletRecord } from './metadata.ts';
 import { placeTablet, slotsOf } from './placement.ts';
+import { addMissingReplica } from './replication-factor.ts';
 
 const nodeIn = (zone: string, id: number): NodeRecord => ({
   id,
@@ -31,7 +32,8 @@ function clusterOf(zones: string, founders: number) {
 
 function balanced(state: ReturnType<typeof clusterOf>): { replicas: number[]; leaders: number[]; copies: number } {
   let copies = 0;
-  for (let step = balanceStep(state); step !== null; step = balanceStep(state)) {
+  const next = () => addMissingReplica(state, () => true) ?? balanceStep(state);
+  for (let step = next(); step !== null; step = next()) {
     if (step.confirmed !== step.replicas) copies += 1;
     state.tablets.set(step.id, { ...step, confirmed: step.replicas });
   }

@@ -1,6 +1,6 @@
 /**
- * The next step towards an even cluster, as a pure function of the metadata. In order: every tablet has as many replicas as the
- * replication factor asks for; nodes hold equally many replicas; nodes are the preferred leader of equally many tablets.
+ * The next step towards an even cluster, as a pure function of the metadata. In order: nodes hold equally many replicas;
+ * nodes are the preferred leader of equally many tablets.
  *
  * A step moves something only to a node that has at least two fewer. That lowers the sum of the squared counts, so the steps come
  * to an end and none undoes another. No step leaves a tablet in fewer zones.
@@ -20,7 +20,7 @@ export function balanceStep(state: Metadata): TabletRecord | null {
   const movable = tablets.filter(({ pinnedAt }) => pinnedAt !== membershipVersion(state));
   const replicas = countsOf(tablets.flatMap(nodesOf));
   const leaders = countsOf(tablets.map((tablet) => nodeOf(preferredLeader(tablet) ?? 0)));
-  return addReplica(state, movable, replicas) ?? moveReplica(state, movable, replicas) ?? moveLeader(movable, leaders);
+  return moveReplica(state, movable, replicas) ?? moveLeader(movable, leaders);
 }
 
 /** Goes up whenever a node joins or has been removed. */
@@ -35,16 +35,6 @@ export function pinned(state: Metadata, tablet: TabletRecord): TabletRecord {
 
 export function preferredLeader({ replicas, chosenLeader }: TabletRecord): number | undefined {
   return replicas.find((replica) => nodeOf(replica) === chosenLeader) ?? replicas[0];
-}
-
-function addReplica(state: Metadata, tablets: readonly TabletRecord[], counts: Counts): TabletRecord | null {
-  const wanted = Math.min(state.cluster?.replicationFactor ?? 0, state.nodes.size);
-  // Vacant places are filled by the controller, without delay.
-  const tablet = tablets.find(({ replicas, vacant = 0 }) => replicas.length + vacant < wanted);
-  if (tablet === undefined) return null;
-  const zonesWith = (node: NodeId): number => zoneCount(state, [...nodesOf(tablet), node]);
-  const [best] = freeNodes(state, tablet).sort((a, b) => zonesWith(b) - zonesWith(a) || counts(a) - counts(b));
-  return best === undefined ? null : withReplica(tablet, best);
 }
 
 function moveReplica(state: Metadata, tablets: readonly TabletRecord[], counts: Counts): TabletRecord | null {
@@ -80,7 +70,7 @@ function moveLeader(tablets: readonly TabletRecord[], counts: Counts): TabletRec
   return best;
 }
 
-function nodesOf({ replicas }: TabletRecord): NodeId[] {
+export function nodesOf({ replicas }: TabletRecord): NodeId[] {
   return replicas.map(nodeOf);
 }
 
@@ -89,11 +79,11 @@ function freeNodes({ nodes }: Metadata, tablet: TabletRecord): NodeId[] {
   return [...nodes.keys()].filter((node) => !taken.includes(node));
 }
 
-function zoneCount(state: Metadata, nodes: readonly NodeId[]): number {
+export function zoneCount(state: Metadata, nodes: readonly NodeId[]): number {
   return new Set(nodes.map((node) => state.nodes.get(node)?.zone)).size;
 }
 
-function countsOf(nodes: readonly NodeId[]): Counts {
+export function countsOf(nodes: readonly NodeId[]): Counts {
   const counts = new Map<NodeId, number>();
   for (const node of nodes) counts.set(node, (counts.get(node) ?? 0) + 1);
   return (node) => counts.get(node) ?? 0;

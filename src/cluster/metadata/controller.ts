@@ -3,6 +3,7 @@
  * group's own members in step with the nodes. Each step looks at the state anew and does one thing, so that a new leader
  * goes on where the old one stopped.
  */
+
 import type { Logger } from '../../base/log.ts';
 import { type ConfChange, ConfChangeType, type ReplicaId, Role } from '../../raft/types.ts';
 import type { Transaction } from '../../tablet/operation.ts';
@@ -11,9 +12,10 @@ import type { Tablet } from '../../tablet/tablet.ts';
 import type { NodeId } from '../view.ts';
 import type { MetadataGroup } from './group.ts';
 import { finishRemoval, leavingNode, metadataReplica, replaceLost } from './membership-changes.ts';
-import { type Metadata, type NodeRecord, putCluster, putTablet } from './metadata.ts';
+import { type Metadata, type NodeRecord, putCluster, putTablet, type TabletRecord } from './metadata.ts';
 import { metadataVoters, placeTablet, slotsOf } from './placement.ts';
 import { hasAnswered, isCaughtUp, isMajorityAtHand } from './replica-progress.ts';
+import { addMissingReplica } from './replication-factor.ts';
 
 /** Whether a section of the catalog still depends on a node that is being removed. */
 type IsNeeded = (transaction: Transaction, node: NodeId) => boolean;
@@ -72,17 +74,18 @@ export class MetadataController {
       });
   }
 
-  /** Gives new replicas in place of lost ones, and lets go of nodes that have nothing any more and that no group needs. */
+  /** Gives new replicas in place of lost and missing ones, and lets go of nodes that have nothing any more and that no group needs. */
   #manageNodes(group: Tablet, state: Metadata, alive: (node: NodeId) => boolean): void {
     let mayLeave = false;
     group.readLocal((transaction) => {
       mayLeave = this.#leaver(group, transaction, state) !== undefined;
     });
-    if (replaceLost(state, alive) === null && !mayLeave) return;
+    const nextReplica = (of: Metadata): TabletRecord | null => replaceLost(of, alive) ?? addMissingReplica(of, alive);
+    if (nextReplica(state) === null && !mayLeave) return;
     this.#busy = true;
     this.#metadata
       .write((transaction, newest) => {
-        const replaced = replaceLost(newest, alive);
+        const replaced = nextReplica(newest);
         if (replaced !== null) putTablet(transaction, replaced);
         const left = this.#leaver(group, transaction, newest);
         if (left !== undefined) finishRemoval(transaction, left);

@@ -29,6 +29,7 @@ export interface ClusterRecord {
   readonly initialNodes: number;
   /** They get their ids in this order, whoever comes first; those of later nodes follow. */
   readonly initialMembers: readonly { readonly host: string; readonly port: number }[];
+  /** As it was asked for; it may be above the number of nodes. */
   readonly replicationFactor: number;
   readonly tabletCount: number;
   readonly nextNode: NodeId;

@@ -55,7 +55,8 @@ export function makeHost(from: {
     },
     support: options.liveness,
     rangesOf: from.rangesOf,
-    silentUntil_ms: identity.epoch === 1 ? 0 : options.bornAt_ms + (isTorn ? TORN_TAIL_SILENCE_MS : promise_ms),
+    silentUntil_ms:
+      identity.epoch === 1 ? 0 : options.bornAt_ms + Math.max(isTorn ? TORN_TAIL_SILENCE_MS : 0, promise_ms),
     tick_ms: options.tick_ms,
     electionTicks: options.electionTicks,
     heartbeatTicks: RAFT_HEARTBEAT_TICKS,

@@ -56,6 +56,7 @@ class Member {
       calls: new PeerCalls(this.#station.transport, logger),
       seeds: () => [],
       hasUsers: () => false,
+      vote: () => Promise.reject(new Error('not asked')),
       hosts: () => [seedOf(node).host],
     });
     this.#station.onGuest = (request, respond) => administration.guest(request, respond, false);

@@ -1,0 +1,24 @@
+/** `folkmoot replication-factor N`: changes the number of replicas of each tablet. */
+import { FolkmootError } from '../base/errors.ts';
+import { adminClient } from './admin-host.ts';
+import { type Command, ExitCode } from './command.ts';
+import { replicationLine } from './status.ts';
+
+export const replicationFactorCommand: Command = {
+  name: 'replication-factor',
+  summary: 'change the number of replicas of each tablet',
+  details: `Stores the new factor and returns; replicas are copied or given up in the background, while the cluster serves. A factor above the number of nodes is reached as nodes join. Lowering it needs all nodes alive. "folkmoot status" shows the factor and the progress.
+
+  folkmoot replication-factor 3`,
+  argument: { name: 'factor', description: 'replicas of each tablet, 1 to 7' },
+  async run({ options, argument, print }) {
+    if (!/^\d{1,9}$/.test(argument)) {
+      throw new FolkmootError('OPTION_INVALID', `"${argument}" is not a number of replicas`, 'Give one from 1 to 7.');
+    }
+    const client = adminClient(options);
+    const replicationFactor = Number(argument);
+    await client.setReplicationFactor(replicationFactor);
+    print(replicationLine({ ...(await client.status()), replicationFactor }));
+    return ExitCode.ok;
+  },
+};
