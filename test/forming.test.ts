@@ -16,20 +16,26 @@ async function waitingNodes(...started: number[]) {
   onTestFinished(() => nodes.close());
   const members = (await freeAddresses(3)).slice(0, 3);
   const admins = members.map(({ host, ports }) => new AdminClient({ host, port: ports.admin }, WAIT_MS));
-  const start = (node: number) =>
-    nodes.start(node, members[node] as NodeAddress, members).printed(/folkmoot init/, WAIT_MS);
-  await Promise.all(started.map(start));
+  const start = async (node: number) => {
+    const command = nodes.start(node, members[node] as NodeAddress, members);
+    await command.printed(/folkmoot init/, WAIT_MS);
+    return command;
+  };
+  const commands = await Promise.all(started.map(start));
   const init = (node: number) => (admins[node] as AdminClient).init({ auth: 'off' }).catch((error) => error);
   const clusterIds = async () => new Set(await Promise.all(admins.map(async (a) => (await a.status()).clusterId)));
-  return { start, init, clusterIds };
+  return { commands, start, init, clusterIds };
 }
 
-test('init on all machines at once forms one cluster', async () => {
-  const { init, clusterIds } = await waitingNodes(0, 1, 2);
-  const answers = await Promise.all([0, 1, 2].map(init));
+test('init on several machines at once forms one cluster', async () => {
+  const { commands, init, clusterIds } = await waitingNodes(0, 1, 2);
+  // Both wait for the third, so neither is done before the other has begun.
+  commands[2]?.signal('SIGSTOP');
+  const answers = await Promise.all([0, 1].map(init));
+  commands[2]?.signal('SIGCONT');
   const formed = answers.filter((answer) => !(answer instanceof Error));
   expect(formed).toHaveLength(1);
-  expect(answers.filter(({ code }) => code === 'ALREADY_FORMED')).toHaveLength(2);
+  expect(answers.filter(({ code }) => code === 'ALREADY_FORMED')).toHaveLength(1);
   await expect.poll(clusterIds, POLL).toEqual(new Set([formed[0].clusterId]));
 });
 

@@ -53,7 +53,11 @@ export async function admit(request: IncomingMessage, path: string, policy: Admi
   }
   const isRequired = users.isRequired();
   if (isRequired === null) {
-    throw new FolkmootError('NOT_READY', 'this node does not know the users yet', 'Try again in a moment.');
+    throw new FolkmootError(
+      'NOT_READY',
+      'this node does not know the users yet, or cannot confirm them',
+      'Try again in a moment, or run the command on the machine of the node with --data.',
+    );
   }
   if (isRequired) await logIn(request, users, access);
   else if (!isNamed) {

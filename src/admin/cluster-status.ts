@@ -80,6 +80,8 @@ export interface NodeStatus {
   readonly drained?: boolean;
   /** The disk of the node has no room: it takes no writes, and leads nothing if that can be helped. */
   readonly diskFull?: boolean;
+  /** The node lacks a change of users or schemas, as it does not reach the metadata leader, and refuses clients. */
+  readonly catalogBehind?: boolean;
   /** Goes up with every start of the node. */
   readonly epoch?: number;
   /** Given for the node that answered only. */

@@ -371,6 +371,9 @@ function reasonsNotReady(source: AdminSource): string[] {
   if (status.restoring !== undefined) reasons.push(`the restore of ${status.restoring} is not complete`);
   const leaderless = status.tablets.filter((tablet) => tablet.leader === 0).length;
   if (leaderless > 0) reasons.push(`${leaderless} of ${status.tablets.length} tablets have no known leader`);
+  if (status.nodes.find(({ id }) => id === status.self)?.catalogBehind) {
+    reasons.push('this node lacks a change of users or schemas: check its link to the other nodes');
+  }
   const postgres = reasonOfPostgres(status);
   if (postgres !== '') reasons.push(postgres);
   reasons.push(...fullDisks(status));

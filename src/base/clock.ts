@@ -3,6 +3,8 @@
  * Correctness rests on `monotonic_ms` only; `wall_ms` is for what users see (expiry times, TIME, logs).
  */
 export interface Clock {
+  /** How much later than `wall_ms` it may be, for a clock that knows that it is unsure. */
+  readonly doubt_ms?: number;
   /** Milliseconds, with fractions, since an arbitrary start; never goes back. */
   monotonic_ms(): number;
   /** Milliseconds since 1970-01-01 UTC. May jump both ways. */

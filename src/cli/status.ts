@@ -23,12 +23,12 @@ export const statusCommand: Command = {
 export function statusLines(status: ClusterStatus): string[] {
   const alive = status.nodes.filter((node) => node.alive).length;
   const shown = portList.filter(([, { column }]) => column !== undefined);
-  const rows = status.nodes.map(({ id, name, host, zone, alive, leaving, drained, diskFull, ports }) => [
+  const rows = status.nodes.map(({ id, name, host, zone, alive, leaving, drained, diskFull, catalogBehind, ports }) => [
     String(id),
     name,
     host,
     zone ?? '',
-    `${alive ? 'alive' : 'DEAD'}${leaving ? ', leaving' : ''}${drained ? ', drained' : ''}${diskFull ? ', disk full' : ''}`,
+    `${alive ? 'alive' : 'DEAD'}${leaving ? ', leaving' : ''}${drained ? ', drained' : ''}${diskFull ? ', disk full' : ''}${catalogBehind ? ', catalog behind' : ''}`,
     count(status.tablets.filter((tablet) => tablet.leader === id).length),
     count(status.tablets.filter((tablet) => tablet.replicas.includes(id)).length),
     ...shown.map(([port]) => String(ports[port])),

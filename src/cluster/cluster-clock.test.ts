@@ -48,6 +48,7 @@ test.each([HOUR_MS, -HOUR_MS])('one clock that is set by %i ms moves nothing, ho
   for (const down of [-1, 2]) {
     const world = machinesOf(0, 0, 0);
     world.down = down;
+    world.errorsAfter(1_000);
     for (const error_ms of [by_ms, 0]) {
       world.errors_ms[0] = error_ms;
       for (let ms = 0; ms < LONG_MS; ms += 250) expect(world.errorsAfter(250)).toEqual([0, 0, 0]);
@@ -82,4 +83,25 @@ test('neither small skew nor slow replies correct a clock', () => {
   const world = machinesOf(200, 0, -30);
   world.delay_ms = 900;
   expect(world.errorsAfter(LONG_MS)).toEqual([200, 0, -30]);
+});
+
+test.each([2 * HOUR_MS, -2 * HOUR_MS])(
+  'two clocks of three that are %i ms apart at a start decide nothing',
+  (by_ms) => {
+    const world = machinesOf(0, by_ms, 0);
+    world.down = 2;
+    const earliest_ms = Math.min(0, by_ms);
+    expect(world.errorsAfter(LONG_MS).slice(0, 2)).toEqual([earliest_ms, earliest_ms]);
+    expect(world.clocks[1]).toMatchObject({ isKnown: true, doubt_ms: Math.abs(by_ms) });
+    world.down = -1;
+    expect(world.errorsAfter(1_000)).toEqual([0, 0, 0]);
+    expect(world.clocks[1]?.doubt_ms).toBe(0);
+  },
+);
+
+test('a node that has heard no other clock has no time to serve by', () => {
+  const world = machinesOf(0, 0);
+  world.down = 1;
+  world.errorsAfter(LONG_MS);
+  expect(world.clocks[0]?.isKnown).toBe(false);
 });

@@ -5,12 +5,16 @@
  *   1. When the machine's wall clock is stepped, time goes on by the monotonic clock. The step counts once it has lasted
  *      `STEP_PATIENCE_MS`, or at once when the machine is known to have slept for that long.
  *   2. Time is corrected only as far as a majority of the members' clocks is certainly ahead of it, or certainly behind.
- *   3. Nodes report their machine's clock, never the corrected time: an error does not outlive the clock that made it.
+ *   3. Nodes vote with their machine's clock, never the corrected time: an error does not outlive the clock that made it.
+ *   4. A process has no time of its own until a majority agrees on one, or a peer that has one tells it. Until then
+ *      the time is the earliest that the clocks allow, and `doubt_ms` says how much later it may be.
  *
  * Leases do not use this clock. Liveness has to see the steps that are hidden here.
  */
+
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
+import { metadataVoters } from './metadata/placement.ts';
 import type { PeerCalls } from './transport/calls.ts';
 import { type NodeId, Service } from './view.ts';
 
@@ -22,13 +26,18 @@ export const STEP_PATIENCE_MS = 5_000;
 export const SKEW_MS_MAX = 250;
 /** Some systems count their uptime in whole seconds. */
 const UPTIME_ERROR_MS = 2_000;
-const NOTHING = new Uint8Array(0);
+/** Clocks that agree within this, round trips included, confirm a time. */
+const CONFIRMED_WITHIN_MS = 1_000;
+/** Asks for the confirmed time after the machine's. Nodes before 0.3 ignore it. */
+const WITH_CLUSTER_TIME = Uint8Array.of(1);
 
 export interface ClusterClockOptions {
   readonly machine: Clock;
   readonly calls: Pick<PeerCalls, 'call' | 'serve'>;
   /** The other members, dead or alive. */
   readonly peers: () => readonly NodeId[];
+  /** The number of members as stored, which a process may know before it has its peers. */
+  readonly members?: () => number;
   readonly logger: Logger;
 }
 
@@ -39,6 +48,10 @@ interface Reading {
 }
 
 export class ClusterClock implements Clock {
+  /** Enough clocks have been heard to serve by this one. */
+  isKnown = false;
+  doubt_ms = 0;
+  #isConfirmed = false;
   readonly #options: ClusterClockOptions;
   readonly #machine: Clock;
   #lastWall_ms: number;
@@ -59,14 +72,17 @@ export class ClusterClock implements Clock {
     this.#lastWall_ms = machine.wall_ms();
     this.#offset_ms = this.#lastWall_ms - machine.monotonic_ms();
     this.#slept_ms = machine.slept_ms?.() ?? 0;
-    calls.serve(Service.clock, (_from, _request, respond) => {
-      const reply = Buffer.allocUnsafe(8);
+    calls.serve(Service.clock, (_from, request, respond) => {
+      const tellsClusterTime = request.length > 0 && this.#isConfirmed;
+      const reply = Buffer.allocUnsafe(tellsClusterTime ? 16 : 8);
       reply.writeDoubleLE(this.#steady_ms());
+      if (tellsClusterTime) reply.writeDoubleLE(this.wall_ms(), 8);
       respond(reply);
     });
   }
 
   start(): Timer {
+    this.compare();
     return this.every(COMPARE_INTERVAL_MS, () => this.compare());
   }
 
@@ -100,17 +116,22 @@ export class ClusterClock implements Clock {
     this.#acceptLastingStep();
     const asked_ms = this.#steady_ms();
     const peers = this.#options.peers();
-    const majority = Math.floor((peers.length + 1) / 2) + 1;
+    const members = Math.max(peers.length + 1, this.#options.members?.() ?? 0);
     const readings: Reading[] = [{ least_ms: 0, most_ms: 0 }];
     this.#readings = readings;
-    this.#follow(majority);
+    this.#judge(members);
     for (const peer of peers) {
-      this.#options.calls.call(peer, Service.clock, NOTHING, (reply) => {
+      this.#options.calls.call(peer, Service.clock, WITH_CLUSTER_TIME, (reply) => {
         const answered_ms = this.#steady_ms();
-        const told_ms = reply?.length === 8 ? reply.readDoubleLE() : Number.NaN;
-        if (readings !== this.#readings || !Number.isFinite(told_ms)) return;
-        readings.push({ least_ms: told_ms - answered_ms, most_ms: told_ms - asked_ms });
-        this.#follow(majority);
+        const readingAt = (at: number): Reading | null => {
+          const told_ms = reply !== null && reply.length >= at + 8 ? reply.readDoubleLE(at) : Number.NaN;
+          return Number.isFinite(told_ms) ? { least_ms: told_ms - answered_ms, most_ms: told_ms - asked_ms } : null;
+        };
+        const [machine, confirmed] = [readingAt(0), readingAt(8)];
+        if (readings !== this.#readings || machine === null) return;
+        readings.push(machine);
+        if (confirmed !== null && !this.#isConfirmed) this.#confirm(confirmed);
+        this.#judge(members);
       });
     }
   }
@@ -153,10 +174,49 @@ export class ClusterClock implements Clock {
     this.#step_ms = 0;
   }
 
-  #follow(majority: number): void {
-    const least_ms = this.#readings.map((reading) => reading.least_ms).sort((a, b) => b - a)[majority - 1];
-    const most_ms = this.#readings.map((reading) => reading.most_ms).sort((a, b) => a - b)[majority - 1];
-    if (least_ms === undefined || most_ms === undefined) return;
+  #judge(members: number): void {
+    const majority = majorityOf(members);
+    const heard = this.#readings.length;
+    if (heard >= majority) {
+      const range = this.#rangeOf(majority);
+      if (this.#isConfirmed) this.#follow(range);
+      else if (range.most_ms - range.least_ms <= CONFIRMED_WITHIN_MS) this.#confirm(range);
+      else this.#doubt(range);
+    } else if (!this.#isConfirmed && heard >= majorityOf(metadataVoters(members))) {
+      // So few can elect a metadata leader, and serve.
+      this.#doubt(this.#rangeOf(heard));
+    }
+  }
+
+  /** So many of the clocks are at least at its one end, and so many at most at the other. */
+  #rangeOf(clocks: number): Reading {
+    return {
+      least_ms: this.#readings.map(({ least_ms }) => least_ms).sort((a, b) => b - a)[clocks - 1] as number,
+      most_ms: this.#readings.map(({ most_ms }) => most_ms).sort((a, b) => a - b)[clocks - 1] as number,
+    };
+  }
+
+  #confirm(range: Reading): void {
+    this.isKnown = true;
+    this.#isConfirmed = true;
+    this.doubt_ms = 0;
+    this.#correction_ms = 0;
+    this.#follow(range);
+  }
+
+  #doubt({ least_ms, most_ms }: Reading): void {
+    if (!this.isKnown) {
+      this.#options.logger.warn(
+        { apart_ms: Math.round(most_ms - least_ms) },
+        'no majority of the clocks agrees yet; until then keys expire by the earliest one',
+      );
+    }
+    this.isKnown = true;
+    this.#correction_ms = Math.floor(least_ms);
+    this.doubt_ms = Math.ceil(most_ms - least_ms);
+  }
+
+  #follow({ least_ms, most_ms }: Reading): void {
     const before_ms = this.#correction_ms;
     const wanted_ms = Math.round(Math.min(Math.max(before_ms, least_ms), most_ms));
     const tolerance_ms = before_ms === 0 ? SKEW_MS_MAX : SKEW_MS_MAX / 2;
@@ -168,4 +228,8 @@ export class ClusterClock implements Clock {
       'the time for expiry was set to that of most machines; check their time service',
     );
   }
+}
+
+function majorityOf(members: number): number {
+  return Math.floor(members / 2) + 1;
 }

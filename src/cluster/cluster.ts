@@ -21,7 +21,11 @@ import type { InitialAccess } from './access/access-records.ts';
 import { keepsPeopleOut } from './access/first-users.ts';
 import { BackupService } from './backup/backup-service.ts';
 import { type Catalog, ClusterCatalog } from './catalog/catalog.ts';
+import { CatalogLease } from './catalog/catalog-lease.ts';
+import { ChangeFencing } from './catalog/change-fencing.ts';
+import { TabletFences } from './catalog/tablet-fences.ts';
 import { ClusterClock } from './cluster-clock.ts';
+import { ClusterVersion } from './cluster-version.ts';
 import { Administration, isSameNode } from './membership/administration.ts';
 import type { Seed } from './membership/cluster-messages.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
@@ -53,6 +57,7 @@ import { rangesOf, SlotTable } from './routing/slot-table.ts';
 import { StreamWatch } from './routing/stream-watch.ts';
 import { PeerCalls } from './transport/calls.ts';
 import type { HostPort } from './transport/peer-addresses.ts';
+import { Rpc } from './transport/rpc.ts';
 import { Transport } from './transport/transport.ts';
 import { Channel } from './transport/types.ts';
 import type { ClusterView, NodeId, RoutedOperation, Router, Slot, TabletId } from './view.ts';
@@ -81,6 +86,10 @@ export class Cluster implements Router {
   readonly #slots: SlotRouter;
   readonly #slotTable = new SlotTable();
   readonly #catalog: ClusterCatalog;
+  readonly #fences: TabletFences;
+  readonly #lease: CatalogLease;
+  readonly #fencing: ChangeFencing;
+  readonly rpc: Rpc;
   /** The time by which data expires; doors tell no other. */
   readonly clock: ClusterClock;
   /** Users of all doors. */
@@ -138,7 +147,13 @@ export class Cluster implements Router {
     );
     this.#calls = new PeerCalls(this.#transport, logger);
     const peers = (): NodeId[] => this.#transport.peers().map(({ node }) => node);
-    this.clock = new ClusterClock({ machine: clock, calls: this.#calls, peers, logger });
+    this.clock = new ClusterClock({
+      machine: clock,
+      calls: this.#calls,
+      peers,
+      members: () => this.#identity.current.seeds.length,
+      logger,
+    });
     this.#metadata = new MetadataGroup(
       () => this.#host,
       (state) => this.#metadataChanged(state),
@@ -158,10 +173,33 @@ export class Cluster implements Router {
       self,
       leaders,
       reachable: (node) => this.#watch.isReachable(node),
+      mayServe: () => this.#mayServe,
       patience_ms: options.requestTimeout_ms,
+    });
+    const rpc = new Rpc({ clock, calls: this.#calls, self, versionOf: (node) => this.#transport.versionOf(node) });
+    this.rpc = rpc;
+    const timeout_ms = options.requestTimeout_ms;
+    const isReachable = (node: NodeId): boolean =>
+      node === self() || (this.isAlive(node) && this.#transport.connected(node));
+    this.#fences = new TabletFences({ clock, rpc, host, metadata: () => this.metadata });
+    this.#fencing = new ChangeFencing({ clock, rpc, metadata: this.#metadata, self, isReachable, timeout_ms });
+    this.#lease = new CatalogLease({
+      clock,
+      logger,
+      rpc,
+      fences: this.#fences,
+      self,
+      metadataLeader: () => leaders.get(METADATA_TABLET)?.node ?? 0,
+      leaders: () => leaders.nodes().filter((node) => node !== self() && isReachable(node)),
+      isWaived: () => this.#hasOlderPeer,
+      timeout_ms,
     });
     this.#catalog = new ClusterCatalog({
       clock,
+      rpc,
+      lease: this.#lease,
+      fencing: this.#fencing,
+      hasFences: () => this.version.current >= ClusterVersion.v0_3,
       metadata: this.#metadata,
       host,
       self,
@@ -318,11 +356,12 @@ export class Cluster implements Router {
     return this.#storage;
   }
 
-  /** Whether this node's record is right and every slot has a leader that this node knows to be alive. */
+  /** Whether this node's record, catalog and clock are right, and every slot has a leader that this node knows to be alive. */
   get serving(): boolean {
     const { tablets, nodes } = this.metadata;
     const record = nodes.get(this.#identity.current.node);
     if (tablets.size === 0 || record === undefined || !isSameNode(record, this.#self)) return false;
+    if (!this.#mayServe) return false;
     for (const id of tablets.keys()) {
       const leader = this.#leaders.get(id)?.node ?? 0;
       if (leader === 0 || !this.isAlive(leader)) return false;
@@ -343,6 +382,16 @@ export class Cluster implements Router {
     const { voters, votersOutgoing } = group.confState;
     const nodes = [...this.metadata.nodes.values()].filter(({ id, leaving }) => leaving !== true && this.isAlive(id));
     return votersOutgoing.length === 0 && voters.length >= metadataVoters(nodes.length);
+  }
+
+  get #mayServe(): boolean {
+    return this.#lease.state === 'held' && (this.clock.isKnown || this.#hasOlderPeer);
+  }
+
+  get #hasOlderPeer(): boolean {
+    if (this.version.current >= ClusterVersion.v0_3) return false;
+    const versions = this.#transport.peers().map(({ node }) => this.#transport.versionOf(node));
+    return versions.some((version) => version !== 0 && version < ClusterVersion.v0_3);
   }
 
   /** Forms a new cluster with this node as its first. Rejects when this node or one of its seeds belongs to one already. */
@@ -394,6 +443,11 @@ export class Cluster implements Router {
     return node === this.#identity.current.node ? this.#news.isFull : this.#leaders.full.has(node);
   }
 
+  /** Whether a node has said that it lacks a change of users or schemas. */
+  isBehind(node: NodeId): boolean {
+    return node === this.#identity.current.node ? this.#news.isBehind : this.#leaders.isBehind(node);
+  }
+
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#joining.stop();
@@ -442,14 +496,14 @@ export class Cluster implements Router {
 
   submitToTablet(tablet: TabletId, operation: TabletOperation): void {
     const replica = this.#host?.get(tablet);
-    if (replica === undefined) operation.complete(Outcome.notLeader);
+    if (replica === undefined || !this.#mayServe) operation.complete(Outcome.notLeader);
     else replica.submit(operation, false);
   }
 
   ledTablets(): readonly TabletId[] {
     const led: TabletId[] = [];
     // The background leaves alone what is being restored.
-    if (this.backup.isRestoring) return led;
+    if (this.backup.isRestoring || !this.#mayServe) return led;
     for (const tablet of this.#host?.all() ?? []) {
       if (tablet.id !== METADATA_TABLET && tablet.serving) led.push(tablet.id);
     }
@@ -511,7 +565,10 @@ export class Cluster implements Router {
         this.#catalog.refresh();
       },
       handOver: (tablet) => this.#duties.handOver(tablet),
-      lost: () => this.#viewChanged(),
+      lost: (tablet) => {
+        if (tablet === METADATA_TABLET) this.#lease.revoke();
+        this.#viewChanged();
+      },
       roomChanged: () => this.#news.announce(),
     });
     this.#host = host;
@@ -551,7 +608,10 @@ export class Cluster implements Router {
     this.#catalog.refresh();
     this.#timers.push(
       this.clock.start(),
-      clock.every(DIRECTOR_INTERVAL_MS, () => this.#direct()),
+      clock.every(DIRECTOR_INTERVAL_MS, () => {
+        this.#lease.step();
+        this.#direct();
+      }),
       clock.every(DUTIES_INTERVAL_MS, () => this.#doDuties()),
       clock.every(ANNOUNCE_INTERVAL_MS, () => this.#news.announce()),
       clock.every(SEARCH_INTERVAL_MS, () => this.#search.tick(this.#transport.isComplete)),
@@ -639,6 +699,7 @@ export class Cluster implements Router {
   #leadershipChanged(tablet: Tablet): void {
     this.#news.changed(tablet);
     if (!tablet.serving) return;
+    this.#fences.noteLeading(tablet);
     this.#slots.leaderChanged(tablet.id);
     if (tablet.id === METADATA_TABLET) this.#direct();
   }
@@ -714,6 +775,8 @@ export class Cluster implements Router {
     const record = this.metadata.nodes.get(this.#identity.current.node);
     if (record !== undefined && !this.#news.draining) this.#administration.move(record, this.#self);
     this.#streams.step(DUTIES_INTERVAL_MS);
+    this.#news.isBehind = this.#lease.isBehind;
+    this.#fencing.step(this.#catalog.version);
     this.#duties.step();
     this.#balancer.step();
     this.version.step();

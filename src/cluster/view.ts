@@ -118,6 +118,7 @@ export const Service = {
   postgresGateway: 5,
   postgresGroup: 6,
   redisPubSub: 7,
+  rpc: 13,
   redisScan: 17,
   redisBlocking: 21,
   clock: 12,

@@ -43,6 +43,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
       ...(node.leaving ? { leaving: true } : {}),
       ...(cluster.isDrained(node.id) ? { drained: true } : {}),
       ...(cluster.isFull(node.id) ? { diskFull: true } : {}),
+      ...(node.alive && cluster.isBehind(node.id) ? { catalogBehind: true } : {}),
       ...(node.id === view.self
         ? { uptime_s: Math.round(uptime_s), epoch: cluster.identity.epoch }
         : { epoch: cluster.epochOf(node.id) }),

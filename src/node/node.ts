@@ -163,7 +163,7 @@ export class Node implements NodeApi, AdminSource {
       memory: new ClientMemory(clientBuffer_bytes_max(options), logger),
       prng,
       certificates,
-      knowsUsers: () => this.#knowsUsers,
+      knowsUsers: () => this.#hasCurrentUsers,
       findPostgres: async () => {
         this.#local = await openPostgres(options, logger);
         return this.#local !== null;
@@ -186,7 +186,7 @@ export class Node implements NodeApi, AdminSource {
       users: adminUsers(this.#cluster.access, () => ({
         hasIdentity: this.#hasIdentity,
         clusterId: this.#cluster.identity.clusterId,
-        isCurrent: this.#knowsUsers,
+        isCurrent: this.#hasCurrentUsers,
       })),
       names: new Set(
         [
@@ -424,6 +424,10 @@ export class Node implements NodeApi, AdminSource {
       await this.stop().catch((second: unknown) => this.#log.warn({ error: second }, 'stopping after a failed start'));
       throw failure;
     }
+  }
+
+  get #hasCurrentUsers(): boolean {
+    return this.#knowsUsers && this.#cluster.catalog.lease.state === 'held';
   }
 
   /** A node that was away may know users that are gone, so it checks no password before it has caught up. */

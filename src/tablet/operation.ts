@@ -51,6 +51,11 @@ export class RefusedError extends Error {
 export interface Transaction {
   /** The cluster's time on the leader, milliseconds since 1970. Goes back when it is corrected by more than a second. */
   readonly now_ms: number;
+  /**
+   * How much later than `now_ms` it may be, while no majority of the clocks agrees. A lifetime that begins now is longer by
+   * this, so that it does not end early when the time is confirmed.
+   */
+  readonly doubt_ms?: number;
   /** The term and a counter within it: the pair is different for every call of `execute` on this tablet, for ever. */
   readonly term: number;
   readonly sequence: number;

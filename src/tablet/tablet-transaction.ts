@@ -29,16 +29,20 @@ export class LeaderTransaction implements Transaction {
   /** The batch that collects writes, null until the first one. The tablet takes it away when it seals. */
   batch: PendingBatch | null = null;
   readonly #overlay: Overlay;
-  readonly #clock: Pick<Clock, 'wall_ms'>;
+  readonly #clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>;
   #batchSequence = 0;
   #active = false;
   #refusal: Outcome = Outcome.done;
   /** An entry of more has no room on the disk. */
   roomBytes = Number.POSITIVE_INFINITY;
 
-  constructor(overlay: Overlay, clock: Pick<Clock, 'wall_ms'>) {
+  constructor(overlay: Overlay, clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>) {
     this.#overlay = overlay;
     this.#clock = clock;
+  }
+
+  get doubt_ms(): number {
+    return this.#clock.doubt_ms ?? 0;
   }
 
   /** Sequence of the batch that collects now, or would be opened next. Batches count from 1 and never start again. */

@@ -4,8 +4,10 @@
  *
  * It has a section of its own, written when it is first missed, since clusters formed by version 0.1 have none.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { Catalog } from '../catalog/catalog.ts';
+import { UNFENCED } from '../catalog/catalog.ts';
 
 const SECTION = 'decoy';
 const KEY = 'secret';
@@ -33,7 +35,7 @@ export class DecoySecret {
     if (this.#isOffering || this.#agreed() !== undefined) return;
     this.#isOffering = true;
     // Without a leader, or with one of version 0.1, the next use tries again.
-    await this.#catalog.change(SECTION, this.#own).catch(() => undefined);
+    await this.#catalog.change(SECTION, this.#own, UNFENCED).catch(() => undefined);
     this.#isOffering = false;
   }
 

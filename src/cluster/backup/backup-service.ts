@@ -2,8 +2,10 @@
  * A node's part in backup and restore. The commands (`src/backup/`) ask, and move the data; a node never sees the target.
  * While nobody asks, nothing here runs.
  */
+
 import { FolkmootError } from '../../base/errors.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
+import { UNFENCED } from '../catalog/catalog.ts';
 import { ClusterVersion, versionObstacle } from '../cluster-version.ts';
 import { type Loader, serveLoading } from './loading.ts';
 import { LogKeeper } from './log-keeper.ts';
@@ -46,7 +48,7 @@ export class BackupService extends Requests {
     catalog.serve(BACKUP_SECTION, (last, records) => records.put(SEAL_KEY, last));
     this.serve('last-seal', () => ({ result: this.lastSeal ?? null }));
     this.serve('sealed', async ({ time_ms, chain }: LastSeal) => {
-      const noted = catalog.change(BACKUP_SECTION, { time_ms: Number(time_ms), chain: String(chain) });
+      const noted = catalog.change(BACKUP_SECTION, { time_ms: Number(time_ms), chain: String(chain) }, UNFENCED);
       return { result: await noted.catch((error: Error) => Promise.reject(unavailable(error.message))) };
     });
   }

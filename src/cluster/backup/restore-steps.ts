@@ -10,9 +10,9 @@ import { FolkmootError } from '../../base/errors.ts';
 import { ACCESS_SECTION } from '../access/access-records.ts';
 import { restoreAccess } from '../access/restored-users.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
-import { type CatalogRecords, TransactionRecords } from '../catalog/catalog-store.ts';
+import { type CatalogRecords, raiseCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
-import { malformed } from './messages.ts';
+import { malformed, unavailable } from './messages.ts';
 import { BACKUP_SECTION, RESTORE_KEY, type RestorePlan, type RestoreRecord } from './records.ts';
 import type { Requests } from './requests.ts';
 import { ledTablet, transact } from './transact.ts';
@@ -49,9 +49,13 @@ export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, r
         };
         const result = step(open, own.get(RESTORE_KEY) as RestoreRecord | undefined, args, restorers);
         for (const records of others.values()) records.commit();
-        return { result, version: own.commit() };
+        const version = own.commit();
+        if (version === own.nextVersion && catalog.hasFences) raiseCatalogVersion(transaction);
+        return { result, version };
       });
-      await catalog.appliedEverywhere(BACKUP_SECTION, version);
+      await catalog.enforce(BACKUP_SECTION, version).catch((error: Error) => {
+        throw unavailable(error.message);
+      });
       return { result };
     });
   serve('restore-state', (_open, current) => current ?? null);

@@ -1,8 +1,8 @@
 /** What nodes say to each other about the catalog: small JSON documents, checked here. */
 
 export type CatalogRequest =
-  /** Has the leader carry out `request` with the section's handler. */
-  | { readonly type: 'change'; readonly section: string; readonly request: unknown }
+  /** Has the leader carry out `request` with the section's handler. `isFenced`: it raises the catalog version. */
+  | { readonly type: 'change'; readonly section: string; readonly request: unknown; readonly isFenced?: boolean }
   /** Asks the leader for the section's version now. */
   | { readonly type: 'version'; readonly section: string }
   /** Is answered when the node has applied this version of the section. */

@@ -26,6 +26,7 @@ export interface CatalogRecords {
   nextId(counter: string): number;
 }
 
+const CATALOG_VERSION_KEY = `${METADATA_SPACE}f`;
 const SECTION_NAME = /^[a-z][a-z-]{0,31}$/;
 /** A catalog key that fits a key of the store with everything before it. */
 export const CATALOG_KEY_BYTES_MAX = 1_024;
@@ -106,6 +107,16 @@ export class TransactionRecords implements CatalogRecords {
   #counterKey(counter: string): ByteKey {
     return `${sectionPrefix(this.#section)}i${toByteKey(counter)}`;
   }
+}
+
+/** Counts the changes, of all sections, that no node may miss. 0 before the first. */
+export function readCatalogVersion(transaction: Transaction): number {
+  const value = transaction.get(CATALOG_VERSION_KEY);
+  return value === undefined ? 0 : (parse(value) as number);
+}
+
+export function raiseCatalogVersion(transaction: Transaction): void {
+  transaction.put(CATALOG_VERSION_KEY, toBytes(readCatalogVersion(transaction) + 1));
 }
 
 /** The sections that have been written to. */

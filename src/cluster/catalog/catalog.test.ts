@@ -14,7 +14,11 @@ test('at start-up a listener hears of a stored section that somebody else has re
   records.put('key', 1);
   records.commit();
   let replica: { readLocal(read: (transaction: Transaction) => void): void } | undefined;
-  const options = { calls: { serve: () => undefined }, host: () => ({ get: () => replica }) };
+  const options = {
+    rpc: { serve: () => undefined },
+    calls: { serve: () => undefined },
+    host: () => ({ get: () => replica }),
+  };
   const catalog = new ClusterCatalog(options as unknown as CatalogOptions);
   const listener = vi.fn();
   catalog.watch('section', listener);
@@ -30,6 +34,7 @@ test('a node has not caught up while its replica is lost, or new and empty', asy
   const call = (_node: number, _service: number, _request: Buffer, onReply: (reply: Uint8Array) => void) =>
     onReply(encode({ type: 'done', version: 0, reply: null }));
   const catalog = new ClusterCatalog({
+    rpc: { serve: () => undefined },
     calls: { serve: () => undefined, call },
     host: () => ({ get: () => replica }),
     metadata: { leading: false },

@@ -3,9 +3,10 @@
  * servers. It lies in the metadata group, in sections; every node reads what it has applied from its own memory, and a change is
  * evaluated by the section's handler on the group's leader, in one transaction. The cluster knows no section's meaning.
  *
- * A change is answered when it is durable and every node that is alive has applied it: who hears that a table was made may
- * use it through any node.
+ * A change is answered when it is durable and no node acts on the state before it any more: each has applied it, or has
+ * no lease (docs/internals/catalog.md). Who hears that a table was made or a user removed may rely on it at any node.
  */
+
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Transaction } from '../../tablet/operation.ts';
@@ -13,9 +14,19 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { delay, type MetadataGroup, NotMetadataLeader, OutcomeUnknown } from '../metadata/group.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { OnReply } from '../transport/calls.ts';
+import type { Rpc } from '../transport/rpc.ts';
 import { type NodeId, type Router, Service } from '../view.ts';
+import type { CatalogLease, Lease } from './catalog-lease.ts';
 import { type CatalogReply, type CatalogRequest, decodeReply, decodeRequest, encode } from './catalog-messages.ts';
-import { type CatalogRecords, readVersion, scanRecords, TransactionRecords } from './catalog-store.ts';
+import {
+  type CatalogRecords,
+  raiseCatalogVersion,
+  readCatalogVersion,
+  readVersion,
+  scanRecords,
+  TransactionRecords,
+} from './catalog-store.ts';
+import { AWAIT_VERSION, type ChangeFencing } from './change-fencing.ts';
 
 export type { CatalogRecords } from './catalog-store.ts';
 
@@ -29,7 +40,16 @@ export interface CatalogSection {
 
 export type CatalogHandler = (request: unknown, records: CatalogRecords) => unknown;
 
+export interface ChangeOptions {
+  /** False for what is harmless to miss, or has a fence of its own: it is answered when the live nodes have applied it. */
+  readonly isFenced: boolean;
+}
+
+export const UNFENCED: ChangeOptions = { isFenced: false };
+
 export interface Catalog {
+  /** Sections may be out of date unless this is held. */
+  readonly lease: Lease;
   section(name: string): CatalogSection;
   /** Calls `listener` whenever this node has applied a change of the section. Returns what ends that. */
   watch(name: string, listener: () => void): () => void;
@@ -37,10 +57,10 @@ export interface Catalog {
   serve(name: string, handler: CatalogHandler): void;
   /**
    * Has the section's handler carry out `request` (JSON) on the leader of the metadata group. Resolves with the handler's answer
-   * when the change is durable and applied on every live node. Rejects with `CatalogRefusal`, `CatalogUnavailable` (both:
+   * when the change is durable and in force on every node. Rejects with `CatalogRefusal`, `CatalogUnavailable` (both:
    * certainly nothing was changed) or `CatalogUnknown`.
    */
-  change(name: string, request: unknown): Promise<unknown>;
+  change(name: string, request: unknown, options?: ChangeOptions): Promise<unknown>;
   /**
    * Resolves with true when this node has applied all changes of the section that were answered before the call. A node that has been
    * away begins with what it has on disk, and nobody has waited for it. False: no leader could be asked.
@@ -59,7 +79,7 @@ export class CatalogRefusal extends Error {
   }
 }
 
-/** Certainly nothing was changed: no leader of the metadata group could be reached in time. */
+/** Certainly nothing was changed: no leader could be reached in time. */
 export class CatalogUnavailable extends Error {
   override readonly name = 'CatalogUnavailable';
 }
@@ -79,6 +99,11 @@ export interface CatalogOptions {
   readonly liveOthers: () => readonly NodeId[];
   readonly isAlive: (node: NodeId) => boolean;
   readonly calls: Pick<Router, 'call' | 'serve'>;
+  readonly rpc: Rpc;
+  readonly lease: CatalogLease;
+  readonly fencing: ChangeFencing;
+  /** Whether the cluster version allows fences. */
+  readonly hasFences: () => boolean;
   /** How long a change waits for a leader, and then for the other nodes. */
   readonly patience_ms: number;
 }
@@ -91,8 +116,7 @@ interface Held extends CatalogSection {
 }
 
 interface Waiter {
-  readonly section: string;
-  readonly version: number;
+  readonly isDue: () => boolean;
   readonly done: () => void;
 }
 
@@ -104,10 +128,25 @@ export class ClusterCatalog implements Catalog {
   /** The versions that listeners know of. `section` may load a newer one before `refresh` does. */
   readonly #told = new Map<string, number>();
   #waiters: Waiter[] = [];
+  #version = 0;
 
   constructor(options: CatalogOptions) {
     this.#options = options;
     options.calls.serve(Service.catalog, (_from, bytes, respond) => this.#serveCall(bytes, respond));
+    options.rpc.serve(AWAIT_VERSION, (version) => this.#until(() => this.#version >= version).then(() => true));
+  }
+
+  get lease(): Lease {
+    return this.#options.lease;
+  }
+
+  get hasFences(): boolean {
+    return this.#options.hasFences();
+  }
+
+  /** The catalog version that this node has applied. */
+  get version(): number {
+    return this.#version;
   }
 
   section(name: string): CatalogSection {
@@ -128,13 +167,16 @@ export class ClusterCatalog implements Catalog {
     this.#handlers.set(name, handler);
   }
 
-  async change(name: string, request: unknown): Promise<unknown> {
-    const { clock, patience_ms } = this.#options;
+  async change(name: string, request: unknown, options?: ChangeOptions): Promise<unknown> {
+    const { clock, patience_ms, fencing, hasFences } = this.#options;
+    const isFenced = options?.isFenced !== false && hasFences();
+    const obstacle = isFenced ? await fencing.obstacle() : null;
+    if (obstacle !== null) throw new CatalogUnavailable(`nothing was changed: ${obstacle}`);
     const deadline_ms = clock.monotonic_ms() + patience_ms;
     for (;;) {
-      const answer = await this.#ask({ type: 'change', section: name, request });
+      const answer = await this.#ask({ type: 'change', section: name, request, isFenced });
       if (answer.type === 'done') {
-        await this.appliedEverywhere(name, answer.version);
+        await (isFenced ? this.enforce(name, answer.version) : this.#appliedOnLiveNodes(name, answer.version));
         return answer.reply;
       }
       if (answer.type === 'refused') throw new CatalogRefusal(answer.text, answer.detail);
@@ -144,6 +186,15 @@ export class ClusterCatalog implements Catalog {
       }
       await delay(clock, RETRY_MS);
     }
+  }
+
+  /** For a change that has raised the catalog version: resolves as `change` does, or rejects with `CatalogUnknown`. */
+  async enforce(section: string, version: number): Promise<void> {
+    const { fencing, hasFences } = this.#options;
+    if (!hasFences()) return await this.#appliedOnLiveNodes(section, version);
+    await this.#appliedHere(section, version);
+    const problem = await fencing.enforce(this.#version);
+    if (problem !== null) throw new CatalogUnknown(`the change is stored, but not in force everywhere: ${problem}`);
   }
 
   async catchUp(name: string): Promise<boolean> {
@@ -164,10 +215,16 @@ export class ClusterCatalog implements Catalog {
       this.#told.set(name, version);
       for (const listener of this.#watched.get(name) ?? []) listener();
     }
-    const waiting = this.#waiters;
-    this.#waiters = [];
-    for (const waiter of waiting) {
-      if (this.section(waiter.section).version >= waiter.version) waiter.done();
+    const replica = this.#options.host()?.get(METADATA_TABLET);
+    const isRead = replica?.readLocal((transaction) => {
+      this.#version = readCatalogVersion(transaction);
+    });
+    // After the listeners: what waits for the lease must meet the new users.
+    if (replica !== undefined && isRead) {
+      this.#options.lease.applied({ version: this.#version, index: replica.raft.appliedIndex });
+    }
+    for (const waiter of this.#waiters.splice(0)) {
+      if (waiter.isDue()) waiter.done();
       else this.#waiters.push(waiter);
     }
   }
@@ -240,7 +297,9 @@ export class ClusterCatalog implements Catalog {
     return this.#transact((transaction) => {
       const records = new TransactionRecords(transaction, section);
       const reply = handler(request.request, records) ?? null;
-      return { type: 'done', version: records.commit(), reply };
+      const version = records.commit();
+      if (request.isFenced === true && version === records.nextVersion) raiseCatalogVersion(transaction);
+      return { type: 'done', version, reply };
     });
   }
 
@@ -255,8 +314,8 @@ export class ClusterCatalog implements Catalog {
     }
   }
 
-  /** Other nodes are waited for only so long: one that lags has gates of its own for what it does not know yet. */
-  async appliedEverywhere(section: string, version: number): Promise<void> {
+  /** Other nodes are waited for only so long. */
+  async #appliedOnLiveNodes(section: string, version: number): Promise<void> {
     const others = this.#options.liveOthers();
     await Promise.all([
       this.#appliedHere(section, version),
@@ -265,9 +324,13 @@ export class ClusterCatalog implements Catalog {
   }
 
   #appliedHere(section: string, version: number): Promise<void> {
-    if (this.section(section).version >= version) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#waiters.push({ section, version, done: resolve });
+    return this.#until(() => this.section(section).version >= version);
+  }
+
+  #until(isDue: () => boolean): Promise<void> {
+    if (isDue()) return Promise.resolve();
+    return new Promise((done) => {
+      this.#waiters.push({ isDue, done });
     });
   }
 

@@ -1,10 +1,13 @@
 /** A catalog of one node, in memory: the same records and rules as the cluster's, without the cluster. */
+
 import { MemoryStore } from '../../storage/memory-store.test-support.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { type Catalog, type CatalogHandler, CatalogRefusal, type CatalogSection } from './catalog.ts';
+import type { Lease } from './catalog-lease.ts';
 import { readVersion, scanRecords, TransactionRecords } from './catalog-store.ts';
 
 export class MemoryCatalog implements Catalog {
+  readonly lease: Lease = { state: 'held', watch: () => () => undefined };
   now_ms = 1_700_000_000_000;
   readonly #store = new MemoryStore();
   readonly #handlers = new Map<string, CatalogHandler>();

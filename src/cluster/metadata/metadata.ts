@@ -3,7 +3,7 @@
  * its own); the records are JSON, because they are few and people read them when something is wrong. Every node has a
  * replica, as a voter or a learner, and reads it from its own memory.
  *
- * Keys in space fffffff0: 'c' the cluster | 'n' node id u32 | 'r' id of a removed node u32 | 't' tablet id u32 | 'z' the catalog.
+ * Keys in space fffffff0: 'c' the cluster | 'f' the catalog version | 'n' node id u32 | 'r' id of a removed node u32 | 't' tablet id u32 | 'z' the catalog.
  */
 import { assert } from '../../base/assert.ts';
 import type { ReplicaId } from '../../raft/types.ts';

@@ -6,7 +6,7 @@ import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Administration } from '../membership/administration.ts';
 import { preferredLeader } from '../metadata/balance.ts';
-import type { Metadata } from '../metadata/metadata.ts';
+import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import type { LeadershipNews } from '../routing/leadership-news.ts';
 import type { PeerWatch } from '../routing/peer-watch.ts';
 import type { TabletMembers } from './tablet-members.ts';
@@ -46,9 +46,11 @@ export class TabletDuties {
     const host = this.#host();
     if (host === null) return;
     const isLeaving = this.#news.draining || this.#news.isFull;
+    const { isBehind } = this.#news;
     let transferred = isLeaving;
     for (const tablet of host.all()) {
-      if (isLeaving && tablet.raft.isLeader && this.#hasHeir(tablet)) {
+      const isToMove = isLeaving || (isBehind && tablet.id !== METADATA_TABLET);
+      if (isToMove && tablet.raft.isLeader && this.#hasHeir(tablet)) {
         this.handOver(tablet);
         host.markDirty(tablet);
         continue;

@@ -2,7 +2,7 @@
  * Who leads which tablet, as far as this node has heard: from its own replicas, and from what other nodes announce. The
  * highest term wins; nothing here is a promise, a node that is asked as a leader and is none says so.
  *
- * Announcement: version u8, flags u8 (1: the sender is about to leave, 2: its disk is full), then for each tablet that the sender leads: tablet u32 | term f64 | lag u32 | followers
+ * Announcement: version u8, flags u8 (1: the sender is about to leave, 2: its disk is full, 4: its catalog is behind), then for each tablet that the sender leads: tablet u32 | term f64 | lag u32 | followers
  * behind u8, little-endian.
  */
 import type { NodeId, TabletId } from '../view.ts';
@@ -11,6 +11,7 @@ const VERSION = 1;
 const HEADER_BYTES = 2;
 const FLAG_DRAINING = 1;
 const FLAG_FULL = 2;
+const FLAG_BEHIND = 4;
 const ITEM_BYTES = 4 + 8 + 4 + 1;
 
 export interface Leadership {
@@ -26,6 +27,7 @@ export class LeaderTable {
   readonly #leaders = new Map<TabletId, Leadership>();
   readonly #draining = new Set<NodeId>();
   readonly #full = new Set<NodeId>();
+  readonly #behind = new Set<NodeId>();
   readonly #changed: (tablet: TabletId) => void;
 
   constructor(changed: (tablet: TabletId) => void) {
@@ -35,6 +37,11 @@ export class LeaderTable {
   /** The leader of the highest term heard of; undefined before the first. */
   get(tablet: TabletId): Leadership | undefined {
     return this.#leaders.get(tablet);
+  }
+
+  /** The nodes that lead something. */
+  nodes(): NodeId[] {
+    return [...new Set([...this.#leaders.values()].map(({ node }) => node))].filter((node) => node !== 0);
   }
 
   /** `node` leads `tablet` in `term`; node 0 when the leader of that term is known to be gone. */
@@ -81,6 +88,11 @@ export class LeaderTable {
     else this.#full.delete(node);
   }
 
+  /** Whether a node has said that it lacks a change of the catalog, and so serves nothing. */
+  isBehind(node: NodeId): boolean {
+    return this.#behind.has(node);
+  }
+
   /** Takes another node's announcement. Returns the tablets that it leads; null when it is malformed. */
   receive(from: NodeId, bytes: Buffer): ReadonlySet<TabletId> | null {
     if (bytes.length < HEADER_BYTES || bytes[0] !== VERSION || (bytes.length - HEADER_BYTES) % ITEM_BYTES !== 0) {
@@ -89,6 +101,8 @@ export class LeaderTable {
     const led = new Set<TabletId>();
     this.setDraining(from, ((bytes[1] as number) & FLAG_DRAINING) !== 0);
     this.setFull(from, ((bytes[1] as number) & FLAG_FULL) !== 0);
+    if (((bytes[1] as number) & FLAG_BEHIND) === 0) this.#behind.delete(from);
+    else this.#behind.add(from);
     for (let at = HEADER_BYTES; at < bytes.length; at += ITEM_BYTES) {
       const term = bytes.readDoubleLE(at + 4);
       if (!Number.isSafeInteger(term) || term < 0) return null;
@@ -101,12 +115,12 @@ export class LeaderTable {
 }
 
 export function encodeAnnouncement(
-  { isDraining, isFull }: { isDraining: boolean; isFull: boolean },
+  { isDraining, isFull, isBehind }: { isDraining: boolean; isFull: boolean; isBehind?: boolean },
   items: readonly { tablet: TabletId; term: number; lag: number; behind: number }[],
 ): Buffer {
   const bytes = Buffer.allocUnsafe(HEADER_BYTES + items.length * ITEM_BYTES);
   bytes[0] = VERSION;
-  bytes[1] = (isDraining ? FLAG_DRAINING : 0) | (isFull ? FLAG_FULL : 0);
+  bytes[1] = (isDraining ? FLAG_DRAINING : 0) | (isFull ? FLAG_FULL : 0) | (isBehind ? FLAG_BEHIND : 0);
   let at = HEADER_BYTES;
   for (const item of items) {
     at = bytes.writeUInt32LE(item.tablet, at);

@@ -15,6 +15,7 @@ export class LeadershipNews {
   readonly #self: () => NodeId;
   readonly #host: () => TabletHost | null;
   readonly #send: (bytes: Buffer) => void;
+  #isBehind = false;
   #scheduled = false;
 
   /** `send` takes the bytes to every other node. */
@@ -35,6 +36,17 @@ export class LeadershipNews {
   /** The disk of this node has no room: others are to lead. */
   get isFull(): boolean {
     return (this.#host()?.fullReason ?? '') !== '';
+  }
+
+  /** This node cannot serve by its catalog or its clock: others are to lead. */
+  get isBehind(): boolean {
+    return this.#isBehind;
+  }
+
+  set isBehind(isBehind: boolean) {
+    if (isBehind === this.#isBehind) return;
+    this.#isBehind = isBehind;
+    this.#announceSoon();
   }
 
   /** What a replica of this node knows of its leader has changed. */
@@ -62,7 +74,7 @@ export class LeadershipNews {
       items.push({ tablet: tablet.id, term: tablet.raft.term, ...lag });
       this.#leaders.heard(tablet.id, this.#self(), tablet.raft.term, lag.lag, lag.behind);
     }
-    return encodeAnnouncement({ isDraining: this.draining, isFull: this.isFull }, items);
+    return encodeAnnouncement({ isDraining: this.draining, isFull: this.isFull, isBehind: this.#isBehind }, items);
   }
 
   #announceSoon(): void {

@@ -27,6 +27,7 @@ beforeEach(() => {
     self: () => 3,
     leaders,
     reachable: () => true,
+    mayServe: () => true,
     patience_ms: 1_000,
   });
   router.setPlaces([{ tablet: TABLET, replica: replica as unknown as Tablet }]);

@@ -28,6 +28,7 @@ export class SlotRouter {
   readonly #self: () => NodeId;
   readonly #leaders: LeaderTable;
   readonly #reachable: (node: NodeId) => boolean;
+  readonly #mayServe: () => boolean;
   readonly #patience_ms: number;
   /** Runs only while something waits: an idle node does not wake up for it. */
   #timer: Timer | null = null;
@@ -43,12 +44,15 @@ export class SlotRouter {
     self: () => NodeId;
     leaders: LeaderTable;
     reachable: (node: NodeId) => boolean;
+    /** False while this node's catalog or clock cannot be trusted: its replicas execute nothing. */
+    mayServe: () => boolean;
     patience_ms: number;
   }) {
     this.#clock = options.clock;
     this.#self = options.self;
     this.#leaders = options.leaders;
     this.#reachable = options.reachable;
+    this.#mayServe = options.mayServe;
     this.#patience_ms = options.patience_ms;
   }
 
@@ -73,11 +77,11 @@ export class SlotRouter {
       return;
     }
     const replica = place.replica;
-    if (replica?.serving) {
+    if (this.#servesHere(place) && replica !== undefined) {
       replica.submit(operation);
       return;
     }
-    if (operation.staleRead && replica?.readApplied(operation)) return;
+    if (operation.staleRead && this.#mayServe() && replica?.readApplied(operation)) return;
     const leader = this.#leaderElsewhere(place);
     if (leader !== 0) operation.elsewhere(leader);
     else this.#wait(place.tablet, operation);
@@ -115,9 +119,13 @@ export class SlotRouter {
     this.#waitingCount = 0;
   }
 
+  #servesHere({ replica }: Place): boolean {
+    return replica?.serving === true && this.#mayServe();
+  }
+
   #again(operation: RoutedOperation, until_ms: number): void {
     const place = this.#places[operation.slot];
-    if (place === undefined || (!place.replica?.serving && this.#leaderElsewhere(place) === 0)) {
+    if (place === undefined || (!this.#servesHere(place) && this.#leaderElsewhere(place) === 0)) {
       this.#push(place?.tablet ?? 0, { operation, until_ms });
     } else {
       this.submit(operation);

@@ -5,6 +5,7 @@
  * Life: the constructor registers what other nodes may ask; `start` when the node belongs to a cluster; `handOver` before a stop in order;
  * `stop`.
  */
+
 import { mkdir } from 'node:fs/promises';
 import { connect as connectSocket } from 'node:net';
 import { join as joinPath } from 'node:path';
@@ -14,7 +15,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Connection } from '../../base/network.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
-import { type Catalog, CatalogRefusal } from '../../cluster/catalog/catalog.ts';
+import { type Catalog, CatalogRefusal, UNFENCED } from '../../cluster/catalog/catalog.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { refusalOf } from '../server/user-settings.ts';
@@ -643,7 +644,7 @@ export class PostgresGroup {
 
   async #change(request: GroupRequest): Promise<void> {
     try {
-      await this.#options.cluster.catalog.change(GROUP_SECTION, request);
+      await this.#options.cluster.catalog.change(GROUP_SECTION, request, UNFENCED);
     } catch (error) {
       if (!(error instanceof CatalogRefusal)) throw error;
       throw new FolkmootError('CONFLICT', error.message, 'See folkmoot pg status.', { cause: error });

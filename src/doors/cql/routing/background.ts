@@ -2,8 +2,10 @@
  * What the Cassandra door does on the tablets that this node leads while no client asks for it: what has expired, dropped tables, views and indexes
  * that are being built, older keys, batches that were left behind.
  */
+
 import type { Logger } from '../../../base/log.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
+import { UNFENCED } from '../../../cluster/catalog/catalog.ts';
 import type { TabletView } from '../../../cluster/view.ts';
 import { Background, type Sweep } from '../../common/background.ts';
 import { LongKeys } from '../rows/long-keys.ts';
@@ -30,7 +32,7 @@ export class RowBackground extends Background {
     const { router, clock } = services;
     super({ router, clock, logger }, PIECES_MAX);
     this.#services = services;
-    const tell = (request: DdlRequest): Promise<unknown> => catalog.change(CQL_SECTION, request);
+    const tell = (request: DdlRequest): Promise<unknown> => catalog.change(CQL_SECTION, request, UNFENCED);
     this.#swept = new News((spaces, slots) => tell({ type: 'swept', spaces, slots }), logger);
     this.#built = new News((spaces, slots) => tell({ type: 'indexesBuilt', spaces, slots }), logger);
   }

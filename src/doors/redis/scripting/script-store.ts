@@ -4,8 +4,9 @@
  *
  * Records: `index`, and `s:` with the hash: the text, one char for each byte.
  */
+
 import type { Clock } from '../../../base/clock.ts';
-import { type Catalog, type CatalogRecords, CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
+import { type Catalog, type CatalogRecords, CatalogRefusal, UNFENCED } from '../../../cluster/catalog/catalog.ts';
 
 export const SCRIPT_SECTION = 'redis-scripts';
 export const SCRIPTS_MAX = 2_000;
@@ -155,7 +156,7 @@ export class ScriptStore {
       const done = this.#last.then(() => {
         this.#next = undefined;
         const request: StoreRequest = { type: 'add', scripts };
-        return this.#catalog.change(SCRIPT_SECTION, request);
+        return this.#catalog.change(SCRIPT_SECTION, request, UNFENCED);
       });
       batch = { scripts, done };
       this.#next = batch;
