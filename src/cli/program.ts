@@ -12,6 +12,7 @@ import { VERSION } from '../base/package.ts';
 import { loadOptions } from '../node/options.ts';
 import { backupCommand } from './backup.ts';
 import { certCommand } from './cert.ts';
+import { cloneCommand } from './clone.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { demoCommand } from './demo.ts';
 import { drainCommand } from './drain.ts';
@@ -40,6 +41,7 @@ export const COMMANDS: readonly Command[] = [
   drainCommand,
   removeCommand,
   replicationFactorCommand,
+  cloneCommand,
   pgCommand,
   userCommand,
   certCommand,

@@ -20,15 +20,17 @@ import { AccessControl } from './access/access-control.ts';
 import type { InitialAccess } from './access/access-records.ts';
 import { keepsPeopleOut } from './access/first-users.ts';
 import { BackupService } from './backup/backup-service.ts';
-import { type Catalog, ClusterCatalog } from './catalog/catalog.ts';
-import { CatalogLease } from './catalog/catalog-lease.ts';
-import { ChangeFencing } from './catalog/change-fencing.ts';
-import { TabletFences } from './catalog/tablet-fences.ts';
+import type { Catalog, ClusterCatalog } from './catalog/catalog.ts';
+import type { CatalogLease } from './catalog/catalog-lease.ts';
+import type { ChangeFencing } from './catalog/change-fencing.ts';
+import { makeCatalog } from './catalog/make-catalog.ts';
+import type { TabletFences } from './catalog/tablet-fences.ts';
 import { ClusterClock } from './cluster-clock.ts';
 import { ClusterVersion } from './cluster-version.ts';
 import { Administration, isSameNode } from './membership/administration.ts';
 import type { Seed } from './membership/cluster-messages.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
+import { CopyGuard } from './membership/copy-guard.ts';
 import { FirstRecords } from './membership/first-records.ts';
 import { FormingVotes } from './membership/forming-votes.ts';
 import type { Identity } from './membership/identity.ts';
@@ -70,8 +72,8 @@ const DUTIES_INTERVAL_MS = 250;
 const ANNOUNCE_INTERVAL_MS = 1_000;
 /** A node that comes back is needed soon, and a refused or failed connection attempt costs little. */
 const RECONNECT_MS_MAX = 250;
+const LINEAGE_INTERVAL_MS = 1_000;
 const SEARCH_INTERVAL_MS = 1_000;
-const LEADERS_CHANNEL = 3;
 
 /** Asked for each tunnel: who takes this end of it, or why nobody does. */
 export type TunnelHandler = (from: NodeId) => ((connection: Connection) => void) | string;
@@ -111,6 +113,7 @@ export class Cluster implements Router {
   readonly #removal: RemovalWatch;
   readonly #search: MemberSearch;
   readonly #secrets: SecretWatch;
+  readonly #copies: CopyGuard;
   #self: Self = { token: '', redisId: '', name: '', host: '', zone: '', ports: NO_PORTS };
   /** Behind a port mapping it is not the peer port of `#self`. */
   #listenPort = 0;
@@ -137,7 +140,10 @@ export class Cluster implements Router {
         onRefused: (peer, reason, verdict) => {
           this.#log.debug({ peer, reason }, 'a peer refused this node');
           this.#removal.refused(this.#transport.triedPlace(peer), verdict);
+          this.#copies.refused(this.#transport.triedPlace(peer), verdict);
         },
+        isAlive: (node) => this.isAlive(node),
+        onPeerRestarted: () => this.#tellLiveness(),
         onUnknownMember: () => this.#search.step(),
         onGuest: (request, respond, isProven) => this.#administration.guest(request, respond, isProven),
         onTunnel: (from, header) => this.#acceptTunnel(from, header),
@@ -178,37 +184,25 @@ export class Cluster implements Router {
     });
     const rpc = new Rpc({ clock, calls: this.#calls, self, versionOf: (node) => this.#transport.versionOf(node) });
     this.rpc = rpc;
-    const timeout_ms = options.requestTimeout_ms;
-    const isReachable = (node: NodeId): boolean =>
-      node === self() || (this.isAlive(node) && this.#transport.connected(node));
-    this.#fences = new TabletFences({ clock, rpc, host, metadata: () => this.metadata });
-    this.#fencing = new ChangeFencing({ clock, rpc, metadata: this.#metadata, self, isReachable, timeout_ms });
-    this.#lease = new CatalogLease({
+    const { catalog, lease, fences, fencing } = makeCatalog({
       clock,
       logger,
       rpc,
-      fences: this.#fences,
-      self,
-      metadataLeader: () => leaders.get(METADATA_TABLET)?.node ?? 0,
-      leaders: () => leaders.nodes().filter((node) => node !== self() && isReachable(node)),
-      isWaived: () => this.#hasOlderPeer,
-      timeout_ms,
-    });
-    this.#catalog = new ClusterCatalog({
-      clock,
-      rpc,
-      lease: this.#lease,
-      fencing: this.#fencing,
-      hasFences: () => this.version.current >= ClusterVersion.v0_3,
+      calls: this.#calls,
       metadata: this.#metadata,
       host,
       self,
-      leader: () => leaders.get(METADATA_TABLET)?.node ?? 0,
-      liveOthers: () => [...this.metadata.nodes.keys()].filter((node) => node !== self() && this.isAlive(node)),
+      leaders,
       isAlive: (node) => this.isAlive(node),
-      calls: this.#calls,
-      patience_ms: options.requestTimeout_ms,
+      isConnected: (node) => this.#transport.connected(node),
+      hasFences: () => this.version.current >= ClusterVersion.v0_3,
+      isWaived: () => this.#hasOlderPeer,
+      timeout_ms: options.requestTimeout_ms,
     });
+    this.#catalog = catalog;
+    this.#lease = lease;
+    this.#fences = fences;
+    this.#fencing = fencing;
     this.backup = new BackupService(this, this.#catalog, options.overlayBytesMax);
     this.access = new AccessControl({ catalog: this.#catalog, clock: this.clock, logger });
     const hasUsers = (): boolean =>
@@ -240,6 +234,7 @@ export class Cluster implements Router {
       isAlive: (node) => this.isAlive(node),
       isDamaged: () => this.#rebuild.isDamaged,
       heardDamaged: (node) => this.#rebuild.heardDamaged(node),
+      identify: (request) => this.#copies.check.answer(request),
       vote: (request) => votes.answer(request),
       calls: this.#calls,
       seeds: () => this.#seeds(),
@@ -257,6 +252,15 @@ export class Cluster implements Router {
       administration: this.#administration,
     });
     const ask: RebuildOptions['ask'] = (seed, request) => this.#administration.ask(this.#transport, seed, request);
+    this.#copies = new CopyGuard({
+      ...options,
+      transport: this.#transport,
+      calls: this.#calls,
+      identity: this.#identity,
+      host,
+      durableBatch: () => this.#storage?.wal.durableBatch ?? 0,
+      ask,
+    });
     this.#removal = new RemovalWatch({ identity: this.#identity, ask, removed: options.removed });
     this.#search = new MemberSearch({
       clusterId: () => this.#identity.current.clusterId,
@@ -310,6 +314,7 @@ export class Cluster implements Router {
     this.#transport.requireVersion(this.version.current);
     await this.#secrets.begin(this.#identity.current);
     this.#self = { ...this.#self, token: this.#identity.current.token };
+    await this.#copies.checkIdentity(this.#others());
     this.#storage = await this.#options.openStorage(this.#others().length > 0);
     if (this.#identity.current.node !== 0) await this.#enter();
     else this.#joining.lookForCluster();
@@ -461,6 +466,7 @@ export class Cluster implements Router {
     await this.#localReplicas.idle();
     if (this.#host !== null) await this.#host.stop();
     await this.#identity.settled();
+    await this.#copies.lineage.stop();
     await this.#options.liveness.stop();
     await this.#transport.stop();
     if (this.#storage !== null) {
@@ -552,7 +558,9 @@ export class Cluster implements Router {
     const { clusterId, node, epoch, seeds, begun } = this.#identity.current;
     const storage = this.#storage;
     assert(storage !== null, 'storage is open before the node enters its cluster');
+    const firstBatch = storage.wal.durableBatch;
     const host = makeHost({
+      copies: this.#copies,
       options: { ...this.#options, clock: this.clock },
       identity: this.#identity.current,
       storage,
@@ -567,6 +575,7 @@ export class Cluster implements Router {
       handOver: (tablet) => this.#duties.handOver(tablet),
       lost: (tablet) => {
         if (tablet === METADATA_TABLET) this.#lease.revoke();
+        this.#copies.lineage.generationChanged();
         this.#viewChanged();
       },
       roomChanged: () => this.#news.announce(),
@@ -583,11 +592,12 @@ export class Cluster implements Router {
     // Also finds damage in a replica that could not be read above, because a snapshot was replacing its state.
     await host.settleDamage();
     // Without the metadata nobody knows which keys are whose, so the node is rebuilt as a whole.
-    const isDamaged = begun && host.get(METADATA_TABLET) === undefined;
-    if (isDamaged) {
+    if (begun && host.get(METADATA_TABLET) === undefined) {
       host.loseAll('the metadata of this node is lost');
       await host.settleDamage();
     }
+    await this.#copies.enter(firstBatch);
+    const isDamaged = begun && host.get(METADATA_TABLET) === undefined;
     if (this.metadata.nodes.size === 0) this.#connect(seeds);
     const place = { host: self.host, port: self.ports.peer };
     this.#transport.setIdentity({ clusterId, nodeId: node, epoch, place });
@@ -610,10 +620,12 @@ export class Cluster implements Router {
       this.clock.start(),
       clock.every(DIRECTOR_INTERVAL_MS, () => {
         this.#lease.step();
+        this.#copies.lineage.generationChanged();
         this.#direct();
       }),
       clock.every(DUTIES_INTERVAL_MS, () => this.#doDuties()),
       clock.every(ANNOUNCE_INTERVAL_MS, () => this.#news.announce()),
+      clock.every(LINEAGE_INTERVAL_MS, () => this.#copies.lineage.saveIfChanged()),
       clock.every(SEARCH_INTERVAL_MS, () => this.#search.tick(this.#transport.isComplete)),
     );
     if (node === FIRST_NODE && epoch === 1) host.get(METADATA_TABLET)?.raft.campaign();
@@ -698,6 +710,7 @@ export class Cluster implements Router {
 
   #leadershipChanged(tablet: Tablet): void {
     this.#news.changed(tablet);
+    if (tablet.raft.leader !== 0) this.#copies.lineage.noteServed();
     if (!tablet.serving) return;
     this.#fences.noteLeading(tablet);
     this.#slots.leaderChanged(tablet.id);
@@ -706,7 +719,7 @@ export class Cluster implements Router {
 
   #toEverybody(bytes: Buffer): void {
     for (const node of this.metadata.nodes.keys()) {
-      if (node !== this.#identity.current.node) this.#transport.send(node, LEADERS_CHANNEL, bytes);
+      if (node !== this.#identity.current.node) this.#transport.send(node, Channel.leaders, bytes);
     }
   }
 
@@ -719,9 +732,11 @@ export class Cluster implements Router {
   }
 
   #frame(from: NodeId, channel: number, payload: Buffer): void {
-    if (channel === Channel.raft) this.#host?.receive(from, payload);
+    if (channel === Channel.raft) {
+      if (this.#copies.lineage.isTrusted(from)) this.#host?.receive(from, payload);
+    } else if (channel === Channel.lineage) this.#copies.lineage.frame(from, payload);
     else if (channel === Channel.calls) this.#calls.frame(from, payload);
-    else if (channel === LEADERS_CHANNEL) this.#heardLeaders(from, payload);
+    else if (channel === Channel.leaders) this.#heardLeaders(from, payload);
     else this.#log.warn({ from, channel }, 'a frame on an unknown channel was dropped');
   }
 
@@ -739,17 +754,19 @@ export class Cluster implements Router {
   }
 
   #peerUp(node: NodeId): void {
+    this.#copies.lineage.peerUp(node);
     this.#calls.peerUp(node);
     this.clock.compare();
     this.#watch.connected(node);
     // It may have been found at another address than the one that was known.
     this.#tellLiveness();
-    this.#transport.send(node, LEADERS_CHANNEL, this.#news.announcement());
+    this.#transport.send(node, Channel.leaders, this.#news.announcement());
     this.#viewChanged();
   }
 
   #peerDown(node: NodeId): void {
     this.#watch.disconnected(node);
+    this.#copies.lineage.peerDown(node);
     this.#host?.peerDown(node);
     this.#calls.peerDown(node);
     this.#viewChanged();
@@ -781,5 +798,7 @@ export class Cluster implements Router {
     this.#balancer.step();
     this.version.step();
     this.#rebuild.step();
+    if (this.#identity.current.cloning !== undefined && this.#host?.needsAllVotes === false)
+      this.#identity.finishCloning();
   }
 }

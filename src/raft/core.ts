@@ -48,6 +48,7 @@ export class RaftCore {
 
   priority = 0;
   votesWithheld = false;
+  needsAllVotes = false;
 
   /** Follower, candidate: ticks since a leader or a granted vote. Leader: since the last CheckQuorum. */
   electionElapsed = 0;

@@ -178,6 +178,7 @@ export function handleVoteResponse(core: RaftCore, message: Message): void {
 function concludeVote(core: RaftCore): void {
   const result = core.tracker.voteResult();
   if (result === VoteResult.pending) return;
+  if (result === VoteResult.won && core.needsAllVotes && !core.tracker.isUnanimous) return;
   if (result === VoteResult.lost) {
     core.becomeFollower(core.term, 0);
     return;

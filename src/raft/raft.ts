@@ -152,6 +152,18 @@ export class Raft {
     this.#core.votesWithheld = value;
   }
 
+  /**
+   * While true this replica wins only with the votes of all voters. For replicas that are copies from different moments,
+   * of which a majority may lack what another has committed.
+   */
+  get needsAllVotes(): boolean {
+    return this.#core.needsAllVotes;
+  }
+
+  set needsAllVotes(value: boolean) {
+    this.#core.needsAllVotes = value;
+  }
+
   /** Time passes. After a stall call it once, not once for every interval that was missed. */
   tick(): void {
     const core = this.#core;

@@ -123,6 +123,10 @@ export class Tracker {
     return jointVote(this.#halfVote(this.#incoming), this.#halfVote(this.#outgoing));
   }
 
+  get isUnanimous(): boolean {
+    return [...this.#incoming, ...this.#outgoing].every(({ id }) => this.#votes.get(id) === true);
+  }
+
   invariants(): void {
     for (const progress of this.#all) progress.invariants();
     assert(

@@ -11,7 +11,9 @@
  *   - the store does not know it although it has lived: voted, or held entries.
  * All are lost when the store has seen a later batch than the log holds (`logWitness`).
  */
+import { type Message, MessageType } from '../raft/types.ts';
 import type { RecoveredGroup, WalRecovery } from '../storage/wal-types.ts';
+import type { Tablet } from './tablet.ts';
 import type { TabletMeta } from './tablet-meta.ts';
 
 export interface LostReplica {
@@ -76,4 +78,15 @@ function damageText(recovery: WalRecovery): string {
 function hasLived(group: RecoveredGroup): boolean {
   const { term, vote } = group.hardState;
   return group.damaged || group.entries.length > 0 || vote !== 0 || term > 1 || (group.base?.index ?? 0) > 1;
+}
+
+/** A heartbeat commits no more than the replica has acknowledged to that leader. */
+export function hasForgotten({ raft }: Tablet, { type, term, commit }: Message): boolean {
+  return type === MessageType.heartbeat && term >= raft.term && commit > raft.lastIndex;
+}
+
+/** Every later leader has what was applied here (thesis 3.6.3), so none has an entry of a later term in its place. */
+export function contradicts({ raft, appliedTerm }: Tablet, { type, term, index, logTerm, entries }: Message): boolean {
+  if (type !== MessageType.append || index > raft.appliedIndex || term < raft.term) return false;
+  return logTerm > appliedTerm || entries.some((entry) => entry.index <= raft.appliedIndex && entry.term > appliedTerm);
 }

@@ -75,7 +75,11 @@ export class LostReplicas {
       if (key !== undefined)
         this.#lose(tablet, `the value of key ${Buffer.from(key, 'latin1').toString('hex')} is damaged`);
     }
-    await this.#write([...this.#lost.keys()]);
+    await this.record();
+  }
+
+  record(): Promise<void> {
+    return this.#write([...this.#lost.keys()]);
   }
 
   /** Reading the replica's state has found damage. */

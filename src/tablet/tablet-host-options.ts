@@ -26,6 +26,8 @@ export interface TabletHostOptions {
   readonly rangesOf: (tablet: number, content: KeyFinder) => readonly KeyRange[] | null;
   /** Before this monotonic time a promise of an earlier life of this node may still hold: no votes, no campaigns. */
   readonly silentUntil_ms: number;
+  /** The replicas found at the start need all votes, until they hold an entry of a current leader (`Raft.needsAllVotes`). */
+  readonly needsAllVotes?: boolean;
   readonly tick_ms: number;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
@@ -55,6 +57,10 @@ export interface TabletHostEvents {
   handOver(tablet: Tablet): void;
   /** The disk of this node has become full, or has room again: `TabletHost.isFull`. */
   roomChanged?(): void;
+  /** A leader counts on entries that a replica here has acknowledged and does not have. Its message is dropped. */
+  rolledBack?(): void;
+  /** A leader's log differs from what a replica here has applied. Its message is dropped. */
+  diverged?(): void;
   /** A replica has been given up: `TabletHost.lost` has it now. */
   lost(tablet: number): void;
   /** The disk failed: the node must end, because it can promise nothing any more. */

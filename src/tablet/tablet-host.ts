@@ -15,7 +15,7 @@ import { type Message, MessageType, type ReplicaId, Role } from '../raft/types.t
 import { type DamagedError, gaveUpWaitingForRoom } from '../storage/errors.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
 import { encodeConfState, membersOf } from './conf-state-codec.ts';
-import { type LostReplica, lostReplicas } from './damage.ts';
+import { contradicts, hasForgotten, type LostReplica, lostReplicas } from './damage.ts';
 import { DiskRoom } from './disk-room.ts';
 import { LostReplicas } from './lost-replicas.ts';
 import type { Outcome, TabletOperation } from './operation.ts';
@@ -259,7 +259,17 @@ export class TabletHost {
     return this.#lost.settle();
   }
 
-  /** Gives up all replicas. Before `settleDamage`. */
+  /** Whether a replica still needs all votes. */
+  get needsAllVotes(): boolean {
+    return [...this.#tablets.values()].some(({ raft }) => raft.needsAllVotes);
+  }
+
+  /** Makes durable which replicas are lost. */
+  recordLost(): Promise<void> {
+    return this.#lost.record();
+  }
+
+  /** Gives up all replicas, at once. They are back at the next start, unless `settleDamage` or `recordLost` follows. */
   loseAll(reason: string): void {
     this.#lost.loseAll(reason);
   }
@@ -288,6 +298,14 @@ export class TabletHost {
       }
       if (message.type === MessageType.appendResponse && message.reject && message.context === SNAPSHOT_WANTED) {
         this.#snapshots.sendWholeState(tablet, message);
+        return;
+      }
+      if (hasForgotten(tablet, message)) {
+        this.#options.events.rolledBack?.();
+        return;
+      }
+      if (contradicts(tablet, message)) {
+        this.#options.events.diverged?.();
         return;
       }
       // Sent again with the next heartbeats, and written when there is room.
@@ -357,6 +375,9 @@ export class TabletHost {
     for (const tablet of this.#tablets.values()) {
       tablet.expire(now_ms);
       if (tablet.raft.votesWithheld) tablet.raft.votesWithheld = now_ms < tablet.votesWithheldUntil_ms;
+      if (tablet.raft.needsAllVotes && tablet.raft.leader !== 0) {
+        tablet.raft.needsAllVotes = tablet.appliedTerm !== tablet.raft.term;
+      }
       if (tablet.installing) continue;
       tablet.raft.tick();
       if (tablet.raft.hasReady()) this.markDirty(tablet);
@@ -388,6 +409,7 @@ export class TabletHost {
         index: tablet.raft.lastIndex,
         term: Math.max(state.snapshot.term, state.entries.at(-1)?.term ?? 0),
       };
+      tablet.raft.needsAllVotes = this.#options.needsAllVotes === true;
       tablet.withholdVotes(silentUntil_ms, this.clock.monotonic_ms());
     }
   }

@@ -18,7 +18,7 @@ export const NODE_OPTIONS = {
     placeholder: 'DIR',
     description:
       'The folder that holds the data. `start` needs one; `up` makes a temporary one and removes it at the end.',
-    commands: LOCAL,
+    commands: [...LOCAL, 'clone'],
     reloadable: false,
   },
   name: {

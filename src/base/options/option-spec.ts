@@ -11,6 +11,7 @@ export type CommandName =
   | 'drain'
   | 'remove'
   | 'replication-factor'
+  | 'clone'
   | 'pg'
   | 'user'
   | 'cert'

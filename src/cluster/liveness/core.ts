@@ -14,6 +14,7 @@
  *  5. Generations of one B grow over its restarts: epoch of B * 2^24 + count. (B's new incarnation has forgotten what it
  *     promised. It keeps out of elections for D, see `Liveness.mayVote`.)
  *  6. A new epoch of A ends the support of the one before; heartbeats and answers of or for an older epoch are ignored.
+ *     Once the transport has accepted an epoch of A, only that one counts: a copy of A's folder has a higher one.
  *  7. A heartbeat that is not newer than the last one is ignored, and so is an answer: late datagrams prove nothing new.
  */
 import { assert } from '../../base/assert.ts';
@@ -36,6 +37,7 @@ export interface LivenessCorePeer {
   readonly node: NodeId;
   /** The peer's words in the memory. A slot belongs to one node for as long as the process lives. */
   readonly slot: number;
+  readonly epoch?: number | undefined;
 }
 
 export interface LivenessCoreWorld {
@@ -48,6 +50,8 @@ class PeerState {
   readonly node: NodeId;
   readonly slot: number;
   epoch = 0;
+  /** By the transport; 0 while it has accepted none. */
+  acceptedEpoch = 0;
   // As B: what it sent us.
   heartbeatSeen = 0;
   heartbeatAt_ms = 0;
@@ -122,6 +126,7 @@ export class LivenessCore {
         this.#states.set(peer.node, state);
       }
       assert(state.slot === peer.slot, 'a slot of the liveness memory belongs to one node');
+      state.acceptedEpoch = peer.epoch ?? 0;
       nodes.add(peer.node);
       states.push(state);
     }
@@ -199,11 +204,11 @@ export class LivenessCore {
       return;
     }
     if (this.#blocked.has(peer.node) || this.#deafTo.has(peer.node)) return;
-    if (datagram.epoch < peer.epoch) {
+    if (peer.acceptedEpoch === 0 ? datagram.epoch < peer.epoch : datagram.epoch !== peer.acceptedEpoch) {
       this.#stale++;
       return;
     }
-    if (datagram.epoch > peer.epoch) this.#newEpoch(peer, datagram.epoch);
+    if (datagram.epoch !== peer.epoch) this.#newEpoch(peer, datagram.epoch);
     if (datagram.type === DatagramType.heartbeat) this.#heartbeat(peer);
     else this.#support(peer);
   }
@@ -323,6 +328,8 @@ export class LivenessCore {
   }
 
   #newEpoch(peer: PeerState, epoch: number): void {
+    // A copy was heard first: its generations are higher than those that follow.
+    if (epoch < peer.epoch) peer.generationFrom = 0;
     peer.epoch = epoch;
     peer.heartbeatSeen = 0;
     peer.heartbeatAt_ms = 0;

@@ -9,6 +9,7 @@ import type {
   DatagramSocket,
   LivenessChange,
   LivenessOptions,
+  LivenessPeer,
   LivenessStart,
   LivenessStats,
   Seal,
@@ -23,10 +24,7 @@ export interface LivenessClock {
 }
 
 /** A peer with its words in the memory. */
-export interface EnginePeer {
-  readonly node: NodeId;
-  readonly host: string;
-  readonly port: number;
+export interface EnginePeer extends LivenessPeer {
   readonly slot: number;
 }
 

@@ -53,6 +53,8 @@ export interface LivenessStart extends LivenessIdentity {
 
 export interface LivenessPeer {
   readonly node: NodeId;
+  /** The incarnation that the transport has accepted; datagrams of others are ignored. 0 or left out: the newest. */
+  readonly epoch?: number | undefined;
   readonly host: string;
   readonly port: number;
 }

@@ -49,6 +49,7 @@ import {
   errorReply,
   type FactorRequest,
   type HelloRequest,
+  type IdentifyRequest,
   type JoinRequest,
   type MoveRequest,
   type RebuildNodeRequest,
@@ -76,12 +77,13 @@ const GUEST_REQUESTS: ReadonlySet<ClusterRequest['type']> = new Set([
   'hello',
   'join',
   'rebuildNode',
+  'identify',
   'vote',
   'returnVote',
 ]);
 
 type OperatorRequest = ReplicaRequest | TransferRequest | RemoveNodeRequest | FactorRequest;
-type MetadataRequest = Exclude<ClusterRequest, HelloRequest | TransferRequest | VoteRequest>;
+type MetadataRequest = Exclude<ClusterRequest, HelloRequest | TransferRequest | VoteRequest | IdentifyRequest>;
 
 export interface AdministrationOptions {
   readonly clock: Clock;
@@ -95,6 +97,7 @@ export interface AdministrationOptions {
   /** Another node says that of itself. */
   readonly heardDamaged: (node: NodeId) => void;
   readonly vote: (request: VoteRequest) => Promise<ClusterReply>;
+  readonly identify: (request: IdentifyRequest) => Promise<ClusterReply>;
   readonly calls: PeerCalls;
   readonly seeds: () => Seed[];
   readonly hasUsers: () => boolean;
@@ -244,6 +247,7 @@ export class Administration {
     const { clusterId } = this.#options.identity();
     if (clusterId === '') return reply({ again: true });
     if (request.type === 'hello') return this.#hello(request);
+    if (request.type === 'identify') return await this.#options.identify(request);
     if (request.type === 'rebuildNode' && request.clusterId !== clusterId) {
       return reply({ error: `this node belongs to cluster ${clusterId}` });
     }

@@ -4,8 +4,10 @@
  */
 
 import { ERRORS, type ErrorCode, FolkmootError } from '../../base/errors.ts';
+import { count, flag, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
 import { isReplicationFactor } from '../metadata/replication-factor.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../view.ts';
+import { lineage } from './lineage.ts';
 import { isPorts } from './node-ports.ts';
 
 /** A host name and a port. */
@@ -111,7 +113,20 @@ export interface VoteRequest {
   readonly attempt: number;
 }
 
+/** A process asks what is known of the node that it takes itself for (identity-check.ts). */
+export interface IdentifyRequest {
+  readonly type: 'identify';
+  readonly clusterId: string;
+  readonly node: NodeId;
+  readonly epoch: number;
+  readonly process: number;
+}
+
+/** Another process as that node: its epoch, or 0, and whether it is alive. `lineage` is the answering node's own. */
+const seen = recordOf({ epoch: count, isAlive: flag, lineage: orNull(lineage) });
+
 export type ClusterRequest =
+  | IdentifyRequest
   | FactorRequest
   | VoteRequest
   | MoveRequest
@@ -141,6 +156,8 @@ export interface ClusterReply {
   readonly damaged: boolean;
   /** join: the cluster refuses who does not know its secret. */
   readonly isStrict: boolean;
+  /** identify. */
+  readonly seen?: TypeOf<typeof seen>;
 }
 
 export function reply(fields: Partial<ClusterReply>): ClusterReply {
@@ -215,6 +232,10 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
       return isId(value['tablet']) && isId(value['node']) && Number.isSafeInteger(value['replica'])
         ? (value as unknown as RebuildReplicaRequest)
         : null;
+    case 'identify':
+      return isId(value['node']) && isId(value['epoch']) && isId(value['process']) && isText(value, ['clusterId'])
+        ? (value as unknown as IdentifyRequest)
+        : null;
     case 'setReplicationFactor':
       return isReplicationFactor(value['factor']) ? (value as unknown as FactorRequest) : null;
     case 'vote':
@@ -243,6 +264,7 @@ export function decodeReply(bytes: Buffer): ClusterReply | null {
   if (typeof value['error'] !== 'string' || !isText(value, ['clusterId'])) return null;
   if (typeof value['again'] !== 'boolean') return null;
   if (!Number.isSafeInteger(value['node']) || !Array.isArray(value['seeds'])) return null;
+  if (value['seen'] !== undefined && !seen(value['seen'])) return null;
   return reply(value as Partial<ClusterReply>);
 }
 

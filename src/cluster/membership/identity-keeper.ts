@@ -44,6 +44,13 @@ export class IdentityKeeper {
     });
   }
 
+  /** All replicas of a clone have had a leader. */
+  finishCloning(): void {
+    this.change({ cloning: undefined }).catch((error: unknown) => {
+      this.#log.warn({ error: String(error) }, 'the identity of the node could not be saved');
+    });
+  }
+
   /** A damaged node has only this file to tell it where the others are, whose votes count, and the cluster version. */
   rememberMembers(seeds: readonly Seed[], voters: readonly NodeId[], clusterVersion: number): void {
     const known = [this.#identity.seeds, this.#identity.voters, this.#identity.clusterVersion];

@@ -36,6 +36,8 @@ export interface Identity {
   readonly isStrict?: boolean;
   /** Who may form the cluster, while this node belongs to none (forming-votes.ts). */
   readonly vote?: { readonly founder: string; readonly attempt: number } | undefined;
+  /** The folder is a copy from the cluster `origin`, and not all of its replicas have had a leader since (clone.ts). */
+  readonly cloning?: { readonly origin: string } | undefined;
   /** As last heard; 1 when left out. Stored as the version of the file, so that older software does not open the folder. */
   readonly clusterVersion?: number;
 }
@@ -54,7 +56,7 @@ const FILE = 'node.json';
 
 /** The identity for this life: the stored one with the next epoch, already durable. `token` becomes a new folder's. */
 export async function beginLife(disk: Disk, folder: string, token: string): Promise<Identity> {
-  const stored = await read(disk, folder);
+  const stored = await readIdentity(disk, folder);
   const identity = { ...stored, epoch: stored.epoch + 1, token: stored.token === '' ? token : stored.token };
   await saveIdentity(disk, folder, identity);
   return identity;
@@ -67,7 +69,7 @@ export async function saveIdentity(disk: Disk, folder: string, identity: Identit
   await disk.replaceFile(`${folder}/${FILE}`, Buffer.from(text, 'utf8'));
 }
 
-async function read(disk: Disk, folder: string): Promise<Identity> {
+export async function readIdentity(disk: Disk, folder: string): Promise<Identity> {
   let contents: Buffer;
   try {
     contents = await disk.readFile(`${folder}/${FILE}`);
@@ -92,6 +94,7 @@ async function read(disk: Disk, folder: string): Promise<Identity> {
   }
   const raised = parsed.version > ClusterVersion.v0_1 ? { clusterVersion: parsed.version } : {};
   const { clusterId, node, epoch, token = '', seeds, voters = [], begun = node !== 0, firstAccess, isStrict } = parsed;
+  const { vote, cloning } = parsed;
   const known = {
     clusterId,
     node,
@@ -101,7 +104,8 @@ async function read(disk: Disk, folder: string): Promise<Identity> {
     voters,
     begun,
     ...raised,
-    ...(parsed.vote && { vote: parsed.vote }),
+    ...(vote && { vote }),
+    ...(cloning && { cloning }),
   };
   const identity = isStrict === true ? { ...known, isStrict } : known;
   return firstAccess === undefined ? identity : { ...identity, firstAccess };

@@ -1,8 +1,11 @@
 /** Makes the TabletHost of a member: the cluster's options, and the numbers that no option sets. */
+
 import type { Tablet } from '../../tablet/tablet.ts';
 import { TabletHost, type TabletHostOptions } from '../../tablet/tablet-host.ts';
 import type { ClusterOptions, OpenedStorage } from '../membership/cluster-options.ts';
+import type { CopyGuard } from '../membership/copy-guard.ts';
 import type { Identity } from '../membership/identity.ts';
+import { diverged } from '../membership/identity-check.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { Transport } from '../transport/transport.ts';
 import { Channel } from '../transport/types.ts';
@@ -34,8 +37,9 @@ export function makeHost(from: {
   readonly handOver: (tablet: Tablet) => void;
   readonly lost: (tablet: number) => void;
   readonly roomChanged: () => void;
+  readonly copies: CopyGuard;
 }): TabletHost {
-  const { options, identity, storage, transport } = from;
+  const { options, identity, storage, transport, copies } = from;
   const { wal, recovery, store } = storage;
   const { overlayBytesMax = OVERLAY_BYTES_MAX } = options;
   // A first life has promised nothing. A later one waits until what the one before may have promised is over.
@@ -50,13 +54,17 @@ export function makeHost(from: {
     recovery,
     store,
     peers: {
-      sendRaft: (to, frame, insertions) => transport.send(to, Channel.raft, frame, insertions),
+      sendRaft: (to, frame, insertions) => {
+        copies.lineage.tellBatch(to);
+        return transport.send(to, Channel.raft, frame, insertions);
+      },
       openSnapshot: (to, header) => openSnapshot(transport, to, header),
     },
     support: options.liveness,
     rangesOf: from.rangesOf,
     silentUntil_ms:
       identity.epoch === 1 ? 0 : options.bornAt_ms + Math.max(isTorn ? TORN_TAIL_SILENCE_MS : 0, promise_ms),
+    needsAllVotes: identity.cloning !== undefined,
     tick_ms: options.tick_ms,
     electionTicks: options.electionTicks,
     heartbeatTicks: RAFT_HEARTBEAT_TICKS,
@@ -77,6 +85,8 @@ export function makeHost(from: {
       handOver: from.handOver,
       lost: from.lost,
       roomChanged: from.roomChanged,
+      rolledBack: () => copies.rolledBack(),
+      diverged: () => options.failed(diverged('another node')),
       failed: options.failed,
     },
   });

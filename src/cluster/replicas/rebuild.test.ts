@@ -56,6 +56,7 @@ class Member {
       calls: new PeerCalls(this.#station.transport, logger),
       seeds: () => [],
       hasUsers: () => false,
+      identify: () => Promise.reject(new Error('not asked')),
       vote: () => Promise.reject(new Error('not asked')),
       hosts: () => [seedOf(node).host],
     });

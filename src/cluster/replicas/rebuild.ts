@@ -162,6 +162,8 @@ export class Rebuild {
     if (host === null || this.#stopped) return;
     const replica = replicaId(this.#options.identity().node, generation);
     this.#log.info({ generation: generationOf(replica) }, 'the metadata group works without the lost replica');
+    // Replicas of a rolled-back folder are marked only now: if nobody takes the node back, it can still be cloned.
+    await host.recordLost();
     await host.remove(METADATA_TABLET);
     await host.create([{ id: METADATA_TABLET, replica, founders: null }]);
     this.#isDamaged = false;

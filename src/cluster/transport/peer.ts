@@ -12,6 +12,7 @@
  *  2. Going down ends both connections. What the peer did not answer before will not be answered: its answers travelled on a
  *     connection that is gone.
  *  3. `epoch` never goes down. A connection of an older epoch than the newest seen is refused or closed.
+ *  4. While the link is up and its peer alive, no other process is accepted in its place, whatever its epoch.
  */
 import { assert } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
@@ -50,6 +51,7 @@ export interface LinkOwner {
   readonly process: number;
   /** Members that do not speak this version are refused. */
   readonly version_min: number;
+  isAlive(node: NodeId): boolean;
   isBlocked(node: NodeId): boolean;
   /** True: whatever the node sends gets lost. */
   isDeafTo(node: NodeId): boolean;
@@ -132,6 +134,11 @@ export class PeerLink {
 
   get epoch(): number {
     return this.#epoch;
+  }
+
+  /** The random number of the process that has that epoch; 0 while unknown. */
+  get process(): number {
+    return this.#process;
   }
 
   /** The newest version that the peer offered in its last hello; 0 before the first. */
@@ -346,6 +353,10 @@ export class PeerLink {
     }
     if (hello.epoch === this.#epoch && this.#process !== 0 && hello.process !== this.#process) {
       const reason = `another process is node ${this.node} at epoch ${hello.epoch}: two processes use one identity (a copied data folder?)`;
+      return { verdict: Verdict.identityTaken, reason };
+    }
+    if (hello.epoch > this.#epoch && this.#up && this.#owner.isAlive(this.node)) {
+      const reason = `node ${this.node} is still alive at epoch ${this.#epoch}: two processes use one identity (a copied data folder?)`;
       return { verdict: Verdict.identityTaken, reason };
     }
     if (hello.epoch > this.#epoch) this.#learnEpoch(hello.epoch, hello.process);

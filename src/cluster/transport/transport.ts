@@ -238,8 +238,8 @@ export class Transport {
   }
 
   /** As `peers`, for datagrams: a name is replaced by the address that it stood for when the peer was found. */
-  numericPeers(): PeerAddress[] {
-    return [...this.#links.values()].map((link) => ({ node: link.node, ...link.numericPlace }));
+  numericPeers(): (PeerAddress & { epoch: number })[] {
+    return [...this.#links.values()].map((link) => ({ node: link.node, epoch: link.epoch, ...link.numericPlace }));
   }
 
   /** Where a peer is looked for at the moment. */
@@ -340,6 +340,10 @@ export class Transport {
     this.#callbacks.onUnknownMember?.();
   }
 
+  isAlive(node: NodeId): boolean {
+    return this.#callbacks.isAlive?.(node) ?? false;
+  }
+
   isBlocked(node: NodeId): boolean {
     return this.#blocked.has(node);
   }
@@ -381,6 +385,7 @@ export class Transport {
       const isSnapshot = bulk instanceof BulkSender || bulk instanceof BulkReceiver;
       if (isSnapshot && bulk.node === link.node) bulk.cut('the peer was restarted');
     }
+    this.#callbacks.onPeerRestarted?.(link.node);
   }
 
   linkFrame(link: PeerLink, channel: number, payload: Buffer): void {

@@ -10,6 +10,8 @@ import type { HostPort } from './peer-addresses.ts';
 export const Channel = {
   raft: 1,
   calls: 2,
+  leaders: 3,
+  lineage: 4,
 } as const;
 
 /** A sign of life on a connection with nothing else to say; never handed on. */
@@ -98,6 +100,10 @@ export interface TransportCallbacks {
   onUnknownMember?(): void;
   /** The peer turned this node's connection down; tried again later. */
   onRefused?(node: NodeId, reason: string, verdict: number): void;
+  /** Whether the incarnation of a peer that was accepted last still gives signs of life. Then no other takes its place. */
+  isAlive?(node: NodeId): boolean;
+  /** Another incarnation of the peer has been accepted. */
+  onPeerRestarted?(node: NodeId): void;
   onGuest?: GuestHandler;
   /** A member opens a bulk stream. Null, or a text that says why, declines it. */
   onBulk?(from: NodeId, header: Buffer): BulkHandler | string | null;

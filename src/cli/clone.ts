@@ -1,0 +1,33 @@
+/** `folkmoot clone NAME`: turns a copy of a data folder into a node of a new, separate cluster. */
+import { access } from 'node:fs/promises';
+import { FolkmootError, folderError } from '../base/errors.ts';
+import { cloneFolder } from '../cluster/membership/clone.ts';
+import { lockFolder } from '../node/folder-lock.ts';
+import { RealDisk } from '../node/real-disk.ts';
+import { type Command, ExitCode } from './command.ts';
+
+export const cloneCommand: Command = {
+  name: 'clone',
+  summary: 'turn copies of data folders into a separate cluster',
+  details: `Gives a copy of a node's data folder, such as a disk snapshot, the id of a new cluster. Run it on the copy of every node, with the same NAME and while no node uses the copy. Then start all of them, with --join naming their new addresses. The new cluster takes the newest data among the copies, and never talks to the old one. Use a new NAME for each clone.
+
+  folkmoot clone staging --data=/var/lib/folkmoot`,
+  argument: { name: 'name', description: 'any word; the same for all nodes of the new cluster' },
+  async run({ options: { data }, argument, print }) {
+    if (data === undefined) {
+      throw new FolkmootError('OPTION_INVALID', '--data is missing', 'Name the copied folder: --data=DIR.');
+    }
+    try {
+      await access(data);
+      const lock = await lockFolder(data);
+      const { node, clusterId, seeds } = await cloneFolder(new RealDisk(), data, argument).finally(() =>
+        lock.release(),
+      );
+      print(`${data} is now node ${node} of cluster ${clusterId}`);
+      if (seeds.length > 1) print(`it serves once all ${seeds.length} nodes are cloned as "${argument}" and started`);
+      return ExitCode.ok;
+    } catch (error) {
+      throw folderError(error, data);
+    }
+  },
+};

@@ -1,0 +1,101 @@
+/**
+ * Asks the other members, as a guest, what they know of this node: whether another process is alive under its identity,
+ * and at which epoch it was last seen (docs/internals/copies.md). Asked before the node enters, so that a copy leaves no
+ * trace, and again when a peer refuses its epoch.
+ */
+import type { Clock } from '../../base/clock.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import type { PeerCalls } from '../transport/calls.ts';
+import type { HostPort } from '../transport/peer-addresses.ts';
+import type { Transport } from '../transport/transport.ts';
+import { type NodeId, Service } from '../view.ts';
+import { type ClusterReply, type ClusterRequest, encode, type IdentifyRequest, reply } from './cluster-messages.ts';
+import type { Identity } from './identity.ts';
+import type { LineageWatch } from './lineage-watch.ts';
+
+/** Peers that are slower are not waited for: their links make the same checks. A restarted node does not vote for so long anyway. */
+const ANSWER_TIMEOUT_MS = 600;
+
+export interface IdentityCheckOptions {
+  readonly clock: Clock;
+  readonly transport: Pick<Transport, 'link' | 'process' | 'identity'>;
+  readonly calls: Pick<PeerCalls, 'call'>;
+  readonly lineage: LineageWatch;
+  readonly identity: () => Identity;
+  readonly ask: (address: HostPort, request: ClusterRequest) => Promise<ClusterReply | null>;
+}
+
+export class IdentityCheck {
+  readonly #options: IdentityCheckOptions;
+
+  constructor(options: IdentityCheckOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Resolves with the highest epoch at which another process was seen as this node; 0 when none is known. Rejects with
+   * FOLDER_COPIED or HISTORY_DIVERGED.
+   */
+  async run(addresses: readonly HostPort[], timeout_ms = ANSWER_TIMEOUT_MS): Promise<number> {
+    const { clock, transport, lineage, identity, ask } = this.#options;
+    const { clusterId, node } = identity();
+    const { epoch } = transport.identity ?? identity();
+    const request: IdentifyRequest = { type: 'identify', clusterId, node, epoch, process: transport.process };
+    const answers: ClusterReply[] = [];
+    await new Promise<void>((resolve) => {
+      const timer = clock.after(timeout_ms, resolve);
+      const asked = addresses.map(async (address) => {
+        const answer = await ask(address, request);
+        if (answer?.clusterId === clusterId) answers.push(answer);
+      });
+      void Promise.all(asked).then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+    if (answers.some(({ seen }) => seen?.isAlive)) throw copied(node);
+    for (const { node: peer, seen } of answers) {
+      if (seen?.lineage && lineage.judge(peer, seen.lineage) === 'diverged') throw diverged(`node ${peer}`);
+    }
+    return Math.max(0, ...answers.map(({ seen }) => seen?.epoch ?? 0));
+  }
+
+  async answer(request: IdentifyRequest): Promise<ClusterReply> {
+    const { transport, lineage, identity } = this.#options;
+    const { clusterId, node } = identity();
+    if (request.clusterId !== clusterId || request.node === node) return reply({ clusterId, node });
+    const isOther = (epoch: number, id: number): boolean =>
+      epoch !== request.epoch || (id !== 0 && id !== request.process);
+    const link = transport.link(request.node);
+    const linked = link !== undefined && isOther(link.epoch, link.process) ? link.epoch : 0;
+    const last = lineage.lastIncarnationOf(request.node);
+    const remembered = last !== undefined && isOther(last.epoch, last.id) ? last.epoch : 0;
+    const isAlive = linked > 0 && (await this.#answers(request.node));
+    const seen = { epoch: Math.max(linked, remembered), isAlive, lineage: transport.identity && lineage.own };
+    return reply({ clusterId, node, seen });
+  }
+
+  /** A reply on the open link was made after the asking process began, so there are two. No timeout has to be guessed. */
+  #answers(node: NodeId): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.#options.calls.call(node, Service.cluster, encode({ type: 'hello' }), (bytes) => resolve(bytes !== null));
+    });
+  }
+}
+
+function copied(node: NodeId): FolkmootError {
+  return new FolkmootError(
+    'FOLDER_COPIED',
+    `node ${node} of this cluster is running elsewhere: this data folder is a copy of its folder`,
+    'To make a separate cluster of copies, run "folkmoot clone" on each. To move the node, stop the running one first. To add a node, start with an empty folder.',
+  );
+}
+
+/** `who` was rolled back. */
+export function diverged(who: string): FolkmootError {
+  return new FolkmootError(
+    'HISTORY_DIVERGED',
+    `${who} was put back to an older copy of its data while this node was down, and the cluster has gone on from there: writes that were acknowledged may exist only in this folder`,
+    'Keep this folder; its data is unchanged. To go on without those writes, remove this node with "folkmoot remove" and start it with an empty folder.',
+  );
+}
