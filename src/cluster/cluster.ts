@@ -575,7 +575,7 @@ export class Cluster implements Router {
       handOver: (tablet) => this.#duties.handOver(tablet),
       lost: (tablet) => {
         if (tablet === METADATA_TABLET) this.#lease.revoke();
-        this.#copies.lineage.generationChanged();
+        this.#copies.lineage.step();
         this.#viewChanged();
       },
       roomChanged: () => this.#news.announce(),
@@ -620,7 +620,7 @@ export class Cluster implements Router {
       this.clock.start(),
       clock.every(DIRECTOR_INTERVAL_MS, () => {
         this.#lease.step();
-        this.#copies.lineage.generationChanged();
+        this.#copies.lineage.step();
         this.#direct();
       }),
       clock.every(DUTIES_INTERVAL_MS, () => this.#doDuties()),

@@ -23,6 +23,9 @@ export interface Lease {
   watch(listener: () => void): () => void;
 }
 
+export const NO_LEASE_TEXT =
+  'this node is cut off from the cluster and cannot confirm its users and schemas; nothing was executed, use another node';
+
 /** The rest is for clocks that run at different speeds. */
 const USABLE_MS = 0.9 * CATALOG_LEASE_MS;
 const RENEW_AFTER_MS = 250;

@@ -120,11 +120,14 @@ export class LineageWatch {
     this.#options.transport.sendUrgent(node, Channel.lineage, this.#batchFrame);
   }
 
-  /** The metadata replica may have been lost or replaced. */
-  generationChanged(): void {
-    if (this.#options.generation() === this.#toldGeneration) return;
+  /** To be called many times a second, and when the metadata replica is lost. Peers that get no Raft frames are witnesses too. */
+  step(): void {
+    const isRenewed = this.#options.generation() !== this.#toldGeneration;
     this.#toldGeneration = this.#options.generation();
-    for (const node of this.#told.keys()) this.#tell(node);
+    for (const node of this.#told.keys()) {
+      if (isRenewed) this.#tell(node);
+      else this.tellBatch(node);
+    }
   }
 
   frame(from: NodeId, bytes: Buffer): void {

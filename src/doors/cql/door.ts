@@ -9,6 +9,7 @@ import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
+import { type Lease, NO_LEASE_TEXT } from '../../cluster/catalog/catalog-lease.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
@@ -30,6 +31,7 @@ import { PreparedStatements } from './session/statements.ts';
 export interface CqlDoorOptions extends ListenOptions {
   readonly router: Router;
   readonly access: AccessControl;
+  readonly lease: Lease;
   readonly schema: SchemaRegistry;
   readonly engine: StatementEngine;
   /** What goes on without clients, as long as the door is open. */
@@ -96,8 +98,10 @@ export class CqlDoor implements Door {
       supported: SUPPORTED,
       whyClosed: () => {
         if (this.isRestoring) return RESTORING_TEXT;
-        return this.#isCurrent ? '' : 'The node is starting';
+        if (!this.#isCurrent) return 'The node is starting';
+        return options.lease.state === 'lost' ? NO_LEASE_TEXT : '';
       },
+      isHeld: () => this.#isCurrent && options.lease.state === 'renewing',
       flushLater: (connection) => flushes.add(connection),
       closed: (connection) => this.#connections.delete(connection),
     };
@@ -145,6 +149,9 @@ export class CqlDoor implements Door {
         }
       }),
       schema.follow(),
+      this.#options.lease.watch(() => {
+        for (const connection of this.#connections) connection.goOn();
+      }),
       this.#options.access.watch(() => {
         for (const connection of this.#connections) connection.accessChanged();
       }),

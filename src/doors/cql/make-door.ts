@@ -15,7 +15,8 @@ import type { SystemContext } from './schema/system/context.ts';
 import { SYSTEM_SCHEMA } from './schema/system/system-tables.ts';
 import type { Requester } from './session/engine.ts';
 
-export interface MakeDoorOptions extends Omit<CqlDoorOptions, 'schema' | 'engine' | 'background' | 'catchUp'> {
+export interface MakeDoorOptions
+  extends Omit<CqlDoorOptions, 'schema' | 'engine' | 'background' | 'catchUp' | 'lease'> {
   readonly catalog: Catalog;
   /** How long a statement that has had no effect is tried again. */
   readonly deadline_ms: number;
@@ -52,7 +53,7 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     (await catalog.catchUp(CQL_SECTION)) &&
     (await catalog.catchUp(ACCESS_SECTION)) &&
     (await catalog.catchUp(BACKUP_SECTION));
-  const door = new CqlDoor({ ...options, schema, engine, background, catchUp });
+  const door = new CqlDoor({ ...options, schema, engine, background, catchUp, lease: catalog.lease });
   catalog.watch(BACKUP_SECTION, () => {
     door.isRestoring = isRestoring(catalog);
   });

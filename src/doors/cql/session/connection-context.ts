@@ -31,6 +31,8 @@ export interface ConnectionContext<Connection> {
   readonly supported: Readonly<Record<string, readonly string[]>>;
   /** Why nothing is answered: the node does not know schema and users yet, or a restore runs. Empty when it serves. */
   whyClosed(): string;
+  /** Requests stay unread for the moment: the node's lease on schema and users is being renewed. */
+  isHeld(): boolean;
   /** Asks for `connection.flush()` at the end of this turn. */
   flushLater(connection: Connection): void;
   closed(connection: Connection): void;

@@ -132,7 +132,13 @@ export class Connection implements Requester, AnswerOwner {
     this.#take();
   }
 
+  /** What `isHeld` kept back may be taken. */
+  goOn(): void {
+    this.#take();
+  }
+
   #isFull(): boolean {
+    if (this.#host.isHeld()) return true;
     const output_bytes = this.#socket.writableLength + this.#out.length;
     // One password at a time.
     if (this.#state !== 'ready') return this.#requests > 0 || output_bytes > STRANGER_OUTPUT_BYTES_MAX;
