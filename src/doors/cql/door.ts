@@ -34,6 +34,7 @@ export interface CqlDoorOptions extends ListenOptions {
   readonly lease: Lease;
   readonly schema: SchemaRegistry;
   readonly engine: StatementEngine;
+  readonly rows: { readonly supersededWrites: number };
   /** What goes on without clients, as long as the door is open. */
   readonly background: { start(): void; stop(): void };
   /** Whether this node has learned what schema and users were when it was asked; false when nobody could say. */
@@ -125,6 +126,10 @@ export class CqlDoor implements Door {
 
   get connections(): number {
     return this.#connections.size;
+  }
+
+  get supersededWrites(): number {
+    return this.#options.rows.supersededWrites;
   }
 
   get ports(): Partial<NodePorts> {

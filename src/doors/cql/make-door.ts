@@ -13,10 +13,11 @@ import { CQL_SECTION } from './schema/records.ts';
 import { SchemaRegistry } from './schema/schema-registry.ts';
 import type { SystemContext } from './schema/system/context.ts';
 import { SYSTEM_SCHEMA } from './schema/system/system-tables.ts';
+import { WRITE_ORDER, writeOrderOf } from './schema/write-order.ts';
 import type { Requester } from './session/engine.ts';
 
 export interface MakeDoorOptions
-  extends Omit<CqlDoorOptions, 'schema' | 'engine' | 'background' | 'catchUp' | 'lease'> {
+  extends Omit<CqlDoorOptions, 'schema' | 'engine' | 'rows' | 'background' | 'catchUp' | 'lease'> {
   readonly catalog: Catalog;
   /** How long a statement that has had no effect is tried again. */
   readonly deadline_ms: number;
@@ -43,7 +44,7 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     roles: () => access.roles.values(),
     sizeOf: (table) => estimates.sizeOf(table),
     viewBacklog: () => rows.views.backlog(),
-    settings: () => [],
+    settings: () => [[WRITE_ORDER, writeOrderOf(catalog, router.view())]],
   });
   const engine = new Engine({ router, access, catalog, schema, rows, clock, logger, system, estimates });
   const background = new RowBackground(rows, catalog, logger);
@@ -53,7 +54,7 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     (await catalog.catchUp(CQL_SECTION)) &&
     (await catalog.catchUp(ACCESS_SECTION)) &&
     (await catalog.catchUp(BACKUP_SECTION));
-  const door = new CqlDoor({ ...options, schema, engine, background, catchUp, lease: catalog.lease });
+  const door = new CqlDoor({ ...options, schema, engine, rows, background, catchUp, lease: catalog.lease });
   catalog.watch(BACKUP_SECTION, () => {
     door.isRestoring = isRestoring(catalog);
   });

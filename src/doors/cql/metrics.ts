@@ -5,6 +5,7 @@ import type { DoorStatistics } from './session/connection-context.ts';
 interface Measured {
   readonly statistics: DoorStatistics;
   readonly connections: number;
+  readonly supersededWrites: number;
 }
 
 export function registerCqlMetrics(metrics: Metrics, door: Measured): void {
@@ -16,6 +17,11 @@ export function registerCqlMetrics(metrics: Metrics, door: Measured): void {
     'folkmoot_cql_unknown_outcomes_total',
     'Requests answered with a time-out: outcome unknown',
     () => of.unknownOutcomes,
+  );
+  metrics.counter(
+    'folkmoot_cql_superseded_writes_total',
+    'Writes that lost, wholly or in part, to a newer time stamp in a tablet that this node leads',
+    () => door.supersededWrites,
   );
   metrics.counter('folkmoot_cql_connections_total', 'Cassandra connections accepted', () => of.connectionsReceived);
   metrics.counter(

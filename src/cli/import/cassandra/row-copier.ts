@@ -1,6 +1,6 @@
 /**
- * A row of the source as statements that write it with its write times and times to live. They rely on Folkmoot's carrying out a batch in
- * its order, and have the same effect however often they are sent.
+ * A row of the source as statements that write it with its write times and times to live. They have
+ * the same effect however often they are sent.
  */
 
 import {
@@ -122,14 +122,15 @@ export class RowCopier {
     ];
   }
 
-  #partByPart(key: Key, { name, parts }: SourceColumn, value: Buffer, all: readonly Times[]): RawStatement[] {
+  #partByPart(key: Key, { name, type, parts }: SourceColumn, value: Buffer, all: readonly Times[]): RawStatement[] {
     const { qualified } = this.#table;
     const update = (assignment: string, part: Cell, at: number): RawStatement =>
       ofRow(key, `UPDATE ${qualified} ${USING} SET ${assignment}`, ...(all[at] ?? UNKNOWN), part);
-    const latest = all
+    const stamps = all
       .flatMap(([stamp]) => stamp ?? [])
-      .reduce((a, b) => (a.readBigInt64BE() > b.readBigInt64BE() ? a : b));
-    const clear = ofRow(key, `DELETE ${name} FROM ${qualified} USING TIMESTAMP ?`, latest);
+      .sort((a, b) => Number(a.readBigInt64BE() - b.readBigInt64BE()));
+    // An assignment removes what is older than the oldest part, and its tombstone covers none of them.
+    const clear = ofRow(key, `UPDATE ${qualified} USING TIMESTAMP ? SET ${name} = null`, stamps[0]);
     if (Array.isArray(parts)) {
       return [
         clear,
@@ -142,7 +143,11 @@ export class RowCopier {
     const items = splitCollection(value, width);
     const add = (_: unknown, at: number): RawStatement =>
       update(`${name} = ${name} + ?`, packCollection(1, items.slice(at * width, (at + 1) * width)), at);
-    return [clear, ...Array.from({ length: items.length / width }, add)];
+    const additions = Array.from({ length: items.length / width }, add);
+    if (!type.startsWith('list<')) return [clear, ...additions];
+    // Else a list would get its elements once more when the row is copied again.
+    const removal = ofRow(key, `UPDATE ${qualified} USING TIMESTAMP ? SET ${name} = ${name} - ?`, stamps.at(-1), value);
+    return [clear, removal, ...additions];
   }
 }
 

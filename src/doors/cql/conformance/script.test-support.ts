@@ -6,6 +6,7 @@
  *     ? a statement that is prepared: its variables, the positions of the partition key among them, its columns
  *     ! a statement that is prepared and executed <- value; value; null; unset
  *     # 3 a statement whose rows are read in pages of 3
+ *     @ 2000 a statement whose request has the time stamp 2000
  *
  * and after each of them, indented, the answer: `done`, `error CODE TEXT`, `schema …`, `keyspace …`, or the columns with their types
  * and then a line for each row. Where this door answers something else on purpose, lines that begin with `~` after Cassandra's answer
@@ -22,7 +23,7 @@ export interface Step {
 
 const INDENT = '    ';
 const OWN = `${INDENT}~ `;
-const COMMAND = /^[>?!#] /;
+const COMMAND = /^[>?!#@] /;
 
 export function readScript(text: string): Step[] {
   const steps: { command: string; answer: string[]; own: string[] }[] = [];
@@ -75,6 +76,10 @@ async function answerTo(client: WireClient, command: string): Promise<readonly s
     case '#': {
       const space = text.indexOf(' ');
       return pagesOf(client, text.slice(space + 1), Number(text.slice(0, space)));
+    }
+    case '@': {
+      const space = text.indexOf(' ');
+      return client.query(text.slice(space + 1), Number(text.slice(0, space)));
     }
     default:
       return client.query(text);

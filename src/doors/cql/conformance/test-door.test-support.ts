@@ -4,6 +4,7 @@ import type { Timer } from '../../../base/clock.ts';
 import { silentLogger } from '../../../base/log.ts';
 import { AccessControl } from '../../../cluster/access/access-control.ts';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
+import { NEWEST_VERSION } from '../../../cluster/cluster-version.ts';
 import {
   type ClusterView,
   type RoutedOperation,
@@ -48,7 +49,7 @@ export class OneNodeRouter implements Router {
   readonly #tablets: readonly TestTablet[];
   readonly #view: ClusterView;
 
-  constructor(tabletCount: number, clock: MovableClock) {
+  constructor(tabletCount: number, clock: MovableClock, formedVersion?: number) {
     const size = SLOT_COUNT / tabletCount;
     assert(Number.isInteger(size), 'tablets have the same number of slots');
     this.#tablets = Array.from({ length: tabletCount }, (_, index) => new TestTablet(index * size, clock));
@@ -74,7 +75,7 @@ export class OneNodeRouter implements Router {
       connected: true,
       leaving: false,
     };
-    this.#view = { version: 1, clusterId: 'test', self: 1, nodes: [node], tablets };
+    this.#view = { version: 1, clusterId: 'test', self: 1, nodes: [node], tablets, formedVersion };
   }
 
   tabletOf(slot: number): TestTablet {
@@ -140,17 +141,19 @@ async function load({ records, keys }: StoredData, catalog: MemoryCatalog, route
     for (const [key, record] of records) section.put(key, record);
   });
   // Tablets remember which version of the schema their leaders need.
-  while (catalog.section(CQL_SECTION).version < SCHEMA_VERSION) await catalog.change(CQL_SECTION, null);
+  while (records.length > 0 && catalog.section(CQL_SECTION).version < SCHEMA_VERSION)
+    await catalog.change(CQL_SECTION, null);
   for (const [hex, value] of keys) {
     const key = Buffer.from(hex, 'hex').toString('latin1');
     router.tabletOf(slotOfKey(key)).run((transaction) => transaction.put(key, Buffer.from(value, 'hex')));
   }
 }
 
+/** With `stored` it is the door of a cluster that an earlier release has formed. */
 export async function startDoor(tablets = 8, stored?: StoredData): Promise<TestDoor> {
   const clock = new MovableClock();
   const catalog = new MemoryCatalog();
-  const router = new OneNodeRouter(tablets, clock);
+  const router = new OneNodeRouter(tablets, clock, stored === undefined ? NEWEST_VERSION : undefined);
   if (stored !== undefined) await load(stored, catalog, router);
   const access = new AccessControl({ catalog, clock, logger: silentLogger });
   const door = makeCqlDoor({

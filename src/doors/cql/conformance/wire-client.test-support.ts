@@ -96,10 +96,17 @@ export class WireClient {
     this.#socket.destroy();
   }
 
-  /** Lines that say what came back. */
-  async query(text: string): Promise<readonly string[]> {
-    const body = [longString(text), short(Consistency.ONE), Buffer.from([0])];
+  /** Lines that say what came back. `stamp`: of the request, as drivers send it. */
+  async query(text: string, stamp?: number): Promise<readonly string[]> {
+    const body = [longString(text), short(Consistency.ONE), stampOption(stamp)];
     return resultLines(await this.#ask(Opcode.query, body)).lines;
+  }
+
+  /** A logged batch as a message of its own. */
+  async batch(texts: readonly string[], stamp?: number): Promise<readonly string[]> {
+    const entries = texts.flatMap((text) => [Buffer.from([0]), longString(text), short(0)]);
+    const body = [Buffer.from([0]), short(texts.length), ...entries, short(Consistency.ONE), stampOption(stamp)];
+    return resultLines(await this.#ask(Opcode.batch, body)).lines;
   }
 
   /** All at once. Their answers in the order in which they come. */
@@ -307,6 +314,14 @@ export function boundValue(type: DataType, text: string): BoundValue {
   const term = parseTerm(text);
   if (term.kind !== 'constant' || type.kind !== 'native') throw new Error(`not a value of a native type: ${text}`);
   return encodeText(type.name, term.type === 'hex' ? term.text.slice(2) : term.text);
+}
+
+/** The flags of a request, and its stamp if it has one. */
+function stampOption(stamp: number | undefined): Buffer {
+  if (stamp === undefined) return Buffer.from([0]);
+  const buffer = Buffer.alloc(9, 0x20);
+  buffer.writeBigInt64BE(BigInt(stamp), 1);
+  return buffer;
 }
 
 function short(value: number): Buffer {

@@ -281,7 +281,8 @@ export function deletionOperation(deletion: Deletion, table: Table, context: Pre
     return {
       column,
       apply: (_at, row) => {
-        if (isMultiCell(type)) row.collections.push(replacement(column, null));
+        if (isMultiCell(type))
+          row.collections.push({ kind: 'put', column, replace: true, isDeletion: true, keys: [], values: [] });
         else row.cells.set(column, null);
       },
     };

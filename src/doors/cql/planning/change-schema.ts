@@ -15,6 +15,7 @@ import { CQL_SECTION } from '../schema/records.ts';
 import { replicationWarning } from '../schema/replication.ts';
 import type { DdlReply } from '../schema/schema-change.ts';
 import type { SchemaRegistry } from '../schema/schema-registry.ts';
+import { isFormedForTimestamps } from '../schema/write-order.ts';
 import type { ResultSink } from '../session/engine.ts';
 import { followChange } from './resource-permissions.ts';
 import { checkBody } from './routines/callable.ts';
@@ -72,7 +73,8 @@ async function carryOut(
     throw invalidRequest(`A statement on the schema has at most ${TEXT_LENGTH_MAX} characters`);
   }
   if (syntax.kind === 'createFunction') await checkBody(syntax);
-  const request: DdlRequest = { type: 'statement', text, keyspace, uuid: randomUUID() };
+  const recordsWriteOrder = syntax.kind === 'createKeyspace' && isFormedForTimestamps(options.router.view());
+  const request: DdlRequest = { type: 'statement', text, keyspace, uuid: randomUUID(), recordsWriteOrder };
   const change = (await options.catalog.change(CQL_SECTION, request)) as DdlReply;
   if (change === null) return null;
   // The schema is changed by now: what goes wrong here must not look as if it were not.
@@ -121,7 +123,7 @@ function isBuiltInTime(
   });
 }
 
-function schemaError(error: unknown): CqlError {
+export function schemaError(error: unknown): CqlError {
   if (error instanceof CqlError) return error;
   if (error instanceof CatalogRefusal) return errorOfRefusal(error);
   const text = error instanceof Error ? error.message : String(error);

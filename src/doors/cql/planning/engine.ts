@@ -14,11 +14,12 @@ import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { type BatchRequest, Consistency, type QueryOptions } from '../protocol/messages.ts';
 import { PagedRead } from '../routing/paged-read.ts';
 import type { RowServices } from '../routing/row-services.ts';
-import type { RowRead } from '../rows/commands.ts';
+import type { RowRead, RowWrite } from '../rows/commands.ts';
 import { DESCRIPTION_TABLE, describe } from '../schema/describe.ts';
 import type { SchemaRegistry } from '../schema/schema-registry.ts';
 import type { SystemContext } from '../schema/system/context.ts';
 import { isEstimateTable } from '../schema/system/estimate-tables.ts';
+import { writeOrderOf } from '../schema/write-order.ts';
 import type { ColumnSpec, Requester, ResultSink, Statement, StatementEngine } from '../session/engine.ts';
 import { statementId } from '../session/statements.ts';
 import type { FunctionEnvironment } from '../types/function.ts';
@@ -26,14 +27,16 @@ import { timeUuidOf } from '../types/time-uuid.ts';
 import type { Evaluation, Value } from '../types/value.ts';
 import { checkAccess } from './authorization.ts';
 import { changeSchema } from './change-schema.ts';
-import { type ModificationPlan, planModification } from './modification.ts';
+import { type ModificationPlan, type PlannedMutation, planModification } from './modification.ts';
 import { checkPosition } from './paging-state.ts';
 import { PrepareContext } from './prepare-context.ts';
+import { requestStamp } from './request-stamp.ts';
 import { ResultWriter } from './result-writer.ts';
 import { executeRoleStatement, isRoleStatement } from './roles.ts';
 import { sandbox } from './routines/sandbox.ts';
 import { type PageSource, SelectExecution } from './select-execution.ts';
 import { SelectPlan } from './select-plan.ts';
+import { isSettingsTable, SettingPlan } from './settings.ts';
 import type { SizeEstimates } from './size-estimates.ts';
 import { readSystem } from './system-select.ts';
 import { checkKeyVersion, checkStatementVersion, mayPageGroups } from './version-gate.ts';
@@ -56,6 +59,7 @@ type Plan =
   | { readonly kind: 'select'; readonly select: SelectPlan }
   | { readonly kind: 'modification'; readonly modification: ModificationPlan }
   | { readonly kind: 'batch'; readonly type: Batch['type']; readonly modifications: readonly ModificationPlan[] }
+  | { readonly kind: 'setting'; readonly setting: SettingPlan }
   | { readonly kind: 'other' };
 
 /** A statement with its plan. */
@@ -137,7 +141,7 @@ export class Engine implements StatementEngine {
         return { modification: statement.plan.modification, at: this.#evaluation(values) };
       });
       checkWriteConsistency(batch, parts);
-      this.#write(batch.type, parts, sink);
+      this.#write(batch.type, parts, batch.timestamp, sink);
     } catch (error) {
       sink.error(this.#errorOf(error, 'BATCH'));
     }
@@ -168,14 +172,17 @@ export class Engine implements StatementEngine {
         return;
       case 'modification':
         checkWriteConsistency(options, [plan]);
-        this.#modify(plan.modification, at, sink);
+        this.#modify(plan.modification, at, options.timestamp, sink);
         return;
       case 'batch': {
         const parts = plan.modifications.map((modification) => ({ modification, at }));
         checkWriteConsistency(options, parts);
-        this.#write(plan.type, parts, sink);
+        this.#write(plan.type, parts, options.timestamp, sink);
         return;
       }
+      case 'setting':
+        plan.setting.execute(this.#options, at, requester.user, sink);
+        return;
       case 'other':
         this.#other(statement, requester, sink);
     }
@@ -226,19 +233,26 @@ export class Engine implements StatementEngine {
       .catch((error: unknown) => sink.error(this.#errorOf(error, 'estimating sizes')));
   }
 
-  #modify(plan: ModificationPlan, at: Evaluation, sink: ResultSink): void {
+  #modify(plan: ModificationPlan, at: Evaluation, timestamp: bigint | null, sink: ResultSink): void {
     const planned = plan.mutations(at);
     checkKeyVersion(this.#options.router, planned);
     if (planned.length === 0) {
       sink.done();
       return;
     }
-    new WriteExecution(sink, conditionsOf(planned)).start(this.#options.rows, writesOf(planned));
+    const writes = writesOf(planned, this.#stampOf(planned, timestamp));
+    new WriteExecution(sink, conditionsOf(planned)).start(this.#options.rows, writes);
+  }
+
+  #stampOf(planned: readonly PlannedMutation[], timestamp: bigint | null): RowWrite['stamp'] {
+    const { catalog, router } = this.#options;
+    return requestStamp(writeOrderOf(catalog, router.view()), planned, timestamp, this.#environment.now_ms);
   }
 
   #write(
     type: Batch['type'],
     parts: readonly { modification: ModificationPlan; at: Evaluation }[],
+    timestamp: bigint | null,
     sink: ResultSink,
   ): void {
     for (const { modification } of parts) {
@@ -260,10 +274,8 @@ export class Engine implements StatementEngine {
       return;
     }
     const { slots } = this.#options.rows;
-    const writes = batchWrites(planned, (slot) => slots.firstSlot(slot));
-    const execution = new WriteExecution(sink, batchConditions(planned));
-    if (type === 'logged') execution.startLogged(this.#options.rows, writes);
-    else execution.start(this.#options.rows, writes);
+    const writes = batchWrites(planned, (slot) => slots.firstSlot(slot), this.#stampOf(planned, timestamp));
+    new WriteExecution(sink, batchConditions(planned)).startBatch(this.#options.rows, writes, type === 'logged');
   }
 
   #other(statement: Planned, requester: Requester, sink: ResultSink): void {
@@ -298,6 +310,8 @@ function lacksSandbox(statement: Statement): boolean {
 }
 
 function planOf(statement: Syntax, context: PrepareContext): Plan {
+  if (statement.kind === 'update' && isSettingsTable(context.table(statement.table)))
+    return { kind: 'setting', setting: new SettingPlan(statement, context) };
   switch (statement.kind) {
     case 'select':
       return { kind: 'select', select: new SelectPlan(statement, context) };

@@ -3,13 +3,21 @@ import { type CqlError, ErrorCode, invalidRequest, isChangedMeanwhile } from '..
 import { Ending } from '../routing/row-context.ts';
 import { RowOperation, type RowOwner, unknownOutcome } from '../routing/row-operation.ts';
 import type { RowServices } from '../routing/row-services.ts';
-import type { Conditions, RowCondition, RowMutation, RowWrite } from '../rows/commands.ts';
+import {
+  type BatchWritePart,
+  type Conditions,
+  LEADER_TIME,
+  type RowCondition,
+  type RowMutation,
+  type RowWrite,
+} from '../rows/commands.ts';
 import { Projection } from '../rows/projection.ts';
 import { checkWrite } from '../rows/write.ts';
 import type { Table } from '../schema/model.ts';
 import type { ColumnSpec, ResultSink } from '../session/engine.ts';
 import { Native } from '../types/data-type.ts';
 import type { PlannedMutation } from './modification.ts';
+import { lacksStamp } from './request-stamp.ts';
 import { ResultWriter } from './result-writer.ts';
 import { eachRow } from './row-cells.ts';
 
@@ -41,8 +49,22 @@ export class WriteExecution implements RowOwner {
     for (const { write, slot } of writes) new RowOperation(services, write, slot, this).submit();
   }
 
+  /** With one stamp in all tablets. */
+  startBatch(services: RowServices, parts: readonly BatchWritePart[], isLogged: boolean): void {
+    const start = (stamped: readonly BatchWritePart[]): void => {
+      if (isLogged) this.#startLogged(services, stamped);
+      else this.start(services, stamped);
+    };
+    if (parts.length === 1 || !parts.some(awaitsStamp)) {
+      start(parts);
+      return;
+    }
+    for (const { write } of parts) checkWrite(write);
+    services.batchStamps.stamp(parts, { stamped: start, failed: (error) => this.#sink.error(error) });
+  }
+
   /** All of them or none, eventually, also where they are of several tablets. */
-  startLogged(services: RowServices, writes: readonly { readonly write: RowWrite; readonly slot: number }[]): void {
+  #startLogged(services: RowServices, writes: readonly { readonly write: RowWrite; readonly slot: number }[]): void {
     const [first] = writes;
     if (first === undefined || writes.length === 1) {
       this.start(services, writes);
@@ -84,14 +106,21 @@ export class WriteExecution implements RowOwner {
   }
 }
 
+function awaitsStamp({ write }: BatchWritePart): boolean {
+  return write.stamp === LEADER_TIME && write.mutations.some(lacksStamp);
+}
+
 function appliedColumn(table: Table): ColumnSpec {
   return { keyspace: table.keyspace, table: table.name, name: '[applied]', type: Native.boolean };
 }
 
 /** One statement's mutations as writes: each partition by itself, unless there are conditions. */
-export function writesOf(planned: readonly PlannedMutation[]): { write: RowWrite; slot: number }[] {
+export function writesOf(
+  planned: readonly PlannedMutation[],
+  stamp?: RowWrite['stamp'],
+): { write: RowWrite; slot: number }[] {
   return planned.map(({ mutation, place, conditions }) => ({
-    write: { kind: 'write', mutations: [mutation], conditions },
+    write: { kind: 'write', mutations: [mutation], conditions, stamp },
     slot: place.slot,
   }));
 }
@@ -100,6 +129,7 @@ export function writesOf(planned: readonly PlannedMutation[]): { write: RowWrite
 export function batchWrites(
   planned: readonly PlannedMutation[],
   tabletOf: (slot: number) => number,
+  stamp?: RowWrite['stamp'],
 ): { write: RowWrite; slot: number }[] {
   const conditions = batchConditions(planned);
   const byTablet = new Map<number, { slot: number; mutations: RowMutation[] }>();
@@ -110,7 +140,7 @@ export function batchWrites(
     else known.mutations.push(mutation);
   }
   return [...byTablet.values()].map(({ slot, mutations }) => ({
-    write: { kind: 'write', mutations, conditions },
+    write: { kind: 'write', mutations, conditions, stamp },
     slot,
   }));
 }

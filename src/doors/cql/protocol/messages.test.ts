@@ -114,6 +114,7 @@ function optionsOf(version: number, options: Said): QueryOptions {
     pageSize: Math.max(0, options.pageSize ?? 0),
     pagingState: options.pagingState,
     serialConsistency: serialConsistency ?? Consistency.SERIAL,
+    timestamp: options.timestamp === null ? null : BigInt(options.timestamp),
     keyspace: version >= 5 ? options.keyspace : null,
     nowInSeconds: version >= 5 ? options.nowInSeconds : null,
   };
@@ -193,7 +194,7 @@ describe('what is read', () => {
           writeFlags(writer, version, tailFlags(version, options));
           writeTail(writer, version, options);
         });
-        const { consistency, serialConsistency, keyspace, nowInSeconds } = optionsOf(version, options);
+        const { consistency, serialConsistency, timestamp, keyspace, nowInSeconds } = optionsOf(version, options);
         const expected: BatchRequest = {
           type,
           entries: entries.map(({ query, values }) =>
@@ -201,6 +202,7 @@ describe('what is read', () => {
           ),
           consistency,
           serialConsistency,
+          timestamp,
           keyspace,
           nowInSeconds,
         };

@@ -46,6 +46,8 @@ export interface QueryOptions {
   readonly pageSize: number;
   readonly pagingState: Buffer | null;
   readonly serialConsistency: number;
+  /** The time stamp for what it writes, in microseconds. */
+  readonly timestamp: bigint | null;
   /** Version 5: instead of the connection's. */
   readonly keyspace: string | null;
   /** Version 5: what the client says that the time is. */
@@ -61,6 +63,7 @@ export interface BatchRequest {
   readonly entries: readonly BatchEntry[];
   readonly consistency: number;
   readonly serialConsistency: number;
+  readonly timestamp: bigint | null;
   readonly keyspace: string | null;
   readonly nowInSeconds: number | null;
 }
@@ -121,8 +124,7 @@ function readOptions(reader: ByteReader, version: number): QueryOptions {
   const pageSize = (flags & QueryFlag.pageSize) === 0 ? 0 : Math.max(0, reader.int());
   const pagingState = (flags & QueryFlag.pagingState) === 0 ? null : reader.bytes();
   const serialConsistency = (flags & QueryFlag.serialConsistency) === 0 ? Consistency.SERIAL : reader.short();
-  // Clients' clocks decide nothing here; only USING TIMESTAMP does.
-  if ((flags & QueryFlag.timestamp) !== 0) reader.long();
+  const timestamp = readTimestamp(reader, flags);
   const keyspace = version >= 5 && (flags & QueryFlag.keyspace) !== 0 ? reader.string() : null;
   const nowInSeconds = version >= 5 && (flags & QueryFlag.nowInSeconds) !== 0 ? reader.int() : null;
   return {
@@ -133,9 +135,19 @@ function readOptions(reader: ByteReader, version: number): QueryOptions {
     pageSize,
     pagingState,
     serialConsistency,
+    timestamp,
     keyspace,
     nowInSeconds,
   };
+}
+
+/** What drivers have in place of a stamp when the server is to give one. */
+const NO_TIMESTAMP = -(2n ** 63n);
+
+function readTimestamp(reader: ByteReader, flags: number): bigint | null {
+  if ((flags & QueryFlag.timestamp) === 0) return null;
+  const timestamp = reader.long();
+  return timestamp === NO_TIMESTAMP ? null : timestamp;
 }
 
 const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
@@ -157,8 +169,8 @@ export function readBatch(body: Buffer, version: number): BatchRequest {
   const consistency = reader.short();
   const flags = readFlags(reader, version);
   const serialConsistency = (flags & QueryFlag.serialConsistency) === 0 ? Consistency.SERIAL : reader.short();
-  if ((flags & QueryFlag.timestamp) !== 0) reader.long();
+  const timestamp = readTimestamp(reader, flags);
   const keyspace = version >= 5 && (flags & QueryFlag.keyspace) !== 0 ? reader.string() : null;
   const nowInSeconds = version >= 5 && (flags & QueryFlag.nowInSeconds) !== 0 ? reader.int() : null;
-  return { type, entries, consistency, serialConsistency, keyspace, nowInSeconds };
+  return { type, entries, consistency, serialConsistency, timestamp, keyspace, nowInSeconds };
 }

@@ -12,7 +12,7 @@ import { writesOf } from '../planning/write-execution.ts';
 import { TestCluster } from '../routing/cluster.test-support.ts';
 import { spaceBytes } from '../rows/layout.ts';
 import { LongKeys } from '../rows/long-keys.ts';
-import { Space } from '../rows/tablet-keys.ts';
+import { Space, tombstoneHead } from '../rows/tablet-keys.ts';
 import { TestTablet } from '../rows/test-tablet.test-support.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
@@ -28,14 +28,15 @@ const END = '\xff';
 async function clusterAfterBatch(
   rig: SchemaRig,
   tablets: number,
+  stamp: number | undefined,
   done = Number.POSITIVE_INFINITY,
 ): Promise<TestCluster> {
   const cluster = new TestCluster(rig, 1, tablets);
   await cluster.settle();
   const parts = Array.from({ length: ROWS }, (_, k) => {
-    const text = `INSERT INTO t (k, c, v) VALUES (${k}, '${'c'.repeat(1 + (k % 2) * 3_000)}', ${k + 50}) USING TTL 1000`;
+    const text = `INSERT INTO t (k, c, v, w) VALUES (${k}, '${'c'.repeat(1 + (k % 2) * 3_000)}', ${k + 50}, null) USING TTL 1000`;
     const plan = planModification(parse(text).statement as Modification, new PrepareContext(rig.schema, 'ks', []));
-    return writesOf(plan.mutations({ bound: [] } as unknown as Evaluation));
+    return writesOf(plan.mutations({ bound: [] } as unknown as Evaluation), stamp);
   }).flat();
   let left = done;
   cluster.outcomeOf = () => (left-- > 0 ? Outcome.done : Outcome.unavailable);
@@ -56,7 +57,7 @@ function sealed({ stores, tablets, clock }: TestCluster): SealedState {
   return { tablets, begin };
 }
 
-/** By tablet: the keys of rows, views and indexes, and the rows that the expiry index names. */
+/** By tablet: the keys of rows, views, indexes and tombstones, and the rows that the expiry index names. */
 function keysOf({ stores }: TestCluster): string[][] {
   return stores.map((store) =>
     store.run((transaction) => {
@@ -65,7 +66,8 @@ function keysOf({ stores }: TestCluster): string[][] {
       const expiring = keys(spaceBytes(Space.expiry), spaceBytes(Space.expiry + 1)).map(
         (key) => key.slice(0, 6) + key.slice(12),
       );
-      return [...keys(spaceBytes(TABLE_SPACE_FIRST), END), ...expiring].sort();
+      const tombstones = keys(tombstoneHead(store.slotFirst), tombstoneHead(store.slotFirst) + END);
+      return [...keys(spaceBytes(TABLE_SPACE_FIRST), END), ...tombstones, ...expiring].sort();
     }),
   );
 }
@@ -74,29 +76,34 @@ it.each([
   { done: 1, tablets: 8 },
   { done: 6, tablets: 2 },
   { done: 20, tablets: 1 },
-])('a batch sealed after $done operations is whole in $tablets tablets', async ({ done, tablets }) => {
-  const rig = await SchemaRig.withKeyspace();
-  await rig.run('CREATE TABLE t (k int, c text, v int, PRIMARY KEY (k, c))');
-  await rig.run('CREATE INDEX ON t (v)');
-  await rig.run(
-    'CREATE MATERIALIZED VIEW by_v AS SELECT * FROM t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)',
-  );
-  const expected = keysOf(await clusterAfterBatch(rig, tablets));
-  const source = await clusterAfterBatch(rig, 4, done);
-  expect(keysOf(source).flat().length).toBeLessThan(expected.flat().length);
+  { done: 1, tablets: 8, stamp: 100 },
+  { done: 6, tablets: 2, stamp: 100 },
+])(
+  'a batch sealed after $done operations is whole in $tablets tablets, stamp $stamp',
+  async ({ done, tablets, stamp }) => {
+    const rig = await SchemaRig.withKeyspace();
+    await rig.run('CREATE TABLE t (k int, c text, v int, w int, PRIMARY KEY (k, c))');
+    await rig.run('CREATE INDEX ON t (v)');
+    await rig.run(
+      'CREATE MATERIALIZED VIEW by_v AS SELECT * FROM t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)',
+    );
+    const expected = keysOf(await clusterAfterBatch(rig, tablets, stamp));
+    const source = await clusterAfterBatch(rig, 4, stamp, done);
+    expect(keysOf(source).flat().length).toBeLessThan(expected.flat().length);
 
-  const state = sealed(source);
-  const schema = [...rig.catalog.section(CQL_SECTION).records];
-  finishOpenWork(state, schema);
-  const items = new RowItems(state, tablesIn(schema), {});
-  const target = new TestCluster(rig, 1, tablets);
-  for (const span of target.tablets) {
-    const own = [...items.rows(span), ...items.chores(span)];
-    target.storeOf(span.slotFirst).run((transaction) => {
-      expect(ROW_LOADER.differences(transaction, own, span)).toBe(own.length);
-      ROW_LOADER.load(transaction, own, span, true);
-      expect(ROW_LOADER.differences(transaction, own, span)).toBe(0);
-    });
-  }
-  expect(keysOf(target)).toEqual(expected);
-});
+    const state = sealed(source);
+    const schema = [...rig.catalog.section(CQL_SECTION).records];
+    finishOpenWork(state, schema);
+    const items = new RowItems(state, tablesIn(schema), {});
+    const target = new TestCluster(rig, 1, tablets);
+    for (const span of target.tablets) {
+      const own = [...items.rows(span), ...items.chores(span)];
+      target.storeOf(span.slotFirst).run((transaction) => {
+        expect(ROW_LOADER.differences(transaction, own, span)).toBe(own.length);
+        ROW_LOADER.load(transaction, own, span, true);
+        expect(ROW_LOADER.differences(transaction, own, span)).toBe(0);
+      });
+    }
+    expect(keysOf(target)).toEqual(expected);
+  },
+);

@@ -1,6 +1,6 @@
 /**
  * The rows of a backup as items of a restore: whole keys, in their new spaces. What a tablet keeps under its first slot (index
- * entries, the expiry index) follows its row to the new tablet. Of rows/tablet-keys.ts, the rest is done (open-work.ts) or
+ * entries, tombstones, the expiry index) follows its row to the new tablet. Of rows/tablet-keys.ts, the rest is done (open-work.ts) or
  * is made again by the background.
  */
 import { entriesIn, type Item } from '../../../cluster/backup/items.ts';
@@ -19,6 +19,7 @@ import {
   rowOfExpiryKey,
   Space,
   tabletHead,
+  tombstoneHead,
 } from '../rows/tablet-keys.ts';
 import type { TableRecord } from '../schema/records.ts';
 import type { SealedState } from './open-work.ts';
@@ -54,6 +55,7 @@ export class RowItems {
         for (const [key, value] of entriesIn(overlap.keys, tabletHead(space, overlap.slotFirst), end))
           yield item(this.#moved(key), value);
         for (const index of indexes) yield* this.#indexEntries(overlap, index.space);
+        yield* this.#tombstones(overlap, space);
       }
       yield* this.#stampsAheadOfTime(overlap);
     }
@@ -83,6 +85,13 @@ export class RowItems {
       if (isIn(overlap, key.slice(value.readUInt16BE(0) - SPACE_BYTES)))
         yield item(head + key.slice(head.length), value);
     }
+  }
+
+  *#tombstones({ keys, from, to, slotFirst, slotLast }: Overlap, space: number): Generator<Item> {
+    const head = tombstoneHead(from);
+    const end = head + tabletHead(space, slotLast + 1);
+    for (const [key, value] of entriesIn(keys, head + tabletHead(space, slotFirst), end))
+      yield item(tombstoneHead(to) + this.#moved(key.slice(head.length)), value);
   }
 
   *#stampsAheadOfTime({ keys, slotFirst, slotLast }: Overlap): Generator<Item> {

@@ -4,6 +4,7 @@ import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
 import { serveSchema } from '../schema/ddl.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
+import { WRITE_ORDER } from '../schema/write-order.ts';
 import { oneKeyspace, SCHEMA_RESTORER } from './schema-restorer.ts';
 
 async function backupOf(...statements: string[]): Promise<SectionContent> {
@@ -64,4 +65,15 @@ test.each([
   await (isWhole ? publish() : expect(publish()).rejects.toThrow('already has a keyspace ks'));
   expect([...(rig.schema.keyspaces.get('ks')?.tables.keys() ?? [])]).toEqual([table]);
   expect(rig.registry.sweeps).toMatchObject(isWhole ? [{ space }] : []);
+});
+
+test.each([
+  { saved: undefined, isWhole: true, restored: 'arrival' },
+  { saved: 'timestamp', isWhole: true, restored: 'timestamp' },
+  { saved: 'arrival', isWhole: false, restored: undefined },
+])('the order of writes $saved comes with a whole restore only: $isWhole', async ({ saved, isWhole, restored }) => {
+  const content: SectionContent = [...(await backupOf()), ...(saved ? [[WRITE_ORDER, saved] as const] : [])];
+  const rig = new SchemaRig();
+  await (await begin(rig, isWhole ? content : oneKeyspace(content, 'ks', 'ks'), isWhole))();
+  expect(rig.catalog.section(CQL_SECTION).records.get(WRITE_ORDER)).toBe(restored);
 });

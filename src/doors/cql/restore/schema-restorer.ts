@@ -13,6 +13,7 @@ import { type KeyspaceRecord, keyspaceRecord, type TableRecord } from '../schema
 import { userKeyspacesOf } from '../schema/schema-registry.ts';
 import { SYSTEM_KEYSPACES } from '../schema/system/names.ts';
 import { withKeyspace } from '../schema/view-filter.ts';
+import { WRITE_ORDER, type WriteOrder } from '../schema/write-order.ts';
 
 /** The new space for each of the backup's. */
 export type Spaces = Readonly<Record<number, number>>;
@@ -30,6 +31,8 @@ export const SCHEMA_RESTORER: SectionRestorer = {
     // Made by statements that were under way when the doors closed. Nobody could drop them now.
     if (isWhole) for (const name of keyspaceNames(records.entries('keyspace/'))) removeKeyspace(records, name);
     check(records, content);
+    // A backup that has keyspaces and names no order is of a cluster that an earlier release has formed.
+    if (isWhole && keyspaceNames(content).length > 0) records.put(WRITE_ORDER, 'arrival' satisfies WriteOrder);
     for (const [key, record] of content) {
       if (key.startsWith('table/')) {
         const table = record as TableRecord;

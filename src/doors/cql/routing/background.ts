@@ -1,6 +1,6 @@
 /**
- * What the Cassandra door does on the tablets that this node leads while no client asks for it: what has expired, dropped tables, views and indexes
- * that are being built, older keys, batches that were left behind.
+ * What the Cassandra door does on the tablets that this node leads while no client asks for it: what has expired, old tombstones, dropped
+ * tables, views and indexes that are being built, older keys, batches that were left behind.
  */
 
 import type { Logger } from '../../../base/log.ts';
@@ -11,11 +11,13 @@ import { Background, type Sweep } from '../../common/background.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import type { DdlRequest } from '../schema/ddl.ts';
 import { CQL_SECTION } from '../schema/records.ts';
+import { writeOrderOf } from '../schema/write-order.ts';
 import { BatchSweep } from './batch-sweep.ts';
 import { DropSweep } from './drop-sweep.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import { IndexSweep } from './index-sweep.ts';
 import { KeySweep } from './key-sweep.ts';
+import { RecentDeletionSweep } from './recent-deletion-sweep.ts';
 import type { RowServices } from './row-services.ts';
 import { News } from './schema-news.ts';
 import { TombstoneSweep } from './tombstone-sweep.ts';
@@ -27,11 +29,13 @@ export class RowBackground extends Background {
   readonly #services: RowServices;
   readonly #swept: News;
   readonly #built: News;
+  readonly #isByStamp: () => boolean;
 
   constructor(services: RowServices, catalog: Catalog, logger: Logger) {
     const { router, clock } = services;
     super({ router, clock, logger }, PIECES_MAX);
     this.#services = services;
+    this.#isByStamp = () => writeOrderOf(catalog, router.view()) === 'timestamp';
     const tell = (request: DdlRequest): Promise<unknown> => catalog.change(CQL_SECTION, request, UNFENCED);
     this.#swept = new News((spaces, slots) => tell({ type: 'swept', spaces, slots }), logger);
     this.#built = new News((spaces, slots) => tell({ type: 'indexesBuilt', spaces, slots }), logger);
@@ -54,10 +58,16 @@ export class RowBackground extends Background {
       this.#built.add(spaces, range, () => indexes.forget(spaces)),
     );
     const keys = new LongKeys();
+    const inherits: Sweep = {
+      run: (transaction) => services.ceilings.inherited(transaction, tablet.slotFirst),
+      settle: () => false,
+    };
     return [
+      inherits,
       new BatchSweep(services, tablet),
-      new TombstoneSweep(services.clock, tablet.slotFirst),
-      new WithViews(services, tablet, new ExpirySweep(tablet, services.tables)),
+      new RecentDeletionSweep(services.clock, tablet.slotFirst),
+      new WithViews(services, tablet, new ExpirySweep(tablet, services.tables, this.#isByStamp)),
+      new TombstoneSweep(services.clock, services.tables, tablet.slotFirst),
       drops,
       indexes,
       new WithViews(services, tablet, new KeySweep(services, tablet)),

@@ -9,7 +9,8 @@
  * A part is done once: its tablet notes in the same transaction that it was. Ids of one log ascend, so that notes can be forgotten
  * without asking a clock: each part says below which id nothing is open, and whatever comes late with a lesser id was done.
  *
- * A part that comes late is done as of the moment at which the batch was logged: whoever has heard meanwhile that its outcome is unknown, and
+ * Parts with a stamp may come as late as they like. In the order of arrival a late one is done as of
+ * the moment at which the batch was logged: whoever has heard meanwhile that its outcome is unknown, and
  * has written something newer, keeps that. Records without that moment, of earlier versions, are carried out as if they were new.
  *
  *   space 17 | first slot of the log | id                                       a batch: number of parts u16, then each: index u16, slot u16,
@@ -23,6 +24,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import { CommandReader, CommandWriter } from '../rows/byte-codec.ts';
 import { encodeCommand } from '../rows/command-codec.ts';
 import type { BatchName, BatchPart, BatchWrite, BatchWritePart, WriteResult } from '../rows/commands.ts';
+import type { StampCeilings } from '../rows/stamp-ceilings.ts';
 import { Space, tabletHead } from '../rows/tablet-keys.ts';
 import { checkWrite, writeRows } from '../rows/write.ts';
 import { afterPrefix } from '../types/key-format.ts';
@@ -41,15 +43,20 @@ export interface LoggedPart {
 }
 
 /** On the leader of the log. Throws `CqlError` before anything is written. */
-export function beginBatch(transaction: Transaction, { parts }: BatchWrite, slotFirst: number): BatchName {
+export function beginBatch(
+  transaction: Transaction,
+  { parts }: BatchWrite,
+  slotFirst: number,
+  ceilings: StampCeilings,
+): { name: BatchName; own: WriteResult | null } {
   // Once it is logged, the others are done even if one is refused.
   for (const { write } of parts) checkWrite(write);
   const id = nextId(transaction);
   const [first] = openBatches(transaction, slotFirst, 1);
-  const [own, ...others] = parts;
-  if (own !== undefined) writeRows(transaction, own.write, slotFirst);
+  const [part, ...others] = parts;
+  const own = part === undefined ? null : writeRows(transaction, part.write, slotFirst, 0, ceilings);
   transaction.put(batchKey(slotFirst, id), encodeParts(others, transaction.now_ms));
-  return { log: slotFirst, id, open: first?.id ?? id };
+  return { name: { log: slotFirst, id, open: first?.id ?? id }, own };
 }
 
 export function endBatch(transaction: Transaction, { log, id }: BatchName): void {
@@ -80,6 +87,7 @@ export function doPart(
   transaction: Transaction,
   { batch, index, write, age_ms }: BatchPart,
   slotFirst: number,
+  ceilings?: StampCeilings,
 ): WriteResult {
   const openKey = `${tabletHead(Space.appliedBatches, slotFirst)}o${u16(batch.log)}`;
   const open = transaction.get(openKey)?.latin1Slice() ?? '';
@@ -89,7 +97,7 @@ export function doPart(
   if (batch.id < open || noted !== undefined) return { applied: (noted?.length ?? 0) === 0, current: null };
   let result: WriteResult | null = null;
   try {
-    result = writeRows(transaction, write, slotFirst, age_ms);
+    result = writeRows(transaction, write, slotFirst, age_ms, ceilings);
   } finally {
     transaction.put(note, result?.applied === false ? YIELDED : NOTHING);
     if (batch.open > open && countBefore(transaction, notes, notes + batch.open) >= NOTES_KEPT) {

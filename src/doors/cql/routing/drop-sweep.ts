@@ -7,7 +7,8 @@
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
-import { tabletHead } from '../rows/tablet-keys.ts';
+import { spaceBytes } from '../rows/layout.ts';
+import { tabletHead, tombstoneHead } from '../rows/tablet-keys.ts';
 import { touchesSlots } from '../schema/slot-ranges.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowServices } from './row-services.ts';
@@ -69,12 +70,23 @@ export class DropSweep implements Sweep {
   }
 
   #remove(transaction: Transaction, space: number, keysMax: number): number {
-    const keys: ByteKey[] = [];
-    const lo = tabletHead(space, this.#tablet.slotFirst);
-    const hi = afterPrefix(tabletHead(space, this.#tablet.slotLast));
-    transaction.scan(lo, hi, false, (key) => keys.push(key) < keysMax);
-    const last = keys[keys.length - 1];
-    if (last !== undefined) transaction.deleteRange(lo, `${last}\x00`);
-    return keys.length;
+    const { slotFirst, slotLast } = this.#tablet;
+    const rows = removeFirst(
+      transaction,
+      tabletHead(space, slotFirst),
+      afterPrefix(tabletHead(space, slotLast)),
+      keysMax,
+    );
+    if (rows >= keysMax) return rows;
+    const tombstones = tombstoneHead(slotFirst) + spaceBytes(space);
+    return rows + removeFirst(transaction, tombstones, afterPrefix(tombstones), keysMax - rows);
   }
+}
+
+function removeFirst(transaction: Transaction, lo: ByteKey, hi: ByteKey, keysMax: number): number {
+  const keys: ByteKey[] = [];
+  transaction.scan(lo, hi, false, (key) => keys.push(key) < keysMax);
+  const last = keys[keys.length - 1];
+  if (last !== undefined) transaction.deleteRange(lo, `${last}\x00`);
+  return keys.length;
 }

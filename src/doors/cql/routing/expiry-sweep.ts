@@ -13,9 +13,11 @@ const LOOKED_MAX = 2_000;
 export class ExpirySweep implements Sweep {
   readonly #tablet: TabletRange;
   readonly #tables: TablesBySpace;
+  readonly #isByStamp: () => boolean;
   #isFull = false;
 
-  constructor(tablet: TabletRange, tables: TablesBySpace) {
+  constructor(tablet: TabletRange, tables: TablesBySpace, isByStamp: () => boolean) {
+    this.#isByStamp = isByStamp;
     this.#tablet = tablet;
     this.#tables = tables;
   }
@@ -38,7 +40,7 @@ export class ExpirySweep implements Sweep {
       const table = this.#tables.tableOfSpace(spaceOfKey(row));
       // With a table that was dropped the rows go too.
       if (table === undefined) transaction.delete(entry);
-      else looked += expireRow(transaction, table, row, slotFirst, momentOfExpiryKey(entry));
+      else looked += expireRow(transaction, table, row, slotFirst, momentOfExpiryKey(entry), this.#isByStamp());
     }
   }
 

@@ -96,6 +96,7 @@ function schemaVersionOf(command: RowCommand): number {
     case 'batch':
       return command.parts.reduce((version, { write }) => Math.max(version, versionOf(write)), 0);
     case 'part':
+    case 'stamp':
       return versionOf(command.write);
     case 'views':
       return command.version;

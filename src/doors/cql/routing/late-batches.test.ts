@@ -1,8 +1,8 @@
-/** A logged batch whose parts come late has the effect that it would have had in time. */
+/** In the order of arrival, a logged batch whose parts come late has the effect that it would have had in time. */
 import { expect, it, onTestFinished } from 'vitest';
 import { startDoor } from '../conformance/test-door.test-support.ts';
-import { tombstoneHead } from '../rows/tablet-keys.ts';
-import { TOMBSTONE_GRACE_MS } from '../rows/tombstones.ts';
+import { DELETIONS_KEPT_MS } from '../rows/recent-deletions.ts';
+import { recentDeletionsHead } from '../rows/tablet-keys.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import { RowOperation } from './row-operation.ts';
 
@@ -14,6 +14,7 @@ async function start() {
   onTestFinished(() => door.stop());
   const [client, batcher] = [await door.connect(), await door.connect()];
   await client.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+  await client.query("UPDATE system_views.settings SET value = 'arrival' WHERE name = 'write_order'");
   for (const each of [client, batcher]) await each.query('USE ks');
   await client.query('CREATE TYPE pair (a int, b int)');
   await client.query(
@@ -64,11 +65,11 @@ it.each([
   expect(await client.query('SELECT * FROM t WHERE k = 1')).toEqual(inTime);
 });
 
-it('tombstones go after their grace period', async () => {
+it('records of deletions go when no late part needs them', async () => {
   const { router, client, pass } = await start();
   const count = (): number =>
     router.view().tablets.reduce((sum, { slotFirst }) => {
-      const head = tombstoneHead(slotFirst);
+      const head = recentDeletionsHead(slotFirst);
       return sum + router.tabletOf(slotFirst).entries(head, afterPrefix(head)).size;
     }, 0);
   await client.query(`UPDATE t SET v = 1, l = l + [1], e = e + {1} ${ROW}`);
@@ -76,7 +77,7 @@ it('tombstones go after their grace period', async () => {
   await client.query(`DELETE FROM t ${ROW}`);
   expect(count()).toBe(1);
   const later = (): number => {
-    pass(TOMBSTONE_GRACE_MS);
+    pass(DELETIONS_KEPT_MS);
     return count();
   };
   await expect.poll(later, { timeout: 60_000 }).toBe(0);

@@ -4,6 +4,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import { type LeaderAccess, Ending as LeaderEnding, type LeaderOperation } from '../../common/leader-operation.ts';
 import type { CqlError } from '../errors.ts';
 import type { BatchName, BatchPart, BatchWritePart, RowCommand, RowRead, RowWrite } from '../rows/commands.ts';
+import type { StampCeilings } from '../rows/stamp-ceilings.ts';
 import type { TablesBySpace } from './tables.ts';
 import type { TabletSlots } from './tablet-slots.ts';
 import type { Queued } from './views/queue.ts';
@@ -38,6 +39,9 @@ export interface ViewWaiter {
 export interface RowContext extends LeaderAccess {
   readonly slots: TabletSlots;
   readonly tables: TablesBySpace;
+  readonly ceilings: StampCeilings;
+  /** Writes in tablets led here of which something has lost to a newer stamp. */
+  supersededWrites: number;
   readonly views: { carry(queued: readonly Queued[], waiter: ViewWaiter): void };
   isSchemaCurrent(transaction: Transaction, slotFirst: number): boolean;
   requireSchema(transaction: Transaction, slotFirst: number): void;

@@ -8,6 +8,7 @@ import { Outcome, RefusedError, type Transaction } from '../../../tablet/operati
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
 import { CqlError, ErrorCode, invalidRequest, type WriteType } from '../errors.ts';
 import type { BatchWrite, RowCommand, RowPage, WriteResult } from '../rows/commands.ts';
+import { leaderStamp } from '../rows/leader-stamp.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
@@ -79,7 +80,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   /** A part of a batch or a delivery has its effect once, and a batch's end makes no difference. */
   get isRepeatable(): boolean {
     const { kind } = this.command;
-    return kind === 'read' || kind === 'views' || kind === 'part' || kind === 'batchEnd';
+    return kind === 'read' || kind === 'stamp' || kind === 'views' || kind === 'part' || kind === 'batchEnd';
   }
 
   submit(): void {
@@ -90,6 +91,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     const { command } = this;
     const slotFirst = this.#services.slots.firstSlot(this.slot);
     this.error = null;
+    this.result = null;
     this.#queued = NOTHING_QUEUED;
     this.#batch = null;
     this.#lags = !this.staleRead && !this.#services.isSchemaCurrent(transaction, slotFirst);
@@ -121,18 +123,25 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   #evaluate(transaction: Transaction, command: RowCommand, slotFirst: number): void {
+    const { ceilings } = this.#services;
     switch (command.kind) {
       case 'read':
         this.page = readRows(transaction, this.#services.renewed(command), slotFirst);
         return;
       case 'write':
-        this.result = writeRows(transaction, this.#services.renewed(command), slotFirst);
+        this.result = writeRows(transaction, this.#services.renewed(command), slotFirst, 0, ceilings);
+        return;
+      case 'stamp':
+        this.result = {
+          ...APPLIED,
+          stamp: leaderStamp(transaction, this.#services.renewed(command.write), slotFirst, ceilings),
+        };
         return;
       case 'batch':
         this.#beginBatch(transaction, command, slotFirst);
         return;
       case 'part':
-        this.result = doPart(transaction, this.#services.surviving(command), slotFirst);
+        this.result = doPart(transaction, this.#services.surviving(command), slotFirst, ceilings);
         return;
       case 'views':
         applyDelivery(transaction, command, slotFirst, this.#services.tables);
@@ -146,9 +155,14 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
 
   #beginBatch(transaction: Transaction, { parts }: BatchWrite, slotFirst: number): void {
     const renewed = parts.map(({ slot, write }) => ({ slot, write: this.#services.renewed(write) }));
-    const name = beginBatch(transaction, { kind: 'batch', parts: renewed }, slotFirst);
+    const { name, own } = beginBatch(
+      transaction,
+      { kind: 'batch', parts: renewed },
+      slotFirst,
+      this.#services.ceilings,
+    );
     this.#batch = { ...name, logged_ms: this.#services.clock.monotonic_ms() };
-    this.result = APPLIED;
+    this.result = own ?? APPLIED;
   }
 
   complete(outcome: Outcome): void {
@@ -160,6 +174,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   #done(): void {
+    if (this.result?.isSuperseded === true) this.#services.supersededWrites += 1;
     if (this.#lags) tryAgain(this, this.#services);
     else if (this.error !== null) this.finish(Ending.refused);
     else if (this.command.kind === 'batch' && this.#batch !== null) {

@@ -8,9 +8,11 @@ import { type CqlError, changedMeanwhile } from '../errors.ts';
 import { CodecError } from '../rows/byte-codec.ts';
 import { decodeCommand, encodeCommand } from '../rows/command-codec.ts';
 import type { BatchPart, BatchWritePart, RowCommand, RowMutation, RowRead, RowWrite } from '../rows/commands.ts';
+import { StampCeilings } from '../rows/stamp-ceilings.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
 import { schemaVersionKey } from '../rows/tablet-keys.ts';
 import { BatchDriver } from './batch-driver.ts';
+import { BatchStamps } from './batch-stamps.ts';
 import { Forwarder } from './forward.ts';
 import type { BatchDone, ForwardableOperation, LoggedBatch, RowContext } from './row-context.ts';
 import { type SchemaSource, TablesBySpace } from './tables.ts';
@@ -38,8 +40,11 @@ export class RowServices implements RowContext {
   readonly deadline_ms: number;
   readonly slots: TabletSlots;
   readonly tables: TablesBySpace;
+  readonly ceilings: StampCeilings;
   readonly batches: BatchDriver;
+  readonly batchStamps = new BatchStamps(this);
   readonly views: ViewCourier;
+  supersededWrites = 0;
   readonly #forwarder: Forwarder;
   readonly #logger: Logger;
   readonly #required = new Map<number, Required>();
@@ -50,6 +55,7 @@ export class RowServices implements RowContext {
     this.deadline_ms = deadline_ms;
     this.slots = new TabletSlots(router);
     this.tables = new TablesBySpace(schema);
+    this.ceilings = new StampCeilings(this.tables);
     this.batches = new BatchDriver(this);
     this.views = new ViewCourier(this);
     this.#forwarder = new Forwarder(this);
@@ -132,7 +138,7 @@ function tablesOf(command: RowCommand): string[] {
   const writes =
     command.kind === 'batch'
       ? command.parts.map(({ write }) => write)
-      : command.kind === 'part'
+      : command.kind === 'part' || command.kind === 'stamp'
         ? [command.write]
         : command.kind === 'write'
           ? [command]

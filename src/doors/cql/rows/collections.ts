@@ -3,21 +3,11 @@ import { assert } from '../../../base/assert.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Column } from '../schema/model.ts';
-import { compareValues } from '../types/compare.ts';
-import type { Cell } from '../types/composite.ts';
 import { encodeKeyPart } from '../types/key-format.ts';
-import type { CollectionChange, PutElements, RemoveFromList, Stamp } from './commands.ts';
+import type { CollectionChange, PutElements, Stamp } from './commands.ts';
 import { boundedPart, elementPrefix } from './layout.ts';
-import { freePlace, type ListPlaces, placeKey } from './list-places.ts';
-import {
-  ELEMENT_HEADER_BYTES,
-  elementEnd_ms,
-  elementStamp,
-  elementValue,
-  encodeElement,
-  isElementExplicit,
-  isElementLive,
-} from './row-value.ts';
+import { findValues, freePlace, type ListPlaces, placeKey } from './list-places.ts';
+import { elementEnd_ms, elementStamp, elementValue, encodeElement, isElementExplicit } from './row-value.ts';
 import type { WriteTime } from './write-rules.ts';
 
 export class CollectionWriter {
@@ -45,7 +35,7 @@ export class CollectionWriter {
     const { column } = change;
     switch (change.kind) {
       case 'put':
-        if (change.replace) this.#clear(column);
+        if (change.replace) this.#clear(change);
         this.#putAll(column, change);
         return;
       case 'remove':
@@ -63,11 +53,11 @@ export class CollectionWriter {
         return;
       }
       default:
-        this.#removeValues(change);
+        for (const key of findValues(this.#open(), this.#row, change)) this.#remove(key);
     }
   }
 
-  #putAll(column: Column, { keys, values }: PutElements): void {
+  #putAll(column: Column, { keys, values, replace }: PutElements): void {
     const { kind } = column.type;
     if (kind === 'list') {
       this.#add(column, values as readonly Buffer[], true);
@@ -81,8 +71,8 @@ export class CollectionWriter {
         continue;
       }
       const value = values[i] ?? null;
-      if (value === null) this.#remove(key);
-      else this.#put(key, kind === 'map' ? [part, value] : [value]);
+      if (value !== null) this.#put(key, kind === 'map' ? [part, value] : [value]);
+      else if (!replace) this.#remove(key);
     }
   }
 
@@ -106,10 +96,9 @@ export class CollectionWriter {
     // A row of which nothing is known to be there has no elements to compare with but those of this change.
     const stored = this.#mayHave || this.hasPut ? transaction.get(key) : undefined;
     let stamp = this.#stamp;
-    if (stored !== undefined && isElementLive(stored, time.now_ms)) {
+    if (stored !== undefined && time.counts(elementEnd_ms(stored))) {
       const before = elementStamp(stored);
-      const fresh = (): number =>
-        stored.compare(encodeElement(before, false, 0, parts), ELEMENT_HEADER_BYTES, undefined, ELEMENT_HEADER_BYTES);
+      const fresh = (): number => elementValue(stored, parts.length === 2).compare(parts.at(-1) as Buffer);
       if (time.survives(before, isElementExplicit(stored), elementEnd_ms(stored), fresh)) return;
       if (!time.isExplicit && before >= stamp) stamp = time.stampOver(before);
     }
@@ -121,38 +110,26 @@ export class CollectionWriter {
     if (!this.#mayHave && !this.hasPut) return;
     const transaction = this.#open();
     const stored = transaction.get(key);
-    if (stored === undefined || !this.#yields(stored)) return;
+    if (stored === undefined || this.#stays(stored, false)) return;
     transaction.delete(key);
     this.hasRemoved = true;
   }
 
-  #yields(stored: Buffer): boolean {
+  #stays(stored: Buffer, isAssigned: boolean): boolean {
     const time = this.#time as WriteTime;
-    return (
-      !isElementLive(stored, time.now_ms) || !time.survivesDeletion(elementStamp(stored), isElementExplicit(stored))
-    );
+    if (!time.counts(elementEnd_ms(stored))) return false;
+    const [stamp, isExplicit] = [elementStamp(stored), isElementExplicit(stored)];
+    return isAssigned ? time.survivesAssignment(stamp, isExplicit) : time.survivesDeletion(stamp, isExplicit);
   }
 
   /** Everything that the collection holds and that this write may remove. */
-  #clear(column: Column): void {
+  #clear({ column, isDeletion }: PutElements): void {
     if (!this.#mayHave && !this.hasPut) return;
-    this.#removeWhere(column, (stored) => this.#yields(stored));
-  }
-
-  #removeValues({ column, values }: RemoveFromList): void {
-    const { type } = column;
-    assert(type.kind === 'list', 'values are removed from lists');
-    const isMeant = (value: Cell): boolean =>
-      values.some((other) => compareValues(type.element, other, value as Buffer) === 0);
-    this.#removeWhere(column, (stored) => isMeant(elementValue(stored, false)) && this.#yields(stored));
-  }
-
-  #removeWhere(column: Column, isMeant: (stored: Buffer) => boolean): void {
     const transaction = this.#open();
     const found: ByteKey[] = [];
     const prefix = this.#row + elementPrefix(column.id);
     transaction.scan(prefix, this.#row + elementPrefix(column.id + 1), false, (key, stored) => {
-      if (isMeant(stored)) found.push(key);
+      if (!this.#stays(stored, !isDeletion)) found.push(key);
       return true;
     });
     for (const key of found) transaction.delete(key);

@@ -3,11 +3,11 @@
  * a column its number, so a command means the same whatever became of names; its reader has applied the schema version that it was
  * planned with, or a later one.
  *
- *   version u8 | kind u8 (read, write, batch, part, batchEnd, latePart, views) | the rest as the functions here have it
+ *   version u8 | kind u8 (read, write, batch, part, batchEnd, latePart, views, stamp) | the rest as the functions here have it
  *
  * A part whose batch was logged a while ago has a kind of its own: earlier versions refuse it, and get it once more without its age.
  *
- * Version log: 1, first.
+ * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`.
  */
 import type { Column, Index, Table } from '../schema/model.ts';
 import { CodecError, CommandReader, CommandWriter } from './byte-codec.ts';
@@ -33,6 +33,7 @@ import type {
   TokenSource,
   Upsert,
 } from './commands.ts';
+import { LEADER_TIME } from './commands.ts';
 import { Projection, type Wanted } from './projection.ts';
 import { stampOf } from './row-value.ts';
 
@@ -43,7 +44,7 @@ export interface TableSource {
 }
 
 const VERSION = 1;
-const KINDS = ['read', 'write', 'batch', 'part', 'batchEnd', 'latePart', 'views'] as const;
+const KINDS = ['read', 'write', 'batch', 'part', 'batchEnd', 'latePart', 'views', 'stamp'] as const;
 const PARTITION_KEY = 0xfe00;
 const CLUSTERING = 0xff00;
 const LIMIT_MAX = 0xffffffff;
@@ -67,7 +68,12 @@ const CHANGES = ['upsert', 'deleteRow', 'deleteSlice', 'deletePartition'] as con
 const WHATS = ['value', 'writetime', 'ttl'] as const;
 const COLLECTION_CHANGES = ['put', 'remove', 'append', 'prepend', 'setIndex', 'removeValues'] as const;
 
+const WriteFlag = { conditions: 1, leaderTime: 2, stamp: 4 } as const;
+const Replace = { no: 0, assignment: 1, deletion: 2 } as const;
+
 const writer = new CommandWriter();
+/** Of the write that is being encoded. Only then its reader tells the deletion of a collection from an assignment. */
+let isByStamp = false;
 
 export function encodeCommand(command: RowCommand): Buffer {
   writer.begin();
@@ -80,6 +86,9 @@ export function encodeCommand(command: RowCommand): Buffer {
       break;
     case 'write':
       putWrite(command);
+      break;
+    case 'stamp':
+      putWrite(command.write);
       break;
     case 'batch':
       putAll(command.parts, putBatchPart);
@@ -116,6 +125,8 @@ function takeCommand(reader: CommandReader, kind: (typeof KINDS)[number], tables
       return takeRead(reader, tables);
     case 'write':
       return takeWrite(reader, tables);
+    case 'stamp':
+      return { kind, write: takeWrite(reader, tables) };
     case 'batch':
       return { kind, parts: takeAll(reader, (each) => ({ slot: each.u16(), write: takeWrite(each, tables) })) };
     case 'part':
@@ -300,15 +311,24 @@ function takePosition(reader: CommandReader): Position {
 
 // ---- writes
 
-function putWrite({ mutations, conditions }: RowWrite): void {
+function putWrite({ mutations, conditions, stamp }: RowWrite): void {
+  isByStamp = stamp !== undefined;
   putAll(mutations, putMutation);
-  writer.bool(conditions !== null);
+  const stampFlag = stamp === undefined ? 0 : stamp === LEADER_TIME ? WriteFlag.leaderTime : WriteFlag.stamp;
+  writer.u8((conditions === null ? 0 : WriteFlag.conditions) | stampFlag);
   if (conditions !== null) putConditions(conditions);
+  if (stamp !== undefined && stamp !== LEADER_TIME) writer.i64(BigInt(stamp));
 }
 
 function takeWrite(reader: CommandReader, tables: TableSource): RowWrite {
   const mutations = takeAll(reader, (each) => takeMutation(each, tables));
-  return { kind: 'write', mutations, conditions: reader.bool() ? takeConditions(reader, tables) : null };
+  const flags = reader.u8();
+  const conditions = (flags & WriteFlag.conditions) !== 0 ? takeConditions(reader, tables) : null;
+  const leaderTime = (flags & WriteFlag.leaderTime) !== 0 ? LEADER_TIME : undefined;
+  const stamp = (flags & WriteFlag.stamp) !== 0 ? stampOf(reader.i64()) : leaderTime;
+  return stamp === undefined
+    ? { kind: 'write', mutations, conditions }
+    : { kind: 'write', mutations, conditions, stamp };
 }
 
 function putMutation({ table, partition, changes }: RowMutation): void {
@@ -385,7 +405,7 @@ function putCollectionChange(change: CollectionChange): void {
   putColumn(change.column);
   switch (change.kind) {
     case 'put':
-      writer.bool(change.replace);
+      writer.u8(change.isDeletion && isByStamp ? Replace.deletion : change.replace ? Replace.assignment : Replace.no);
       putAll(change.keys, putCell);
       putAll(change.values, putCell);
       return;
@@ -405,14 +425,18 @@ function takeCollectionChange(reader: CommandReader, table: Table): CollectionCh
   const kind = pick(COLLECTION_CHANGES, reader.u8());
   const column = takeColumn(reader, table);
   switch (kind) {
-    case 'put':
-      return {
+    case 'put': {
+      const replace = reader.u8();
+      const keys = takeAll(reader, takeBuffer);
+      const put = {
         kind,
         column,
-        replace: reader.bool(),
-        keys: takeAll(reader, takeBuffer),
+        replace: replace !== Replace.no,
+        keys,
         values: takeAll(reader, (each) => each.value()),
       };
+      return replace === Replace.deletion ? { ...put, isDeletion: true } : put;
+    }
     case 'remove':
       return { kind, column, keys: takeAll(reader, takeBuffer) };
     case 'setIndex':

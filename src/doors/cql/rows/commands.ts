@@ -15,7 +15,7 @@ export type Stamp = number | bigint;
 
 // Reads
 
-export type RowCommand = RowRead | RowWrite | BatchWrite | BatchPart | BatchEnd | ViewDelivery;
+export type RowCommand = RowRead | RowWrite | BatchWrite | BatchPart | BatchEnd | ViewDelivery | StampQuery;
 
 /** Rows of one partition, of a range of tokens, or with an entry in an index; always of one tablet. */
 export interface RowRead {
@@ -123,13 +123,24 @@ export interface RowWrite {
   readonly kind: 'write';
   readonly mutations: readonly RowMutation[];
   readonly conditions: Conditions | null;
+  /** Of the changes that have none of their own. Left out, the write is in the order of arrival (write-rules.ts). */
+  readonly stamp?: Stamp | typeof LEADER_TIME | undefined;
+}
+
+/** The leader chooses the stamp (leader-stamp.ts). */
+export const LEADER_TIME = 'leader';
+
+/** Which stamp would the leader give this write? Changes nothing. */
+export interface StampQuery {
+  readonly kind: 'stamp';
+  readonly write: RowWrite;
 }
 
 export interface RowMutation {
   readonly table: Table;
   /** `partitionPlace().prefix` (layout.ts). */
   readonly partition: ByteKey;
-  /** One after the other, each over what those before it have done. */
+  /** In the order of arrival one after the other, each over what those before it have done. */
   readonly changes: readonly RowChange[];
 }
 
@@ -183,6 +194,8 @@ export interface PutElements {
   readonly column: Column;
   /** The elements that were there go first: `c = {...}`; with no elements `c = null`. */
   readonly replace: boolean;
+  /** `DELETE c`: unlike `c = null` it also removes the elements that have its own stamp. */
+  readonly isDeletion?: boolean;
   readonly keys: readonly Buffer[];
   readonly values: readonly Cell[];
 }
@@ -233,6 +246,10 @@ export interface WriteResult {
   readonly applied: boolean;
   /** When not applied: those of the conditions' rows that exist; for none of them nothing, or the static columns alone. Null for parts of batches. */
   readonly current: RowPage | null;
+  /** The answer to a `StampQuery`. */
+  readonly stamp?: Stamp;
+  /** Some of the write has lost to a newer stamp. Known only on the leader. */
+  readonly isSuperseded?: boolean;
 }
 
 // Logged batches over several tablets (routing/batch-log.ts)

@@ -1,25 +1,26 @@
 /**
- * Deletions of rows, of slices of a partition and of partitions. Nothing of what is deleted stays among the rows. Only cells
- * whose stamp a client has given may survive, when it is later than the deletion.
+ * Deletions of rows, of slices of a partition and of partitions. Nothing of what is deleted stays among the rows. Cells whose stamp
+ * is later than the deletion survive; in the order of arrival only those of USING TIMESTAMP can be.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
-import type { Slice, Stamp } from './commands.ts';
+import type { RowChange, Stamp, Upsert } from './commands.ts';
 import { moveExpiryEntry } from './expiry.ts';
 import { type Entries, hasEntries, IndexKeeper } from './index-keeper.ts';
-import { ELEMENT, ROW_AREA, ROW_END, ROW_VALUE, slotOfKey } from './layout.ts';
+import { ELEMENT, ROW_AREA, ROW_END, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
 import {
   elementEnd_ms,
   elementStamp,
   isElementExplicit,
-  isElementLive,
   isElementValue,
   RowEncoder,
+  StampBounds,
   StoredRow,
 } from './row-value.ts';
 import { readStampBytes } from './stamp-bytes.ts';
+import { ROWS_ALWAYS_READ } from './stamp-ceilings.ts';
 import { aheadOfTimeKey, indexWorkKey } from './tablet-keys.ts';
 import type { RowPlace } from './upsert.ts';
 import { WriteTime } from './write-rules.ts';
@@ -36,13 +37,52 @@ const row = new StoredRow();
 const encoder = new RowEncoder();
 const time = new WriteTime();
 
-export function deleteRow(transaction: Transaction, place: RowPlace, stamp: Stamp | null): void {
+type Deletion = Exclude<RowChange, Upsert>;
+
+export function deleteRows(transaction: Transaction, place: RowPlace, partition: ByteKey, deletion: Deletion): void {
+  const only = onlyRow(partition, deletion);
+  if (only !== null) {
+    deleteIndexedRow(transaction, place, partition, only, deletion.stamp);
+    return;
+  }
+  const [lo, hi] = deletedKeys(partition, deletion);
+  if (place.stamp === undefined) deleteRange(transaction, place, partition, lo, hi, deletion.stamp);
+  else {
+    const stamp = deletion.stamp ?? place.stamp;
+    if (isLargeAndOlder(transaction, place, lo, hi, stamp)) removeAll(transaction, place, lo, hi);
+    else deleteOlder(transaction, place, partition, lo, hi, stamp);
+  }
+}
+
+function isLargeAndOlder(transaction: Transaction, place: RowPlace, lo: ByteKey, hi: ByteKey, stamp: Stamp): boolean {
+  const { ceilings, table, slotFirst } = place;
+  if (ceilings === undefined || table.views.length > 0 || table.clustering.length === 0) return false;
+  if (ceilings.of(transaction, slotFirst, table, slotOfKey(lo)) > stamp) return false;
+  return rowsWithin(transaction, lo, hi, ROWS_ALWAYS_READ) === null;
+}
+
+/** The range of keys that a deletion is about. */
+export function deletedKeys(partition: ByteKey, deletion: Deletion): [lo: ByteKey, hi: ByteKey] {
+  const only = onlyRow(partition, deletion);
+  if (only !== null) return [only + ROW_VALUE, only + ROW_END];
+  if (deletion.kind !== 'deleteSlice') return [partition, afterPrefix(partition)];
+  const start = partition + ROW_AREA;
+  const { lo, hi } = deletion.slice;
+  return [start + lo, hi === null ? afterPrefix(start) : start + hi];
+}
+
+function onlyRow(partition: ByteKey, deletion: Deletion): ByteKey | null {
+  if (deletion.kind === 'deleteRow') return rowKey(partition, deletion.clustering);
+  return deletion.kind === 'deleteSlice' && deletion.slice.isRow ? rowKey(partition, deletion.slice.lo) : null;
+}
+
+function deleteRow(transaction: Transaction, place: RowPlace, stamp: Stamp | null): void {
   const { key } = place;
   const stored = transaction.get(key + ROW_VALUE);
   // Where there are elements, there is a value.
   if (stored === undefined) return;
   row.parse(stored);
-  time.begin(transaction.now_ms, stamp, 0, place.age_ms);
+  time.begin(transaction.now_ms, stamp, 0, place);
   keepSurvivors();
   let soonest_ms = encoder.soonest_ms;
   let keepsElements = false;
@@ -70,7 +110,10 @@ function keepSurvivors(): void {
 }
 
 function survives(at: number): boolean {
-  return row.isTimeLive(at, time.now_ms) && time.survivesDeletion(row.stamps[at] as Stamp, row.explicit[at] as boolean);
+  return (
+    time.counts(row.ends_ms[at] as number) &&
+    time.survivesDeletion(row.stamps[at] as Stamp, row.explicit[at] as boolean)
+  );
 }
 
 function copyTime(at: number): number {
@@ -82,7 +125,7 @@ function sortElements(transaction: Transaction, key: ByteKey): { gone: ByteKey[]
   let kept = 0;
   let end_ms = 0;
   transaction.scan(key + ELEMENT, key + ROW_END, false, (element, value) => {
-    if (isElementLive(value, time.now_ms) && time.survivesDeletion(elementStamp(value), isElementExplicit(value))) {
+    if (time.counts(elementEnd_ms(value)) && time.survivesDeletion(elementStamp(value), isElementExplicit(value))) {
       kept += 1;
       const end = elementEnd_ms(value);
       if (end > 0 && (end_ms === 0 || end < end_ms)) end_ms = end;
@@ -90,31 +133,6 @@ function sortElements(transaction: Transaction, key: ByteKey): { gone: ByteKey[]
     return true;
   });
   return { gone, kept, end_ms };
-}
-
-export function deleteSlice(
-  transaction: Transaction,
-  place: RowPlace,
-  partition: ByteKey,
-  slice: Slice,
-  stamp: Stamp | null,
-): void {
-  const start = partition + ROW_AREA;
-  if (slice.isRow) {
-    deleteIndexedRow(transaction, place, partition, start + slice.lo, stamp);
-  } else {
-    const hi = slice.hi === null ? afterPrefix(start) : start + slice.hi;
-    deleteRange(transaction, place, partition, start + slice.lo, hi, stamp);
-  }
-}
-
-export function deletePartition(
-  transaction: Transaction,
-  place: RowPlace,
-  partition: ByteKey,
-  stamp: Stamp | null,
-): void {
-  deleteRange(transaction, place, partition, partition, afterPrefix(partition), stamp);
 }
 
 function deleteRange(
@@ -126,18 +144,72 @@ function deleteRange(
   stamp: Stamp | null,
 ): void {
   const { table } = place;
-  const hasIndexes = table.indexes.length > 0;
   const maySurvive =
     stamp !== null || (place.age_ms ?? 0) > 0 || isAheadOfTime(transaction, table, slotOfKey(partition));
-  const isOneByOne = maySurvive || table.views.length > 0;
-  const countMax = isOneByOne ? Number.POSITIVE_INFINITY : hasIndexes ? INDEXED_ROWS_MAX : ROWS_ONE_BY_ONE;
-  const rows = rowsWithin(transaction, lo, hi, countMax);
-  if (rows !== null) {
-    for (const key of rows) deleteIndexedRow(transaction, place, partition, key, stamp);
-    return;
-  }
+  const rows = rowsWithin(transaction, lo, hi, maySurvive ? Number.POSITIVE_INFINITY : oneByOneMax(table));
+  if (rows === null) removeAll(transaction, place, lo, hi);
+  else for (const key of rows) deleteIndexedRow(transaction, place, partition, key, stamp);
+}
+
+/** Reads the stamps of the range. Long runs of rows that go altogether are removed as ranges, and rows that are newer are left alone. */
+function deleteOlder(
+  transaction: Transaction,
+  place: RowPlace,
+  partition: ByteKey,
+  lo: ByteKey,
+  hi: ByteKey,
+  stamp: Stamp,
+): void {
+  const countMax = oneByOneMax(place.table);
+  const rows: ByteKey[] = [];
+  const ranges: [lo: ByteKey, hi: ByteKey][] = [];
+  let run: ByteKey[] = [];
+  const endRun = (end: ByteKey): void => {
+    if (run.length > countMax) ranges.push([run[0] as ByteKey, end]);
+    else for (const key of run) rows.push(key);
+    run = [];
+  };
+  eachRowsStamps(transaction, lo, hi, (key, { oldest, newest }) => {
+    if (newest > stamp) {
+      endRun(key);
+      place.hasYielded = true;
+      if (oldest <= stamp) rows.push(key);
+    } else if (run.length <= countMax) run.push(key);
+  });
+  endRun(hi);
+  for (const range of ranges) removeAll(transaction, place, ...range);
+  for (const key of rows) deleteIndexedRow(transaction, place, partition, key.slice(0, -1), stamp);
+}
+
+/** `visit` gets the key of each row's value. */
+function eachRowsStamps(
+  transaction: Transaction,
+  lo: ByteKey,
+  hi: ByteKey,
+  visit: (key: ByteKey, stamps: StampBounds) => void,
+): void {
+  let current: ByteKey | undefined;
+  let stamps = new StampBounds();
+  transaction.scan(lo, hi, false, (key, value) => {
+    if (!isElementValue(value)) {
+      if (current !== undefined) visit(current, stamps);
+      current = key;
+      stamps = new StampBounds();
+    }
+    stamps.add(value);
+    return true;
+  });
+  if (current !== undefined) visit(current, stamps);
+}
+
+function oneByOneMax({ views, indexes }: Table): number {
+  if (views.length > 0) return Number.POSITIVE_INFINITY;
+  return indexes.length > 0 ? INDEXED_ROWS_MAX : ROWS_ONE_BY_ONE;
+}
+
+function removeAll(transaction: Transaction, { table, slotFirst }: RowPlace, lo: ByteKey, hi: ByteKey): void {
   transaction.deleteRange(lo, hi);
-  for (const index of table.indexes) transaction.put(indexWorkKey(place.slotFirst, index.space), INDEX_CHECK);
+  for (const index of table.indexes) transaction.put(indexWorkKey(slotFirst, index.space), INDEX_CHECK);
 }
 
 /** What the rows' keys begin with; null when there are more than `countMax`. */
@@ -159,7 +231,7 @@ function isAheadOfTime(transaction: Transaction, table: Table, slot: number): bo
 const keeper = new IndexKeeper();
 
 /** Deletes a row or a static row, with its entries in the indexes. */
-export function deleteIndexedRow(
+function deleteIndexedRow(
   transaction: Transaction,
   place: RowPlace,
   partition: ByteKey,

@@ -2,25 +2,29 @@
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
+import { isMultiCell } from '../types/data-type.ts';
 import type { Stamp } from './commands.ts';
 import { moveExpiryEntry } from './expiry.ts';
 import { hasEntries, IndexKeeper } from './index-keeper.ts';
-import { ELEMENT, partitionEnd, ROW_END, ROW_VALUE } from './layout.ts';
-import { elementEnd_ms, isElementLive, RowEncoder, StoredRow } from './row-value.ts';
+import { ELEMENT, elementPrefix, partitionEnd, ROW_END, ROW_VALUE } from './layout.ts';
+import { elementEnd_ms, elementStamp, isElementLive, RowEncoder, StoredRow } from './row-value.ts';
 import { expiryKey } from './tablet-keys.ts';
+import { Part } from './tombstone-record.ts';
+import { Tombstones } from './tombstones.ts';
 import type { RowPlace } from './upsert.ts';
 
 const row = new StoredRow();
 const encoder = new RowEncoder();
 const keeper = new IndexKeeper();
 
-/** `entry_ms`: of the entry that has come due. Returns how many keys and cells were looked at. */
+/** `entry_ms`: of the entry that has come due. `isByStamp`: what has expired leaves tombstones. Returns how many keys and cells were looked at. */
 export function expireRow(
   transaction: Transaction,
   table: Table,
   key: ByteKey,
   slotFirst: number,
   entry_ms: number,
+  isByStamp = false,
 ): number {
   const place: RowPlace = { key, table, slotFirst };
   const stored = transaction.get(key + ROW_VALUE);
@@ -30,12 +34,36 @@ export function expireRow(
     transaction.delete(expiryKey(slotFirst, entry_ms, key));
     return 1;
   }
+  if (isByStamp) leaveTombstones(transaction, place);
   if (!hasEntries(table)) return removeExpired(transaction, place);
   const partition = key.slice(0, partitionEnd(table, key));
   const before = keeper.entriesOf(transaction, place, partition);
   const looked = removeExpired(transaction, place);
   keeper.replace(transaction, place, partition, before);
   return looked;
+}
+
+function leaveTombstones(transaction: Transaction, { key, table, slotFirst }: RowPlace): void {
+  const { now_ms } = transaction;
+  const partition = key.slice(0, partitionEnd(table, key));
+  const parts: [part: number, stamp: Stamp][] = [];
+  const look = (part: number, time: number): void => {
+    if (!row.isTimeLive(time, now_ms)) parts.push([part, row.stamps[time] as Stamp]);
+  };
+  if (row.marker >= 0) look(Part.marker, row.marker);
+  for (let i = 0; i < row.cellCount; i += 1) look(row.columns[i] as number, row.times[i] as number);
+  const elements: [key: ByteKey, stamp: Stamp][] = [];
+  for (const { id, type } of row.mayHaveElements ? table.byId.values() : []) {
+    if (!isMultiCell(type) || type.kind === 'list') continue;
+    transaction.scan(key + elementPrefix(id), key + elementPrefix(id + 1), false, (element, value) => {
+      if (!isElementLive(value, now_ms)) elements.push([element, elementStamp(value)]);
+      return true;
+    });
+  }
+  const tombstones = new Tombstones(transaction, slotFirst, partition);
+  tombstones.leave(key.slice(partition.length) + ROW_VALUE, parts);
+  for (const [element, stamp] of elements) tombstones.leave(element.slice(partition.length), [[Part.whole, stamp]]);
+  tombstones.save();
 }
 
 function removeExpired(transaction: Transaction, place: RowPlace): number {

@@ -3,12 +3,14 @@
  * `l[i]` is found by walking: the places of all commands of a transaction are looked up before its first write, as Cassandra reads lists
  * before a batch, since an index that does not exist refuses the whole.
  */
+import { assert } from '../../../base/assert.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { invalidRequest } from '../errors.ts';
-import type { SetAtIndex } from './commands.ts';
+import { compareValues } from '../types/compare.ts';
+import type { RemoveFromList, SetAtIndex } from './commands.ts';
 import { elementPrefix } from './layout.ts';
-import { isElementLive } from './row-value.ts';
+import { elementValue, isElementLive } from './row-value.ts';
 
 /** Keys of elements that `setIndex` names. */
 export type ListPlaces = Map<SetAtIndex, ByteKey>;
@@ -50,6 +52,19 @@ export function freePlace(
   });
   if (edge < 0) return FIRST;
   return atEnd ? edge + 1 : edge - count;
+}
+
+/** Keys of the elements that are equal to one of the values. */
+export function findValues(transaction: Transaction, row: ByteKey, { column, values }: RemoveFromList): ByteKey[] {
+  const { id, type } = column;
+  assert(type.kind === 'list', 'values are removed from lists');
+  const found: ByteKey[] = [];
+  transaction.scan(row + elementPrefix(id), row + elementPrefix(id + 1), false, (key, stored) => {
+    const value = elementValue(stored, false);
+    if (values.some((other) => compareValues(type.element, other, value) === 0)) found.push(key);
+    return true;
+  });
+  return found;
 }
 
 export function findPlace(transaction: Transaction, row: ByteKey, change: SetAtIndex): ByteKey {

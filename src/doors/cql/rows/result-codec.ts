@@ -1,6 +1,7 @@
-/** Results of row commands as bytes. Version log: 1, first. */
+/** Results of row commands as bytes. Version log: 1, first. With cluster version 3: a stamp. */
 import { CodecError, CommandReader, CommandWriter } from './byte-codec.ts';
 import type { Position, RowPage, WriteResult } from './commands.ts';
+import { stampOf } from './row-value.ts';
 
 const VERSION = 1;
 const writer = new CommandWriter();
@@ -19,11 +20,12 @@ export function decodePage(bytes: Buffer): RowPage {
   return page;
 }
 
-export function encodeWriteResult({ applied, current }: WriteResult): Buffer {
+export function encodeWriteResult({ applied, current, stamp }: WriteResult): Buffer {
   writer.begin();
   writer.u8(VERSION);
-  writer.u8((applied ? 1 : 0) | (current === null ? 0 : 2));
+  writer.u8((applied ? 1 : 0) | (current === null ? 0 : 2) | (stamp === undefined ? 0 : 4));
   if (current !== null) putPage(current);
+  if (stamp !== undefined) writer.i64(BigInt(stamp));
   return writer.take();
 }
 
@@ -31,8 +33,10 @@ export function decodeWriteResult(bytes: Buffer): WriteResult {
   const reader = open(bytes);
   const flags = reader.u8();
   const current = (flags & 2) !== 0 ? takePage(reader) : null;
+  const applied = (flags & 1) !== 0;
+  const result = (flags & 4) === 0 ? { applied, current } : { applied, current, stamp: stampOf(reader.i64()) };
   reader.end();
-  return { applied: (flags & 1) !== 0, current };
+  return result;
 }
 
 /** For a client's paging state. */

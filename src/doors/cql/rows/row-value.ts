@@ -154,6 +154,26 @@ export class StoredRow {
 
 const EMPTY = Buffer.alloc(0);
 
+/** The least and the greatest stamp in values of rows and elements, whose cells are not looked at. */
+export class StampBounds {
+  oldest: Stamp = Number.POSITIVE_INFINITY;
+  newest: Stamp = Number.NEGATIVE_INFINITY;
+
+  add(bytes: Buffer): void {
+    if (isElementValue(bytes)) {
+      this.#take(elementStamp(bytes));
+      return;
+    }
+    const timesAt = HEADER_BYTES + (((bytes[1] as number) & FLAG_ENTRY) === 0 ? 0 : 6);
+    for (let i = bytes.readUInt16BE(4) - 1; i >= 0; i -= 1) this.#take(readStamp(bytes, timesAt + i * TIME_BYTES));
+  }
+
+  #take(stamp: Stamp): void {
+    if (stamp < this.oldest) this.oldest = stamp;
+    if (stamp > this.newest) this.newest = stamp;
+  }
+}
+
 /** Puts a row's value together; cells are added in the order of columns. One of these is used again and again. */
 export class RowEncoder {
   readonly #stamps: Stamp[] = [];

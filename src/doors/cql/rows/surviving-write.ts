@@ -27,13 +27,13 @@ export function decodeSurviving(bytes: Buffer, tables: TableSource): RowCommand 
   return command.kind === 'part' ? { ...command, write: surviving(command.write, tables) } : command;
 }
 
-function surviving({ kind, mutations, conditions }: RowWrite, tables: TableSource): RowWrite {
+function surviving(write: RowWrite, tables: TableSource): RowWrite {
   const left: RowMutation[] = [];
-  for (const { table, partition, changes } of mutations) {
+  for (const { table, partition, changes } of write.mutations) {
     const now = tables.tableOfSpace(table.space);
     if (now !== undefined) left.push({ table: now, partition, changes: changes.map(withoutGone) });
   }
-  return { kind, mutations: left, conditions };
+  return { ...write, mutations: left };
 }
 
 function withoutGone(change: RowChange): RowChange {

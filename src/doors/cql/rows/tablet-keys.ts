@@ -9,7 +9,8 @@
  *   space 19 | slot u16 | 'k' space of the table u32               its rows have the keys that their values have now (renew-keys.ts)
  *   space 19 | slot u16 | 'q' and 'w'                              changes of views on their way (routing/views/queue.ts)
  *   space 19 | slot u16 | 'b' and 'f'                              the rest of keys that are too long for the store (long-keys.ts)
- *   space 19 | slot u16 | 'x'                                      recent deletions (tombstones.ts)
+ *   space 19 | slot u16 | 'x'                                      recent deletions (recent-deletions.ts)
+ *   space 19 | slot u16 | 'd'                                      tombstones (tombstone-record.ts)
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { SPACE_BYTES, spaceBytes } from './layout.ts';
@@ -63,8 +64,12 @@ export function aheadOfTimeKey(slot: number, tableSpace: number): ByteKey {
   return `${tabletHead(Space.records, slot)}t${spaceBytes(tableSpace)}`;
 }
 
-export function tombstoneHead(slotFirst: number): ByteKey {
+export function recentDeletionsHead(slotFirst: number): ByteKey {
   return `${tabletHead(Space.records, slotFirst)}x`;
+}
+
+export function tombstoneHead(slotFirst: number): ByteKey {
+  return `${tabletHead(Space.records, slotFirst)}d`;
 }
 
 export function u48(value: number): string {

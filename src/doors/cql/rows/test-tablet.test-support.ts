@@ -6,7 +6,7 @@ import { Overlay } from '../../../storage/overlay.ts';
 import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../../tablet/operation.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 
-import { tombstoneHead } from './tablet-keys.ts';
+import { recentDeletionsHead } from './tablet-keys.ts';
 
 /** Stands still until the test moves it. */
 export class StillClock implements Clock {
@@ -120,12 +120,12 @@ export class TestTablet {
     this.overlay.endFlush(set);
   }
 
-  /** All keys from `lo` to `hi` and their values; tombstones only where `lo` is given. */
+  /** All keys from `lo` to `hi` and their values; recent deletions only where `lo` is given. */
   entries(lo = '', hi = '\xff\xff\xff\xff'): Map<string, Buffer> {
     const entries = new Map<string, Buffer>();
     this.run((transaction) =>
       transaction.scan(lo, hi, false, (key, value) => {
-        if (lo !== '' || !key.startsWith(tombstoneHead(this.slotFirst))) entries.set(key, value);
+        if (lo !== '' || !key.startsWith(recentDeletionsHead(this.slotFirst))) entries.set(key, value);
         return true;
       }),
     );

@@ -1,205 +1,209 @@
 /**
- * Short-lived records of deletions, so that a late part of a logged batch does not bring back what was deleted after the
- * batch was logged. Only such parts read them: they are kept apart from the rows, and cost ordinary reads nothing.
+ * What has been deleted in one partition, and with which stamps, so that an older write that comes later has no effect.
  *
- *   space 19 | slot u16 | 'x' | minute u48 | space, slot and token of the partition | ms u48 | what makes the key unique
+ *   1. Nothing that a tombstone covers is among the rows: a deletion removes it, and a write leaves it out. So only writes read tombstones.
+ *   2. A tombstone covers its own stamp. A collection that is assigned leaves one with the stamp before, as in Cassandra.
+ *   3. The partition's record has the greatest stamp of all its tombstones, so a write that is newer reads that one key.
  *
- * The value is the partition, then for each deletion: stamp i64 | is a range u8 | its bounds, or a row and its deleted parts.
- * The minute comes first so that old tombstones go as one range.
+ * Elements of lists have none: no write can name one that is gone.
  */
-
+import { createHash } from 'node:crypto';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Column } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
-import { CommandReader, CommandWriter } from './byte-codec.ts';
 import { elementName } from './collections.ts';
-import {
-  AGE_UNKNOWN,
-  type CollectionChange,
-  type PutElements,
-  type RemoveElements,
-  type RowChange,
-  type RowMutation,
-  type RowWrite,
-  type Stamp,
-  type Upsert,
-} from './commands.ts';
-import { elementPrefix, HEAD_BYTES, ROW_AREA, ROW_VALUE, rowKey } from './layout.ts';
-import { tombstoneHead, u48 } from './tablet-keys.ts';
+import type { CollectionChange, PutElements, RowChange, Stamp, Upsert } from './commands.ts';
+import { ROW_AREA, ROW_VALUE, rowKey } from './layout.ts';
+import { addRange, rangeStampAt } from './range-tombstones.ts';
+import { tombstoneHead } from './tablet-keys.ts';
+import { later, NO_STAMP, Part, TombstoneRecord } from './tombstone-record.ts';
+import { stampAfter, stampBefore } from './write-rules.ts';
 
-const MINUTE_MS = 60_000;
-export const TOMBSTONE_GRACE_MS = 15 * MINUTE_MS;
-const PARTITION_END = afterPrefix(ROW_AREA);
+/** Behind the static row and all others. */
+const RANGE_AREA = afterPrefix(ROW_AREA);
 
-const writer = new CommandWriter();
+/** Good for one transaction. Rows and elements are named by their keys without the partition. */
+export class Tombstones {
+  /** Something was left out of a write because a newer deletion covers it. */
+  hasSuperseded = false;
+  readonly #transaction: Transaction;
+  readonly #key: ByteKey;
+  /** Null while the partition has no tombstones. */
+  #partition: TombstoneRecord | null;
+  #isChanged = false;
 
-/** `age_ms`: as in `BatchPart`. */
-export function leaveTombstones(
-  transaction: Transaction,
-  { mutations }: RowWrite,
-  slotFirst: number,
-  age_ms: number,
-): void {
-  if (age_ms >= TOMBSTONE_GRACE_MS) return;
-  for (let i = 0; i < mutations.length; i += 1) {
-    const { table, partition, changes } = mutations[i] as RowMutation;
-    if (table.isCounter || !changes.some(deletes)) continue;
-    const moment_ms = Math.floor(transaction.now_ms - age_ms);
-    writer.begin();
-    writer.key(partition);
-    for (const change of changes) if (deletes(change)) putDeletion(change, change.stamp ?? moment_ms * 1_000);
-    const head = minuteHead(slotFirst, moment_ms) + partition.slice(0, HEAD_BYTES);
-    transaction.put(`${head}${u48(moment_ms)}${transaction.term} ${transaction.sequence} ${i}`, writer.take());
+  constructor(transaction: Transaction, slotFirst: number, partition: ByteKey) {
+    this.#transaction = transaction;
+    this.#key = tombstoneHead(slotFirst) + partition;
+    const stored = transaction.get(this.#key);
+    this.#partition = stored === undefined ? null : new TombstoneRecord(stored);
   }
-}
 
-export function dropOldTombstones(transaction: Transaction, slotFirst: number): void {
-  const lo = minuteHead(slotFirst, 0);
-  const hi = minuteHead(slotFirst, transaction.now_ms - TOMBSTONE_GRACE_MS);
-  if (transaction.keyAt(lo, hi, 0) !== undefined) transaction.deleteRange(lo, hi);
-}
-
-/** A late write without what has been deleted since its batch was logged: the same object when that is nothing. */
-export function withoutDeleted(transaction: Transaction, write: RowWrite, slotFirst: number, age_ms: number): RowWrite {
-  const logged_ms = age_ms >= AGE_UNKNOWN ? 0 : Math.floor(transaction.now_ms - age_ms);
-  const byPartition = new Map<ByteKey, LaterDeletions>();
-  const mutations = write.mutations.map((mutation) => {
-    const { partition, changes } = mutation;
-    const later = byPartition.get(partition) ?? new LaterDeletions(transaction, slotFirst, partition, logged_ms);
-    byPartition.set(partition, later);
-    return { ...mutation, changes: changes.flatMap((change) => later.remainderOf(change)) };
-  });
-  return [...byPartition.values()].some(({ hasShadowed }) => hasShadowed) ? { ...write, mutations } : write;
-}
-
-/** `keyAt` would count all that is stored below the first key not yet flushed: a minute's tombstones, or more. */
-function firstKey(transaction: Transaction, lo: ByteKey, hi: ByteKey): ByteKey | undefined {
-  let first: ByteKey | undefined;
-  transaction.scan(lo, hi, false, (key) => {
-    first = key;
-    return false;
-  });
-  return first;
-}
-
-function minuteHead(slotFirst: number, moment_ms: number): ByteKey {
-  return tombstoneHead(slotFirst) + u48(Math.floor(moment_ms / MINUTE_MS));
-}
-
-function deletes(change: RowChange): boolean {
-  return change.kind !== 'upsert' || change.values.includes(null) || change.collections.some(deletesElements);
-}
-
-/** Removals from a list by index or value are about the elements that they found, as in Cassandra. */
-function deletesElements(change: CollectionChange): boolean {
-  return change.kind === 'remove' || (change.kind === 'put' && (change.replace || change.values.includes(null)));
-}
-
-function putDeletion(change: RowChange, stamp: Stamp): void {
-  writer.i64(BigInt(stamp));
-  if (change.kind === 'upsert') putParts(change.clustering, deletedParts(change));
-  else if (change.kind === 'deleteRow') putParts(change.clustering, [ROW_VALUE]);
-  else if (change.kind === 'deletePartition') putRange('', PARTITION_END);
-  else if (change.slice.isRow) putParts(change.slice.lo, [ROW_VALUE]);
-  else putRange(ROW_AREA + change.slice.lo, change.slice.hi === null ? PARTITION_END : ROW_AREA + change.slice.hi);
-}
-
-function putRange(lo: ByteKey, hi: ByteKey): void {
-  writer.bool(true);
-  writer.key(lo);
-  writer.key(hi);
-}
-
-function putParts(clustering: ByteKey | null, parts: readonly ByteKey[]): void {
-  writer.bool(false);
-  writer.key(rowKey('', clustering));
-  writer.u32(parts.length);
-  for (const part of parts) writer.key(part);
-}
-
-/** Any column is named by its `elementPrefix`, an element by its key within the row. */
-function deletedParts({ columns, values, collections }: Upsert): ByteKey[] {
-  const parts: ByteKey[] = [];
-  for (let i = 0; i < columns.length; i += 1)
-    if (values[i] === null) parts.push(elementPrefix((columns[i] as Column).id));
-  for (const change of collections) {
-    if (change.kind === 'put' && change.replace) parts.push(elementPrefix(change.column.id));
-    else if (change.kind === 'put' || change.kind === 'remove') addDeletedElements(change, parts);
+  get newest(): Stamp {
+    return this.#partition?.stampOf(Part.newest) ?? NO_STAMP;
   }
-  return parts;
-}
 
-function addDeletedElements(change: PutElements | RemoveElements, parts: ByteKey[]): void {
-  for (const [i, key] of change.keys.entries()) {
-    if (change.kind === 'remove' || change.values[i] === null) parts.push(elementName(change.column, key));
-  }
-}
-
-/** What was deleted in one partition after a moment. */
-class LaterDeletions {
-  hasShadowed = false;
-  readonly #logged_us: number;
-  readonly #parts = new Map<ByteKey, bigint>();
-  readonly #ranges: { readonly lo: ByteKey; readonly hi: ByteKey; readonly stamp: bigint }[] = [];
-
-  constructor(transaction: Transaction, slotFirst: number, partition: ByteKey, logged_ms: number) {
-    this.#logged_us = logged_ms * 1_000;
-    const end = afterPrefix(tombstoneHead(slotFirst));
-    let from = minuteHead(slotFirst, logged_ms);
-    for (let found = firstKey(transaction, from, end); found !== undefined; found = firstKey(transaction, from, end)) {
-      const minute = found.slice(0, minuteHead(slotFirst, 0).length);
-      const head = minute + partition.slice(0, HEAD_BYTES);
-      transaction.scan(head + u48(logged_ms + 1), afterPrefix(head), false, (_key, value) => {
-        const reader = new CommandReader(value);
-        if (reader.key() === partition) while (reader.at < value.length) this.#take(reader);
-        return true;
-      });
-      from = afterPrefix(minute);
+  /** Remembers what the change deletes, and returns what is left to do among the rows. `save` has to follow. */
+  admit(change: RowChange, stamp: Stamp): RowChange | null {
+    if (change.kind === 'upsert') return this.remainderOf(this.#leaveColumns(change, stamp), stamp);
+    if (change.kind === 'deletePartition') this.#raise(Part.whole, stamp);
+    else if (change.kind === 'deleteRow') this.leave(rowKey('', change.clustering) + ROW_VALUE, [[Part.whole, stamp]]);
+    else if (change.slice.isRow) this.leave(rowKey('', change.slice.lo) + ROW_VALUE, [[Part.whole, stamp]]);
+    else {
+      const { lo, hi } = change.slice;
+      addRange(
+        this.#transaction,
+        this.#key + RANGE_AREA,
+        ROW_AREA + lo,
+        hi === null ? RANGE_AREA : ROW_AREA + hi,
+        stamp,
+      );
+      this.#raise(Part.newestRange, stamp);
     }
+    return change;
   }
 
-  remainderOf(change: RowChange): RowChange[] {
-    if (change.kind !== 'upsert') return [change];
+  /** `key`: of a row's value or of an element. */
+  leave(key: ByteKey, parts: readonly (readonly [part: number, stamp: Stamp])[]): void {
+    if (parts.length === 0) return;
+    const record = this.#read(key);
+    for (const [part, stamp] of parts) this.#mark(record, part, stamp);
+    this.#write(key, record);
+  }
+
+  save(): void {
+    if (this.#isChanged && this.#partition !== null) this.#write('', this.#partition);
+  }
+
+  /** The write without what tombstones cover; null when that is its whole row. */
+  remainderOf(change: Upsert, stamp: Stamp): Upsert | null {
+    if (stamp > this.newest) return change;
     const row = rowKey('', change.clustering);
-    const isDeleted = (part: ByteKey): boolean => this.#shadows(row, part, change.stamp ?? this.#logged_us);
-    if (isDeleted(ROW_VALUE)) return [];
-    const values = change.columns.map(({ id }, i) =>
-      change.values[i] && isDeleted(elementPrefix(id)) ? undefined : change.values[i],
+    const record = this.#read(row + ROW_VALUE);
+    if (this.#covers(this.#overRow(change, record), stamp)) return null;
+    const isLeft = (part: number): boolean => !this.#covers(record.stampOf(part), stamp);
+    return {
+      ...change,
+      marker: change.marker && isLeft(Part.marker),
+      values: change.values.map((value, i) => (value && !isLeft((change.columns[i] as Column).id) ? undefined : value)),
+      collections: change.collections
+        .filter((each) => (each.kind === 'put' && each.isDeletion) || isLeft(each.column.id))
+        .map((each) => (each.kind === 'put' ? this.#remainingElements(row, each, stamp) : each)),
+    };
+  }
+
+  /** The greatest stamp of the tombstones that could cover a part of the write. */
+  newestOver(change: Upsert): Stamp {
+    const row = rowKey('', change.clustering);
+    const record = this.#read(row + ROW_VALUE);
+    let newest = this.#overRow(change, record);
+    if (change.marker) newest = later(newest, record.stampOf(Part.marker));
+    for (const { id } of change.columns) newest = later(newest, record.stampOf(id));
+    for (const each of change.collections) {
+      newest = later(newest, record.stampOf(each.column.id));
+      if (each.kind !== 'put') continue;
+      // An assignment with the stamp of the last one would be joined with it, or taken for its repetition.
+      if (record.parts.has(Part.assigned + each.column.id))
+        newest = later(newest, stampAfter(record.stampOf(each.column.id)));
+      for (const key of each.keys) newest = later(newest, this.#overElement(row, each.column, key));
+    }
+    return newest;
+  }
+
+  /** Leaves the tombstones of columns and elements. Returns the change without assignments to lists that have been done before. */
+  #leaveColumns(change: Upsert, stamp: Stamp): Upsert {
+    const { columns, values, collections } = change;
+    if (collections.length === 0 && !values.includes(null)) return change;
+    const row = rowKey('', change.clustering);
+    for (const each of collections) this.#leaveElements(row, each, stamp);
+    if (!values.includes(null) && !collections.some(isReplacement)) return change;
+    const record = this.#read(row + ROW_VALUE);
+    for (const [i, { id }] of columns.entries()) if (values[i] === null) this.#mark(record, id, stamp);
+    const left = collections.filter((each) => !isReplacement(each) || this.#replaces(record, each, stamp));
+    this.#write(row + ROW_VALUE, record);
+    return left.length === collections.length ? change : { ...change, collections: left };
+  }
+
+  /**
+   * False for an assignment to a list that a driver has repeated. Its elements are not covered by its tombstone, and have no keys by
+   * which they could be known again: the list would have them twice, as it does in Cassandra.
+   */
+  #replaces(record: TombstoneRecord, { column, values, isDeletion }: PutElements, stamp: Stamp): boolean {
+    const covered = isDeletion ? stamp : stampBefore(stamp);
+    const before = record.stampOf(column.id);
+    this.#mark(record, column.id, covered);
+    if (column.type.kind !== 'list' || covered < before) return true;
+    const part = Part.assigned + column.id;
+    if (covered > before) record.parts.delete(part);
+    if (values.length === 0) return true;
+    const digest = digestOf(values as readonly Buffer[]);
+    if (record.parts.get(part) === digest) return false;
+    record.parts.set(part, digest);
+    return true;
+  }
+
+  #leaveElements(row: ByteKey, change: CollectionChange, stamp: Stamp): void {
+    // The null fields of a value that is assigned as a whole are not deleted one by one.
+    if (change.kind !== 'remove' && (change.kind !== 'put' || change.replace)) return;
+    for (const [i, key] of change.keys.entries()) {
+      if (change.kind === 'remove' || change.values[i] === null)
+        this.leave(row + elementName(change.column, key), [[Part.whole, stamp]]);
+    }
+  }
+
+  #remainingElements(row: ByteKey, change: PutElements, stamp: Stamp): PutElements {
+    const { column, keys, values } = change;
+    if (keys.length === 0) return change;
+    const isLeft = keys.map(
+      (key, i) => values[i] === null || !this.#covers(this.#overElement(row, column, key), stamp),
     );
-    const collections = change.collections
-      .filter(({ column }) => !isDeleted(elementPrefix(column.id)))
-      .map((each) => {
-        if (each.kind !== 'put' || each.keys.length === 0) return each;
-        const isKept = each.keys.map((key) => !isDeleted(elementName(each.column, key)));
-        return {
-          ...each,
-          keys: each.keys.filter((_, i) => isKept[i]),
-          values: each.values.filter((_, i) => isKept[i]),
-        };
-      });
-    return [{ ...change, values, collections }];
+    return { ...change, keys: keys.filter((_, i) => isLeft[i]), values: values.filter((_, i) => isLeft[i]) };
   }
 
-  #take(reader: CommandReader): void {
-    const stamp = reader.i64();
-    if (reader.bool()) {
-      this.#ranges.push({ lo: reader.key(), hi: reader.key(), stamp });
-      return;
-    }
-    const row = reader.key();
-    for (let count = reader.u32(); count > 0; count -= 1) {
-      const key = row + reader.key();
-      if (stamp >= (this.#parts.get(key) ?? stamp)) this.#parts.set(key, stamp);
-    }
+  #overRow({ clustering }: Upsert, record: TombstoneRecord): Stamp {
+    if (this.#partition === null) return NO_STAMP;
+    const stamp = later(this.#partition.stampOf(Part.whole), record.stampOf(Part.whole));
+    if (clustering === null || this.#partition.stampOf(Part.newestRange) <= stamp) return stamp;
+    return later(stamp, rangeStampAt(this.#transaction, this.#key + RANGE_AREA, ROW_AREA + clustering + ROW_VALUE));
   }
 
-  #shadows(row: ByteKey, part: ByteKey, written: Stamp): boolean {
-    const key = row + part;
-    const isShadowed =
-      (this.#parts.get(key) ?? Number.NEGATIVE_INFINITY) >= written ||
-      (part === ROW_VALUE && this.#ranges.some(({ lo, hi, stamp }) => lo <= key && key < hi && stamp >= written));
-    this.hasShadowed ||= isShadowed;
-    return isShadowed;
+  #overElement(row: ByteKey, column: Column, key: Buffer): Stamp {
+    return this.#read(row + elementName(column, key)).stampOf(Part.whole);
   }
+
+  #covers(tombstone: Stamp, stamp: Stamp): boolean {
+    if (tombstone > stamp) this.hasSuperseded = true;
+    return tombstone >= stamp;
+  }
+
+  #mark(record: TombstoneRecord, part: number, stamp: Stamp): void {
+    record.raise(part, stamp);
+    this.#raise(Part.newest, stamp);
+  }
+
+  #raise(part: number, stamp: Stamp): void {
+    this.#partition ??= new TombstoneRecord(undefined);
+    this.#partition.raise(part, stamp);
+    this.#partition.raise(Part.newest, stamp);
+    this.#isChanged = true;
+  }
+
+  #read(key: ByteKey): TombstoneRecord {
+    return new TombstoneRecord(this.#partition === null ? undefined : this.#transaction.get(this.#key + key));
+  }
+
+  #write(key: ByteKey, record: TombstoneRecord): void {
+    this.#transaction.put(this.#key + key, record.encode(this.#transaction.now_ms));
+  }
+}
+
+function isReplacement(change: CollectionChange): change is PutElements {
+  return change.kind === 'put' && change.replace;
+}
+
+function digestOf(values: readonly Buffer[]): number {
+  const hash = createHash('sha256');
+  for (const value of values) hash.update(`${value.length} `).update(value);
+  return hash.digest().readUIntBE(0, 6);
 }

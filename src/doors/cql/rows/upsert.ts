@@ -12,8 +12,9 @@ import { ELEMENT, ROW_END, ROW_VALUE, slotOfKey } from './layout.ts';
 import type { ListPlaces } from './list-places.ts';
 import { RowEncoder, StoredRow } from './row-value.ts';
 import { readStampBytes, stampBytes } from './stamp-bytes.ts';
+import type { StampCeilings } from './stamp-ceilings.ts';
 import { aheadOfTimeKey } from './tablet-keys.ts';
-import { WriteTime } from './write-rules.ts';
+import { STAMP_AHEAD_MS_MAX, WriteTime, type WriteTiming } from './write-rules.ts';
 
 const old = new StoredRow();
 const encoder = new RowEncoder();
@@ -23,15 +24,15 @@ const collections = new CollectionWriter();
 const timeOf: number[] = [];
 
 /** Used again and again. */
-export interface RowPlace {
+export interface RowPlace extends WriteTiming {
   /** What the row's keys begin with. */
   key: ByteKey;
   table: Table;
   /** The first slot of the tablet. */
   slotFirst: number;
-  /** The age of the batch that the write is a part of, when it comes late (write-rules.ts). */
-  age_ms?: number;
-  /** Set when something stayed that is newer than the batch. */
+  /** Without them a deletion by stamp reads all of its range. */
+  ceilings?: StampCeilings | undefined;
+  /** Set when something stayed that is newer than the write. */
   hasYielded?: boolean;
 }
 
@@ -41,9 +42,11 @@ export function upsertRow(transaction: Transaction, place: RowPlace, change: Ups
   const stored = transaction.get(headKey);
   if (stored === undefined) old.clear();
   else old.parse(stored);
-  time.begin(transaction.now_ms, change.stamp, change.ttl_s, place.age_ms);
-  if (change.stamp !== null && change.stamp > time.now_us) noteAheadOfTime(transaction, place, change.stamp);
+  time.begin(transaction.now_ms, change.stamp, change.ttl_s, place);
   const stamp = stampOfRow();
+  const unnoted_us = time.isExplicit ? time.now_us : time.now_us + STAMP_AHEAD_MS_MAX * 1_000;
+  if (stamp > unnoted_us) noteAheadOfTime(transaction, place, stamp);
+  place.ceilings?.wrote(transaction, slotOfKey(key), stamp);
   const isChanged = mergeCells(change, stamp);
   let mayHaveElements = old.mayHaveElements;
   let soonest_ms = encoder.soonest_ms;
@@ -113,7 +116,7 @@ function mergeCells(change: Upsert, stamp: number | bigint): boolean {
 
 function mergeMarker(change: Upsert, stamp: number | bigint): boolean {
   const { marker } = old;
-  const isLive = marker >= 0 && old.isTimeLive(marker, time.now_ms);
+  const isLive = marker >= 0 && counts(marker);
   const stays =
     isLive &&
     time.survives(
@@ -130,11 +133,15 @@ function mergeMarker(change: Upsert, stamp: number | bigint): boolean {
   return false;
 }
 
+function counts(at: number): boolean {
+  return time.counts(old.ends_ms[at] as number);
+}
+
 const sameValue = (): number => 0;
 
 function staysOver(cell: number, column: Column, value: Cell): boolean {
   const at = old.times[cell] as number;
-  if (!old.isTimeLive(at, time.now_ms)) return false;
+  if (!counts(at)) return false;
   const stamp = old.stamps[at] as number | bigint;
   const isExplicit = old.explicit[at] as boolean;
   // Neither closure nor comparison where the client gave no stamp.
@@ -145,7 +152,7 @@ function staysOver(cell: number, column: Column, value: Cell): boolean {
 
 function keepCell(cell: number): void {
   const at = old.times[cell] as number;
-  if (old.isTimeLive(at, time.now_ms)) encoder.copy(old, cell, keptTime(at));
+  if (counts(at)) encoder.copy(old, cell, keptTime(at));
 }
 
 function keptTime(at: number): number {

@@ -1,44 +1,88 @@
 /**
- * Which of two writes of a cell wins.
+ * Which of two writes of a cell wins. Stamps are compared as Cassandra does: the greater wins; of equal ones a deletion, then what expires
+ * (the later the better), then the greater value.
  *
- * The leader stamps what has no stamp of its client, and such writes always win over each other, whatever the leaders' clocks do:
- * the stamp is then at least one more than that of what is there. A stamp of a client (USING TIMESTAMP) is compared as Cassandra does:
- * the greater wins; of equal ones a deletion, then what expires (the later the better), then the greater value.
+ * In the order of stamps every write has one, and a value that has expired counts as a deletion with its stamp.
  *
- * A part of a logged batch may come late: the client has heard that nobody knows what became of it, and has written something newer. It is
- * done as of the moment at which the batch was logged, and what has a later stamp stays.
+ * In the order of arrival only USING TIMESTAMP is compared. The leader stamps the other writes, and they always win over each other,
+ * whatever the leaders' clocks do: the stamp is then at least one more than that of what is there. A part of a logged batch may come late:
+ * the client has heard that nobody knows what became of it, and has written something newer. It is done as of the moment at which the batch
+ * was logged, and what has a later stamp stays.
  */
+import { invalidRequest } from '../errors.ts';
 import { AGE_UNKNOWN, type Stamp } from './commands.ts';
+import { stampOf } from './row-value.ts';
+
+/** How far the stamp of a request may be ahead of the clock. It hides all writes of the same cells until its time has come. */
+export const STAMP_AHEAD_MS_MAX = 60_000;
+const STAMP_MAX = 2n ** 63n - 1n;
+
+/** What all rows of a write have in common. */
+export interface WriteTiming {
+  /** In the order of stamps: that of the changes that have none of their own. */
+  stamp?: Stamp | undefined;
+  /** In the order of arrival: the age of the batch that the write is a part of, when it comes late. */
+  age_ms?: number;
+}
+
+export function stampBefore(stamp: Stamp): Stamp {
+  return typeof stamp === 'number' && stamp > Number.MIN_SAFE_INTEGER ? stamp - 1 : stampOf(BigInt(stamp) - 1n);
+}
+
+/** Throws `CqlError` when there is none. */
+export function stampAfter(stamp: Stamp): Stamp {
+  if (typeof stamp === 'number' && stamp < Number.MAX_SAFE_INTEGER) return stamp + 1;
+  if (stamp < STAMP_MAX) return stampOf(BigInt(stamp) + 1n);
+  throw invalidRequest(
+    `The write cannot be later than what is stored, which has the greatest of all time stamps: delete that USING TIMESTAMP ${STAMP_MAX}, ` +
+      'and write again when gc_grace_seconds have passed',
+  );
+}
 
 /** A write of one row, as its transaction has it. Used again and again. */
 export class WriteTime {
   now_ms = 0;
   now_us = 0;
-  /** The client's; null: the leader's own. */
+  /** Null: the leader's own, in the order of arrival. */
   stamp: Stamp | null = null;
+  /** The stamp is that of USING TIMESTAMP. */
+  isExplicit = false;
+  #isByStamp = false;
   /** 0: what is written does not expire. */
   end_ms = 0;
   /** What it is done as of; now as a rule. */
   asOf_us = 0;
-  /** Something stayed because it is later than that. */
+  /** Something stayed because it is later than that, or in the order of stamps than the write. */
   hasYielded = false;
 
-  begin(now_ms: number, stamp: Stamp | null, ttl_s: number, age_ms = 0): void {
+  begin(now_ms: number, stamp: Stamp | null, ttl_s: number, timing: WriteTiming): void {
+    const age_ms = timing.age_ms ?? 0;
     this.now_ms = now_ms;
     this.now_us = now_ms * 1_000;
     this.asOf_us = age_ms >= AGE_UNKNOWN ? 0 : this.now_us - age_ms * 1_000;
     this.hasYielded = false;
-    this.stamp = stamp;
+    this.stamp = stamp ?? timing.stamp ?? null;
+    this.isExplicit = stamp !== null;
+    this.#isByStamp = timing.stamp !== undefined;
     this.end_ms = ttl_s === 0 ? 0 : now_ms + ttl_s * 1_000;
   }
 
-  get isExplicit(): boolean {
-    return this.stamp !== null;
+  /** Whether a cell with this end is compared and kept. In the order of stamps what has expired stays until it is made a tombstone. */
+  counts(end_ms: number): boolean {
+    return end_ms === 0 || this.now_ms < end_ms || this.#isByStamp;
   }
 
-  /** Whether a cell that is there, and lives, stays when this write deletes. */
+  /** Whether an element stays when its collection is assigned. */
+  survivesAssignment(stamp: Stamp, isExplicit: boolean): boolean {
+    return this.survivesDeletion(stamp, isExplicit) || (this.#isByStamp && stamp === this.stamp);
+  }
+
+  /** Whether a cell that counts stays when this write deletes. */
   survivesDeletion(stamp: Stamp, isExplicit: boolean): boolean {
-    if (this.stamp !== null) return stamp > this.stamp;
+    if (this.stamp !== null) {
+      if (this.#isByStamp && stamp > this.stamp) this.hasYielded = true;
+      return stamp > this.stamp;
+    }
     if (this.asOf_us === this.now_us) return isExplicit && stamp > this.now_us;
     if (stamp <= this.asOf_us) return false;
     this.hasYielded = true;
@@ -46,12 +90,13 @@ export class WriteTime {
   }
 
   /**
-   * Whether a cell that is there, and lives, stays when this write puts a value. `end_ms`: of the cell; `order`: of the old value and the new
+   * Whether a cell that counts stays when this write puts a value. `end_ms`: of the cell; `order`: of the old value and the new
    * one.
    */
   survives(stamp: Stamp, isExplicit: boolean, end_ms: number, order: () => number): boolean {
     if (this.survivesDeletion(stamp, isExplicit)) return true;
     if (this.stamp === null || stamp !== this.stamp) return false;
+    if (end_ms > 0 && end_ms <= this.now_ms) return true;
     // Whole seconds are what lives are given in.
     const longer_s = Math.floor(end_ms / 1_000) - Math.floor(this.end_ms / 1_000);
     return longer_s === 0 ? order() > 0 : longer_s > 0;

@@ -1,17 +1,21 @@
 /**
- * Writes of rows within one transaction on the leader: conditions first, then everything that could refuse, then the changes, each over
- * what those before it have done. A tablet's transaction knows no way back, so nothing is refused after the first change.
+ * Writes of rows within one transaction on the leader: conditions first, then everything that could refuse, then the changes
+ * (write-rules.ts). A tablet's transaction knows no way back, so nothing is refused after the first change.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { invalidRequest } from '../errors.ts';
-import type { RowChange, RowMutation, RowWrite, Upsert, WriteResult } from './commands.ts';
+import { LEADER_TIME, type RowChange, type RowWrite, type Stamp, type Upsert, type WriteResult } from './commands.ts';
 import { unmetConditions } from './conditions.ts';
-import { deleteIndexedRow, deletePartition, deleteSlice } from './delete.ts';
+import { deleteRows } from './delete.ts';
 import { hasEntries, IndexKeeper } from './index-keeper.ts';
 import { CLUSTERING_BYTES_MAX, keyTooLong, rowKey } from './layout.ts';
+import { leaderStamp } from './leader-stamp.ts';
+import { hasListEdits, listEditsFirst } from './list-edits.ts';
 import { findPlace, type ListPlaces } from './list-places.ts';
-import { leaveTombstones, withoutDeleted } from './tombstones.ts';
+import { noteDeletions, withoutDeleted } from './recent-deletions.ts';
+import type { StampCeilings } from './stamp-ceilings.ts';
+import { Tombstones } from './tombstones.ts';
 import { type RowPlace, upsertRow } from './upsert.ts';
 import { checkViewKeys } from './view-rows.ts';
 
@@ -20,23 +24,74 @@ export const WRITE_BYTES_MAX = 16 * 1024 * 1024;
 
 const APPLIED: WriteResult = { applied: true, current: null };
 const YIELDED: WriteResult = { applied: false, current: null };
+const SUPERSEDED: WriteResult = { applied: true, current: null, isSuperseded: true };
 
 const keeper = new IndexKeeper();
 
 /**
- * `slotFirst`: of the tablet. `age_ms`: of the batch that it is a late part of; then `applied` is false when something newer has stayed.
- * Throws `CqlError` before anything is written.
+ * `slotFirst`: of the tablet. `age_ms`: of the batch that it is a late part of; in the order of arrival `applied` is false then when
+ * something newer has stayed. Throws `CqlError` before anything is written.
  */
-export function writeRows(transaction: Transaction, write: RowWrite, slotFirst: number, age_ms = 0): WriteResult {
+export function writeRows(
+  transaction: Transaction,
+  write: RowWrite,
+  slotFirst: number,
+  age_ms = 0,
+  ceilings?: StampCeilings,
+): WriteResult {
   if (write.conditions !== null) {
     const current = unmetConditions(transaction, write.conditions);
     if (current !== null) return { applied: false, current };
   }
+  return write.stamp === undefined
+    ? writeOnArrival(transaction, write, slotFirst, age_ms, ceilings)
+    : writeByStamp(transaction, write, write.stamp, slotFirst, ceilings);
+}
+
+function writeByStamp(
+  transaction: Transaction,
+  write: RowWrite,
+  given: Stamp | typeof LEADER_TIME,
+  slotFirst: number,
+  ceilings: StampCeilings | undefined,
+): WriteResult {
+  let places = prepare(transaction, write);
+  const stamp = given === LEADER_TIME ? leaderStamp(transaction, write, slotFirst, ceilings) : given;
+  let { mutations } = write;
+  if (mutations.some(hasListEdits)) {
+    places ??= new Map();
+    mutations = listEditsFirst(transaction, mutations, places);
+  }
+  let isSuperseded = false;
+  for (const { table, partition, changes } of mutations) {
+    const place: RowPlace = { key: '', table, slotFirst, stamp, age_ms: 0, ceilings, hasYielded: false };
+    const tombstones = new Tombstones(transaction, slotFirst, partition);
+    for (const each of changes) {
+      const left = tombstones.admit(each, each.stamp ?? stamp);
+      if (left !== null) change(transaction, place, partition, left, places);
+    }
+    tombstones.save();
+    if (place.hasYielded || tombstones.hasSuperseded) isSuperseded = true;
+  }
+  return isSuperseded ? SUPERSEDED : APPLIED;
+}
+
+function writeOnArrival(
+  transaction: Transaction,
+  write: RowWrite,
+  slotFirst: number,
+  age_ms: number,
+  ceilings: StampCeilings | undefined,
+): WriteResult {
   const left = age_ms === 0 ? write : withoutDeleted(transaction, write, slotFirst, age_ms);
   const places = prepare(transaction, left);
-  leaveTombstones(transaction, left, slotFirst, age_ms);
+  noteDeletions(transaction, left, slotFirst, age_ms);
   let isWhole = left === write;
-  for (const mutation of left.mutations) isWhole = mutate(transaction, mutation, slotFirst, age_ms, places) && isWhole;
+  for (const { table, partition, changes } of left.mutations) {
+    const place: RowPlace = { key: '', table, slotFirst, stamp: undefined, age_ms, ceilings, hasYielded: false };
+    for (const each of changes) change(transaction, place, partition, each, places);
+    if (place.hasYielded) isWhole = false;
+  }
   return isWhole ? APPLIED : YIELDED;
 }
 
@@ -96,19 +151,6 @@ function bytesOf({ values, collections }: Upsert): number {
   return bytes;
 }
 
-/** False when something newer has stayed. */
-function mutate(
-  transaction: Transaction,
-  { table, partition, changes }: RowMutation,
-  slotFirst: number,
-  age_ms: number,
-  places: ListPlaces | null,
-): boolean {
-  const place: RowPlace = { key: '', table, slotFirst, age_ms, hasYielded: false };
-  for (let i = 0; i < changes.length; i += 1) change(transaction, place, partition, changes[i] as RowChange, places);
-  return !place.hasYielded;
-}
-
 function change(
   transaction: Transaction,
   place: RowPlace,
@@ -116,23 +158,12 @@ function change(
   each: RowChange,
   places: ListPlaces | null,
 ): void {
-  switch (each.kind) {
-    case 'upsert':
-      place.key = rowKey(partition, each.clustering);
-      if (!hasEntries(place.table)) upsertRow(transaction, place, each, places);
-      else {
-        const before = keeper.entriesOf(transaction, place, partition);
-        upsertRow(transaction, place, each, places);
-        keeper.replace(transaction, place, partition, before);
-      }
-      return;
-    case 'deleteRow':
-      deleteIndexedRow(transaction, place, partition, rowKey(partition, each.clustering), each.stamp);
-      return;
-    case 'deleteSlice':
-      deleteSlice(transaction, place, partition, each.slice, each.stamp);
-      return;
-    default:
-      deletePartition(transaction, place, partition, each.stamp);
+  if (each.kind !== 'upsert') {
+    deleteRows(transaction, place, partition, each);
+    return;
   }
+  place.key = rowKey(partition, each.clustering);
+  const before = hasEntries(place.table) ? keeper.entriesOf(transaction, place, partition) : null;
+  upsertRow(transaction, place, each, places);
+  if (before !== null) keeper.replace(transaction, place, partition, before);
 }

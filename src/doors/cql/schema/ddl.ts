@@ -19,9 +19,17 @@ import type { SlotRange } from './model.ts';
 import { type SweepRecord, sweepKey } from './records.ts';
 import type { DdlContext, DdlReply } from './schema-change.ts';
 import { withoutSlots } from './slot-ranges.ts';
+import { recordTimestampOrder, WRITE_ORDER, type WriteOrder } from './write-order.ts';
 
 export type DdlRequest =
-  | { readonly type: 'statement'; readonly text: string; readonly keyspace: string | null; readonly uuid: string }
+  | {
+      readonly type: 'statement';
+      readonly text: string;
+      readonly keyspace: string | null;
+      readonly uuid: string /** It makes a keyspace in a cluster whose default is the order of stamps. */;
+      readonly recordsWriteOrder?: boolean;
+    }
+  | { readonly type: 'writeOrder'; readonly order: WriteOrder }
   /** Rows in these slots that were there before the indexes or views (named by their spaces) are in them now. */
   | { readonly type: 'indexesBuilt'; readonly spaces: readonly number[]; readonly slots: readonly SlotRange[] }
   /** In these slots nothing is left in the spaces, which are nobody's. */
@@ -36,7 +44,11 @@ interface RefusalDetail {
 export function serveSchema(request: unknown, records: CatalogRecords): DdlReply {
   const asked = request as DdlRequest;
   switch (asked.type) {
+    case 'writeOrder':
+      records.put(WRITE_ORDER, asked.order);
+      return null;
     case 'statement':
+      if (asked.recordsWriteOrder === true) recordTimestampOrder(records);
       return carryOut(asked.text, {
         records,
         keyspace: asked.keyspace ?? undefined,

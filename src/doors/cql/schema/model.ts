@@ -162,6 +162,8 @@ export interface Table {
   readonly isSystem: boolean;
   /** Seconds; 0: rows live for ever. */
   readonly defaultTtl_s: number;
+  /** How long tombstones are kept. */
+  readonly gcGrace_s: number;
   /** Its rows may have keys that were made before a user type had all its fields. */
   readonly hasOlderKeys: boolean;
   /** Version of the schema in which this table was changed last. */
@@ -170,10 +172,13 @@ export interface Table {
 
 export type TableParts = Omit<
   Table,
-  'columns' | 'byName' | 'byId' | 'isSystem' | 'statics' | 'regulars' | 'defaultTtl_s' | 'hasOlderKeys'
+  'columns' | 'byName' | 'byId' | 'isSystem' | 'statics' | 'regulars' | 'defaultTtl_s' | 'gcGrace_s' | 'hasOlderKeys'
 > & {
   readonly others: readonly Column[];
 };
+
+/** The default of `gc_grace_seconds`: ten days. */
+export const GC_GRACE_S = 864_000;
 
 export function makeTable({ others, ...parts }: TableParts): Table {
   const statics = others.filter(({ kind }) => kind === 'static').sort(inOrder);
@@ -194,6 +199,7 @@ export function makeTable({ others, ...parts }: TableParts): Table {
     isSystem: parts.space === 0,
     hasOlderKeys: columns.some(({ type }) => mayBeShorter(type)),
     defaultTtl_s: Number(parts.options['default_time_to_live'] ?? 0),
+    gcGrace_s: Number(parts.options['gc_grace_seconds'] ?? GC_GRACE_S),
   };
 }
 

@@ -5,7 +5,7 @@
 import { CqlError, ErrorCode } from '../errors.ts';
 import type { Properties, PropertyValue } from '../language/ast.ts';
 import { checkCompaction } from './compaction-options.ts';
-import type { TableOptions } from './model.ts';
+import { GC_GRACE_S, type TableOptions } from './model.ts';
 
 /** Cassandra 4.1's, in the order in which it prints them. */
 export const TABLE_OPTIONS: TableOptions = {
@@ -24,7 +24,7 @@ export const TABLE_OPTIONS: TableOptions = {
   crc_check_chance: '1.0',
   default_time_to_live: '0',
   extensions: {},
-  gc_grace_seconds: '864000',
+  gc_grace_seconds: String(GC_GRACE_S),
   max_index_interval: '2048',
   memtable_flush_period_in_ms: '0',
   min_index_interval: '128',

@@ -2,8 +2,8 @@ import { expect, it, vi } from 'vitest';
 import type { Table } from '../schema/model.ts';
 import type { RowWrite } from './commands.ts';
 import { headOfToken } from './layout.ts';
+import { noteDeletions, withoutDeleted } from './recent-deletions.ts';
 import { TestTablet } from './test-tablet.test-support.ts';
-import { leaveTombstones, withoutDeleted } from './tombstones.ts';
 
 function deletion(token: bigint): RowWrite {
   const table = { isCounter: false } as Table;
@@ -15,7 +15,7 @@ it('a late part does not walk over the tombstones of other partitions', () => {
   const tablet = new TestTablet();
   for (let token = 0n; token <= 500n; token += 1n) {
     if (token === 500n) tablet.flush();
-    tablet.run((transaction) => leaveTombstones(transaction, deletion(token), 0, 0));
+    tablet.run((transaction) => noteDeletions(transaction, deletion(token), 0, 0));
   }
   const count = vi.spyOn(tablet.store, 'count');
   tablet.store.scanned = 0;

@@ -1,0 +1,68 @@
+/**
+ * The one stamp of a batch over several tablets that brings none. Each leader says which stamp it would give its part, and the greatest is
+ * taken: so the batch is later than every write that was acknowledged before it, and wins or loses alike in all of its tablets.
+ */
+import { assert } from '../../../base/assert.ts';
+import type { CqlError } from '../errors.ts';
+import type { BatchWritePart, Stamp } from '../rows/commands.ts';
+import { later, NO_STAMP } from '../rows/tombstone-record.ts';
+import type { RowContext } from './row-context.ts';
+import { RowOperation, type RowOwner } from './row-operation.ts';
+
+/** More than the clocks of two nodes differ. */
+const AHEAD_MS_MAX = 1_000;
+
+export interface StampedOwner {
+  stamped(parts: readonly BatchWritePart[]): void;
+  /** Nothing has been written. */
+  failed(error: CqlError): void;
+}
+
+export class BatchStamps {
+  readonly #services: RowContext;
+  #last = 0;
+
+  constructor(services: RowContext) {
+    this.#services = services;
+  }
+
+  stamp(parts: readonly BatchWritePart[], owner: StampedOwner): void {
+    let left = parts.length;
+    let greatest: Stamp = NO_STAMP;
+    let failure: CqlError | null = null;
+    const asker: RowOwner = {
+      rowsDone: ({ result, error }) => {
+        failure ??= error;
+        greatest = later(greatest, result?.stamp ?? NO_STAMP);
+        left -= 1;
+        if (left > 0) return;
+        if (failure !== null) return owner.failed(failure);
+        assert(greatest > NO_STAMP, 'a leader that is asked for a stamp gives one');
+        const stamp = this.#unique(greatest);
+        owner.stamped(parts.map(({ slot, write }) => ({ slot, write: { ...write, stamp } })));
+      },
+    };
+    for (const { slot, write } of parts)
+      new RowOperation(this.#services, { kind: 'stamp', write }, slot, asker).submit();
+  }
+
+  /**
+   * Between two batches with one stamp each cell would decide by its values. So a node gives no stamp twice, and only those whose remainder
+   * is its place among the nodes. A stamp that follows one far ahead is not remembered: the batches after it must not take it on.
+   */
+  #unique(least: Stamp): Stamp {
+    if (typeof least === 'bigint') return least;
+    const { router, clock } = this.#services;
+    const { nodes, self } = router.view();
+    const place = Math.max(
+      0,
+      nodes.findIndex(({ id }) => id === self),
+    );
+    const horizon = (clock.wall_ms() + AHEAD_MS_MAX) * 1_000;
+    let stamp = this.#last > horizon ? least : Math.max(least, this.#last + 1);
+    const count = Math.max(1, nodes.length);
+    stamp += (place - (stamp % count) + count) % count;
+    if (stamp <= horizon) this.#last = stamp;
+    return Number.isSafeInteger(stamp) ? stamp : least;
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * The stamp of a write that brings none, or has conditions: the leader's time, and later than whatever the write replaces, deletes or could
+ * be covered by. So it has all of its effect whatever the clocks say. Cells that it leaves alone do not count: a stamp far ahead in one
+ * of them would spread, and hide the writes of drivers from then on.
+ */
+import type { ByteKey } from '../../../storage/ordered-store.ts';
+import type { Transaction } from '../../../tablet/operation.ts';
+import { elementName } from './collections.ts';
+import type { CollectionChange, RowWrite, Stamp, Upsert } from './commands.ts';
+import { deletedKeys } from './delete.ts';
+import { elementPrefix, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
+import { elementStamp, isElementValue, StampBounds, StoredRow } from './row-value.ts';
+import { ROWS_ALWAYS_READ, type StampCeilings } from './stamp-ceilings.ts';
+import { later, NO_STAMP } from './tombstone-record.ts';
+import { Tombstones } from './tombstones.ts';
+import { stampAfter, stampBefore } from './write-rules.ts';
+
+const stored = new StoredRow();
+
+/** Throws `CqlError` when no stamp is late enough. */
+export function leaderStamp(
+  transaction: Transaction,
+  { mutations }: RowWrite,
+  slotFirst: number,
+  ceilings?: StampCeilings,
+): Stamp {
+  // Drivers count from the beginning of each millisecond: their next write is later than this one even within it.
+  let stamp: Stamp = transaction.now_ms * 1_000 - 1;
+  for (const { table, partition, changes } of mutations) {
+    const tombstones = new Tombstones(transaction, slotFirst, partition);
+    for (const change of changes) {
+      if (change.stamp !== null) continue;
+      let met: Stamp;
+      if (change.kind === 'upsert') {
+        met = newestInRow(transaction, rowKey(partition, change.clustering), change);
+        if (tombstones.newest >= stampBefore(stamp)) met = later(met, tombstones.newestOver(change));
+      } else {
+        const isAllOlder =
+          ceilings !== undefined && ceilings.of(transaction, slotFirst, table, slotOfKey(partition)) < stamp;
+        met = newestWithin(transaction, ...deletedKeys(partition, change), isAllOlder ? ROWS_ALWAYS_READ : undefined);
+      }
+      if (met >= stamp) stamp = stampAfter(met);
+    }
+  }
+  return stamp;
+}
+
+function newestInRow(transaction: Transaction, row: ByteKey, { marker, columns, values, collections }: Upsert): Stamp {
+  const value = transaction.get(row + ROW_VALUE);
+  if (value === undefined) return NO_STAMP;
+  stored.parse(value);
+  let newest = marker && stored.marker >= 0 ? (stored.stamps[stored.marker] as Stamp) : NO_STAMP;
+  for (const [i, { id }] of columns.entries()) {
+    const cell = values[i] === undefined ? -1 : stored.find(id);
+    if (cell >= 0) newest = later(newest, stored.stamps[stored.times[cell] as number] as Stamp);
+  }
+  if (stored.mayHaveElements)
+    for (const each of collections) newest = later(newest, newestElement(transaction, row, each));
+  return newest;
+}
+
+function newestElement(transaction: Transaction, row: ByteKey, change: CollectionChange): Stamp {
+  const { column } = change;
+  if (change.kind === 'append' || change.kind === 'prepend') return NO_STAMP;
+  if (change.kind !== 'remove' && (change.kind !== 'put' || change.replace))
+    return newestWithin(transaction, row + elementPrefix(column.id), row + elementPrefix(column.id + 1));
+  let newest: Stamp = NO_STAMP;
+  for (const key of change.keys) {
+    const element = transaction.get(row + elementName(column, key));
+    if (element !== undefined) newest = later(newest, elementStamp(element));
+  }
+  return newest;
+}
+
+function newestWithin(transaction: Transaction, lo: ByteKey, hi: ByteKey, rowsMax = Number.POSITIVE_INFINITY): Stamp {
+  const bounds = new StampBounds();
+  let rows = 0;
+  transaction.scan(lo, hi, false, (_key, value) => {
+    bounds.add(value);
+    if (!isElementValue(value)) rows += 1;
+    return rows <= rowsMax;
+  });
+  return bounds.newest;
+}

@@ -1,0 +1,72 @@
+/**
+ * How tombstones are stored. They stand apart from the rows, under the first slot of their tablet, so that no read meets one.
+ *
+ *   space 19 | slot u16 | 'd' | partition                       what holds for the whole partition
+ *   space 19 | slot u16 | 'd' | key of a row's value            the row, its marker and its columns
+ *   space 19 | slot u16 | 'd' | key of an element               that element
+ *   space 19 | slot u16 | 'd' | partition | 02 | upper bound    a range of rows (range-tombstones.ts)
+ *
+ * Every value begins with the moment of its last deletion, ms u48. Behind it, except for ranges: part u32 | stamp i64, for each part.
+ *
+ * Version log: first with cluster version 3.
+ */
+import type { Stamp } from './commands.ts';
+import { readStamp, writeStamp } from './row-value.ts';
+
+/** Less than every stamp. */
+export const NO_STAMP = Number.NEGATIVE_INFINITY;
+
+/** Beside these, the id of a column is a part of its row. */
+export const Part = {
+  /** The partition, row or element itself. */
+  whole: 0x1_0000,
+  marker: 0x1_0001,
+  /** Of a partition: the greatest stamp of all its tombstones. */
+  newest: 0x1_0002,
+  /** Of a partition: the greatest stamp of its ranges. */
+  newestRange: 0x1_0003,
+  /** Plus the id of a list: in place of a stamp, a digest of the value that was assigned to it last. */
+  assigned: 0x2_0000,
+} as const;
+
+export const MOMENT_BYTES = 6;
+const PART_BYTES = 12;
+
+export function deletedAt_ms(value: Buffer): number {
+  return value.readUIntBE(0, MOMENT_BYTES);
+}
+
+export function later(a: Stamp, b: Stamp): Stamp {
+  return a > b ? a : b;
+}
+
+export class TombstoneRecord {
+  readonly parts = new Map<number, Stamp>();
+  readonly #deleted_ms: number;
+
+  constructor(value: Buffer | undefined) {
+    this.#deleted_ms = value === undefined ? 0 : deletedAt_ms(value);
+    if (value === undefined) return;
+    for (let at = MOMENT_BYTES; at < value.length; at += PART_BYTES)
+      this.parts.set(value.readUInt32BE(at), readStamp(value, at + 4));
+  }
+
+  stampOf(part: number): Stamp {
+    return this.parts.get(part) ?? NO_STAMP;
+  }
+
+  raise(part: number, stamp: Stamp): void {
+    if (stamp > this.stampOf(part)) this.parts.set(part, stamp);
+  }
+
+  encode(now_ms: number): Buffer {
+    const value = Buffer.allocUnsafe(MOMENT_BYTES + this.parts.size * PART_BYTES);
+    let at = value.writeUIntBE(Math.max(this.#deleted_ms, now_ms), 0, MOMENT_BYTES);
+    for (const [part, stamp] of this.parts) {
+      value.writeUInt32BE(part, at);
+      writeStamp(value, at + 4, stamp);
+      at += PART_BYTES;
+    }
+    return value;
+  }
+}
