@@ -10,9 +10,13 @@ export interface CqlStatement {
 }
 
 /** One statement, or several as a batch. */
-export type CqlRequest =
+export type CqlRequest = (
   | { readonly statement: CqlStatement }
-  | { readonly batch: 'logged' | 'unlogged' | 'counter'; readonly statements: readonly CqlStatement[] };
+  | { readonly batch: 'logged' | 'unlogged' | 'counter'; readonly statements: readonly CqlStatement[] }
+) & {
+  /** The time stamp of its writes, in microseconds; the server's when left out. */
+  readonly stamp?: number;
+};
 
 export type CqlRow = Readonly<Record<string, CqlValue>>;
 
@@ -29,7 +33,7 @@ interface Paging {
   readonly state: Buffer | null;
 }
 
-const QueryFlag = { values: 1, pageSize: 4, pagingState: 8 } as const;
+const QueryFlag = { values: 1, pageSize: 4, pagingState: 8, timestamp: 0x20 } as const;
 const BATCH_TYPES = { logged: 0, unlogged: 1, counter: 2 } as const;
 
 export class CqlConnection extends FrameConnection {
@@ -60,7 +64,7 @@ export class CqlConnection extends FrameConnection {
       const { opcode, body } =
         'batch' in request
           ? await this.ask(Opcode.batch, true, (writer) => writeBatch(writer, request, prepared))
-          : await this.ask(Opcode.execute, true, (writer) => writeExecute(writer, request.statement, prepared, paging));
+          : await this.ask(Opcode.execute, true, (writer) => writeExecute(writer, request, prepared, paging));
       if (opcode === Opcode.error) return this.#refusal(body, statements);
       state = readPage(body, rows);
     } while (state !== null);
@@ -89,7 +93,7 @@ export class CqlConnection extends FrameConnection {
 
 function writeExecute(
   writer: ByteWriter,
-  { values }: CqlStatement,
+  { statement, stamp }: Extract<CqlRequest, { statement: unknown }>,
   [prepared]: readonly Prepared[],
   { rows, state }: Paging,
 ): void {
@@ -97,16 +101,20 @@ function writeExecute(
   writer.shortBytes(id);
   writer.short(Consistency.QUORUM);
   writer.byte(
-    QueryFlag.values | (rows === undefined ? 0 : QueryFlag.pageSize) | (state === null ? 0 : QueryFlag.pagingState),
+    QueryFlag.values |
+      (rows === undefined ? 0 : QueryFlag.pageSize) |
+      (state === null ? 0 : QueryFlag.pagingState) |
+      stampFlag(stamp),
   );
-  writeValues(writer, variables, values);
+  writeValues(writer, variables, statement.values);
   if (rows !== undefined) writer.int(rows);
   if (state !== null) writer.bytes(state);
+  writeStamp(writer, stamp);
 }
 
 function writeBatch(
   writer: ByteWriter,
-  { batch, statements }: Extract<CqlRequest, { batch: unknown }>,
+  { batch, statements, stamp }: Extract<CqlRequest, { batch: unknown }>,
   prepared: readonly Prepared[],
 ): void {
   writer.byte(BATCH_TYPES[batch]);
@@ -119,7 +127,18 @@ function writeBatch(
     writeValues(writer, variables, values);
   }
   writer.short(Consistency.QUORUM);
-  writer.byte(0);
+  writer.byte(stampFlag(stamp));
+  writeStamp(writer, stamp);
+}
+
+function stampFlag(stamp: number | undefined): number {
+  return stamp === undefined ? 0 : QueryFlag.timestamp;
+}
+
+function writeStamp(writer: ByteWriter, stamp: number | undefined): void {
+  if (stamp === undefined) return;
+  writer.int(Math.floor(stamp / 2 ** 32));
+  writer.int(stamp | 0);
 }
 
 function writeValues(writer: ByteWriter, variables: readonly CqlColumn[], values: readonly CqlValue[]): void {

@@ -52,11 +52,11 @@ export class CqlSession {
 
   /** Rejects with `NotDone`, `OutcomeOpen` or `WrongReply`. */
   execute(text: string, ...values: readonly CqlValue[]): Promise<readonly CqlRow[]> {
-    return this.#send({ statement: { text, values } });
+    return this.send({ statement: { text, values } });
   }
 
   async batch(batch: 'logged' | 'unlogged', statements: readonly CqlStatement[]): Promise<void> {
-    await this.#send({ batch, statements });
+    await this.send({ batch, statements });
   }
 
   close(): void {
@@ -64,7 +64,7 @@ export class CqlSession {
   }
 
   /** To any node, since any node takes any statement. */
-  async #send(request: CqlRequest): Promise<readonly CqlRow[]> {
+  async send(request: CqlRequest): Promise<readonly CqlRow[]> {
     for (let attempts = 1; ; attempts++) {
       const { host, port } = this.#options.prng.pick(this.#options.endpoints());
       const target = `${host}:${port}`;

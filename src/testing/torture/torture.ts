@@ -305,7 +305,6 @@ class Run {
     const lacks = (workload: Workload): string[] => workload.commands.filter((name) => missing.has(name));
     const why = (workload: Workload): string | undefined => {
       if (workload.protocol === 'postgres') return this.#noPostgres;
-      if (workload.restsOnClocks && (this.#options.faults ?? FAULT_KINDS).includes('clock')) return 'clocks jump';
       return lacks(workload).length === 0 ? undefined : `the server does not know ${lacks(workload).join(', ')}`;
     };
     const leftOut = WORKLOADS.filter((workload) => why(workload) !== undefined).map(

@@ -46,8 +46,6 @@ export interface Workload<Input = unknown, Output = unknown, S = AnySession> {
   readonly operationsPerKey?: number;
   /** Clients on each door, where one operation is much work. */
   readonly clients_max?: number;
-  /** Wall clocks decide what is right: left out where they are made to jump. */
-  readonly restsOnClocks?: true;
   /** The next operation of a client. */
   draw(draw: Draw): Input;
   /** Carries it out; resolves with the output as the model wants it. Rejects as `Session` does. */

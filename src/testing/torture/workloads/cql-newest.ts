@@ -1,43 +1,43 @@
 /**
- * What a client writes after a logged batch stays, also when the outcome of the batch is unknown: however late the cluster finishes it, the
- * batch is older.
+ * What a client writes or deletes after a logged batch stays, however late the cluster finishes the batch and however often a driver has
+ * sent it: the batch has the older stamp.
  */
 import type { RegisterInput, RegisterOutput } from '../../linearizability/models/register.ts';
 import type { CqlSession } from '../cql-session.ts';
-import { NotDone, OutcomeOpen, WrongReply } from '../outcome.ts';
+import { WrongReply } from '../outcome.ts';
 import { defineCqlWorkload } from '../workload.ts';
+import { RetryingDriver, stamped } from './cql-driver.ts';
 import { REGISTERS } from './cql-tables.ts';
 
 const SET = `UPDATE ${REGISTERS} SET v = ? WHERE k = ?`;
+const DELETE = `DELETE FROM ${REGISTERS} WHERE k = ?`;
 const GET = `SELECT v FROM ${REGISTERS} WHERE k = ?`;
 const PARTS = ['a', 'b', 'c'] as const;
-/**
- * Before the newer write when the outcome is unknown: when a batch changes its leader, wall clocks say which is newer (docs/doors/cql.md).
- * Shorter than an election, after which the batch goes on.
- */
-const CLOCKS_DIFFER_MS = 400;
-const ATTEMPTS_MAX = 1_000;
-const PAUSE_MS = 50;
+/** The row that is deleted after the batch. */
+const DELETED = 'd';
 
 export const cqlNewestWorkload = defineCqlWorkload<RegisterInput, RegisterOutput | undefined>({
   name: 'cqlnewest',
-  what: 'logged batch of three rows, then a newer UPDATE of each',
+  what: 'logged batch, then a newer UPDATE or DELETE of each row; with retries',
   model: 'register',
   keys: 'fresh',
-  restsOnClocks: true,
   draw: ({ token }) => ['set', token],
 
   async perform(session, key, input) {
     if (input[0] === 'get') return readParts(session, key);
     const value = String(input[1]);
-    const older = PARTS.map((part) => ({ text: SET, values: [`older than ${value}`, key + part] }));
-    try {
-      await session.batch('logged', older);
-    } catch (error) {
-      if (error instanceof OutcomeOpen) await sleep(CLOCKS_DIFFER_MS);
-      else if (!(error instanceof NotDone)) throw error;
-    }
-    await Promise.all(PARTS.map((part) => setUntilDone(session, key + part, value)));
+    const driver = new RetryingDriver(session);
+    const statements = [...PARTS, DELETED].map((part) => ({ text: SET, values: [`older than ${value}`, key + part] }));
+    const older = stamped({ batch: 'logged', statements });
+    await driver.write(older);
+    const newer = [
+      ...PARTS.map((part) => ({ text: SET, values: [value, key + part] })),
+      { text: DELETE, values: [key + DELETED] },
+    ];
+    await Promise.all(newer.map((statement) => driver.write(stamped({ statement }))));
+    // As an attempt that has waited in the socket of a paused node, also in runs without such a pause.
+    if (value.charCodeAt(value.length - 1) % 2 === 0) await driver.attempt(older);
+    await driver.settle();
     return undefined;
   },
 
@@ -49,31 +49,15 @@ export const cqlNewestWorkload = defineCqlWorkload<RegisterInput, RegisterOutput
   },
 });
 
-/** The same value again and again does no harm. */
-async function setUntilDone(session: CqlSession, key: string, value: string): Promise<void> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      await session.execute(SET, value, key);
-      return;
-    } catch (error) {
-      if (!(error instanceof OutcomeOpen || error instanceof NotDone) || attempt === ATTEMPTS_MAX) throw error;
-      await sleep(PAUSE_MS);
-    }
-  }
-}
-
-/** The value of all three, or what they are when they differ. */
+/** The value of all three, or what the rows are when they differ or the deleted one is there. */
 async function readParts(session: CqlSession, key: string): Promise<string | null> {
-  const values = await Promise.all(
-    PARTS.map(async (part) => {
+  const [deleted, ...values] = await Promise.all(
+    [DELETED, ...PARTS].map(async (part) => {
       const value = (await session.execute(GET, key + part))[0]?.['v'] ?? null;
       if (value === null || typeof value === 'string') return value;
       throw new WrongReply(`a text or nothing was expected: ${JSON.stringify(value)}`);
     }),
   );
-  return values.every((value) => value === values[0]) ? (values[0] ?? null) : values.join(', ');
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
+  const agree = deleted === null && values.every((value) => value === values[0]);
+  return agree ? (values[0] ?? null) : [...values, deleted].join(', ');
 }
