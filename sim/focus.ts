@@ -7,9 +7,23 @@ import type { FaultKind } from './faults/fault.ts';
 import type { Swarm } from './swarm.ts';
 
 const PARTS = ['snapshots', 'members', 'leaders', 'disks'] as const;
-export const FOCUS_NAMES = ['anything', 'machines', 'redis', 'cql', ...PARTS] as const;
+export const FOCUS_NAMES = ['anything', 'machines', 'redis', 'cql', 'links', 'copies', 'growth', ...PARTS] as const;
 /** Those whose seeds are expensive come a quarter as often. */
-const ROTATION = ['machines', ...PARTS, 'redis', ...PARTS, 'anything', ...PARTS, 'cql', ...PARTS] as const;
+const ROTATION = [
+  'machines',
+  ...PARTS,
+  'redis',
+  ...PARTS,
+  'anything',
+  ...PARTS,
+  'cql',
+  ...PARTS,
+  'links',
+  'copies',
+  'growth',
+  'links',
+  'copies',
+] as const;
 export type FocusName = (typeof FOCUS_NAMES)[number];
 
 export interface Focus {
@@ -20,6 +34,8 @@ export interface Focus {
   readonly otherShare: number;
   /** Of its seeds, those in which disks lose what was durable; a quarter when left out. */
   readonly damageShare?: number;
+  /** One of these comes on top of the others. */
+  readonly adds?: readonly FaultKind[];
   /** Addresses change, and a clock is far off. */
   readonly changesMachines?: true;
 }
@@ -53,6 +69,7 @@ function doorFocus(door: Swarm['door']): Focus {
     shape: (prng) => ({ ...small(prng, [3, 3, 4]), tablets: prng.pick([3, 4]), door, clients: 0, chunkEntries: 20 }),
     kinds: ['transfer', 'moveReplica', 'drain', 'crash', 'pause', 'partitionOne', 'clog', 'loseReplies'],
     otherShare: 0.06,
+    adds: ['cutLink', 'transfer'],
   };
 }
 
@@ -65,6 +82,32 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     kinds: ['addNode', 'removeNode', 'diskFull', 'suspend', 'crash', 'drain'],
     otherShare: 0.06,
     changesMachines: true,
+  },
+  links: {
+    shape: (prng) => ({
+      ...small(prng, [3, 3, 4, 5]),
+      tablets: prng.pick([3, 4]),
+      catalogPause_ms: 200,
+      calmShare: 0.5,
+      safety_ms: 6_000,
+    }),
+    kinds: ['partitionHalf', 'crash', 'suspend', 'transfer'],
+    otherShare: 0.03,
+    damageShare: 0.1,
+    adds: ['cutLink'],
+  },
+  copies: {
+    shape: (prng) => ({ ...small(prng, [3, 3, 4, 5]), calmShare: 0.3, faultsFrom_ms: 1_500 }),
+    kinds: ['transfer', 'breakConnection'],
+    otherShare: 0.02,
+    damageShare: 0.1,
+    adds: ['rollBack', 'rollBack', 'startCopy'],
+  },
+  growth: {
+    shape: (prng) => ({ ...small(prng, [1, 1, 2]), replicationFactor: prng.pick([3, 3, 5]) }),
+    kinds: ['crash', 'cutLink', 'partitionOne', 'powerCutAll'],
+    otherShare: 0.06,
+    adds: ['addNode'],
   },
   snapshots: {
     shape: (prng) => ({

@@ -20,7 +20,61 @@ const SEAL = 'src/cluster/backup/seal.ts';
 const TABLET = 'src/tablet/tablet.ts';
 const FOLLOWING = 'src/raft/following.ts';
 
+const LEASE = 'src/cluster/catalog/catalog-lease.ts';
+const FENCES = 'src/cluster/catalog/tablet-fences.ts';
+
 export const MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'change-skips-silent-nodes',
+    focus: 'links',
+    edits: [{ file: 'src/cluster/catalog/catalog.ts', find: 'options?.isFenced !== false', replace: 'false' }],
+  },
+  {
+    name: 'change-does-not-wait-for-leases',
+    focus: 'links',
+    edits: [
+      { file: 'src/cluster/catalog/change-fencing.ts', find: 'silent.size > 0 && clock', replace: 'false && clock' },
+    ],
+  },
+  {
+    name: 'fence-is-not-written',
+    focus: 'links',
+    edits: [{ file: FENCES, find: 'transaction.put(key, bytes);', replace: '' }],
+  },
+  {
+    name: 'first-lease-from-any-tablet',
+    edits: [
+      { file: LEASE, find: '  #hasCaughtUp = false;\n  #askedAt', replace: '  #hasCaughtUp = true;\n  #askedAt' },
+    ],
+  },
+  {
+    name: 'copy-enters-beside-its-original',
+    focus: 'copies',
+    edits: [{ file: 'src/cluster/membership/identity-check.ts', find: 'seen?.isAlive))', replace: 'false))' }],
+  },
+  {
+    name: 'peers-do-not-compare-lineage',
+    focus: 'copies',
+    edits: [{ file: 'src/cluster/membership/lineage.ts', find: '!hasForgotten(remembered, told)', replace: 'true' }],
+  },
+  {
+    name: 'replication-factor-of-the-first-day',
+    focus: 'growth',
+    edits: [
+      {
+        file: 'src/cluster/membership/first-records.ts',
+        find: '          replicationFactor,',
+        replace: 'replicationFactor: Math.min(replicationFactor, initialNodes),',
+      },
+    ],
+  },
+  {
+    name: 'unconfirmed-clock-is-believed',
+    focus: 'machines',
+    edits: [
+      { file: 'src/cluster/cluster-clock.ts', find: 'else this.#doubt(range);', replace: 'else this.#confirm(range);' },
+    ],
+  },
   {
     name: 'leader-does-not-hold-for-a-seal',
     edits: [

@@ -3,7 +3,6 @@
  * acknowledged before they began.
  */
 import type { Prng } from '../../src/base/prng.ts';
-import { CQL_SECTION } from '../../src/doors/cql/schema/records.ts';
 import { judge } from '../../src/testing/torture/judge.ts';
 import { Load, type LoadClient, type Tally } from '../../src/testing/torture/load.ts';
 import { Meter } from '../../src/testing/torture/meter.ts';
@@ -90,21 +89,12 @@ export class DoorLoad {
       const session = machine.cqlSession();
       do await machine.pause(RETRY_MS);
       while (!(await succeeds(makeTables(session))));
-      while (!this.#agreeOnSchema()) await machine.pause(RETRY_MS);
     }
     const names = [fresh, ...Array<string>(HOT_CLIENTS).fill(machine.prng.pick<string>(hot))];
     await Promise.all([
       ...names.map((name, index) => this.#work(this.#client(name), index + 1)),
       ...scans.map((scan) => this.#keepScanning(scan)),
     ]);
-  }
-
-  /** DDL does not wait for a node that is cut off, which goes on saying that the table does not exist. */
-  #agreeOnSchema(): boolean {
-    const versions = this.#world.machines.flatMap(
-      ({ process }) => process?.cluster.catalog.section(CQL_SECTION).version ?? [],
-    );
-    return new Set(versions).size === 1;
   }
 
   #client(name: string): LoadClient {

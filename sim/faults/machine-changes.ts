@@ -21,12 +21,20 @@ export function changeAddresses(injector: Injector, machines: readonly Machine[]
   }
 }
 
-/** A process that starts during the spike cannot know better at first; convergence waits until it does. */
+/** Sometimes all machines lose power with it, and one comes back late: the other two then disagree. */
 export function spikeClock(injector: Injector, machine: Machine, fault: Fault): void {
   const { world } = injector;
   const { lives } = machine;
   machine.clock.wallError_ms += CLOCK_SPIKE_MS;
-  if (machine.up && fault.amount % 2 === 0) {
+  // A node that is alone has only its own clock.
+  const members = world.machines.filter(({ process, isLeaving }) => !isLeaving && process?.cluster.isComplete);
+  world.hasSpike = members.length === world.machines.length && members.length > 1;
+  if (fault.amount % 4 === 0) {
+    for (const each of world.machines.filter(({ up }) => up)) {
+      each.crash(true);
+      world.restartLater(each, each.number === fault.other ? fault.for_ms : 0);
+    }
+  } else if (machine.up && fault.amount % 2 === 0) {
     machine.crash(false);
     world.restartLater(machine, 0);
   }

@@ -1,6 +1,6 @@
 /**
- * Changes of the catalog through any node, and their oracle: what was acknowledged is there once, on every node and at once on
- * the one that was asked; what was refused is nowhere.
+ * Changes of the catalog through any node, and their oracle: what was acknowledged is there once, on every node, and at once on
+ * each that executes anything; what was refused is nowhere.
  */
 import type { Prng } from '../../src/base/prng.ts';
 import { type CatalogRecords, CatalogRefusal, CatalogUnavailable } from '../../src/cluster/catalog/catalog.ts';
@@ -36,6 +36,8 @@ export class CatalogLoad {
   readonly #acknowledged = new Map<number, number>();
   readonly #refused = new Set<number>();
   #attempts = 0;
+  /** The highest turn that was acknowledged. */
+  newestTurn = 0;
 
   constructor(world: SimWorld, prng: Prng) {
     this.#world = world;
@@ -50,6 +52,13 @@ export class CatalogLoad {
       if (process?.alive && !process.suspended && process.cluster.host !== null) this.#change(process);
       this.start();
     });
+  }
+
+  /** The process executes an operation that began when `turn` had been acknowledged. */
+  checkCurrent({ cluster, machine }: NodeProcess, turn: number): void {
+    const { version } = cluster.catalog.section(SECTION);
+    if (version < turn)
+      this.#world.fail('old-catalog', `machine ${machine.number} serves at turn ${version} of ${turn}`);
   }
 
   /** After the cluster has converged. */
@@ -77,6 +86,7 @@ export class CatalogLoad {
       catalog.change(SECTION, request).then(
         (turn) => {
           this.#acknowledged.set(request.attempt, turn as number);
+          this.newestTurn = Math.max(this.newestTurn, turn as number);
           if (catalog.section(SECTION).records.get(`attempt ${request.attempt}`) === turn) return;
           this.#world.fail('catalog-late', `attempt ${request.attempt} is not there for the node that was told so`);
         },

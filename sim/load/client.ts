@@ -2,12 +2,14 @@
  * A client beside the doors: it submits operations to a node as a door would, follows `elsewhere`, waits as long as it has patience,
  * and tells the history what it was told. A write whose outcome it does not know it never repeats.
  */
+
 import type { Prng } from '../../src/base/prng.ts';
 import type { RoutedOperation } from '../../src/cluster/view.ts';
 import { Outcome, type Transaction } from '../../src/tablet/operation.ts';
 import type { Machine } from '../cluster/machine.ts';
 import type { NodeProcess } from '../cluster/node-process.ts';
 import type { SimWorld } from '../cluster/sim-world.ts';
+import { isSpiked } from '../oracles/expiry-time.ts';
 import type { Attempt, AttemptHistory } from '../oracles/slot-history.ts';
 import { EventKind, type SimEvent } from '../world/scheduler.ts';
 import {
@@ -100,6 +102,8 @@ export class ClientAttempt implements RoutedOperation {
   readonly #record: Attempt;
   readonly #ended: (outcome: Outcome, elsewhere: number) => void;
   readonly #timeout: SimEvent;
+  /** The newest change of the catalog that was acknowledged before this began. */
+  readonly #catalogTurn: number;
   #process: NodeProcess | null = null;
   /** The client has been told, or has given up. */
   #over = false;
@@ -117,6 +121,7 @@ export class ClientAttempt implements RoutedOperation {
     this.#world = world;
     this.slot = slot;
     this.#ended = ended;
+    this.#catalogTurn = world.catalog.newestTurn;
     const { scheduler } = world;
     this.#record = {
       id: world.nextAttempt(),
@@ -154,6 +159,7 @@ export class ClientAttempt implements RoutedOperation {
 
   execute(transaction: Transaction): void {
     const record = this.#record;
+    if (this.#process !== null) this.#checkNode(this.#process, transaction);
     if (isOnRegister(record.operation)) {
       record.executed = true;
       record.result = runOperation(transaction, this.slot, record.operation);
@@ -166,6 +172,15 @@ export class ClientAttempt implements RoutedOperation {
     record.executed = true;
     record.result = runOperation(transaction, this.slot, record.operation);
     if (!isRead(record.operation)) transaction.put(key, encodeVersion({ number: number + 1, attempt: record.id }));
+  }
+
+  #checkNode(process: NodeProcess, { now_ms }: Transaction): void {
+    const world = this.#world;
+    const { machine, cluster } = process;
+    world.catalog.checkCurrent(process, this.#catalogTurn);
+    if (world.hasSpike && cluster.metadata.removed.size === 0 && isSpiked(machine, now_ms)) {
+      world.fail('expiry-follows-one-clock', `machine ${machine.number} executes by a time that is a day ahead`);
+    }
   }
 
   complete(outcome: Outcome): void {

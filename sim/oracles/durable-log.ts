@@ -61,6 +61,15 @@ export class DurableLog implements DiskObserver {
     return this.#groups.get(tablet);
   }
 
+  /** Returns what takes the reading back to here, for a disk that is put back. What the groups held goes on counting. */
+  bookmark(): () => void {
+    const [sequence, salts] = [this.#sequence, [...this.#salts]];
+    return () => {
+      this.#sequence = sequence;
+      for (const [path, salt] of salts) this.#salts.set(path, salt);
+    };
+  }
+
   written(path: string, position: number, data: Buffer): void {
     if (path.startsWith(this.#folder)) this.#take(path, position, data);
   }

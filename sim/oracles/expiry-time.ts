@@ -15,3 +15,8 @@ export function followsSpike({ process, clock }: Machine): boolean {
   }
   return isFarOff;
 }
+
+/** For the time of a transaction that a client's operation runs in. */
+export function isSpiked({ clock }: Machine, now_ms: number): boolean {
+  return now_ms - (clock.wall_ms() - clock.wallError_ms) > CLOCK_SPIKE_MS / 2;
+}

@@ -1,7 +1,9 @@
 /** When a node or a replica may leave its groups. */
+
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { METADATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
+import type { Machine } from '../cluster/machine.ts';
 import type { DurableLog } from './durable-log.ts';
 import { Violation } from './violation.ts';
 
@@ -23,4 +25,20 @@ export function checkNothingLost({ host, identity }: Cluster, log: DurableLog): 
     if (reason === 'the log has lost it' || log.group(tablet) === undefined) continue;
     throw new Violation('lost-without-damage', `node ${identity.node} gives up tablet ${tablet}: ${reason}`);
   }
+}
+
+/** When the node votes in this tablet, and at the end. */
+export function checkNotForgotten({ process, forgotten, number }: Machine, tablet: number): void {
+  const here = process?.cluster.host?.get(tablet)?.replica;
+  if (!forgotten.some((each) => each.tablet === tablet && each.replica === here)) return;
+  throw new Violation(
+    'forgotten-replica',
+    `machine ${number} goes on in tablet ${tablet} with less than it acknowledged`,
+  );
+}
+
+/** A rebuild would also hide an acknowledgement that was given before its entry was durable. */
+export function checkNotAccused({ process, wasDamaged, number }: Machine): void {
+  if (wasDamaged || process?.cluster.host?.lost.has(METADATA_TABLET) !== true) return;
+  throw new Violation('lost-without-damage', `machine ${number} gives up its replicas, and its disks are sound`);
 }

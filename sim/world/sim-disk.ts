@@ -94,6 +94,17 @@ export class SimDisk {
     };
   }
 
+  /** What is durable now. */
+  snapshot(): Map<string, Buffer> {
+    return new Map([...this.files].map(([path, { data }]) => [path, Buffer.from(data)]));
+  }
+
+  /** While no process runs. */
+  restore(snapshot: ReadonlyMap<string, Buffer>): void {
+    this.files.clear();
+    for (const [path, data] of snapshot) this.files.set(path, { data: Buffer.from(data), writing: null });
+  }
+
   /** The process that uses the disk is gone; without `power` what it was writing may be garbled. */
   crash(power: boolean): void {
     if (power) this.#dropCache?.();

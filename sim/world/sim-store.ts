@@ -71,6 +71,18 @@ export class SimStore {
     this.crash();
   }
 
+  /** What is durable now. */
+  snapshot(): Map<ByteKey, Buffer> {
+    return new Map(this.#durable);
+  }
+
+  /** While no process runs. */
+  restore(snapshot: ReadonlyMap<ByteKey, Buffer>): void {
+    this.lose();
+    for (const [key, value] of snapshot) this.#durable.set(key, value);
+    this.crash();
+  }
+
   forProcess(lane: Lane): OrderedStore {
     const room: Room = { error: null, isWaitedFor: true, tryAgain: () => undefined };
     return {

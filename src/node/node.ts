@@ -11,7 +11,7 @@ import type { AdminSource, FirstAccess } from '../admin/admin-source.ts';
 import { AdminToken } from '../admin/admin-token.ts';
 import type { ClusterStatus, HealthReport } from '../admin/cluster-status.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
-import { FolkmootError, folderError, listenError } from '../base/errors.ts';
+import { describeError, FolkmootError, folderError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { AddressError } from '../base/network.ts';
 import { NO_PORTS } from '../base/ports.ts';
@@ -500,8 +500,10 @@ export class Node implements NodeApi, AdminSource {
     if (first.host !== host || first.port !== (this.#options.announce?.ports?.peer ?? ports.peer)) return;
     while (this.#cluster.identity.node === 0 && !this.#stopped) {
       if (await this.#cluster.seedsAreReadyToForm()) {
-        await this.#form(this.#options.access);
-        return;
+        await this.#form(this.#options.access).catch((error: unknown) => {
+          // They have gone since they answered.
+          if (describeError(error).code !== 'UNAVAILABLE') throw error;
+        });
       }
       await this.#sleep(SEED_POLL_MS);
     }

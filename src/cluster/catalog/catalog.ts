@@ -169,8 +169,8 @@ export class ClusterCatalog implements Catalog {
 
   async change(name: string, request: unknown, options?: ChangeOptions): Promise<unknown> {
     const { clock, patience_ms, fencing, hasFences } = this.#options;
-    const isFenced = options?.isFenced !== false && hasFences();
-    const obstacle = isFenced ? await fencing.obstacle() : null;
+    const isFenced = options?.isFenced !== false;
+    const obstacle = isFenced && hasFences() ? await fencing.obstacle() : null;
     if (obstacle !== null) throw new CatalogUnavailable(`nothing was changed: ${obstacle}`);
     const deadline_ms = clock.monotonic_ms() + patience_ms;
     for (;;) {
@@ -191,8 +191,9 @@ export class ClusterCatalog implements Catalog {
   /** For a change that has raised the catalog version: resolves as `change` does, or rejects with `CatalogUnknown`. */
   async enforce(section: string, version: number): Promise<void> {
     const { fencing, hasFences } = this.#options;
-    if (!hasFences()) return await this.#appliedOnLiveNodes(section, version);
+    // Only then does this node know the cluster version that the change was made at.
     await this.#appliedHere(section, version);
+    if (!hasFences()) return await this.#appliedOnLiveNodes(section, version);
     const problem = await fencing.enforce(this.#version);
     if (problem !== null) throw new CatalogUnknown(`the change is stored, but not in force everywhere: ${problem}`);
   }
@@ -298,7 +299,8 @@ export class ClusterCatalog implements Catalog {
       const records = new TransactionRecords(transaction, section);
       const reply = handler(request.request, records) ?? null;
       const version = records.commit();
-      if (request.isFenced === true && version === records.nextVersion) raiseCatalogVersion(transaction);
+      if (request.isFenced === true && this.hasFences && version === records.nextVersion)
+        raiseCatalogVersion(transaction);
       return { type: 'done', version, reply };
     });
   }
