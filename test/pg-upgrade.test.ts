@@ -47,8 +47,9 @@ describe.skipIf(!canRun)(`a major upgrade of PostgreSQL${needs}`, { timeout: SET
     }
   }
 
-  test('is refused without the programs, and to a version that is not newer', async () => {
-    expect((await upgrade('99')).stderr).toContain('PostgreSQL 99 was not found');
+  test('is refused to a version that is unknown, without the programs, and to one that is not newer', async () => {
+    expect((await upgrade('20')).stderr).toContain('supports PostgreSQL 15 to 19, not 20');
+    expect((await upgrade('17')).stderr).toContain('PostgreSQL 17 was not found');
     expect((await upgrade('15')).stderr).toContain('already');
   });
 

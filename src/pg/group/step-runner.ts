@@ -101,6 +101,10 @@ export class StepRunner {
   /** An operator has said so. */
   #mayGiveUp = false;
   #preparesFor = 0;
+  /** Only the first start may be dormant: what keeps a server from starting is found out by the usual one. */
+  #hasStarted = false;
+  /** Where the log of a dormant server ends. */
+  #dormantAt: bigint | null = null;
 
   static async open(options: StepRunnerOptions): Promise<StepRunner> {
     return new StepRunner(options, await DurableStateFile.open(options.stateFile));
@@ -221,8 +225,10 @@ export class StepRunner {
     for (const timer of this.#timers) timer.cancel();
     this.#unwatch();
     const { server } = this.#options;
-    // A standby that is stopped cleanly starts again without recovery; a primary has handed over by now, or it is in a hurry.
-    await server.stop(server.state === 'standby' ? 'fast' : 'immediate').catch((error: unknown) => {
+    // A standby that is stopped cleanly starts again without recovery, and the only server keeps its unlogged tables. Any
+    // other primary has handed over by now, or it is in a hurry.
+    const isOnly = server.state === 'primary' && this.#isOnlyVoter(this.#options.record());
+    await server.stop(isOnly ? 'clean' : server.state === 'standby' ? 'fast' : 'immediate').catch((error: unknown) => {
       this.#log.warn({ error }, 'PostgreSQL was not stopped cleanly');
       return server.fence();
     });
@@ -298,7 +304,10 @@ export class StepRunner {
   async #look(record: GroupRecord): Promise<ServerView> {
     const { server } = this.#options;
     const { state } = server;
-    if (state !== 'standby') this.#follows = '';
+    if (state !== 'standby') {
+      this.#follows = '';
+      this.#dormantAt = null;
+    }
     if (state !== 'primary') {
       this.#primaryEpoch = 0;
       this.#firstRecord = null;
@@ -394,13 +403,15 @@ export class StepRunner {
         });
       case 'promote':
         return this.#becomePrimary(step.epoch, async () => {
+          const isSameData = upgradeDue(record) === 0 && !isRestoreDue(record);
+          const resumesAt = isSameData ? this.#dormantAt : null;
           this.#timeline = (await server.promote()).timeline;
           if (upgradeDue(record) !== 0) {
             this.#upgradeProblem = await server.upgrade(upgradeDue(record));
             this.#timeline = (await server.position()).timeline;
           }
           if (isRestoreDue(record)) await this.#adoptRestored(step.epoch);
-          this.#fork = await server.forkOf(this.#timeline);
+          this.#fork = resumesAt ?? (await server.forkOf(this.#timeline));
         });
       case 'open-epoch':
         this.#firstRecord = await this.#writeMark(`epoch ${record.epoch}`);
@@ -415,11 +426,17 @@ export class StepRunner {
         this.#rule = ruleOf(step.names, step.k);
         return;
       case 'start':
-        await this.#start(() => server.startStandby(followAs(step.as)));
+        await this.#start(async () => {
+          const mayBeDormant = !this.#hasStarted && step.as === '' && this.#isOnlyVoter(record);
+          this.#hasStarted = true;
+          this.#dormantAt = mayBeDormant ? await server.startDormant() : null;
+          if (this.#dormantAt === null) await server.startStandby(followAs(step.as));
+        });
         this.#follows = step.as;
         return;
       case 'follow':
         this.#isRefused = false;
+        this.#dormantAt = null;
         await server.follow(followAs(step.as));
         this.#follows = step.as;
         this.#options.hasFollowed();
@@ -438,6 +455,10 @@ export class StepRunner {
       default:
         return;
     }
+  }
+
+  #isOnlyVoter(record: GroupRecord | null): boolean {
+    return record?.voters.length === 1 && record.voters[0]?.node === this.#options.self();
   }
 
   async #adoptRestored(epoch: number): Promise<void> {

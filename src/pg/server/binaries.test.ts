@@ -46,10 +46,13 @@ describe('where programs are looked for', () => {
     expect(found).toMatchObject({ binaries: { folder: real } });
   });
 
-  test('the newest version of the system, by number', async () => {
-    for (const version of ['9', '15', '16', '100']) await install(`system/${version}/bin`, `${version}.1`);
+  test('the newest version of the system that is supported', async () => {
+    for (const version of ['9', '15', '19', '20']) await install(`system/${version}/bin`, `${version}.1`);
     const systemFolder = join(folder, 'system');
-    expect(await findBinaries({ ...here, systemFolder })).toMatchObject({ binaries: { version: '100.1' } });
+    expect(await findBinaries({ ...here, systemFolder })).toMatchObject({ binaries: { version: '19.1' } });
+    expect(await findBinaries({ ...here, folder: join(systemFolder, '20/bin') })).toMatchObject({
+      problem: expect.stringContaining('PostgreSQL 20.1, which is newer than 19'),
+    });
   });
 
   test('the version that the data is of, however new others are; and what to do when it is missing', async () => {

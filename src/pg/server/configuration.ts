@@ -17,7 +17,7 @@
 import { open, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
-import { type Binaries, findLibraries } from './binaries.ts';
+import { type Binaries, findLibraries, POSTGRES_VERSION_MIN } from './binaries.ts';
 import { readOrderedValues } from './control-file.ts';
 import { isThere, type ServerFolders, syncFolder } from './folders.ts';
 import type { Follow } from './local-server.ts';
@@ -37,7 +37,8 @@ export class Configuration {
   readonly #user: SystemUser | null;
   readonly #context: SettingContext;
   /** The folder of PostgreSQL's libraries; null when it is not known. */
-  #libraries: string | null;
+  #libraries: string | null = null;
+  #majorVersion = POSTGRES_VERSION_MIN;
   #conninfo = '';
   #synchronous = '';
 
@@ -48,14 +49,13 @@ export class Configuration {
     clusterName: string,
     binaries: Binaries | null = null,
   ): Promise<Configuration> {
-    const libraries = binaries === null ? null : await findLibraries(binaries);
-    const configuration = new Configuration(folders, user, clusterName, libraries);
+    const configuration = new Configuration(folders, user, clusterName);
+    if (binaries !== null) await configuration.usePrograms(binaries);
     await configuration.#prepare();
     return configuration;
   }
 
-  private constructor(folders: ServerFolders, user: SystemUser | null, clusterName: string, libraries: string | null) {
-    this.#libraries = libraries;
+  private constructor(folders: ServerFolders, user: SystemUser | null, clusterName: string) {
     this.#folders = folders;
     this.#user = user;
     this.#context = {
@@ -94,8 +94,9 @@ export class Configuration {
     return `--config-file=${this.#path('postgresql.conf')}`;
   }
 
-  /** The server runs with other programs from now on. */
-  async useLibrariesOf(binaries: Binaries): Promise<void> {
+  /** The server runs with these programs from now on. */
+  async usePrograms(binaries: Binaries): Promise<void> {
+    this.#majorVersion = binaries.majorVersion;
     this.#libraries = await findLibraries(binaries);
   }
 
@@ -147,7 +148,7 @@ export class Configuration {
 
   /** The ordered settings as users have set them. */
   async wanted(): Promise<OrderedValues> {
-    return orderedValuesIn(await this.users());
+    return orderedValuesIn(await this.users(), this.#majorVersion);
   }
 
   async #require(values: OrderedValues): Promise<void> {

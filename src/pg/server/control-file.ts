@@ -1,21 +1,33 @@
 /**
- * What we read of global/pg_control, which is in the machine's own byte order. The fields that we know are at the same places in all
- * versions that we run (src/include/catalog/pg_control.h).
+ * What we read of global/pg_control, which is in the machine's own byte order. Its layout is private to PostgreSQL
+ * (src/include/catalog/pg_control.h), so one that is not listed here is refused.
  */
 import { open } from 'node:fs/promises';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
-import { errnoOf } from '../../base/errors.ts';
+import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import { ORDERED_SETTINGS, type OrderedValues } from './required-settings.ts';
 
 /** PostgreSQL writes no more than this, so that a crash leaves the old file or the new one. */
 const CONTROL_BYTES = 512;
+const VERSION_AT = 8;
 const STATE_AT = 16;
 const CHECKPOINT_AT = 32;
+const CHECKPOINT_TIMELINE_AT = 48;
+/**
+ * By the file's version: where the copy of the checkpoint record ends. 1300 is that of PostgreSQL 15 and 16, 1905 that
+ * of 19.
+ */
+const CHECKPOINT_ENDS: ReadonlyMap<number, number> = new Map([
+  [1300, 128],
+  [1700, 128],
+  [1800, 128],
+  [1905, 136],
+]);
 /** DB_SHUTDOWNED: a primary has ended cleanly. */
 const SHUT_DOWN = 1;
-/** minRecoveryPoint and its timeline. */
-const REPLAYED_AT = 136;
+/** minRecoveryPoint and its timeline, counted from the end of the checkpoint record. */
+const REPLAYED_AT = 8;
 const SHUT_DOWN_IN_RECOVERY = 2;
 /** DB_SHUTDOWNED_IN_RECOVERY, DB_IN_ARCHIVE_RECOVERY. */
 const STANDBY_STATES: readonly number[] = [2, 5];
@@ -23,6 +35,11 @@ const STANDBY_STATES: readonly number[] = [2, 5];
 const CHECKSUM_FROM = 240;
 /** CRC-32C, reflected. */
 const POLYNOMIAL = 0x82f63b78;
+
+export interface LogPlace {
+  readonly lsn: bigint;
+  readonly timeline: number;
+}
 
 /** The system identifier in decimal digits, as PostgreSQL shows it. Null when there is no such file, or a part of one. */
 export async function readSystemIdentifier(dataFolder: string): Promise<string | null> {
@@ -35,34 +52,49 @@ export async function readSystemIdentifier(dataFolder: string): Promise<string |
  * For a primary that was shut down cleanly: where its last record begins, the checkpoint of that shutdown, after which it has written
  * nothing. Null while it runs, and when it has ended otherwise. Says so before the processes have gone that send the log to standbys.
  */
-export async function readShutdown(dataFolder: string): Promise<bigint | null> {
+export async function readShutdown(dataFolder: string): Promise<LogPlace | null> {
   const bytes = await readControl(dataFolder, CONTROL_BYTES);
   if (bytes === null || readUInt32(bytes, STATE_AT) !== SHUT_DOWN) return null;
   // It may be being written: only with a checksum are the state and the place of one write.
-  return hasChecksum(bytes) ? readUInt64(bytes, CHECKPOINT_AT) : null;
+  if (!hasChecksum(bytes)) return null;
+  return { lsn: readUInt64(bytes, CHECKPOINT_AT), timeline: readUInt32(bytes, CHECKPOINT_TIMELINE_AT) };
 }
 
 /**
  * For a standby that was shut down cleanly: the end of what it has replayed, if there was no newer checkpoint in that than when it started; else
  * somewhere before. Null when it has ended otherwise.
  */
-export async function readReplayed(dataFolder: string): Promise<{ lsn: bigint; timeline: number } | null> {
+export async function readReplayed(dataFolder: string): Promise<LogPlace | null> {
   const bytes = await readControl(dataFolder, CONTROL_BYTES);
-  if (bytes === null || readUInt32(bytes, STATE_AT) !== SHUT_DOWN_IN_RECOVERY || !hasChecksum(bytes)) return null;
-  return { lsn: readUInt64(bytes, REPLAYED_AT), timeline: readUInt32(bytes, REPLAYED_AT + 8) };
+  if (bytes === null) return null;
+  const at = checkpointEnd(bytes, dataFolder) + REPLAYED_AT;
+  if (readUInt32(bytes, STATE_AT) !== SHUT_DOWN_IN_RECOVERY || !hasChecksum(bytes)) return null;
+  return { lsn: readUInt64(bytes, at), timeline: readUInt32(bytes, at + 8) };
 }
 
 /** What the primary had, at the place in the log that this server has reached, of the settings that a standby must match. */
 export async function readOrderedValues(dataFolder: string): Promise<OrderedValues> {
   const bytes = await readControl(dataFolder, CONTROL_BYTES);
   if (bytes === null || !hasChecksum(bytes)) return new Map();
-  return new Map(ORDERED_SETTINGS.map(({ name, at }) => [name, readUInt32(bytes, at)]));
+  const start = checkpointEnd(bytes, dataFolder);
+  return new Map(ORDERED_SETTINGS.map(({ name, at }) => [name, readUInt32(bytes, start + at)]));
 }
 
 /** Whether the server was a primary when it ran last, however it ended. */
 export async function wasPrimary(dataFolder: string): Promise<boolean> {
   const bytes = await readControl(dataFolder, CONTROL_BYTES);
   return bytes !== null && !STANDBY_STATES.includes(readUInt32(bytes, STATE_AT));
+}
+
+function checkpointEnd(bytes: Buffer, dataFolder: string): number {
+  const version = readUInt32(bytes, VERSION_AT);
+  const end = CHECKPOINT_ENDS.get(version);
+  if (end !== undefined) return end;
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    `the control file in ${dataFolder} has the layout ${version}, which this version of Folkmoot cannot read`,
+    'Use a released version of PostgreSQL, or upgrade Folkmoot.',
+  );
 }
 
 /** Null when there is no file of that length. */

@@ -1,6 +1,13 @@
 /** The major versions of PostgreSQL on this machine. A server's data changes its version by an upgrade or a clone. */
 import { join } from 'node:path';
-import { type Binaries, type BinaryWishes, findBinaries, versionOfData } from './binaries.ts';
+import {
+  type Binaries,
+  type BinaryWishes,
+  findBinaries,
+  POSTGRES_VERSION_MAX,
+  POSTGRES_VERSION_MIN,
+  versionOfData,
+} from './binaries.ts';
 import { isThere } from './folders.ts';
 
 export class InstalledVersions {
@@ -27,6 +34,8 @@ export class InstalledVersions {
 
   /** Why that data cannot be upgraded here; '' when it can. */
   async upgradeObstacle(dataFolder: string, version: number): Promise<string> {
+    if (version > POSTGRES_VERSION_MAX)
+      return `its Folkmoot supports PostgreSQL ${POSTGRES_VERSION_MIN} to ${POSTGRES_VERSION_MAX}, not ${version}`;
     const from = await this.forData(dataFolder);
     if (from !== null && from.majorVersion >= version) return `its data is of PostgreSQL ${from.majorVersion} already`;
     const to = await this.find(version);

@@ -74,6 +74,8 @@ export class NoRoom extends FolkmootError {
 
 export type Row = readonly (string | null)[];
 
+export type StopMode = 'clean' | 'fast' | 'immediate';
+
 export interface LocalServer {
   readonly state: ServerState;
   /** Why the state is 'failed', with the last words of PostgreSQL's log; empty otherwise. */
@@ -112,6 +114,12 @@ export interface LocalServer {
    * Takes as long as the replay does.
    */
   startStandby(follow: Follow | null): Promise<void>;
+  /**
+   * As `startStandby(null)`, for a primary that was shut down cleanly and is likely to be primary again. Any recovery
+   * would empty its unlogged tables, so nothing runs until it follows or is promoted, and a promotion keeps its timeline.
+   * Resolves with a place within its last record; null when it has ended otherwise, and nothing was done.
+   */
+  startDormant(): Promise<bigint | null>;
   /** Starts as primary: only a new database or the one primary of a planned restart. */
   startPrimary(): Promise<void>;
   /**
@@ -191,9 +199,9 @@ export interface LocalServer {
   handOver(): Promise<bigint | null>;
   /**
    * Resolves when every process of the server is gone. 'fast' ends sessions and lets standbys receive everything first, but for no longer
-   * than a few seconds.
+   * than a few seconds; 'clean' gives that a minute.
    */
-  stop(mode: 'fast' | 'immediate'): Promise<void>;
+  stop(mode: StopMode): Promise<void>;
   /** Ends the server as fast as possible: resolves when every process of it is confirmed gone. Also one of an earlier life. */
   fence(): Promise<void>;
   /** Fences and deletes the data folder. */

@@ -11,7 +11,7 @@ import { Configuration, replaceFile } from './configuration.ts';
 import { readShutdown, readSystemIdentifier } from './control-file.ts';
 import { isComplete, prepareFolders, type ServerFolders, syncFolder } from './folders.ts';
 import { InstalledVersions } from './installed-versions.ts';
-import type { Ancestor, Follow, LocalServer, Position, Replica, Row, ServerState } from './local-server.ts';
+import type { Ancestor, Follow, LocalServer, Position, Replica, Row, ServerState, StopMode } from './local-server.ts';
 import { untilSome } from './operations.ts';
 import { endProcesses } from './processes.ts';
 import {
@@ -108,7 +108,7 @@ export class PostgresServer implements LocalServer {
     return this.#life.watch(listener);
   }
 
-  stop(mode: 'fast' | 'immediate'): Promise<void> {
+  stop(mode: StopMode): Promise<void> {
     return this.#life.stop(mode);
   }
 
@@ -203,26 +203,26 @@ export class PostgresServer implements LocalServer {
   // Replication.
 
   startStandby(follow: Follow | null): Promise<void> {
-    const { operations, folders, configuration, user } = this.#life;
-    return operations.run(async (signal) => {
-      await this.#life.mustBeStartable();
-      await configuration.setFollow(follow);
-      await configuration.setSomeRule();
-      await replaceFile(this.#life.dataFile('standby.signal'), '', user);
-      await syncFolder(folders.data);
+    return this.#life.operations.run(async (signal) => {
+      await this.#prepareStandby(follow);
       await this.#life.start('standby', signal, follow === null);
     });
   }
 
-  startPrimary(): Promise<void> {
-    const { operations, folders, configuration } = this.#life;
-    return operations.run(async (signal) => {
-      await this.#life.mustBeStartable();
-      await configuration.setFollow(null);
-      await rm(this.#life.dataFile('standby.signal'), { force: true });
-      await syncFolder(folders.data);
-      await this.#life.start('primary', signal);
+  startDormant(): Promise<bigint | null> {
+    return this.#life.operations.run(async (signal) => {
+      const shutdown = await readShutdown(this.#life.folders.data);
+      if (shutdown === null) return null;
+      await this.#prepareStandby(null);
+      signal.throwIfAborted();
+      const lsn = shutdown.lsn + 1n;
+      this.#life.becomeMute({ ...shutdown, lsn });
+      return lsn;
     });
+  }
+
+  startPrimary(): Promise<void> {
+    return this.#life.operations.run((signal) => this.#startPrimary(signal));
   }
 
   follow(follow: Follow | null): Promise<void> {
@@ -268,6 +268,11 @@ export class PostgresServer implements LocalServer {
 
   promote(): Promise<Position> {
     return this.#life.operations.run(async (signal) => {
+      const isDormant = this.#life.mute !== null && (await readShutdown(this.#life.folders.data)) !== null;
+      if (isDormant) {
+        await this.#startPrimary(signal);
+        return this.position();
+      }
       await this.#prepareForPromotion(signal);
       const { postmaster, sessions } = this.#life.running ?? this.#life.mustRunAs('standby');
       await writeFile(this.#life.dataFile('promote'), '');
@@ -322,7 +327,25 @@ export class PostgresServer implements LocalServer {
       new AbortController().signal,
       SHUTDOWN_LOOK_MS,
     );
-    return found.place;
+    return found.place?.lsn ?? null;
+  }
+
+  async #prepareStandby(follow: Follow | null): Promise<void> {
+    const { folders, configuration, user } = this.#life;
+    await this.#life.mustBeStartable();
+    await configuration.setFollow(follow);
+    await configuration.setSomeRule();
+    await replaceFile(this.#life.dataFile('standby.signal'), '', user);
+    await syncFolder(folders.data);
+  }
+
+  async #startPrimary(signal: AbortSignal): Promise<void> {
+    const { folders, configuration } = this.#life;
+    await this.#life.mustBeStartable();
+    await configuration.setFollow(null);
+    await rm(this.#life.dataFile('standby.signal'), { force: true });
+    await syncFolder(folders.data);
+    await this.#life.start('primary', signal);
   }
 
   /** When it takes connections is seen later: its primary may end before. */

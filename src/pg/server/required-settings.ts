@@ -4,22 +4,25 @@
  * own. So they rise on standbys first, and fall on the primary first.
  */
 
-/** `at`: the field's offset in the control file. max_wal_senders is one of them, too, but fixed (settings.ts). */
+/**
+ * `at`: the field's offset in the control file, from the end of the checkpoint record. max_wal_senders is one of them,
+ * too, but fixed (settings.ts).
+ */
 export const ORDERED_SETTINGS = [
-  { name: 'max_connections', byDefault: 100, at: 180 },
-  { name: 'max_worker_processes', byDefault: 8, at: 184 },
-  { name: 'max_prepared_transactions', byDefault: 0, at: 192 },
-  { name: 'max_locks_per_transaction', byDefault: 64, at: 196 },
+  { name: 'max_connections', byDefault: () => 100, at: 52 },
+  { name: 'max_worker_processes', byDefault: () => 8, at: 56 },
+  { name: 'max_prepared_transactions', byDefault: () => 0, at: 64 },
+  { name: 'max_locks_per_transaction', byDefault: (majorVersion: number) => (majorVersion < 19 ? 64 : 128), at: 68 },
 ] as const;
 
 export type OrderedValues = ReadonlyMap<string, number>;
 
 /** The values that the text of a configuration file gives them. The last line counts, as in PostgreSQL. */
-export function orderedValuesIn(configuration: string): OrderedValues {
+export function orderedValuesIn(configuration: string, majorVersion: number): OrderedValues {
   return new Map(
     ORDERED_SETTINGS.map(({ name, byDefault }) => {
       const text = [...configuration.matchAll(new RegExp(`^${name} = '(.*)'$`, 'gim'))].at(-1)?.[1];
-      return [name, text === undefined ? byDefault : integerOf(text.trim())];
+      return [name, text === undefined ? byDefault(majorVersion) : integerOf(text.trim())];
     }),
   );
 }

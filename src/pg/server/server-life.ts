@@ -15,11 +15,11 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Binaries } from './binaries.ts';
 import type { Configuration } from './configuration.ts';
-import { readReplayed, wasPrimary } from './control-file.ts';
+import { type LogPlace, readReplayed, wasPrimary } from './control-file.ts';
 import { isComplete, isThere, makePrivate, removeOthers, type ServerFolders, SOCKET_NAME } from './folders.ts';
 import { Guardian } from './guardian.ts';
 import type { InstalledVersions } from './installed-versions.ts';
-import type { Position, ServerState } from './local-server.ts';
+import type { Position, ServerState, StopMode } from './local-server.ts';
 import { Operations } from './operations.ts';
 import { Postmaster, pidFileOf } from './postmaster.ts';
 import { endProcesses, type ServerMark } from './processes.ts';
@@ -116,7 +116,7 @@ export class ServerLife {
     return isComplete(this.folders);
   }
 
-  stop(mode: 'fast' | 'immediate'): Promise<void> {
+  stop(mode: StopMode): Promise<void> {
     if (this.#state === 'failed') this.#failure = '';
     return this.#end(mode);
   }
@@ -128,14 +128,15 @@ export class ServerLife {
   }
 
   /** One that comes while another one goes on makes it faster when it is stricter, and then shares its end. */
-  async #end(mode: 'fast' | 'immediate', reason: Error = stopped()): Promise<void> {
+  async #end(mode: StopMode, reason: Error = stopped()): Promise<void> {
     const idle = this.operations.interrupt(reason);
     if (this.#running !== null) this.become('stopping');
     this.#running?.sessions.close();
-    if (mode === 'fast') {
+    if (mode !== 'immediate') {
+      const timeout_ms = mode === 'clean' ? SHUTDOWN_PATIENCE_MS : STOP_PATIENCE_MS;
       this.#running?.postmaster.signal('SIGINT');
       // A backend that does not end, deep in the kernel or stopped, would hold up the others for ever.
-      if (this.#running !== null) await Promise.race([this.#running.postmaster.ended, patience(STOP_PATIENCE_MS)]);
+      if (this.#running !== null) await Promise.race([this.#running.postmaster.ended, patience(timeout_ms)]);
     }
     this.#ending ??= this.#endAll().finally(() => {
       this.#ending = null;
@@ -175,7 +176,7 @@ export class ServerLife {
   async launch(as: 'standby' | 'successor' | 'primary', signal: AbortSignal, isAlone: boolean): Promise<Running> {
     await endProcesses(this.mark);
     const binaries = (await this.versions.forData(this.folders.data)) ?? this.#binaries;
-    if (binaries !== this.#binaries) await this.configuration.useLibrariesOf(binaries);
+    if (binaries !== this.#binaries) await this.configuration.usePrograms(binaries);
     this.#binaries = binaries;
     // Its number may belong to another process by now, and PostgreSQL would not start.
     await rm(pidFileOf(this.folders), { force: true });
@@ -214,7 +215,12 @@ export class ServerLife {
     await this.shutDown();
     const found = await readReplayed(this.folders.data);
     if (found === null) throw notReady();
-    this.#mute = { timeline: found.timeline, received: found.lsn, replayed: found.lsn };
+    this.becomeMute(found);
+  }
+
+  /** A standby without processes, which has the log up to there. */
+  becomeMute({ lsn, timeline }: LogPlace): void {
+    this.#mute = { timeline, received: lsn, replayed: lsn };
     this.become('standby');
   }
 

@@ -36,6 +36,6 @@ export class SimInstallation {
 
   get wanted(): OrderedValues {
     const lines = Object.entries(this.settings).map(([name, value]) => settingLine(name, value));
-    return orderedValuesIn(lines.join(''));
+    return orderedValuesIn(lines.join(''), 15);
   }
 }

@@ -8,7 +8,7 @@ import { type OrderedValues, orderedValuesIn } from '../../server/required-setti
 export const FIRST_VERSION = 15;
 /** The most that a server which starts has to replay. */
 export const REPLAY_MAX = 100;
-const DEFAULTS = orderedValuesIn('');
+const DEFAULTS = orderedValuesIn('', 15);
 
 export function hasAtLeast(values: OrderedValues, needed: OrderedValues): boolean {
   return [...needed].every(([name, value]) => (values.get(name) ?? 0) >= value);
