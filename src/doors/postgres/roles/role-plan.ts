@@ -75,19 +75,21 @@ export function planRoles(
     // Earlier versions have only taken its log-in away.
     const isOurs = each.agreed !== null || (each.isOfEarlier && !each.state.login && !each.state.superuser);
     const postgres = { system, oid: each.oid };
-    if (role !== undefined && (each.agreed === null || each.name === OWN_ROLE)) keep(each, { ...role, postgres });
+    if (role !== undefined && (each.agreed === null || each.name === OWN_ROLE))
+      keep(each, { ...withSqlOnly(role, each, found), postgres });
     else if (each.name === OWN_ROLE) keepOwn(each);
     else if (role !== undefined || isOurs) removed.push(each);
     else if (!each.isRemoved || each.state.login) keep(each, { ...newRoleOf(each), postgres });
   }
   const names = new Set(found.map(({ name }) => name));
+  const staying = new Set(found.filter((each) => !removed.includes(each)).map(({ name }) => name));
   const superusers = superusersOf(next);
   return {
     exchanges: exchangesFor(roles, next),
     removed,
     created: [...next.values()].filter(({ name }) => isPossible(name) && !names.has(name)),
     altered: altered
-      .map(({ found: each, role }) => ({ found: each, wanted: wantedOf(role, superusers, names) }))
+      .map(({ found: each, role }) => ({ found: each, wanted: wantedOf(role, superusers, staying) }))
       .filter(({ found: { state, agreed }, wanted }) => {
         return agreed === null || !isSame(agreedOn(state), agreed) || !isSame(wanted, state);
       }),
@@ -105,7 +107,19 @@ export function planRoles(
   }
 }
 
-/** A role that is not there yet can have no members. */
+/**
+ * The first comparison after version 0.1, which left limits, and memberships in roles that it had not made, to
+ * PostgreSQL alone. They count as changes by SQL.
+ */
+function withSqlOnly(role: Role, each: FoundRole, found: readonly FoundRole[]): Role {
+  if (!each.isOfEarlier || each.agreed !== null) return role;
+  const managed = new Set(found.filter(({ isOfEarlier }) => isOfEarlier).map(({ name }) => name));
+  const memberOf = each.state.memberOf.filter((name) => managed.has(name));
+  const agreed = { ...agreedOn(each.state), validUntil_ms: null, sessions_max: null, memberOf };
+  return withChangesOf(role, { ...each, agreed });
+}
+
+/** A role that is not there yet, or is about to be removed, can have no members. */
 function wantedOf(role: Role, superusers: ReadonlySet<string>, there: ReadonlySet<string>): RoleState {
   const state = stateOf(role, superusers.has(role.name));
   return { ...state, memberOf: state.memberOf.filter((name) => there.has(name)) };

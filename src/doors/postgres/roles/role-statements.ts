@@ -85,13 +85,14 @@ export async function carryOut(
       return null;
     }
   };
-  for (const found of removed) {
-    // Whoever owns something, or may do something with it, cannot be dropped.
-    await query(`DROP ROLE ${quoted(found.name)}`).catch(() => run(retire(found, version)));
-  }
   for (const { found, wanted } of altered) {
     // A later step would record a failed one as agreed, and the old value would pass for a change by SQL.
     for (const sql of changes(found, wanted, cluster, version)) if ((await run(sql)) === null) break;
+  }
+  // Only now: the steps above name groups as they were found.
+  for (const found of removed) {
+    // Whoever owns something, or may do something with it, cannot be dropped.
+    await query(`DROP ROLE ${quoted(found.name)}`).catch(() => run(retire(found, version)));
   }
   const oids = new Map<Role, string>();
   for (const role of created) {
@@ -162,12 +163,16 @@ function revoke(group: string, member: string, version: number): string {
   return `DO ${text(`DECLARE giver record; BEGIN ${loop}; END`)}`;
 }
 
-/** Memberships of the role, and in it, that give rights here although the cluster does not know of them. */
-function revokeInherited(name: string): string {
+/** All memberships of the role, and in it, that give rights. Its creator's right to administer it stays. */
+function revokeAll(oid: string, version: number): string {
+  const [condition, statement] =
+    version < GRANTORS_SINCE
+      ? ['true', 'REVOKE %s FROM %s']
+      : ['(inherit_option OR set_option)', 'REVOKE %s FROM %s GRANTED BY %s CASCADE'];
   const columns = ['roleid', 'member', 'grantor'].map((column) => `${column}::pg_catalog.regrole`).join(', ');
   const loop = `FOR link IN SELECT ${columns} FROM pg_catalog.pg_auth_members
-      WHERE ${oidOf(name)} IN (roleid, member) AND inherit_option AND NOT set_option LOOP
-      EXECUTE pg_catalog.format('REVOKE %s FROM %s GRANTED BY %s CASCADE', link.roleid, link.member, link.grantor);
+      WHERE ${oid} IN (roleid, member) AND ${condition} LOOP
+      EXECUTE pg_catalog.format('${statement}', link.roleid, link.member, link.grantor);
     END LOOP`;
   return `DO ${text(`DECLARE link record; BEGIN ${loop}; END`)}`;
 }
@@ -177,14 +182,13 @@ function oidOf(name: string): string {
 }
 
 /** It keeps what it owns and nothing else, under a name that is free for another one. */
-function retire({ name, oid, state }: FoundRole, version: number): string {
+function retire({ name, oid }: FoundRole, version: number): string {
   const role = quoted(name);
   let retired = `removed_${oid}_${name}`;
   while (Buffer.byteLength(retired) > NAME_BYTES_MAX) retired = retired.slice(0, -1);
   const none = 'NOLOGIN NOSUPERUSER NOCREATEDB NOCREATEROLE NOREPLICATION NOBYPASSRLS PASSWORD NULL';
   return [
-    ...state.memberOf.map((group) => revoke(group, name, version)),
-    ...(version < GRANTORS_SINCE ? [] : [revokeInherited(name)]),
+    revokeAll(oid, version),
     `ALTER ROLE ${role} ${none}`,
     setAgreed(role, REMOVED),
     `ALTER ROLE ${role} RENAME TO ${quoted(retired)}`,
