@@ -250,26 +250,25 @@ describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`
           EXECUTE 'CREATE TEMP TABLE left_here (a int)';
         END$$`),
     );
-    const [one, two] = await Promise.all([open(), open()]);
+    owner.close();
+    const left = `SELECT (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory')
+      + (SELECT count(*) FROM pg_class WHERE relname = 'left_here')`;
     for (const leave of ['SELECT leave_all()', 'DO $$BEGIN PERFORM public.leave_all(); END$$']) {
+      const [one, two, three] = await Promise.all([open(), open(), open()]);
       await one.ask(ask(leave));
-      const pid = await one.value('SELECT pg_backend_pid()');
-      const holder = await open();
-      for (;;) {
-        await two.ask(ask('BEGIN'));
-        if ((await two.value('SELECT pg_backend_pid()')) === pid) break;
-        // The other connection: somebody has to hold it.
-        await two.ask(ask('COMMIT'));
-        await holder.ask(ask('BEGIN'));
+      expect(await two.value(left)).toBe('2');
+      one.close();
+      await expect.poll(() => two.value(left), { timeout: 30_000 }).toBe('0');
+      // Between them they have both connections.
+      for (const client of [two, three]) await client.ask(ask('BEGIN'));
+      for (const client of [two, three]) {
+        expect(await client.value("SELECT coalesce(current_setting('app.tenant', true), '') || '.'")).toBe('.');
+        expect(await client.value('SHOW search_path')).toBe('"$user", public');
+        expect(await client.ask(ask('SELECT lastval()'))).toBe('TE55000 Z');
+        client.close();
       }
-      expect(await two.value("SELECT coalesce(current_setting('app.tenant', true), '') || '.'")).toBe('.');
-      expect(await two.value('SHOW search_path')).toBe('"$user", public');
-      expect(await two.value("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'")).toBe('0');
-      expect(await two.value("SELECT count(*) FROM pg_class WHERE relname = 'left_here'")).toBe('0');
-      expect(await two.ask(ask('SELECT lastval()'))).toBe('TE55000 Z');
-      await two.ask(ask('ROLLBACK'));
-      holder.close();
     }
+    servers.servers[0]?.sql('DROP FUNCTION leave_all');
   });
 
   test('a lock that a function has taken ends with its client', async () => {
@@ -402,8 +401,13 @@ describe.skipIf(!hasPostgres)(`the limits of a gateway${needsPostgres}`, () => {
 
   test('close connections that nobody uses, and forget the pool', async () => {
     const client = await RawClient.open(door.port);
+    const other = await RawClient.open(door.port);
+    await other.ask(ask('BEGIN'));
     await client.ask(ask('SELECT 1'));
-    while (door.poolRows()[0]?.servers !== 0) await new Promise((resolve) => setImmediate(resolve));
+    await other.ask(ask('COMMIT'));
+    other.close();
+    // The last one stays as long as there is a client.
+    await expect.poll(() => door.poolRows()[0]?.servers, { timeout: 30_000 }).toBe(1);
     expect(await client.ask(ask('SELECT 1'))).toBe('TDCZ');
     client.close();
     while (door.poolRows().length > 0) await new Promise((resolve) => setImmediate(resolve));

@@ -200,8 +200,9 @@ describe.skipIf(!hasPostgres)(`prepared statements over pooled connections${need
     try {
       const text = "SELECT coalesce(('{NULL}'::text[])[1], 'none')";
       expect(await rows(one, parse('p', text), bind('p'), execute)).toEqual(['none']);
-      await other.ask(ask("DO $$BEGIN PERFORM set_config(concat('array', '_nulls'), 'off', false); END$$"));
+      await other.ask(ask("BEGIN; DO $$BEGIN PERFORM set_config(concat('array', '_nulls'), 'off', true); END$$"));
       expect(await rows(other, parse('p', text), bind('p'), execute)).toEqual(['NULL']);
+      await other.ask(ask('COMMIT'));
       expect(await rows(one, bind('p'), execute)).toEqual(['none']);
     } finally {
       one.close();

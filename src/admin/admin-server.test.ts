@@ -72,6 +72,8 @@ const source: AdminSource = {
     calls.push(`${change.do} ${change.name}`);
   },
   backupRequest: async (_name, message) => message,
+  postgresSessions: async () => [],
+  postgresTerminate: async () => [],
   postgresPools: () => [{ database: 'shop', clients: 3 }],
   postgresSwitchover: async (target) => {
     calls.push(`switchover ${target}`);

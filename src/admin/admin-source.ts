@@ -52,6 +52,10 @@ export interface AdminSource {
   changeUser(change: UserChange): Promise<void>;
   /** A row for each role, database and port of this node's gateway to PostgreSQL. */
   postgresPools(): readonly object[];
+  /** The clients of all gateways. */
+  postgresSessions(): Promise<readonly object[]>;
+  /** Ends those that match; resolves with what they were. */
+  postgresTerminate(filter: SqlSessionFilter): Promise<readonly object[]>;
   /** Makes another node of the group the primary of PostgreSQL, the best one for 0; resolves with the new one. */
   postgresSwitchover(target: NodeId): Promise<NodeId>;
   /** Replaces the data of a standby by a copy of the primary's; resolves when that has begun. */
@@ -66,4 +70,10 @@ export interface AdminSource {
   shiftClock(by_ms: number): void;
   /** Fault injection: the node finds no room on its disk. */
   setDiskFull(isFull: boolean): void;
+}
+
+export interface SqlSessionFilter {
+  readonly pid?: number | undefined;
+  readonly user?: string | undefined;
+  readonly database?: string | undefined;
 }

@@ -178,6 +178,31 @@ export const ROUTES: readonly Route[] = [
     answer: (source) => json(200, source.postgresPools()),
   },
   {
+    method: 'GET',
+    access: 'superuser',
+    path: '/api/postgres/sessions',
+    summary: 'The SQL clients of all nodes: process id, user, database, address and state.',
+    answer: async (source) => json(200, await source.postgresSessions()),
+  },
+  {
+    method: 'POST',
+    access: 'superuser',
+    path: '/api/postgres/terminate',
+    summary: '`{"user": "anna"}`, `{"database": "shop"}` or `{"pid": 1048577}`: ends those SQL clients on all nodes.',
+    answer: async (source, { body: { pid, user, database } }) => {
+      const filter = {
+        ...(isId(pid) && { pid }),
+        ...(typeof user === 'string' && { user }),
+        ...(typeof database === 'string' && { database }),
+      };
+      const given = [pid, user, database].filter((value) => value !== undefined).length;
+      if (given === 0 || given !== Object.keys(filter).length) {
+        throw new FolkmootError('BAD_REQUEST', 'no "user", "database" or "pid" is named', 'Send {"user": "anna"}.');
+      }
+      return json(200, { ended: await source.postgresTerminate(filter) });
+    },
+  },
+  {
     method: 'POST',
     access: 'superuser',
     path: '/api/postgres/switchover',

@@ -4,6 +4,7 @@ import type { ClusterStatus, PostgresStatus } from '../admin/cluster-status.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { adminClient, findNode } from './admin-host.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
+import { listSessions, terminateSessions } from './pg-sessions.ts';
 import { upgrade } from './pg-upgrade.ts';
 import { count, left, right, table } from './table.ts';
 
@@ -20,6 +21,8 @@ interface Action {
 
 const ACTIONS: Readonly<Record<string, Action>> = {
   status: { words: '', words_min: 0, words_max: 0, run: showStatus },
+  sessions: { words: '[USER]', words_min: 0, words_max: 1, run: listSessions },
+  terminate: { words: 'user|database|pid VALUE', words_min: 2, words_max: 2, run: terminateSessions },
   switchover: { words: '[NODE]', words_min: 0, words_max: 1, run: switchOver },
   reinit: { words: 'NODE', words_min: 1, words_max: 1, run: reinit },
   set: { words: 'NAME VALUE', words_min: 2, words_max: 2, run: set },
@@ -34,6 +37,8 @@ export const pgCommand: Command = {
   details: `Shows and changes the group of PostgreSQL servers, through the node on --host.
 
   folkmoot pg status                  who is primary, who follows, how far
+  folkmoot pg sessions [USER]         the clients of all nodes
+  folkmoot pg terminate user NAME     ends clients; also database NAME, or pid NUMBER
   folkmoot pg switchover [NODE]       another primary, without an error for clients
   folkmoot pg reinit NODE             a new copy of the data on a standby
   folkmoot pg set NAME VALUE          a setting of PostgreSQL on all servers
@@ -42,7 +47,7 @@ export const pgCommand: Command = {
   folkmoot pg override                go on without servers that are lost for ever: says what that means first`,
   argument: {
     name: 'action',
-    description: 'status, switchover, reinit, set, reset, upgrade or override',
+    description: 'status, sessions, terminate, switchover, reinit, set, reset, upgrade or override',
     isMany: true,
   },
   async run(context) {

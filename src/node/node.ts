@@ -29,6 +29,7 @@ import { ClientMemory } from '../doors/common/client-memory.ts';
 import { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { PostgresDoor } from '../doors/postgres/door.ts';
+import type { SessionFilter } from '../doors/postgres/session-list.ts';
 import { serveSqlBackups } from '../pg/backup/serve.ts';
 import { GROUP_SECTION } from '../pg/group/group-record.ts';
 import { PostgresGroup } from '../pg/group/postgres-group.ts';
@@ -356,6 +357,14 @@ export class Node implements NodeApi, AdminSource {
 
   postgresPools(): readonly object[] {
     return this.#postgres.poolRows();
+  }
+
+  postgresSessions(): Promise<readonly object[]> {
+    return this.#postgres.sessionList.list();
+  }
+
+  postgresTerminate(filter: SessionFilter): Promise<readonly object[]> {
+    return this.#postgres.sessionList.terminate(filter);
   }
 
   postgresSwitchover(target: NodeId): Promise<NodeId> {

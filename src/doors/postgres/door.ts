@@ -16,30 +16,35 @@ import { type Router, Service } from '../../cluster/view.ts';
 import type { ClientMemory } from '../common/client-memory.ts';
 import type { Door, DoorState } from '../common/door.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
+import { DatabaseUse } from './database-use.ts';
 import { restoring, roleRemoved, tooManyClients } from './errors.ts';
+import { Ask, askOthers } from './gateway-peers.ts';
 import { DEFAULT_LIMITS, type GatewayLimits } from './limits.ts';
 import { registerGatewayMetrics } from './metrics.ts';
 import { CausalReads } from './pool/causal-reads.ts';
 import type { PoolKind } from './pool/kinds.ts';
 import { Pool } from './pool/pool.ts';
 import { type PoolRow, poolRow } from './pool/pool-rows.ts';
-import { Probe } from './pool/probe.ts';
+import { confirmRunning, Probe } from './pool/probe.ts';
 import { Routes } from './pool/routes.ts';
 import type { ServerConnection } from './pool/server-connection.ts';
 import { ServerRoom } from './pool/server-room.ts';
 import { checkTablespace } from './pool/tablespace-check.ts';
 import { errorResponse } from './protocol/messages.ts';
-import { ASK_ROLES, RoleKeeper } from './roles/role-keeper.ts';
-import { superusersOf } from './roles/role-state.ts';
+import { RoleKeeper } from './roles/role-keeper.ts';
+import { stateOf, superusersOf } from './roles/role-state.ts';
 import type { GatewayControl, PostgresServers } from './servers.ts';
+import { Admissions } from './session/admission.ts';
 import type { ClientSession } from './session/client-session.ts';
 import { Listeners } from './session/listeners.ts';
 import { Login } from './session/login.ts';
 import type { LoginContext, SocketUpgrade } from './session/login-context.ts';
 import { PreparedStatements } from './session/prepared-statements.ts';
 import type { SessionSettings } from './session/settings.ts';
+import { type SessionFilter, SessionList } from './session-list.ts';
 import type { Signal } from './sql/statement-effects.ts';
 import { type GatewayStatistics, newStatistics } from './statistics.ts';
+import { SubscriptionKeeper } from './subscription-keeper.ts';
 
 export interface PostgresDoorOptions extends ListenOptions {
   readonly servers: PostgresServers;
@@ -70,8 +75,6 @@ const SWEEP_MS = 100;
 const CANCEL_MS = 3_000;
 /** For superusers, when all other places are taken. */
 const RESERVED_CLIENTS = 3;
-/** The first byte of what gateways ask each other. */
-const Ask = { cancel: 1, leave: 2, renew: 3, roles: ASK_ROLES, count: 5, spare: 6, signal: 7 } as const;
 /** Bits of a process id that tell the node, and those that tell the session on it. */
 const NODE_BITS = 11;
 const SESSION_BITS = 20;
@@ -95,6 +98,8 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly causalReads: CausalReads;
   readonly listeners: Listeners;
   readonly roles: RoleKeeper;
+  readonly admissions: Admissions;
+  readonly sessionList: SessionList;
   now_ms: number;
   isDraining = false;
   readonly #options: PostgresDoorOptions;
@@ -103,6 +108,10 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly #sessions = new Map<number, ClientSession>();
   /** Who has sessions, and which role of PostgreSQL that was; '' while it is not known, null for none of the cluster. */
   readonly #users = new Map<string, string | null>();
+  /** What those roles were when their pools were renewed last. */
+  readonly #roleStates = new Map<string, string>();
+  readonly #databaseUse: DatabaseUse;
+  readonly #subscriptions: SubscriptionKeeper;
   readonly #quiescing = new Set<() => void>();
   #sessionCount = randomBytes(4).readUInt32LE(0);
   readonly #ports: DoorPorts;
@@ -129,26 +138,12 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.causalReads = new CausalReads(this, clock);
     this.listeners = new Listeners(this);
     this.roles = new RoleKeeper(this, router);
+    this.admissions = new Admissions(this);
+    this.sessionList = new SessionList(this.#sessions, router);
+    this.#databaseUse = new DatabaseUse(this, this.#pools, this.#sessions);
+    this.#subscriptions = new SubscriptionKeeper(this, () => router.view().self);
     this.now_ms = clock.monotonic_ms();
-    router.serve(Service.postgresGateway, (_from, request, respond) => {
-      if (request[0] === Ask.roles) {
-        this.roles.look((result) => respond(Buffer.from([result])));
-        return;
-      }
-      if (request[0] === Ask.count) {
-        respond(Buffer.from(String(this.#countHere(request.toString('utf8', 1)))));
-        return;
-      }
-      if (request[0] === Ask.spare) this.#spareHere(request.toString('utf8', 1));
-      // A cancel request that came to another node.
-      if (request[0] === Ask.cancel && request.length > 5)
-        this.#cancelHere(request.readInt32BE(1), request.subarray(5));
-      if (request[0] === Ask.signal)
-        this.#signalHere(...(JSON.parse(request.toString('utf8', 1)) as [number, Signal, string]));
-      if (request[0] === Ask.leave) this.#leaveHere(request.toString('utf8', 1));
-      if (request[0] === Ask.renew) this.#renewHere();
-      respond(Buffer.alloc(0));
-    });
+    router.serve(Service.postgresGateway, (_from, request, respond) => this.#answer(request, respond));
   }
 
   get isRestoring(): boolean {
@@ -226,6 +221,9 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.causalReads.end();
     this.listeners.end();
     this.roles.end();
+    this.admissions.end();
+    this.#databaseUse.end();
+    this.#subscriptions.end();
     for (const pool of this.#pools.values()) pool.end();
     await this.#ports.close();
   }
@@ -272,7 +270,10 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     if (pool === undefined) {
       pool = new Pool(this, kind, database, user, atStart);
       this.#pools.set(key, pool);
-      if (!this.#users.has(user)) this.#users.set(user, this.isRole(user) ? (this.oidOf(user) ?? '') : null);
+      if (!this.#users.has(user)) {
+        this.#users.set(user, this.isRole(user) ? (this.oidOf(user) ?? '') : null);
+        this.#roleStates.set(user, this.#stateOfRole(user, superusersOf(this.access.roles)));
+      }
     }
     return pool;
   }
@@ -332,7 +333,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   signal(processId: number, signal: Signal, by: string): void {
     // Not now: the session may be the one whose answer is being passed on.
     this.clock.after(0, () => this.#signalHere(processId, signal, by));
-    this.#tellOthers(Buffer.concat([Buffer.from([Ask.signal]), Buffer.from(JSON.stringify([processId, signal, by]))]));
+    askOthers(this.#options.router, Ask.signal, JSON.stringify([processId, signal, by]));
   }
 
   #signalHere(processId: number, signal: Signal, by: string): void {
@@ -343,10 +344,9 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     else session.terminate();
   }
 
-  leaveDatabase(database: string): void {
-    this.#leaveHere(database);
-    // PostgreSQL itself waits for some seconds until all have gone, so nobody waits for the answers.
-    this.#tellOthers(Buffer.concat([Buffer.from([Ask.leave]), Buffer.from(database)]));
+  revealClients(database: string, asker: number, done: () => void): void {
+    const others = new Promise((resolve) => askOthers(this.#options.router, Ask.leave, database, resolve));
+    void Promise.all([this.#databaseUse.reveal(database, asker), others]).then(done);
   }
 
   checkTablespace(folder: string, done: (problem: string) => void): void {
@@ -354,32 +354,31 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   }
 
   countSessions(user: string, done: (count: number) => void): void {
-    const { router } = this.#options;
-    const { nodes, self } = router.view();
-    const others = nodes.filter(({ id, alive }) => alive && id !== self);
-    let count = this.#countHere(user);
-    let left = others.length;
-    if (left === 0) done(count);
-    const request = Buffer.concat([Buffer.from([Ask.count]), Buffer.from(user)]);
-    for (const { id } of others) {
-      router.call(id, Service.postgresGateway, request, (reply) => {
-        count += Number(reply?.toString() ?? 0);
-        left -= 1;
-        if (left === 0) done(count);
-      });
-    }
+    this.#count(Ask.count, user, done);
   }
 
-  #countHere(user: string): number {
+  countSessionsIn(database: string, done: (count: number) => void): void {
+    this.#count(Ask.countInDatabase, database, done);
+  }
+
+  #count(ask: Ask, name: string, done: (count: number) => void): void {
+    const here = this.#countHere(ask, name);
+    askOthers(this.#options.router, ask, name, (replies) =>
+      done(replies.reduce((sum, { text }) => sum + Number(text), here)),
+    );
+  }
+
+  #countHere(ask: Ask, name: string): number {
+    const field = ask === Ask.count ? 'user' : 'database';
     let count = 0;
-    for (const session of this.#sessions.values()) if (session.pool.user === user) count += 1;
-    for (const login of this.#logins) if (login.startingUser === user) count += 1;
+    for (const session of this.#sessions.values()) if (session.pool[field] === name) count += 1;
+    for (const login of this.#logins) if (login.starting?.[field] === name) count += 1;
     return count;
   }
 
   spareConnections(user: string): void {
     this.#spareHere(user);
-    this.#tellOthers(Buffer.concat([Buffer.from([Ask.spare]), Buffer.from(user)]));
+    askOthers(this.#options.router, Ask.spare, user);
   }
 
   #spareHere(user: string): void {
@@ -388,23 +387,20 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
 
   renewConnections(): void {
     this.#renewHere();
-    this.#tellOthers(Buffer.from([Ask.renew]));
-  }
-
-  #tellOthers(request: Buffer): void {
-    const { router } = this.#options;
-    const { nodes, self } = router.view();
-    for (const { id, alive } of nodes) {
-      if (alive && id !== self) router.call(id, Service.postgresGateway, request, () => undefined);
-    }
+    askOthers(this.#options.router, Ask.renew, '');
   }
 
   #renewHere(): void {
     for (const pool of this.#pools.values()) pool.renew();
   }
 
-  #leaveHere(database: string): void {
-    for (const pool of this.#pools.values()) if (pool.database === database) pool.leave();
+  functionsChanged(database: string): void {
+    this.#functionsChangedHere(database);
+    askOthers(this.#options.router, Ask.functionsChanged, database);
+  }
+
+  #functionsChangedHere(database: string): void {
+    for (const pool of this.#pools.values()) if (pool.database === database) pool.functions.changed();
   }
 
   cancelOn(connection: ServerConnection, done: (isCommitting: boolean) => void): void {
@@ -449,7 +445,63 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     return this.access.roles.get(name)?.postgres?.oid;
   }
 
+  mayBeSuperuser(name: string): boolean {
+    return !this.isRole(name) || superusersOf(this.access.roles).has(name);
+  }
+
+  /** An idle backend stands for the clients that used it last, and a pool's last one for all its idle clients. */
+  idleTerminated(connection: ServerConnection, pool: { readonly size: number }): void {
+    const clients = [...this.#sessions.values()].filter(
+      (session) =>
+        session.pool === pool && !session.isActive && (pool.size === 0 || session.lastConnection === connection),
+    );
+    if (clients.length === 0) return;
+    confirmRunning(this, connection.node, () => {
+      for (const session of clients) session.terminate();
+    });
+  }
+
   // --- inside
+
+  /** What another gateway asks. */
+  #answer(request: Buffer, respond: (reply: Buffer) => void): void {
+    const [ask] = request;
+    const text = request.toString('utf8', 1);
+    const reply = (answer: unknown = ''): void => respond(Buffer.from(String(answer)));
+    switch (ask) {
+      case Ask.roles:
+        this.roles.look((result) => respond(Buffer.from([result])));
+        return;
+      case Ask.count:
+      case Ask.countInDatabase:
+        reply(this.#countHere(ask, text));
+        return;
+      case Ask.sessions:
+      case Ask.terminate:
+        reply(JSON.stringify(this.sessionList.answer(ask, JSON.parse(text) as SessionFilter)));
+        return;
+      case Ask.leave:
+        void this.#databaseUse.reveal(text, 0).then(() => reply());
+        return;
+      case Ask.cancel:
+        if (request.length > 5) this.#cancelHere(request.readInt32BE(1), request.subarray(5));
+        break;
+      case Ask.signal:
+        this.#signalHere(...(JSON.parse(text) as [number, Signal, string]));
+        break;
+      case Ask.spare:
+        this.#spareHere(text);
+        break;
+      case Ask.renew:
+        this.#renewHere();
+        break;
+      case Ask.functionsChanged:
+        this.#functionsChangedHere(text);
+        break;
+      default:
+    }
+    reply();
+  }
 
   #accept(socket: Socket, kind: PoolKind): void {
     this.statistics.clientsReceived += 1;
@@ -470,12 +522,21 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.causalReads.sweep();
     this.listeners.sweep();
     this.roles.sweep();
+    this.admissions.sweep();
+    this.#subscriptions.sweep();
     this.transactionEnded();
   }
 
-  /** Sessions of a role that was removed end, also when there is another one of the same name by now. */
+  /**
+   * Sessions of a role that was removed end, also when there is another one of the same name by now. A role that has
+   * changed gets new backends, since old ones remember what it was at their start.
+   */
   #usersChanged(): void {
+    const superusers = superusersOf(this.access.roles);
     for (const [user, before] of this.#users) {
+      const state = this.#stateOfRole(user, superusers);
+      if (state !== this.#roleStates.get(user)) this.#renewRole(user);
+      this.#roleStates.set(user, state);
       const role = this.access.roles.get(user);
       const oid = role === undefined ? null : (role.postgres?.oid ?? '');
       if (oid === before) continue;
@@ -486,15 +547,28 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.roles.sweep();
   }
 
+  /** Without what only the gateway checks. */
+  #stateOfRole(user: string, superusers: ReadonlySet<string>): string {
+    const role = this.access.roles.get(user);
+    if (role === undefined) return '';
+    const { login, superuser, memberOf } = stateOf(role, superusers.has(user));
+    return JSON.stringify([login, superuser, memberOf]);
+  }
+
   #forget(key: string, user: string): void {
     this.#pools.delete(key);
     for (const pool of this.#pools.values()) if (pool.user === user) return;
     this.#users.delete(user);
+    this.#roleStates.delete(user);
   }
 
   #leaveRole(user: string): void {
     for (const session of [...this.#sessions.values()])
       if (session.pool.user === user) session.terminate(roleRemoved(user));
+    this.#renewRole(user);
+  }
+
+  #renewRole(user: string): void {
     for (const pool of this.#pools.values()) if (pool.user === user) pool.renew();
   }
 
@@ -509,6 +583,9 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.causalReads.sweep();
     this.listeners.sweep();
     this.roles.sweep();
+    this.admissions.sweep();
+    this.#databaseUse.sweep();
+    this.#subscriptions.sweep();
   }
 }
 

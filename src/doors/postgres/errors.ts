@@ -84,6 +84,15 @@ export function tooManySessions(user: string): Failure {
   return failure('FATAL', '53300', `too many connections for role "${user}"`);
 }
 
+export function databaseIsFull(database: string): Failure {
+  return failure('FATAL', '53300', `too many connections for database "${database}"`);
+}
+
+export function connectDenied(database: string): Failure {
+  const detail = 'User does not have CONNECT privilege.';
+  return failure('FATAL', '42501', `permission denied for database "${database}"`, detail);
+}
+
 export function startupTimeout(): Failure {
   return failure('FATAL', '08006', 'canceling authentication due to timeout');
 }

@@ -61,6 +61,7 @@ export function newStatistics(): GatewayStatistics {
       listen: 0,
       sequence: 0,
       unseen: 0,
+      function: 0,
     },
   };
 }

@@ -5,6 +5,7 @@ import type { GatewayLimits } from '../limits.ts';
 import type { PostgresServers } from '../servers.ts';
 import type { GatewayStatistics } from '../statistics.ts';
 import type { Routes } from './routes.ts';
+import type { ServerConnection } from './server-connection.ts';
 import type { ServerRoom } from './server-room.ts';
 
 export interface PoolContext {
@@ -21,6 +22,10 @@ export interface PoolContext {
   isRole(name: string): boolean;
   /** Which role of PostgreSQL that one of the cluster is; undefined while that is not known. */
   oidOf(name: string): string | undefined;
+  /** False when the cluster has that role, and it is not to be a superuser in PostgreSQL. */
+  mayBeSuperuser(name: string): boolean;
+  /** A backend that nobody was using has been told to end. */
+  idleTerminated(connection: ServerConnection, pool: { readonly size: number }): void;
   /** PostgreSQL takes no more connections of this role: those that nobody uses are closed, on all nodes. */
   spareConnections(user: string): void;
 }

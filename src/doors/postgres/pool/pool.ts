@@ -10,6 +10,7 @@
 import type { NodeId } from '../../../cluster/view.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { SessionSettings } from '../session/settings.ts';
+import { FunctionSurvey } from './function-survey.ts';
 import type { PoolKind, PoolMode } from './kinds.ts';
 import type { PoolContext } from './pool-context.ts';
 import { type ClientIdentity, type ConnectionOwner, ServerConnection } from './server-connection.ts';
@@ -29,8 +30,6 @@ export interface Waiter {
 
 /** How long a role of the cluster may be unknown to PostgreSQL, or a database to a standby. */
 const APPEARS_MS = 1_000;
-/** How long PostgreSQL waits for everybody to leave a database. */
-const LEAVING_MS = 5_000;
 /** Between two attempts to open a connection after one has failed. */
 const RETRY_MS = 20;
 /** From the first byte to a connection that can serve; past it the way to the server is taken for broken. */
@@ -50,6 +49,7 @@ export class Pool implements ConnectionOwner {
   serverConnections_max = 0;
   /** What PostgreSQL reports to a new session with these settings. */
   welcomes = new WeakMap<SessionSettings, SessionSettings>();
+  readonly functions: FunctionSurvey;
   readonly #host: PoolContext;
   readonly #all = new Set<ServerConnection>();
   /** The one used last is last: a few warm ones do most of the work, and the others can be closed. */
@@ -61,8 +61,8 @@ export class Pool implements ConnectionOwner {
   #size = 0;
   #opening = 0;
   #isResting = false;
-  /** Until then connections are closed instead of kept. */
-  #leavesUntil_ms = 0;
+  /** Of the last log-in (session/admission.ts). */
+  #stamp: string | null = null;
 
   constructor(host: PoolContext, kind: PoolKind, database: string, user: string, atStart: SessionSettings) {
     this.#host = host;
@@ -70,6 +70,7 @@ export class Pool implements ConnectionOwner {
     this.database = database;
     this.user = user;
     this.atStart = atStart;
+    this.functions = new FunctionSurvey(host);
   }
 
   /** Sessions that are of this pool. */
@@ -135,8 +136,7 @@ export class Pool implements ConnectionOwner {
   /** A session has done with it; nothing is owed, no transaction is open. */
   giveBack(connection: ServerConnection): void {
     if (connection.isClosed) return;
-    const isLeaving = this.#host.now_ms < this.#leavesUntil_ms;
-    if (connection.isSpoiled || isLeaving || !this.#host.routes.isRight(this.kind, connection)) {
+    if (connection.isSpoiled || !this.#host.routes.isRight(this.kind, connection)) {
       connection.close();
       return;
     }
@@ -199,7 +199,9 @@ export class Pool implements ConnectionOwner {
     for (let i = 0; i < this.#idle.length; ) {
       const connection = this.#idle[i] as ServerConnection;
       const isRight = routes.isRight(this.kind, connection);
-      if (isRight && now_ms - connection.idleSince_ms < limits.serverIdle_ms) i += 1;
+      // The last one stands for idle clients in pg_stat_activity.
+      const isNeeded = this.sessions > 0 && this.#all.size === 1;
+      if (isRight && (isNeeded || now_ms - connection.idleSince_ms < limits.serverIdle_ms)) i += 1;
       else {
         this.#idle.splice(i, 1);
         connection.close();
@@ -235,6 +237,12 @@ export class Pool implements ConnectionOwner {
     return true;
   }
 
+  /** A client logs in. Backends that began under another state of the role or the database are not for it. */
+  admit(stamp: string): void {
+    if (stamp !== this.#stamp) this.renew();
+    this.#stamp = stamp;
+  }
+
   /** Connections begin with other settings from now on. */
   renew(): void {
     this.welcomes = new WeakMap();
@@ -242,15 +250,9 @@ export class Pool implements ConnectionOwner {
     for (const connection of this.#idle.splice(0)) connection.close();
   }
 
-  /** Another pool of the role needs a connection, and may have no more. */
+  /** Its idle connections are in the way: of another pool of the role, or of a statement about the database. */
   spare(): void {
     if (this.#waiting.length > 0) return;
-    for (const connection of this.#idle.splice(0)) connection.close();
-  }
-
-  /** The database is dropped or renamed: nobody may be connected. */
-  leave(): void {
-    this.#leavesUntil_ms = this.#host.now_ms + LEAVING_MS;
     for (const connection of this.#idle.splice(0)) connection.close();
   }
 
@@ -269,9 +271,12 @@ export class Pool implements ConnectionOwner {
         connection.destroy();
         return;
       }
-      const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid] = rows[0] ?? [];
-      // A standby that is behind may still have an old role of the same name, with what that one could do.
-      if (oid !== (this.#host.oidOf(this.user) ?? oid)) {
+      const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid, isSuperuser] = rows[0] ?? [];
+      // A standby that is behind may still have an old role of the same name, or a superuser who has been demoted.
+      const beganAsSuperuser =
+        isSuperuser === 't' || (oid === roleOid && connection.reportedValues.get('is_superuser') === 'on');
+      const isDemoted = isStandby === 't' && beganAsSuperuser && !this.#host.mayBeSuperuser(this.user);
+      if (isDemoted || oid !== (this.#host.oidOf(this.user) ?? oid)) {
         connection.destroy();
         this.#rest();
         return;
@@ -320,6 +325,7 @@ export class Pool implements ConnectionOwner {
     const at = this.#idle.indexOf(connection);
     if (at >= 0) this.#idle.splice(at, 1);
     this.#remove(connection);
+    if (at >= 0 && connection.wasTerminated) this.#host.idleTerminated(connection, this);
     if (this.#waiting.length > 0) this.serve();
   }
 
@@ -391,7 +397,8 @@ const OWN_SETTINGS = `SELECT pg_catalog.current_setting('folkmoot.pool_mode', tr
   pg_catalog.current_setting('folkmoot.causal_reads', true), pg_catalog.current_setting('folkmoot.pool_size', true),
   pg_catalog.current_setting('folkmoot.server_connections', true), pg_catalog.current_setting('idle_session_timeout'),
   pg_catalog.pg_is_in_recovery(), (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user),
-  (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = current_user)`;
+  (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = current_user),
+  (SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = session_user)`;
 
 /** 0 for a setting that is missing or no positive number. */
 function countOf(setting: string | null | undefined): number {

@@ -7,6 +7,22 @@ import { type Rows, ServerConnection } from './server-connection.ts';
 /** The superuser that every PostgreSQL of the cluster has. */
 const USER = 'postgres';
 
+const CONFIRM_MS = 3_000;
+
+/**
+ * A server that shuts down ends its backends with the words of pg_terminate_backend, but takes no new connection by then.
+ * `running` is called when it does take one.
+ */
+export function confirmRunning(host: PoolContext, node: NodeId, running: () => void): void {
+  const probe = new Probe(host, node);
+  const timeout = host.clock.after(CONFIRM_MS, () => probe.end());
+  probe.ask('SELECT', (rows) => {
+    timeout.cancel();
+    probe.end();
+    if (rows !== null) running();
+  });
+}
+
 export class Probe {
   readonly node: NodeId;
   readonly epoch: number;

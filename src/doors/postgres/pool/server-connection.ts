@@ -57,6 +57,7 @@ export const CHANGED_NAME = 'S_folkmoot_changed';
 const CHANGED = errorResponse(shapeChanged());
 const DISK_FULL = errorResponse(diskFull());
 const READ_ONLY_TRANSACTION = '25006';
+const ADMIN_SHUTDOWN = '57P01';
 const NO_ROWS = Buffer.alloc(0);
 /** Calls pg_advisory_unlock_all() by its number: a SELECT of it costs PostgreSQL as much as all else that makes a connection clean. */
 const UNLOCK_ALL = functionCall(2_892);
@@ -169,6 +170,8 @@ export class ServerConnection {
   isForgetting = false;
   /** Not used for another session. */
   isSpoiled = false;
+  /** Its backend was told to end while it served nobody. */
+  wasTerminated = false;
   /** When it was given back last. */
   idleSince_ms: number;
   readonly openedAt_ms: number;
@@ -547,6 +550,7 @@ export class ServerConnection {
         const error = Buffer.from(chunk.subarray(start, end));
         if (this.#state === 'opening') this.#refuse(error);
         else this.#workError ??= error;
+        if (fieldOf(chunk, start, end, 'C') === ADMIN_SHUTDOWN) this.wasTerminated = true;
         return;
       }
       case Server.readyForQuery:

@@ -5,6 +5,7 @@
  */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
+import { Ask } from '../gateway-peers.ts';
 import { OWN_SESSION } from '../pool/own-session.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { type Rows, ServerConnection } from '../pool/server-connection.ts';
@@ -13,10 +14,7 @@ import { planRoles } from './role-plan.ts';
 import { OWN_ROLE } from './role-state.ts';
 import { carryOut, readRoles } from './role-statements.ts';
 
-/** What a gateway asks the one on the primary's node. */
-export const ASK_ROLES = 4;
-
-/** What came of a look; also the byte that answers `ASK_ROLES`. */
+/** What came of a look; also the byte that answers `Ask.roles`. */
 export const RoleSync = {
   failed: 0,
   done: 1,
@@ -51,6 +49,8 @@ export class RoleKeeper {
   /** As of the last look that went well: the reign, and the version of the cluster's roles. */
   #epoch = -1;
   #version = -1;
+  /** The version of the cluster's roles that PostgreSQL is known to have, on whichever node. */
+  #confirmedVersion = -1;
   #changes = '';
   #countAt_ms = 0;
   #notBefore_ms = 0;
@@ -74,24 +74,38 @@ export class RoleKeeper {
 
   /** A client has committed a change of roles. `done`: all nodes know of it, unless that could not be had in time. */
   committed(done: (result: RoleSync) => void): void {
-    const { clock, limits, routes } = this.#host;
+    const { clock, limits } = this.#host;
     const until_ms = clock.monotonic_ms() + limits.wait_ms;
     const answered = (result: RoleSync): void => {
       if (result !== RoleSync.failed || this.#isEnded || clock.monotonic_ms() > until_ms) done(result);
-      else clock.after(RETRY_MS, ask);
+      else clock.after(RETRY_MS, () => this.#lookOnPrimary(answered));
     };
-    const ask = (): void => {
-      const node = routes.primary;
-      if (this.#isHere) this.look(answered);
-      else if (node === 0 || node === this.#self) answered(RoleSync.failed);
-      else {
-        // A node of an earlier version has nothing to say to this, and leaves it to its successor.
-        this.#router.call(node, Service.postgresGateway, Buffer.from([ASK_ROLES]), (reply) =>
-          answered(reply === null ? RoleSync.failed : ((reply[0] ?? RoleSync.done) as RoleSync)),
-        );
-      }
-    };
-    ask();
+    this.#lookOnPrimary(answered);
+  }
+
+  /** Before a log-in. `done`: PostgreSQL has what was changed at other doors, unless the primary cannot be reached. */
+  whenCurrent(done: () => void): void {
+    const { version } = this.#host.access;
+    if (version === this.#confirmedVersion) {
+      done();
+      return;
+    }
+    this.#lookOnPrimary((result) => {
+      if (result === RoleSync.done) this.#confirmedVersion = version;
+      done();
+    });
+  }
+
+  #lookOnPrimary(done: (result: RoleSync) => void): void {
+    const node = this.#host.routes.primary;
+    if (this.#isHere) this.look(done);
+    else if (node === 0 || node === this.#self) done(RoleSync.failed);
+    else {
+      // A node of an earlier version has nothing to say to this, and leaves it to its successor.
+      this.#router.call(node, Service.postgresGateway, Buffer.from([Ask.roles]), (reply) =>
+        done(reply === null ? RoleSync.failed : ((reply[0] ?? RoleSync.done) as RoleSync)),
+      );
+    }
   }
 
   /** `done`: whether both sides were the same after the call. */

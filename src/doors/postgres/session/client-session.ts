@@ -118,6 +118,14 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     return this.pool.database;
   }
 
+  get address(): string {
+    return this.#socket.remoteAddress ?? '';
+  }
+
+  get lastConnection(): ServerConnection | null {
+    return this.#wait.last;
+  }
+
   /** What it has set. */
   get settings(): SessionSettings {
     return this.#settling.settings;
@@ -212,7 +220,6 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   /** What a statement does beside its transaction. */
   note(effects: Effects, connection: ServerConnection): void {
     if (effects.mayCommit) connection.mayHaveCommitted = true;
-    if (effects.leaves !== null) this.#host.leaveDatabase(effects.leaves);
     // Within a transaction it has its connection anyway.
     const isKept = effects.pin === 'sequence' && connection.status !== Status.idle;
     if (effects.pin !== null && !isKept) this.pin(effects.pin);

@@ -62,6 +62,11 @@ export class ConnectionWait implements Waiter {
     return pool.kind === 'read' && (this.#causalReads ?? pool.causalReads ?? true);
   }
 
+  /** The connection that it had last; null before its first. */
+  get last(): ServerConnection | null {
+    return this.#last;
+  }
+
   /** A connection is being given the session's settings. */
   get isPreparing(): boolean {
     return this.#isPreparing;
@@ -102,10 +107,8 @@ export class ConnectionWait implements Waiter {
   given(connection: ServerConnection): void {
     assert(this.#isWaiting, 'only who waits is given a connection');
     this.#isWaiting = false;
-    const isClean = connection.usedBy === null || (connection.usedBy === this.identity && connection === this.#last);
-    this.#last = connection;
-    if (isClean && connection.settings === this.settings) this.#session.attached(connection);
-    else this.#prepare(connection, isClean);
+    if (this.#session.pool.functions.isOutdated) this.#surveyFirst(connection);
+    else this.#use(connection);
   }
 
   refused(error: Buffer | null): void {
@@ -114,6 +117,24 @@ export class ConnectionWait implements Waiter {
     if (error !== null) this.#session.refused(error);
     else if (isDraining || routes.isHeld(this.#session.pool.kind)) this.#session.refused(noServer(routes.view.reason));
     else this.#session.refused(queueTimeout(limits.wait_ms));
+  }
+
+  #surveyFirst(connection: ServerConnection): void {
+    const session = this.#session;
+    this.#isPreparing = true;
+    session.pool.functions.refresh(connection, () => {
+      this.#isPreparing = false;
+      if (session.isClosed) session.pool.giveBack(connection);
+      else if (connection.isClosed) session.refused(Buffer.alloc(0));
+      else this.#use(connection);
+    });
+  }
+
+  #use(connection: ServerConnection): void {
+    const isClean = connection.usedBy === null || (connection.usedBy === this.identity && connection === this.#last);
+    this.#last = connection;
+    if (isClean && connection.settings === this.settings) this.#session.attached(connection);
+    else this.#prepare(connection, isClean);
   }
 
   #prepare(connection: ServerConnection, isClean: boolean): void {

@@ -5,6 +5,7 @@ import type { Lobby } from '../../../base/lobby.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
+import type { Admissions } from './admission.ts';
 import type { ClientSession } from './client-session.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
@@ -14,6 +15,7 @@ export type SocketUpgrade = (socket: Socket, onSecure: (socket: Socket) => void)
 
 export interface LoginContext extends SessionContext {
   readonly access: AccessControl;
+  readonly admissions: Admissions;
   readonly lobby: Lobby<{ destroy(): void }>;
   /** It knows the users as they are now. */
   readonly knowsUsers: boolean;
@@ -28,6 +30,8 @@ export interface LoginContext extends SessionContext {
   isFull(isSuperuser: boolean): boolean;
   /** How many sessions the role has on all nodes, with those that are about to begin. */
   countSessions(user: string, done: (count: number) => void): void;
+  /** The same for a database. */
+  countSessionsIn(database: string, done: (count: number) => void): void;
   /** A cancel request has come. */
   cancel(processId: number, key: Buffer): void;
   begun(session: ClientSession): void;

@@ -14,6 +14,8 @@ import { isMd5Answer } from '../../../cluster/access/md5-password.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { SCRAM_ITERATIONS, type ScramVerifier } from '../../../cluster/access/scram.ts';
 import {
+  connectDenied,
+  databaseIsFull,
   type Failure,
   noServer,
   noUserName,
@@ -47,6 +49,7 @@ import {
   saslContinue,
   saslFinal,
 } from '../protocol/messages.ts';
+import type { Admission, Applicant } from './admission.ts';
 import { ClientSession, type SessionStart } from './client-session.ts';
 import type { LoginContext } from './login-context.ts';
 import { decoyVerifier, ScramExchange } from './scram.ts';
@@ -91,6 +94,7 @@ export class Login {
   #md5Salt: Buffer = NOTHING;
   /** What the exchange goes by; undefined where that is a decoy. */
   #verifier: ScramVerifier | undefined;
+  #applicant: Applicant | null = null;
   #welcome: Welcome | null = null;
   readonly #deadline: Timer;
 
@@ -104,9 +108,9 @@ export class Login {
     this.#listen();
   }
 
-  /** Whose session is about to begin; '' while nobody has logged in. */
-  get startingUser(): string {
-    return this.#state === 'starting' ? (this.#options?.user ?? '') : '';
+  /** The session that is about to begin; null while nobody has logged in. */
+  get starting(): Pick<StartupOptions, 'user' | 'database'> | null {
+    return this.#state === 'starting' ? this.#options : null;
   }
 
   destroy(): void {
@@ -334,7 +338,7 @@ export class Login {
     this.#host.lobby.leave(this);
     const role = this.#host.access.roles.get(user);
     const goOn = (): void => this.#checkLimit(role, words, options);
-    if (role === undefined || role.postgres !== undefined) goOn();
+    if (role === undefined || role.postgres !== undefined) this.#host.roles.whenCurrent(goOn);
     // It is new, and PostgreSQL may still have an old one of that name.
     else this.#host.roles.committed(goOn);
   }
@@ -342,16 +346,41 @@ export class Login {
   #checkLimit(role: Role | undefined, words: Buffer[], options: StartupOptions): void {
     const max = role?.sessions_max;
     if (max === undefined || role?.superuser === true) {
-      this.#welcomeIt(words, options);
+      this.#checkCatalogs(words, options);
       return;
     }
     this.#host.countSessions(options.user, (count) => {
-      if (count <= max) this.#welcomeIt(words, options);
+      if (count <= max) this.#checkCatalogs(words, options);
       else if (this.#state === 'starting') this.#refuse(tooManySessions(options.user));
     });
   }
 
-  #welcomeIt(words: Buffer[], { user, database, own, ...options }: StartupOptions): void {
+  #checkCatalogs(words: Buffer[], options: StartupOptions): void {
+    if (this.#state !== 'starting') return;
+    const { user, database } = options;
+    const answered = (admission: Admission | null): void => this.#admit(words, options, admission);
+    this.#applicant = { kind: this.#kind, user, database, answered };
+    this.#host.admissions.check(this.#applicant);
+  }
+
+  #admit(words: Buffer[], options: StartupOptions, admission: Admission | null): void {
+    const refuse = (failure: Failure): void => this.#refuseWith(Buffer.concat([...words, errorResponse(failure)]));
+    if (admission === null) {
+      refuse({ ...noServer(this.#host.routes.view.reason), severity: 'FATAL' });
+      return;
+    }
+    const { mayConnect, sessions_max, stamp } = admission;
+    if (!mayConnect) refuse(connectDenied(options.database));
+    else if (sessions_max === null) this.#welcomeIt(words, options, stamp);
+    else {
+      this.#host.countSessionsIn(options.database, (count) => {
+        if (count <= sessions_max) this.#welcomeIt(words, options, stamp);
+        else if (this.#state === 'starting') refuse(databaseIsFull(options.database));
+      });
+    }
+  }
+
+  #welcomeIt(words: Buffer[], { user, database, own, ...options }: StartupOptions, stamp: string): void {
     if (this.#state !== 'starting') return;
     const settings = new Map(options.settings);
     // A server of this port may become the primary, or the primary may be read for lack of standbys.
@@ -360,6 +389,7 @@ export class Login {
     for (const [name] of atStart) settings.delete(name);
     const known = SessionSettings.of(settings);
     const pool = this.#host.poolOf(this.#kind, database, user, SessionSettings.of(atStart));
+    pool.admit(stamp);
     this.#welcome = new Welcome(this.#host, pool, known, modeOf(own.get('folkmoot.pool_mode')), (welcomed) => {
       if (Buffer.isBuffer(welcomed)) {
         this.#refuseWith(Buffer.concat([...words, welcomed]));
@@ -407,6 +437,7 @@ export class Login {
     if (this.#state === 'done') return;
     this.#state = 'done';
     this.#deadline.cancel();
+    if (this.#applicant !== null) this.#host.admissions.forget(this.#applicant);
     this.#host.lobby.leave(this);
     this.#host.loginEnded(this);
   }

@@ -27,8 +27,10 @@ export interface SessionContext extends PoolContext {
   signal(processId: number, signal: Signal, by: string): void;
   /** Whether some gateway gives out that process id. */
   isClientId(processId: number): boolean;
-  /** Connections to this database that nobody uses are closed, on all nodes: it is dropped or renamed. */
-  leaveDatabase(database: string): void;
+  /** `done`: PostgreSQL sees whether any node has a client in the database, other than the session `asker`. */
+  revealClients(database: string, asker: number, done: () => void): void;
+  /** All nodes are to read the functions of the database again. */
+  functionsChanged(database: string): void;
   /** Whether a tablespace can be in that folder: `done` gets what is in its way, or ''. */
   checkTablespace(folder: string, done: (problem: string) => void): void;
   /** New sessions begin with other settings than before, so no connection of old ones is used for them, on any node. */

@@ -104,19 +104,42 @@ function quoted(name: string): string {
 export const MAKE_CLEAN =
   'RESET ALL; SET SESSION AUTHORIZATION DEFAULT; CLOSE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES';
 
-/** Whether a connection has something that a session needs it for, as far as PostgreSQL tells. `roleOid`: of the role it began with. */
-export function restQuery(user: string, roleOid: string): string {
+/**
+ * Whether a connection has something that a session needs it for: 't' or an error. `roleOid`: of the role it began with.
+ */
+export function restQuery(
+  user: string,
+  roleOid: string,
+  functions: { readonly possible: { readonly listedSettings: boolean }; readonly dblinkSchema: string | null },
+): string {
+  const { possible, dblinkSchema } = functions;
+  const isTemporary = '= pg_catalog.pg_my_temp_schema() AND pg_catalog.pg_my_temp_schema() <> 0';
   const sources = [
     "pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid()",
-    'pg_class WHERE relnamespace = pg_catalog.pg_my_temp_schema()',
-    'pg_type WHERE typnamespace = pg_catalog.pg_my_temp_schema()',
-    'pg_proc WHERE pronamespace = pg_catalog.pg_my_temp_schema()',
+    `pg_class WHERE relnamespace ${isTemporary}`,
+    `pg_type WHERE typnamespace ${isTemporary}`,
+    `pg_proc WHERE pronamespace ${isTemporary}`,
     'pg_cursors',
     "pg_prepared_statements WHERE from_sql OR NOT pg_catalog.starts_with(name, 'S_folkmoot_')",
     'pg_listening_channels()',
   ];
+  // A function with its owner's rights may have set what the session could not set again elsewhere.
+  const isBeyondRights =
+    "source = 'session' AND context <> 'user' AND NOT pg_catalog.has_parameter_privilege(name, 'set')";
+  if (possible.listedSettings) sources.push(`pg_settings WHERE ${isBeyondRights}`);
   const isOther = `session_user <> ${literal(user)} OR current_user <> pg_catalog.pg_get_userbyid(${roleOid})`;
-  return `SELECT ${isOther} OR ${sources.map((source) => `EXISTS (SELECT FROM pg_catalog.${source})`).join(' OR ')}`;
+  const sql = `SELECT ${isOther} OR ${sources.map((source) => `EXISTS (SELECT FROM pg_catalog.${source})`).join(' OR ')}`;
+  return dblinkSchema === null ? sql : `${sql}; ${failWithLinks(dblinkSchema)}`;
+}
+
+/** dblink lists only its named connections; the one without a name shows by taking an empty command. */
+function failWithLinks(schema: string): string {
+  const run = (call: string): string => `EXECUTE pg_catalog.format('SELECT %I.${call}', ${literal(schema)})`;
+  return `DO ${literal(`DECLARE names pg_catalog.text[]; BEGIN
+      ${run('dblink_get_connections()')} INTO names;
+      IF names IS NULL THEN ${run("dblink_exec('''', false)")}; END IF;
+      RAISE 'this session keeps its connection for dblink';
+    EXCEPTION WHEN connection_does_not_exist OR insufficient_privilege OR undefined_function THEN NULL; END`)}`;
 }
 
 /** Past it, those that nobody has any more are looked for. */
@@ -134,6 +157,13 @@ export function settingsQuery(custom: Iterable<string>): string {
     sql += ` UNION ALL SELECT ${hex(literal(name))}, ${hex(`pg_catalog.current_setting(${literal(name)}, true)`)}`;
   }
   return sql;
+}
+
+/** As `settingsQuery`, for those of the names that are settings of users' own making. They have only letters, digits, `_` and `.`. */
+export function customSettingsQuery(names: readonly string[]): string {
+  return `SELECT ${hex('name')}, ${hex('pg_catalog.current_setting(name, true)')}
+    FROM pg_catalog.unnest('{${names.join(',')}}'::pg_catalog.text[]) name
+    WHERE 'NO_SHOW_ALL' = ANY (pg_catalog.pg_settings_get_flags(name))`;
 }
 
 /** A row of `settingsQuery`; null where there is no such setting. */

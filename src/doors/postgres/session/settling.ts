@@ -2,7 +2,8 @@
  * What the statements of a session do beside their transactions, and what that takes at the end of a transaction, before its connection
  * can serve another session:
  *
- *   transaction ended -> roles known to all nodes -> LISTEN handed over -> client told -> DISCARD ALL -> cancel request arrived -> settings read -> settled
+ *   transaction ended -> roles known to all nodes -> LISTEN handed over -> client told -> DISCARD ALL -> cancel request arrived
+ *     -> what functions have left looked for -> settings read -> settled
  *
  * Each of these only where there is something to do; mostly there is not, and all of it happens within one call.
  */
@@ -11,12 +12,13 @@ import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { errorResponse, fieldOf } from '../protocol/messages.ts';
 import { RoleSync } from '../roles/role-keeper.ts';
+import type { PossibleState } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import type { Cancellation } from './cancellation.ts';
 import type { ClientOutput } from './client-output.ts';
 import type { ListeningSession } from './listeners.ts';
 import type { SessionContext } from './session-context.ts';
-import { restQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
+import { customSettingsQuery, restQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
 
 /** For a question that takes no time, on a machine that is busy. */
 const TRIES = 50;
@@ -57,6 +59,7 @@ export class Settling {
   readonly #unlistens: string[] = [];
   #discards = false;
   #renews = false;
+  #definesFunctions = false;
   /** Roles may be others after the transaction. */
   #changesRoles = false;
 
@@ -92,6 +95,9 @@ export class Settling {
     if (effects.resets) this.#hasReset = true;
     if (effects.renews) this.#renews = true;
     if (effects.roles) this.#changesRoles = true;
+    // Also now: the word at the end may reach another node later than a client that has heard of the commit.
+    if (effects.functions && !this.#definesFunctions) this.#host.functionsChanged(this.#session.database);
+    if (effects.functions) this.#definesFunctions = true;
     for (const name of effects.custom) this.#custom.add(name);
     if (effects.discardAll) this.#discards = true;
     if (effects.listen.length > 0 && !this.#session.keepsConnection) this.#listens = true;
@@ -115,13 +121,25 @@ export class Settling {
   /** Looks whether a connection that its session keeps has anything of it that needs that. */
   lookForRest(connection: ServerConnection, done: (isFree: boolean) => void): void {
     this.#session.beginSettling();
-    connection.work(restQuery(connection.user, connection.roleOid), (error, rows) => {
-      done(error === null && rows[0]?.[0] === 'f');
-      this.#session.settled(connection);
+    this.#survey(connection, () =>
+      this.#askForRest(connection, (hasRest) => {
+        done(!hasRest);
+        if (hasRest) this.#session.settled(connection);
+        else this.#settleSettings(connection);
+      }),
+    );
+  }
+
+  #askForRest(connection: ServerConnection, done: (hasRest: boolean) => void): void {
+    connection.work(restQuery(connection.user, connection.roleOid, this.#session.pool.functions), (error, rows) => {
+      if (connection.isClosed) this.#failed(connection);
+      else done(error !== null || rows[0]?.[0] !== 'f');
     });
   }
 
   transactionEnded(connection: ServerConnection): void {
+    if (this.#definesFunctions) this.#host.functionsChanged(this.#session.database);
+    this.#definesFunctions = false;
     if (this.#changesRoles) this.#makeRolesKnown(connection);
     else this.#transactionEnded(connection);
   }
@@ -199,6 +217,7 @@ export class Settling {
 
   #discard(connection: ServerConnection): void {
     makeNew(connection);
+    if (this.#session.pool.functions.mayHaveLinks) connection.isSpoiled = true;
     this.#discards = false;
     this.settings = this.#settingsAtStart;
     this.#settingsChanged = false;
@@ -208,42 +227,96 @@ export class Settling {
     this.#session.discarded();
   }
 
-  /** To read them afterwards, instead of following the statements, makes rollbacks, SET LOCAL and functions right by themselves. */
+  /** What functions have left on a connection that is kept anyway is looked for when it is to go back. */
   #settle(connection: ServerConnection): void {
     const session = this.#session;
-    if (!this.#settingsChanged || session.isClosed) {
+    if (session.keepsConnection || session.isClosed) this.#settleSettings(connection);
+    else if (session.pool.functions.isDue) this.#survey(connection, () => this.#keepForFunctions(connection));
+    else this.#keepForFunctions(connection);
+  }
+
+  #survey(connection: ServerConnection, done: () => void): void {
+    const session = this.#session;
+    const { functions } = session.pool;
+    if (!functions.isDue) {
+      done();
+      return;
+    }
+    session.beginSettling();
+    functions.refresh(connection, () => {
+      const hadNothing = !session.keepsConnection && !this.#settingsChanged && leavesNothing(functions.possible);
+      if (connection.isClosed && !hadNothing) this.#failed(connection);
+      else done();
+    });
+  }
+
+  #keepForFunctions(connection: ServerConnection): void {
+    const session = this.#session;
+    if (!session.pool.functions.possible.unmovable || session.isClosed) {
+      this.#settleSettings(connection);
+      return;
+    }
+    session.beginSettling();
+    this.#askForRest(connection, (hasRest) => {
+      if (hasRest) session.pin('function');
+      this.#settleSettings(connection);
+    });
+  }
+
+  /** To read them afterwards, instead of following the statements, makes rollbacks, SET LOCAL and functions right by themselves. */
+  #settleSettings(connection: ServerConnection): void {
+    const session = this.#session;
+    const { listedSettings, customSettings } = session.pool.functions.possible;
+    const isLeaving = !session.keepsConnection;
+    const isChanged = this.#settingsChanged || (isLeaving && listedSettings);
+    if (session.isClosed || !(isChanged || (isLeaving && customSettings.length > 0))) {
       this.#apply(connection);
       return;
     }
     this.#settingsChanged = false;
     session.beginSettling();
-    this.#readSettings(connection, null);
+    this.#readSettings(connection, isChanged, null);
   }
 
-  /** `timeout`: the session's statement_timeout, where it had to be taken away for this to end. */
-  #readSettings(connection: ServerConnection, timeout: string | null): void {
-    connection.work(settingsQuery(this.#custom), (error, rows) => {
-      if (error !== null) {
-        if (isCancelled(error) && timeout === null) this.#liftTimeout(connection, TRIES);
-        else this.#failed(connection);
-        return;
-      }
-      const values = new Map(rows.map(settingOf).filter((setting) => setting !== null));
-      connection.settings = SessionSettings.of(values);
-      if (timeout !== null) values.set('statement_timeout', timeout);
-      // What was reset is again as the client has wanted it when it connected. Settings of its own are empty then, instead of gone.
-      for (const name of this.#hasReset ? this.#custom : []) if (values.get(name) === '') values.delete(name);
-      this.#hasReset = false;
-      this.settings = SessionSettings.of(values).with(this.#settingsAtStart);
-      this.#apply(connection);
-    });
+  /**
+   * `isChanged`: any of them may be, not only the custom settings of functions. `timeout`: the session's statement_timeout,
+   * where it had to be taken away for this to end.
+   */
+  #readSettings(connection: ServerConnection, isChanged: boolean, timeout: string | null): void {
+    const { customSettings } = this.#session.pool.functions.possible;
+    const unnamed = customSettings.length === 0 ? '' : `; ${customSettingsQuery(customSettings)}`;
+    connection.work(
+      isChanged ? settingsQuery(this.#custom) + unnamed : customSettingsQuery(customSettings),
+      (error, rows) => {
+        if (error !== null) {
+          if (isCancelled(error) && timeout === null) this.#liftTimeout(connection, TRIES);
+          else this.#failed(connection);
+          return;
+        }
+        const values = new Map(isChanged ? [] : connection.settings.values);
+        for (const [name, value] of rows.map(settingOf).filter((setting) => setting !== null)) {
+          // A name that another client has had here is empty.
+          if (value !== '' || !customSettings.includes(name) || this.#custom.has(name)) values.set(name, value);
+          if (value !== '' && customSettings.includes(name)) this.#custom.add(name);
+        }
+        connection.settings = SessionSettings.of(values);
+        // Only a function can have changed it, and it is not to outlast that transaction.
+        values.delete('synchronous_commit');
+        if (timeout !== null) values.set('statement_timeout', timeout);
+        // What was reset is again as the client has wanted it when it connected. Settings of its own are empty then, instead of gone.
+        for (const name of this.#hasReset ? this.#custom : []) if (values.get(name) === '') values.delete(name);
+        this.#hasReset = false;
+        this.settings = SessionSettings.of(values).with(this.#settingsAtStart);
+        this.#apply(connection);
+      },
+    );
   }
 
   /** The gateway's questions take longer than the client wants its statements to. */
   #liftTimeout(connection: ServerConnection, tries: number): void {
     const sql = "SELECT pg_catalog.current_setting('statement_timeout'); SET statement_timeout = 0";
     connection.work(sql, (error, rows) => {
-      if (error === null) this.#readSettings(connection, rows[0]?.[0] ?? '0');
+      if (error === null) this.#readSettings(connection, true, rows[0]?.[0] ?? '0');
       else if (isCancelled(error) && tries > 0) this.#liftTimeout(connection, tries - 1);
       else this.#failed(connection);
     });
@@ -278,6 +351,10 @@ export class Settling {
       connection.destroy();
       return;
     }
+    if (session.pool.functions.mayHaveLinks) {
+      connection.close();
+      return;
+    }
     if (!session.keepsConnection) {
       session.pool.makeClean(connection);
       return;
@@ -296,6 +373,10 @@ export class Settling {
     this.#session.connectionLost(connection, false);
     connection.destroy();
   }
+}
+
+function leavesNothing({ customSettings, unmovable }: PossibleState): boolean {
+  return customSettings.length === 0 && !unmovable;
 }
 
 /** What the listener hears is in UTF-8. A client that reads something else has to hear it on a connection of its own. */

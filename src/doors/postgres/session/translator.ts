@@ -10,12 +10,14 @@ import type { Failure } from '../errors.ts';
 import { tooManyStatements } from '../errors.ts';
 import { Expect } from '../pool/expected.ts';
 import type { PoolMode } from '../pool/kinds.ts';
+import type { Pool } from '../pool/pool.ts';
 import { CHANGED_NAME, type ServerConnection } from '../pool/server-connection.ts';
 import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
 import { effectsOf } from '../sql/effects.ts';
 import { type Effects, forgets, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
+import { withSynchronousSubscriptions } from '../sql/subscriptions.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { noTablespace, refusal } from './refusals.ts';
 import type { SessionContext } from './session-context.ts';
@@ -25,6 +27,7 @@ const HEADER_BYTES = 5;
 const STATEMENT = 0x53; // S
 /** In a Parse: the end of the text, and no types of parameters. */
 const NO_TEXT = Buffer.alloc(3);
+const END_OF_TEXT = Buffer.alloc(1);
 const CLOSE_UNNAMED = message(Client.close, Buffer.from('S\0'));
 const DESCRIBE_UNNAMED = message(Client.describe, Buffer.from('S\0'));
 /** Two names, and neither formats nor values. */
@@ -42,6 +45,8 @@ export type Taken = (typeof Taken)[keyof typeof Taken];
 
 export interface TranslatedSession {
   readonly mode: PoolMode;
+  readonly pool: Pool;
+  readonly processId: number;
   /** What it has set; null while it may have other settings than are known. */
   readonly knownSettings: SessionSettings | null;
   /** What a statement does beside its transaction. */
@@ -77,9 +82,11 @@ export class Translator {
   #awaitsBind = false;
   /** The message that was not taken uses it; null when none waits. */
   #awaited: Described | null = null;
-  /** The servers are asked about the folder of a tablespace. */
+  /** The servers are asked about the folder of a tablespace, or the gateways about the clients of a database. */
   #isChecking = false;
-  /** What they have said of it; '' when nothing is in its way. */
+  /** The gateways have answered for the message that waits. */
+  #areClientsRevealed = false;
+  /** What the servers have said of the folder; '' when nothing is in its way. */
   #folder: { readonly path: string; readonly problem: string } | null = null;
   /** As `#awaited`, once it is known that its rows have another shape now. */
   #changed: Described | null = null;
@@ -198,7 +205,9 @@ export class Translator {
 
   #query(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
     const effects = effectsOf(chunk, start + HEADER_BYTES, end - 1, this.#host.managed);
-    if (this.#mustCheck(effects)) return Taken.not;
+    if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
+    this.#areClientsRevealed = false;
+    this.#pinForSetters(chunk, start + HEADER_BYTES, end);
     // PostgreSQL drops the statement without a name at a simple query.
     this.#unnamed = null;
     to.unnamed = null;
@@ -209,9 +218,31 @@ export class Translator {
     else if (effects !== null && other === null) this.#runs(effects, to);
     this.#syncUnseen(to);
     to.expect(Expect.query);
-    if (other === null) this.#out.add(chunk, start, end);
-    else this.#out.addWhole(query(other));
+    if (other !== null) this.#out.addWhole(query(other));
+    else if (effects?.subscribes && rest === 0) {
+      const text = withSynchronousSubscriptions(chunk.subarray(start + HEADER_BYTES, end - 1));
+      this.#out.addWhole(message(Client.query, text, END_OF_TEXT));
+    } else this.#out.add(chunk, start, end);
     return Taken.whole;
+  }
+
+  /** A setting whose name only the function knows cannot be asked for, and so cannot move to another connection. */
+  #pinForSetters(chunk: Buffer, start: number, end: number): void {
+    const { blindSetters } = this.#session.pool.functions;
+    if (blindSetters?.test(chunk.latin1Slice(start, end))) this.#session.pin('setting');
+  }
+
+  /** Whether it needs a database without clients, and PostgreSQL may not see all of them yet. */
+  #mustReveal(effects: Effects | null | undefined): boolean {
+    const database = effects?.leaves ?? null;
+    if (database === null || this.#areClientsRevealed) return false;
+    this.#isChecking = true;
+    this.#host.revealClients(database, this.#session.processId, () => {
+      this.#areClientsRevealed = true;
+      this.#isChecking = false;
+      this.#goOn();
+    });
+    return true;
   }
 
   /** Whether it makes a tablespace, and the servers have not yet said whether they have its folder. */
@@ -259,6 +290,7 @@ export class Translator {
   /** Most effects count from the Bind on, since FETCH can run a portal without an Execute. `start`: of the Bind. */
   #binds(effects: Effects, to: ServerConnection, chunk: Buffer, start: number): void {
     const { statements_max } = this.#host.limits;
+    this.#areClientsRevealed = false;
     if (!forgets(effects)) this.#runs(effects, to);
     else if (this.#bound.size < statements_max) this.#bound.set(portalAt(chunk, start + HEADER_BYTES), effects);
     else this.#session.fail(tooManyStatements(statements_max));
@@ -313,11 +345,15 @@ export class Translator {
     const effects = textEnd < 0 ? null : effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end), this.#host.managed);
     if (this.#mustCheck(effects)) return Taken.not;
     const other = effects === null ? null : this.#replacement(effects, to);
-    if (other === null) this.#parseChecked(to, effects, chunk, start, nameEnd, end);
-    else {
+    this.#pinForSetters(chunk, nameEnd + 1, end);
+    if (other !== null) {
       const refused = message(Client.parse, chunk.subarray(nameStart, nameEnd + 1), Buffer.from(other), NO_TEXT);
       this.#parseChecked(to, null, refused, 0, nameEnd - start, refused.length);
-    }
+    } else if (effects?.subscribes && textEnd < end) {
+      const text = withSynchronousSubscriptions(chunk.subarray(nameEnd + 1, textEnd));
+      const changed = message(Client.parse, chunk.subarray(nameStart, nameEnd + 1), text, chunk.subarray(textEnd, end));
+      this.#parseChecked(to, effects, changed, 0, nameEnd - start, changed.length);
+    } else this.#parseChecked(to, effects, chunk, start, nameEnd, end);
     return Taken.whole;
   }
 
@@ -411,12 +447,14 @@ export class Translator {
     const isCut = nameEnd < 0 || nameEnd >= end;
     if (this.#bound.size > 0) this.#bound.delete(portalAt(chunk, start + HEADER_BYTES));
     if (!isCut && nameEnd === portalEnd + 1) {
+      if (this.#mustReveal(this.#unnamed?.effects)) return Taken.not;
       const taken = this.#useUnnamed(to);
       if (taken !== Taken.whole) return taken;
       this.#awaitsBind = false;
       if (this.#unnamed?.effects) this.#binds(this.#unnamed.effects, to, chunk, start);
     } else if (!isCut && this.#effectsByName.size > 0) {
       const effects = this.#effectsByName.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
+      if (this.#mustReveal(effects)) return Taken.not;
       if (effects !== undefined) this.#binds(effects, to, chunk, start);
     } else if (!isCut && this.#renames) {
       const prepared = this.#prepared.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
@@ -436,6 +474,7 @@ export class Translator {
     end: number,
     rest: number,
   ): Taken {
+    if (this.#mustReveal(prepared.text.effects)) return Taken.not;
     const used = this.#use(to, prepared);
     if (typeof used === 'number') return used;
     if (prepared.text.effects !== null) this.#binds(prepared.text.effects, to, chunk, start);

@@ -1,11 +1,14 @@
 /** The second step of `effectsOf`: statements that may do more than their transaction, token by token. */
 import { lookAtGrant, lookAtRole, lookForRoles } from './roles.ts';
+import { possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
+import { isOfSubscription } from './subscriptions.ts';
 import { statementsOf, type Token } from './tokens.ts';
 
 /** They tell what a statement before has done in this session. */
 const SEQUENCE = /^(lastval|currval)$/;
 const ADVISORY = /^pg_(try_)?advisory_lock(_shared)?$/;
+const DEFINES_FUNCTIONS = /\b(?:create|alter)\s+(?:or\s+replace\s+)?(?:function|procedure|extension)\b/i;
 /** The one setting that a session must not have: every commit waits for the standbys. */
 const SYNCHRONOUS_COMMIT = 'synchronous_commit';
 const HIDDEN_SET =
@@ -31,6 +34,8 @@ export function analyse(sql: string, managed: ReadonlySet<string>): Effects | nu
 
 function analyseStatement(tokens: readonly Token[], effects: MutableEffects, managed: ReadonlySet<string>): void {
   lookAnywhere(tokens, effects);
+  if (isOfSubscription(tokens)) effects.subscribes = true;
+  if (DEFINES_FUNCTIONS.test([0, 1, 2, 3].map((at) => wordAt(tokens, at)).join(' '))) effects.functions = true;
   const second = tokens[1];
   switch (wordAt(tokens, 0)) {
     case 'set':
@@ -105,10 +110,15 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, man
   }
 }
 
-/** The body of a DO. Prepared statements are the one thing that cleaning a connection leaves on it. */
+/** The body of a DO. */
 function lookAtBlock(body: string, effects: MutableEffects): void {
   lookForRoles(body, effects);
   if (/\b(?:prepare|deallocate)\b/i.test(body)) pin(effects, 'prepare');
+  if (DEFINES_FUNCTIONS.test(body)) effects.functions = true;
+  const { customSettings, listedSettings, computedSetting, unmovable } = possibleStateOf(body);
+  effects.custom.push(...customSettings);
+  if (listedSettings || customSettings.length > 0) effects.settings = true;
+  if (unmovable) pin(effects, computedSetting ? 'setting' : 'function');
 }
 
 /** SET [SESSION | LOCAL] name, SET TRANSACTION, SET ROLE, SET TIME ZONE ... */
@@ -142,6 +152,7 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
       effects.settings = true;
       if (tokens.some((each) => each.value === SYNCHRONOUS_COMMIT)) effects.refused = SYNCHRONOUS_COMMIT;
     } else if (ADVISORY.test(value)) pin(effects, 'advisory');
+    else if (value === 'dblink_connect' || value === 'dblink_connect_u') pin(effects, 'function');
     else if (value === 'pg_temp') pin(effects, 'temporary');
     else if (SEQUENCE.test(value)) pin(effects, 'sequence');
     else if (value === 'temp' || value === 'temporary') lookAtTemporary(tokens, index, effects);

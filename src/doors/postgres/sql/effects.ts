@@ -3,7 +3,7 @@
  * when the session goes on on another connection; and what is refused. Nothing here decides where a statement runs.
  *
  * Two steps: `effectsOf` walks over the bytes once and finds in nearly every statement that there is nothing to look at; only else the
- * text is cut into tokens (`analyse`). What is hidden in functions cannot be seen; docs/doors/postgres.md says what that means.
+ * text is cut into tokens (`analyse`). What functions do is left to pool/function-survey.ts.
  */
 import { analyse } from './analyse.ts';
 import { hashStep, kindOfWord, Word } from './keywords.ts';

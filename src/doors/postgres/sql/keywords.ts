@@ -24,6 +24,8 @@ const ANYWHERE = [
   'unlogged',
   'pg_cancel_backend',
   'pg_terminate_backend',
+  'dblink_connect',
+  'dblink_connect_u',
 ];
 const FIRST = [
   'set',

@@ -9,7 +9,8 @@ export type PinReason =
   | 'setting'
   | 'listen'
   | 'sequence'
-  | 'unseen';
+  | 'unseen'
+  | 'function';
 
 /** The nodes themselves log into the database `postgres` of every server: without it there is no failover. */
 export const OWN_DATABASE = 'database postgres';
@@ -46,6 +47,10 @@ export interface Effects {
   readonly renews: boolean;
   /** Roles may be others afterwards. */
   readonly roles: boolean;
+  /** It may define functions. */
+  readonly functions: boolean;
+  /** It makes or alters a subscription. */
+  readonly subscribes: boolean;
   /** Nobody may be connected to this database for it; null for none. */
   readonly leaves: string | null;
   /** The folder of a tablespace that is made; null for none. */
@@ -76,6 +81,8 @@ export function noEffects(): MutableEffects {
     discardAll: false,
     renews: false,
     roles: false,
+    functions: false,
+    subscribes: false,
     leaves: null,
     tablespace: null,
     listen: [],

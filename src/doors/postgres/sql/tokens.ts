@@ -5,6 +5,9 @@ export interface Token {
   readonly kind: 'word' | 'name' | 'text' | 'symbol';
   /** Words in lower case; quoted ones as they mean. */
   readonly value: string;
+  /** Where it is in the text. */
+  readonly start: number;
+  readonly end: number;
 }
 
 const TOKEN =
@@ -17,31 +20,34 @@ export function statementsOf(sql: string): Token[][] {
     TOKEN.lastIndex = position;
     const found = TOKEN.exec(sql)?.[0] ?? '';
     if (found === '') break;
+    const start = position;
     position += found.length;
     if (found === '/*') position = endOfComment(sql, position);
     else if (found === ';') statements.push([]);
     else if (found.startsWith('$') && found.endsWith('$') && found.length > 1) {
       const close = sql.indexOf(found, position);
       const end = close < 0 ? sql.length : close;
-      statements.at(-1)?.push({ kind: 'text', value: sql.slice(position, end) });
+      const value = sql.slice(position, end);
       position = close < 0 ? end : end + found.length;
-    } else if (!found.startsWith('--') && found.trim() !== '') statements.at(-1)?.push(tokenOf(found));
+      statements.at(-1)?.push({ kind: 'text', value, start, end: position });
+    } else if (!found.startsWith('--') && found.trim() !== '') statements.at(-1)?.push(tokenOf(found, start));
   }
   return statements.filter((tokens) => tokens.length > 0);
 }
 
-function tokenOf(found: string): Token {
+function tokenOf(found: string, start: number): Token {
+  const end = start + found.length;
   const isEscaped = /^[eE]'/.test(found);
   const quote = isEscaped ? "'" : (found[0] ?? '');
   if (quote === '"' || quote === "'") {
     // The last one is missing where the text ends too early.
     const inner = found.slice(isEscaped ? 2 : 1, found.length > 1 && found.endsWith(quote) ? -1 : undefined);
     const value = inner.replaceAll(quote + quote, quote);
-    if (quote === '"') return { kind: 'name', value };
-    return { kind: 'text', value: isEscaped ? value.replaceAll(/\\(.)/gs, '$1') : value };
+    if (quote === '"') return { kind: 'name', value, start, end };
+    return { kind: 'text', value: isEscaped ? value.replaceAll(/\\(.)/gs, '$1') : value, start, end };
   }
-  if (/^[A-Za-z_\u0080-\uffff]/.test(found)) return { kind: 'word', value: found.toLowerCase() };
-  return { kind: 'symbol', value: found };
+  if (/^[A-Za-z_\u0080-\uffff]/.test(found)) return { kind: 'word', value: found.toLowerCase(), start, end };
+  return { kind: 'symbol', value: found, start, end };
 }
 
 function endOfComment(sql: string, start: number): number {

@@ -1,0 +1,127 @@
+/**
+ * What the functions of a pool's database may leave in a session. Any statement can run any of them, through a trigger, a
+ * view or a policy, and to ask a connection for all that it has costs more than most transactions do. So `Settling` asks
+ * for what is found here, and in most databases for nothing.
+ *
+ * The catalog is read when a client of any gateway defines a function, and once a second for those that functions define.
+ */
+import { dottedNamesIn, type PossibleState, possibleStateOf } from '../sql/session-state.ts';
+import type { PoolContext } from './pool-context.ts';
+import type { Rows, ServerConnection } from './server-connection.ts';
+
+const EVERY_MS = 1_000;
+/** Objects with lower oids came with PostgreSQL. */
+const OF_USERS = 'p.oid >= 16384';
+/** A function is known by the transaction that wrote it, so each is read once, also during a migration that makes thousands. */
+const VERSIONS = `SELECT DISTINCT p.xmin::pg_catalog.text FROM pg_catalog.pg_proc p WHERE ${OF_USERS}`;
+/** Bodies come in pieces that fit a row, and overlap by more than any call takes. */
+const PIECE_CHARS = 500_000;
+const OVERLAP_CHARS = 4_000;
+
+interface Routine extends PossibleState {
+  readonly name: string;
+  readonly dottedNames: readonly string[];
+  /** Null but for a function of that extension. */
+  readonly dblinkSchema: string | null;
+}
+
+const NOTHING: PossibleState = { customSettings: [], listedSettings: false, computedSetting: false, unmovable: false };
+
+export class FunctionSurvey {
+  possible = NOTHING;
+  /** Finds the names of functions that compute the name of a setting; null when there are none. */
+  blindSetters: RegExp | null = null;
+  /** Where the extension is; null without it. */
+  dblinkSchema: string | null = null;
+  readonly #host: PoolContext;
+  #byVersion = new Map<string, readonly Routine[]>();
+  /** When the last survey began. */
+  #surveyedAt_ms = Number.NEGATIVE_INFINITY;
+  #changingUntil_ms = 0;
+
+  constructor(host: PoolContext) {
+    this.#host = host;
+  }
+
+  /** Functions are known to have changed. */
+  get isOutdated(): boolean {
+    return this.#surveyedAt_ms < this.#changingUntil_ms;
+  }
+
+  get isDue(): boolean {
+    return this.isOutdated || this.#host.now_ms - this.#surveyedAt_ms >= EVERY_MS;
+  }
+
+  /** Nothing short of closing a connection ends the links that a client may have opened on it. */
+  get mayHaveLinks(): boolean {
+    return this.dblinkSchema !== null || this.isOutdated;
+  }
+
+  /** For a while, since the change may not be committed yet, or not have reached a standby. */
+  changed(): void {
+    this.#changingUntil_ms = this.#host.now_ms + EVERY_MS;
+  }
+
+  /** The connection may be closed when `done` is called. */
+  refresh(connection: ServerConnection, done: () => void): void {
+    const { now_ms } = this.#host;
+    const finish = (error: Buffer | null, byVersion: Map<string, readonly Routine[]>): void => {
+      if (error === null) this.#adopt(byVersion);
+      // The role may not read pg_proc, or its client allows no statement the time.
+      else if (!connection.isClosed) this.possible = { ...this.possible, listedSettings: true, unmovable: true };
+      if (!connection.isClosed) this.#surveyedAt_ms = Math.max(this.#surveyedAt_ms, now_ms);
+      done();
+    };
+    connection.work(VERSIONS, (error, rows) => {
+      const versions = rows.map(([version]) => String(Number(version)));
+      const byVersion = new Map(versions.map((version) => [version, this.#byVersion.get(version) ?? []]));
+      const unread = versions.filter((version) => !this.#byVersion.has(version));
+      if (error !== null || unread.length === 0) finish(error, byVersion);
+      else connection.work(bodiesQuery(unread), (failure, bodies) => finish(failure, withRoutines(byVersion, bodies)));
+    });
+  }
+
+  #adopt(byVersion: Map<string, readonly Routine[]>): void {
+    this.#byVersion = byVersion;
+    const routines = [...byVersion.values()].flat();
+    const setters = routines.filter(({ computedSetting }) => computedSetting);
+    const names = routines.flatMap((each) => [...each.customSettings, ...(setters.length > 0 ? each.dottedNames : [])]);
+    this.possible = {
+      customSettings: [...new Set(names)],
+      listedSettings: routines.some(({ listedSettings }) => listedSettings),
+      computedSetting: setters.length > 0,
+      unmovable: routines.some(({ unmovable }) => unmovable),
+    };
+    const words = setters.map(({ name }) => name.replaceAll(/\W/g, '.{1,4}'));
+    this.blindSetters = words.length === 0 ? null : new RegExp(`(?<!\\w)(?:${words.join('|')})"?\\s*\\(`, 'i');
+    this.dblinkSchema = routines.find(({ dblinkSchema }) => dblinkSchema !== null)?.dblinkSchema ?? null;
+  }
+}
+
+/** In ASCII, which every client_encoding has. Functions in C have no body to read. */
+function bodiesQuery(versions: readonly string[]): string {
+  const ascii = (text: string): string =>
+    `pg_catalog.regexp_replace(${text}, '[^ -~' || pg_catalog.chr(10) || ']', ' ', 'g')`;
+  return `SELECT p.xmin, ${ascii('p.proname::pg_catalog.text')}, ${ascii(`pg_catalog.substr(body, at, ${PIECE_CHARS + OVERLAP_CHARS})`)},
+      CASE WHEN p.prosrc = 'dblink_get_connections' THEN pg_catalog.encode(pg_catalog.convert_to(n.nspname, 'UTF8'), 'hex') END
+    FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace,
+      coalesce(pg_catalog.pg_get_function_sqlbody(p.oid), p.prosrc) body,
+      pg_catalog.generate_series(1, pg_catalog.length(body), ${PIECE_CHARS}) at
+    WHERE ${OF_USERS} AND p.xmin::pg_catalog.text = ANY ('{${versions.join(',')}}')
+      AND (p.probin IS NULL OR p.prosrc = 'dblink_get_connections')`;
+}
+
+function withRoutines(byVersion: Map<string, readonly Routine[]>, rows: Rows): Map<string, readonly Routine[]> {
+  const found = new Map<string, Routine[]>();
+  for (const [version, name, body, schema] of rows) {
+    const routines = found.get(version ?? '') ?? [];
+    found.set(version ?? '', routines);
+    routines.push({
+      ...possibleStateOf(body ?? ''),
+      name: name ?? '',
+      dottedNames: dottedNamesIn(body ?? ''),
+      dblinkSchema: typeof schema === 'string' ? Buffer.from(schema, 'hex').toString() : null,
+    });
+  }
+  return new Map([...byVersion, ...found]);
+}

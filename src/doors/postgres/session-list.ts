@@ -1,0 +1,88 @@
+/** The clients of all gateways, as operators list and end them. PostgreSQL knows only the backends that they share. */
+import { FolkmootError } from '../../base/errors.ts';
+import type { Router } from '../../cluster/view.ts';
+import { Ask, askOthers, type PeerReply } from './gateway-peers.ts';
+import type { ClientSession } from './session/client-session.ts';
+
+/** A session matches when all that is given does. */
+export interface SessionFilter {
+  readonly pid?: number | undefined;
+  readonly user?: string | undefined;
+  readonly database?: string | undefined;
+}
+
+export interface SessionRow {
+  /** As the client was told at its log-in. */
+  readonly pid: number;
+  readonly node: string;
+  readonly user: string;
+  readonly database: string;
+  readonly port: 'primary' | 'read';
+  readonly address: string;
+  readonly state: 'active' | 'idle in transaction' | 'idle';
+  /** Its row in pg_stat_activity, while it has a connection. */
+  readonly backendPid: number | null;
+}
+
+export class SessionList {
+  readonly #sessions: ReadonlyMap<number, ClientSession>;
+  readonly #router: Router;
+
+  constructor(sessions: ReadonlyMap<number, ClientSession>, router: Router) {
+    this.#sessions = sessions;
+    this.#router = router;
+  }
+
+  list(): Promise<SessionRow[]> {
+    return this.#everywhere(Ask.sessions, {});
+  }
+
+  /** Resolves with those that were ended. */
+  terminate(filter: SessionFilter): Promise<SessionRow[]> {
+    return this.#everywhere(Ask.terminate, filter);
+  }
+
+  /** This node's part in either. */
+  answer(ask: typeof Ask.sessions | typeof Ask.terminate, filter: SessionFilter): SessionRow[] {
+    const { nodes, self } = this.#router.view();
+    const node = nodes.find(({ id }) => id === self)?.name ?? '';
+    const sessions = [...this.#sessions.values()].filter((session) => matches(session, filter));
+    const rows = sessions.map((session) => rowOf(session, node));
+    if (ask === Ask.terminate) for (const session of sessions) session.terminate();
+    return rows;
+  }
+
+  async #everywhere(ask: typeof Ask.sessions | typeof Ask.terminate, filter: SessionFilter): Promise<SessionRow[]> {
+    const here = this.answer(ask, filter);
+    const replies = await new Promise<PeerReply[]>((done) =>
+      askOthers(this.#router, ask, JSON.stringify(filter), done),
+    );
+    const silent = replies.filter(({ text }) => !text).map(({ node }) => node.name);
+    if (silent.length > 0) {
+      throw new FolkmootError(
+        'UNAVAILABLE',
+        `the SQL sessions on ${silent.join(', ')} could not be reached`,
+        'Try again when all nodes answer, and run Folkmoot 0.3 or newer.',
+      );
+    }
+    return [...here, ...replies.flatMap(({ text }) => JSON.parse(text ?? '') as SessionRow[])];
+  }
+}
+
+function matches({ processId, pool }: ClientSession, filter: SessionFilter): boolean {
+  const { pid = processId, user = pool.user, database = pool.database } = filter;
+  return pid === processId && user === pool.user && database === pool.database;
+}
+
+function rowOf({ processId, pool, address, connection, isInTransaction }: ClientSession, node: string): SessionRow {
+  return {
+    pid: processId,
+    node,
+    user: pool.user,
+    database: pool.database,
+    port: pool.kind,
+    address,
+    state: connection?.isBusy ? 'active' : isInTransaction ? 'idle in transaction' : 'idle',
+    backendPid: connection?.processId ?? null,
+  };
+}

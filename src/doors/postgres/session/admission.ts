@@ -1,0 +1,121 @@
+/**
+ * PostgreSQL checks a role and a database, and reads their settings, only when a backend starts; a new client mostly gets
+ * an old backend. So each log-in is checked against PostgreSQL's catalogs, however they were changed. Log-ins that come at
+ * the same time share one question, which is always asked after they came.
+ */
+import type { NodeId } from '../../../cluster/view.ts';
+import type { PoolKind } from '../pool/kinds.ts';
+import type { PoolContext } from '../pool/pool-context.ts';
+import { Probe } from '../pool/probe.ts';
+import { literal } from './settings.ts';
+
+export interface Admission {
+  /** Also when the role or the database is not there, which PostgreSQL is left to say. */
+  readonly mayConnect: boolean;
+  /** The database's CONNECTION LIMIT; null when none applies. */
+  readonly sessions_max: number | null;
+  /** Changes with whatever a backend remembers from its start. */
+  readonly stamp: string;
+}
+
+export interface Applicant {
+  readonly kind: PoolKind;
+  readonly user: string;
+  readonly database: string;
+  /** Null when the cluster has no servers. */
+  answered(admission: Admission | null): void;
+}
+
+export class Admissions {
+  readonly #host: PoolContext;
+  readonly #waiting = new Set<Applicant>();
+  #probe: Probe | null = null;
+  #isAsking = false;
+  #askedAt_ms = 0;
+  /** Servers that gave no answer since the last sweep. */
+  readonly #failed = new Set<NodeId>();
+
+  constructor(host: PoolContext) {
+    this.#host = host;
+  }
+
+  /** It waits until a server has answered, or until `forget`. */
+  check(applicant: Applicant): void {
+    this.#waiting.add(applicant);
+    this.#ask();
+  }
+
+  forget(applicant: Applicant): void {
+    this.#waiting.delete(applicant);
+  }
+
+  /** Ten times a second, and when roles have moved. */
+  sweep(): void {
+    const { routes, now_ms, limits } = this.#host;
+    const probe = this.#probe;
+    const isStale = now_ms - this.#askedAt_ms > (this.#isAsking ? limits.startup_ms / 2 : limits.serverIdle_ms);
+    if (probe !== null && (isStale || probe.epoch !== routes.epoch)) probe.end();
+    this.#failed.clear();
+    this.#ask();
+  }
+
+  end(): void {
+    this.#waiting.clear();
+    this.#probe?.end();
+  }
+
+  #ask(): void {
+    if (this.#isAsking || this.#waiting.size === 0) return;
+    const { routes, now_ms } = this.#host;
+    if (routes.isHopeless) {
+      for (const applicant of [...this.#waiting]) this.#answer(applicant, null);
+      return;
+    }
+    // Without a primary, readers go by what a standby knows.
+    const hasPrimary = !routes.isHeld('primary') && !this.#failed.has(routes.primary);
+    const node = hasPrimary ? routes.primary : routes.standbyWith(0n);
+    const applicants = [...this.#waiting].filter(({ kind }) => hasPrimary || kind === 'read');
+    if (node === 0 || this.#failed.has(node) || applicants.length === 0) return;
+    if (this.#probe?.node !== node) this.#probe?.end();
+    if (this.#probe === null || this.#probe.isClosed) this.#probe = new Probe(this.#host, node);
+    this.#isAsking = true;
+    this.#askedAt_ms = now_ms;
+    const pairs = [...new Set(applicants.map(pairOf))];
+    this.#probe.ask(admissionQuery(pairs), (rows) => {
+      if (rows === null) this.#failed.add(node);
+      else {
+        const found = new Map(rows.map((row, index) => [pairs[index], admissionOf(row)]));
+        for (const applicant of applicants) this.#answer(applicant, found.get(pairOf(applicant)) ?? null);
+      }
+      this.#isAsking = false;
+      this.#ask();
+    });
+  }
+
+  #answer(applicant: Applicant, admission: Admission | null): void {
+    if (this.#waiting.delete(applicant)) applicant.answered(admission);
+  }
+}
+
+function pairOf({ user, database }: Applicant): string {
+  return `${literal(user)}::name, ${literal(database)}::name`;
+}
+
+/** A row's xmin also tells of a change that was taken back, during which a backend may have started. */
+function admissionQuery(pairs: readonly string[]): string {
+  return `SELECT has_database_privilege(r.oid, d.oid, 'CONNECT'), CASE WHEN NOT r.rolsuper THEN d.datconnlimit END,
+    concat(r.oid, ' ', r.xmin, ' ', d.oid, ' ', d.datallowconn,
+      ARRAY(SELECT s.xmin::text || s.setconfig::text FROM pg_db_role_setting s
+        WHERE s.setrole IN (0, r.oid) AND s.setdatabase IN (0, d.oid) ORDER BY 1),
+      ARRAY(WITH RECURSIVE groups(id, version) AS (SELECT r.oid, '' UNION
+          SELECT m.roleid, m.xmin::text FROM pg_auth_members m JOIN groups ON m.member = groups.id)
+        SELECT version FROM groups ORDER BY 1))
+    FROM (VALUES ${pairs.map((pair, index) => `(${index}, ${pair})`).join(', ')}) asked(number, role, database)
+      LEFT JOIN pg_authid r ON r.rolname = asked.role LEFT JOIN pg_database d ON d.datname = asked.database
+    ORDER BY asked.number`;
+}
+
+function admissionOf([mayConnect, limit, stamp]: readonly (string | null)[]): Admission {
+  const sessions_max = Number(limit ?? -1);
+  return { mayConnect: mayConnect !== 'f', sessions_max: sessions_max < 0 ? null : sessions_max, stamp: stamp ?? '' };
+}

@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest';
+import { possibleStateOf } from './session-state.ts';
+
+test.each([
+  ['UPDATE t SET role = 1; INSERT INTO t VALUES (1) ON CONFLICT DO UPDATE SET a = 2', ''],
+  [
+    'SET LOCAL app.a = 1; PERFORM set_config(f(x), g(y), true), pg_advisory_xact_lock(1); SET CONSTRAINTS ALL DEFERRED',
+    '',
+  ],
+  ['IF x THEN SET SESSION "App".a = 1; END IF; -- why\n RESET app.b', 'app.a app.b'],
+  ["EXECUTE 'SELECT set_config(''app.c'', $1, false)'", 'app.c'],
+  ["BEGIN SET TIME ZONE 'UTC'; END", 'listedSettings unmovable'],
+  ["EXECUTE format('SET app.%I = 1', name)", 'listedSettings computedSetting unmovable'],
+  ['CREATE LOCAL TEMPORARY TABLE t ()', 'unmovable'],
+])('%s may leave: %s', (body, expected) => {
+  const { customSettings, ...flags } = possibleStateOf(body);
+  const raised = Object.entries(flags).filter(([, isRaised]) => isRaised);
+  expect([...customSettings, ...raised.map(([name]) => name)].join(' ')).toBe(expected);
+});

@@ -1,0 +1,54 @@
+/**
+ * What the body of a function or block may leave in its session. It only says what is worth asking PostgreSQL after a
+ * transaction, so it errs towards yes: comments count, and so do strings, which may be executed.
+ */
+
+export interface PossibleState {
+  /** Settings with a dot in their name. PostgreSQL lists those of users nowhere, so they have to be asked for by name. */
+  readonly customSettings: readonly string[];
+  /** Settings that are in pg_settings. */
+  readonly listedSettings: boolean;
+  /** A setting whose name is computed. */
+  readonly computedSetting: boolean;
+  /** What cannot move to another connection: a lock, a temporary table, a role, a cursor, a link to another server. */
+  readonly unmovable: boolean;
+}
+
+const UNMOVABLE =
+  /\bpg_(?:try_)?advisory_lock|\b(?:create|into|replace|local|global)\s+temp(?:orary)?\b|\bpg_temp\b|\b(?:listen|prepare)\s|\bwith\s+hold\b|\bdblink_connect/i;
+/** Where a statement can begin, unlike the SET of an UPDATE. The group is the name, where it is written out. */
+const SET =
+  /(?:(?:^|[;'$]|\*\/|\b(?:begin|then|else|loop)\b|--[^\n]{0,200}\n)\s*|")(?:re)?set\s+(?!local\b|constraints\b|transaction\b)(?:session\s+)?("?\w+(?:"?\."?\w+)*(?![\w.%]))?/gi;
+const SET_CONFIG = /\bset_config"?\s*\(\s*(?:'+([\w.]+)'+(?:::text)?\s*,)?/gi;
+const UPDATE_SETTINGS = /\bupdate\s+(?:pg_catalog\.)?pg_settings\b/i;
+/** Bounds the search for the end of a call. */
+const ARGUMENT_CHARS_MAX = 2_000;
+
+export function possibleStateOf(body: string): PossibleState {
+  const calls = [...body.matchAll(SET_CONFIG)].filter(({ index }) => !isLocal(body, body.indexOf('(', index)));
+  const names = [...body.matchAll(SET), ...calls].map(([, name]) => name?.replaceAll('"', '').toLowerCase() ?? '');
+  const listedSettings = names.some((name) => !name.includes('.')) || UPDATE_SETTINGS.test(body);
+  return {
+    customSettings: names.filter((name) => name.includes('.')),
+    listedSettings,
+    computedSetting: names.includes(''),
+    // The role is one of those settings, and others may be beyond the rights of the session.
+    unmovable: listedSettings || UNMOVABLE.test(body),
+  };
+}
+
+/** Strings that could be passed to a function as the name of a setting. */
+export function dottedNamesIn(body: string): string[] {
+  return [...body.matchAll(/'(\w+(?:\.\w+)+)'/g)].map(([, name = '']) => name.toLowerCase());
+}
+
+/** Whether the last argument in the parentheses that open there is `true`. */
+function isLocal(body: string, open: number): boolean {
+  const call = body.slice(open, open + ARGUMENT_CHARS_MAX);
+  let depth = 0;
+  for (const { 0: mark, index } of call.matchAll(/[()]/g)) {
+    depth += mark === '(' ? 1 : -1;
+    if (depth === 0) return /,\s*true\s*$/i.test(call.slice(0, index));
+  }
+  return false;
+}

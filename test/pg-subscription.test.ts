@@ -1,0 +1,69 @@
+/** Logical replication from a PostgreSQL outside into the cluster. */
+import { chmodSync } from 'node:fs';
+import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { hasPostgres, needsPostgres, RealServer } from '../src/doors/postgres/real-servers.test-support.ts';
+import { connectPostgres, isWhole, runSql, untilGroup } from './support/postgres-load.ts';
+
+const SETTLE_MS = 240_000;
+const WAIT = { timeout: 60_000, interval: 50 };
+
+describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`, () => {
+  let publisher: RealServer;
+  let cluster: Cluster;
+  let primary: ClusterNode;
+  let source: string;
+
+  beforeAll(async () => {
+    publisher = await RealServer.primary(1);
+    publisher.sql('ALTER SYSTEM SET wal_level = logical; CREATE TABLE t (n int PRIMARY KEY)');
+    publisher.signal('SIGINT');
+    await publisher.ended();
+    await publisher.start();
+    publisher.sql('CREATE PUBLICATION p FOR TABLE t');
+    // The cluster's servers may run as another user.
+    chmodSync(publisher.folder, 0o755);
+    source = `CONNECTION 'host=${publisher.folder} user=postgres dbname=postgres' PUBLICATION p`;
+    cluster = await createCluster({ nodes: 3, tablets: 2, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+  }, SETTLE_MS);
+
+  afterAll(async () => {
+    await cluster?.close();
+    await publisher?.stop();
+  }, SETTLE_MS);
+
+  test('waits for standbys from its first transaction on, whatever it was told', async () => {
+    const client = await connectPostgres(primary);
+    const mode = async () => (await client.query('SELECT subsynccommit FROM pg_subscription')).rows[0].subsynccommit;
+    await client.query(`BEGIN; CREATE SUBSCRIPTION idle ${source} WITH (connect = false, slot_name = NONE)`);
+    expect(await mode()).toBe('on');
+    await client.query("ALTER SUBSCRIPTION idle SET (synchronous_commit = 'off', binary = true)");
+    expect(await mode()).toBe('on');
+    await client.query("COMMIT; DO 'BEGIN ALTER SUBSCRIPTION idle SET (synchronous_commit = local); END'");
+    await expect.poll(mode, WAIT).toBe('on');
+    await client.query('DROP SUBSCRIPTION idle');
+    await client.end();
+  });
+
+  test('loses no row that reached a primary which was cut off', async () => {
+    const others = cluster.nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];
+    const count = async () => Number((await runSql(others[0], 'SELECT count(*) FROM t').catch(() => []))[0]?.['count']);
+    let rows = 0;
+    const publish = () => publisher.sql(`INSERT INTO t VALUES (${++rows})`);
+    await runSql(primary, 'CREATE TABLE t (n int PRIMARY KEY)');
+    await runSql(primary, `CREATE SUBSCRIPTION s ${source} WITH (copy_data = false)`);
+    publish();
+    await expect.poll(count, WAIT).toBe(1);
+    await cluster.partition([primary], others);
+    const hasFailedOver = async () => {
+      publish();
+      const { postgres } = await cluster.status(others[0]);
+      return postgres?.availability === 'serving' && postgres.primary !== primary.id;
+    };
+    await expect.poll(hasFailedOver, WAIT).toBe(true);
+    publish();
+    await expect.poll(() => runSql(others[0], `SELECT FROM t WHERE n = ${rows}`), WAIT).toHaveLength(1);
+    expect(await count()).toBe(rows);
+  });
+});
