@@ -220,7 +220,10 @@ test('a keyspace comes back as of an earlier time, under another name, all at on
 
 test('keys that match come back, and overwrite only when asked to', PATIENT, async () => {
   const keys = (replaces: boolean) =>
-    restoreHere({ selection: { kind: 'keys', pattern: 'cart:*', replaces }, time_ms: Date.parse(firstSeal) });
+    restoreHere({
+      selection: { kind: 'keys', pattern: 'cart:*', replaces, from: 'all' },
+      time_ms: Date.parse(firstSeal),
+    });
   const state = () =>
     redis(fresh, 'STRLEN cart:1', 'ZCOUNT cart:ranks -inf +inf', 'EXISTS big', 'SELECT 3', 'HLEN cart:3');
   await redis(fresh, 'DEL big', 'SELECT 3', 'DEL cart:3');

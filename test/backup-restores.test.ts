@@ -68,7 +68,7 @@ test('each full backup begins a chain, --keep deletes the oldest, and --time cho
   const target = join(folder, 'chains');
   for (const value of ['first', 'second', 'third']) {
     await node.redis.set('key', value);
-    await backUp(node, target, '--keep=last=2');
+    await backUp(node, target, '--keep=within=0,last=2');
   }
   const seals = await (await openRepository({ target })).seals();
   expect(seals.map(({ number }) => number)).toEqual([1, 1]);

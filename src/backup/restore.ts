@@ -7,8 +7,10 @@ import type { RestorePlan, RestoreRecord } from '../cluster/backup/records.ts';
 import { type BeginRequest, type FinishRequest, notEmpty } from '../cluster/backup/restore-steps.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import type { ClusterLink } from './cluster-link.ts';
+import { checkCovered, gapBefore } from './covered-time.ts';
 import { megabytes, Progress } from './progress.ts';
 import type { Seal, SealRef } from './repository/types.ts';
+import { checkNamed, chooseMoves, reportCounts } from './restored-keys.ts';
 import { describeSelection, Selected, type Selection } from './selection.ts';
 import type { SqlRestore } from './sql-part.ts';
 import { type Stage, type StageOptions, withStage } from './stage.ts';
@@ -21,6 +23,8 @@ export interface RestoreOptions extends StageOptions {
   readonly time_ms?: number | undefined;
   /** Of a whole restore: reads every key and row back from the cluster before the doors open. */
   readonly compares?: boolean | undefined;
+  /** Reports what would be restored, and changes nothing. */
+  readonly isDryRun?: boolean | undefined;
   readonly sql?: SqlRestore | undefined;
 }
 
@@ -31,6 +35,9 @@ export async function restore(options: RestoreOptions): Promise<SealRef> {
   const open = (await step<RestoreRecord | null>(link, 'restore-state', null))?.plan;
   const seal = await chooseSeal(options, open?.what === what ? open.seal : undefined);
   const plan: RestorePlan = { seal: seal.name, what, isWhole: selection.kind === 'whole', version: VERSION };
+  if (!plan.isWhole) checkCovered(options.time_ms, seal);
+  const gap = gapBefore(options.time_ms, seal);
+  if (gap !== null) report(gap);
   const lineage = await repository.lineage(seal);
   await repository.checkPresent(lineage);
   const needsEmpty = plan.isWhole && !open?.isWhole;
@@ -39,6 +46,11 @@ export async function restore(options: RestoreOptions): Promise<SealRef> {
     await options.sql?.verify(lineage);
   }
   const subject = `${what} as of ${new Date(seal.time_ms).toISOString()}`;
+  if (options.isDryRun) {
+    report(`would restore ${subject}`);
+    await withStage(options, lineage, (stage) => preview(options, stage));
+    return seal;
+  }
   const resumes = open?.what === what && open.seal === seal.name;
   if (open?.isWhole === false && !resumes) report(`giving up the unfinished restore of ${open.what}`);
   report(`${resumes ? 'resuming the restore of' : 'restoring'} ${subject}`);
@@ -60,6 +72,22 @@ async function checkEmpty({ link, sql }: RestoreOptions, lineage: readonly Seal[
   await sql?.check(lineage);
 }
 
+async function preview(options: RestoreOptions, stage: Stage): Promise<void> {
+  const { link, selection, report } = options;
+  if (selection.kind === 'keys') {
+    const moves = await chooseMoves(link, stage, selection);
+    await reportCounts(options, stage, selection, moves);
+    checkNamed(selection, moves);
+    return;
+  }
+  const selected = new Selected(stage, selection);
+  report(`CQL tables: ${selected.tableCount}; ${megabytes(bytesOf(selected, stage))} of keys and rows`);
+}
+
+function bytesOf(selected: Selected, { tablets }: Stage): number {
+  return bytesOfSources(Object.values(selected.sources()).flat(), tablets);
+}
+
 async function carryOut(
   options: RestoreOptions,
   plan: RestorePlan,
@@ -68,19 +96,18 @@ async function carryOut(
   needsEmpty: boolean,
 ): Promise<number> {
   const { link, selection, report } = options;
-  const selected = new Selected(stage, selection);
+  const moves = selection.kind === 'keys' ? await chooseMoves(link, stage, selection) : undefined;
+  if (selection.kind === 'keys') checkNamed(selection, moves ?? []);
+  const selected = new Selected(stage, selection, moves);
   const { sections } = selected;
-  const bytes = bytesOfSources(Object.values(selected.sources()).flat(), stage.tablets);
-  if (selection.kind === 'keys' && bytes === 0) {
-    throw new FolkmootError(
-      'NOT_FOUND',
-      `no key of the backup matches "${selection.pattern}" at that time`,
-      'Check the pattern, or choose an earlier seal with --time.',
-    );
-  }
+  const bytes = bytesOf(selected, stage);
   // Again, since the doors were open while the backup was read.
   if (needsEmpty) await checkEmpty(options, lineage);
-  const request: BeginRequest = { plan, sections, onlyResumes: plan.isWhole && !needsEmpty };
+  const request: BeginRequest = {
+    plan: { ...plan, ...(moves && { moves }) },
+    sections,
+    onlyResumes: plan.isWhole && !needsEmpty,
+  };
   const record = await step<RestoreRecord>(link, 'restore-begin', request);
   const { number } = record;
   const { before, after } = selected.sources(record);

@@ -8,13 +8,23 @@ import { RowItems } from '../doors/cql/restore/row-items.ts';
 import { oneKeyspace, type Spaces, tablesIn } from '../doors/cql/restore/schema-restorer.ts';
 import { CQL_SECTION } from '../doors/cql/schema/records.ts';
 import { DATABASES_SECTION } from '../doors/redis/database-map.ts';
-import { keyItems } from '../doors/redis/restore/key-items.ts';
+import { type DatabaseMove, IN_PLACE, keyItems } from '../doors/redis/restore/key-items.ts';
 import type { Stage } from './stage.ts';
 
 export type Selection =
   | { readonly kind: 'whole' }
   | { readonly kind: 'keyspace'; readonly name: string; readonly as: string }
-  | { readonly kind: 'keys'; readonly pattern: string; readonly replaces: boolean };
+  | KeySelection;
+
+export interface KeySelection {
+  readonly kind: 'keys';
+  readonly pattern: string;
+  readonly replaces: boolean;
+  /** The number of a database at the seal. Left out: all, unless keys of several would be replaced. */
+  readonly from?: number | 'all' | undefined;
+  /** Left out: the same number. */
+  readonly to?: number | undefined;
+}
 
 /** Gives the same items in the same order whenever it is asked. */
 export interface Source {
@@ -28,7 +38,11 @@ const COPIED_SECTIONS = /^(redis-.*|decoy)$/;
 
 export function describeSelection(selection: Selection): string {
   if (selection.kind === 'whole') return 'everything';
-  if (selection.kind === 'keys') return `keys "${selection.pattern}"${selection.replaces ? ' (replacing)' : ''}`;
+  if (selection.kind === 'keys') {
+    const { pattern, from, to, replaces } = selection;
+    const databases = `${typeof from === 'number' ? ` of database ${from}` : ''}${to === undefined ? '' : ` into ${to}`}`;
+    return `keys "${pattern}"${databases}${replaces ? ' (replacing)' : ''}`;
+  }
   return `keyspace ${selection.name}${selection.as === selection.name ? '' : ` as ${selection.as}`}`;
 }
 
@@ -36,8 +50,10 @@ export class Selected {
   readonly sections: Sections = {};
   readonly #stage: Stage;
   readonly #selection: Selection;
+  readonly #moves: readonly DatabaseMove[];
 
-  constructor(stage: Stage, selection: Selection) {
+  constructor(stage: Stage, selection: Selection, moves = IN_PLACE) {
+    this.#moves = moves;
     this.#stage = stage;
     this.#selection = selection;
     if (selection.kind === 'keys') return;
@@ -55,6 +71,10 @@ export class Selected {
         : { [CQL_SECTION]: oneKeyspace(schema, selection.name, selection.as) };
   }
 
+  get tableCount(): number {
+    return tablesIn(this.sections[CQL_SECTION] ?? []).length;
+  }
+
   /** What is loaded before the sections are published, and after. Without a record the items are good for measuring only. */
   sources(record?: RestoreRecord): { before: Source[]; after: Source[] } {
     const stage = this.#stage;
@@ -68,7 +88,11 @@ export class Selected {
     if (selection.kind !== 'keyspace') {
       const { pattern, replaces } = selection.kind === 'keys' ? selection : { pattern: '*', replaces: true };
       const salt = `${record?.number} ${record?.plan.seal}`;
-      before.push({ door: 'redis', replaces, items: (tablet) => keyItems(stage.begin(), tablet, pattern, salt) });
+      before.push({
+        door: 'redis',
+        replaces,
+        items: (tablet) => keyItems(stage.begin(), tablet, pattern, salt, this.#moves),
+      });
     }
     return { before, after: [{ door: 'cql', replaces: true, items: (tablet) => rows.chores(tablet) }] };
   }

@@ -11,6 +11,8 @@ const BATCH_ITEMS = 2_000;
 const BATCH_BYTES = 1_048_576;
 const TABLETS_AT_ONCE = 6;
 
+type Batch = [source: Source, data: Buffer, items: number];
+
 export class Upload {
   readonly #link: ClusterLink;
   readonly #restore: number;
@@ -62,7 +64,7 @@ export class Upload {
   /** Ends only when nothing reads the sources any more. */
   async #eachTablet(
     sources: readonly Source[],
-    work: (tablet: TabletId, batches: Iterable<[Source, Buffer]>) => Promise<void>,
+    work: (tablet: TabletId, batches: Iterable<Batch>) => Promise<void>,
   ): Promise<void> {
     const failed = new AbortController();
     const waiting = this.#link.tablets.values();
@@ -74,19 +76,33 @@ export class Upload {
   }
 }
 
-function* batchesOf(sources: readonly Source[], span: TabletSpan, signal: AbortSignal): Generator<[Source, Buffer]> {
+function* batchesOf(sources: readonly Source[], span: TabletSpan, signal?: AbortSignal): Generator<Batch> {
   for (const source of sources) {
     const items: Item[] = [];
     let bytes = 0;
     for (const item of source.items(span)) {
-      if (bytes === 0) signal.throwIfAborted();
+      if (bytes === 0) signal?.throwIfAborted();
       bytes += bytesOfItem(item);
       if (items.push(item) < BATCH_ITEMS && bytes < BATCH_BYTES) continue;
-      yield [source, encodeItems(items.splice(0))];
+      yield [source, encodeItems(items), items.length];
+      items.length = 0;
       bytes = 0;
     }
-    if (items.length > 0) yield [source, encodeItems(items)];
+    if (items.length > 0) yield [source, encodeItems(items), items.length];
   }
+}
+
+/** How many items there are, and how many of their names the cluster has in use. */
+export async function countTaken(link: ClusterLink, source: Source): Promise<{ items: number; taken: number }> {
+  const counts = { items: 0, taken: 0 };
+  for (const span of link.tablets) {
+    for (const [{ door }, data, items] of batchesOf([source], span)) {
+      const { result } = await link.ask<number>('taken', { tablet: span.id, door }, { leaderOf: span.id, data });
+      counts.items += items;
+      counts.taken += result;
+    }
+  }
+  return counts;
 }
 
 export function bytesOfSources(sources: readonly Source[], tablets: readonly TabletSpan[]): number {

@@ -55,7 +55,7 @@ async function keepsAndPrunes(options: RepositoryOptions): Promise<void> {
   const large = await repository.put(begun, 'text', Buffer.alloc(9_000_000, 'ab'));
   expect(large.storedBytes).toBeLessThan(100_000);
   await writer.saveProgress(begun, [large]);
-  expect(await writer.prune(parseRetention('last=1'))).toHaveLength(2);
+  expect(await writer.prune(parseRetention('within=0,last=1'))).toHaveLength(2);
   expect(await repository.storedBytes(abandoned)).toBe(0);
   expect(await writer.loadProgress()).toMatchObject({ chain: begun, progress: [large] });
   expect(await repository.get(large)).toHaveLength(large.bytes);
@@ -141,7 +141,7 @@ describe('a folder', () => {
 
   test('the newest full backup stays, although an older chain has a later seal', async () => {
     const { repository } = await filled({ target: newFolder() }, [10, 30], [20]);
-    expect(keptChains(await repository.seals(), parseRetention('last=0')).size).toBe(2);
+    expect(keptChains(await repository.seals(), parseRetention('within=0,last=0')).size).toBe(2);
   });
 
   test('has one writer, of one cluster', async () => {
@@ -204,13 +204,16 @@ test('a server that is busy is asked again; one that is full or hangs up is name
 });
 
 test.each([
-  ['last=2', '03-03T12 03-03T00'],
-  ['last=0', '03-03T12'],
-  ['daily=2', '03-03T12 03-02T00'],
-  ['weekly=2', '03-03T12 03-01T00'],
-  ['daily=1, monthly=3', '03-03T12 02-20T00 01-05T00'],
+  ['last=1', '03-03T12 03-03T00 03-02T00'],
+  ['within=12h', '03-03T12 03-03T00'],
+  ['within=3d', '03-03T12 03-03T00 03-02T00 03-01T00 02-20T00'],
+  ['within=0,last=2', '03-03T12 03-03T00'],
+  ['within=0,last=0', '03-03T12'],
+  ['within=0,daily=2', '03-03T12 03-02T00'],
+  ['within=0,weekly=2', '03-03T12 03-01T00'],
+  ['within=0,daily=1, monthly=3', '03-03T12 02-20T00 01-05T00'],
 ])('%s keeps %s', (rule, kept) => {
   const chains = ['01-05T00', '02-10T00', '02-20T00', '03-01T00', '03-02T00', '03-03T00', '03-03T12'];
   const seals = chains.map((chain) => ({ name: '', chain, number: 1, time_ms: Date.parse(`2026-${chain}:00Z`) }));
-  expect([...keptChains(seals, parseRetention(rule))].join(' ')).toBe(kept);
+  expect([...keptChains(seals, parseRetention(rule))].sort().reverse().join(' ')).toBe(kept);
 });

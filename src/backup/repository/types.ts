@@ -66,6 +66,8 @@ export interface NewSeal extends Pick<Seal, 'chain' | 'time_ms' | 'pause_ms' | '
 
 /** Which chains are kept: those that any of the fields asks for. The newest always is. */
 export interface RetentionRule {
+  /** Every moment of so long before the newest seal. */
+  readonly within_ms: number;
   readonly last: number;
   /** The newest chain of each of so many days, weeks and months (UTC) that have one. */
   readonly daily: number;

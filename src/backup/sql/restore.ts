@@ -4,7 +4,8 @@ import { FolkmootError } from '../../base/errors.ts';
 import { unavailable } from '../../cluster/backup/messages.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { GroupState, RecoveryPlan } from '../../pg/backup/calls.ts';
-import { Progress } from '../progress.ts';
+import { checkCovered } from '../covered-time.ts';
+import { megabytes, Progress } from '../progress.ts';
 import type { Seal } from '../repository/types.ts';
 import type { SqlRestore } from '../sql-part.ts';
 import { askSql } from './ask.ts';
@@ -61,12 +62,13 @@ export class PostgresRestore implements SqlRestore {
   }
 
   /** One database, beside those of a cluster that goes on serving. */
-  async restoreDatabase(name: string, as: string, time_ms?: number): Promise<void> {
+  async restoreDatabase(name: string, as: string, time_ms?: number, isDryRun = false): Promise<void> {
     const { repository, report } = this.options;
     if (as === '' || Buffer.byteLength(as) > NAME_BYTES_MAX) {
       throw new FolkmootError('OPTION_INVALID', `a database's name has 1 to ${NAME_BYTES_MAX} bytes`, 'Correct --as.');
     }
     const seal = await repository.findSeal(time_ms);
+    checkCovered(time_ms, seal);
     const lineage = await repository.lineage(seal);
     const detail = sqlPartOf(lineage.at(-1))?.detail;
     const subject = `database "${name}" as of ${new Date(seal.time_ms).toISOString()}`;
@@ -74,8 +76,12 @@ export class PostgresRestore implements SqlRestore {
       const cure = `It has ${detail?.server.databases.join(', ') ?? 'no SQL'}. Choose an earlier seal with --time.`;
       throw new FolkmootError('NOT_FOUND', `the backup has no ${subject}`, cure);
     }
-    report(`restoring the ${subject}`);
     const pieces = piecesOf(lineage);
+    if (isDryRun) {
+      report(`would restore the ${subject} into "${as}", after recovering ${megabytes(bytesOf(pieces))} of SQL`);
+      return;
+    }
+    report(`restoring the ${subject}`);
     await this.#recover((await this.#serving()).primary, { ...planOf(detail, pieces), database: { name, as } }, pieces);
     report(`restored the ${subject} into "${as}"`);
   }

@@ -48,7 +48,8 @@ export const BACKUP_OPTIONS = {
     ...BACKUP,
     ...TEXT,
     placeholder: 'RULE',
-    description: 'Which full backups to keep, such as last=2,daily=7,weekly=4,monthly=12. Without it none is deleted.',
+    description:
+      'Which backups to keep, such as within=3d,last=2,daily=7,weekly=4,monthly=12. Every moment of the last day stays unless within says otherwise. Without it none is deleted.',
   },
   restore: {
     ...BACKUP,
@@ -73,7 +74,27 @@ export const BACKUP_OPTIONS = {
     ...RESTORE,
     ...TEXT,
     placeholder: 'PATTERN',
-    description: 'Restore only the Redis keys that match, as in KEYS, in all databases.',
+    description: 'Restore only the Redis keys that match, as in KEYS.',
+  },
+  'from-db': {
+    ...RESTORE,
+    ...TEXT,
+    placeholder: 'NUMBER',
+    description:
+      'With --keys: the Redis database to take them from, or "all". Without it all are searched, but --replace refuses keys of several.',
+  },
+  'to-db': {
+    ...RESTORE,
+    ...TEXT,
+    placeholder: 'NUMBER',
+    description: 'With --from-db: the Redis database to put them into, if it is another one.',
+  },
+  'dry-run': {
+    ...RESTORE,
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: 'Show the seal and what would be restored, and change nothing.',
   },
   replace: {
     ...RESTORE,

@@ -5,6 +5,7 @@ import type { Selection } from '../../backup/selection.ts';
 import { PostgresRestore } from '../../backup/sql/restore.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { OptionValues } from '../../base/options.ts';
+import { DATABASE_COUNT } from '../../doors/redis/databases.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { openLink, stopSignal } from './link.ts';
 import { repositoryOptionsOf } from './target.ts';
@@ -16,22 +17,39 @@ export async function restoreBackup({ argument, options, print }: CommandContext
   const signal = stopSignal();
   const link = await openLink(options, signal);
   const sql = new PostgresRestore({ link, repository, signal, report: print });
-  if (selection.kind === 'database') await sql.restoreDatabase(selection.name, selection.as, time_ms);
-  else await restore({ sql, link, repository, selection, time_ms, signal, scratch: options.scratch, report: print });
+  const { scratch, 'dry-run': isDryRun } = options;
+  if (selection.kind === 'database') await sql.restoreDatabase(selection.name, selection.as, time_ms, isDryRun);
+  else await restore({ sql, link, repository, selection, time_ms, signal, scratch, isDryRun, report: print });
+  if (isDryRun) print('nothing was changed');
   return ExitCode.ok;
 }
 
 type OneDatabase = { readonly kind: 'database'; readonly name: string; readonly as: string };
 
-function selectionOf({ keyspace, database, keys, as, replace }: OptionValues): Selection | OneDatabase {
+function selectionOf(options: OptionValues): Selection | OneDatabase {
+  const { keyspace, database, keys, as, replace, 'from-db': from, 'to-db': to } = options;
   if ([keyspace, database, keys].filter((part) => part !== undefined).length > 1)
     throw invalid('--keyspace, --database and --keys exclude each other', 'Restore one, then the other.');
   if (as !== undefined && (keyspace ?? database) === undefined)
     throw invalid('--as has nothing to rename', 'Add --keyspace or --database.');
   if (replace && keys === undefined) throw invalid('--replace applies to Redis keys only', 'Add --keys.');
+  if (from !== undefined && keys === undefined) throw invalid('--from-db applies to Redis keys only', 'Add --keys.');
+  if (to !== undefined && (from ?? 'all') === 'all')
+    throw invalid('--to-db takes the keys of one database', 'Name it with --from-db.');
   if (database !== undefined) return { kind: 'database', name: database, as: as ?? database };
   if (keyspace !== undefined) return { kind: 'keyspace', name: keyspace, as: as ?? keyspace };
-  return keys === undefined ? { kind: 'whole' } : { kind: 'keys', pattern: keys, replaces: replace };
+  if (keys === undefined) return { kind: 'whole' };
+  const databases = {
+    from: from === 'all' ? from : databaseNumber('--from-db', from),
+    to: databaseNumber('--to-db', to),
+  } as const;
+  return { kind: 'keys', pattern: keys, replaces: replace, ...databases };
+}
+
+function databaseNumber(flag: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^\d+$/.test(text) && Number(text) < DATABASE_COUNT) return Number(text);
+  throw invalid(`${flag} is "${text}", which is no Redis database`, `Write a number from 0 to ${DATABASE_COUNT - 1}.`);
 }
 
 /** The zone is required: a wrong guess would restore the wrong hour without a word. */

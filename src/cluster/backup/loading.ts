@@ -22,6 +22,8 @@ export interface Loader {
   load(transaction: Transaction, items: readonly Item[], span: TabletSpan, replaces: boolean): Loaded;
   /** How many of the items are not stored as they are. */
   differences(transaction: Transaction, items: readonly Item[], span: TabletSpan): number;
+  /** How many of the items have a name that is in use. */
+  taken?(transaction: Transaction, items: readonly Item[]): number;
   /** Removes what `Loaded.unfinished` has named, since the rest will never come. */
   discard?(transaction: Transaction, unfinished: unknown): void;
   /** Of doors whose data the catalog does not list. */
@@ -84,6 +86,9 @@ export function serveLoading(requests: Requests, catalog: Catalog, loaders: Read
   );
   requests.serve('compare', ({ tablet, door }: LoadRequest, data) =>
     on(tablet, (transaction, span) => loaderOf(door).differences(transaction, itemsOf(data, span), span)),
+  );
+  requests.serve('taken', ({ tablet, door }: LoadRequest, data) =>
+    on(tablet, (transaction, span) => loaderOf(door).taken?.(transaction, itemsOf(data, span)) ?? 0),
   );
   requests.serve('load', async ({ tablet, restore, door, batch, replaces }: LoadRequest, data) => {
     let loaded: Loaded | undefined;

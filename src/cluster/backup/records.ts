@@ -19,6 +19,8 @@ export interface RestorePlan {
   readonly isWhole: boolean;
   /** Of the command. */
   readonly version: string;
+  /** Of keys: between which databases. After a SWAPDB its batches are others, and it begins anew. */
+  readonly moves?: readonly object[];
 }
 
 export interface RestoreRecord {

@@ -59,10 +59,16 @@ export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, r
       return { result };
     });
   serve('restore-state', (_open, current) => current ?? null);
+  serve('restore-section', section);
   serve('restore-begin', begin);
   serve('restore-publish', publish);
   serve('restore-finish', finish);
 }
+
+const section: Step<string> = (open, _current, name) => {
+  if (typeof name !== 'string' || !/^[a-z-]{1,64}$/.test(name)) throw malformed('no section is named');
+  return open(name).entries();
+};
 
 export interface BeginRequest {
   readonly plan: RestorePlan;

@@ -69,6 +69,11 @@ export class DatabaseMap {
   }
 }
 
+/** By number, from the records of the section. */
+export function physicalDatabasesIn(records: Iterable<readonly [string, unknown]>): readonly number[] {
+  return ((new Map(records).get(RECORD) ?? UNSWAPPED) as MapRecord).physical;
+}
+
 function changed(record: MapRecord, change: MapChange): MapRecord {
   if ('epoch_min' in change) return { ...record, epoch_min: Math.max(record.epoch_min, change.epoch_min) };
   const [a, b] = change.swap;

@@ -7,6 +7,7 @@ import { extname, resolve } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
 import { FolkmootError } from '../../../base/errors.ts';
 import { fileError, writeWhole } from '../whole-file.ts';
+import { checkPlainDump } from './plain-dump.ts';
 
 const FORMATS: Readonly<Record<string, string>> = { '.sql': 'plain', '.tar': 'tar', '': 'directory' };
 const REASON_CHARS_MAX = 1_000;
@@ -32,7 +33,10 @@ export async function exportDump(from: Database, path: string, print: (line: str
 export async function importDump(path: string, to: Database, print: (line: string) => void): Promise<void> {
   const file = resolve(path);
   if (await isArchive(file)) await run('pg_restore', to, ['--single-transaction', file]);
-  else await run('psql', to, ['--single-transaction', '--no-psqlrc', '--set=ON_ERROR_STOP=1', `--file=${file}`]);
+  else {
+    await checkPlainDump(file);
+    await run('psql', to, ['--single-transaction', '--no-psqlrc', '--set=ON_ERROR_STOP=1', `--file=${file}`]);
+  }
   print(`${path} imported`);
 }
 

@@ -49,6 +49,11 @@ export class KeyLoader implements Loader {
     return { kept, committed, unfinished: collectionWithoutKey(items) };
   }
 
+  taken(transaction: Transaction, items: readonly Item[]): number {
+    const keyspace = keyspaceOver(transaction);
+    return items.filter(({ slot, key }) => keyspace.find(slot, partsOfKeyItem(key).name) !== undefined).length;
+  }
+
   discard(transaction: Transaction, { slot, id }: Collection): void {
     keyspaceOver(transaction).discard(slot, id);
   }

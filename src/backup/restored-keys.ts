@@ -1,0 +1,75 @@
+/** A restore of Redis keys beside live data: between which databases, and how many. */
+import { FolkmootError } from '../base/errors.ts';
+import type { SectionContent } from '../cluster/backup/restore-steps.ts';
+import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
+import { DATABASES_SECTION, physicalDatabasesIn } from '../doors/redis/database-map.ts';
+import { type DatabaseMove, keyNameItems } from '../doors/redis/restore/key-items.ts';
+import type { ClusterLink } from './cluster-link.ts';
+import type { Report } from './progress.ts';
+import type { KeySelection, Source } from './selection.ts';
+import type { Stage } from './stage.ts';
+import { countTaken } from './upload.ts';
+
+/** With the numbers that clients select: at the seal, and now. */
+export interface NumberedMove extends DatabaseMove {
+  readonly fromNumber: number;
+  readonly toNumber: number;
+}
+
+/** Those in which the pattern matches something. */
+export async function chooseMoves(link: ClusterLink, stage: Stage, selection: KeySelection): Promise<NumberedMove[]> {
+  const { pattern, from = 'all', to } = selection;
+  const atSeal = physicalDatabasesIn(stage.section(DATABASES_SECTION));
+  const now = await liveDatabases(link).catch((error: unknown) => {
+    // Nodes before 0.3 cannot tell, and keys then return to where they were stored.
+    if (from === 'all' && error instanceof FolkmootError && error.code === 'BAD_REQUEST') return atSeal;
+    throw error;
+  });
+  const moves = (from === 'all' ? [...atSeal.keys()] : [from])
+    .map((fromNumber) => ({ fromNumber, toNumber: to ?? fromNumber }))
+    .map((move) => ({ ...move, from: atSeal[move.fromNumber] as number, to: now[move.toNumber] as number }))
+    .filter((move) => stage.tablets.some((tablet) => !keyNameItems(stage.begin(), tablet, pattern, move).next().done));
+  if (moves.length > 0) return moves;
+  throw new FolkmootError(
+    'NOT_FOUND',
+    `no key of the backup matches "${pattern}"${from === 'all' ? '' : ` in database ${from}`} at that time`,
+    'Check the pattern, or choose an earlier seal with --time.',
+  );
+}
+
+/** Keys are overwritten in several databases only when that was asked for in so many words. */
+export function checkNamed({ pattern, replaces, from }: KeySelection, moves: readonly NumberedMove[]): void {
+  if (!replaces || from !== undefined || moves.length === 1) return;
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    `"${pattern}" matches keys in the databases ${moves.map(({ fromNumber }) => fromNumber).join(', ')}; nothing was replaced`,
+    'Name one with --from-db, or write --from-db all. --dry-run shows the counts.',
+  );
+}
+
+/** For a dry run: a line for each database. */
+export async function reportCounts(
+  { link, report }: { readonly link: ClusterLink; readonly report: Report },
+  stage: Stage,
+  { pattern, replaces }: KeySelection,
+  moves: readonly NumberedMove[],
+): Promise<void> {
+  for (const move of moves) {
+    const source: Source = {
+      door: 'redis',
+      replaces,
+      items: (span) => keyNameItems(stage.begin(), span, pattern, move),
+    };
+    const { items, taken } = await countTaken(link, source);
+    const into = move.toNumber === move.fromNumber ? '' : ` into ${move.toNumber}`;
+    const fate = replaces ? 'would be overwritten' : 'would stay as they are';
+    report(`database ${move.fromNumber}${into}: ${items} keys, of which ${taken} exist and ${fate}`);
+  }
+}
+
+async function liveDatabases(link: ClusterLink): Promise<readonly number[]> {
+  const { result } = await link.ask<SectionContent>('restore-section', DATABASES_SECTION, {
+    leaderOf: METADATA_TABLET,
+  });
+  return physicalDatabasesIn(result);
+}
