@@ -13,7 +13,9 @@ import { jsonLibrary } from './libraries/json.ts';
 import { type JsonSettings, newJsonSettings } from './libraries/json-settings.ts';
 import { messagePackLibrary } from './libraries/message-pack.ts';
 import { ScriptRandom } from './libraries/random.ts';
+import { SharedTables } from './libraries/shared-tables.ts';
 import { structLibrary } from './libraries/struct.ts';
+import { widenIntegers } from './libraries/wide-integers.ts';
 import { type LoadedFunction, registerFunction } from './library-loader.ts';
 import { GLOBALS_INDEX, LuaType } from './lua/exports.ts';
 import { LuaMachine } from './lua/machine.ts';
@@ -71,6 +73,8 @@ export class ScriptEngine {
     const { machine } = this;
     const { lua, state } = machine;
     this.#caller = new CommandCaller(machine, host, () => this.#checkTime());
+    widenIntegers(machine);
+    const shared = new SharedTables(machine);
     if (!machine.load(Buffer.from(SANDBOX, 'latin1'), SANDBOX_NAME)) throw new Error(machine.text(state, -1));
     const redis = redisLibrary(machine, this.#caller, host.logger);
     let redisTable = 0;
@@ -97,7 +101,8 @@ export class ScriptEngine {
       lua.lua_rawset(state, -3);
     }
     this.#redis = redisTable;
-    lua.lua_call(state, 1, 3);
+    lua.lua_call(state, 1, 4);
+    shared.adopt();
     this.#onError = machine.keep();
     this.#behind = machine.keep();
     this.#globals = machine.keep();
@@ -152,6 +157,7 @@ export class ScriptEngine {
 
   #start(): void {
     this.#json = newJsonSettings();
+    this.#random.forgetSeed();
     this.#end_ms = this.#host.clock.monotonic_ms() + this.#host.runTime_ms();
     this.isRunning = true;
   }
@@ -164,10 +170,7 @@ export class ScriptEngine {
     caller.begin(context, call.permissions, call.isReadOnly, call.keyCount === 0);
     this.#start();
     machine.pushKept(this.#onError);
-    if (call.asParameters) {
-      this.#showGlobal(this.#behind, 'KEYS', undefined);
-      this.#showGlobal(this.#behind, 'ARGV', undefined);
-    } else this.#setGlobals(context, call);
+    if (!call.asParameters) this.#setGlobals(context, call);
     machine.pushKept(call.reference);
     if (call.asParameters) {
       this.#pushArguments(context, call.firstKey, call.firstKey + call.keyCount);
@@ -183,6 +186,9 @@ export class ScriptEngine {
     } finally {
       this.isRunning = false;
       lua.lua_settop(state, 0);
+      // The next one may be another user's.
+      this.#showGlobal(this.#behind, 'KEYS', undefined);
+      this.#showGlobal(this.#behind, 'ARGV', undefined);
       this.#isUnfit ||= machine.usedBytes > MEMORY_KEPT_MAX;
     }
   }

@@ -1,10 +1,13 @@
 /**
  * What scripts see of Lua, written in Lua: the globals that Redis lets them see, none of which they can change. The program gets the tables of
- * this door's functions, and returns what scripts have for globals, the table behind it, and the handler of errors.
+ * this door's functions, and returns what scripts have for globals, the table behind it, the handler of errors, and for each
+ * protected table the one behind it.
  *
  * The globals are an empty table that looks everything up in the one behind, so that every assignment is noticed. Errors have Redis's words
  * and places.
  */
+import { READONLY_TEXT } from './libraries/shared-tables.ts';
+
 export const SANDBOX_NAME = '=sandbox';
 
 export const SANDBOX = `
@@ -13,13 +16,13 @@ local getinfo, next, type, error = debug.getinfo, next, type, error
 local raw_pcall, raw_rawset, raw_setmetatable, raw_loadstring = pcall, rawset, setmetatable, loadstring
 local raw_tostring, rawget, byte, concat = tostring, rawget, string.byte, table.concat
 local getmetatable = getmetatable
-local READONLY = 'Attempt to modify a readonly table'
+local READONLY = '${READONLY_TEXT}'
 
-local is_protected = raw_setmetatable({}, { __mode = 'k' })
+local is_protected = {}
 local function refuse() error(READONLY, 2) end
 local function protect(behind)
   local front = raw_setmetatable({}, { __index = behind, __newindex = refuse, __metatable = false })
-  is_protected[front] = true
+  is_protected[front] = behind
   return front
 end
 
@@ -62,6 +65,7 @@ math.random, math.randomseed = libraries.math.random, libraries.math.randomseed
 libraries.math = nil
 for name, library in next, libraries do behind[name] = protect(library) end
 for name in ('coroutine math string table'):gmatch('%S+') do behind[name] = protect(_G[name]) end
+behind.server = behind.redis
 
 local text_meta = getmetatable('')
 text_meta.__index = behind.string
@@ -89,5 +93,5 @@ local function on_error(failure)
   end
   return failure
 end
-return globals, behind, on_error
+return globals, behind, on_error, is_protected
 `;

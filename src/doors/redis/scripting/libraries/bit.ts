@@ -3,12 +3,12 @@ import type { LuaFunction } from '../lua/exports.ts';
 import type { LuaMachine } from '../lua/machine.ts';
 import { numberArgument } from './arguments.ts';
 
-/** The number's lowest 32 bits, also of numbers that are larger than 2^32; halves go to even. */
+const scratch = new DataView(new ArrayBuffer(8));
+
+/** The number's lowest 32 bits, halves going to even: the sum has them at its end. From 2^51 on they are as wrong as in Redis. */
 function toBits(value: number): number {
-  const floor = Math.floor(value);
-  const rest = value - floor;
-  const isUp = rest > 0.5 || (rest === 0.5 && floor % 2 !== 0);
-  return (isUp ? floor + 1 : floor) | 0;
+  scratch.setFloat64(0, value + (2 ** 52 + 2 ** 51));
+  return scratch.getInt32(4);
 }
 
 export function bitLibrary(machine: LuaMachine): Record<string, LuaFunction> {

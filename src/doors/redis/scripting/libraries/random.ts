@@ -10,8 +10,17 @@ const MAX = 0x7fff_ffff;
 
 export class ScriptRandom {
   #state = 0x1234_abcd_330en;
+  /** Where the numbers stood before a script seeded them. */
+  #unseeded: bigint | undefined;
+
+  /** The next script could work the seed out from its numbers. */
+  forgetSeed(): void {
+    this.#state = this.#unseeded ?? this.#state;
+    this.#unseeded = undefined;
+  }
 
   seed(value: number): void {
+    this.#unseeded ??= this.#state;
     this.#state = (BigInt(value >>> 0) << 16n) | 0x330en;
   }
 

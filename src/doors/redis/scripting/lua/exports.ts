@@ -35,6 +35,9 @@ export interface LuaExports {
   lua_tolstring(state: number, index: number, length: number): number;
   lua_objlen(state: number, index: number): number;
   lua_touserdata(state: number, index: number): number;
+  lua_topointer(state: number, index: number): number;
+  lua_tocfunction(state: number, index: number): number;
+  lua_getupvalue(state: number, index: number, upvalue: number): number;
   lua_pushnil(state: number): void;
   lua_pushboolean(state: number, value: number): void;
   lua_pushnumber(state: number, value: number): void;

@@ -160,6 +160,32 @@ export class LuaMachine {
     this.lua.lua_pushcclosure(this.state, this.#place(wrapFunction(run)), 0);
   }
 
+  /** Puts a global such as `pairs` or `string.sub` on the stack, while the machine is being made. */
+  pushGlobal(path: string): void {
+    const { lua, state } = this;
+    lua.lua_pushvalue(state, GLOBALS_INDEX);
+    for (const name of path.split('.')) {
+      this.pushText(state, name);
+      lua.lua_rawget(state, -2);
+      lua.lua_remove(state, -2);
+    }
+  }
+
+  /** Replaces a function of Lua's own library. `original` runs in the wrapper's frame, so its errors keep their words and places. */
+  wrap(path: string, run: (state: number, original: LuaFunction) => number): void {
+    const { lua, state } = this;
+    const dot = path.indexOf('.');
+    this.pushGlobal(dot < 0 ? '_G' : path.slice(0, dot));
+    this.pushText(state, path.slice(dot + 1));
+    this.pushGlobal(path);
+    const original = lua.__indirect_function_table.get(lua.lua_tocfunction(state, -1)) as LuaFunction;
+    const upvalues = lua.lua_getupvalue(state, -1, 1) === 0 ? 0 : 1;
+    lua.lua_pushcclosure(state, this.#place(wrapFunction((caller: number) => run(caller, original))), upvalues);
+    lua.lua_remove(state, -2);
+    lua.lua_rawset(state, -3);
+    lua.lua_settop(state, -2);
+  }
+
   /** Sets a global while the machine is being made. */
   setGlobal(name: string, push: () => void): void {
     const { lua, state } = this;
