@@ -20,7 +20,19 @@ import { type Scan, scanMasters, scanSingleEndpoint, scanTable } from './scans.t
 const PROTOCOLS = {
   redis: {
     fresh: 'once',
-    hot: ['register', 'counter', 'append', 'transactions', 'list', 'set', 'zset', 'hash'],
+    hot: [
+      'register',
+      'counter',
+      'append',
+      'transactions',
+      'list',
+      'set',
+      'zset',
+      'hash',
+      'pipeline',
+      'pipeline',
+      'pipeline',
+    ],
     scans: [scanSingleEndpoint, scanMasters, scanMasters],
   },
   cql: { fresh: 'cqlonce', hot: ['cqlregister', 'cqlcounter', 'cqllist', 'cqlbatch', 'cqllogged'], scans: [scanTable] },

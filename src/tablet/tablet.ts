@@ -150,6 +150,8 @@ export class Tablet {
   #serving = false;
   /** A proposal was refused after evaluation: evaluate nothing until what is in flight has drained. */
   #poisoned = false;
+  /** Completed behind the dropped operations: they hear of it before their clients' next ones are evaluated. */
+  readonly #healing: TabletOperation = { execute: () => undefined, complete: () => this.#healIfDrained() };
 
   constructor(options: {
     id: number;
@@ -344,7 +346,7 @@ export class Tablet {
   #dropped(operations: readonly TabletOperation[]): void {
     for (const operation of operations) this.#host.completeLater(operation, Outcome.notLeader);
     this.#poisoned = true;
-    this.#healIfDrained();
+    this.#host.completeLater(this.#healing, Outcome.done);
   }
 
   /** Whether this turn, or an earlier one, has evaluated writes that are not proposed yet. */
@@ -474,7 +476,7 @@ export class Tablet {
           this.#host.completeAfter(this.writeDelay_ms, proposal.operations.splice(0));
         }
         this.#finish(proposal, Outcome.done);
-        if (this.#poisoned) this.#healIfDrained();
+        if (this.#poisoned) this.#host.completeLater(this.#healing, Outcome.done);
       } else {
         this.overlay.applyEncoded(entry.data, index);
       }
@@ -598,7 +600,7 @@ export class Tablet {
   }
 
   #healIfDrained(): void {
-    if (this.#inFlightHead < this.#inFlight.length || this.#transaction.batch !== null) return;
+    if (!this.#poisoned || this.#inFlightHead < this.#inFlight.length || this.#transaction.batch !== null) return;
     this.overlay.discardPending();
     this.#poisoned = false;
     this.#host.leadershipChanged(this);

@@ -78,6 +78,8 @@ export class SlotRouter {
     }
     const replica = place.replica;
     if (this.#servesHere(place) && replica !== undefined) {
+      // A leader serves again without an event when a transfer fails: what has waited for it comes first.
+      if (this.#waitingCount > 0) this.leaderChanged(place.tablet);
       replica.submit(operation);
       return;
     }

@@ -21,8 +21,8 @@ const PATIENCE_MS = 60_000;
 export interface Sweep {
   /** Does a bounded piece of work in a transaction. May run again before `settle` if the first run had no effect. */
   run(transaction: Transaction): void;
-  /** The piece is durable, or with `done` false may not be. True when there is more to do at once. */
-  settle(done: boolean): boolean;
+  /** The piece is durable, or with `done` false is not; with `isUnknown` it may be. True when there is more to do at once. */
+  settle(done: boolean, isUnknown?: boolean): boolean;
 }
 
 /** The slots that a sweep looks at: those of a tablet. */
@@ -112,7 +112,7 @@ class Sweeper {
   begin(): void {
     if (this.#piece !== null) {
       if (this.#parts.clock.monotonic_ms() - this.#begun_ms < PATIENCE_MS) return;
-      for (const sweep of this.#sweeps) sweep.settle(false);
+      for (const sweep of this.#sweeps) sweep.settle(false, true);
     }
     this.#pieces = 0;
     this.#turn += 1;
@@ -146,7 +146,7 @@ class Sweeper {
 
   ended({ sweeps }: Piece, outcome: Outcome): void {
     this.#piece = null;
-    const more = sweeps.filter((sweep) => sweep.settle(outcome === Outcome.done));
+    const more = sweeps.filter((sweep) => sweep.settle(outcome === Outcome.done, outcome === Outcome.unknown));
     if (more.length > 0 && this.#pieces < this.#pieces_max && !this.#isStopped) this.#submit(more);
   }
 }

@@ -37,6 +37,8 @@ export interface LeaderOperation extends RoutedOperation {
   /** 0 until it is tried a second time: asking the clock for every operation costs too much. */
   retryUntil_ms: number;
   submit(): void;
+  /** True when whoever keeps it in order with its neighbours has taken it back, to try it again. */
+  handBack?(): boolean;
   /** Ends it without a result. */
   end(ending: Ending): void;
   /** Takes what the leader on another node has answered: `done`, or an ending of the door's own. False when it is none that is known here. */
@@ -60,6 +62,7 @@ export function tryAgain(operation: LeaderOperation, { clock, deadline_ms }: Lea
     operation.end(Ending.notExecuted);
     return;
   }
+  if (operation.handBack?.()) return;
   const now_ms = clock.monotonic_ms();
   if (operation.retryUntil_ms === 0) operation.retryUntil_ms = now_ms + deadline_ms;
   if (now_ms >= operation.retryUntil_ms) operation.end(Ending.unavailable);

@@ -32,7 +32,11 @@ export class RedisBackground extends Background {
   }
 
   protected sweepsOf(tablet: TabletView): readonly Sweep[] {
-    const databases = { slotFirst: SLOT_COUNT + tablet.slotFirst, slotLast: SLOT_COUNT + tablet.slotLast };
+    const databases = {
+      id: tablet.id,
+      slotFirst: SLOT_COUNT + tablet.slotFirst,
+      slotLast: SLOT_COUNT + tablet.slotLast,
+    };
     const hasDatabases = databaseSlotsIn(tablet.slotFirst, tablet.slotLast).length > 0;
     const removals = (hasDatabases ? [tablet, databases] : [tablet]).flatMap((range) => [
       new ExpirySweep(range, KEY_MOMENTS, this.#door),

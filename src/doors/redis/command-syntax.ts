@@ -164,6 +164,7 @@ client|capa: capability...
 client|import-source client|no-evict client|no-touch: (ON|OFF)
 client|kill: (address|(ID client|TYPE type|USER user|ADDR address|LADDR address|SKIPME (YES|NO))...)
 client|list: [TYPE type] [ID client...]
+client|order: (CONNECTION|TABLET)
 client|pause: milliseconds [WRITE|ALL]
 client|reply: (ON|OFF|SKIP)
 client|setinfo: (LIB-NAME|LIB-VER) value

@@ -51,6 +51,7 @@ export const CLUSTER_SETTINGS: readonly string[] = [
   'maxmemory-samples',
   'lfu-log-factor',
   'lfu-decay-time',
+  'pipeline-order',
 ];
 
 /** Settings of a node that have an effect. All but cluster-announce-replicas and those that begin with packed are Redis's own. */
@@ -93,6 +94,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   'hll-sparse-max-bytes': memory(3_000),
   'packed-max-entries': integer(128, 1, 65_536),
   'packed-max-bytes': memory(4_096, 16),
+  'pipeline-order': choice('connection', 'connection', 'tablet'),
   'active-expire-effort': integer(1, 1, 10),
   appendonly: yesno('yes'),
   appendfsync: choice('always', 'everysec', 'always', 'no'),
@@ -225,6 +227,7 @@ export class Configuration implements CommandLimits {
   queryBytes_max = 0;
   activeExpire = true;
   announceReplicas = false;
+  ordersAcrossTablets = true;
   packedEntries_max = 0;
   packedBytes_max = 0;
   hashListpackEntries_max = 0;
@@ -309,6 +312,7 @@ export class Configuration implements CommandLimits {
     this.queryBytes_max = Number(this.value('client-query-buffer-limit'));
     this.activeExpire = this.value('active-expire-enabled') === 'yes';
     this.announceReplicas = this.value('cluster-announce-replicas') === 'yes';
+    this.ordersAcrossTablets = this.value('pipeline-order') === 'connection';
     this.packedEntries_max = Number(this.value('packed-max-entries'));
     this.packedBytes_max = Number(this.value('packed-max-bytes'));
     this.hashListpackEntries_max = Number(this.value('hash-max-listpack-entries'));

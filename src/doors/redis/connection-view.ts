@@ -12,6 +12,7 @@ import type { CommandTable } from './command-table.ts';
 import type { Configuration } from './configuration.ts';
 import type { TrackedClient, Tracking } from './notifications/tracking.ts';
 import type { Executor } from './operation.ts';
+import type { CommandOrder } from './order/command-order.ts';
 import type { PendingReply, Requester } from './pending-reply.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import type { Subscriptions } from './pubsub/subscriptions.ts';
@@ -63,6 +64,7 @@ export interface ClientConnection extends Requester {
   readonly local: string;
   /** Wall clock at the start, milliseconds. */
   readonly created_ms: number;
+  readonly order: CommandOrder;
   name: string;
   libraryName: string;
   libraryVersion: string;
@@ -115,11 +117,6 @@ export interface ClientConnection extends Requester {
   becomeUser(name: string): void;
   /** For ACL LOG. */
   noteDenial(reason: AclLogEntry['reason'], object: string, user?: string): void;
-  /** Takes no more requests until `release`; each is released once. */
-  hold(): void;
-  /** The same, unless something was taken behind `reply` already: false then. */
-  holdBehind(reply: PendingReply): boolean;
-  release(): void;
   /** Goes on after CLIENT UNPAUSE. */
   resume(): void;
 }

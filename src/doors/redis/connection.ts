@@ -1,36 +1,35 @@
 /**
- * One client connection: takes requests off its bytes, sends each on its way, and writes the replies in the order of the
- * requests.
+ * One client connection: takes requests off its bytes, sends each on its way, and writes the replies. Its parts: who it is
+ * (connection/authentication.ts), what it may run (connection/admission.ts), when a command may start (order/command-order.ts), and
+ * the order of replies (connection/reply-queue.ts).
  *
  * Invariants:
- * 1. Replies leave in the order of their requests, whatever order they are finished in.
- * 2. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that the socket is paused.
- * 3. When the door has done enough in this turn of the event loop, no request is taken until the next one.
- * 4. While `#holds` is above zero (WATCH under way, CLIENT PAUSE) no request is taken, so what follows sees its effect.
- * 5. Nor is one taken behind a blocking command, but the socket is still read, to notice a client that leaves.
+ * 1. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that the socket is paused.
+ * 2. When the door has done enough in this turn of the event loop, no request is taken until the next one.
+ * 3. No request is taken behind one that is held back, or behind an exclusive command.
+ * 4. Behind a blocking command the socket is still read, to notice a client that leaves.
  */
 
 import type { Socket } from 'node:net';
 import type { Lobby } from '../../base/lobby.ts';
-import type { Role } from '../../cluster/access/role.ts';
-import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
 import type { ClientMemory } from '../common/client-memory.ts';
-import { DEFAULT_REDIS_USER } from './acl/acl.ts';
 import type { AclLogEntry } from './acl/acl-log.ts';
-import type { Denial, Permissions } from './acl/permissions.ts';
 import { BlockedCommand } from './blocking/blocked-command.ts';
 import { type Command, CommandKind } from './command-table.ts';
 import { clientLine } from './commands/client-line.ts';
+import { Admission } from './connection/admission.ts';
+import { Authentication, deniedText } from './connection/authentication.ts';
+import { ReplyQueue } from './connection/reply-queue.ts';
 import type { ClientConnection, DoorServices, PortKind, ReplyMode } from './connection-view.ts';
-import { arityText, clientErrorText, ErrorText, oneLine, unknownCommandText, unknownSubcommandText } from './errors.ts';
+import { arityText, clientErrorText, ErrorText, oneLine } from './errors.ts';
 import { startSplit } from './fan-out.ts';
-import { infoText } from './info.ts';
 import { monitorLine } from './monitor-line.ts';
 import type { TrackedClient } from './notifications/tracking.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
+import { CommandOrder, Effect } from './order/command-order.ts';
 import type { OutputAssembler } from './output.ts';
 import { PendingReply, type ReplyOwner } from './pending-reply.ts';
-import type { Listener } from './pubsub/listeners.ts';
+import { Heard, type Listener } from './pubsub/listeners.ts';
 import { Subscriptions } from './pubsub/subscriptions.ts';
 import { Constant, ReplyForm, type ReplyWriter } from './reply-writer.ts';
 import { Request } from './request.ts';
@@ -43,9 +42,6 @@ type ConnectionCommand = Command<ClientConnection>;
 
 /** A command becomes one log entry, which has to fit into one frame between nodes (1 GiB): the largest value, and its key. */
 const REQUEST_BYTES_MAX = 513 * 1_048_576;
-/** How the first line of an HTTP request with a body begins, and a line of each. */
-const HTTP_WORDS = ['POST', 'HOST:'];
-const HTTP_WORD_MAX = 5;
 export const IN_FLIGHT_MAX = 16_384;
 export const IN_FLIGHT_BYTES_MAX = 64 * 1_048_576;
 
@@ -66,15 +62,6 @@ export interface ConnectionContext {
   closed(connection: Connection): void;
 }
 
-/** What a client of RESP2 may send while it listens: it could not tell other answers from messages. */
-const WHILE_LISTENING = new Set(
-  'subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset'.split(' '),
-);
-
-function notWhileListeningText(name: string): string {
-  return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
-}
-
 export class Connection implements TransactionContext, ReplyOwner, Waiter, Listener {
   readonly id: number;
   readonly requester = this;
@@ -90,14 +77,11 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   resp3 = false;
   database = 0;
   tracked: TrackedClient | undefined;
-  fence: TransactionContext['fence'] = 'none';
+  readonly order: CommandOrder;
+  readonly heard = new Heard();
   readOnly = false;
-  authenticated = false;
-  /** Since when it has been expected to log in; never where it need not. */
-  strangerSince_ms = Number.POSITIVE_INFINITY;
   isLoading = true;
   isRestoring = false;
-  user: string = DEFAULT_REDIS_USER;
   noEvict = false;
   noTouch = false;
   replyMode: ReplyMode = 'on';
@@ -114,23 +98,14 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   readonly #socket: Socket;
   readonly #parser: RespParser;
   readonly #transaction: TransactionState;
-  /** As it was at the log-in; the default user may have none. */
-  #role: Role | undefined;
-  /** Null: whatever there is. */
-  #permissions: Permissions | null = null;
+  readonly #authentication: Authentication;
+  readonly #admission: Admission;
+  readonly #replies = new ReplyQueue();
   /** Undefined as long as it has never listened to anything. */
   #subscriptions: Subscriptions | undefined;
-  /** Still in the queue: what is pushed goes behind it. */
-  #pushesBehind: PendingReply | undefined;
-  #head: PendingReply | undefined;
-  #tail: PendingReply | undefined;
-  #inFlight = 0;
-  #inFlightBytes = 0;
-  #holds = 0;
-  /** A request that CLIENT PAUSE or the fence has held back, until it is taken. */
+  /** A request that is held back, until it is taken. */
   #held: Request | undefined;
-  #isHeldByPause = false;
-  #isHeldByFence = false;
+  #heldBy: 'pause' | 'order' | undefined;
   #paused = false;
   #waitsForTurn = false;
   /** The client has closed its side. */
@@ -141,9 +116,6 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   #blockedIn = 0;
   #skipReplies = 0;
   #closing = false;
-  /** What was refused while the node started, and later commands of the client may count on. */
-  #missedTransaction = false;
-  #missedSelect = false;
   #closed = false;
 
   constructor(host: ConnectionContext, socket: Socket, kind: PortKind, now_ms: number) {
@@ -159,14 +131,29 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.lastActive_ms = now_ms;
     const configuration = host.door.configuration;
     this.#parser = new RespParser(configuration);
+    this.order = new CommandOrder(host.door.executor, kind === 'cluster');
+    this.#authentication = new Authentication(host.door);
     this.#beNobody();
     this.#transaction = new TransactionState(this);
+    this.#admission = new Admission(this, this.#transaction);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('end', () => this.#onEnd());
     socket.on('error', () => this.destroy());
     socket.on('close', () => this.#onClose());
     socket.on('drain', () => this.#take());
+  }
+
+  get user(): string {
+    return this.#authentication.user;
+  }
+
+  get authenticated(): boolean {
+    return this.#authentication.isAuthenticated;
+  }
+
+  get loginExpectedSince_ms(): number {
+    return this.#authentication.expectedSince_ms;
   }
 
   get physicalDatabase(): number {
@@ -186,7 +173,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   get inFlightCount(): number {
-    return this.#inFlight;
+    return this.#replies.count;
   }
 
   get inputBytes(): number {
@@ -198,11 +185,11 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   get bufferedBytes(): number {
-    return this.inputBytes + this.#transaction.queuedBytes + this.#inFlightBytes + this.outputBytes;
+    return this.inputBytes + this.#transaction.queuedBytes + this.#replies.bytes + this.outputBytes;
   }
 
   evict(reason: string): void {
-    if (this.#inFlight === 0) this.#socket.write(`-OOM ${reason}\r\n`);
+    if (this.#replies.count === 0) this.#socket.write(`-OOM ${reason}\r\n`);
     this.destroy();
   }
 
@@ -261,7 +248,11 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   #mayTake(): boolean {
-    return this.#holds === 0 && this.blocked === undefined && !this.#closing && !this.#isFull() && !this.#waitsForTurn;
+    return !this.#isHeld() && this.blocked === undefined && !this.#closing && !this.#isFull() && !this.#waitsForTurn;
+  }
+
+  #isHeld(): boolean {
+    return this.#heldBy !== undefined || this.order.isClosed;
   }
 
   #waitForTurn(): void {
@@ -277,15 +268,15 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
 
   #isFull(): boolean {
     return (
-      this.#inFlight >= IN_FLIGHT_MAX ||
-      this.#inFlightBytes >= IN_FLIGHT_BYTES_MAX ||
+      this.#replies.count >= IN_FLIGHT_MAX ||
+      this.#replies.bytes >= IN_FLIGHT_BYTES_MAX ||
       this.#socket.writableLength > this.#socket.writableHighWaterMark * 64
     );
   }
 
   /** Back-pressure: reads from the socket only while requests are being taken. */
   #regulate(): void {
-    const stop = this.#holds > 0 || this.#waitsForTurn || this.#isFull();
+    const stop = (this.#isHeld() && this.blocked === undefined) || this.#waitsForTurn || this.#isFull();
     if (stop === this.#paused) return;
     this.#paused = stop;
     if (stop) this.#socket.pause();
@@ -298,74 +289,31 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     } catch (error) {
       const text = clientErrorText(error);
       if (text === undefined) throw error;
-      this.#refuse(text);
+      this.#admission.refuse(text);
     }
   }
 
   #dispatch(request: Request): void {
-    const table = this.door.table;
-    this.commandCount += 1;
-    this.door.statistics.commandsProcessed += 1;
-    let command = table.find(request);
+    const command = this.#admission.admit(request);
     if (command === undefined) {
-      if (request.length(0) <= HTTP_WORD_MAX && HTTP_WORDS.includes(request.word(0))) {
-        this.#closeBrowser();
-        return;
-      }
-      this.#refuse(unknownCommandText(request.string(0), request.rest(1).map(latin1)));
+      this.#count();
       return;
     }
-    if (command.subcommands !== undefined && request.count >= 2) {
-      const sub = command.subcommands.get(request.word(1));
-      if (sub !== undefined) command = sub;
-      else if (command.kind === CommandKind.container) {
-        this.#refuse(unknownSubcommandText(request.string(1), command.spec.name));
-        return;
-      }
-    }
-    if (!command.arityFits(request.count)) {
-      this.#refuseArity(command);
-      return;
-    }
-    if (this.isLoading) {
-      this.#answerWhileLoading(command);
-      return;
-    }
-    if (!this.authenticated && command.needsAuth) {
-      this.#refuse('NOAUTH Authentication required.');
-      return;
-    }
-    const refusal = this.refusalOf(command, request);
-    if (refusal !== undefined) {
-      this.#refuse(refusal);
-      return;
-    }
-    if (this.isListening && !this.resp3 && !WHILE_LISTENING.has(command.fullName)) {
-      this.#refuse(notWhileListeningText(command.fullName));
-      return;
-    }
-    this.#admit(command, request);
-  }
-
-  #admit(command: ConnectionCommand, request: Request): void {
     const isQueued = this.#transaction.active && command.kind !== CommandKind.control;
-    this.#isHeldByPause = this.#isPausedFor(command);
-    this.#isHeldByFence = !this.#isHeldByPause && !isQueued && this.#isFenced(command);
-    if (this.#isHeldByPause || this.#isHeldByFence) {
-      this.commandCount -= 1;
-      this.door.statistics.commandsProcessed -= 1;
+    const effect = isQueued ? Effect.none : this.#effectOf(command, request);
+    if (this.#admission.isPaused(command)) this.#heldBy = 'pause';
+    else if (!this.order.mayStart(effect)) this.#heldBy = 'order';
+    if (this.#heldBy !== undefined) {
       this.#held = request;
-      this.hold();
       return;
     }
+    this.#count();
     command.calls += 1;
     this.lastCommand = command.fullName;
     if (isQueued) this.#transaction.queue(command, request);
     else {
-      const { fence } = this;
-      this.#perform(command, request);
-      if (this.#tail?.done !== false) this.fence = fence;
-      else if (this.fence === 'none' && (command.isWrite || command.fullName === 'exec')) this.fence = 'messages';
+      this.#perform(command, request, effect);
+      if (this.#replies.tail?.done === false) this.order.started(effect);
       this.observe(command, request);
     }
     if (this.tracked !== undefined && !this.#transaction.active && command.parent?.fullName !== 'client')
@@ -373,9 +321,32 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     if (this.#skipReplies > 0) this.#skipReplies -= 1;
   }
 
-  #isFenced(command: ConnectionCommand): boolean {
-    if (this.fence === 'none') return false;
-    return this.fence === 'all' || command.isPublish || command.fullName === 'swapdb';
+  #count(): void {
+    this.commandCount += 1;
+    this.door.statistics.commandsProcessed += 1;
+  }
+
+  #effectOf(command: ConnectionCommand, request: Request): Effect {
+    if (command.kind === CommandKind.control) return this.#transaction.effectOf(command);
+    if (command.kind !== CommandKind.keyed) {
+      if (command.spec.start !== undefined) return Effect.exclusive;
+      return command.isPublish ? Effect.message : Effect.none;
+    }
+    const isExclusive =
+      command.startsIf?.(this, request) ||
+      command.mayBlock?.(request) ||
+      this.#isFree(command, request) ||
+      (this.#maySplit(command) && commonSlot(command, request, this.physicalDatabase) === CROSS_SLOT);
+    return isExclusive ? Effect.exclusive : Effect.tablet;
+  }
+
+  /** A script that goes to the slot of the first key that it touches. */
+  #isFree(command: ConnectionCommand, request: Request): boolean {
+    return command.isScript && this.physicalDatabase === 0 && !hasKeysIn(command, request);
+  }
+
+  #maySplit(command: ConnectionCommand): boolean {
+    return this.kind === 'single' && command.spec.split !== undefined;
   }
 
   observe(command: ConnectionCommand, request: Request): void {
@@ -386,7 +357,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     }
     if (this.tracked === undefined) return;
     // An invalidation that overtook the value would leave it in the client's cache for good.
-    if (command.isReadOnly && this.blocked === undefined) this.#pushesBehind = this.#tail;
+    if (command.isReadOnly && this.blocked === undefined) this.#replies.pushesBehind = this.#replies.tail;
     tracking.note(this.tracked, command, request);
   }
 
@@ -403,66 +374,23 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.door.monitors.delete(this);
   }
 
-  /** As in Redis: a page of some site has made a browser send commands here, in the body of an HTTP request. */
-  #closeBrowser(): void {
-    this.door.logger.warn({ client: this.remote }, 'redis: a connection was closed, it spoke HTTP');
-    this.destroy();
-  }
-
   refusalOf(command: ConnectionCommand, request: Request): string | undefined {
-    const denial = this.#permissions === null ? null : this.#permissions.check(command, request);
+    const denial = this.#authentication.denialOf(command, request);
     if (denial === null) return undefined;
     this.noteDenial(denial.reason, denial.object);
     return deniedText(denial);
-  }
-
-  /** Clients ask INFO whether they have to wait. It tells no more than that: nobody has logged in. */
-  #answerWhileLoading(command: ConnectionCommand): void {
-    if (command.fullName === 'info') this.replyBytes(bulkOf(infoText(this, ['persistence'], [])));
-    else {
-      const starting = this.door.topology.view().clusterId === '' ? ErrorText.noCluster : ErrorText.loading;
-      this.replyError(this.isRestoring ? `LOADING ${RESTORING_TEXT}` : starting);
-      const name = command.fullName;
-      if (name === 'quit') this.closeAfterReplies();
-      else if (name === 'select') this.#missedSelect = true;
-      else if (name === 'multi' || name === 'watch') this.#missedTransaction = true;
-      else if (name === 'exec' || name === 'discard') this.#missedTransaction = false;
-    }
   }
 
   /** The node has learned what it needs for this connection's port. */
   portOpened(): void {
     this.isLoading = false;
     this.#beNobody();
-    // The rest of a pipeline would run outside its transaction, or in the wrong database.
-    if (this.#missedTransaction || this.#missedSelect) this.closeAfterReplies();
+    if (this.#admission.hasMissedContext) this.closeAfterReplies();
   }
 
-  /** An error before the command is run: it also spoils a transaction under way. */
-  #refuse(text: string): void {
-    this.#transaction.spoil();
-    this.replyError(text);
-  }
-
-  #refuseArity(command: ConnectionCommand): void {
-    const text = arityText(command.fullName);
-    if (command.fullName !== 'exec') {
-      this.#refuse(text);
-      return;
-    }
-    // An EXEC that is itself wrong ends the transaction, as in Redis.
-    this.#transaction.reset();
-    this.replyError(`EXECABORT Transaction discarded because of: ${text.slice('ERR '.length)}`);
-  }
-
-  #isPausedFor(command: ConnectionCommand): boolean {
-    const mode = this.door.clients.pauseMode;
-    if (mode === 'none' || command.fullName.startsWith('client|')) return false;
-    return mode === 'all' || command.isWrite || command.fullName === 'exec';
-  }
-
-  #perform(command: ConnectionCommand, request: Request): void {
-    if (command.kind === CommandKind.keyed && !command.startsIf?.(this, request)) this.#submit(command, request);
+  #perform(command: ConnectionCommand, request: Request, effect: Effect): void {
+    if (command.kind === CommandKind.keyed && !command.startsIf?.(this, request))
+      this.#submit(command, request, effect);
     else if (command.spec.start !== undefined) this.#start(command, request);
     else if (command.kind === CommandKind.here) this.#answer(command, request);
     else if (command.kind === CommandKind.refused) this.replyError(command.spec.refusal as string);
@@ -470,20 +398,18 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     else this.replyError(arityText(command.fullName));
   }
 
-  #submit(command: ConnectionCommand, request: Request): void {
+  #submit(command: ConnectionCommand, request: Request, effect: Effect): void {
     if (request.weight() > REQUEST_BYTES_MAX) {
-      this.#refuse(
+      this.#admission.refuse(
         `ERR the command has ${request.weight()} bytes, the limit is ${REQUEST_BYTES_MAX}; nothing was executed`,
       );
       return;
     }
-    const isFree = command.isScript && this.physicalDatabase === 0 && !hasKeysIn(command, request);
-    if (isFree) this.fence = 'all';
+    const isFree = this.#isFree(command, request);
     const slot = isFree ? this.door.topology.ownSlot() : commonSlot(command, request, this.physicalDatabase);
     if (slot === CROSS_SLOT) {
-      if (this.kind === 'single' && command.spec.split !== undefined) {
-        startSplit(this, command, request, this.newReply(request.weight()));
-      } else this.replyError(ErrorText.crossSlot);
+      if (this.#maySplit(command)) startSplit(this, command, request, this.newReply(request.weight()));
+      else this.replyError(ErrorText.crossSlot);
       return;
     }
     if (command.mayBlock?.(request) === true) {
@@ -503,7 +429,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     );
     operation.weight = request.weight();
     this.#append(operation);
-    operation.submit();
+    if (effect === Effect.tablet) this.order.submit(operation);
+    else operation.submit();
   }
 
   #block(command: ConnectionCommand, request: Request, slot: number, reply: PendingReply): void {
@@ -514,8 +441,6 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       if (bytes.length === 0) this.#closing = true;
       if (bytes === SWAPPED) this.#blockAgain(command, request, reply);
       else reply.finishWith(bytes);
-      // Not at once: this may be the middle of another client's command, whose reply is in the shared writer.
-      if (!this.#taking) this.door.clock.endOfTurn(() => this.#take());
     });
     this.blocked.wake();
   }
@@ -537,10 +462,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.blocked?.interrupt(Constant.empty);
   }
 
-  /** A script may run on another node, and what it does there is what its user may do. */
   withRights(command: ConnectionCommand, request: Request): Request {
-    if (!command.isScript || this.#permissions === null) return request;
-    return Request.from(['@ASUSER', Buffer.from(this.user, 'utf8'), ...request.rest(0)]);
+    return this.#authentication.withRights(command, request);
   }
 
   /** The leader itself answers readers of replicas as it answers all others: with what is newest. */
@@ -557,7 +480,10 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     // Decided before the command may have changed it: CLIENT REPLY OFF is silent, ON is not.
     reply.silent = this.isSilent;
     if (writer.isEmpty) reply.finishWith(Constant.empty);
-    else reply.finishFrom(writer);
+    else if (command.isPublish) {
+      writer.takeInto(reply);
+      this.door.pubsub.afterDelivery(reply);
+    } else reply.finishFrom(writer);
   }
 
   /** Runs a command that this node answers itself and writes its reply, or its error. */
@@ -596,11 +522,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
 
   #append(reply: PendingReply): void {
     reply.silent = this.isSilent;
-    if (this.#tail === undefined) this.#head = reply;
-    else this.#tail.next = reply;
-    this.#tail = reply;
-    this.#inFlight += 1;
-    this.#inFlightBytes += reply.weight;
+    this.#replies.append(reply);
   }
 
   get isSilent(): boolean {
@@ -621,7 +543,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   replyReady(reply: PendingReply): void {
-    if (this.#taking || this.flushPending || this.#head !== reply) return;
+    if (this.#taking || this.flushPending || this.#replies.head !== reply) return;
     this.flushPending = true;
     this.#host.flushLater(this);
   }
@@ -632,18 +554,20 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     pushed.replyForm = ReplyForm.bytes;
     pushed.replyBuffer = bytes;
     pushed.done = true;
-    const before = this.#pushesBehind;
-    pushed.next = before === undefined ? this.#head : before.next;
-    if (before === undefined) this.#head = pushed;
-    else before.next = pushed;
-    if (pushed.next === undefined) this.#tail = pushed;
-    this.#pushesBehind = pushed;
-    this.#inFlight += 1;
+    this.#replies.push(pushed);
     this.replyReady(pushed);
   }
 
   pushBehind(reply: PendingReply): void {
-    this.#pushesBehind = reply;
+    this.#replies.pushesBehind = reply;
+  }
+
+  missedMessage(): void {
+    this.door.logger.warn({ client: this.remote }, 'redis: a subscriber was closed, it may have missed a message');
+    this.#subscriptions?.leaveAll();
+    this.#closing = true;
+    // Not at once: this may be the middle of another client's command.
+    this.door.clock.endOfTurn(() => this.closeAfterReplies());
   }
 
   get subscriptions(): Subscriptions {
@@ -658,24 +582,15 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   /** Writes the replies that are due. */
   flush(): void {
     this.flushPending = false;
-    let reply = this.#head;
-    if (reply?.done !== true || this.#closed) {
+    const replies = this.#replies;
+    if (replies.head?.done !== true || this.#closed) {
       this.#endIfDue();
       return;
     }
     const output = this.#host.output;
     const statistics = this.door.statistics;
     output.begin(this.#socket);
-    while (reply?.done === true) {
-      this.#inFlight -= 1;
-      this.#inFlightBytes -= reply.weight;
-      if (reply.replyForm === ReplyForm.bytes && reply.replyBuffer[0] === 0x2d) statistics.errorReplies += 1;
-      if (!reply.silent) output.add(reply);
-      if (reply === this.#pushesBehind) this.#pushesBehind = undefined;
-      reply = reply.next;
-    }
-    this.#head = reply;
-    if (reply === undefined) this.#allReplied();
+    replies.drainInto(output, statistics);
     const bytes = output.end();
     this.bytesOut += bytes;
     this.#host.memory.noteTraffic(bytes);
@@ -689,38 +604,20 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       return;
     }
     this.#endIfDue();
-    if (this.#paused) this.#take();
+    const wasHeld = this.#isHeld();
+    if (replies.head === undefined) {
+      this.order.allAnswered();
+      if (this.#heldBy === 'order') this.#heldBy = undefined;
+    }
+    if (this.#paused || (wasHeld && !this.#isHeld())) this.#take();
   }
 
-  #allReplied(): void {
-    this.#tail = undefined;
-    this.fence = 'none';
-    if (this.#isHeldByFence) this.#holds -= 1;
-    this.#isHeldByFence = false;
-  }
-
-  // --- holding and closing
-
-  /** Takes no more requests until `release`. */
-  hold(): void {
-    this.#holds += 1;
-  }
-
-  holdBehind(reply: PendingReply): boolean {
-    if (this.#tail !== reply) return false;
-    this.hold();
-    return true;
-  }
-
-  release(): void {
-    this.#holds -= 1;
-    if (!this.#taking) this.#take();
-  }
+  // --- state
 
   resume(): void {
-    if (!this.#isHeldByPause) return;
-    this.#isHeldByPause = false;
-    this.release();
+    if (this.#heldBy !== 'pause') return;
+    this.#heldBy = undefined;
+    this.#take();
   }
 
   resetState(): void {
@@ -732,21 +629,16 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.noEvict = false;
     this.noTouch = false;
     this.replyMode = 'on';
+    this.order.isAcrossTablets = undefined;
     this.#beNobody();
   }
 
   // --- users
 
   becomeUser(name: string): void {
-    this.user = name;
-    this.authenticated = true;
-    this.strangerSince_ms = Number.POSITIVE_INFINITY;
-    this.#parser.isStranger = false;
-    this.#host.lobby.leave(this);
-    this.#role = this.door.acl.access.roles.get(name);
-    const permissions = this.door.acl.permissionsOf(name);
-    if (permissions === undefined) this.closeAfterReplies();
-    else this.#permissions = permissions;
+    const exists = this.#authentication.logIn(name);
+    this.#authenticationChanged();
+    if (!exists) this.closeAfterReplies();
   }
 
   /** Roles have changed. A user who is gone has nothing left to do here. */
@@ -755,28 +647,25 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       this.#beNobody();
       return;
     }
-    const { acl } = this.door;
-    const isRemoved = this.#role !== undefined && acl.access.isRemoved(this.#role);
-    const permissions = isRemoved ? undefined : acl.permissionsOf(this.user);
-    if (permissions === undefined || this.#subscriptions?.areAllowed(permissions) === false) this.closeAfterReplies();
-    else this.#permissions = permissions;
+    const authentication = this.#authentication;
+    if (!authentication.refresh() || this.#subscriptions?.areAllowed(authentication.permissions) === false)
+      this.closeAfterReplies();
     const monitor = this.door.monitors.has(this) ? this.door.table.byName('monitor') : undefined;
-    if (monitor && this.#permissions?.check(monitor, Request.of('MONITOR'))) this.closeAfterReplies();
+    if (monitor && authentication.denialOf(monitor, Request.of('MONITOR'))) this.closeAfterReplies();
     const { blocked } = this;
-    const denial = blocked && this.#permissions?.check(blocked.command, blocked.request);
+    const denial = blocked && authentication.denialOf(blocked.command, blocked.request);
     if (denial) blocked?.fail(deniedText(denial));
   }
 
   #beNobody(): void {
-    this.user = DEFAULT_REDIS_USER;
-    this.authenticated = this.door.acl.isOpen;
+    this.#authentication.reset(this.isLoading);
+    this.#authenticationChanged();
+  }
+
+  #authenticationChanged(): void {
     this.#parser.isStranger = !this.authenticated;
-    this.#role = undefined;
     if (this.authenticated) this.#host.lobby.leave(this);
     else this.#host.lobby.enter(this, this.remoteHost);
-    if (this.authenticated || this.isLoading) this.strangerSince_ms = Number.POSITIVE_INFINITY;
-    else this.strangerSince_ms = Math.min(this.strangerSince_ms, this.door.clock.monotonic_ms());
-    this.#permissions = this.door.acl.permissionsOf(DEFAULT_REDIS_USER) ?? null;
   }
 
   noteDenial(reason: AclLogEntry['reason'], object: string, user = this.user): void {
@@ -785,6 +674,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.door.acl.log.add({ reason, context, object, username: user, client });
   }
 
+  // --- closing
+
   closeAfterReplies(): void {
     this.#closing = true;
     this.#abandonWait();
@@ -792,7 +683,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   #endIfDue(): void {
-    if (this.#closing && this.#head === undefined && !this.#closed) this.#socket.end(() => this.#socket.destroy());
+    if (this.#closing && this.#replies.head === undefined && !this.#closed)
+      this.#socket.end(() => this.#socket.destroy());
   }
 
   destroy(): void {
@@ -810,21 +702,6 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.#host.lobby.leave(this);
     this.#host.closed(this);
   }
-}
-
-function deniedText({ reason, object }: Denial): string {
-  if (reason === 'command') return `NOPERM this user has no permissions to run the '${object}' command`;
-  if (reason === 'channel')
-    return 'NOPERM this user has no permissions to access one of the channels used as arguments';
-  return 'NOPERM this user has no permissions to access one of the keys used as arguments';
-}
-
-function bulkOf(text: string): Buffer {
-  return Buffer.from(`$${text.length}\r\n${text}\r\n`, 'latin1');
-}
-
-function latin1(bytes: Buffer): string {
-  return bytes.latin1Slice();
 }
 
 function bracketed(address: string | undefined): string {

@@ -304,7 +304,7 @@ export class RedisDoor implements Door {
   #closeIdle(): void {
     const monotonic_ms = this.#services.clock.monotonic_ms();
     for (const connection of this.#connections) {
-      if (monotonic_ms - connection.strangerSince_ms > LOGIN_PATIENCE_MS) connection.destroy();
+      if (monotonic_ms - connection.loginExpectedSince_ms > LOGIN_PATIENCE_MS) connection.destroy();
     }
     const limit_ms = this.#services.configuration.idleTimeout_ms;
     if (limit_ms === 0) return;

@@ -76,6 +76,8 @@ export const ErrorText = {
     'TIMEOUT the outcome is unknown: some of the keys may have been written, others not; read before you try again',
   overloaded:
     'TRYAGAIN the tablet has too many writes in flight, or the memory for writes that await the disk is used up; nothing was executed: write more slowly',
+  overtaken:
+    'TRYAGAIN the leader gave the command back after a later one of this connection had run; nothing was executed: send it again if the order allows',
   diskFull:
     'MISCONF the disk is full on the node that leads the key or on a majority of its replicas, so nothing was executed; reads go on, and writes again when some space has been freed',
   tooLargeToWrite: 'ERR what the command writes is longer than 1 GB; nothing was executed',

@@ -19,7 +19,7 @@ import {
 } from './key-layout.ts';
 import { Keyspace } from './keyspace.ts';
 import { type Audience, Effects } from './notifications/effects.ts';
-import type { Message } from './pubsub/kinds.ts';
+import type { Publication, Publications } from './pubsub/publications.ts';
 import { typeOf, ValueType } from './value.ts';
 
 /** Bounds of one piece: keys looked at, slots looked at, and fields removed from one hash. */
@@ -71,14 +71,14 @@ export interface ExpiryContext {
   /** While `activeExpire` is off, what has expired is only hidden from reads. */
   readonly configuration: CollectionLimits & { readonly activeExpire: boolean };
   readonly statistics: { expiredKeys: number };
-  readonly executor: Audience & { readonly pubsub: { publishAll(messages: readonly Message[]): void } };
+  readonly executor: Audience & { readonly pubsub: { readonly publications: Publications } };
 }
 
 const keyspace = new Keyspace();
 
 /** Removes whole keys or fields, by the index that it is given. */
 export class ExpirySweep implements Sweep {
-  readonly #tablet: TabletRange;
+  readonly #tablet: TabletRange & { readonly id: number };
   readonly #index: MomentIndex;
   readonly #door: ExpiryContext;
   readonly #effects: Effects;
@@ -86,8 +86,9 @@ export class ExpirySweep implements Sweep {
   #from: number;
   #next: number;
   #removed = 0;
+  #publication: Publication | undefined;
 
-  constructor(tablet: TabletRange, index: MomentIndex, door: ExpiryContext) {
+  constructor(tablet: TabletRange & { readonly id: number }, index: MomentIndex, door: ExpiryContext) {
     this.#tablet = tablet;
     this.#index = index;
     this.#door = door;
@@ -98,6 +99,7 @@ export class ExpirySweep implements Sweep {
   }
 
   run(transaction: Transaction): void {
+    this.#settleMessages(false, false);
     this.#removed = 0;
     this.#effects.begin(transaction.now_ms);
     if (!this.#door.configuration.activeExpire) return;
@@ -112,6 +114,9 @@ export class ExpirySweep implements Sweep {
       }
       this.#removed += this.#remove(slot, keyspace.userKey(slot, key));
     }
+    const { messages } = this.#effects;
+    const stamp = { tablet: this.#tablet.id, term: transaction.term };
+    this.#publication = messages && this.#door.executor.pubsub.publications.reserve(messages, stamp);
   }
 
   #remove(slot: number, key: string): number {
@@ -127,11 +132,21 @@ export class ExpirySweep implements Sweep {
     return removed;
   }
 
-  settle(done: boolean): boolean {
+  settle(done: boolean, isUnknown = false): boolean {
     this.#from = this.#next;
+    this.#settleMessages(done, isUnknown);
     if (!done) return false;
     if (this.#index === KEY_MOMENTS) this.#door.statistics.expiredKeys += this.#removed;
-    this.#door.executor.pubsub.publishAll(this.#effects.messages ?? []);
     return this.#removed >= this.#removed_max;
+  }
+
+  #settleMessages(done: boolean, isUnknown: boolean): void {
+    const publication = this.#publication;
+    if (publication === undefined) return;
+    this.#publication = undefined;
+    const { publications } = this.#door.executor.pubsub;
+    if (done) publications.commit(publication);
+    else if (isUnknown) publications.doubt(publication);
+    else publications.cancel(publication);
   }
 }

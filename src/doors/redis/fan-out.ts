@@ -48,11 +48,7 @@ export function startSplit(
             connection.resp3,
             reply,
           );
-  const gathering = new Gathering(list.length, merge, {
-    requester: connection,
-    holdBehind: () => connection.holdBehind(reply),
-    release: () => connection.release(),
-  });
+  const gathering = new Gathering(list.length, merge, { requester: connection });
   for (const [place, part] of list.entries()) {
     const stale = connection.readOnly && command.isReadOnly && connection.tracked === undefined;
     const owner = gathering.owner(place);
@@ -122,7 +118,7 @@ class Gathering {
   readonly #client: Omit<ReplyOwner, 'replyReady'>;
   #missing: number;
 
-  /** `client`: how to hold it back for a part, if there is one to hold. */
+  /** `client`: for whom the parts are run, if for a client. */
   constructor(
     count: number,
     done: (replies: readonly ReplyHolder[]) => void,

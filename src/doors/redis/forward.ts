@@ -2,22 +2,35 @@
  * Commands that this node sends to a tablet's leader on another node, for clients of the single-endpoint port.
  *
  * Request:  request-codec.ts
- * Reply:    ending u8 (common/leader-operation.ts) | for `done`: the reply as RESP; for `OTHER_SLOT`: the slot's digits
+ * Reply:    ending u8 (common/leader-operation.ts) | for `done` and `REFUSED`: the reply as RESP; for `OTHER_SLOT`: the slot's digits
  */
+
+import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
 import { Service } from '../../cluster/view.ts';
+import { Outcome, type Transaction } from '../../tablet/operation.ts';
 import { Ending, encodeAnswer, sendToLeader } from '../common/leader-operation.ts';
 import type { CommandTable } from './command-table.ts';
-import { type CommandForwarder, CommandOperation, type Executor, OTHER_SLOT, WhenElsewhere } from './operation.ts';
+import {
+  type CommandForwarder,
+  CommandOperation,
+  type Executor,
+  OTHER_SLOT,
+  OUT_OF_ORDER,
+  REFUSED,
+  WhenElsewhere,
+} from './operation.ts';
+import { Arrivals, type Place } from './order/arrivals.ts';
 import type { PendingReply, ReplyOwner, Requester } from './pending-reply.ts';
 import { replyBytes } from './reply-writer.ts';
-import { decodeRequest, encodeRequest } from './request-codec.ts';
+import { type DecodedRequest, decodeRequest, encodeRequest } from './request-codec.ts';
 import type { DoorStatistics } from './statistics.ts';
 
 export class Forwarder implements CommandForwarder {
   readonly #router: Router;
   readonly #table: CommandTable;
   readonly #statistics: DoorStatistics;
+  readonly #arrivals = new Arrivals();
 
   constructor(router: Router, table: CommandTable, statistics: DoorStatistics) {
     this.#router = router;
@@ -33,6 +46,7 @@ export class Forwarder implements CommandForwarder {
       operation.resp3,
       operation.mapEpoch,
       operation.owner.requester,
+      hasVersion(this.#router.view(), ClusterVersion.v0_3) ? placeOf(operation, executor) : undefined,
     );
     sendToLeader(operation, executor, node, Service.redisCommand, request);
   }
@@ -48,8 +62,8 @@ export class Forwarder implements CommandForwarder {
         respond(encodeAnswer(Ending.done, Buffer.from('-ERR this node does not know the command yet\r\n')));
         return;
       }
-      const owner = new ForwardedOwner(respond, from, decoded);
-      const operation = new CommandOperation(
+      const owner = new ForwardedOwner(respond, from, decoded, this.#arrivals);
+      const operation = new ForwardedOperation(
         owner,
         executor,
         command,
@@ -66,14 +80,45 @@ export class Forwarder implements CommandForwarder {
   }
 }
 
+function placeOf({ lane, slot }: CommandOperation, { topology }: Executor): Place {
+  const term = topology.tabletOf(slot)?.term ?? 0;
+  return { lane: lane?.id ?? 0, position: lane?.position ?? 0, isFollowing: lane?.isFollowing ?? false, term };
+}
+
+class ForwardedOperation extends CommandOperation {
+  declare readonly owner: ForwardedOwner;
+
+  override execute(transaction: Transaction): void {
+    const { arrivals, node, place } = this.owner;
+    if (place !== undefined && !arrivals.admits(node, place, transaction.term)) throw OUT_OF_ORDER;
+    super.execute(transaction);
+    if (place !== undefined) arrivals.evaluated(node, place);
+  }
+
+  override complete(outcome: Outcome): void {
+    const { arrivals, node, place } = this.owner;
+    if (place !== undefined && outcome === Outcome.notLeader) arrivals.dropped(node, place);
+    super.complete(outcome);
+  }
+}
+
 class ForwardedOwner implements ReplyOwner, Requester {
   readonly requester = this;
   readonly node: NodeId;
   readonly noTouch: boolean;
   readonly noLoopId: number;
+  readonly place: Place | undefined;
+  readonly arrivals: Arrivals;
   readonly #respond: (reply: Uint8Array) => void;
 
-  constructor(respond: (reply: Uint8Array) => void, node: NodeId, { noTouch, noLoopId }: Requester) {
+  constructor(
+    respond: (reply: Uint8Array) => void,
+    node: NodeId,
+    { noTouch, noLoopId, place }: DecodedRequest,
+    arrivals: Arrivals,
+  ) {
+    this.place = place;
+    this.arrivals = arrivals;
     this.node = node;
     this.noTouch = noTouch;
     this.noLoopId = noLoopId;
@@ -81,8 +126,9 @@ class ForwardedOwner implements ReplyOwner, Requester {
   }
 
   replyReady(reply: PendingReply): void {
-    const ending = (reply as CommandOperation).ending;
-    const hasReply = ending === Ending.done || ending === OTHER_SLOT;
+    let { ending } = reply as CommandOperation;
+    if (ending === REFUSED && this.place === undefined) ending = Ending.done;
+    const hasReply = ending === Ending.done || ending === OTHER_SLOT || ending === REFUSED;
     this.#respond(encodeAnswer(ending, hasReply ? replyBytes(reply) : undefined));
   }
 }

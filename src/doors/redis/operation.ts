@@ -27,8 +27,11 @@ import { homeSlot, isDatabaseSlot } from './databases.ts';
 import { AbandonedError, ErrorText, ReplyError, ReplyTooLongError, replyError, unavailableText } from './errors.ts';
 import { MemoryMeter } from './eviction/memory-meter.ts';
 import { Effects } from './notifications/effects.ts';
+import type { OrderContext } from './order/command-order.ts';
+import { HERE, type Lane, OVERTAKEN, type Step, StepState } from './order/lane.ts';
 import { PendingReply, type ReplyOwner } from './pending-reply.ts';
 import type { Message } from './pubsub/kinds.ts';
+import type { Publication } from './pubsub/publications.ts';
 import type { PubSub } from './pubsub/pubsub.ts';
 import { ReplyForm } from './reply-writer.ts';
 import type { Request } from './request.ts';
@@ -57,12 +60,16 @@ export interface CommandForwarder {
 
 /** An ending of this door: not executed, it belongs to the slot whose digits follow. */
 export const OTHER_SLOT = 5;
+/** Another one: the leader has refused it for good, with the error that follows. Between nodes from cluster version 3 on. */
+export const REFUSED = 6;
+/** Out of `execute`, for a command that must not be evaluated before an earlier one. */
+export const OUT_OF_ORDER = new RefusedError('an earlier command has to come first', Outcome.notLeader);
 /** A script that touches another first key each time it is run. */
 const SLOT_CHANGES_MAX = 4;
 /** Room comes with what the disks write; that can take longer than an election. */
 const ROOM_DEADLINES = 6;
 
-export class CommandOperation extends PendingReply implements LeaderOperation {
+export class CommandOperation extends PendingReply implements LeaderOperation, Step {
   /** By which it is routed. */
   slot: number;
   /** Where its keys are: the same, or the slot of a database (databases.ts). */
@@ -77,15 +84,19 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
   readonly #executor: Executor;
   retryUntil_ms = 0;
   #refusal: string = ErrorText.tooLargeToWrite;
-  /** Above 0 while the client is held for it. */
+  /** Above 0 once it has waited for room. */
   #roomUntil_ms = 0;
   /** Above -1: nothing was done, since the command belongs to this slot. */
   wantedSlot = -1;
   #slotChanges = 0;
-  /** Sent when all that it wrote is committed. */
-  messages: readonly Message[] | undefined;
-  /** How it ended, for the node that forwarded it. */
-  ending: Ending | typeof OTHER_SLOT = Ending.done;
+  /** Its messages, from its evaluation here until its outcome. */
+  #publication: Publication | undefined;
+  /** How it ended, or why it was handed back. */
+  ending: number = Ending.done;
+  /** Undefined for one that is alone. */
+  lane: Lane | undefined;
+  state: StepState = StepState.queued;
+  nextStep: Step | undefined;
 
   constructor(
     owner: ReplyOwner,
@@ -117,26 +128,28 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
     return !this.command.isWrite;
   }
 
+  get isPureRead(): boolean {
+    return !this.command.isWrite && !this.command.isScript;
+  }
+
+  get mayHaveEffect(): boolean {
+    return !this.isPureRead && (this.ending === Ending.done || this.ending === Ending.unknown);
+  }
+
   submit(): void {
-    if (this.command.isScript && this.#waitsForScript()) return;
+    this.ending = Ending.done;
+    const known = this.command.isScript ? this.#executor.scripts.whenKnown(this.request) : undefined;
+    if (known === undefined) this.#route();
+    else void known.then(() => this.#route());
+  }
+
+  #route(): void {
     this.#executor.router.submit(this);
     this.#executor.blocking.wakeDue();
   }
 
   nextTurn(): void {
     this.submit();
-  }
-
-  /** What the client has sent behind it stays behind it. */
-  #waitsForScript(): boolean {
-    const known = this.#executor.scripts.whenKnown(this.request);
-    if (known === undefined) return false;
-    const isHeld = this.owner.holdBehind?.(this) === true;
-    void known.then(() => {
-      this.#executor.router.submit(this);
-      if (isHeld) this.owner.release?.();
-    });
-    return true;
   }
 
   /** A script without declared keys has met its first one. Who does not settle is told so. */
@@ -151,11 +164,19 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
     this.slot = slot;
     this.keySlot = slot;
     if (this.#slotChanges > SLOT_CHANGES_MAX) this.finishError(ErrorText.crossSlot);
-    else this.#executor.router.submit(this);
+    else if (!this.handBack()) this.#executor.router.submit(this);
   }
 
   execute(transaction: Transaction): void {
-    this.#executor.run(this, transaction);
+    const { lane } = this;
+    if (lane?.place(this, HERE) === false) throw OUT_OF_ORDER;
+    const { pubsub, topology } = this.#executor;
+    const messages = this.#executor.run(this, transaction);
+    if (messages === undefined) return;
+    // A replica's read has no term, and no place among the tablet's writes.
+    const tablet = transaction.term === 0 ? 0 : (topology.tabletOf(this.slot)?.id ?? 0);
+    this.#publication = pubsub.publications.reserve(messages, { tablet, term: transaction.term }, lane?.publication);
+    if (lane !== undefined) lane.publication = this.#publication;
   }
 
   /** Checks the size of what `execute` has left here. To another node it goes in one frame. */
@@ -172,22 +193,39 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
 
   complete(outcome: Outcome): void {
     if (outcome !== Outcome.done && this.command.isWrite) this.#executor.meter?.writeFailed(this.keySlot, outcome);
+    const publication = this.#publication;
+    this.#publication = undefined;
+    if (publication !== undefined) this.#settle(publication, outcome);
     if (outcome === Outcome.done) {
-      if (this.messages !== undefined) this.#executor.pubsub.publishAll(this.messages);
       if (this.wantedSlot >= 0) this.toSlot(this.wantedSlot);
-      else this.finish();
-    } else if (outcome === Outcome.full) this.finishError(ErrorText.diskFull);
-    // A reply like any other, also for the node that forwarded it: whoever leads would say the same.
-    else if (outcome === Outcome.refused) this.finishError(this.#refusal);
+      else if (publication === undefined) this.finish();
+      else this.#executor.pubsub.publications.commit(publication, this);
+    } else if (outcome === Outcome.full) this.#finishRefused(ErrorText.diskFull);
+    else if (outcome === Outcome.refused) this.#finishRefused(this.#refusal);
     else completeWithoutResult(this, this.#executor, outcome);
     // For an operation that the router has kept waiting, and has run itself.
     this.#executor.blocking.wakeDue();
+  }
+
+  /** The messages of an operation whose reply does not wait for them. */
+  #settle(publication: Publication, outcome: Outcome): void {
+    const { publications } = this.#executor.pubsub;
+    if (outcome === Outcome.unknown) publications.doubt(publication);
+    else if (outcome !== Outcome.done) publications.cancel(publication);
+    else if (this.wantedSlot >= 0) publications.commit(publication);
+  }
+
+  /** Not tried again: whoever leads would say the same. */
+  #finishRefused(text: string): void {
+    this.ending = REFUSED;
+    this.finishError(text);
   }
 
   elsewhere(node: NodeId): void {
     if (this.isForwarded) this.end(Ending.notExecuted);
     // Clients of the cluster port, who meet the slot of a database after SWAPDB, know hash slots only.
     else if (this.whenElsewhere === WhenElsewhere.redirect && !isDatabaseSlot(this.keySlot)) this.#redirect(node);
+    else if (this.lane?.place(this, node) === false) this.handBack();
     else this.#executor.forwarder.forward(this, this.#executor, node);
   }
 
@@ -196,47 +234,71 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
       this.toSlot(Number(bytes.latin1Slice()));
       return true;
     }
-    if (ending !== Ending.done) return false;
+    if (ending !== Ending.done && ending !== REFUSED) return false;
+    this.ending = ending;
     this.replyForm = ReplyForm.bytes;
     this.replyBuffer = bytes;
     this.finish();
     return true;
   }
 
-  end(ending: Ending): void {
-    if (ending === Ending.overloaded && this.#waitsForRoom()) return;
-    if (ending === Ending.unknown) this.#executor.statistics.unknownOutcomes += 1;
-    this.ending = ending;
-    this.finishError(this.#textOf(ending));
+  handBack(): boolean {
+    if (this.lane === undefined) return false;
+    this.ending = Ending.unavailable;
+    this.lane.returned(this);
+    return true;
   }
 
-  #textOf(ending: Ending): string {
+  end(ending: Ending): void {
+    this.ending = ending;
+    if (ending === Ending.overloaded && this.#waitsForRoom()) return;
+    if (ending === Ending.unknown) this.#executor.statistics.unknownOutcomes += 1;
+    this.fail(ending);
+    this.finish();
+  }
+
+  fail(ending: number): void {
+    this.ending = ending;
+    this.replyForm = ReplyForm.bytes;
+    this.replyBuffer = Buffer.from(`-${this.#textOf(ending)}\r\n`, 'latin1');
+  }
+
+  #textOf(ending: number): string {
     if (ending === Ending.unknown) return ErrorText.unknownOutcome;
+    if (ending === OVERTAKEN) return ErrorText.overtaken;
     return ending === Ending.unavailable
       ? unavailableText(this.slot, this.#executor.deadline_ms)
       : ErrorText.overloaded;
   }
 
-  /**
-   * The tablet has no room for writes. Meanwhile nothing more is read from the client. Only one that has sent more without waiting, and
-   * whose commands would change their order, is refused at once.
-   */
+  /** The tablet has no room for writes. A forwarded command waits on the node of its client. */
   #waitsForRoom(): boolean {
-    const { clock, deadline_ms } = this.#executor;
-    const now_ms = clock.monotonic_ms();
-    // There is a leader now; the next time without one begins anew.
-    this.retryUntil_ms = 0;
-    if (this.#roomUntil_ms === 0 && this.owner.holdBehind?.(this) === true) {
-      this.#roomUntil_ms = now_ms + deadline_ms * ROOM_DEADLINES;
-    }
-    if (now_ms >= this.#roomUntil_ms) return false;
-    clock.after(RETRY_DELAY_MS, () => this.submit());
+    if (this.lane !== undefined) this.lane.returned(this);
+    else if (this.isForwarded || this.isOverdue()) return false;
+    else this.#executor.clock.after(RETRY_DELAY_MS, () => this.submit());
     return true;
   }
 
+  isOverdue(): boolean {
+    const { clock, deadline_ms } = this.#executor;
+    const now_ms = clock.monotonic_ms();
+    if (this.ending !== Ending.overloaded) {
+      this.retryUntil_ms ||= now_ms + deadline_ms;
+      return now_ms >= this.retryUntil_ms;
+    }
+    // There is a leader now; the next time without one begins anew.
+    this.retryUntil_ms = 0;
+    this.#roomUntil_ms ||= now_ms + deadline_ms * ROOM_DEADLINES;
+    return now_ms >= this.#roomUntil_ms;
+  }
+
   override finish(): void {
+    if (this.lane === undefined) this.deliver();
+    else this.lane.ended(this);
+  }
+
+  deliver(): void {
     super.finish();
-    if (this.#roomUntil_ms > 0) this.owner.release?.();
   }
 
   #redirect(node: NodeId): void {
@@ -246,12 +308,12 @@ export class CommandOperation extends PendingReply implements LeaderOperation {
       return;
     }
     this.#executor.statistics.movedReplies += 1;
-    this.finishError(`MOVED ${this.slot} ${address}`);
+    this.#finishRefused(`MOVED ${this.slot} ${address}`);
   }
 }
 
 /** Runs commands inside transactions; what all operations of a door share. */
-export class Executor implements LeaderAccess {
+export class Executor implements LeaderAccess, OrderContext {
   readonly router: Router;
   readonly clock: Clock;
   readonly deadline_ms: number;
@@ -271,6 +333,7 @@ export class Executor implements LeaderAccess {
   readonly #logger: Logger;
   readonly turn: TurnBudget;
   readonly #context: CommandContext;
+  #lastLaneId: number;
 
   constructor(parts: {
     router: Router;
@@ -304,6 +367,8 @@ export class Executor implements LeaderAccess {
     this.blocking = parts.blocking;
     this.configuration = parts.configuration;
     this.databases = parts.databases;
+    // Leaders may remember the lanes of this node's last run.
+    this.#lastLaneId = parts.prng.below(2 ** 31);
     this.timings = new Timings(parts.configuration);
     this.slowLog = new SlowLog(parts.configuration);
     const find = (request: Request): RunnableCommand | undefined => runnable(parts.table, request);
@@ -325,7 +390,13 @@ export class Executor implements LeaderAccess {
     requireUpgraded(this.router, feature);
   }
 
-  run(operation: CommandOperation, transaction: Transaction): void {
+  nextLaneId(): number {
+    this.#lastLaneId = (this.#lastLaneId % 0xffff_ffff) + 1;
+    return this.#lastLaneId;
+  }
+
+  /** Returns what is to be published when it is committed. */
+  run(operation: CommandOperation, transaction: Transaction): readonly Message[] | undefined {
     const context = this.#context;
     const reply = context.reply;
     const command = operation.command;
@@ -355,9 +426,6 @@ export class Executor implements LeaderAccess {
     }
     reply.takeInto(operation);
     operation.wantedSlot = context.wantedSlot;
-    // A script that starts again in another slot publishes there.
-    const { messages } = context.effects;
-    operation.messages = context.wantedSlot < 0 ? messages : messages?.slice(0, evictionMessages);
     const took_ms = this.clock.monotonic_ms() - start_ms;
     operation.checkReply();
     this.#record(operation, transaction.now_ms, took_ms);
@@ -365,6 +433,9 @@ export class Executor implements LeaderAccess {
       this.statistics.keyspaceHits += context.keyspace.hits;
       this.statistics.keyspaceMisses += context.keyspace.misses;
     }
+    // A script that starts again in another slot publishes there.
+    const { messages } = context.effects;
+    return context.wantedSlot < 0 ? messages : messages?.slice(0, evictionMessages);
   }
 
   /** Throws the error of a command that may not run now. */
@@ -419,6 +490,6 @@ function runnable(table: CommandTable, request: Request): RunnableCommand | unde
   const hasKeys =
     command.spec.name === '@ASUSER'
       ? runnable(table, request.tail(2))?.hasKeys === true
-      : !command.isScript || hasKeysIn(command, request);
+      : !command.isPublish && (!command.isScript || hasKeysIn(command, request));
   return { fullName: command.fullName, hasKeys, needsMemory: command.needsMemory, run };
 }

@@ -22,9 +22,6 @@ export interface ReplyOwner {
   readonly name?: string;
   readonly requester?: Requester;
   replyReady(reply: PendingReply): void;
-  /** Takes nothing more from the client until `release`. False when it has taken something behind `reply` already. */
-  holdBehind?(reply: PendingReply): boolean;
-  release?(): void;
 }
 
 export class PendingReply implements ReplyHolder {
@@ -70,6 +67,12 @@ export class PendingReply implements ReplyHolder {
 
   /** Finishes it with what `write` makes of the replies of several parts, which have been executed. */
   finishMerged(writer: ReplyWriter, resp3: boolean, write: () => void): void {
+    this.merge(writer, resp3, write);
+    this.finish();
+  }
+
+  /** The same without finishing it. */
+  merge(writer: ReplyWriter, resp3: boolean, write: () => void): void {
     writer.begin(resp3);
     try {
       write();
@@ -78,7 +81,7 @@ export class PendingReply implements ReplyHolder {
       writer.begin(resp3);
       writer.error(ErrorText.tooLargeToMerge);
     }
-    this.finishFrom(writer);
+    writer.takeInto(this);
   }
 
   finishError(text: string): void {

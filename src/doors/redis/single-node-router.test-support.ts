@@ -277,11 +277,11 @@ export class TestCluster {
   }
 
   submit(node: NodeId, operation: RoutedOperation): void {
-    const { leader } = this.tabletOf(operation.slot);
+    const { leader, term } = this.tabletOf(operation.slot);
     if (leader === 0) {
       (operation as { home?: NodeId }).home = node;
       this.#waiting.push(operation);
-    } else if (leader === node) this.run(operation);
+    } else if (leader === node) this.run(operation, term);
     else if (operation.staleRead) this.#readApplied(operation);
     else operation.elsewhere(leader);
   }
@@ -299,7 +299,7 @@ export class TestCluster {
     for (const operation of waiting) operation.complete(Outcome.unavailable);
   }
 
-  run(operation: TabletOperation): void {
+  run(operation: TabletOperation, term = this.term): void {
     const outcome = this.nextOutcome;
     if (outcome !== undefined && outcome !== Outcome.unknown) {
       this.nextOutcome = undefined;
@@ -308,14 +308,14 @@ export class TestCluster {
     }
     const transaction = this.#transaction;
     transaction.now_ms = this.options.clock.wall_ms();
-    transaction.term = this.term;
+    transaction.term = term;
     transaction.sequence += 1;
     transaction.wrote = false;
     try {
       operation.execute(transaction);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      operation.complete(Outcome.refused);
+      operation.complete(error.outcome);
       return;
     }
     if (transaction.wrote && outcome === Outcome.unknown) {
@@ -364,7 +364,8 @@ export class TestRouter implements Router {
   }
 
   submitToTablet(tablet: number, operation: TabletOperation): void {
-    if (this.ledTablets().includes(tablet)) this.#cluster.run(operation);
+    const known = this.#cluster.tablets.find(({ id }) => id === tablet);
+    if (known?.leader === this.#self) this.#cluster.run(operation, known.term);
     else operation.complete(Outcome.notLeader);
   }
 

@@ -5,14 +5,17 @@
  * commands run in it, so it is atomic and isolated. WATCH keeps nothing on the server: it reads each key's stamp, and
  * EXEC brings the stamps along, so both work whichever node leads by then.
  *
- * Commands that touch no key (PING, TIME ...) are answered by the connection's own node when the rest is done.
+ * Its messages are published by that leader, in the order of the writes. Other commands that touch no key (PING, TIME ...) are
+ * answered by the connection's own node when the rest is done.
  */
 
+import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import { type Command, CommandKind } from './command-table.ts';
 import type { ClientConnection } from './connection-view.ts';
 import { DATABASE_COUNT, databaseOf, slotOfDatabase } from './databases.ts';
 import { ErrorText } from './errors.ts';
 import { CommandOperation, WhenElsewhere } from './operation.ts';
+import { Effect } from './order/command-order.ts';
 import type { PendingReply, ReplyOwner } from './pending-reply.ts';
 import { Constant, ReplyWriter, replyBytes } from './reply-writer.ts';
 import { Request } from './request.ts';
@@ -34,14 +37,6 @@ export interface TransactionContext extends ClientConnection {
   withRights(command: ConnectionCommand, request: Request): Request;
   /** Tells monitors and the table of tracked keys of a command whose reply has its place. */
   observe(command: ConnectionCommand, request: Request): void;
-  /**
-   * What has to wait until the replies so far are finished: messages behind a write that they may announce, and
-   * everything behind a script that may still move to another slot, or behind a SELECT that is still to be answered.
-   */
-  fence: 'none' | 'messages' | 'all';
-  /** Takes no more requests until `release`. */
-  hold(): void;
-  release(): void;
 }
 
 interface Queued {
@@ -49,6 +44,8 @@ interface Queued {
   readonly request: Request;
   /** Set by EXEC: rights may have been taken away since it was queued. */
   refusal?: string | undefined;
+  /** Set by EXEC: the tablet's leader runs it. */
+  isSent?: boolean;
 }
 
 const isRun = ({ command, refusal }: Queued): boolean => command.kind === CommandKind.keyed && refusal === undefined;
@@ -111,6 +108,21 @@ export class TransactionState {
     this.#watched = new Map();
   }
 
+  /** Of MULTI and its kind. */
+  effectOf({ spec }: ConnectionCommand): Effect {
+    if (spec.name === 'WATCH') return Effect.exclusive;
+    if (spec.name !== 'EXEC') return Effect.none;
+    const queue = this.#queue;
+    const isOnTablet = (entry: Queued): boolean =>
+      entry.command.kind === CommandKind.keyed ? !isFree(entry) : entry.command.isPublish && this.#leaderPublishes();
+    const isWhollyOnTablet = queue.every(isOnTablet) && queue.some(({ command }) => command.kind === CommandKind.keyed);
+    return isWhollyOnTablet ? Effect.tablet : Effect.exclusive;
+  }
+
+  #leaderPublishes(): boolean {
+    return hasVersion(this.#connection.door.router.view(), ClusterVersion.v0_3);
+  }
+
   /** MULTI and its kind, at once also within a transaction. */
   control(command: ConnectionCommand, request: Request): void {
     const connection = this.#connection;
@@ -151,7 +163,7 @@ export class TransactionState {
         connection.closeAfterReplies();
         return;
       default:
-        this.#execute();
+        this.#execute(this.effectOf(command));
     }
   }
 
@@ -204,8 +216,8 @@ export class TransactionState {
   #queueOrRedirect(command: ConnectionCommand, request: Request): void {
     const connection = this.#connection;
     const reply = connection.newReply(request.weight());
-    connection.hold();
-    this.#submit(reply, '@WATCH', Request.of('@WATCH'), commonSlot(command, request, 0), (result) => {
+    connection.order.started(Effect.exclusive);
+    this.#step('@WATCH', Request.of('@WATCH'), commonSlot(command, request, 0), (result) => {
       if (result[0] === MINUS) {
         this.#spoiled = true;
         reply.finishWith(result);
@@ -213,8 +225,7 @@ export class TransactionState {
         this.#add(command, request);
         reply.finishWith(Constant.queued);
       }
-      connection.release();
-    });
+    }).submit();
   }
 
   // --- WATCH
@@ -236,8 +247,7 @@ export class TransactionState {
       return;
     }
     const reply = connection.newReply(0);
-    connection.hold();
-    this.#submit(reply, '@WATCH', Request.from(['@WATCH', ...keys]), slot, (result) => {
+    this.#step('@WATCH', Request.from(['@WATCH', ...keys]), slot, (result) => {
       const stamps = arrayElements(result);
       if (stamps === undefined) reply.finishWith(result);
       else {
@@ -250,21 +260,15 @@ export class TransactionState {
         }
         reply.finishWith(Constant.ok);
       }
-      connection.release();
-    });
+    }).submit();
   }
 
-  /** Runs a step of the door's own whose result becomes `reply`. */
-  #submit(reply: PendingReply, name: string, request: Request, slot: number, done: (result: Buffer) => void): void {
+  /** A step of the door's own. */
+  #step(name: string, request: Request, slot: number, done: (result: Buffer) => void): CommandOperation {
     const connection = this.#connection;
     const { door, kind } = connection;
-    const owner: ReplyOwner = {
-      replyReady: (result: PendingReply) => done(replyBytes(result)),
-      requester: connection,
-      holdBehind: () => connection.holdBehind(reply),
-      release: () => connection.release(),
-    };
-    new CommandOperation(
+    const owner: ReplyOwner = { replyReady: (result: PendingReply) => done(replyBytes(result)), requester: connection };
+    return new CommandOperation(
       owner,
       door.executor,
       door.table.internal(name),
@@ -273,12 +277,12 @@ export class TransactionState {
       connection.resp3,
       false,
       kind === 'cluster' ? WhenElsewhere.redirect : WhenElsewhere.forward,
-    ).submit();
+    );
   }
 
   // --- EXEC
 
-  #execute(): void {
+  #execute(effect: Effect): void {
     const connection = this.#connection;
     if (!this.#active) {
       connection.replyError(ErrorText.execWithoutMulti);
@@ -296,10 +300,10 @@ export class TransactionState {
     const { databases } = connection.door.executor;
     const isSwapped = watched.some(({ database, slot }) => databases.physicalOf(database) !== databaseOf(slot));
     if (isSwapped) connection.replyBytes(connection.resp3 ? Constant.null3 : Constant.nullArray2);
-    else this.#run(queue, watched);
+    else this.#run(queue, watched, effect);
   }
 
-  #run(queue: readonly Queued[], watched: readonly Watched[]): void {
+  #run(queue: readonly Queued[], watched: readonly Watched[], effect: Effect): void {
     const connection = this.#connection;
     const common = transactionSlot(queue, watched, connection.physicalDatabase);
     const slot = common === NO_SLOT && queue.some(isRun) ? connection.door.topology.ownSlot() : common;
@@ -310,28 +314,33 @@ export class TransactionState {
     const weight = queue.reduce((sum, { request }) => sum + request.weight(), 0);
     const reply = connection.newReply(weight);
     for (const entry of queue) if (entry.refusal === undefined) connection.observe(entry.command, entry.request);
-    if (queue.some((entry) => isFree(entry) || entry.command.fullName === 'select')) connection.fence = 'all';
     if (slot === NO_SLOT) {
       this.#assemble(queue, [], reply);
       return;
     }
-    this.#submit(reply, '@EXEC', packTransaction(connection, queue, watched), slot, (result) => {
+    for (const entry of queue) {
+      entry.isSent =
+        isRun(entry) || (entry.command.isPublish && entry.refusal === undefined && this.#leaderPublishes());
+    }
+    const step = this.#step('@EXEC', packTransaction(connection, queue, watched), slot, (result) => {
       const parts = arrayElements(result);
       // Not an array: a watched key was changed (null), or an error.
       if (parts === undefined || result[1] === MINUS) reply.finishWith(result);
       else this.#assemble(queue, parts, reply);
     });
+    if (effect === Effect.tablet) connection.order.submit(step);
+    else step.submit();
   }
 
   /** The transaction's reply: the tablet's replies in their places, and the rest answered now. */
   #assemble(queue: readonly Queued[], parts: readonly Buffer[], reply: PendingReply): void {
-    reply.finishMerged(assembly, this.#connection.resp3, () => {
+    reply.merge(assembly, this.#connection.resp3, () => {
       assembly.array(queue.length);
       let part = 0;
       for (const entry of queue) {
         const { command, request, refusal } = entry;
         if (refusal !== undefined) assembly.error(refusal);
-        else if (isRun(entry)) {
+        else if (entry.isSent) {
           assembly.append(bulkPayload(parts[part] as Buffer) as Buffer);
           part += 1;
         } else if (command.kind === CommandKind.here) this.#connection.answerInto(command, request, assembly);
@@ -339,6 +348,7 @@ export class TransactionState {
         else assembly.ok();
       }
     });
+    this.#connection.door.pubsub.afterDelivery(reply);
   }
 }
 
@@ -368,8 +378,10 @@ function packTransaction(host: TransactionContext, queue: readonly Queued[], wat
   const parts: (string | Uint8Array)[] = ['@EXEC', String(watched.length)];
   for (const { key, stamp } of watched) parts.push(key, stamp);
   for (const entry of queue) {
-    if (!isRun(entry)) continue;
-    const request = host.withRights(entry.command, entry.request);
+    if (!entry.isSent) continue;
+    const request = entry.command.isPublish
+      ? Request.from([`@${entry.command.spec.name}`, ...entry.request.rest(1)])
+      : host.withRights(entry.command, entry.request);
     parts.push(String(request.count));
     for (let index = 0; index < request.count; index += 1) parts.push(request.bytes(index));
   }

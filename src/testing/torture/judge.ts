@@ -30,7 +30,7 @@ export interface Judgement {
   readonly torn: readonly string[];
   /** Keys whose history has no explanation, or one that was not found in time. */
   readonly findings: readonly Finding[];
-  /** Anomalies of transactions over several lists, each in words. */
+  /** Anomalies of transactions over several lists, and of the order of pipelines, each in words. */
   readonly anomalies: readonly string[];
   readonly keys: number;
 }
@@ -56,6 +56,7 @@ export function judge(
     if (workload.modelOf !== undefined) models[workload.model] = workload.modelOf;
     traceKey(key, operations, workload, traces);
     countKey(key, operations, workload, traces);
+    for (const text of workload.misordered?.(operations) ?? []) anomalies.push(`${key}: order: ${text}`);
     if (workload.model !== lists.name || workload.parts !== undefined) continue;
     const found = anomaliesOf(key, operations);
     anomalies.push(...found);

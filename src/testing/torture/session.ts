@@ -12,6 +12,9 @@ import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
 /** Commands of Redis, and their replies. */
 export type RespLine = Line<readonly string[], RespValue>;
 
+/** What became of a command of a pipeline. */
+export type Piped<Reply = RespValue> = { readonly reply: Reply } | 'failed' | 'unknown';
+
 export interface SessionOptions {
   /** The nodes to talk to, through the door of this session; read again for every attempt, since nodes are added. */
   readonly endpoints: () => readonly Endpoint[];
@@ -30,6 +33,8 @@ const UNKNOWN = new Set(['TIMEOUT']);
 /** Replies that promise that nothing was executed. */
 const REFUSED = new Set(['CLUSTERDOWN', 'TRYAGAIN', 'LOADING', 'ASK', 'MASTERDOWN', 'MOVED', 'EXECABORT', 'MISCONF']);
 const REDIRECTIONS_MAX = 5;
+/** A pipeline's further commands leave as replies come, so that they meet those that the server is trying again. */
+const PIPELINE_DEPTH = 4;
 
 export class Session {
   readonly #options: SessionOptions;
@@ -44,6 +49,22 @@ export class Session {
   /** Sends one command. Rejects with `NotDone`, `OutcomeOpen` or `WrongReply`; never resolves with an error reply. */
   command(key: string, ...args: readonly string[]): Promise<RespValue> {
     return this.#follow(key, (line) => line.send(...args));
+  }
+
+  /** Sends the commands over one connection, several at a time. Rejects as `command` does only if none of them was done. */
+  async pipeline(key: string, commands: readonly (readonly string[])[]): Promise<Piped[]> {
+    let results: Piped[] = [];
+    await this.#follow(key, async (line) => {
+      const replies = await stream(line, commands);
+      results = replies.map(pipedOf);
+      if (results.some((result) => result !== 'failed')) return null;
+      const [first = null] = replies;
+      if (first instanceof ConnectionLost) throw first;
+      return first;
+    });
+    // The key's leader may have moved.
+    if (results.includes('unknown')) this.#homes.delete(key);
+    return results;
   }
 
   /** MULTI, the commands, EXEC: the replies of the commands. */
@@ -151,6 +172,30 @@ async function execute(line: RespLine, commands: readonly (readonly string[])[])
   if (!(last instanceof RespError)) return Array.isArray(last) ? (last.find(isError) ?? last) : last;
   const queued = replies.slice(0, -1).find(isError);
   return last.prefix === 'EXECABORT' && queued !== undefined ? queued : last;
+}
+
+async function stream(
+  line: RespLine,
+  commands: readonly (readonly string[])[],
+): Promise<(RespValue | ConnectionLost)[]> {
+  const replies: Promise<RespValue | ConnectionLost>[] = [];
+  for (const [index, command] of commands.entries()) {
+    if (index >= PIPELINE_DEPTH) await replies[index - PIPELINE_DEPTH];
+    const reply = line.send(...command).catch((error: unknown) => {
+      if (error instanceof ConnectionLost) return error;
+      throw error;
+    });
+    replies.push(reply);
+  }
+  return Promise.all(replies);
+}
+
+function pipedOf(reply: RespValue | ConnectionLost): Piped {
+  if (reply instanceof ConnectionLost) return reply.sent ? 'unknown' : 'failed';
+  if (!isError(reply)) return { reply };
+  if (REFUSED.has(reply.prefix)) return 'failed';
+  if (UNKNOWN.has(reply.prefix)) return 'unknown';
+  throw new WrongReply(reply.text);
 }
 
 function isError(reply: RespValue | undefined): reply is RespError {

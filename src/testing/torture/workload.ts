@@ -71,6 +71,8 @@ export interface Workload<Input = unknown, Output = unknown, S = AnySession> {
     readonly model: string;
     readonly of: (operation: Operation<Input, Output>) => readonly Operation[];
   };
+  /** For workloads that send several commands without waiting: where they took effect in another order, in words. */
+  misordered?(operations: readonly Operation<Input, Output>[]): readonly string[];
   /** False: the last read shows that something is under way that the cluster has promised to finish, so it is read again. */
   isSettled?(output: Output): boolean;
 }

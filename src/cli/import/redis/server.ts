@@ -92,6 +92,8 @@ export class RedisServer {
     });
     const connection = this.#connection;
     if (this.#database < 0 && login.length > 0) this.#check(await connection.send('AUTH', ...login), true);
+    // An import needs no order between keys, and is many times faster without. Other servers answer with an error.
+    if (this.#database < 0 && this.#onPush === undefined) await connection.send('CLIENT', 'ORDER', 'TABLET');
     if (this.#database !== database) this.#check(await connection.send('SELECT', String(database)), true);
     this.#database = database;
     return connection;

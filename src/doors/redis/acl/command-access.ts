@@ -12,7 +12,7 @@ export type Subject = 'itself' | 'all keys' | 'channels' | 'other connections' |
 /** As in Redis, where rules for keys do not bound them either. */
 const KEYLESS: Readonly<Record<Subject, string>> = {
   itself: `
-    asking client|caching client|capa client|getname client|getredir client|id client|info client|no-touch client|reply client|setinfo
+    asking client|caching client|capa client|getname client|getredir client|id client|info client|no-touch client|order client|reply client|setinfo
     client|setname client|trackinginfo discard echo exec multi ping readonly readwrite select unwatch wait waitaof debug|sleep`,
   'all keys':
     'client|tracking cluster|countkeysinslot cluster|getkeysinslot dbsize flushall flushdb keys randomkey scan swapdb debug|populate',

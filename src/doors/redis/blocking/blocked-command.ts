@@ -117,11 +117,6 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
     if (this.#isAsleep) this.#finish(reply);
   }
 
-  /** A blocked client is held anyway. */
-  holdBehind(): boolean {
-    return true;
-  }
-
   replyReady(attempt: PendingReply): void {
     const reply = replyBytes(attempt);
     const notice = parseNotice(reply);
@@ -174,7 +169,6 @@ class Attempt extends CommandOperation {
     if (interruption === undefined) return false;
     this.replyForm = ReplyForm.bytes;
     this.replyBuffer = interruption;
-    this.messages = undefined;
     return true;
   }
 }

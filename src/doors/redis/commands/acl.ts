@@ -47,14 +47,10 @@ function change(
     arity,
     flags: administrative,
     start(connection: ClientConnection, request: Request, pending: PendingReply): void {
-      // What follows on this connection may need the user.
-      connection.hold();
-      run(connection, request)
-        .then(
-          (count) => pending.finishWith(count === null ? Constant.ok : Buffer.from(`:${count}\r\n`)),
-          (error: unknown) => pending.finishError(failureText(error)),
-        )
-        .finally(() => connection.release());
+      run(connection, request).then(
+        (count) => pending.finishWith(count === null ? Constant.ok : Buffer.from(`:${count}\r\n`)),
+        (error: unknown) => pending.finishError(failureText(error)),
+      );
     },
   };
 }

@@ -64,11 +64,7 @@ export function startTracking(connection: ClientConnection, request: Request, pe
   const ownChanges = changedBy(router.view().self, connection.id);
   connection.tracked ??= { options, isException: false, keys: new Set(), connection, ownChanges };
   connection.tracked.options = options;
-  connection.hold();
-  connection.door.tracking.add(connection.tracked, () => {
-    pending.finishWith(Constant.ok);
-    connection.release();
-  });
+  connection.door.tracking.add(connection.tracked, () => pending.finishWith(Constant.ok));
 }
 
 /** A transaction cannot wait for the other nodes. */

@@ -155,6 +155,7 @@ export const client = {
       ['LIST [TYPE <type>] [ID <id> ...]', "Tell about this node's connections."],
       ['NO-EVICT (ON|OFF)', 'Remembered; connections are never evicted here.'],
       ['NO-TOUCH (ON|OFF)', 'Do not count reads as uses of keys.'],
+      ['ORDER (CONNECTION|TABLET)', 'Keep the order of all pipelined commands, or only within each tablet.'],
       ['PAUSE <milliseconds> [WRITE|ALL]', "Hold back the commands of this node's connections."],
       ['REPLY (ON|OFF|SKIP)', 'Switch replies to this connection.'],
       ['SETINFO (LIB-NAME|LIB-VER) <text>', 'Tell the name or version of the client library.'],
@@ -188,6 +189,12 @@ export const client = {
     ),
     sub('NO-TOUCH', '7.2.0', 3, 'Keeps reads from counting as uses of keys.', plain, (connection, request, reply) => {
       connection.noTouch = onOff(request, 2);
+      reply.ok();
+    }),
+    sub('ORDER', '7.2.0', 3, 'Chooses the order of pipelined commands.', plain, (connection, request, reply) => {
+      const scope = request.word(2);
+      if (scope !== 'CONNECTION' && scope !== 'TABLET') throw replyError(ErrorText.syntax);
+      connection.order.isAcrossTablets = scope === 'CONNECTION';
       reply.ok();
     }),
     sub('PAUSE', '3.0.0', -3, "Holds back the commands of this node's connections.", administrative, pause),

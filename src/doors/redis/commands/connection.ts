@@ -89,7 +89,6 @@ function authenticate(
     comeIn();
     return;
   }
-  connection.hold();
   acl
     .authenticate(user, password, connection.remoteHost)
     .then((isRight) => {
@@ -99,8 +98,7 @@ function authenticate(
         pending.finishError('WRONGPASS invalid username-password pair or user is disabled.');
       }
     })
-    .catch((error: unknown) => pending.finishError(`ERR ${error instanceof Error ? error.message : String(error)}`))
-    .finally(() => connection.release());
+    .catch((error: unknown) => pending.finishError(`ERR ${error instanceof Error ? error.message : String(error)}`));
 }
 
 export const auth = {

@@ -45,7 +45,7 @@ function change(
     flags,
     tips: toAllShards,
     start(connection: ClientConnection, request: Request, pending: PendingReply): void {
-      changesAll(connection, pending, run(connection, request));
+      changesAll(pending, run(connection, request));
     },
   };
 }

@@ -205,7 +205,7 @@ export const copy = {
   start(connection, request, pending): void {
     if (connection.kind === 'cluster') throw replyError(ErrorText.noSuchDatabase);
     const { replace, database } = copyOptions(request, connection.database);
-    changesAll(connection, pending, copyToDatabase(connection, request, database, replace));
+    changesAll(pending, copyToDatabase(connection, request, database, replace));
   },
   run(context: CommandContext): void {
     const { keyspace, request, slot } = context;

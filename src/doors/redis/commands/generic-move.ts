@@ -116,7 +116,7 @@ export const move = {
     if (database === connection.database) throw replyError(ErrorText.sameObject);
     const key = request.bytes(1);
     const from = placeOf(connection, connection.database, key);
-    changesAll(connection, pending, moveKey(connection, from, placeOf(connection, database, key)));
+    changesAll(pending, moveKey(connection, from, placeOf(connection, database, key)));
   },
 } as const satisfies CommandSpec;
 
@@ -135,7 +135,6 @@ export const swapdb = {
     const second = databaseAt(request, 2, 'ERR invalid second DB index');
     requireUpgraded(router, 'SWAPDB');
     changesAll(
-      connection,
       pending,
       executor.databases.swap(databaseAt(request, 1), second).then(() => Constant.ok),
     );

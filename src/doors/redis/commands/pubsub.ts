@@ -8,6 +8,7 @@ import type { PendingReply } from '../pending-reply.ts';
 import type { Kind } from '../pubsub/kinds.ts';
 import type { ReplyWriter } from '../reply-writer.ts';
 import type { Request } from '../request.ts';
+import { publishAtCommit } from '../scripting/connection-commands.ts';
 import { slotOf } from '../slot.ts';
 
 const flags: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale'];
@@ -23,8 +24,7 @@ const join =
   (connection: ClientConnection, request: Request, pending: PendingReply): void => {
     const channels = names(request, 1);
     if (kind === 'shard' && !areOfOneSlot(request)) throw replyError(ErrorText.crossSlot);
-    connection.hold();
-    connection.subscriptions.join(kind, channels, pending, () => connection.release());
+    connection.subscriptions.join(kind, channels, pending);
   };
 
 function areOfOneSlot(request: Request): boolean {
@@ -133,6 +133,20 @@ export const spublish = {
   channels: 'first',
   answer: publishTo('shard'),
 } as const satisfies CommandSpec;
+
+const publishStep = (name: string, kind: 'channel' | 'shard'): CommandSpec => ({
+  ...shared,
+  name,
+  summary: 'Publishes as a part of a transaction.',
+  arity: 3,
+  flags: [],
+  channels: 'first',
+  internal: true,
+  run: (context) => publishAtCommit(context, kind),
+});
+
+export const publishInTransaction = publishStep('@PUBLISH', 'channel');
+export const spublishInTransaction = publishStep('@SPUBLISH', 'shard');
 
 /** Clients of the cluster port ask every node and add up. */
 const isAboutAll = (connection: ClientConnection): boolean => connection.kind === 'single';

@@ -50,15 +50,12 @@ export const evalShaReadOnly = runsScript(
   (context) => context.scripts.runKnown(context, true),
 );
 
-/** Answers when all nodes know the change. What follows on the connection may need it. */
-export function changesAll(connection: ClientConnection, pending: PendingReply, change: Promise<Buffer>): void {
-  connection.hold();
-  change
-    .then(
-      (reply) => pending.finishWith(reply),
-      (error: unknown) => pending.finishError(changeErrorText(error)),
-    )
-    .finally(() => connection.release());
+/** Answers when all nodes know the change. */
+export function changesAll(pending: PendingReply, change: Promise<Buffer>): void {
+  change.then(
+    (reply) => pending.finishWith(reply),
+    (error: unknown) => pending.finishError(changeErrorText(error)),
+  );
 }
 
 function changeErrorText(error: unknown): string {
@@ -121,7 +118,6 @@ export const script = {
       start(connection: ClientConnection, request: Request, pending: PendingReply): void {
         checkFlushOption(request, 'ERR SCRIPT FLUSH only support SYNC|ASYNC option');
         changesAll(
-          connection,
           pending,
           connection.door.scripts.store.flush().then(() => Constant.ok),
         );
@@ -172,7 +168,6 @@ export const script = {
       start(connection: ClientConnection, request: Request, pending: PendingReply): void {
         const loaded = connection.door.scripts.load(request.bytes(2));
         changesAll(
-          connection,
           pending,
           loaded.then((sha) => Buffer.from(`$${sha.length}\r\n${sha}\r\n`, 'latin1')),
         );

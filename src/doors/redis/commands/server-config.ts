@@ -126,7 +126,6 @@ export const config = {
         if (change === undefined) pending.finishWith(Constant.ok);
         else
           changesAll(
-            connection,
             pending,
             change.then(() => Constant.ok),
           );

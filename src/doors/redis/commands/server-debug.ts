@@ -78,7 +78,7 @@ export const debug = withHelp({
       name: 'POPULATE',
       arity: -3,
       summary: 'Makes numbered string keys, up to a million.',
-      start: (connection, request, pending) => changesAll(connection, pending, populate(connection, request)),
+      start: (connection, request, pending) => changesAll(pending, populate(connection, request)),
     },
     { ...shared, name: 'RELOAD', arity: -2, summary: 'Nothing to do: all data is on disk.', answer: ok },
     {
@@ -102,7 +102,7 @@ export const debug = withHelp({
         const slept = new Promise<Buffer>((resolve) =>
           connection.door.clock.after(time_s * 1_000, () => resolve(Constant.ok)),
         );
-        changesAll(connection, pending, slept);
+        changesAll(pending, slept);
       },
     },
   ],

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'v
 import { scriptCommands } from '../differential/comparison.test-support.ts';
 import { hasRedis, startRedis } from '../differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { BACKLOG_BYTES_MAX } from '../pubsub/outbox.ts';
 import { decode, RawClient } from '../raw-client.test-support.ts';
 
 let doors: TestDoors;
@@ -109,6 +110,8 @@ describe('client-side caching', () => {
     await track('ON', 'GET a');
     doors.cluster.setAlive(2, false);
     await writer.line('SET a 1');
+    await writer.call('PUBLISH', 'c', 'x'.repeat(BACKLOG_BYTES_MAX));
+    await writer.line('PUBLISH c overflow');
     doors.cluster.setAlive(2, true);
     doors.clock.standStill = false;
     expect(await next(reader)).toEqual(['invalidate', null]);

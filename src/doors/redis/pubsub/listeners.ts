@@ -1,15 +1,37 @@
 /** Who listens to what on this node. */
+import type { NodeId } from '../../../cluster/view.ts';
 import { globMatches } from '../glob.ts';
 import type { PendingReply } from '../pending-reply.ts';
 import { MessageFrames } from './frames.ts';
 import type { Kind } from './kinds.ts';
 
+/** When a listener last got a message, and from which node. */
+export class Heard {
+  #from: NodeId = 0;
+  #at_ms = Number.NEGATIVE_INFINITY;
+  #ofAnother_ms = Number.NEGATIVE_INFINITY;
+
+  note(from: NodeId, now_ms: number): void {
+    this.#ofAnother_ms = this.ofOthers_ms(from);
+    this.#from = from;
+    this.#at_ms = now_ms;
+  }
+
+  /** When it last got one from another node than `node`. */
+  ofOthers_ms(node: NodeId): number {
+    return node === this.#from ? this.#ofAnother_ms : this.#at_ms;
+  }
+}
+
 export interface Listener {
+  readonly heard: Heard;
   readonly resp3: boolean;
   /** Sends bytes that are no answer, in their order. */
   push(bytes: Buffer): void;
   /** What is pushed from now on goes out after this answer. */
   pushBehind(reply: PendingReply): void;
+  /** It has missed a message: it listens no more, and is closed when it has been sent what it has got. */
+  missedMessage(): void;
 }
 
 export class Listeners {
@@ -46,25 +68,38 @@ export class Listeners {
   }
 
   /** Returns to how many it went. */
-  deliver(kind: 'channel' | 'shard', channel: string, message: Buffer): number {
-    let count = send(this.#byKind[kind].get(channel), kind, channel, message);
-    if (kind === 'shard' || this.#byKind.pattern.size === 0) return count;
-    for (const [pattern, listeners] of this.#byKind.pattern) {
-      if (globMatches(pattern, channel)) count += send(listeners, 'pattern', channel, message, pattern);
+  deliver(kind: 'channel' | 'shard', channel: string, message: Buffer, from: NodeId, now_ms: number): number {
+    let count = 0;
+    for (const [listeners, pattern] of this.#audience(kind, channel)) {
+      const frames = new MessageFrames(pattern === undefined ? kind : 'pattern', channel, message, pattern);
+      for (const listener of listeners) {
+        listener.push(frames.of(listener.resp3));
+        listener.heard.note(from, now_ms);
+      }
+      count += listeners.size;
     }
     return count;
   }
-}
 
-function send(
-  listeners: ReadonlySet<Listener> | undefined,
-  kind: Kind,
-  channel: string,
-  message: Buffer,
-  pattern?: string,
-): number {
-  if (listeners === undefined) return 0;
-  const frames = new MessageFrames(kind, channel, message, pattern);
-  for (const listener of listeners) listener.push(frames.of(listener.resp3));
-  return listeners.size;
+  /** Closes those listeners of the channel that have missed a message. */
+  close(kind: 'channel' | 'shard', channel: string, hasMissed: (listener: Listener) => boolean): void {
+    const all = this.#audience(kind, channel).flatMap(([listeners]) => [...listeners]);
+    for (const listener of new Set(all.filter(hasMissed))) listener.missedMessage();
+  }
+
+  closeAll(): void {
+    const sets = Object.values(this.#byKind).flatMap((names) => [...names.values()]);
+    for (const listener of new Set(sets.flatMap((listeners) => [...listeners]))) listener.missedMessage();
+  }
+
+  /** Those who get a message of the channel, and by which pattern. */
+  #audience(kind: 'channel' | 'shard', channel: string): [listeners: ReadonlySet<Listener>, pattern?: string][] {
+    const named = this.#byKind[kind].get(channel);
+    const audience: [ReadonlySet<Listener>, string?][] = named === undefined ? [] : [[named]];
+    if (kind === 'shard') return audience;
+    for (const [pattern, listeners] of this.#byKind.pattern) {
+      if (globMatches(pattern, channel)) audience.push([listeners, pattern]);
+    }
+    return audience;
+  }
 }

@@ -20,6 +20,8 @@ export class Neighbours {
   readonly #known = new Map<NodeId, Neighbour>();
   /** Nodes whose clients cache keys. */
   readonly tracking = new Set<NodeId>();
+  /** Nodes that were out of touch: their clients may have subscribed without this node being told. */
+  readonly doubted = new Set<NodeId>();
   readonly #isAlive: (node: NodeId) => boolean;
 
   constructor(isAlive: (node: NodeId) => boolean) {
@@ -28,6 +30,7 @@ export class Neighbours {
 
   /** What the node has told is all there is: earlier news is void. */
   begin(node: NodeId, life: string): void {
+    this.doubted.delete(node);
     this.#known.set(node, { life, counts: { channel: new Map(), pattern: new Map(), shard: new Map() } });
   }
 
@@ -46,15 +49,16 @@ export class Neighbours {
     for (const node of this.tracking) if (!nodes.has(node)) this.tracking.delete(node);
   }
 
-  /** How many listeners the node has for a message; -1 when it has not told. */
+  /** How many listeners the node has for a message; -1 when it has not told, or may have some untold. */
   listenersAt(node: NodeId, kind: MessageKind, channel: string): number {
     if (kind === 'tracking') return this.tracking.has(node) ? 1 : 0;
     const counts = this.#known.get(node)?.counts;
     if (counts === undefined) return -1;
     let count = counts[kind].get(channel) ?? 0;
-    if (kind === 'shard') return count;
-    for (const [pattern, listeners] of counts.pattern) if (globMatches(pattern, channel)) count += listeners;
-    return count;
+    if (kind === 'channel') {
+      for (const [pattern, listeners] of counts.pattern) if (globMatches(pattern, channel)) count += listeners;
+    }
+    return count === 0 && this.doubted.has(node) ? -1 : count;
   }
 
   #live(): Neighbour[] {

@@ -1,50 +1,216 @@
 /**
- * Messages for other nodes: one call a turn for each. With a call for each message, a burst would use up the calls that
- * may be open to a node, and both messages and forwarded commands would be refused.
+ * Messages for one other node, kept until it has confirmed them. One batch is under way at a time; what comes meanwhile goes into the
+ * next. A batch that failed is sent again, and the node passes over a number that it has had (inbox.ts).
+ *
+ * Senders wait for the confirmation, so that what they cause next cannot overtake their message by another way. They do not wait for a
+ * node that is away: its batches are then late, and say by how much.
  */
 import type { Clock } from '../../../base/clock.ts';
-import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
+import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
 import { Request } from '../request.ts';
 import { encodeRequest } from '../request-codec.ts';
-import type { MessageKind } from './kinds.ts';
+import { FLUSHED, type Message } from './kinds.ts';
 import { Word } from './news.ts';
 
 const BATCH_BYTES_MAX = 262_144;
+/** Beyond this the messages for a node are dropped, and it closes its subscribers. As Redis's limit for one subscriber. */
+export const BACKLOG_BYTES_MAX = 32 * 1_048_576;
+/** What a message takes in memory beside its bytes. */
+const MESSAGE_OVERHEAD_BYTES = 128;
+
+/** Where a message was made. */
+export interface Stamp {
+  /** 0 for a message that goes with no operation. */
+  readonly tablet: TabletId;
+  readonly term: number;
+}
+
+export interface Envelope extends Message, Stamp {
+  /** It stands for a message that may have been lost. */
+  readonly isInDoubt: boolean;
+}
+
+export interface Sender {
+  /** Its messages are with the listeners of all nodes that answer. */
+  finish(): void;
+}
+
+/** A sender that waits for several nodes. */
+export interface Receipt {
+  missing: number;
+  readonly sender: Sender;
+}
 
 interface Batch {
-  readonly parts: (string | Buffer)[];
+  readonly number: number;
+  readonly envelopes: Envelope[];
+  readonly begun_ms: number;
+  readonly receipts: Receipt[];
   bytes: number;
+  /** The node has not told what it listens to. */
+  asks: boolean;
+  /** Batches before it were dropped. */
+  readonly followsLoss: boolean;
+  /** Its senders have not waited for it. */
+  isLate: boolean;
+  wasSent: boolean;
 }
 
 export class Outbox {
-  /** Nodes that may have missed messages. Whoever deals with that takes them out. */
-  readonly missed = new Set<NodeId>();
+  readonly #node: NodeId;
   readonly #router: Router;
   readonly #clock: Clock;
-  readonly #batches = new Map<NodeId, Batch>();
+  readonly #life: string;
+  #batches: Batch[] = [];
+  #bytes = 0;
+  #lastNumber = 0;
+  /** A call is under way, or will be made at the end of the turn. */
+  #isBusy = false;
+  /** The last call has failed. */
+  #isFailing = false;
 
-  constructor(router: Router, clock: Clock) {
+  constructor(node: NodeId, router: Router, clock: Clock, life: string) {
+    this.#node = node;
     this.#router = router;
     this.#clock = clock;
+    this.#life = life;
   }
 
-  add(node: NodeId, kind: MessageKind, channel: string, message: Buffer, hasTold: boolean): void {
-    if (this.#batches.size === 0) this.#clock.endOfTurn(this.#sendAll);
-    const batch = this.#batches.get(node) ?? { parts: [hasTold ? Word.messages : Word.messagesAndAsk], bytes: 0 };
-    this.#batches.set(node, batch);
-    batch.parts.push(kind, channel, Buffer.from(message));
-    batch.bytes += kind.length + channel.length + message.length;
-    if (batch.bytes >= BATCH_BYTES_MAX) this.#send(node, batch);
+  /** `envelope` belongs to the outbox from here on. */
+  add(envelope: Envelope, hasTold: boolean): void {
+    const isAway = this.#isFailing || !this.#isPresent();
+    if (isAway && this.#bytes > BACKLOG_BYTES_MAX) this.#dropAll();
+    let batch = this.#batches.at(-1);
+    if (batch === undefined || batch.wasSent || batch.bytes >= BATCH_BYTES_MAX) batch = this.#begin(false);
+    batch.isLate ||= isAway;
+    batch.asks ||= !hasTold;
+    this.#put(batch, envelope);
+    // Senders who do not wait, such as expiry, can be faster than a node that answers.
+    if (this.#bytes - batch.bytes > 8 * BACKLOG_BYTES_MAX) this.#dropAll();
+    if (this.#isBusy || !this.#isPresent()) return;
+    this.#isBusy = true;
+    this.#clock.endOfTurn(this.#send);
   }
 
-  readonly #sendAll = (): void => {
-    for (const [node, batch] of this.#batches) this.#send(node, batch);
+  /** Makes `receipt` wait for what has been added so far. */
+  confirm(receipt: Receipt): void {
+    const batch = this.#batches.at(-1);
+    if (batch === undefined || batch.isLate) return;
+    batch.receipts.push(receipt);
+    receipt.missing += 1;
+  }
+
+  /** Called now and then: the node may be back. */
+  retry(): void {
+    if (!this.#isBusy) this.#send();
+  }
+
+  /** The node has been restarted or removed: those who listened there are gone. */
+  clear(): void {
+    const batches = this.#batches;
+    this.#batches = [];
+    this.#bytes = 0;
+    for (const batch of batches) release(batch);
+  }
+
+  #isPresent(): boolean {
+    return this.#router.view().nodes.some(({ id, alive }) => id === this.#node && alive);
+  }
+
+  #begin(followsLoss: boolean): Batch {
+    this.#lastNumber += 1;
+    const batch = {
+      number: this.#lastNumber,
+      envelopes: [],
+      begun_ms: this.#clock.monotonic_ms(),
+      receipts: [],
+      bytes: 0,
+      asks: false,
+      followsLoss,
+      isLate: followsLoss,
+      wasSent: false,
+    };
+    this.#batches.push(batch);
+    return batch;
+  }
+
+  #put(batch: Batch, envelope: Envelope): void {
+    const bytes = MESSAGE_OVERHEAD_BYTES + envelope.channel.length + envelope.bytes.length;
+    batch.envelopes.push(envelope);
+    batch.bytes += bytes;
+    this.#bytes += bytes;
+  }
+
+  #dropAll(): void {
+    const dropped = this.#batches;
+    this.#batches = [];
+    this.#bytes = 0;
+    const bytes = Buffer.alloc(0);
+    this.#put(this.#begin(true), { kind: 'tracking', channel: FLUSHED, bytes, tablet: 0, term: 0, isInDoubt: false });
+    // Not at once: a sender that goes on may publish.
+    this.#clock.endOfTurn(() => dropped.forEach(release));
+  }
+
+  readonly #send = (): void => {
+    const batch = this.#batches[0];
+    this.#isBusy = batch !== undefined && this.#isPresent();
+    if (batch === undefined || !this.#isBusy) {
+      this.#stopWaiting();
+      return;
+    }
+    batch.wasSent = true;
+    const isNumbered = hasVersion(this.#router.view(), ClusterVersion.v0_3);
+    const request = encodeRequest(Request.from(isNumbered ? this.#numbered(batch) : unnumbered(batch)), 0, false);
+    this.#router.call(this.#node, Service.redisPubSub, request, (reply, sent) => {
+      this.#isFailing = reply === null;
+      if (reply !== null) {
+        this.#confirmed(batch);
+        return;
+      }
+      this.#isBusy = false;
+      // Without a number it could be delivered twice.
+      if (sent && !isNumbered) this.#dropAll();
+      this.#stopWaiting();
+    });
   };
 
-  #send(node: NodeId, { parts }: Batch): void {
-    this.#batches.delete(node);
-    this.#router.call(node, Service.redisPubSub, encodeRequest(Request.from(parts), 0, false), (reply) => {
-      if (reply === null) this.missed.add(node);
-    });
+  #confirmed(batch: Batch): void {
+    if (this.#batches[0] === batch) {
+      this.#batches.shift();
+      this.#bytes -= batch.bytes;
+    }
+    release(batch);
+    this.#send();
+  }
+
+  #stopWaiting(): void {
+    const batches = [...this.#batches];
+    for (const batch of batches) batch.isLate = true;
+    batches.forEach(release);
+  }
+
+  #numbered({ number, envelopes, begun_ms, asks, followsLoss, isLate }: Batch): (string | Buffer)[] {
+    const late_ms = isLate ? String(Math.ceil(this.#clock.monotonic_ms() - begun_ms)) : '';
+    const head = [Word.batch, this.#life, String(number), asks ? 'ask' : '', followsLoss ? 'loss' : '', late_ms];
+    const parts: (string | Buffer)[] = head;
+    for (const { kind, channel, bytes, tablet, term, isInDoubt } of envelopes) {
+      parts.push(kind, channel, bytes, String(tablet), String(term), isInDoubt ? 'doubt' : '');
+    }
+    return parts;
+  }
+}
+
+/** As nodes before cluster version 3 read it. */
+function unnumbered({ envelopes, asks }: Batch): (string | Buffer)[] {
+  const certain = envelopes.filter(({ isInDoubt }) => !isInDoubt);
+  const word = asks ? Word.messagesAndAsk : Word.messages;
+  return [word, ...certain.flatMap(({ kind, channel, bytes }) => [kind, channel, bytes])];
+}
+
+function release({ receipts }: Batch): void {
+  for (const receipt of receipts.splice(0)) {
+    receipt.missing -= 1;
+    if (receipt.missing === 0) receipt.sender.finish();
   }
 }

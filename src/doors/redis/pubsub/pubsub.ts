@@ -1,6 +1,6 @@
 /**
  * Pub/sub of one node: its listeners, and the other nodes of the cluster. A message is handed to the listeners here at once and sent to the
- * nodes where somebody listens; messages of one connection keep their order on the way. Nobody waits until it has arrived, as in Redis.
+ * nodes where somebody listens; its sender is answered when they have it (docs/internals/pubsub.md).
  */
 
 import type { Clock, Timer } from '../../../base/clock.ts';
@@ -8,11 +8,13 @@ import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { globMatches } from '../glob.ts';
 import type { Request } from '../request.ts';
 import { decodeRequest } from '../request-codec.ts';
-import { FLUSHED, type Kind, type Message, type MessageKind } from './kinds.ts';
+import { Inbox } from './inbox.ts';
+import type { Kind, Message, MessageKind } from './kinds.ts';
 import { Listeners } from './listeners.ts';
 import { Neighbours } from './neighbours.ts';
 import { News, readNews, TELL_ALL, Word } from './news.ts';
-import { Outbox } from './outbox.ts';
+import { type Envelope, Outbox, type Receipt, type Sender } from './outbox.ts';
+import { type Publication, Publications } from './publications.ts';
 
 const REFRESH_MS = 500;
 const DONE = Buffer.from('ok');
@@ -22,7 +24,12 @@ export class PubSub {
   /** A key has changed; undefined: any may have. */
   onInvalidation: (key: string | undefined, channel?: string) => void = () => undefined;
   readonly #neighbours: Neighbours;
-  readonly #outbox: Outbox;
+  readonly publications = new Publications((publication) => this.#publishCommitted(publication));
+  readonly #inbox: Inbox;
+  readonly #outboxes = new Map<NodeId, Outbox>();
+  /** Those that have got messages which the next `afterDelivery` waits for. */
+  readonly #unconfirmed = new Set<Outbox>();
+  readonly #life: string;
   #viewVersion = -1;
   readonly #news: News;
   readonly #router: Router;
@@ -35,7 +42,8 @@ export class PubSub {
     this.#clock = clock;
     this.#news = new News(router, this.listeners, life, () => this.onInvalidation(undefined));
     this.#neighbours = new Neighbours((node) => router.view().nodes.some(({ id, alive }) => alive && id === node));
-    this.#outbox = new Outbox(router, clock);
+    this.#life = life;
+    this.#inbox = new Inbox(this.listeners, clock, (key, channel) => this.onInvalidation(key, channel));
     router.serve(Service.redisPubSub, (from, bytes, respond) => respond(this.#take(from, bytes)));
   }
 
@@ -43,7 +51,15 @@ export class PubSub {
     this.#timer = this.#clock.every(REFRESH_MS, () => {
       this.#news.refresh();
       this.#coverLostInvalidations();
-      this.#neighbours.keepOnly(new Set(this.#router.view().nodes.map(({ id }) => id)));
+      const members = new Set(this.#router.view().nodes.map(({ id }) => id));
+      this.#neighbours.keepOnly(members);
+      for (const [node, outbox] of this.#outboxes) {
+        if (members.has(node)) outbox.retry();
+        else {
+          this.#outboxes.delete(node);
+          outbox.clear();
+        }
+      }
     });
   }
 
@@ -55,10 +71,7 @@ export class PubSub {
     const request = decodeRequest(bytes)?.request;
     if (request === undefined) return DONE;
     if (request.string(0) === Word.news) return this.#takeNews(from, request);
-    for (let at = 1; at + 2 < request.count; at += 3) {
-      this.#deliver(request.string(at) as MessageKind, request.string(at + 1), request.bytes(at + 2));
-    }
-    if (request.string(0) === Word.messagesAndAsk) this.#news.tellAll(from);
+    if (this.#inbox.take(from, request)) this.#news.tellAll(from);
     return DONE;
   }
 
@@ -66,25 +79,18 @@ export class PubSub {
     const life = this.#neighbours.lifeOf(from);
     if (!readNews(request, from, this.#neighbours)) return TELL_ALL;
     // It has been restarted, and has forgotten what it was told.
-    if (life !== undefined && life !== this.#neighbours.lifeOf(from)) this.#news.tellAll(from);
+    if (life !== undefined && life !== this.#neighbours.lifeOf(from)) {
+      this.#outboxes.get(from)?.clear();
+      this.#news.tellAll(from);
+    }
     return DONE;
   }
 
-  #deliver(kind: MessageKind, channel: string, message: Buffer): number {
-    if (kind !== 'tracking') return this.listeners.deliver(kind, channel, message);
-    this.onInvalidation(channel === FLUSHED ? undefined : message.latin1Slice(), channel);
-    return 0;
-  }
-
-  /** A leader that dies takes its unsent reports along, and a connection that breaks loses some. */
+  /** A leader that dies takes its unsent reports along. */
   #coverLostInvalidations(): void {
-    const { version, nodes } = this.#router.view();
+    const { version } = this.#router.view();
     if (version !== this.#viewVersion) this.onInvalidation(undefined);
     this.#viewVersion = version;
-    for (const { id, alive } of nodes) {
-      if (alive && this.#outbox.missed.delete(id) && this.#neighbours.tracking.has(id))
-        this.#outbox.add(id, 'tracking', FLUSHED, Buffer.alloc(0), true);
-    }
   }
 
   get isTracked(): boolean {
@@ -97,23 +103,60 @@ export class PubSub {
     this.changed('channel', [], done);
   }
 
+  /** For messages that have no place among others, and that nobody waits for. */
   publishAll(messages: readonly Message[]): void {
     for (const { kind, channel, bytes } of messages) this.publish(kind, channel, bytes);
+    this.#unconfirmed.clear();
   }
 
-  /** Returns how many listeners it goes to, as far as this node knows. `message` may be changed afterwards. */
-  publish(kind: MessageKind, channel: string, message: Buffer): number {
-    let count = this.#deliver(kind, channel, message);
+  /** Returns how many listeners it goes to, as far as this node knows. `bytes` may be changed afterwards. */
+  publish(kind: MessageKind, channel: string, bytes: Buffer): number {
+    return this.#post({ kind, channel, bytes, tablet: 0, term: 0, isInDoubt: false });
+  }
+
+  /** Finishes `sender` when the nodes that answer have what was just published. */
+  afterDelivery(sender: Sender): void {
+    if (this.#unconfirmed.size === 0) {
+      sender.finish();
+      return;
+    }
+    const receipt: Receipt = { missing: 0, sender };
+    for (const outbox of this.#unconfirmed) outbox.confirm(receipt);
+    this.#unconfirmed.clear();
+    if (receipt.missing === 0) sender.finish();
+  }
+
+  #publishCommitted({ messages, tablet, term, isInDoubt, sender }: Publication): void {
+    for (const { kind, channel, bytes } of messages) this.#post({ kind, channel, bytes, tablet, term, isInDoubt });
+    if (sender === undefined) this.#unconfirmed.clear();
+    else this.afterDelivery(sender);
+  }
+
+  #post(envelope: Envelope): number {
     const { nodes, self } = this.#router.view();
-    for (const { id, alive } of nodes) {
-      if (!alive) this.#outbox.missed.add(id);
-      if (id === self || !alive) continue;
-      const there = this.#neighbours.listenersAt(id, kind, channel);
+    let count = this.#inbox.deliver(self, envelope);
+    let copy: Envelope | undefined;
+    for (const { id, alive, connected } of nodes) {
+      if (id === self) continue;
+      if (!alive || !connected) this.#neighbours.doubted.add(id);
+      const there = this.#neighbours.listenersAt(id, envelope.kind, envelope.channel);
       if (there === 0) continue;
-      count += Math.max(0, there);
-      this.#outbox.add(id, kind, channel, message, there > 0);
+      if (alive) count += Math.max(0, there);
+      const outbox = this.#outboxOf(id);
+      copy ??= { ...envelope, bytes: Buffer.from(envelope.bytes) };
+      outbox.add(copy, there > 0);
+      if (envelope.kind !== 'tracking') this.#unconfirmed.add(outbox);
     }
     return count;
+  }
+
+  #outboxOf(node: NodeId): Outbox {
+    let outbox = this.#outboxes.get(node);
+    if (outbox === undefined) {
+      outbox = new Outbox(node, this.#router, this.#clock, this.#life);
+      this.#outboxes.set(node, outbox);
+    }
+    return outbox;
   }
 
   /** To how many listeners a message would go now, as far as this node knows. */

@@ -42,7 +42,7 @@ export class Subscriptions {
   }
 
   /** `pending` is finished when every node sends messages for these names here. */
-  join(kind: Kind, names: readonly string[], pending: PendingReply, done: () => void): void {
+  join(kind: Kind, names: readonly string[], pending: PendingReply): void {
     const { join } = KIND_WORDS[kind];
     this.#listener.pushBehind(pending);
     const fresh = names.filter((name) => !this.#names[kind].has(name));
@@ -53,10 +53,7 @@ export class Subscriptions {
     }
     // Other nodes are told of counts: they have to be true when the news leaves.
     for (const name of fresh) this.#pubsub.listeners.add(kind, name, this.#listener);
-    const finish = (): void => {
-      pending.finishWith(Buffer.concat(confirmations));
-      done();
-    };
+    const finish = (): void => pending.finishWith(Buffer.concat(confirmations));
     if (fresh.length === 0) finish();
     else this.#pubsub.changed(kind, new Set(fresh), finish);
   }

@@ -4,10 +4,10 @@ import type { Loaded, Loader } from '../../../cluster/backup/loading.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { TabletRange } from '../../common/background.ts';
 import { collectionIdOf } from '../collections/payload.ts';
-import type { ExpiryContext } from '../expiry.ts';
 import { COLLECTION_ID_BYTES, elementPrefix } from '../key-layout.ts';
 import { Keyspace } from '../keyspace.ts';
-import { Effects } from '../notifications/effects.ts';
+import { type Audience, Effects } from '../notifications/effects.ts';
+import type { PubSub } from '../pubsub/pubsub.ts';
 import { expireOf, hasFlag, payloadStart, ValueFlag } from '../value.ts';
 import { ELEMENT_ITEM, partsOfKeyItem, slotsIn } from './key-items.ts';
 
@@ -17,9 +17,9 @@ interface Collection {
 }
 
 export class KeyLoader implements Loader {
-  readonly #executor: ExpiryContext['executor'];
+  readonly #executor: Audience & { readonly pubsub: Pick<PubSub, 'publishAll'> };
 
-  constructor(executor: ExpiryContext['executor']) {
+  constructor(executor: Audience & { readonly pubsub: Pick<PubSub, 'publishAll'> }) {
     this.#executor = executor;
   }
 

@@ -5,8 +5,8 @@ import type { CommandContext } from '../context.ts';
 const COMMANDS: Readonly<Record<string, (context: CommandContext) => void>> = {
   ping: ({ request, reply }) => (request.count > 1 ? reply.bulk(request.bytes(1)) : reply.status('PONG')),
   echo: ({ request, reply }) => reply.bulk(request.bytes(1)),
-  publish: (context) => publish(context, 'channel'),
-  spublish: (context) => publish(context, 'shard'),
+  publish: (context) => publishAtCommit(context, 'channel'),
+  spublish: (context) => publishAtCommit(context, 'shard'),
   /** It stands still while a script runs. */
   time: ({ now_ms, reply }) => {
     reply.array(2);
@@ -15,8 +15,8 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => void>> = {
   },
 };
 
-/** Sent when what the script has written is committed. */
-function publish(context: CommandContext, kind: 'channel' | 'shard'): void {
+/** Sent when what the script or transaction has written is committed. */
+export function publishAtCommit(context: CommandContext, kind: 'channel' | 'shard'): void {
   const { request, reply, effects } = context;
   const channel = request.string(1);
   effects.publish(kind, channel, Buffer.from(request.bytes(2)));

@@ -11,6 +11,7 @@ import { cqlOnceWorkload, cqlRegisterWorkload } from './cql-registers.ts';
 import { largeHashWorkload, largeSortedSetWorkload } from './large-collections.ts';
 import { lockWorkload } from './lock.ts';
 import { onceWorkload } from './once.ts';
+import { pipelineWorkload } from './pipeline.ts';
 import {
   postgresCounterWorkload,
   postgresOnceWorkload,
@@ -25,6 +26,7 @@ export const WORKLOADS: readonly Workload[] = [
   registerWorkload,
   counterWorkload,
   appendWorkload,
+  pipelineWorkload,
   lockWorkload,
   transactionsWorkload,
   scriptsWorkload,

@@ -1,0 +1,124 @@
+/** Finds the command of a request, and answers the request itself if the connection may not run it. */
+import { RESTORING_TEXT } from '../../../cluster/backup/records.ts';
+import { type Command, CommandKind } from '../command-table.ts';
+import type { ClientConnection } from '../connection-view.ts';
+import { arityText, ErrorText, unknownCommandText, unknownSubcommandText } from '../errors.ts';
+import { infoText } from '../info.ts';
+import type { Request } from '../request.ts';
+import type { TransactionContext, TransactionState } from '../transaction-state.ts';
+
+type ConnectionCommand = Command<ClientConnection>;
+
+/** How the first line of an HTTP request with a body begins, and a line of each. */
+const HTTP_WORDS = ['POST', 'HOST:'];
+const HTTP_WORD_MAX = 5;
+
+/** What a client of RESP2 may send while it listens: it could not tell other answers from messages. */
+const WHILE_LISTENING = new Set(
+  'subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset'.split(' '),
+);
+
+export class Admission {
+  readonly #connection: TransactionContext & { readonly isRestoring: boolean };
+  readonly #transaction: TransactionState;
+  #missedTransaction = false;
+  #missedSelect = false;
+
+  constructor(connection: TransactionContext & { readonly isRestoring: boolean }, transaction: TransactionState) {
+    this.#connection = connection;
+    this.#transaction = transaction;
+  }
+
+  /** Something was refused while the node started: the rest of a pipeline would run outside its transaction, or in the wrong database. */
+  get hasMissedContext(): boolean {
+    return this.#missedTransaction || this.#missedSelect;
+  }
+
+  /** Undefined when the request has been dealt with. */
+  admit(request: Request): ConnectionCommand | undefined {
+    const command = this.#find(request);
+    if (command === undefined) return undefined;
+    if (!command.arityFits(request.count)) this.#refuseArity(command);
+    else if (this.#connection.isLoading) this.#answerWhileLoading(command);
+    else {
+      const refusal = this.#refusalOf(command, request);
+      if (refusal === undefined) return command;
+      this.refuse(refusal);
+    }
+    return undefined;
+  }
+
+  /** Whether CLIENT PAUSE holds it back. */
+  isPaused(command: ConnectionCommand): boolean {
+    const mode = this.#connection.door.clients.pauseMode;
+    if (mode === 'none' || command.fullName.startsWith('client|')) return false;
+    return mode === 'all' || command.isWrite || command.fullName === 'exec';
+  }
+
+  /** An error before the command is run: it also spoils a transaction under way. */
+  refuse(text: string): void {
+    this.#transaction.spoil();
+    this.#connection.replyError(text);
+  }
+
+  #find(request: Request): ConnectionCommand | undefined {
+    const command = this.#connection.door.table.find(request);
+    if (command === undefined) {
+      this.#refuseUnknown(request);
+      return undefined;
+    }
+    if (command.subcommands === undefined || request.count < 2) return command;
+    const sub = command.subcommands.get(request.word(1));
+    if (sub !== undefined || command.kind !== CommandKind.container) return sub ?? command;
+    this.refuse(unknownSubcommandText(request.string(1), command.spec.name));
+    return undefined;
+  }
+
+  #refusalOf(command: ConnectionCommand, request: Request): string | undefined {
+    const connection = this.#connection;
+    if (!connection.authenticated && command.needsAuth) return 'NOAUTH Authentication required.';
+    const refusal = connection.refusalOf(command, request);
+    if (refusal !== undefined) return refusal;
+    if (!connection.isListening || connection.resp3 || WHILE_LISTENING.has(command.fullName)) return undefined;
+    return `ERR Can't execute '${command.fullName}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
+  }
+
+  #refuseUnknown(request: Request): void {
+    const connection = this.#connection;
+    if (request.length(0) <= HTTP_WORD_MAX && HTTP_WORDS.includes(request.word(0))) {
+      // As in Redis: a page of some site has made a browser send commands here, in the body of an HTTP request.
+      connection.door.logger.warn({ client: connection.remote }, 'redis: a connection was closed, it spoke HTTP');
+      connection.destroy();
+      return;
+    }
+    const args = request.rest(1).map((bytes) => bytes.latin1Slice());
+    this.refuse(unknownCommandText(request.string(0), args));
+  }
+
+  #refuseArity(command: ConnectionCommand): void {
+    const text = arityText(command.fullName);
+    if (command.fullName !== 'exec') {
+      this.refuse(text);
+      return;
+    }
+    // An EXEC that is itself wrong ends the transaction, as in Redis.
+    this.#transaction.reset();
+    this.#connection.replyError(`EXECABORT Transaction discarded because of: ${text.slice('ERR '.length)}`);
+  }
+
+  /** Clients ask INFO whether they have to wait. It tells no more than that: nobody has logged in. */
+  #answerWhileLoading({ fullName: name }: ConnectionCommand): void {
+    const connection = this.#connection;
+    if (name === 'info') {
+      const text = infoText(connection, ['persistence'], []);
+      connection.replyBytes(Buffer.from(`$${text.length}\r\n${text}\r\n`, 'latin1'));
+      return;
+    }
+    const starting = connection.door.topology.view().clusterId === '' ? ErrorText.noCluster : ErrorText.loading;
+    connection.replyError(connection.isRestoring ? `LOADING ${RESTORING_TEXT}` : starting);
+    if (name === 'quit') connection.closeAfterReplies();
+    else if (name === 'select') this.#missedSelect = true;
+    else if (name === 'multi' || name === 'watch') this.#missedTransaction = true;
+    else if (name === 'exec' || name === 'discard') this.#missedTransaction = false;
+  }
+}

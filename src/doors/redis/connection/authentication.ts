@@ -1,0 +1,69 @@
+/** Who a connection is, and what that user may do. */
+import type { Role } from '../../../cluster/access/role.ts';
+import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
+import type { Denial, Permissions } from '../acl/permissions.ts';
+import type { Command } from '../command-table.ts';
+import type { ClientConnection, DoorServices } from '../connection-view.ts';
+import { Request } from '../request.ts';
+
+export class Authentication {
+  user: string = DEFAULT_REDIS_USER;
+  isAuthenticated = false;
+  /** Since when it has been expected to log in; never where it need not. */
+  expectedSince_ms = Number.POSITIVE_INFINITY;
+  /** Null: everything is allowed. */
+  permissions: Permissions | null = null;
+  readonly #door: DoorServices;
+  /** As it was at the log-in; the default user may have none. */
+  #role: Role | undefined;
+
+  constructor(door: DoorServices) {
+    this.#door = door;
+  }
+
+  /** Back to the default user. `isLoading`: nobody can log in yet. */
+  reset(isLoading: boolean): void {
+    const { acl, clock } = this.#door;
+    this.user = DEFAULT_REDIS_USER;
+    this.isAuthenticated = acl.isOpen;
+    this.#role = undefined;
+    if (this.isAuthenticated || isLoading) this.expectedSince_ms = Number.POSITIVE_INFINITY;
+    else this.expectedSince_ms = Math.min(this.expectedSince_ms, clock.monotonic_ms());
+    this.permissions = acl.permissionsOf(DEFAULT_REDIS_USER) ?? null;
+  }
+
+  /** False when the user is gone. */
+  logIn(name: string): boolean {
+    this.user = name;
+    this.isAuthenticated = true;
+    this.expectedSince_ms = Number.POSITIVE_INFINITY;
+    this.#role = this.#door.acl.access.roles.get(name);
+    return this.refresh();
+  }
+
+  /** Takes the user's present rights. False when the user is gone. */
+  refresh(): boolean {
+    const { acl } = this.#door;
+    const isRemoved = this.#role !== undefined && acl.access.isRemoved(this.#role);
+    const permissions = isRemoved ? undefined : acl.permissionsOf(this.user);
+    if (permissions !== undefined) this.permissions = permissions;
+    return permissions !== undefined;
+  }
+
+  denialOf(command: Command<ClientConnection>, request: Request): Denial | null {
+    return this.permissions === null ? null : this.permissions.check(command, request);
+  }
+
+  /** A script may run on another node, and what it does there is what its user may do. */
+  withRights(command: Command<ClientConnection>, request: Request): Request {
+    if (!command.isScript || this.permissions === null) return request;
+    return Request.from(['@ASUSER', Buffer.from(this.user, 'utf8'), ...request.rest(0)]);
+  }
+}
+
+export function deniedText({ reason, object }: Denial): string {
+  if (reason === 'command') return `NOPERM this user has no permissions to run the '${object}' command`;
+  if (reason === 'channel')
+    return 'NOPERM this user has no permissions to access one of the channels used as arguments';
+  return 'NOPERM this user has no permissions to access one of the keys used as arguments';
+}

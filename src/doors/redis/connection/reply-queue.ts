@@ -1,0 +1,51 @@
+/** The replies of one connection in the order of their requests, whatever order they are finished in, and what is pushed between them. */
+import type { OutputAssembler } from '../output.ts';
+import type { PendingReply } from '../pending-reply.ts';
+import { ReplyForm } from '../reply-writer.ts';
+import type { DoorStatistics } from '../statistics.ts';
+
+const MINUS = 0x2d;
+
+export class ReplyQueue {
+  head: PendingReply | undefined;
+  tail: PendingReply | undefined;
+  count = 0;
+  /** Of their requests. */
+  bytes = 0;
+  /** Still in the queue: what is pushed goes behind it. */
+  pushesBehind: PendingReply | undefined;
+
+  append(reply: PendingReply): void {
+    if (this.tail === undefined) this.head = reply;
+    else this.tail.next = reply;
+    this.tail = reply;
+    this.count += 1;
+    this.bytes += reply.weight;
+  }
+
+  /** Goes before the replies that are still waited for. */
+  push(pushed: PendingReply): void {
+    const before = this.pushesBehind;
+    pushed.next = before === undefined ? this.head : before.next;
+    if (before === undefined) this.head = pushed;
+    else before.next = pushed;
+    if (pushed.next === undefined) this.tail = pushed;
+    this.pushesBehind = pushed;
+    this.count += 1;
+  }
+
+  /** Takes the finished replies off the front. */
+  drainInto(output: OutputAssembler, statistics: DoorStatistics): void {
+    let reply = this.head;
+    while (reply?.done === true) {
+      this.count -= 1;
+      this.bytes -= reply.weight;
+      if (reply.replyForm === ReplyForm.bytes && reply.replyBuffer[0] === MINUS) statistics.errorReplies += 1;
+      if (!reply.silent) output.add(reply);
+      if (reply === this.pushesBehind) this.pushesBehind = undefined;
+      reply = reply.next;
+    }
+    this.head = reply;
+    if (reply === undefined) this.tail = undefined;
+  }
+}

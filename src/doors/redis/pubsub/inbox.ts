@@ -1,0 +1,76 @@
+/**
+ * Hands messages to the listeners of this node, each once and in order. Where that cannot be done, the listeners are closed instead: that
+ * is how a client of Redis learns that it has to catch up.
+ */
+import type { Clock } from '../../../base/clock.ts';
+import type { NodeId, TabletId } from '../../../cluster/view.ts';
+import type { Request } from '../request.ts';
+import { FLUSHED, type MessageKind } from './kinds.ts';
+import type { Listeners } from './listeners.ts';
+import { Word } from './news.ts';
+import type { Envelope } from './outbox.ts';
+
+const HEAD_PARTS = 6;
+const ENVELOPE_PARTS = 6;
+
+export class Inbox {
+  readonly #listeners: Listeners;
+  readonly #clock: Clock;
+  readonly #invalidate: (key: string | undefined, channel: string) => void;
+  readonly #lastBatches = new Map<NodeId, { readonly life: string; readonly number: number }>();
+  /** The newest term of each tablet that a message has come from. */
+  readonly #terms = new Map<TabletId, number>();
+
+  constructor(listeners: Listeners, clock: Clock, invalidate: (key: string | undefined, channel: string) => void) {
+    this.#listeners = listeners;
+    this.#clock = clock;
+    this.#invalidate = invalidate;
+  }
+
+  /** Takes what an outbox has sent. True when the sender asks what is listened to here. */
+  take(from: NodeId, request: Request): boolean {
+    if (request.string(0) !== Word.batch) {
+      for (let at = 1; at + 2 < request.count; at += 3) this.deliver(from, envelopeAt(request, at, false));
+      return request.string(0) === Word.messagesAndAsk;
+    }
+    const batch = { life: request.string(1), number: Number(request.string(2)) };
+    const last = this.#lastBatches.get(from);
+    if (last?.life !== batch.life || last.number < batch.number) {
+      this.#lastBatches.set(from, batch);
+      if (request.length(4) > 0) this.#listeners.closeAll();
+      const made_ms = request.length(5) > 0 ? this.#clock.monotonic_ms() - Number(request.string(5)) : undefined;
+      for (let at = HEAD_PARTS; at + ENVELOPE_PARTS <= request.count; at += ENVELOPE_PARTS) {
+        this.deliver(from, envelopeAt(request, at, true), made_ms);
+      }
+    }
+    return request.length(3) > 0;
+  }
+
+  /** `made_ms`: of a message whose sender has not waited for it. Returns to how many it went. */
+  deliver(from: NodeId, { kind, channel, bytes, tablet, term, isInDoubt }: Envelope, made_ms?: number): number {
+    if (kind === 'tracking') {
+      this.#invalidate(channel === FLUSHED ? undefined : bytes.latin1Slice(), channel);
+      return 0;
+    }
+    const isOvertaken = term < (this.#terms.get(tablet) ?? 0);
+    if (!isOvertaken) this.#terms.set(tablet, term);
+    if (isOvertaken || isInDoubt) {
+      this.#listeners.close(kind, channel, () => true);
+      return 0;
+    }
+    // What another node has published since then may be the later message.
+    if (made_ms !== undefined) this.#listeners.close(kind, channel, ({ heard }) => heard.ofOthers_ms(from) >= made_ms);
+    return this.#listeners.deliver(kind, channel, bytes, from, this.#clock.monotonic_ms());
+  }
+}
+
+function envelopeAt(request: Request, at: number, isStamped: boolean): Envelope {
+  return {
+    kind: request.string(at) as MessageKind,
+    channel: request.string(at + 1),
+    bytes: request.bytes(at + 2),
+    tablet: isStamped ? Number(request.string(at + 3)) : 0,
+    term: isStamped ? Number(request.string(at + 4)) : 0,
+    isInDoubt: isStamped && request.length(at + 5) > 0,
+  };
+}

@@ -1,0 +1,63 @@
+/**
+ * The messages of operations that this node has evaluated, until they are committed. Operations do not complete in the order of their
+ * evaluation: answers are paced, reads need no commit, tablets commit independently. Their messages leave in that order all the same,
+ * within each tablet and within each lane.
+ */
+import type { TabletId } from '../../../cluster/view.ts';
+import type { Message } from './kinds.ts';
+import type { Sender, Stamp } from './outbox.ts';
+
+export interface Publication extends Stamp {
+  messages: readonly Message[];
+  /** Its own outcome, and the publications before it. */
+  awaited: number;
+  readonly followers: Publication[];
+  /** The write may have been committed, or not. */
+  isInDoubt: boolean;
+  sender: Sender | undefined;
+}
+
+export class Publications {
+  readonly #last = new Map<TabletId, Publication>();
+  readonly #send: (publication: Publication) => void;
+
+  constructor(send: (publication: Publication) => void) {
+    this.#send = send;
+  }
+
+  /** Called during the evaluation; one of `commit`, `cancel` and `doubt` has to follow. It also leaves behind `before`. */
+  reserve(messages: readonly Message[], { tablet, term }: Stamp, before?: Publication): Publication {
+    const publication = { messages, tablet, term, awaited: 1, followers: [], isInDoubt: false, sender: undefined };
+    for (const earlier of [this.#last.get(tablet), before]) {
+      if (earlier === undefined || earlier.awaited === 0) continue;
+      earlier.followers.push(publication);
+      publication.awaited += 1;
+    }
+    this.#last.set(tablet, publication);
+    return publication;
+  }
+
+  /** `sender` is told when the messages have arrived. */
+  commit(publication: Publication, sender?: Sender): void {
+    publication.sender = sender;
+    const due = [publication];
+    for (const each of due) {
+      each.awaited -= 1;
+      if (each.awaited > 0) continue;
+      if (this.#last.get(each.tablet) === each) this.#last.delete(each.tablet);
+      for (const follower of each.followers.splice(0)) due.push(follower);
+      this.#send(each);
+    }
+  }
+
+  cancel(publication: Publication): void {
+    publication.messages = [];
+    this.commit(publication);
+  }
+
+  /** Those who would have got its messages may have missed one. */
+  doubt(publication: Publication): void {
+    publication.isInDoubt = true;
+    this.commit(publication);
+  }
+}
