@@ -72,7 +72,7 @@ test('on the cluster port those that are not redirected keep their order', async
   expect(counts.map((count) => String(count - 1))).toEqual(numbers(counts.length));
 });
 
-test('pipelines that use up the calls between two nodes keep their order', async () => {
+test('pipelines of more commands than a node may have open at another keep their order', async () => {
   const tag = tags[1] as string;
   const leader = await cluster.leaderOf(tag);
   const origin = nodes.find((node) => node !== leader) as ClusterNode;
@@ -108,6 +108,48 @@ test('a consumer never gets the name of a job that is not there yet', async () =
   });
   await Promise.all([...sent, producer.rpush(queue, 'end'), consuming]);
   expect(missing).toEqual([]);
+});
+
+test('pipelines over all tablets see each other in order, and all succeed, while leaders move', async () => {
+  const keys = tags.map((tag) => `${tag}round`);
+  const [writer, ...readers] = (await Promise.all(nodes.map((node) => connect(node)))) as [Redis, Redis, Redis];
+  let isMoving = true;
+  const writing = (async () => {
+    while (isMoving) await Promise.all([...keys, ...keys].map((key) => writer.incr(key)));
+  })();
+  const wrong: number[][] = [];
+  // Each key is counted up behind the one before it, so one that is read later is at least as far.
+  const reading = readers.map(async (reader, index) => {
+    while (isMoving) {
+      const counts: Promise<string | null>[] = [];
+      for (const key of keys.toReversed()) {
+        counts.push(reader.get(key));
+        if (index === 0) await counts.at(-1);
+      }
+      const read = (await Promise.all(counts)).map(Number);
+      if (overtaken(read) > 0) wrong.push(read);
+    }
+  });
+  const moving = (async () => {
+    for (const node of nodes) await Promise.all(keys.map((key) => cluster.transfer(key, node)));
+  })().finally(() => {
+    isMoving = false;
+  });
+  await Promise.all([writing, ...reading, moving]);
+  expect(wrong).toEqual([]);
+});
+
+test('a pipeline over all tablets shares its log entries', async () => {
+  const { host, ports } = nodes[0];
+  const entries = async (): Promise<number> => {
+    const metrics = await (await fetch(`http://${host}:${ports.admin}/metrics`)).text();
+    return Number(/^folkmoot_raft_entries_total\S* (\d+)/m.exec(metrics)?.[1]);
+  };
+  const redis = await connect(nodes[0]);
+  const before = await entries();
+  const replies = await redis.pipeline(numbers(5_000).map((number) => ['set', `bulk:${number}`, 'x'])).exec();
+  expect(new Set(replies?.map(([, reply]) => reply))).toEqual(new Set(['OK']));
+  expect((await entries()) - before).toBeLessThan(1_000);
 });
 
 test('the messages of transactions on all nodes arrive in the order of their writes', async () => {

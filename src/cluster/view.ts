@@ -121,6 +121,7 @@ export const Service = {
   rpc: 13,
   redisScan: 17,
   redisBlocking: 21,
+  redisClaims: 22,
   clock: 12,
   backup: 31,
 } as const;

@@ -59,6 +59,11 @@ export interface Transaction {
   /** The term and a counter within it: the pair is different for every call of `execute` on this tablet, for ever. */
   readonly term: number;
   readonly sequence: number;
+  /**
+   * On a leader: keeps it from handing the tablet over until the result is called, once, soon, and outside of any `execute`. Undefined
+   * when a handover waits already.
+   */
+  deferHandover?(): (() => void) | undefined;
   /** The value or undefined. Shared with others: read it, never change it, copy it to keep a part of it for long. */
   get(key: ByteKey): Buffer | undefined;
   /**

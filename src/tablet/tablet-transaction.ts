@@ -35,6 +35,8 @@ export class LeaderTransaction implements Transaction {
   #refusal: Outcome = Outcome.done;
   /** An entry of more has no room on the disk. */
   roomBytes = Number.POSITIVE_INFINITY;
+  /** Set by the tablet. */
+  deferHandover: () => (() => void) | undefined = () => undefined;
 
   constructor(overlay: Overlay, clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>) {
     this.#overlay = overlay;

@@ -28,6 +28,7 @@ import { type ConfChange, type ConfState, type Entry, EntryType, type ReplicaId,
 import { DamagedError } from '../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../storage/ordered-store.ts';
 import type { Overlay, PendingBatch } from '../storage/overlay.ts';
+import { Handover } from './handover.ts';
 import { Outcome, RefusedError, type TabletOperation, type Transaction } from './operation.ts';
 import { AppliedTransaction, LeaderTransaction } from './tablet-transaction.ts';
 
@@ -129,6 +130,7 @@ export class Tablet {
   readonly #log: Logger;
   readonly #transaction: LeaderTransaction;
   readonly #appliedTransaction: AppliedTransaction;
+  readonly #handover = new Handover((to) => this.#beginTransfer(to));
   #openOperations: TabletOperation[] = [];
   #openPrompt: TabletOperation[] = [];
   #inFlight: Proposal[] = [];
@@ -176,6 +178,7 @@ export class Tablet {
     this.#limits = options.limits;
     this.#log = options.logger;
     this.#transaction = new LeaderTransaction(options.overlay, options.host.clock);
+    this.#transaction.deferHandover = () => this.#handover.defer();
     this.#appliedTransaction = new AppliedTransaction(options.overlay);
   }
 
@@ -289,6 +292,12 @@ export class Tablet {
 
   /** False when it cannot be handed to that replica now. */
   transferLeadership(to: ReplicaId): boolean {
+    return this.serving ? this.#handover.request(to) : this.#beginTransfer(to);
+  }
+
+  #beginTransfer(to: ReplicaId): boolean {
+    // Raft takes no proposal during a transfer: what has been evaluated would be dropped.
+    this.seal();
     const begun = this.raft.transferLeader(to);
     this.#host.markDirty(this);
     return begun;
@@ -509,6 +518,7 @@ export class Tablet {
   }
 
   #stepDown(): void {
+    this.#handover.cancel();
     this.#leading = false;
     this.#serving = false;
     this.#poisoned = false;

@@ -397,7 +397,7 @@ export class Administration {
     const to = tablet.confState.voters.find((replica) => nodeOf(replica) === request.node);
     if (to === undefined) throw new Error(`node ${request.node} has no voting replica of tablet ${request.tablet}`);
     if (to === tablet.replica || to === tablet.raft.transferee) return reply({});
-    if (!tablet.raft.transferLeader(to)) throw new Error('the tablet cannot be handed over now; try again');
+    if (!tablet.transferLeadership(to)) throw new Error('the tablet cannot be handed over now; try again');
     this.#options.host()?.markDirty(tablet);
     return reply({});
   }

@@ -55,7 +55,7 @@ export class TabletMembers {
       // A leader that is to go hands over first, so that its leaving is no outage.
       const heir = voters.find((replica) => wanted.has(replica) && isCaughtUp(raft, replica));
       if (heir !== undefined) {
-        raft.transferLeader(heir);
+        tablet.transferLeadership(heir);
         return false;
       }
     }
@@ -79,7 +79,7 @@ export class TabletMembers {
     if (!tablet.confState.voters.includes(preferred)) return false;
     if (this.#aliveFor_ms(nodeOf(preferred)) < STEADY_MS || !isCaughtUp(tablet.raft, preferred)) return false;
     this.#log.info({ tablet: tablet.id, to: nodeOf(preferred) }, 'giving leadership back to the preferred leader');
-    return tablet.raft.transferLeader(preferred);
+    return tablet.transferLeadership(preferred);
   }
 
   /** Hands the tablet to the best other voter. False when there is none that is alive and caught up. */
@@ -89,7 +89,7 @@ export class TabletMembers {
     for (const replica of order) {
       if (replica === tablet.replica || !tablet.confState.voters.includes(replica)) continue;
       if (this.#aliveFor_ms(nodeOf(replica)) <= 0 || !isCaughtUp(tablet.raft, replica)) continue;
-      if (tablet.raft.transferLeader(replica)) return true;
+      if (tablet.transferLeadership(replica)) return true;
     }
     return false;
   }

@@ -122,6 +122,8 @@ export interface CommandShape<Connection> {
   readonly note?: string;
   /** Never offered to clients: a step of the door's own that is routed like a command. */
   readonly internal?: boolean;
+  /** A step that works on a range of slots, not on the one that it is routed by. */
+  readonly visitsSlots?: boolean;
   readonly subcommands?: readonly CommandShape<Connection>[];
   readonly run?: (context: CommandContext) => void;
   // Methods, since a table of commands for one kind of connection has to pass for a table of commands for any.

@@ -219,7 +219,14 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
 
   /** Takes requests while there are any and the limits allow. */
   #take(): void {
-    if (this.#taking || this.#closed) return;
+    if (this.#taking) return;
+    while (!this.#closed) {
+      this.#takeArrived();
+      if (!this.#write()) return;
+    }
+  }
+
+  #takeArrived(): void {
     this.#taking = true;
     if (this.#host.turn.isSpent) this.#waitForTurn();
     try {
@@ -235,11 +242,11 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       this.replyError(`ERR Protocol error: ${oneLine(error.message)}`);
       this.closeAfterReplies();
     } finally {
+      this.order.startGathered();
       this.#taking = false;
     }
     this.#regulate();
     if (this.#ended) this.#endInput();
-    this.flush();
   }
 
   #endInput(): void {
@@ -579,13 +586,17 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     return this.#subscriptions !== undefined && !this.#subscriptions.isEmpty;
   }
 
-  /** Writes the replies that are due. */
   flush(): void {
+    if (this.#write()) this.#take();
+  }
+
+  /** Writes the replies that are due. True when that may let further requests be taken. */
+  #write(): boolean {
     this.flushPending = false;
     const replies = this.#replies;
     if (replies.head?.done !== true || this.#closed) {
       this.#endIfDue();
-      return;
+      return false;
     }
     const output = this.#host.output;
     const statistics = this.door.statistics;
@@ -601,7 +612,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     if (limit > 0 && this.#socket.writableLength > limit) {
       statistics.outputLimitDisconnections += 1;
       this.destroy();
-      return;
+      return false;
     }
     this.#endIfDue();
     const wasHeld = this.#isHeld();
@@ -609,7 +620,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       this.order.allAnswered();
       if (this.#heldBy === 'order') this.#heldBy = undefined;
     }
-    if (this.#paused || (wasHeld && !this.#isHeld())) this.#take();
+    return this.#paused || (wasHeld && !this.#isHeld());
   }
 
   // --- state

@@ -74,15 +74,24 @@ export class Forwarder implements CommandForwarder {
         WhenElsewhere.tellOrigin,
       );
       operation.mapEpoch = decoded.mapEpoch;
+      operation.ticket = decoded.place?.ticket ?? 0;
+      operation.endsClaim = decoded.place?.endsClaim ?? false;
       if (executor.turn.isSpent) executor.turn.wait(operation);
       else operation.submit();
     });
   }
 }
 
-function placeOf({ lane, slot }: CommandOperation, { topology }: Executor): Place {
+function placeOf({ lane, slot, ticket, endsClaim }: CommandOperation, { topology }: Executor): Place {
   const term = topology.tabletOf(slot)?.term ?? 0;
-  return { lane: lane?.id ?? 0, position: lane?.position ?? 0, isFollowing: lane?.isFollowing ?? false, term };
+  return {
+    lane: lane?.id ?? 0,
+    position: lane?.position ?? 0,
+    isFollowing: lane?.isFollowing ?? false,
+    term,
+    ticket,
+    endsClaim,
+  };
 }
 
 class ForwardedOperation extends CommandOperation {
@@ -90,14 +99,14 @@ class ForwardedOperation extends CommandOperation {
 
   override execute(transaction: Transaction): void {
     const { arrivals, node, place } = this.owner;
-    if (place !== undefined && !arrivals.admits(node, place, transaction.term)) throw OUT_OF_ORDER;
+    if (place?.ticket === 0 && !arrivals.admits(node, place, transaction.term)) throw OUT_OF_ORDER;
     super.execute(transaction);
-    if (place !== undefined) arrivals.evaluated(node, place);
+    if (place?.ticket === 0) arrivals.evaluated(node, place);
   }
 
   override complete(outcome: Outcome): void {
     const { arrivals, node, place } = this.owner;
-    if (place !== undefined && outcome === Outcome.notLeader) arrivals.dropped(node, place);
+    if (place?.ticket === 0 && outcome === Outcome.notLeader && !this.isParked) arrivals.dropped(node, place);
     super.complete(outcome);
   }
 }

@@ -7,6 +7,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Prng } from '../../base/prng.ts';
+import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
 import { DamagedError } from '../../storage/errors.ts';
 import { Outcome, RefusedError, type Transaction } from '../../tablet/operation.ts';
@@ -27,8 +28,10 @@ import { homeSlot, isDatabaseSlot } from './databases.ts';
 import { AbandonedError, ErrorText, ReplyError, ReplyTooLongError, replyError, unavailableText } from './errors.ts';
 import { MemoryMeter } from './eviction/memory-meter.ts';
 import { Effects } from './notifications/effects.ts';
+import { Claims } from './order/claims.ts';
 import type { OrderContext } from './order/command-order.ts';
-import { HERE, type Lane, OVERTAKEN, type Step, StepState } from './order/lane.ts';
+import { HERE, type Lane } from './order/lane.ts';
+import { OVERTAKEN, type Step, StepState } from './order/step.ts';
 import { PendingReply, type ReplyOwner } from './pending-reply.ts';
 import type { Message } from './pubsub/kinds.ts';
 import type { Publication } from './pubsub/publications.ts';
@@ -97,6 +100,13 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   lane: Lane | undefined;
   state: StepState = StepState.queued;
   nextStep: Step | undefined;
+  ticket = 0;
+  endsClaim = false;
+  /** A script, or a transaction with a script or a message. */
+  mayPublish: boolean;
+  /** It has met a claim in `execute`, and is submitted again when that ends. */
+  isParked = false;
+  #hasWaitedForTablet = false;
 
   constructor(
     owner: ReplyOwner,
@@ -115,6 +125,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     this.slot = homeSlot(slot);
     this.keySlot = slot;
     this.mapEpoch = executor.databases.current.epoch;
+    this.mayPublish = command.isScript;
     this.resp3 = resp3;
     this.staleRead = staleRead;
     this.whenElsewhere = whenElsewhere;
@@ -130,6 +141,10 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   get isPureRead(): boolean {
     return !this.command.isWrite && !this.command.isScript;
+  }
+
+  get fitsWindow(): boolean {
+    return !this.mayPublish && !this.staleRead;
   }
 
   get mayHaveEffect(): boolean {
@@ -149,6 +164,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   nextTurn(): void {
+    this.isParked = false;
     this.submit();
   }
 
@@ -169,14 +185,30 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   execute(transaction: Transaction): void {
     const { lane } = this;
-    if (lane?.place(this, HERE) === false) throw OUT_OF_ORDER;
     const { pubsub, topology } = this.#executor;
+    if (!this.#passesClaims(transaction.term) || lane?.place(this, HERE) === false) throw OUT_OF_ORDER;
     const messages = this.#executor.run(this, transaction);
     if (messages === undefined) return;
     // A replica's read has no term, and no place among the tablet's writes.
     const tablet = transaction.term === 0 ? 0 : (topology.tabletOf(this.slot)?.id ?? 0);
     this.#publication = pubsub.publications.reserve(messages, { tablet, term: transaction.term }, lane?.publication);
     if (lane !== undefined) lane.publication = this.#publication;
+  }
+
+  #passesClaims(term: number): boolean {
+    const { claims } = this.#executor;
+    if (this.ticket !== 0) {
+      if (this.endsClaim) claims.releaseHere(this.ticket);
+      return claims.holds(this.ticket, this.keySlot, term);
+    }
+    if (claims.isEmpty || this.staleRead || this.#hasWaitedForTablet) return true;
+    const { spec } = this.command;
+    const hasManySlots = spec.visitsSlots === true || (spec.split !== undefined && this.request.count > 2);
+    this.isParked = hasManySlots
+      ? claims.blocksTablet(this.slot, this)
+      : claims.blocks(this.keySlot, !this.isPureRead, this);
+    this.#hasWaitedForTablet = hasManySlots && this.isParked;
+    return !this.isParked;
   }
 
   /** Checks the size of what `execute` has left here. To another node it goes in one frame. */
@@ -192,6 +224,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   complete(outcome: Outcome): void {
+    if (this.isParked) return;
     if (outcome !== Outcome.done && this.command.isWrite) this.#executor.meter?.writeFailed(this.keySlot, outcome);
     const publication = this.#publication;
     this.#publication = undefined;
@@ -326,6 +359,8 @@ export class Executor implements LeaderAccess, OrderContext {
   readonly configuration: Configuration;
   readonly databases: DatabaseMap;
   readonly timings: Timings;
+  readonly claims: Claims;
+  stepsUnderWay = 0;
   /** Undefined while neither `maxmemory` nor a policy is set. */
   meter: MemoryMeter | undefined;
   readonly slowLog: SlowLog;
@@ -369,6 +404,7 @@ export class Executor implements LeaderAccess, OrderContext {
     this.databases = parts.databases;
     // Leaders may remember the lanes of this node's last run.
     this.#lastLaneId = parts.prng.below(2 ** 31);
+    this.claims = new Claims(parts.router, parts.clock, parts.topology, parts.prng.below(2 ** 31));
     this.timings = new Timings(parts.configuration);
     this.slowLog = new SlowLog(parts.configuration);
     const find = (request: Request): RunnableCommand | undefined => runnable(parts.table, request);
@@ -388,6 +424,12 @@ export class Executor implements LeaderAccess, OrderContext {
 
   requireUpgraded(feature: string): void {
     requireUpgraded(this.router, feature);
+  }
+
+  /** Not while the steps of a window would publish events that somebody hears. */
+  mayClaim(): boolean {
+    const hasEvents = /[^KEx]/.test(this.configuration.eventClasses) && this.pubsub.mayHearEvents;
+    return !hasEvents && hasVersion(this.router.view(), ClusterVersion.v0_3);
   }
 
   nextLaneId(): number {

@@ -3,7 +3,7 @@
  * version u8 (1 to 3) | flags u8 | slot u16 | arguments u32 | per argument: length u32, bytes | origin | place
  *
  * Flags: 1 RESP3, 2 NO-TOUCH, 4 the origin is there (from version 2 on): epoch of the database map u32 | NOLOOP id u48;
- * 8 it follows another command of its lane. The place (version 3): lane u32 | position u32 | term u48
+ * 8 it follows another command of its lane; 16 it ends its claim. The place (version 3): lane u32 | position u32 | term u48 | ticket u32
  */
 import { isDatabaseSlot } from './databases.ts';
 import type { Place } from './order/arrivals.ts';
@@ -19,7 +19,8 @@ const FLAG_RESP3 = 1;
 const FLAG_NO_TOUCH = 2;
 const FLAG_ORIGIN = 4;
 const FLAG_FOLLOWING = 8;
-const PLACE_BYTES = 14;
+const FLAG_ENDS_CLAIM = 16;
+const PLACE_BYTES = 18;
 const HEADER_BYTES = 8;
 const ORIGIN_BYTES = 10;
 
@@ -60,8 +61,10 @@ export function encodeRequest(
   if (place !== undefined) {
     bytes[0] = VERSION_PLACE;
     if (place.isFollowing) bytes[1] |= FLAG_FOLLOWING;
+    if (place.endsClaim) bytes[1] |= FLAG_ENDS_CLAIM;
     at = bytes.writeUInt32BE(place.lane, size - PLACE_BYTES);
-    bytes.writeUIntBE(place.term, bytes.writeUInt32BE(place.position, at), 6);
+    at = bytes.writeUIntBE(place.term, bytes.writeUInt32BE(place.position, at), 6);
+    bytes.writeUInt32BE(place.ticket, at);
   }
   return bytes;
 }
@@ -100,6 +103,8 @@ function readPlace(bytes: Buffer, at: number, flags: number): Place {
     lane: bytes.readUInt32BE(at),
     position: bytes.readUInt32BE(at + 4),
     term: bytes.readUIntBE(at + 8, 6),
+    ticket: bytes.readUInt32BE(at + 14),
+    endsClaim: (flags & FLAG_ENDS_CLAIM) !== 0,
     isFollowing: (flags & FLAG_FOLLOWING) !== 0,
   };
 }

@@ -328,6 +328,7 @@ export class TransactionState {
       if (parts === undefined || result[1] === MINUS) reply.finishWith(result);
       else this.#assemble(queue, parts, reply);
     });
+    step.mayPublish = queue.some(({ command }) => command.isScript || command.isPublish);
     if (effect === Effect.tablet) connection.order.submit(step);
     else step.submit();
   }

@@ -17,6 +17,7 @@ import { STAMP_ABSENT, stampOf } from '../value.ts';
 import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../visit-counts.ts';
 
 const shared = { group: 'server', since: '7.2.0', internal: true } as const;
+const visit = { ...shared, visitsSlots: true } as const;
 
 function stampAt(context: CommandContext, key: string): string {
   const value = context.keyspace.find(context.slot, key);
@@ -107,7 +108,7 @@ function slotArguments(context: CommandContext): { first: number; last: number }
 
 /** @COUNT first last: number of keys. */
 export const countStep = {
-  ...shared,
+  ...visit,
   name: '@COUNT',
   summary: 'Counts keys.',
   arity: 3,
@@ -151,7 +152,7 @@ function flushSlots({ keyspace, effects }: CommandContext, first: number, last: 
 
 /** @FLUSH first last [ALL]: removes everything; with ALL also the databases that are at home there. */
 export const flushStep = {
-  ...shared,
+  ...visit,
   name: '@FLUSH',
   summary: 'Removes all keys.',
   arity: -3,
@@ -167,7 +168,7 @@ export const flushStep = {
 
 /** @KEYS first last pattern limit: the keys that match. */
 export const keysStep = {
-  ...shared,
+  ...visit,
   name: '@KEYS',
   summary: 'Lists keys.',
   arity: 5,
@@ -192,7 +193,7 @@ export const keysStep = {
 
 /** @RANDOM first last draw: number of keys, and the key at that part (0 to 2^32) of the range; null when there is none. */
 export const randomStep = {
-  ...shared,
+  ...visit,
   name: '@RANDOM',
   summary: 'Picks a key.',
   arity: 4,
@@ -253,7 +254,7 @@ function keyAt(
 
 /** @SCAN last cursor count pattern type: the next cursor and keys. Empty pattern or type: all. The slot is the cursor's. */
 export const scanStep = {
-  ...shared,
+  ...visit,
   name: '@SCAN',
   summary: 'Lists some keys.',
   arity: 6,

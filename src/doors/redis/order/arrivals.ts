@@ -12,6 +12,9 @@ export interface Place {
   readonly isFollowing: boolean;
   /** The leader's term as the sender knew it. In a later one, the sender may have given the command up and gone on. */
   readonly term: number;
+  /** Of a step of a window, whose claim stands for all of the above; otherwise 0. */
+  readonly ticket: number;
+  readonly endsClaim: boolean;
 }
 
 const LANES_MAX = 65_536;

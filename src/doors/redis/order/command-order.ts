@@ -3,7 +3,8 @@
  * may be under way together, since their way keeps their order; a command of another kind waits until they are answered.
  */
 import type { Configuration } from '../configuration.ts';
-import { Lane, type LaneContext, type Step } from './lane.ts';
+import { Lane, type LaneContext } from './lane.ts';
+import type { Step } from './step.ts';
 
 export const Effect = {
   /** On the connection only, or none. */
@@ -61,7 +62,12 @@ export class CommandOrder {
     this.#underWay = Effect.none;
   }
 
-  submit(step: Step): void {
+  /** No more requests are taken for now: what was gathered for a window starts. */
+  startGathered(): void {
+    this.#lane?.advance();
+  }
+
+  submit(step: Step & { lane: Lane | undefined }): void {
     const context = this.#context;
     if (this.#underWay === Effect.none) {
       this.#hasOneLane = this.isAcrossTablets ?? context.configuration.ordersAcrossTablets;
@@ -69,7 +75,7 @@ export class CommandOrder {
     const tablet = this.#hasOneLane ? -1 : context.topology.tabletIndexOf(step.slot);
     if (tablet < 0) {
       this.#lane ??= new Lane(context, this.#spansTablets);
-      this.#lane.add(step);
+      this.#lane.add(step, true);
       return;
     }
     this.#tabletLanes ??= new Map();
@@ -78,6 +84,6 @@ export class CommandOrder {
       lane = new Lane(context, this.#spansTablets);
       this.#tabletLanes.set(tablet, lane);
     }
-    lane.add(step);
+    lane.add(step, false);
   }
 }

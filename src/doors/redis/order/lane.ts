@@ -7,57 +7,35 @@
  *
  * Invariants:
  * 1. The steps that are under way together, a flight, go to one node, which evaluates them in their order. They are of one tablet,
- *    unless the lane spans the tablets that this node leads.
+ *    unless the lane spans the tablets that this node leads. The one other kind of flight is a window (window.ts).
  * 2. Nothing starts while a step waits for a leader, or after one has returned, until the whole flight is back.
  * 3. A step starts again only if no later one can have changed anything; otherwise it fails. Later reads are repeated behind it.
  *
  * The order rests on these alone. A leader that refuses what follows a refused step (arrivals.ts) only makes the failure of 3 rare.
  */
 import { assert } from '../../../base/assert.ts';
-import type { Clock } from '../../../base/clock.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { Ending, RETRY_DELAY_MS } from '../../common/leader-operation.ts';
 import type { Publication } from '../pubsub/publications.ts';
-import type { Topology } from '../topology.ts';
 import type { TurnBudget, Waiter } from '../turn-budget.ts';
-
-export const StepState = { queued: 0, started: 1, returned: 2, ended: 3 } as const;
-export type StepState = (typeof StepState)[keyof typeof StepState];
+import { OVERTAKEN, type Step, StepState } from './step.ts';
+import { WINDOW_STEPS_MAX, Window, type WindowContext } from './window.ts';
 
 /** Stands for this node where a flight's node is named. */
 export const HERE: NodeId = 0;
 
-export interface Step {
-  readonly slot: number;
-  readonly staleRead: boolean;
-  /** It neither writes nor publishes. */
-  readonly isPureRead: boolean;
-  /** Of an ended step: it has, or may have, written or published. */
-  readonly mayHaveEffect: boolean;
-  /** How it ended, or why it returned. */
-  readonly ending: number;
-  lane: Lane | undefined;
-  state: StepState;
-  nextStep: Step | undefined;
-  submit(): void;
-  /** Of a returned step: whether it has waited long enough for a leader, or for room. The first call starts the time. */
-  isOverdue(): boolean;
-  /** Gives it the error of `ending`. */
-  fail(ending: number): void;
-  /** Hands the reply to its owner. */
-  deliver(): void;
-}
+/** Of all lanes of a node. Further flights have one step, so that the calls to a peer are not used up (calls.ts). */
+const STEPS_UNDER_WAY_MAX = 12_288;
 
-export interface LaneContext {
-  readonly clock: Clock;
-  readonly topology: Topology;
+export interface LaneContext extends WindowContext {
   readonly turn: TurnBudget;
+  /** Started, or in a window. */
+  stepsUnderWay: number;
+  /** Whether windows may be used now. */
+  mayClaim(): boolean;
   /** A number that no other lane of this node has now. */
   nextLaneId(): number;
 }
-
-/** An ending of a step: not executed, since a later one was. */
-export const OVERTAKEN = 7;
 
 export class Lane implements Waiter {
   readonly id: number;
@@ -79,7 +57,10 @@ export class Lane implements Waiter {
   /** Started, but neither evaluated nor sent yet. */
   #unplaced: Step | undefined;
   #hasReturned = false;
-  /** `#advance` runs, or will. */
+  #window: Window | undefined;
+  /** Its slot was not granted: it starts without a window. */
+  #denied: Step | undefined;
+  /** `advance` runs, or will. */
   #isAdvancing = false;
 
   /** `spansTablets`: whether a flight may go to several tablets that this node leads. */
@@ -94,19 +75,20 @@ export class Lane implements Waiter {
     return this.#flightSize > 1;
   }
 
-  add(step: Step): void {
+  /** `isGathering`: more may be added in this turn, and `advance` will be called then. */
+  add(step: Step & { lane: Lane | undefined }, isGathering: boolean): void {
     step.lane = this;
     if (this.#tail === undefined) this.#head = step;
     else this.#tail.nextStep = step;
     this.#tail = step;
     this.#next ??= step;
-    this.#advance();
+    if (!isGathering || this.#spansTablets()) this.advance();
   }
 
   /** The step is about to be evaluated here, or sent to `node`. False: it must return instead. */
   place(step: Step, node: NodeId): boolean {
     assert(step === this.#unplaced, 'the step that was started last is placed, once');
-    if (this.#hasReturned || (this.isFollowing && node !== this.#flightNode)) return false;
+    if (this.#hasReturned || (step.ticket === 0 && this.isFollowing && node !== this.#flightNode)) return false;
     this.#unplaced = undefined;
     this.#flightNode = node;
     if (node !== HERE) this.position = (this.position + 1) >>> 0;
@@ -132,7 +114,7 @@ export class Lane implements Waiter {
 
   nextTurn(): void {
     this.#isAdvancing = false;
-    this.#advance();
+    this.advance();
   }
 
   #land(step: Step, state: StepState): void {
@@ -140,9 +122,13 @@ export class Lane implements Waiter {
     step.state = state;
     this.#flightSize -= 1;
     if (step === this.#unplaced) this.#unplaced = undefined;
-    if (this.#hasReturned && this.#flightSize === 0) this.#rewind();
+    if (step.ticket === 0) this.#context.stepsUnderWay -= 1;
+    if (this.#flightSize === 0) {
+      if (this.#hasReturned || this.#window?.hasQueuedSteps === false) this.#closeWindow();
+      if (this.#hasReturned) this.#rewind();
+    }
     this.#deliver();
-    this.#advance();
+    this.advance();
   }
 
   #deliver(): void {
@@ -152,13 +138,14 @@ export class Lane implements Waiter {
       if (step === this.#tail) {
         this.#tail = undefined;
         this.publication = undefined;
+        this.#denied = undefined;
         this.#flightSize_max = Number.POSITIVE_INFINITY;
       }
       step.deliver();
     }
   }
 
-  #advance(): void {
+  advance(): void {
     if (this.#isAdvancing) return;
     this.#isAdvancing = true;
     const { topology, turn } = this.#context;
@@ -168,7 +155,7 @@ export class Lane implements Waiter {
         continue;
       }
       const tablet = topology.tabletIndexOf(step.slot);
-      if (!this.#mayStart(step, tablet)) break;
+      if (!this.#mayStart(step, tablet) || this.#awaitsClaims(step)) break;
       if (turn.isSpent) {
         turn.wait(this);
         return;
@@ -176,6 +163,7 @@ export class Lane implements Waiter {
       this.#next = step.nextStep;
       this.#flightTablet = tablet;
       this.#flightSize += 1;
+      if (step.ticket === 0) this.#context.stepsUnderWay += 1;
       this.#unplaced = step;
       step.state = StepState.started;
       step.submit();
@@ -185,11 +173,39 @@ export class Lane implements Waiter {
 
   #mayStart(step: Step, tablet: number): boolean {
     if (this.#hasReturned || this.#unplaced !== undefined) return false;
+    if (this.#window !== undefined) return step.ticket !== 0;
     if (this.#flightSize === 0) return true;
     if (this.#flightSize >= this.#flightSize_max) return false;
     const isSameTablet = tablet === this.#flightTablet;
-    if (this.#flightNode !== HERE) return isSameTablet && !step.staleRead;
-    return isSameTablet || this.#spansTablets();
+    if (this.#flightNode === HERE) return isSameTablet || this.#spansTablets();
+    return isSameTablet && !step.staleRead && this.#context.stepsUnderWay < STEPS_UNDER_WAY_MAX;
+  }
+
+  /** Begins the next flight as a window, where that is of use. False: the step starts now, with a ticket or without. */
+  #awaitsClaims(step: Step): boolean {
+    const context = this.#context;
+    if (this.#flightSize > 0 || this.#window !== undefined || step.nextStep === undefined) return false;
+    if (step === this.#denied || this.#spansTablets() || !context.mayClaim()) return false;
+    const steps_max = Math.min(WINDOW_STEPS_MAX, this.#flightSize_max, STEPS_UNDER_WAY_MAX - context.stepsUnderWay);
+    const window = Window.from(step, steps_max, context);
+    if (window === undefined) return false;
+    this.#window = window;
+    context.stepsUnderWay += window.size;
+    window.claim(() => {
+      if (step.ticket === 0) {
+        this.#denied = step;
+        this.#closeWindow();
+      }
+      this.advance();
+    });
+    return window.isClaiming;
+  }
+
+  #closeWindow(): void {
+    if (this.#window === undefined) return;
+    this.#context.stepsUnderWay -= this.#window.size;
+    this.#window.close();
+    this.#window = undefined;
   }
 
   /** The flight is back, and some of it has returned. */
@@ -212,7 +228,7 @@ export class Lane implements Waiter {
     if (first?.isOverdue()) this.#failQueuedWith(first);
     this.#context.clock.after(RETRY_DELAY_MS, () => {
       this.#hasReturned = false;
-      this.#advance();
+      this.advance();
     });
   }
 

@@ -93,6 +93,13 @@ export class PubSub {
     this.#viewVersion = version;
   }
 
+  /** Whether somebody in the cluster may listen to keyspace events. */
+  get mayHearEvents(): boolean {
+    const mayMatch = (name: string): boolean => name.startsWith('__key');
+    const mayMatchPattern = (name: string): boolean => mayMatch(name) || /^_{0,2}k?e?[*?[\\]/.test(name);
+    return [...this.names('pattern', true)].some(mayMatchPattern) || [...this.names('channel', true)].some(mayMatch);
+  }
+
   get isTracked(): boolean {
     return this.#news.isTracking || this.#neighbours.tracking.size > 0;
   }
