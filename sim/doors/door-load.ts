@@ -20,22 +20,16 @@ import { type Scan, scanMasters, scanSingleEndpoint, scanTable } from './scans.t
 const PROTOCOLS = {
   redis: {
     fresh: 'once',
-    hot: [
-      'register',
-      'counter',
-      'append',
-      'transactions',
-      'list',
-      'set',
-      'zset',
-      'hash',
-      'pipeline',
-      'pipeline',
-      'pipeline',
-    ],
+    hot: ['register', 'counter', 'append', 'transactions', 'list', 'set', 'zset', 'hash'],
+    always: ['pipeline', 'pipeline'],
     scans: [scanSingleEndpoint, scanMasters, scanMasters],
   },
-  cql: { fresh: 'cqlonce', hot: ['cqlregister', 'cqlcounter', 'cqllist', 'cqlbatch', 'cqllogged'], scans: [scanTable] },
+  cql: {
+    fresh: 'cqlonce',
+    hot: ['cqlregister', 'cqlcounter', 'cqllist', 'cqlbatch', 'cqllogged'],
+    always: [],
+    scans: [scanTable],
+  },
 } as const;
 
 const HOT_CLIENTS = 4;
@@ -96,13 +90,13 @@ export class DoorLoad {
 
   async #run(): Promise<void> {
     const machine = this.#machine;
-    const { fresh, hot, scans } = PROTOCOLS[this.#protocol];
+    const { fresh, hot, always, scans } = PROTOCOLS[this.#protocol];
     if (this.#protocol === 'cql') {
       const session = machine.cqlSession();
       do await machine.pause(RETRY_MS);
       while (!(await succeeds(makeTables(session))));
     }
-    const names = [fresh, ...Array<string>(HOT_CLIENTS).fill(machine.prng.pick<string>(hot))];
+    const names = [fresh, ...always, ...Array<string>(HOT_CLIENTS).fill(machine.prng.pick<string>(hot))];
     await Promise.all([
       ...names.map((name, index) => this.#work(this.#client(name), index + 1)),
       ...scans.map((scan) => this.#keepScanning(scan)),

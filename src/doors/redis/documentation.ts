@@ -40,8 +40,23 @@ Any Redis client can use a node: RESP2 and RESP3, as Redis ${REDIS_VERSION} answ
   command get CROSSSLOT. There is never an ASK: tablets move as a whole.
 * **Single-endpoint port**: for clients that do not. Any node answers for all keys, by forwarding. DEL, UNLINK, EXISTS, TOUCH
   and MGET over several slots are split, and are then atomic for each tablet, not as a whole; MSET, RENAME and all others
-  whose meaning would change get CROSSSLOT. Commands that a client sends without waiting may change their order among
-  each other while a leader moves, as they do for clients of Redis Cluster that follow MOVED.
+  whose meaning would change get CROSSSLOT.
+
+## Order
+
+One connection's commands take effect in the order in which it sent them, on both ports, across tablets and while leaders
+change: whoever sees the effect of one also finds those of the earlier ones that succeeded
+([how](../internals/order.md)). As in Redis, a command that fails does not stop the next.
+
+* A command that a leader gives back is retried in its place. If a later write has run by then, it fails with \`TRYAGAIN\`.
+  A client that repeats a command after \`MOVED\` or an error gives it a new place.
+* A write answered with \`TIMEOUT\` never takes effect behind a later command for the same tablet.
+* A tablet without a leader holds up the commands behind its own on that connection.
+* On the single-endpoint port a pipeline across tablets costs one extra round trip between nodes per 512 commands. Scripts, and
+  commands whose keyspace events have a subscriber, wait for a commit at each change of tablet.
+
+\`CLIENT ORDER TABLET\` keeps the order only within each tablet, and so for each key, without these costs.
+\`CONFIG SET pipeline-order tablet\` makes that the default of the cluster; \`connection\` is the full order.
 
 ## Databases
 
@@ -151,11 +166,12 @@ rate-limiter-flexible and socket.io's three adapters. [Limits](../LIMITS.md#door
 * A script that runs for longer than \`busy-reply-threshold\` is ended, whatever it catches, and nothing of it is executed.
   Until then its node answers nobody. Other nodes take over its tablets after a second or two, and writes that were
   forwarded to it meanwhile have an unknown outcome.
-* A message of PUBLISH goes to the nodes where somebody listens, and only there. A subscription is confirmed when all live nodes know it. As in Redis a
-  message is sent once and kept nowhere: who is not connected when it comes misses it, and so do the clients of a node that dies.
+* A subscription is confirmed when all live nodes know it, and PUBLISH is answered when they have the message.
+* A subscriber gets every message, in order, or is disconnected. Each node keeps 32 MB of messages for a node that is away.
+  Only messages that a node has not passed on when it dies are lost unnoticed.
 * Shard channels reach listeners on any node; nobody has to subscribe anew when a leader moves.
-* Scripts and transactions publish when what they have written is committed. PUBLISH waits for the writes that its
-  connection has sent before.
+* Scripts and transactions publish when what they have written is committed, in the order of their writes.
+* In Lua, \`server\` is another name of \`redis\`. \`math.randomseed\` lasts until the script's end.
 * Variables of a library of functions are those of the node that runs the function, and last until it ends.
 * Settings that a script changes in \`cjson\` last until its end. \`redis.log\` writes to the log of the node that runs the script.
 `;

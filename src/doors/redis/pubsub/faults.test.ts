@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 import type { TestRouter } from '../single-node-router.test-support.ts';
@@ -54,4 +55,34 @@ test('a message does not overtake the write that was sent before it', async () =
   doors.cluster.setLeader(1, 1);
   expect(decode(await listener.next())).toContain('waiting');
   expect(decode(await listener.next())).toContain('written');
+});
+
+test('a batch whose answer was lost is delivered once', async () => {
+  const router = doors.cluster.routers[0] as TestRouter;
+  const call = router.call.bind(router);
+  router.call = (node, service, request, onReply) => {
+    router.call = call;
+    call(node, service, request, () => onReply(null, true));
+  };
+  await publisher.line('PUBLISH c first');
+  await publisher.line('PUBLISH c second');
+  expect([decode(await listener.next()), decode(await listener.next())].flat()).toEqual(
+    'message c first message c second'.split(' '),
+  );
+});
+
+test('a subscriber is closed when a write that publishes has an unknown outcome', async () => {
+  doors.cluster.nextOutcome = Outcome.unknown;
+  const script = "redis.call('set', KEYS[1], 1) redis.call('publish', 'c', 'x')";
+  expect(await publisher.raw('EVAL', script, 1, 'k')).toContain('TIMEOUT');
+  await listener.closed;
+});
+
+test('and when a message that was kept for its node would come behind a later one', async () => {
+  doors.cluster.unreachable.add(2);
+  await publisher.line('PUBLISH c earlier');
+  await (await doors.single(2)).line('PUBLISH c later');
+  expect(decode(await listener.next())).toContain('later');
+  doors.cluster.unreachable.clear();
+  await listener.closed;
 });

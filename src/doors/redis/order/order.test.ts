@@ -1,0 +1,66 @@
+/** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis-order.test.ts. */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Outcome } from '../../../tablet/operation.ts';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
+import { slotOf } from '../slot.ts';
+
+let doors: TestDoors;
+beforeEach(async () => {
+  doors = await startDoors(2, 2);
+});
+afterEach(() => doors.stop());
+
+/** Node 1 leads `b`, node 2 leads `a`. */
+const tabletOf = (key: string): number => doors.cluster.tabletOf(slotOf(Buffer.from(key), 0, key.length)).id;
+
+async function pipeline(client: RawClient, lines: string): Promise<unknown[]> {
+  const commands = lines.split('|');
+  client.write(Buffer.concat(commands.map((line) => encode(line.split(' ')))));
+  const replies: unknown[] = [];
+  for (const _ of commands) replies.push(decode(await client.next()));
+  return replies;
+}
+
+test.each([
+  ['b', 'notLeader'],
+  ['a', 'notLeader'],
+  ['b', 'overloaded'],
+  ['a', 'overloaded'],
+] as const)('what follows a write to %s that is refused as %s stays behind it', async (key, outcome) => {
+  doors.cluster.nextOutcome = Outcome[outcome];
+  const replies = await pipeline(await doors.single(), `RPUSH ${key} 1|LLEN ${key}|RPUSH ${key} 2|LRANGE ${key} 0 -1`);
+  expect(replies).toEqual([1, 1, 2, ['1', '2']]);
+});
+
+test('an older leader lets a later write pass: the refused one then fails, and does not overwrite it', async () => {
+  doors.cluster.upgrade = { from: 2, waitsFor: ['n2'] };
+  doors.cluster.version += 1;
+  const client = await doors.single();
+  doors.cluster.nextOutcome = Outcome.notLeader;
+  const [first, second] = await pipeline(client, 'SET a 1|SET a 2');
+  expect([JSON.stringify(first).includes('TRYAGAIN'), second, await client.line('GET a')]).toEqual([true, 'OK', '2']);
+});
+
+test('a write waits for an earlier one whose tablet has no leader, unless the connection asks for less', async () => {
+  const [strict, loose, reader] = [await doors.single(), await doors.single(), await doors.single()];
+  await loose.line('CLIENT ORDER TABLET');
+  doors.cluster.setLeader(tabletOf('a'), 0);
+  strict.write(Buffer.concat(['PING', 'SET a 1', 'RPUSH b strict'].map((line) => encode(line.split(' ')))));
+  await strict.next();
+  const looseReplies = pipeline(loose, 'SET a 2|RPUSH b loose');
+  await expect.poll(() => reader.line('LRANGE b 0 -1')).toEqual(['loose']);
+  doors.cluster.setLeader(tabletOf('a'), 2);
+  await looseReplies;
+  await expect.poll(() => reader.line('LRANGE b 0 -1')).toEqual(['loose', 'strict']);
+});
+
+test('commands behind one that finds no leader fail with it, instead of waiting in turn', async () => {
+  const client = await doors.single();
+  doors.cluster.setLeader(tabletOf('a'), 0);
+  client.write(Buffer.concat(['PING', 'SET a 1', 'SET a 2', 'SET b 3'].map((line) => encode(line.split(' ')))));
+  await client.next();
+  doors.cluster.endWaiting();
+  const replies = [await client.next(), await client.next(), await client.next()];
+  expect(replies.map((reply) => String(reply).split(/\s/)[0])).toEqual(['-CLUSTERDOWN', '-CLUSTERDOWN', '+OK']);
+});
