@@ -245,8 +245,9 @@ export class Engine implements StatementEngine {
   }
 
   #stampOf(planned: readonly PlannedMutation[], timestamp: bigint | null): RowWrite['stamp'] {
-    const { catalog, router } = this.#options;
-    return requestStamp(writeOrderOf(catalog, router.view()), planned, timestamp, this.#environment.now_ms);
+    const { catalog, router, clock } = this.#options;
+    const latest_ms = this.#environment.now_ms + (clock.doubt_ms ?? 0);
+    return requestStamp(writeOrderOf(catalog, router.view()), planned, timestamp, latest_ms);
   }
 
   #write(

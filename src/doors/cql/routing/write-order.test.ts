@@ -34,6 +34,7 @@ async function start(stored?: StoredData) {
   const submit = router.submit.bind(router);
   return {
     door: door.door,
+    clock,
     router,
     client,
     connect,
@@ -269,6 +270,26 @@ it('a stamp far ahead of the clock is refused where it would count', async () =>
   expect((await client.query(`${INSERT} IF NOT EXISTS`, ahead))[1]).toBe('= true');
   expect(await client.query(`${INSERT} USING TIMESTAMP 5`, ahead)).toEqual(['done']);
   expect((await client.query('SELECT v FROM t', ahead))[1]).toBe('= 1');
+});
+
+it('a time that is in doubt refuses no stamp, and ends no value or tombstone early', async () => {
+  const { client, clock, rows, now_us, pass, tombstones } = await start();
+  await client.query('ALTER TABLE t WITH gc_grace_seconds = 3600');
+  await client.query('CREATE TABLE brief (k int PRIMARY KEY) WITH gc_grace_seconds = 0');
+  const stamp = now_us();
+  pass(-24 * HOUR_MS);
+  Object.assign(clock, { doubt_ms: 24 * HOUR_MS });
+  expect(await client.query('INSERT INTO t (k, c, v) VALUES (1, 1, 1) USING TTL 3600', stamp)).toEqual(['done']);
+  await client.query('DELETE FROM t WHERE k = 1 AND c > 1', stamp);
+  await client.query('DELETE FROM t WHERE k = 1 AND c = 0', stamp);
+  const lasting = tombstones();
+  // Its tombstone goes when the sweep has passed the others.
+  await client.query('DELETE FROM brief WHERE k = 1', stamp);
+  Object.assign(clock, { doubt_ms: 0 });
+  pass(48 * HOUR_MS);
+  clock.offset_ms -= 24 * HOUR_MS - 1_000;
+  await expect.poll(tombstones, { timeout: 30_000 }).toBe(lasting);
+  expect(await rows('SELECT v FROM t')).toEqual(['= 1']);
 });
 
 describe('a cluster that an earlier release has formed', () => {

@@ -82,7 +82,7 @@ function deleteRow(transaction: Transaction, place: RowPlace, stamp: Stamp | nul
   // Where there are elements, there is a value.
   if (stored === undefined) return;
   row.parse(stored);
-  time.begin(transaction.now_ms, stamp, 0, place);
+  time.begin(transaction, stamp, 0, place);
   keepSurvivors();
   let soonest_ms = encoder.soonest_ms;
   let keepsElements = false;

@@ -40,6 +40,10 @@ export class LongKeys implements Transaction {
     return this.#inner.now_ms;
   }
 
+  get doubt_ms(): number {
+    return this.#inner.doubt_ms ?? 0;
+  }
+
   get term(): number {
     return this.#inner.term;
   }

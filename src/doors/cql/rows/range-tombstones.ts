@@ -10,6 +10,7 @@ import { afterPrefix } from '../types/key-format.ts';
 import type { Stamp } from './commands.ts';
 import { readStamp, writeStamp } from './row-value.ts';
 import { deletedAt_ms, MOMENT_BYTES, NO_STAMP } from './tombstone-record.ts';
+import { latestNow_ms } from './write-rules.ts';
 
 const BOUND_AT = MOMENT_BYTES + 8;
 
@@ -28,7 +29,7 @@ export function rangeStampAt(transaction: Transaction, head: ByteKey, key: ByteK
 
 export function addRange(transaction: Transaction, head: ByteKey, lo: ByteKey, hi: ByteKey, stamp: Stamp): void {
   if (lo >= hi) return;
-  const added: Piece = { lo, hi, stamp, deleted_ms: transaction.now_ms };
+  const added: Piece = { lo, hi, stamp, deleted_ms: latestNow_ms(transaction) };
   let from = lo;
   for (const piece of piecesWithin(transaction, head, lo, hi)) {
     if (piece.stamp >= stamp) {

@@ -14,7 +14,7 @@ import type { Stamp } from './commands.ts';
 import { readStampBytes } from './stamp-bytes.ts';
 import { aheadOfTimeKey } from './tablet-keys.ts';
 import { later } from './tombstone-record.ts';
-import { STAMP_AHEAD_MS_MAX } from './write-rules.ts';
+import { latestNow_ms, STAMP_AHEAD_MS_MAX } from './write-rules.ts';
 
 /** Ranges of up to as many rows are read in any case, and so depend on no clock. */
 export const ROWS_ALWAYS_READ = 5_000;
@@ -42,11 +42,12 @@ export class StampCeilings {
   }
 
   /** The second bound. The sooner it is first asked for in a term, the lower it is. */
-  inherited({ term, now_ms }: Transaction, slotFirst: number): number {
+  inherited(transaction: Transaction, slotFirst: number): number {
+    const { term } = transaction;
     const { version } = this.#schema;
     const known = this.#inherited.get(slotFirst);
     if (known?.term === term && known.version === version) return known.ceiling;
-    const ceiling = (now_ms + STAMP_AHEAD_MS_MAX + CLOCK_MARGIN_MS) * 1_000;
+    const ceiling = (latestNow_ms(transaction) + STAMP_AHEAD_MS_MAX + CLOCK_MARGIN_MS) * 1_000;
     this.#inherited.set(slotFirst, { term, version, ceiling });
     return ceiling;
   }

@@ -18,7 +18,7 @@ import { ROW_AREA, ROW_VALUE, rowKey } from './layout.ts';
 import { addRange, rangeStampAt } from './range-tombstones.ts';
 import { tombstoneHead } from './tablet-keys.ts';
 import { later, NO_STAMP, Part, TombstoneRecord } from './tombstone-record.ts';
-import { stampAfter, stampBefore } from './write-rules.ts';
+import { latestNow_ms, stampAfter, stampBefore } from './write-rules.ts';
 
 /** Behind the static row and all others. */
 const RANGE_AREA = afterPrefix(ROW_AREA);
@@ -194,7 +194,7 @@ export class Tombstones {
   }
 
   #write(key: ByteKey, record: TombstoneRecord): void {
-    this.#transaction.put(this.#key + key, record.encode(this.#transaction.now_ms));
+    this.#transaction.put(this.#key + key, record.encode(latestNow_ms(this.#transaction)));
   }
 }
 

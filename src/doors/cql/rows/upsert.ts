@@ -42,7 +42,7 @@ export function upsertRow(transaction: Transaction, place: RowPlace, change: Ups
   const stored = transaction.get(headKey);
   if (stored === undefined) old.clear();
   else old.parse(stored);
-  time.begin(transaction.now_ms, change.stamp, change.ttl_s, place);
+  time.begin(transaction, change.stamp, change.ttl_s, place);
   const stamp = stampOfRow();
   const unnoted_us = time.isExplicit ? time.now_us : time.now_us + STAMP_AHEAD_MS_MAX * 1_000;
   if (stamp > unnoted_us) noteAheadOfTime(transaction, place, stamp);

@@ -9,6 +9,7 @@
  * the client has heard that nobody knows what became of it, and has written something newer. It is done as of the moment at which the batch
  * was logged, and what has a later stamp stays.
  */
+import type { Transaction } from '../../../tablet/operation.ts';
 import { invalidRequest } from '../errors.ts';
 import { AGE_UNKNOWN, type Stamp } from './commands.ts';
 import { stampOf } from './row-value.ts';
@@ -23,6 +24,11 @@ export interface WriteTiming {
   stamp?: Stamp | undefined;
   /** In the order of arrival: the age of the batch that the write is a part of, when it comes late. */
   age_ms?: number;
+}
+
+/** Where lifetimes begin, so that none ends early once a time that is in doubt has been confirmed. */
+export function latestNow_ms({ now_ms, doubt_ms = 0 }: Transaction): number {
+  return now_ms + doubt_ms;
 }
 
 export function stampBefore(stamp: Stamp): Stamp {
@@ -55,7 +61,8 @@ export class WriteTime {
   /** Something stayed because it is later than that, or in the order of stamps than the write. */
   hasYielded = false;
 
-  begin(now_ms: number, stamp: Stamp | null, ttl_s: number, timing: WriteTiming): void {
+  begin(transaction: Transaction, stamp: Stamp | null, ttl_s: number, timing: WriteTiming): void {
+    const { now_ms } = transaction;
     const age_ms = timing.age_ms ?? 0;
     this.now_ms = now_ms;
     this.now_us = now_ms * 1_000;
@@ -64,7 +71,7 @@ export class WriteTime {
     this.stamp = stamp ?? timing.stamp ?? null;
     this.isExplicit = stamp !== null;
     this.#isByStamp = timing.stamp !== undefined;
-    this.end_ms = ttl_s === 0 ? 0 : now_ms + ttl_s * 1_000;
+    this.end_ms = ttl_s === 0 ? 0 : latestNow_ms(transaction) + ttl_s * 1_000;
   }
 
   /** Whether a cell with this end is compared and kept. In the order of stamps what has expired stays until it is made a tombstone. */

@@ -12,6 +12,7 @@ interface QueuingContext extends Pick<RowContext, 'requireSchema'> {
 
 export class QueuingTransaction implements Transaction {
   readonly now_ms: number;
+  readonly doubt_ms: number;
   readonly term: number;
   readonly sequence: number;
   readonly #inner: Transaction;
@@ -22,6 +23,7 @@ export class QueuingTransaction implements Transaction {
 
   constructor(inner: Transaction, services: QueuingContext, slotFirst: number) {
     this.now_ms = inner.now_ms;
+    this.doubt_ms = inner.doubt_ms ?? 0;
     this.term = inner.term;
     this.sequence = inner.sequence;
     this.#inner = inner;
