@@ -1,4 +1,4 @@
-import { createCluster } from 'folkmoot/testing';
+import { type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { until } from './support/command.ts';
 import { RespClient } from './support/resp-client.ts';
@@ -40,3 +40,33 @@ test('a leader whose clock is an hour ahead expires nothing early, and nothing l
   await until('the lock expires', async () => (await client.command('GET', 'lock')) === null, PATIENCE_MS);
   expect(await client.command('GET', 'session')).toBe('anna');
 });
+
+test.each([2 * HOUR_MS, -2 * HOUR_MS])(
+  'a clock that is off by %i ms after a power cut ends no key early',
+  async (by_ms) => {
+    const cluster = await createCluster({ nodes: 3, tablets: 3, options: { postgres: 'off' } });
+    onTestFinished(() => cluster.close());
+    const [right, wrong, late] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    const onKeys = async (command: string, prefix: string, ...rest: string[]): Promise<Set<string>> => {
+      const client = new RespClient({ host: right.host, port: right.ports.redisSingle }, PATIENCE_MS);
+      const replies = Array.from({ length: 30 }, (_, key) => client.command(command, `${prefix}:${key}`, ...rest));
+      return new Set((await Promise.all(replies).finally(() => client.close())).map(String));
+    };
+    expect(await onKeys('SET', 'before', 'there', 'EX', '3600')).toEqual(new Set(['OK']));
+    await Promise.all(cluster.nodes.map((node) => cluster.kill(node)));
+
+    const shift = `--import=data:text/javascript,Date.now=(n=>()=>n()+${by_ms})(Date.now)`;
+    await Promise.all([cluster.start(right), cluster.start(wrong, { launcher: ['env', `NODE_OPTIONS=${shift}`] })]);
+    await cluster.transfer('before:0', wrong);
+    await cluster.transfer('during:0', wrong);
+    expect(await onKeys('GET', 'before')).toEqual(new Set(['there']));
+    expect(await onKeys('SET', 'during', 'there', 'EX', '3600')).toEqual(new Set(['OK']));
+    await cluster.start(late);
+    await until('the time is confirmed', async () => {
+      const client = new RespClient({ host: wrong.host, port: wrong.ports.redisSingle }, PATIENCE_MS);
+      const [seconds] = (await client.command('TIME').finally(() => client.close())) as string[];
+      return Math.abs(Number(seconds) * 1_000 - Date.now()) < HOUR_MS;
+    });
+    for (const prefix of ['before', 'during']) expect(await onKeys('GET', prefix)).toEqual(new Set(['there']));
+  },
+);

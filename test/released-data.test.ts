@@ -1,4 +1,4 @@
-/** A data folder that the last release wrote, partly in its store and partly only in its log, opens with this build. */
+/** A data folder that an earlier release wrote, partly in its store and partly only in its log, opens with this build. */
 import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,9 +25,9 @@ interface Clients {
   readonly sql: pg.Pool | undefined;
 }
 
-test.skipIf(!hasRelease)(
-  `data and users of the last release are read and changed${hasPostgres ? '' : ' (no SQL: PostgreSQL is missing)'}${needsRelease}`,
-  async () => {
+test.skipIf(!hasRelease).each(['0.1', '0.2'] as const)(
+  `data and users of release %s are read and changed${hasPostgres ? '' : ' (no SQL: PostgreSQL is missing)'}${needsRelease}`,
+  async (version) => {
     const folder = await mkdtemp(join(tmpdir(), 'folkmoot-release-'));
     onTestFinished(async () => {
       await killCommands();
@@ -35,7 +35,7 @@ test.skipIf(!hasRelease)(
     });
     // PostgreSQL may run under another account.
     await chmod(folder, 0o755);
-    const release = await buildRelease(join(folder, 'release'));
+    const release = await buildRelease(join(folder, 'release'), version);
     const ports = await freePorts(1);
 
     let node = await start(folder, ports, release);

@@ -1,22 +1,25 @@
-/** The last release, built from this repository's history with the packages that are installed now. */
+/** Earlier releases, built from this repository's history with the packages that are installed now. */
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdir, symlink } from 'node:fs/promises';
+import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-const RELEASE = '6207b17';
+export const RELEASES = { '0.1': '6207b17', '0.2': '4986816' } as const;
+export type Release = keyof typeof RELEASES;
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const run = promisify(execFile);
 
-export const hasRelease = spawnSync('git', ['cat-file', '-e', `${RELEASE}^{commit}`], { cwd: ROOT }).status === 0;
-export const needsRelease = hasRelease ? '' : ` (skipped: git does not have commit ${RELEASE})`;
+export const hasRelease = Object.values(RELEASES).every(
+  (commit) => spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0,
+);
+export const needsRelease = hasRelease ? '' : ' (skipped: git does not have the commits of the releases)';
 
 /** Builds it in a new folder; resolves with the path of its `folkmoot` command. */
-export async function buildRelease(folder: string): Promise<string> {
+export async function buildRelease(folder: string, release: Release = '0.1'): Promise<string> {
   await mkdir(folder);
   const archive = join(folder, 'source.tar');
-  await run('git', ['archive', `--output=${archive}`, RELEASE], { cwd: ROOT });
+  await run('git', ['archive', `--output=${archive}`, RELEASES[release]], { cwd: ROOT });
   await run('tar', ['-xf', archive], { cwd: folder });
   await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
   // No type check: the declarations of packages may have changed since.
@@ -24,5 +27,8 @@ export async function buildRelease(folder: string): Promise<string> {
   await run(process.execPath, [compiler, '-p', 'tsconfig.build.json', '--noCheck', '--declaration', 'false'], {
     cwd: folder,
   });
-  return join(folder, 'bin', 'folkmoot.js');
+  // The command of 0.2 loads a bundle, which is left out here.
+  const script = join(folder, 'bin', 'folkmoot.js');
+  await writeFile(script, (await readFile(script, 'utf8')).replace('dist/esm/main.js', 'dist/cli/main.js'));
+  return script;
 }

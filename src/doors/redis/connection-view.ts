@@ -3,6 +3,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { Lease } from '../../cluster/catalog/catalog-lease.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Acl } from './acl/acl.ts';
 import type { AclLogEntry } from './acl/acl-log.ts';
@@ -26,6 +27,7 @@ export type PortKind = 'cluster' | 'single';
 
 export interface DoorServices {
   readonly router: Router;
+  readonly lease: Lease;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly prng: Prng;

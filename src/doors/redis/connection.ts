@@ -8,10 +8,12 @@
  * 2. When the door has done enough in this turn of the event loop, no request is taken until the next one.
  * 3. No request is taken behind one that is held back, or behind an exclusive command.
  * 4. Behind a blocking command the socket is still read, to notice a client that leaves.
+ * 5. While the node's lease on its users is being renewed, no request is taken and no message is delivered.
  */
 
 import type { Socket } from 'node:net';
 import type { Lobby } from '../../base/lobby.ts';
+import type { LeaseState } from '../../cluster/catalog/catalog-lease.ts';
 import type { ClientMemory } from '../common/client-memory.ts';
 import type { AclLogEntry } from './acl/acl-log.ts';
 import { BlockedCommand } from './blocking/blocked-command.ts';
@@ -106,6 +108,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   /** A request that is held back, until it is taken. */
   #held: Request | undefined;
   #heldBy: 'pause' | 'order' | undefined;
+  /** As it was after the requests at hand had arrived. */
+  #lease: LeaseState = 'held';
   #paused = false;
   #waitsForTurn = false;
   /** The client has closed its side. */
@@ -228,6 +232,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
 
   #takeArrived(): void {
     this.#taking = true;
+    this.#lease = this.isLoading ? 'held' : this.door.lease.state;
     if (this.#host.turn.isSpent) this.#waitForTurn();
     try {
       while (this.#mayTake()) {
@@ -259,7 +264,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   #isHeld(): boolean {
-    return this.#heldBy !== undefined || this.order.isClosed;
+    return this.#heldBy !== undefined || this.order.isClosed || this.#lease === 'renewing';
   }
 
   #waitForTurn(): void {
@@ -301,7 +306,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   }
 
   #dispatch(request: Request): void {
-    const command = this.#admission.admit(request);
+    const command = this.#admission.admit(request, this.#lease === 'held');
     if (command === undefined) {
       this.#count();
       return;
@@ -586,6 +591,10 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     return this.#subscriptions !== undefined && !this.#subscriptions.isEmpty;
   }
 
+  get #getsMessages(): boolean {
+    return this.isListening || (this.door.monitors.size > 0 && this.door.monitors.has(this));
+  }
+
   flush(): void {
     if (this.#write()) this.#take();
   }
@@ -598,6 +607,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       this.#endIfDue();
       return false;
     }
+    if (this.#getsMessages && this.door.lease.state !== 'held') return false;
     const output = this.#host.output;
     const statistics = this.door.statistics;
     output.begin(this.#socket);
@@ -666,6 +676,12 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     const { blocked } = this;
     const denial = blocked && authentication.denialOf(blocked.command, blocked.request);
     if (denial) blocked?.fail(deniedText(denial));
+  }
+
+  /** The lease is back, or has been missing for too long. Messages that were kept back may not be for this user any more. */
+  leaseChanged(): void {
+    if (this.#getsMessages && (this.#closing || this.door.lease.state === 'lost')) this.destroy();
+    else this.#take();
   }
 
   #beNobody(): void {

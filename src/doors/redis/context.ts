@@ -202,7 +202,9 @@ export class CommandContext {
     if (positive && value <= 0n) throw replyError(invalidExpireText(this.commandName));
     const limit = 0x7fff_ffff_ffff_ffffn;
     const scaled = value * BigInt(unit_ms);
-    const moment = relative ? scaled + BigInt(Math.floor(this.now_ms)) : scaled;
+    const moment = relative
+      ? scaled + BigInt(Math.floor(scaled > 0n ? this.keyspace.lifeBegins_ms : this.now_ms))
+      : scaled;
     if (scaled > limit || scaled < -limit || moment > limit) throw replyError(invalidExpireText(this.commandName));
     return moment > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(moment);
   }

@@ -139,8 +139,12 @@ export class RedisDoor implements Door {
     options.catalog.watch(BACKUP_SECTION, () => this.#admitAll());
     this.clients = new ClientRegistry<ClientConnection>(clock);
     const { clients } = this;
+    options.catalog.lease.watch(() => {
+      for (const connection of this.#connections) connection.leaseChanged();
+    });
     this.#services = {
       router,
+      lease: options.catalog.lease,
       clock,
       logger,
       prng,

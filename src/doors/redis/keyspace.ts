@@ -87,6 +87,11 @@ export class Keyspace {
     this.misses = 0;
   }
 
+  /** When a lifetime that is given now begins: later than `now_ms` while the cluster's time is in doubt. */
+  get lifeBegins_ms(): number {
+    return this.#transaction.now_ms + (this.#transaction.doubt_ms ?? 0);
+  }
+
   get now_ms(): number {
     return this.#transaction.now_ms;
   }

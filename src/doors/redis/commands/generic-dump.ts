@@ -176,7 +176,7 @@ export const restore = {
     if (context.integer(2) < 0n) throw replyError('ERR Invalid TTL value, must be >= 0');
     const ttl_ms = context.number(2);
     const value = parseDump(context);
-    const expire_ms = ttl_ms === 0 || options.absolute ? ttl_ms : ttl_ms + Math.floor(context.now_ms);
+    const expire_ms = ttl_ms === 0 || options.absolute ? ttl_ms : ttl_ms + Math.floor(context.keyspace.lifeBegins_ms);
     if (expire_ms !== 0 && expire_ms <= context.now_ms) keyspace.remove(slot, key);
     else {
       writeValue(context, key, value, Math.min(expire_ms, Number.MAX_SAFE_INTEGER));

@@ -1,5 +1,7 @@
 /** Finds the command of a request, and answers the request itself if the connection may not run it. */
+
 import { RESTORING_TEXT } from '../../../cluster/backup/records.ts';
+import { NO_LEASE_TEXT } from '../../../cluster/catalog/catalog-lease.ts';
 import { type Command, CommandKind } from '../command-table.ts';
 import type { ClientConnection } from '../connection-view.ts';
 import { arityText, ErrorText, unknownCommandText, unknownSubcommandText } from '../errors.ts';
@@ -16,6 +18,12 @@ const HTTP_WORD_MAX = 5;
 /** What a client of RESP2 may send while it listens: it could not tell other answers from messages. */
 const WHILE_LISTENING = new Set(
   'subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset'.split(' '),
+);
+
+/** What a node answers that cannot confirm its users: probes, the way to other nodes, and the state of the connection. */
+const WITHOUT_LEASE = new Set(
+  `ping quit reset multi discard unwatch select readonly readwrite info client|setname client|setinfo
+  cluster|info cluster|slots cluster|shards cluster|nodes cluster|myid`.split(/\s+/),
 );
 
 export class Admission {
@@ -35,11 +43,12 @@ export class Admission {
   }
 
   /** Undefined when the request has been dealt with. */
-  admit(request: Request): ConnectionCommand | undefined {
+  admit(request: Request, hasLease: boolean): ConnectionCommand | undefined {
     const command = this.#find(request);
     if (command === undefined) return undefined;
     if (!command.arityFits(request.count)) this.#refuseArity(command);
     else if (this.#connection.isLoading) this.#answerWhileLoading(command);
+    else if (!hasLease && !needsNoLease(command, request)) this.#refuseWithoutLease(command);
     else {
       const refusal = this.#refusalOf(command, request);
       if (refusal === undefined) return command;
@@ -83,6 +92,11 @@ export class Admission {
     return `ERR Can't execute '${command.fullName}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
   }
 
+  #refuseWithoutLease({ fullName }: ConnectionCommand): void {
+    this.refuse(`CLUSTERDOWN ${NO_LEASE_TEXT}`);
+    if (fullName === 'exec') this.#transaction.reset();
+  }
+
   #refuseUnknown(request: Request): void {
     const connection = this.#connection;
     if (request.length(0) <= HTTP_WORD_MAX && HTTP_WORDS.includes(request.word(0))) {
@@ -121,4 +135,9 @@ export class Admission {
     else if (name === 'multi' || name === 'watch') this.#missedTransaction = true;
     else if (name === 'exec' || name === 'discard') this.#missedTransaction = false;
   }
+}
+
+function needsNoLease({ fullName }: ConnectionCommand, request: Request): boolean {
+  // With more arguments HELLO may log in.
+  return WITHOUT_LEASE.has(fullName) || (fullName === 'hello' && request.count <= 2);
 }
