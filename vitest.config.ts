@@ -3,9 +3,9 @@ import { defineConfig } from 'vitest/config';
 /** They put something in the place of a module, which has to be theirs alone then. */
 const ALONE = ['src/node/open-store.test.ts', 'src/pg/server/unknown-room.test.ts', 'src/storage/lmdb-store.test.ts'];
 
-/** The programs of the newest supported PostgreSQL. The gateway's tests run a second time with them. */
+/** The programs of the newest PostgreSQL that comes with its clients. The gateway's tests run a second time with them. */
 const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';
-const GATEWAY = ['test/postgres-{failover,pooling,session-state,sharing,statements,users}.test.ts'];
+const GATEWAY = ['test/postgres-{failover,functions,pooling,session-state,sharing,statements,users}.test.ts'];
 
 export default defineConfig({
   test: {

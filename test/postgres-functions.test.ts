@@ -120,6 +120,21 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     expect([await other.value('SHOW track_counts'), await one.value('SHOW track_counts')]).toEqual(['on', 'off']);
   });
 
+  test('a switchover waits until what a function has set is known', async () => {
+    const [one] = await begin(body("SET app.tenant = 'b'"));
+    await one.ask(ask('BEGIN; SELECT f()'));
+    const active = door.quiesce(WAIT.timeout).then(() => door.poolRows()[0]?.clientsActive);
+    await one.ask(ask('COMMIT'));
+    expect(await active).toBe(0);
+  });
+
+  test('a role that may not read the catalog of functions still shares connections', async () => {
+    await begin('CREATE ROLE berta LOGIN; REVOKE SELECT ON pg_proc FROM PUBLIC');
+    const client = await RawClient.open(door.port, { user: 'berta', database: `d${databases}` });
+    for (let turn = 0; turn < 2; turn++) expect(await client.value('SELECT 1')).toBe('1');
+    expect(pinned()).toBe(0);
+  });
+
   test('functions that leave nothing keep no connection', async () => {
     const clients = await begin(`CREATE TABLE t (role text);
       ${body("UPDATE t SET role = 'x'; PERFORM set_config('app.tenant', 'b', true), pg_advisory_xact_lock(1)")}`);

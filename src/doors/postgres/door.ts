@@ -32,7 +32,8 @@ import { ServerRoom } from './pool/server-room.ts';
 import { checkTablespace } from './pool/tablespace-check.ts';
 import { errorResponse } from './protocol/messages.ts';
 import { RoleKeeper } from './roles/role-keeper.ts';
-import { stateOf, superusersOf } from './roles/role-state.ts';
+import { superusersOf } from './roles/role-state.ts';
+import { RoleWatch } from './roles/role-watch.ts';
 import type { GatewayControl, PostgresServers } from './servers.ts';
 import { Admissions } from './session/admission.ts';
 import type { ClientSession } from './session/client-session.ts';
@@ -106,10 +107,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly #pools = new Map<string, Pool>();
   readonly #logins = new Set<Login>();
   readonly #sessions = new Map<number, ClientSession>();
-  /** Who has sessions, and which role of PostgreSQL that was; '' while it is not known, null for none of the cluster. */
-  readonly #users = new Map<string, string | null>();
-  /** What those roles were when their pools were renewed last. */
-  readonly #roleStates = new Map<string, string>();
+  readonly #users: RoleWatch;
   readonly #databaseUse: DatabaseUse;
   readonly #subscriptions: SubscriptionKeeper;
   readonly #quiescing = new Set<() => void>();
@@ -138,6 +136,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.causalReads = new CausalReads(this, clock);
     this.listeners = new Listeners(this);
     this.roles = new RoleKeeper(this, router);
+    this.#users = new RoleWatch(options.access);
     this.admissions = new Admissions(this);
     this.sessionList = new SessionList(this.#sessions, router);
     this.#databaseUse = new DatabaseUse(this, this.#pools, this.#sessions);
@@ -248,11 +247,11 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     return this.#running;
   }
 
-  /** Transactions on the primary. */
+  /** Transactions on the primary, and the questions that follow them: a session is lost with either. */
   get #running(): number {
     let count = 0;
     for (const session of this.#sessions.values()) {
-      if (session.pool.kind === 'primary' && session.isInTransaction) count += 1;
+      if (session.pool.kind === 'primary' && session.connection?.isQuiet === false) count += 1;
     }
     return count;
   }
@@ -270,10 +269,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     if (pool === undefined) {
       pool = new Pool(this, kind, database, user, atStart);
       this.#pools.set(key, pool);
-      if (!this.#users.has(user)) {
-        this.#users.set(user, this.isRole(user) ? (this.oidOf(user) ?? '') : null);
-        this.#roleStates.set(user, this.#stateOfRole(user, superusersOf(this.access.roles)));
-      }
+      this.#users.add(user);
     }
     return pool;
   }
@@ -527,49 +523,19 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.transactionEnded();
   }
 
-  /**
-   * Sessions of a role that was removed end, also when there is another one of the same name by now. A role that has
-   * changed gets new backends, since old ones remember what it was at their start.
-   */
   #usersChanged(): void {
-    const superusers = superusersOf(this.access.roles);
-    for (const [user, before] of this.#users) {
-      const state = this.#stateOfRole(user, superusers);
-      if (state !== this.#roleStates.get(user)) this.#renewRole(user);
-      this.#roleStates.set(user, state);
-      const role = this.access.roles.get(user);
-      const oid = role === undefined ? null : (role.postgres?.oid ?? '');
-      if (oid === before) continue;
-      this.#users.set(user, oid);
-      if (before !== null && before !== '') this.#leaveRole(user);
-      else if (before === '' && oid === null) this.#leaveRole(user);
+    for (const { user, isRemoved } of this.#users.takeChanges()) {
+      for (const session of isRemoved ? [...this.#sessions.values()] : [])
+        if (session.pool.user === user) session.terminate(roleRemoved(user));
+      for (const pool of this.#pools.values()) if (pool.user === user) pool.renew();
     }
     this.roles.sweep();
-  }
-
-  /** Without what only the gateway checks. */
-  #stateOfRole(user: string, superusers: ReadonlySet<string>): string {
-    const role = this.access.roles.get(user);
-    if (role === undefined) return '';
-    const { login, superuser, memberOf } = stateOf(role, superusers.has(user));
-    return JSON.stringify([login, superuser, memberOf]);
   }
 
   #forget(key: string, user: string): void {
     this.#pools.delete(key);
     for (const pool of this.#pools.values()) if (pool.user === user) return;
     this.#users.delete(user);
-    this.#roleStates.delete(user);
-  }
-
-  #leaveRole(user: string): void {
-    for (const session of [...this.#sessions.values()])
-      if (session.pool.user === user) session.terminate(roleRemoved(user));
-    this.#renewRole(user);
-  }
-
-  #renewRole(user: string): void {
-    for (const pool of this.#pools.values()) if (pool.user === user) pool.renew();
   }
 
   #sweep(): void {

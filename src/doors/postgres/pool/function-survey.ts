@@ -5,11 +5,13 @@
  *
  * The catalog is read when a client of any gateway defines a function, and once a second for those that functions define.
  */
+import { fieldOf } from '../protocol/messages.ts';
 import { dottedNamesIn, type PossibleState, possibleStateOf } from '../sql/session-state.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { Rows, ServerConnection } from './server-connection.ts';
 
 const EVERY_MS = 1_000;
+const INSUFFICIENT_PRIVILEGE = '42501';
 /** Objects with lower oids came with PostgreSQL. */
 const OF_USERS = 'p.oid >= 16384';
 /** A function is known by the transaction that wrote it, so each is read once, also during a migration that makes thousands. */
@@ -67,9 +69,9 @@ export class FunctionSurvey {
     const { now_ms } = this.#host;
     const finish = (error: Buffer | null, byVersion: Map<string, readonly Routine[]>): void => {
       if (error === null) this.#adopt(byVersion);
-      // The role may not read pg_proc, or its client allows no statement the time.
-      else if (!connection.isClosed) this.possible = { ...this.possible, listedSettings: true, unmovable: true };
-      if (!connection.isClosed) this.#surveyedAt_ms = Math.max(this.#surveyedAt_ms, now_ms);
+      // Any other failure passes: a lost connection, or the statement_timeout of its last client.
+      const isFinal = error === null || fieldOf(error, 0, error.length, 'C') === INSUFFICIENT_PRIVILEGE;
+      if (isFinal) this.#surveyedAt_ms = Math.max(this.#surveyedAt_ms, now_ms);
       done();
     };
     connection.work(VERSIONS, (error, rows) => {
@@ -102,7 +104,7 @@ export class FunctionSurvey {
 function bodiesQuery(versions: readonly string[]): string {
   const ascii = (text: string): string =>
     `pg_catalog.regexp_replace(${text}, '[^ -~' || pg_catalog.chr(10) || ']', ' ', 'g')`;
-  return `SELECT p.xmin, ${ascii('p.proname::pg_catalog.text')}, ${ascii(`pg_catalog.substr(body, at, ${PIECE_CHARS + OVERLAP_CHARS})`)},
+  return `SET LOCAL statement_timeout = 0; SELECT p.xmin, ${ascii('p.proname::pg_catalog.text')}, ${ascii(`pg_catalog.substr(body, at, ${PIECE_CHARS + OVERLAP_CHARS})`)},
       CASE WHEN p.prosrc = 'dblink_get_connections' THEN pg_catalog.encode(pg_catalog.convert_to(n.nspname, 'UTF8'), 'hex') END
     FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace,
       coalesce(pg_catalog.pg_get_function_sqlbody(p.oid), p.prosrc) body,

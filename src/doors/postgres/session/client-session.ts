@@ -334,6 +334,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     statistics.transactions += 1;
     if (this.pool.kind === 'read') statistics.standbyTransactions += 1;
     this.#settling.transactionEnded(connection);
+    this.#host.transactionEnded();
   }
 
   wasCancelledUnseen(connection: ServerConnection): boolean {
@@ -376,7 +377,6 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   tellEnd(): void {
     this.#output.addNotifications();
     this.#flush();
-    this.#host.transactionEnded();
   }
 
   discarded(): void {
@@ -415,6 +415,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
       this.#state = 'attached';
       this.#input.resume();
     } else this.#detach(connection);
+    this.#host.transactionEnded();
   }
 
   #detach(connection: ServerConnection): void {

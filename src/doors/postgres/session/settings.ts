@@ -113,12 +113,10 @@ export function restQuery(
   functions: { readonly possible: { readonly listedSettings: boolean }; readonly dblinkSchema: string | null },
 ): string {
   const { possible, dblinkSchema } = functions;
-  const isTemporary = '= pg_catalog.pg_my_temp_schema() AND pg_catalog.pg_my_temp_schema() <> 0';
   const sources = [
     "pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid()",
-    `pg_class WHERE relnamespace ${isTemporary}`,
-    `pg_type WHERE typnamespace ${isTemporary}`,
-    `pg_proc WHERE pronamespace ${isTemporary}`,
+    // Whatever is in a schema depends on it, and this has an index.
+    "pg_depend WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema()",
     'pg_cursors',
     "pg_prepared_statements WHERE from_sql OR NOT pg_catalog.starts_with(name, 'S_folkmoot_')",
     'pg_listening_channels()',

@@ -11,6 +11,9 @@ test.each([
   ["EXECUTE 'SELECT set_config(''app.c'', $1, false)'", 'app.c'],
   ["BEGIN SET TIME ZONE 'UTC'; END", 'listedSettings unmovable'],
   ["EXECUTE format('SET app.%I = 1', name)", 'listedSettings computedSetting unmovable'],
+  ["SET\n  LOCAL a = 1; EXECUTE 'UPDATE ' || t || ' SET ' || list; PERFORM set_config(a, b, is_local => true)", ''],
+  ["EXECUTE 'SET ' || name || ' = 1'", 'listedSettings computedSetting unmovable'],
+  ["EXECUTE before || 'SET ROLE ' || name", 'listedSettings unmovable'],
   ['CREATE LOCAL TEMPORARY TABLE t ()', 'unmovable'],
 ])('%s may leave: %s', (body, expected) => {
   const { customSettings, ...flags } = possibleStateOf(body);

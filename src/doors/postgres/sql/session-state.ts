@@ -16,9 +16,13 @@ export interface PossibleState {
 
 const UNMOVABLE =
   /\bpg_(?:try_)?advisory_lock|\b(?:create|into|replace|local|global)\s+temp(?:orary)?\b|\bpg_temp\b|\b(?:listen|prepare)\s|\bwith\s+hold\b|\bdblink_connect/i;
-/** Where a statement can begin, unlike the SET of an UPDATE. The group is the name, where it is written out. */
-const SET =
-  /(?:(?:^|[;'$]|\*\/|\b(?:begin|then|else|loop)\b|--[^\n]{0,200}\n)\s*|")(?:re)?set\s+(?!local\b|constraints\b|transaction\b)(?:session\s+)?("?\w+(?:"?\."?\w+)*(?![\w.%]))?/gi;
+/** Where a statement can begin, unlike the SET of an UPDATE: also a string that is executed. */
+const START = /^|[;$]|\b(?:begin|then|else|loop)\b|(?:\bexecute|\bselect|[(=,])\s*e?['"]/.source;
+/** Also in the middle of an UPDATE: after a comment, or in a piece of a string. There a missing name says nothing. */
+const POSSIBLE_START = /'|\*\/|--[^\n]{0,200}\n/.source;
+const VERB = /\s*(?:re)?set\s+(?!\s|local\b|constraints\b|transaction\b)(?:session\s+)?/.source;
+const NAME = /("?\w+(?:"?\."?\w+)*(?![\w.%]))/.source;
+const SET = new RegExp(`(?:${START})${VERB}${NAME}?|(?:${POSSIBLE_START})${VERB}${NAME}`, 'gi');
 const SET_CONFIG = /\bset_config"?\s*\(\s*(?:'+([\w.]+)'+(?:::text)?\s*,)?/gi;
 const UPDATE_SETTINGS = /\bupdate\s+(?:pg_catalog\.)?pg_settings\b/i;
 /** Bounds the search for the end of a call. */
@@ -26,7 +30,9 @@ const ARGUMENT_CHARS_MAX = 2_000;
 
 export function possibleStateOf(body: string): PossibleState {
   const calls = [...body.matchAll(SET_CONFIG)].filter(({ index }) => !isLocal(body, body.indexOf('(', index)));
-  const names = [...body.matchAll(SET), ...calls].map(([, name]) => name?.replaceAll('"', '').toLowerCase() ?? '');
+  const names = [...body.matchAll(SET), ...calls].map(
+    ([, one, other]) => (one ?? other)?.replaceAll('"', '').toLowerCase() ?? '',
+  );
   const listedSettings = names.some((name) => !name.includes('.')) || UPDATE_SETTINGS.test(body);
   return {
     customSettings: names.filter((name) => name.includes('.')),
@@ -48,7 +54,7 @@ function isLocal(body: string, open: number): boolean {
   let depth = 0;
   for (const { 0: mark, index } of call.matchAll(/[()]/g)) {
     depth += mark === '(' ? 1 : -1;
-    if (depth === 0) return /,\s*true\s*$/i.test(call.slice(0, index));
+    if (depth === 0) return /(?:,|=>|:=)\s*true\s*$/i.test(call.slice(0, index));
   }
   return false;
 }
