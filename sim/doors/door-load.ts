@@ -21,7 +21,7 @@ const PROTOCOLS = {
   redis: {
     fresh: 'once',
     hot: ['register', 'counter', 'append', 'transactions', 'list', 'set', 'zset', 'hash'],
-    always: ['pipeline', 'pipeline'],
+    always: ['pipeline', 'pipeline', 'pipeline'],
     scans: [scanSingleEndpoint, scanMasters, scanMasters],
   },
   cql: {

@@ -167,6 +167,7 @@ rate-limiter-flexible and socket.io's three adapters. [Limits](../LIMITS.md#door
   Until then its node answers nobody. Other nodes take over its tablets after a second or two, and writes that were
   forwarded to it meanwhile have an unknown outcome.
 * A subscription is confirmed when all live nodes know it, and PUBLISH is answered when they have the message.
+  It waits about a second for a node that does not answer.
 * A subscriber gets every message, in order, or is disconnected. Each node keeps 32 MB of messages for a node that is away.
   Only messages that a node has not passed on when it dies are lost unnoticed.
 * Shard channels reach listeners on any node; nobody has to subscribe anew when a leader moves.

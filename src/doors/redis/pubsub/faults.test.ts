@@ -2,7 +2,9 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
-import type { TestRouter } from '../single-node-router.test-support.ts';
+import { TestClock, type TestRouter } from '../single-node-router.test-support.ts';
+import { Heard } from './listeners.ts';
+import { BATCH_SPAN_MS } from './outbox.ts';
 import { PubSub } from './pubsub.ts';
 
 const PATIENCE = { timeout: 10_000 };
@@ -85,4 +87,28 @@ test('and when a message that was kept for its node would come behind a later on
   expect(decode(await listener.next())).toContain('later');
   doors.cluster.unreachable.clear();
   await listener.closed;
+});
+
+test('a node that was restarted passes over what was kept for its last run', async ({ onTestFinished }) => {
+  doors.cluster.setAlive(2, false);
+  await doors.doors[1]?.stop();
+  await publisher.line('PUBLISH c stale');
+  const clock = new TestClock();
+  // Its subscribers come when the stale batch is complete.
+  const kept_ms = clock.monotonic_ms();
+  await expect.poll(() => clock.monotonic_ms() - kept_ms, PATIENCE).toBeGreaterThan(2 * BATCH_SPAN_MS);
+  const restarted = new PubSub(doors.cluster.routers[1] as TestRouter, clock, 'next life');
+  onTestFinished(() => restarted.stop());
+  const heard: string[] = [];
+  restarted.listeners.add('channel', 'c', {
+    resp3: false,
+    heard: new Heard(),
+    push: (bytes) => heard.push(bytes.toString()),
+    pushBehind: () => undefined,
+    missedMessage: () => heard.push('closed'),
+  });
+  doors.cluster.setAlive(2, true);
+  await publisher.line('PUBLISH c fresh');
+  await expect.poll(() => heard.join(), PATIENCE).toContain('fresh');
+  expect(heard).toHaveLength(1);
 });

@@ -8,7 +8,7 @@ import type { Request } from '../request.ts';
 import { FLUSHED, type MessageKind } from './kinds.ts';
 import type { Listeners } from './listeners.ts';
 import { Word } from './news.ts';
-import type { Envelope } from './outbox.ts';
+import { BATCH_SPAN_MS, type Envelope } from './outbox.ts';
 
 const HEAD_PARTS = 6;
 const ENVELOPE_PARTS = 6;
@@ -17,6 +17,7 @@ export class Inbox {
   readonly #listeners: Listeners;
   readonly #clock: Clock;
   readonly #invalidate: (key: string | undefined, channel: string) => void;
+  readonly #started_ms: number;
   readonly #lastBatches = new Map<NodeId, { readonly life: string; readonly number: number }>();
   /** The newest term of each tablet that a message has come from. */
   readonly #terms = new Map<TabletId, number>();
@@ -24,6 +25,7 @@ export class Inbox {
   constructor(listeners: Listeners, clock: Clock, invalidate: (key: string | undefined, channel: string) => void) {
     this.#listeners = listeners;
     this.#clock = clock;
+    this.#started_ms = clock.monotonic_ms();
     this.#invalidate = invalidate;
   }
 
@@ -37,13 +39,19 @@ export class Inbox {
     const last = this.#lastBatches.get(from);
     if (last?.life !== batch.life || last.number < batch.number) {
       this.#lastBatches.set(from, batch);
-      if (request.length(4) > 0) this.#listeners.closeAll();
-      const made_ms = request.length(5) > 0 ? this.#clock.monotonic_ms() - Number(request.string(5)) : undefined;
-      for (let at = HEAD_PARTS; at + ENVELOPE_PARTS <= request.count; at += ENVELOPE_PARTS) {
-        this.deliver(from, envelopeAt(request, at, true), made_ms);
-      }
+      this.#deliverBatch(from, request);
     }
     return request.length(3) > 0;
+  }
+
+  #deliverBatch(from: NodeId, request: Request): void {
+    const made_ms = request.length(5) > 0 ? this.#clock.monotonic_ms() - Number(request.string(5)) : undefined;
+    // It was kept for the listeners of this node's last run.
+    if (made_ms !== undefined && made_ms + BATCH_SPAN_MS < this.#started_ms) return;
+    if (request.length(4) > 0) this.#listeners.closeAll();
+    for (let at = HEAD_PARTS; at + ENVELOPE_PARTS <= request.count; at += ENVELOPE_PARTS) {
+      this.deliver(from, envelopeAt(request, at, true), made_ms);
+    }
   }
 
   /** `made_ms`: of a message whose sender has not waited for it. Returns to how many it went. */

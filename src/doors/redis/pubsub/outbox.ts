@@ -14,8 +14,14 @@ import { FLUSHED, type Message } from './kinds.ts';
 import { Word } from './news.ts';
 
 const BATCH_BYTES_MAX = 262_144;
+/** A batch takes messages for so long, so its age says when each was published. */
+export const BATCH_SPAN_MS = 100;
+/** Senders wait no longer for a node that seems alive and does not answer. */
+const CONFIRM_TIMEOUT_MS = 1_000;
 /** Beyond this the messages for a node are dropped, and it closes its subscribers. As Redis's limit for one subscriber. */
 export const BACKLOG_BYTES_MAX = 32 * 1_048_576;
+/** The same for a node that answers: many senders, or some who do not wait, can be faster than it. */
+const QUEUE_BYTES_MAX = 8 * BACKLOG_BYTES_MAX;
 /** What a message takes in memory beside its bytes. */
 const MESSAGE_OVERHEAD_BYTES = 128;
 
@@ -67,7 +73,8 @@ export class Outbox {
   #lastNumber = 0;
   /** A call is under way, or will be made at the end of the turn. */
   #isBusy = false;
-  /** The last call has failed. */
+  #called_ms = 0;
+  /** The last call has failed, or takes too long. */
   #isFailing = false;
 
   constructor(node: NodeId, router: Router, clock: Clock, life: string) {
@@ -82,12 +89,11 @@ export class Outbox {
     const isAway = this.#isFailing || !this.#isPresent();
     if (isAway && this.#bytes > BACKLOG_BYTES_MAX) this.#dropAll();
     let batch = this.#batches.at(-1);
-    if (batch === undefined || batch.wasSent || batch.bytes >= BATCH_BYTES_MAX) batch = this.#begin(false);
+    if (batch === undefined || !this.#takesMore(batch)) batch = this.#begin(false);
     batch.isLate ||= isAway;
     batch.asks ||= !hasTold;
     this.#put(batch, envelope);
-    // Senders who do not wait, such as expiry, can be faster than a node that answers.
-    if (this.#bytes - batch.bytes > 8 * BACKLOG_BYTES_MAX) this.#dropAll();
+    if (this.#bytes - batch.bytes > QUEUE_BYTES_MAX) this.#dropAll();
     if (this.#isBusy || !this.#isPresent()) return;
     this.#isBusy = true;
     this.#clock.endOfTurn(this.#send);
@@ -104,9 +110,13 @@ export class Outbox {
   /** Called now and then: the node may be back. */
   retry(): void {
     if (!this.#isBusy) this.#send();
+    else if (this.#batches[0]?.wasSent && this.#clock.monotonic_ms() - this.#called_ms > CONFIRM_TIMEOUT_MS) {
+      this.#isFailing = true;
+      this.#stopWaiting();
+    }
   }
 
-  /** The node has been restarted or removed: those who listened there are gone. */
+  /** The node has been removed. */
   clear(): void {
     const batches = this.#batches;
     this.#batches = [];
@@ -114,8 +124,12 @@ export class Outbox {
     for (const batch of batches) release(batch);
   }
 
+  #takesMore({ wasSent, bytes, begun_ms }: Batch): boolean {
+    return !wasSent && bytes < BATCH_BYTES_MAX && this.#clock.monotonic_ms() - begun_ms < BATCH_SPAN_MS;
+  }
+
   #isPresent(): boolean {
-    return this.#router.view().nodes.some(({ id, alive }) => id === this.#node && alive);
+    return this.#router.view().nodes.some(({ id, alive, connected }) => id === this.#node && alive && connected);
   }
 
   #begin(followsLoss: boolean): Batch {
@@ -160,6 +174,7 @@ export class Outbox {
       return;
     }
     batch.wasSent = true;
+    this.#called_ms = this.#clock.monotonic_ms();
     const isNumbered = hasVersion(this.#router.view(), ClusterVersion.v0_3);
     const request = encodeRequest(Request.from(isNumbered ? this.#numbered(batch) : unnumbered(batch)), 0, false);
     this.#router.call(this.#node, Service.redisPubSub, request, (reply, sent) => {

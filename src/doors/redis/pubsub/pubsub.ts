@@ -79,10 +79,7 @@ export class PubSub {
     const life = this.#neighbours.lifeOf(from);
     if (!readNews(request, from, this.#neighbours)) return TELL_ALL;
     // It has been restarted, and has forgotten what it was told.
-    if (life !== undefined && life !== this.#neighbours.lifeOf(from)) {
-      this.#outboxes.get(from)?.clear();
-      this.#news.tellAll(from);
-    }
+    if (life !== undefined && life !== this.#neighbours.lifeOf(from)) this.#news.tellAll(from);
     return DONE;
   }
 

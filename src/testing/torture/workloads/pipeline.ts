@@ -1,7 +1,9 @@
 /**
- * Pipelines of RPUSH on one connection, to two lists that mostly lie on different tablets. Each command is checked by itself as an
+ * Pipelines of RPUSH on one connection, to two lists of different tablets. Each command is checked by itself as an
  * operation on its list, and `misordered` checks that they took effect in the order in which they were sent.
  */
+import { SLOT_COUNT } from '../../../cluster/view.ts';
+import { slotOf } from '../../../doors/redis/slot.ts';
 import type { Operation } from '../../linearizability/history.ts';
 import { list } from '../../linearizability/models/list.ts';
 import type { Piped } from '../session.ts';
@@ -19,8 +21,17 @@ const PUSHES_MAX = 12;
 const LATER: Side = 1;
 const EARLIER: Side = 0;
 
-const keyOf = (key: string, side: Side): string => (side === EARLIER ? key : `{later${key.slice(1)}`);
 const itemOf = (token: string, index: number): string => `${token}.${index}`;
+const slotOfKey = (key: string): number => slotOf(Buffer.from(key), 0, key.length);
+
+/** The later list lies more than a third of the slots away. */
+function keyOf(key: string, side: Side): string {
+  if (side === EARLIER) return key;
+  for (let variant = 0; ; variant += 1) {
+    const later = `{${variant}.${key.slice(1)}`;
+    if (Math.abs(slotOfKey(later) - slotOfKey(key)) > SLOT_COUNT / 3 + 1) return later;
+  }
+}
 
 export const pipelineWorkload = defineWorkload<Input, Output>({
   name: 'pipeline',
@@ -31,7 +42,7 @@ export const pipelineWorkload = defineWorkload<Input, Output>({
   operationsPerKey: 40,
 
   draw({ prng, token }) {
-    if (prng.chance(0.25)) return ['read'];
+    if (prng.chance(0.4)) return ['read'];
     const laterShare = prng.pick([0, 0.5]);
     const length = 2 + prng.below(PUSHES_MAX - 1);
     return ['push', token, Array.from({ length }, () => (prng.chance(laterShare) ? LATER : EARLIER))];
