@@ -15,6 +15,7 @@ import { socketOn } from './sim-socket.ts';
 /** No fault names it: clients reach both sides of a partition. */
 const MACHINE = 255;
 const TIMEOUT_MS = 1_500;
+const BURST_GAP_MS = 25;
 
 export class ClientMachine {
   readonly world: SimWorld;
@@ -40,7 +41,11 @@ export class ClientMachine {
     this.#impatient(new RespConnection(host, port, { socket: this.#socket(host, port) }));
 
   redisSession(port: number): Session {
-    return new Session({ ...this.#sessionOptions(port), connect: this.respLine });
+    return new Session({
+      ...this.#sessionOptions(port),
+      connect: this.respLine,
+      pause: () => this.pause(BURST_GAP_MS),
+    });
   }
 
   cqlSession(pageRows?: number): CqlSession {

@@ -21,7 +21,7 @@ const PROTOCOLS = {
   redis: {
     fresh: 'once',
     hot: ['register', 'counter', 'append', 'transactions', 'list', 'set', 'zset', 'hash'],
-    always: ['pipeline', 'pipeline', 'pipeline'],
+    always: ['pipeline', 'pipeline'],
     scans: [scanSingleEndpoint, scanMasters, scanMasters],
   },
   cql: {
@@ -99,6 +99,8 @@ export class DoorLoad {
     const names = [fresh, ...always, ...Array<string>(HOT_CLIENTS).fill(machine.prng.pick<string>(hot))];
     await Promise.all([
       ...names.map((name, index) => this.#work(this.#client(name), index + 1)),
+      // Writers are all held up when a tablet is, which is when their order is at stake.
+      ...always.map((name, index) => this.#work(this.#client(name), names.length + index + 1, true)),
       ...scans.map((scan) => this.#keepScanning(scan)),
     ]);
   }
@@ -112,7 +114,7 @@ export class DoorLoad {
     return { ...shared, door: 'single', session: machine.redisSession(DOOR_PORTS.redisSingle) };
   }
 
-  async #work(client: LoadClient, process: number): Promise<void> {
+  async #work(client: LoadClient, process: number, onlyReads = false): Promise<void> {
     const { workload, prng } = client;
     const isFresh = workload.keys === 'fresh';
     const seen = new Map<string, unknown>();
@@ -120,7 +122,7 @@ export class DoorLoad {
       await this.#machine.pause(PACE_MS);
       const token = String(this.#world.nextAttempt()).padStart(TOKEN_LENGTH, '0');
       const key = isFresh ? `${workload.name}:${token}` : `{${workload.name}:${prng.below(2)}}`;
-      const input = workload.draw({ prng, token, seen: seen.get(key) });
+      const input = onlyReads ? workload.read : workload.draw({ prng, token, seen: seen.get(key) });
       const result = await this.#load.perform(client, process, key, input);
       seen.set(key, result && workload.seen?.(input, result.output));
       if (isFresh && result !== undefined) this.#acknowledgedKeys.push(key);

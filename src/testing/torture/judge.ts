@@ -84,7 +84,7 @@ function inParts(
       operations.push(...whole);
       continue;
     }
-    for (const part of whole.flatMap((operation) => parts.of(operation))) {
+    for (const part of whole.flatMap((operation) => parts.of(operation, whole))) {
       models.set(part.key, parts.model);
       operations.push(part);
     }

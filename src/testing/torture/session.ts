@@ -2,6 +2,7 @@
  * One client of a torture run: a process of the history, with one operation under way at a time. It goes through one door
  * and tells the three outcomes apart: done (with a reply), certainly not done, and unknown.
  */
+import { setTimeout } from 'node:timers/promises';
 import type { Prng } from '../../base/prng.ts';
 import { ConnectionLost } from '../connection-lost.ts';
 import type { Endpoint } from '../redis/cluster-client.ts';
@@ -24,6 +25,8 @@ export interface SessionOptions {
   readonly redirect?: boolean;
   /** How a node is reached; by a connection of its own when left out. */
   readonly connect?: (host: string, port: number, timeout_ms: number) => RespLine;
+  /** Waits between the bursts of a pipeline; on the real clock when left out. */
+  readonly pause?: () => Promise<void>;
   /** Puts something between the session and its connections; for runs that must be found out. */
   readonly through?: (line: RespLine) => RespLine;
 }
@@ -33,8 +36,9 @@ const UNKNOWN = new Set(['TIMEOUT']);
 /** Replies that promise that nothing was executed. */
 const REFUSED = new Set(['CLUSTERDOWN', 'TRYAGAIN', 'LOADING', 'ASK', 'MASTERDOWN', 'MOVED', 'EXECABORT', 'MISCONF']);
 const REDIRECTIONS_MAX = 5;
-/** A pipeline's further commands leave as replies come, so that they meet those that the server is trying again. */
-const PIPELINE_DEPTH = 4;
+/** A pipeline leaves in bursts, so that its later commands meet those that the server is trying again. */
+const BURST_COMMANDS = 3;
+const BURST_GAP_MS = 3;
 
 export class Session {
   readonly #options: SessionOptions;
@@ -51,11 +55,11 @@ export class Session {
     return this.#follow(key, (line) => line.send(...args));
   }
 
-  /** Sends the commands over one connection, several at a time. Rejects as `command` does only if none of them was done. */
+  /** Sends the commands over one connection, without waiting for replies. Rejects as `command` does only if none of them was done. */
   async pipeline(key: string, commands: readonly (readonly string[])[]): Promise<Piped[]> {
     let results: Piped[] = [];
     await this.#follow(key, async (line) => {
-      const replies = await stream(line, commands);
+      const replies = await stream(line, commands, this.#options.pause ?? (() => setTimeout(BURST_GAP_MS)));
       results = replies.map(pipedOf);
       if (results.some((result) => result !== 'failed')) return null;
       const [first = null] = replies;
@@ -177,10 +181,11 @@ async function execute(line: RespLine, commands: readonly (readonly string[])[])
 async function stream(
   line: RespLine,
   commands: readonly (readonly string[])[],
+  pause: () => Promise<void>,
 ): Promise<(RespValue | ConnectionLost)[]> {
   const replies: Promise<RespValue | ConnectionLost>[] = [];
   for (const [index, command] of commands.entries()) {
-    if (index >= PIPELINE_DEPTH) await replies[index - PIPELINE_DEPTH];
+    if (index > 0 && index % BURST_COMMANDS === 0) await pause();
     const reply = line.send(...command).catch((error: unknown) => {
       if (error instanceof ConnectionLost) return error;
       throw error;

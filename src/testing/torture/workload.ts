@@ -69,7 +69,11 @@ export interface Workload<Input = unknown, Output = unknown, S = AnySession> {
    */
   readonly parts?: {
     readonly model: string;
-    readonly of: (operation: Operation<Input, Output>) => readonly Operation[];
+    /** `all`: the operations of its key. */
+    readonly of: (
+      operation: Operation<Input, Output>,
+      all: readonly Operation<Input, Output>[],
+    ) => readonly Operation[];
   };
   /** For workloads that send several commands without waiting: where they took effect in another order, in words. */
   misordered?(operations: readonly Operation<Input, Output>[]): readonly string[];

@@ -42,7 +42,7 @@ export const pipelineWorkload = defineWorkload<Input, Output>({
   operationsPerKey: 40,
 
   draw({ prng, token }) {
-    if (prng.chance(0.4)) return ['read'];
+    if (prng.chance(0.25)) return ['read'];
     const laterShare = prng.pick([0, 0.5]);
     const length = 2 + prng.below(PUSHES_MAX - 1);
     return ['push', token, Array.from({ length }, () => (prng.chance(laterShare) ? LATER : EARLIER))];
@@ -66,7 +66,7 @@ export const pipelineWorkload = defineWorkload<Input, Output>({
   misordered,
 });
 
-function partsOf(operation: Operation<Input, Output>): Operation[] {
+function partsOf(operation: Operation<Input, Output>, all: readonly Operation<Input, Output>[]): Operation[] {
   const { key, input, output } = operation;
   if (input[0] === 'read') {
     return [EARLIER, LATER].map((side) => ({ ...operation, key: `${key}${side}`, output: output?.[side] }));
@@ -74,10 +74,15 @@ function partsOf(operation: Operation<Input, Output>): Operation[] {
   return input[2].map((side, index): Operation => {
     const part = { ...operation, key: `${key}${side}`, input: ['append', itemOf(input[1], index)], output: undefined };
     const piped = output?.[index] as Piped<number> | undefined;
-    if (piped === undefined) return part;
-    if (piped === 'failed') return { ...part, outcome: 'failed' };
-    if (piped === 'unknown') return { ...part, outcome: 'unknown', return: Number.POSITIVE_INFINITY };
-    return { ...part, output: piped.reply };
+    if (typeof piped === 'object') return { ...part, output: piped.reply };
+    if (piped === 'failed' || operation.outcome === 'failed') return { ...part, outcome: 'failed' };
+    // A read that shows it tells its place; without that the checker would try every order of a pipeline that timed out.
+    for (const read of all) {
+      if (read.input[0] !== 'read' || read.output === undefined) continue;
+      const place = (read.output[side] as readonly string[]).indexOf(itemOf(input[1], index)) + 1;
+      if (place > 0) return { ...part, outcome: 'ok', output: place, return: Math.max(read.return, operation.call) };
+    }
+    return { ...part, outcome: 'unknown', return: Number.POSITIVE_INFINITY };
   });
 }
 
