@@ -15,7 +15,7 @@ import { socketOn } from './sim-socket.ts';
 /** No fault names it: clients reach both sides of a partition. */
 const MACHINE = 255;
 const TIMEOUT_MS = 1_500;
-const BURST_GAP_MS = 25;
+const BURST_GAP_MS = 20;
 
 export class ClientMachine {
   readonly world: SimWorld;

@@ -37,8 +37,8 @@ const UNKNOWN = new Set(['TIMEOUT']);
 const REFUSED = new Set(['CLUSTERDOWN', 'TRYAGAIN', 'LOADING', 'ASK', 'MASTERDOWN', 'MOVED', 'EXECABORT', 'MISCONF']);
 const REDIRECTIONS_MAX = 5;
 /** A pipeline leaves in bursts, so that its later commands meet those that the server is trying again. */
-const BURST_COMMANDS = 3;
-const BURST_GAP_MS = 3;
+const BURST_COMMANDS = 2;
+const BURST_GAP_MS = 5;
 
 export class Session {
   readonly #options: SessionOptions;

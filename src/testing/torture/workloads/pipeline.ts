@@ -16,7 +16,7 @@ type Input = readonly ['push', token: string, sides: readonly Side[]] | readonly
 /** For each push the length after it, or what became of it; for a read both lists. */
 type Output = readonly (Piped<number> | readonly string[])[];
 
-const PUSHES_MAX = 12;
+const PUSHES_MAX = 32;
 /** A reader looks at this side first. */
 const LATER: Side = 1;
 const EARLIER: Side = 0;
@@ -39,7 +39,7 @@ export const pipelineWorkload = defineWorkload<Input, Output>({
   commands: ['RPUSH', 'LRANGE'],
   model: list.name,
   keys: 'hot',
-  operationsPerKey: 40,
+  operationsPerKey: 20,
 
   draw({ prng, token }) {
     if (prng.chance(0.25)) return ['read'];
