@@ -122,7 +122,7 @@ export class DoorLoad {
       await this.#machine.pause(PACE_MS);
       const token = String(this.#world.nextAttempt()).padStart(TOKEN_LENGTH, '0');
       const key = isFresh ? `${workload.name}:${token}` : `{${workload.name}:${prng.below(2)}}`;
-      const input = onlyReads ? workload.read : workload.draw({ prng, token, seen: seen.get(key) });
+      const input = onlyReads ? workload.read : workload.draw({ prng, token, seen: seen.get(key), isBrief: true });
       const result = await this.#load.perform(client, process, key, input);
       seen.set(key, result && workload.seen?.(input, result.output));
       if (isFresh && result !== undefined) this.#acknowledgedKeys.push(key);

@@ -15,6 +15,8 @@ export interface Draw {
   readonly token: string;
   /** What this client was last told about this key; undefined when that was nothing, or nothing certain. */
   readonly seen: unknown;
+  /** Operations are to be short: simulated faults are many, and each event costs. */
+  readonly isBrief?: boolean;
 }
 
 /** The length of every `Draw.token`: fixed, so that a string made of them can be taken apart. */

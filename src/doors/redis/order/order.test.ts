@@ -1,8 +1,10 @@
 /** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis-order.test.ts. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
+import type { TestRouter } from '../single-node-router.test-support.ts';
 import { slotOf } from '../slot.ts';
 
 let doors: TestDoors;
@@ -63,4 +65,21 @@ test('commands behind one that finds no leader fail with it, instead of waiting 
   doors.cluster.endWaiting();
   const replies = [await client.next(), await client.next(), await client.next()];
   expect(replies.map((reply) => String(reply).split(/\s/)[0])).toEqual(['-CLUSTERDOWN', '-CLUSTERDOWN', '+OK']);
+});
+
+test.each(['GET a', 'MGET a a'])('who sees a later write of a window waits for the earlier one: %s', async (read) => {
+  const [writer, reader] = [await doors.single(1), await doors.single(2)];
+  const router = doors.cluster.routers[0] as TestRouter;
+  const call = router.call.bind(router);
+  const delayed: (() => void)[] = [];
+  router.call = (node, service, request, onReply) => {
+    if (service === Service.redisCommand) delayed.push(() => call(node, service, request, onReply));
+    else call(node, service, request, onReply);
+  };
+  const written = pipeline(writer, 'SET a job|SET b name');
+  await expect.poll(() => reader.line('GET b')).toBe('name');
+  const replies = pipeline(reader, read);
+  await expect.poll(() => doors.doors[1]?.clients.all()[0]?.inFlightCount).toBe(1);
+  for (const send of delayed) send();
+  expect([await written, (await replies).flat().at(-1)]).toEqual([['OK', 'OK'], 'job']);
 });

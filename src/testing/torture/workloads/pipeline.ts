@@ -16,7 +16,9 @@ type Input = readonly ['push', token: string, sides: readonly Side[]] | readonly
 /** For each push the length after it, or what became of it; for a read both lists. */
 type Output = readonly (Piped<number> | readonly string[])[];
 
-const PUSHES_MAX = 32;
+/** So many that a client is mostly in the middle of a pipeline when a leader moves. */
+const PUSHES_MAX = 400;
+const BRIEF_PUSHES_MAX = 16;
 /** A reader looks at this side first. */
 const LATER: Side = 1;
 const EARLIER: Side = 0;
@@ -39,12 +41,12 @@ export const pipelineWorkload = defineWorkload<Input, Output>({
   commands: ['RPUSH', 'LRANGE'],
   model: list.name,
   keys: 'hot',
-  operationsPerKey: 20,
+  operationsPerKey: 8,
 
-  draw({ prng, token }) {
+  draw({ prng, token, isBrief }) {
     if (prng.chance(0.25)) return ['read'];
     const laterShare = prng.pick([0, 0.5]);
-    const length = 2 + prng.below(PUSHES_MAX - 1);
+    const length = 2 + prng.below((isBrief ? BRIEF_PUSHES_MAX : PUSHES_MAX) - 1);
     return ['push', token, Array.from({ length }, () => (prng.chance(laterShare) ? LATER : EARLIER))];
   },
 
