@@ -40,6 +40,8 @@ export class LineageWatch {
   /** Connected peers that have been told the lineage, with the last batch that they were told. */
   readonly #told = new Map<NodeId, number>();
   readonly #distrusted = new Set<NodeId>();
+  /** Peers whose last lineage is the one that is remembered: their batch numbers continue it. */
+  readonly #followed = new Set<NodeId>();
   readonly #batchFrame = Buffer.alloc(BATCH_FRAME_BYTES, Kind.batch);
   #incarnations: readonly Incarnation[] = [];
   #toldGeneration = 0;
@@ -134,7 +136,7 @@ export class LineageWatch {
     if (bytes[0] === Kind.batch && bytes.length === BATCH_FRAME_BYTES) {
       const known = this.#peers.get(from);
       const batch = bytes.readDoubleLE(1);
-      if (known === undefined || this.#distrusted.has(from) || !Number.isSafeInteger(batch)) return;
+      if (known === undefined || !this.#followed.has(from) || !Number.isSafeInteger(batch)) return;
       known.batch = batch;
       this.#isDirty = true;
       return;
@@ -162,8 +164,12 @@ export class LineageWatch {
 
   #check(from: NodeId, told: Lineage): void {
     const finding = this.judge(from, told);
+    this.#followed.delete(from);
     if (finding === 'sound') {
       this.#distrusted.delete(from);
+      // It may have given up its replicas in memory only, and come back with them.
+      if (told.generation === 0 && (this.#peers.get(from)?.generation ?? 0) > 0) return;
+      this.#followed.add(from);
       this.#peers.set(from, { ...told });
       this.#isDirty = true;
       return;

@@ -1,0 +1,80 @@
+import { expect, test } from 'vitest';
+import { silentLogger } from '../../base/log.ts';
+import { MemoryDisk } from '../../storage/memory-disk.test-support.ts';
+import { NEWEST_VERSION } from '../cluster-version.ts';
+import { compareLineage, type Incarnation, type Lineage } from './lineage.ts';
+import { LineageWatch } from './lineage-watch.ts';
+
+const PEER = 2;
+
+function run(epoch: number, firstBatch: number, more: Partial<Incarnation> = {}): Incarnation {
+  return { id: 100 + epoch, epoch, firstBatch, hasServed: false, ...more };
+}
+
+function folder(batch: number, ...incarnations: Incarnation[]): Lineage {
+  return { generation: 1, batch, incarnations };
+}
+
+const REMEMBERED = folder(50, run(1, 0), run(2, 20));
+const PUT_BACK = folder(30, run(1, 0), run(2, 20), run(3, 30));
+
+test.each<[string, Lineage, string]>([
+  ['connected again', REMEMBERED, 'sound'],
+  ['restarted', folder(50, run(1, 0), run(2, 20), run(3, 50)), 'sound'],
+  ['back from a run of an earlier release', folder(90, run(1, 0), run(2, 20), run(4, 90)), 'sound'],
+  ['without its lineage file', folder(50, run(3, 50)), 'sound'],
+  ['rebuilt', { ...PUT_BACK, generation: 2 }, 'sound'],
+  ['copied during its last run', PUT_BACK, 'rolledBack'],
+  ['copied earlier, with a longer log since', folder(99, run(1, 0), run(2, 10, { id: 7 })), 'rolledBack'],
+  ['put back, and has served', folder(99, run(1, 0), run(2, 20), run(3, 30, { hasServed: true })), 'diverged'],
+])('a folder that is %s', (_name, told, finding) => {
+  expect(compareLineage(REMEMBERED, told, false)).toBe(finding);
+});
+
+test('a witness that has served itself has a node rebuilt, whatever that has done', () => {
+  expect(compareLineage(REMEMBERED, folder(99, run(1, 0), run(3, 9, { hasServed: true })), true)).toBe('rolledBack');
+});
+
+/** Takes the frames of a peer, and says whether it is trusted after each lineage. */
+function witness() {
+  const watch = new LineageWatch({
+    disk: new MemoryDisk(),
+    folder: '/data',
+    logger: silentLogger,
+    transport: { process: 1, versionOf: () => NEWEST_VERSION, sendUrgent: () => true },
+    durableBatch: () => 0,
+    generation: () => 1,
+    rolledBack: () => undefined,
+    diverged: () => undefined,
+  });
+  return {
+    trusts(told: Lineage): boolean {
+      watch.frame(PEER, Buffer.concat([Buffer.of(1), Buffer.from(JSON.stringify(told))]));
+      return watch.isTrusted(PEER);
+    },
+    hearsBatch(batch: number): void {
+      const frame = Buffer.alloc(9, 2);
+      frame.writeDoubleLE(batch, 1);
+      watch.frame(PEER, frame);
+    },
+  };
+}
+
+test('a batch that a peer has announced is remembered', () => {
+  const { trusts, hearsBatch } = witness();
+  expect(trusts(REMEMBERED)).toBe(true);
+  hearsBatch(60);
+  expect(trusts(folder(50, ...REMEMBERED.incarnations, run(3, 50)))).toBe(false);
+});
+
+test('a rolled-back node that dies before it has stored the verdict is still rolled back', () => {
+  const { trusts, hearsBatch } = witness();
+  expect(trusts(REMEMBERED)).toBe(true);
+  expect(trusts(PUT_BACK)).toBe(false);
+  // It gives up its replicas, in memory.
+  trusts({ ...PUT_BACK, generation: 0 });
+  hearsBatch(30);
+  const restarted = folder(30, ...PUT_BACK.incarnations, run(4, 30));
+  expect(trusts(restarted)).toBe(false);
+  expect(trusts({ ...restarted, generation: 2 })).toBe(true);
+});
