@@ -74,10 +74,11 @@ export class FormingVotes {
     if (epoch === 0) return reply({ again: true });
     if (clusterId !== '') return errorReply(alreadyFormed(`a member named by --join belongs to cluster ${clusterId}`));
     if (vote !== undefined && vote.founder !== founder) return errorReply(votedFor(vote.founder));
-    // Late, of an attempt that its founder has given up.
-    if (vote !== undefined && vote.attempt > attempt) return reply({ again: true });
+    // Late, or the founder has an empty folder and counts anew: the vote stays its own, and is not returned.
+    const isKept = vote !== undefined && vote.attempt > attempt;
+    const asked = type === 'vote' ? { founder, attempt } : undefined;
     try {
-      await identity.change({ vote: type === 'vote' ? { founder, attempt } : undefined });
+      await identity.change({ vote: isKept ? vote : asked });
       return reply({});
     } catch (error) {
       return errorReply(error);
