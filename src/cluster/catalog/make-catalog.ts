@@ -29,7 +29,7 @@ export function makeCatalog(options: MakeCatalogOptions): CatalogParts {
   const { metadata, leaders, self, isAlive, isConnected } = options;
   const isReachable = (node: NodeId): boolean => node === self() || (isAlive(node) && isConnected(node));
   const metadataLeader = (): NodeId => leaders.get(METADATA_TABLET)?.node ?? 0;
-  const fences = new TabletFences({ ...options, metadata: () => metadata.state });
+  const fences = new TabletFences({ ...options, isReachable, metadata: () => metadata.state });
   const fencing = new ChangeFencing({ ...options, isReachable });
   const lease = new CatalogLease({
     ...options,

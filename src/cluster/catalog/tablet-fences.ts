@@ -50,6 +50,8 @@ export interface TabletFencesOptions {
   readonly rpc: Rpc;
   readonly host: () => TabletHost | null;
   readonly metadata: () => Metadata;
+  /** Alive and connected. */
+  readonly isReachable: (node: NodeId) => boolean;
 }
 
 export class TabletFences {
@@ -112,11 +114,13 @@ export class TabletFences {
   }
 
   async #raiseAll(request: RaiseRequest): Promise<Raised> {
-    const { host, rpc } = this.#options;
+    const { host, rpc, isReachable } = this.#options;
+    // The link of a paused node stays up for seconds, and the answer would wait for it.
+    const relayTo = request.relayTo.filter(isReachable);
     const led = request.tablets.flatMap((id) => host()?.get(id) ?? []).filter(({ serving }) => serving);
     const parts = await Promise.all([
       ...led.map((tablet) => this.#raise(tablet, request)),
-      ...request.relayTo.map((node) => rpc.call(node, RAISE_FENCES, { ...request, relayTo: [] }, RELAY_TIMEOUT_MS)),
+      ...relayTo.map((node) => rpc.call(node, RAISE_FENCES, { ...request, relayTo: [] }, RELAY_TIMEOUT_MS)),
     ]);
     return {
       tablets: parts.flatMap((part) => part?.tablets ?? []),
