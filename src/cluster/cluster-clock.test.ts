@@ -11,7 +11,8 @@ const LONG_MS = 3 * STEP_PATIENCE_MS;
 function machinesOf(...errors_ms: number[]) {
   const truth = new ManualClock();
   const handlers: ServiceHandler[] = [];
-  const world = { errors_ms, slept_ms: 0, delay_ms: 0, down: -1 };
+  // The nodes from 2 on are far away.
+  const world = { errors_ms, slept_ms: 0, delay_ms: 0, farDelay_ms: 0, down: -1 };
   const clocks = errors_ms.map((_, self) => {
     const clock = new ClusterClock({
       machine: {
@@ -27,7 +28,7 @@ function machinesOf(...errors_ms: number[]) {
         call(node, _service, request, onReply) {
           if (node === world.down) return onReply(null, false);
           handlers[node]?.(self, Buffer.from(request), (reply) =>
-            truth.after(world.delay_ms, () => onReply(Buffer.from(reply), true)),
+            truth.after(world.delay_ms + (node >= 2 ? world.farDelay_ms : 0), () => onReply(Buffer.from(reply), true)),
           );
         },
       },
@@ -104,4 +105,11 @@ test('a node that has heard no other clock has no time to serve by', () => {
   world.down = 1;
   world.errorsAfter(LONG_MS);
   expect(world.clocks[0]?.isKnown).toBe(false);
+});
+
+test('two clocks of four that are ahead move nothing forward by answering first', () => {
+  const world = machinesOf(HOUR_MS, HOUR_MS, 0, 0);
+  world.farDelay_ms = 100;
+  world.errorsAfter(1_500);
+  for (let ms = 0; ms < 2_000; ms += 50) expect(world.errorsAfter(50)[0]).toBeLessThanOrEqual(0);
 });

@@ -52,6 +52,8 @@ export class ClusterClock implements Clock {
   isKnown = false;
   doubt_ms = 0;
   #isConfirmed = false;
+  /** How many clocks the doubt rests on. */
+  #doubtedBy = 0;
   readonly #options: ClusterClockOptions;
   readonly #machine: Clock;
   #lastWall_ms: number;
@@ -182,8 +184,8 @@ export class ClusterClock implements Clock {
       if (this.#isConfirmed) this.#follow(range);
       else if (range.most_ms - range.least_ms <= CONFIRMED_WITHIN_MS) this.#confirm(range);
       else this.#doubt(range);
-    } else if (!this.#isConfirmed && heard >= majorityOf(metadataVoters(members))) {
-      // So few can elect a metadata leader, and serve.
+    } else if (!this.#isConfirmed && heard >= Math.max(majorityOf(metadataVoters(members)), this.#doubtedBy)) {
+      // So few can elect a metadata leader, and serve. But the first to answer do not overrule what more have said.
       this.#doubt(this.#rangeOf(heard));
     }
   }
@@ -212,6 +214,7 @@ export class ClusterClock implements Clock {
       );
     }
     this.isKnown = true;
+    this.#doubtedBy = this.#readings.length;
     this.#correction_ms = Math.floor(least_ms);
     this.doubt_ms = Math.ceil(most_ms - least_ms);
   }
