@@ -129,6 +129,19 @@ describe('support between two nodes', () => {
     expect(a.liveness.supportFrom(2)).toBe(before);
   });
 
+  it('goes to the epoch that the transport has accepted, even when a higher one was heard first', async () => {
+    const [a, copy] = await pair();
+    a.liveness.setPeers([{ ...peer(2), epoch: 4 }]);
+    base.advance(5_000);
+    expect(copy.liveness.supportFrom(1)).toBe(0);
+    await copy.liveness.stop();
+    const original = await new TestNode(2).start(4, [1, 2]);
+    base.advance(250);
+    expect(a.liveness.epochOf(2)).toBe(4);
+    expect(original.liveness.supportFrom(1)).toBeGreaterThan(0);
+    expect(a.liveness.supportFrom(2)).toBe(4 * GENERATIONS_PER_EPOCH + 1);
+  });
+
   it('is nothing for a node that is not known, and always there for oneself', async () => {
     const [a] = await pair();
     expect([a.liveness.supportFor(9), a.liveness.supportFrom(9), a.liveness.epochOf(9)]).toEqual([0, 0, 0]);

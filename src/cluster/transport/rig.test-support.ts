@@ -27,6 +27,7 @@ export class Station {
   onBulk: (from: number, header: Buffer) => BulkHandler | string | null = () => null;
   onTunnel: (from: number, header: Buffer) => ((connection: Connection) => void) | string | null = () => null;
   onGuest: (request: Buffer, respond: (reply: Uint8Array) => void) => void = (request, respond) => respond(request);
+  isAlive: (node: number) => boolean = () => false;
   port = 0;
 
   constructor(
@@ -53,6 +54,7 @@ export class Station {
           this.events.push(`down ${node}`);
           this.onPeerDown(node);
         },
+        isAlive: (node) => this.isAlive(node),
         onRefused: (node, reason) => this.refusals.push(`${node}: ${reason}`),
         onGuest: (request, respond) => this.onGuest(request, respond),
         onBulk: (from, header) => this.onBulk(from, header),

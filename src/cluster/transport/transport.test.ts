@@ -159,6 +159,19 @@ describe('reconnecting', () => {
     expect(again.frames.map((frame) => frame.text)).toEqual(['hello again']);
   });
 
+  it('takes no higher epoch in place of a peer that is connected and alive', async () => {
+    const [a] = await pair();
+    a.isAlive = () => true;
+    const copy = await station(3);
+    copy.join(2, 5, [addressOf(1)]);
+    clock.advance(1000);
+    expect(a.events).toEqual(['up 2 1']);
+    expect(copy.refusals[0]).toContain('still alive at epoch 1');
+    a.isAlive = () => false;
+    clock.advance(10_000);
+    expect(a.transport.link(2)?.epoch).toBe(5);
+  });
+
   it('replaces the connections of an incarnation that vanished without a word', async () => {
     const [a, b] = await pair();
     b.transport.block([1]);
