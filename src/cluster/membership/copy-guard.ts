@@ -17,7 +17,6 @@ import type { IdentityKeeper } from './identity-keeper.ts';
 import { LineageWatch } from './lineage-watch.ts';
 
 const ROLLED_BACK = 'the data folder is an older copy of what this node has acknowledged';
-const RECHECK_TIMEOUT_MS = 2_000;
 
 export interface CopyGuardOptions extends Pick<ClusterOptions, 'clock' | 'disk' | 'folder' | 'logger' | 'failed'> {
   readonly transport: Transport;
@@ -92,7 +91,7 @@ export class CopyGuard {
 
   async #recheck(place: HostPort): Promise<void> {
     const { identity, transport } = this.#options;
-    const seen = await this.check.run([place], RECHECK_TIMEOUT_MS);
+    const seen = await this.check.run([place]);
     if (seen < (transport.identity?.epoch ?? 0)) return;
     // An epoch lasts as long as its process.
     if (this.#generation !== 0) await this.lineage.noteRolledBack(this.#generation);

@@ -13,8 +13,11 @@ import { type ClusterReply, type ClusterRequest, encode, type IdentifyRequest, r
 import type { Identity } from './identity.ts';
 import type { LineageWatch } from './lineage-watch.ts';
 
-/** Peers that are slower are not waited for: their links make the same checks. A restarted node does not vote for so long anyway. */
-const ANSWER_TIMEOUT_MS = 600;
+/**
+ * Only a member that is paused or unreachable takes so long. Its link makes the same checks later, but by then this node
+ * may follow a leader that has gone on without its writes.
+ */
+const ANSWER_TIMEOUT_MS = 2_000;
 
 export interface IdentityCheckOptions {
   readonly clock: Clock;
@@ -36,14 +39,14 @@ export class IdentityCheck {
    * Resolves with the highest epoch at which another process was seen as this node; 0 when none is known. Rejects with
    * FOLDER_COPIED or HISTORY_DIVERGED.
    */
-  async run(addresses: readonly HostPort[], timeout_ms = ANSWER_TIMEOUT_MS): Promise<number> {
+  async run(addresses: readonly HostPort[]): Promise<number> {
     const { clock, transport, lineage, identity, ask } = this.#options;
     const { clusterId, node } = identity();
     const { epoch } = transport.identity ?? identity();
     const request: IdentifyRequest = { type: 'identify', clusterId, node, epoch, process: transport.process };
     const answers: ClusterReply[] = [];
     await new Promise<void>((resolve) => {
-      const timer = clock.after(timeout_ms, resolve);
+      const timer = clock.after(ANSWER_TIMEOUT_MS, resolve);
       const asked = addresses.map(async (address) => {
         const answer = await ask(address, request);
         if (answer?.clusterId === clusterId) answers.push(answer);
