@@ -1,5 +1,5 @@
 /** From one door into another; with CASSANDRA=host:port from a real Cassandra 5, in which keyspace `imported` is made. */
-import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { startDoor, type TestDoor } from '../../../doors/cql/conformance/test-door.test-support.ts';
 import { WireClient } from '../../../doors/cql/conformance/wire-client.test-support.ts';
 import { importCassandra } from './import-cassandra.ts';
@@ -79,6 +79,34 @@ describe('folkmoot import cassandra://', { timeout: 180_000 }, () => {
       await expectSame();
     }
     expect(await target.query('SELECT * FROM imported.folkmoot_import')).toEqual([expect.stringMatching(/^error/)]);
+  });
+
+  it('takes out of collections what the source has removed since the last run', async () => {
+    const change = async (text: string): Promise<void> =>
+      expect((await source.query(text)).join(), text).not.toMatch(/error/);
+    const update = (stamp: number, set: string, c: number): Promise<void> =>
+      change(`UPDATE imported.parts USING TIMESTAMP ${stamp} SET ${set} WHERE p = 1 AND c = ${c}`);
+    const add = (stamp: number, n: number, c: number): Promise<void> =>
+      update(stamp, `l = l + [${n}], e = e + {${n}}, m[${n}] = 0, u.${' abc'[n]} = 0, s = s + {${c}${n}}`, c);
+    await change('CREATE TYPE imported.abc (a int, b int, c int)');
+    await change(
+      'CREATE TABLE imported.parts (p int, c int, s set<int> STATIC, l list<int>, e set<int>, m map<int, int>, u abc, PRIMARY KEY (p, c))',
+    );
+    onTestFinished(async () => void (await source.query('DROP TABLE imported.parts')));
+    const copy = async (): Promise<void> => {
+      expect(await run('imported/parts')).toBe(true);
+      const text = 'SELECT c, s, l, e, m, u, writetime(l), writetime(e), writetime(u) FROM imported.parts';
+      expect((await target.query(text)).slice(1)).toEqual((await source.query(text)).slice(1));
+    };
+    // The parts of the first row have one stamp, and those of the second each their own.
+    for (const n of [1, 2, 3]) {
+      await add(10, n, 1);
+      await add(10 * n, n, 2);
+    }
+    await copy();
+    for (const c of [1, 2]) await update(40, `l = l - [2], e = e - {2}, m = m - {2}, u.b = null, s = s - {${c}2}`, c);
+    await copy();
+    await copy();
   });
 
   it('goes on after a break, and over connections that are lost', async () => {

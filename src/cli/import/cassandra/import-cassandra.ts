@@ -7,7 +7,7 @@ import { FolkmootError } from '../../../base/errors.ts';
 import { quoteName, quoteString } from '../../../doors/cql/language/print-expression.ts';
 import { Consistency } from '../../../doors/cql/protocol/messages.ts';
 import { type RawStatement, Refusal } from './raw-connection.ts';
-import { RowCopier } from './row-copier.ts';
+import { type ReadTarget, RowCopier } from './row-copier.ts';
 import type { CqlServer } from './server.ts';
 import { readKeyspace, type SourceColumn, type SourceKeyspace, type SourceTable } from './source-schema.ts';
 
@@ -191,6 +191,7 @@ class Importer {
     );
     const progress = noted ?? { next: null, copied: 0, refused: 0, done: false };
     if (progress.next !== null) this.#print(`${name}: going on after ${progress.copied} rows`);
+    const read = await this.#readerOf(table);
     let reported_ms = Number.NEGATIVE_INFINITY;
     while (!progress.done) {
       const from = progress.next === null ? null : Buffer.from(progress.next.slice(2), 'hex');
@@ -199,7 +200,7 @@ class Importer {
       );
       const refusals = await this.#write(
         table,
-        rows.map((row, at) => copier.statements(row, rows[at - 1])),
+        rows.map((row, at) => () => copier.statements(row, rows[at - 1], read)),
       );
       for (const refusal of refusals)
         if (progress.refused++ < REFUSALS_SHOWN) this.#print(`${name}: a row is left out: ${refusal}`);
@@ -217,22 +218,25 @@ class Importer {
     );
   }
 
+  /** Null while the table is empty. */
+  async #readerOf({ qualified }: SourceTable): Promise<ReadTarget | null> {
+    const read: ReadTarget = async (text, values) =>
+      (await this.#target.run((connection) => connection.page(text, Consistency.QUORUM, 2, null, values))).rows[0];
+    return (await read(`SELECT * FROM ${qualified} LIMIT 1`, [])) === undefined ? null : read;
+  }
+
   /** Resolves with the reasons of those that were refused. */
-  async #write({ isCounter }: SourceTable, rows: readonly (readonly RawStatement[])[]): Promise<string[]> {
+  async #write({ isCounter }: SourceTable, rows: readonly (() => Promise<RawStatement[]>)[]): Promise<string[]> {
     const refusals: string[] = [];
     const left = rows.values();
+    const send = (statements: readonly RawStatement[]): Promise<void> =>
+      this.#target.run(async (connection) => {
+        for (let at = 0; at < statements.length; at += BATCH_STATEMENTS_MAX)
+          await connection.batch(isCounter ? 'counter' : 'unlogged', statements.slice(at, at + BATCH_STATEMENTS_MAX));
+      });
     const work = async (): Promise<void> => {
-      for (const statements of left) {
-        const refusal = await refusalOf(
-          this.#target.run(async (connection) => {
-            for (let at = 0; at < statements.length; at += BATCH_STATEMENTS_MAX) {
-              await connection.batch(
-                isCounter ? 'counter' : 'unlogged',
-                statements.slice(at, at + BATCH_STATEMENTS_MAX),
-              );
-            }
-          }),
-        );
+      for (const statementsOf of left) {
+        const refusal = await refusalOf(statementsOf().then(send));
         if (refusal !== null) refusals.push(refusal);
       }
     };

@@ -36,7 +36,7 @@ export class Refusal extends Error {
   }
 }
 
-const QueryFlag = { skipMetadata: 0x02, pageSize: 0x04, pagingState: 0x08 } as const;
+const QueryFlag = { values: 0x01, skipMetadata: 0x02, pageSize: 0x04, pagingState: 0x08 } as const;
 const RowsFlag = { oneTable: 0x01, hasMore: 0x02, noMetadata: 0x04 } as const;
 const BatchType = { unlogged: 1, counter: 2 } as const;
 const BY_ID = 1;
@@ -71,12 +71,21 @@ export class RawConnection extends FrameConnection {
     });
   }
 
-  async page(text: string, consistency: number, size: number, from: Cell): Promise<RawPage> {
+  async page(
+    text: string,
+    consistency: number,
+    size: number,
+    from: Cell,
+    values: readonly Cell[] = [],
+  ): Promise<RawPage> {
     const id = await this.prepare(text);
     const body = await this.#result(Opcode.execute, (writer) => {
       writer.shortBytes(id);
       writer.short(consistency);
-      writer.byte(QueryFlag.skipMetadata | QueryFlag.pageSize | (from === null ? 0 : QueryFlag.pagingState));
+      const given = (values.length === 0 ? 0 : QueryFlag.values) | (from === null ? 0 : QueryFlag.pagingState);
+      writer.byte(QueryFlag.skipMetadata | QueryFlag.pageSize | given);
+      if (values.length > 0) writer.short(values.length);
+      for (const value of values) writer.bytes(value);
       writer.int(size);
       if (from !== null) writer.bytes(from);
     });

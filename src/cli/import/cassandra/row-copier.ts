@@ -1,6 +1,6 @@
 /**
- * A row of the source as statements that write it with its write times and times to live. They have
- * the same effect however often they are sent.
+ * A row of the source as statements that write it with its write times and times to live. They have the same effect however often they
+ * are sent. Parts of collections that the target has and the source has not are removed, unless they are newer than all of the source's.
  */
 
 import {
@@ -25,6 +25,9 @@ interface Key {
   readonly values: readonly Cell[];
 }
 
+/** The first row that a query finds in the target. */
+export type ReadTarget = (text: string, values: readonly Cell[]) => Promise<readonly Cell[] | undefined>;
+
 export class RowCopier {
   readonly select: string;
   readonly #table: SourceTable;
@@ -45,8 +48,15 @@ export class RowCopier {
     this.select = `SELECT ${selectors.join(', ')} FROM ${table.qualified}`;
   }
 
-  /** `before`: the row before it in its page. What is static goes with the first row of a partition. */
-  statements(row: readonly Cell[], before: readonly Cell[] | undefined): RawStatement[] {
+  /**
+   * `before`: the row before it in its page. What is static goes with the first row of a partition. `read`: null where the target's table
+   * was empty.
+   */
+  async statements(
+    row: readonly Cell[],
+    before: readonly Cell[] | undefined,
+    read: ReadTarget | null,
+  ): Promise<RawStatement[]> {
     const { columns } = this.#table;
     const partition = ofKind(columns, 'partition_key');
     const clustering = ofKind(columns, 'clustering');
@@ -56,12 +66,12 @@ export class RowCopier {
     });
     const isFirst =
       before === undefined || !packFields(keyOf(partition).values).equals(packFields(keyOf(partition, before).values));
-    const statics = isFirst ? this.#writes(row, keyOf(partition), ofKind(columns, 'static')) : [];
+    const statics = isFirst ? await this.#writes(row, keyOf(partition), ofKind(columns, 'static'), read) : [];
     // None in a partition without rows; not all in some rows of COMPACT STORAGE.
     const given = clustering.filter((column) => this.#cell(row, column) !== null);
     if (given.length === 0 && clustering.length > 0) return statics;
     const key = keyOf([...partition, ...given]);
-    const writes = this.#writes(row, key, ofKind(columns, 'regular'));
+    const writes = await this.#writes(row, key, ofKind(columns, 'regular'), read);
     if (writes.length === 0 && !this.#table.isCounter) writes.push(this.#insert(key, [], [], UNKNOWN));
     return [...statics, ...writes];
   }
@@ -70,7 +80,19 @@ export class RowCopier {
     return row[(this.#places.get(column) as number) + offset] ?? null;
   }
 
-  #writes(row: readonly Cell[], key: Key, columns: readonly SourceColumn[]): RawStatement[] {
+  async #writes(
+    row: readonly Cell[],
+    key: Key,
+    columns: readonly SourceColumn[],
+    read: ReadTarget | null,
+  ): Promise<RawStatement[]> {
+    const inParts = columns.filter(
+      (each) => each.parts !== null && this.#timed.has(each) && this.#cell(row, each) !== null,
+    );
+    const heldRow =
+      read === null || inParts.length === 0
+        ? undefined
+        : await read(`SELECT ${namesOf(inParts)} FROM ${this.#table.qualified} ${whereOf(key)} LIMIT 1`, key.values);
     const together = new Map<string, { times: Times; values: (Cell | undefined)[] }>();
     const apart: RawStatement[][] = [];
     for (const [at, column] of columns.entries()) {
@@ -79,9 +101,11 @@ export class RowCopier {
       const all = this.#timesOf(row, column);
       const known = all.filter((each) => each !== UNKNOWN);
       const [times = UNKNOWN] = known;
+      const held = heldRow?.[inParts.indexOf(column)] ?? null;
+      // An assignment would be joined with the parts in the target that have its stamp or a later one.
       if (this.#table.isCounter) apart.push(this.#counter(key, column, value));
-      else if (known.some((each) => nameOf(each) !== nameOf(times)))
-        apart.push(this.#partByPart(key, column, value, all));
+      else if (held !== null || known.some((each) => nameOf(each) !== nameOf(times)))
+        apart.push(this.#partByPart(key, column, value, all, held));
       else {
         const group = together.get(nameOf(times)) ?? { times, values: columns.map((): Cell | undefined => undefined) };
         together.set(nameOf(times), group);
@@ -122,40 +146,54 @@ export class RowCopier {
     ];
   }
 
-  #partByPart(key: Key, { name, type, parts }: SourceColumn, value: Buffer, all: readonly Times[]): RawStatement[] {
+  /** `held`: what the target has in the column. */
+  #partByPart(key: Key, column: SourceColumn, value: Buffer, all: readonly Times[], held: Cell): RawStatement[] {
+    const { name, parts } = column;
     const { qualified } = this.#table;
-    const update = (assignment: string, part: Cell, at: number): RawStatement =>
-      ofRow(key, `UPDATE ${qualified} ${USING} SET ${assignment}`, ...(all[at] ?? UNKNOWN), part);
-    const stamps = all
-      .flatMap(([stamp]) => stamp ?? [])
-      .sort((a, b) => Number(a.readBigInt64BE() - b.readBigInt64BE()));
-    // An assignment removes what is older than the oldest part, and its tombstone covers none of them.
-    const clear = ofRow(key, `UPDATE ${qualified} USING TIMESTAMP ? SET ${name} = null`, stamps[0]);
+    const update = (assignment: string, times: Times, part: Cell): RawStatement =>
+      ofRow(key, `UPDATE ${qualified} ${USING} SET ${assignment}`, ...times, part);
+    const known = all.filter((each) => each !== UNKNOWN).sort(byStamp);
+    const [oldest = UNKNOWN, newest = UNKNOWN] = [known[0], known.at(-1)];
+    // An assignment removes what is older than the oldest part, and its tombstone covers none of them. Other parts have to be named.
+    const clear = update(`${name} = ?`, oldest, null);
     if (Array.isArray(parts)) {
-      return [
-        clear,
-        ...splitFields(value, parts.length).flatMap((field, at) =>
-          field === null ? [] : update(`${name}.${parts[at]} = ?`, field, at),
-        ),
-      ];
+      const heldFields = held === null ? [] : splitFields(held, parts.length);
+      const write = (field: Cell, at: number): RawStatement | [] => {
+        const assignment = `${name}.${parts[at]} = ?`;
+        if (field !== null) return update(assignment, all[at] ?? UNKNOWN, field);
+        return heldFields[at] ? update(assignment, newest, null) : [];
+      };
+      return [clear, ...splitFields(value, parts.length).flatMap(write)];
     }
     const width = parts === 'entries' ? 2 : 1;
     const items = splitCollection(value, width);
     const add = (_: unknown, at: number): RawStatement =>
-      update(`${name} = ${name} + ?`, packCollection(1, items.slice(at * width, (at + 1) * width)), at);
+      update(`${name} = ${name} + ?`, all[at] ?? UNKNOWN, packCollection(1, items.slice(at * width, (at + 1) * width)));
     const additions = Array.from({ length: items.length / width }, add);
-    if (!type.startsWith('list<')) return [clear, ...additions];
-    // Else a list would get its elements once more when the row is copied again.
-    const removal = ofRow(key, `UPDATE ${qualified} USING TIMESTAMP ? SET ${name} = ${name} - ?`, stamps.at(-1), value);
-    return [clear, removal, ...additions];
+    const gone = toRemove(column, items, held === null ? [] : splitCollection(held, width));
+    if (gone.length === 0) return [clear, ...additions];
+    return [clear, update(`${name} = ${name} - ?`, newest, packCollection(gone.length, gone)), ...additions];
   }
 }
 
+/** Elements or keys. Those of a list go altogether, also its own of an attempt before: else it would have them twice. */
+function toRemove({ type, parts }: SourceColumn, items: readonly Buffer[], held: readonly Buffer[]): Buffer[] {
+  if (type.startsWith('list<')) return [...items, ...held];
+  const isKey = (_: Buffer, at: number): boolean => parts !== 'entries' || at % 2 === 0;
+  const kept = new Set(items.filter(isKey).map((item) => item.latin1Slice()));
+  return held.filter(isKey).filter((item) => !kept.has(item.latin1Slice()));
+}
+
 function ofRow(key: Key, start: string, ...values: readonly (Cell | undefined)[]): RawStatement {
-  return {
-    text: `${start} WHERE ${key.columns.map(({ name }) => `${name} = ?`).join(' AND ')}`,
-    values: [...values, ...key.values],
-  };
+  return { text: `${start} ${whereOf(key)}`, values: [...values, ...key.values] };
+}
+
+function whereOf({ columns }: Key): string {
+  return `WHERE ${columns.map(({ name }) => `${name} = ?`).join(' AND ')}`;
+}
+
+function byStamp([a]: Times, [b]: Times): number {
+  return Number((a as Buffer).readBigInt64BE() - (b as Buffer).readBigInt64BE());
 }
 
 function timesOf(stamp: Cell, ttl: Cell): Times {
