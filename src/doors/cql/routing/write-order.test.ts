@@ -233,6 +233,21 @@ describe('a large partition', () => {
     expect(await rows()).toEqual([]);
   });
 
+  it('is read once by a deletion without a stamp when its leader is new', async () => {
+    const { client, rows, tablets, now_us } = await filled();
+    await client.query(`UPDATE t SET v = 2 WHERE k = 1 AND c = ${ROWS - 1}`, now_us() + 50_000_000);
+    for (const tablet of tablets) tablet.beginTerm(2);
+    await client.query('DELETE FROM t WHERE k = 1');
+    expect(tablets.reduce((sum, { store }) => sum + store.scanned, 0)).toBeLessThan(1.5 * ROWS);
+    expect(await rows()).toEqual([]);
+  });
+
+  it('keeps a row that the batch of its deletion stamps later', async () => {
+    const { client, rows, now_us } = await filled();
+    await client.batch([`UPDATE t USING TIMESTAMP ${now_us() * 2} SET v = 2 ${ROW}`, 'DELETE FROM t WHERE k = 1']);
+    expect(await rows('SELECT v FROM t')).toEqual(['= 2']);
+  });
+
   it.each(['recent', 'of an earlier leader', 'far ahead'])(
     'keeps a row that is newer than its deletion: %s',
     async (how) => {

@@ -57,7 +57,7 @@ export function deleteRows(transaction: Transaction, place: RowPlace, partition:
 function isLargeAndOlder(transaction: Transaction, place: RowPlace, lo: ByteKey, hi: ByteKey, stamp: Stamp): boolean {
   const { ceilings, table, slotFirst } = place;
   if (ceilings === undefined || table.views.length > 0 || table.clustering.length === 0) return false;
-  if (ceilings.of(transaction, slotFirst, table, slotOfKey(lo)) > stamp) return false;
+  if (place.isNewest !== true && ceilings.of(transaction, slotFirst, table, slotOfKey(lo)) > stamp) return false;
   return rowsWithin(transaction, lo, hi, ROWS_ALWAYS_READ) === null;
 }
 

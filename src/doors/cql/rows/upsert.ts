@@ -32,6 +32,8 @@ export interface RowPlace extends WriteTiming {
   slotFirst: number;
   /** Without them a deletion by stamp reads all of its range. */
   ceilings?: StampCeilings | undefined;
+  /** No cell that the write deletes has a later stamp than it. */
+  isNewest?: boolean;
   /** Set when something stayed that is newer than the write. */
   hasYielded?: boolean;
 }

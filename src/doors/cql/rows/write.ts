@@ -5,7 +5,15 @@
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { invalidRequest } from '../errors.ts';
-import { LEADER_TIME, type RowChange, type RowWrite, type Stamp, type Upsert, type WriteResult } from './commands.ts';
+import {
+  LEADER_TIME,
+  type RowChange,
+  type RowMutation,
+  type RowWrite,
+  type Stamp,
+  type Upsert,
+  type WriteResult,
+} from './commands.ts';
 import { unmetConditions } from './conditions.ts';
 import { deleteRows } from './delete.ts';
 import { hasEntries, IndexKeeper } from './index-keeper.ts';
@@ -62,9 +70,10 @@ function writeByStamp(
     places ??= new Map();
     mutations = listEditsFirst(transaction, mutations, places);
   }
+  const isNewest = given === LEADER_TIME && !mutations.some(hasOwnStamps);
   let isSuperseded = false;
   for (const { table, partition, changes } of mutations) {
-    const place: RowPlace = { key: '', table, slotFirst, stamp, age_ms: 0, ceilings, hasYielded: false };
+    const place: RowPlace = { key: '', table, slotFirst, stamp, age_ms: 0, ceilings, isNewest, hasYielded: false };
     const tombstones = new Tombstones(transaction, slotFirst, partition);
     for (const each of changes) {
       const left = tombstones.admit(each, each.stamp ?? stamp);
@@ -74,6 +83,10 @@ function writeByStamp(
     if (place.hasYielded || tombstones.hasSuperseded) isSuperseded = true;
   }
   return isSuperseded ? SUPERSEDED : APPLIED;
+}
+
+function hasOwnStamps({ changes }: RowMutation): boolean {
+  return changes.some(({ stamp }) => stamp !== null);
 }
 
 function writeOnArrival(
@@ -88,7 +101,16 @@ function writeOnArrival(
   noteDeletions(transaction, left, slotFirst, age_ms);
   let isWhole = left === write;
   for (const { table, partition, changes } of left.mutations) {
-    const place: RowPlace = { key: '', table, slotFirst, stamp: undefined, age_ms, ceilings, hasYielded: false };
+    const place: RowPlace = {
+      key: '',
+      table,
+      slotFirst,
+      stamp: undefined,
+      age_ms,
+      ceilings,
+      isNewest: false,
+      hasYielded: false,
+    };
     for (const each of changes) change(transaction, place, partition, each, places);
     if (place.hasYielded) isWhole = false;
   }
