@@ -25,12 +25,20 @@ const SCHEMA = [
   'CREATE TABLE w (p int, c int, v text, PRIMARY KEY (p, c))',
   'CREATE INDEX ON w (v)',
   'CREATE MATERIALIZED VIEW by_c AS SELECT * FROM w WHERE p IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, p)',
+  'CREATE MATERIALIZED VIEW by_v AS SELECT * FROM w WHERE p IS NOT NULL AND c IS NOT NULL AND v IS NOT NULL PRIMARY KEY (p, v, c)',
+  'CREATE INDEX ON t (s)',
+  'CREATE INDEX ON t (entries(m))',
+  'CREATE INDEX ON t (z)',
 ];
 const READS = [
   'SELECT c, d, z, v, s, l, m, u, writetime(z), writetime(v), writetime(s), writetime(m) FROM t WHERE p = $p',
   'SELECT c, v, writetime(v) FROM w WHERE p = $p',
   "SELECT c FROM w WHERE p = $p AND v = 'b'",
   'SELECT c, v FROM by_c WHERE c IN (0, 1, 2) AND p = $p',
+  'SELECT v, c FROM by_v WHERE p = $p',
+  'SELECT c, d FROM t WHERE p = $p AND s CONTAINS 1',
+  "SELECT c, d FROM t WHERE p = $p AND m[1] = 'ab'",
+  'SELECT c, d FROM t WHERE p = $p AND z = 1',
 ];
 
 interface Request {
