@@ -16,7 +16,17 @@ const layers = [
 ];
 
 // The rooms of src/cluster, in the same order; cluster.ts and view-builder.ts stand above them, view.ts below.
-const clusterRooms = ['replicas', 'membership', 'access', 'catalog', 'routing', 'metadata', 'transport', 'liveness'];
+const clusterRooms = [
+  'replicas',
+  'health',
+  'membership',
+  'access',
+  'catalog',
+  'routing',
+  'metadata',
+  'transport',
+  'liveness',
+];
 
 const forbidden = [
   { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },

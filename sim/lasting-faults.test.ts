@@ -38,11 +38,11 @@ interface Scene {
 }
 
 /** In a task of its own, since the world runs promise reactions itself. */
-function play<T>(act: (scene: Scene) => T): Promise<T> {
+function play<T>(act: (scene: Scene) => T, shape: Partial<Swarm> = {}): Promise<T> {
   return new Promise((resolve, reject) => {
     setImmediate(() => {
       try {
-        const swarm = drawSwarm(new Prng(1), () => SHAPE);
+        const swarm = drawSwarm(new Prng(1), () => ({ ...SHAPE, ...shape }));
         applySizes(swarm);
         const world = new SimWorld(swarm, new Prng(2));
         world.start();
@@ -131,10 +131,128 @@ test.each(['in', 'out'])(
       const gap_ms = writeGap_ms(world);
       world.run(scheduler.now_ms + 10_000);
       for (const way of ways) links.unclog(...way);
-      world.run(scheduler.now_ms + 5_000);
+      world.run(scheduler.now_ms + 10_000);
       return { gap_ms, isBack: world.leaderOf(METADATA_TABLET + 1)?.machine === leader };
     });
     expect(gap_ms).toBeLessThan(6_000);
     expect(isBack).toBe(true);
+  },
+);
+
+/** Under load, with values that need more than one packet. */
+const BUSY: Partial<Swarm> = {
+  tablets: 3,
+  clients: 3,
+  think_ms: 50,
+  calmShare: 1,
+  readShare: 0.1,
+  valueBytes: 3_000,
+  piece_bytes: 0,
+  window_bytes: 1 << 20,
+  message_bytes: 1 << 20,
+  messagesInflight: 256,
+  inFlightBytesMax: 4 << 20,
+  retainedLogBytes: 128 << 20,
+  walSegment_bytes: 4 << 20,
+};
+const SLOWNESS = 400 / 0.55;
+
+function leads({ process }: Machine): number {
+  return [...(process?.cluster.host?.all() ?? [])].filter(({ serving }) => serving).length;
+}
+
+/** Simulated time until `holds`, in steps of 50 ms; Infinity when that is not within `limit_ms`. */
+function timeUntil_ms(world: SimWorld, holds: () => boolean, limit_ms: number): number {
+  const { scheduler } = world;
+  const begin_ms = scheduler.now_ms;
+  while (!holds() && scheduler.now_ms < begin_ms + limit_ms) world.run(scheduler.now_ms + 50);
+  return holds() ? scheduler.now_ms - begin_ms : Number.POSITIVE_INFINITY;
+}
+
+/** Each makes the machine sick, and returns its cure. */
+const SICKNESSES: Readonly<Record<string, (scene: Scene) => () => void>> = {
+  'no link to': ({ world: { links }, leader, follower }) => {
+    const ways = [
+      [leader.number, follower.number],
+      [follower.number, leader.number],
+    ] as const;
+    for (const [from, to] of ways) links.block(from, to);
+    return () => {
+      for (const [from, to] of ways) links.restore(from, to);
+    };
+  },
+  'large packets are lost': ({ world: { links }, leader }) => {
+    links.mtu_bytes.set(leader.number, 1_500);
+    return () => links.mtu_bytes.clear();
+  },
+  'packet loss': ({ world: { links }, leader }) => {
+    links.packetLoss.set(leader.number, 0.1);
+    return () => links.packetLoss.clear();
+  },
+  'slow disk': ({ leader: { disk } }) => {
+    disk.slowness = SLOWNESS;
+    return () => {
+      disk.slowness = 1;
+    };
+  },
+};
+
+test.each(Object.entries(SICKNESSES))(
+  '"%s": leaders leave the node, and return once it is well',
+  async (symptom, strike) => {
+    const seen = await play((scene) => {
+      const { world, leader, follower } = scene;
+      const healthy = world.machines.find((other) => other !== leader && other !== follower) as Machine;
+      const cure = strike(scene);
+      const left_ms = timeUntil_ms(world, () => leads(leader) === 0, 10_000);
+      world.run(world.scheduler.now_ms + 2_000);
+      const relapse_ms = timeUntil_ms(world, () => leads(leader) > 0, 30_000);
+      const named = healthy.process?.cluster.health.sicknessOf(leader.nodeId);
+      cure();
+      return { left_ms, relapse_ms, named, back_ms: timeUntil_ms(world, () => leads(leader) > 0, 30_000) };
+    }, BUSY);
+    expect(seen).toMatchObject({ relapse_ms: Number.POSITIVE_INFINITY, named: expect.stringContaining(symptom) });
+    expect(seen.left_ms).toBeLessThanOrEqual(3_000);
+    expect(seen.back_ms).toBeLessThan(30_000);
+  },
+);
+
+test('each relapse keeps leaders away for longer', async () => {
+  const [first = 0, , third = 0] = await play(
+    (scene) =>
+      [1, 2, 3].map(() => {
+        const cure = (SICKNESSES['slow disk'] as (scene: Scene) => () => void)(scene);
+        timeUntil_ms(scene.world, () => leads(scene.leader) === 0, 10_000);
+        cure();
+        return timeUntil_ms(scene.world, () => leads(scene.leader) > 0, 60_000);
+      }),
+    BUSY,
+  );
+  expect(third).toBeGreaterThan(first + 4_000);
+  expect(third).toBeLessThan(60_000);
+});
+
+test('a node that dies and returns makes no other one sick', async () => {
+  const isAnySick = await play(({ world, leader }) => {
+    const isSick = () => world.machines.some(({ process, nodeId }) => process?.cluster.health.sicknessOf(nodeId));
+    return [true, false].map((power) => {
+      leader.crash(power);
+      world.restartLater(leader, 4_000);
+      return timeUntil_ms(world, isSick, 12_000) < Number.POSITIVE_INFINITY;
+    });
+  }, BUSY);
+  expect(isAnySick).toEqual([false, false]);
+});
+
+test.each([1, 2])(
+  'with syncs of 400 ms on %i of the other two nodes, a dead leader is replaced within 5 s',
+  async (slow) => {
+    const elected_ms = await play(({ world, leader }) => {
+      for (const { disk } of world.machines.filter((other) => other !== leader).slice(0, slow))
+        disk.slowness = SLOWNESS;
+      leader.crash(true);
+      return timeUntil_ms(world, () => world.leaderOf(METADATA_TABLET + 1) !== undefined, 20_000);
+    });
+    expect(elected_ms).toBeLessThan(5_000);
   },
 );

@@ -113,8 +113,8 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/election.ts',
-        find: '    core.vote = message.from;\n  }\n  core.sendAfterAppend(response);',
-        replace: '    core.vote = message.from;\n  }\n  core.send(response);',
+        find: '    core.voteFor(message.from);\n  }\n  core.sendAfterAppend(response);',
+        replace: '    core.voteFor(message.from);\n  }\n  core.send(response);',
       },
     ],
   },

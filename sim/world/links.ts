@@ -12,6 +12,10 @@ export class Links {
   extraDelay_ms = 0;
   lossRate = 0;
   duplicateRate = 0;
+  /** By machine: the share of its packets, in and out, that get lost. */
+  readonly packetLoss = new Map<number, number>();
+  /** By machine: what it sends in a longer piece never arrives, and holds up its connection. */
+  readonly mtu_bytes = new Map<number, number>();
   readonly conditions: LinkConditions;
   /** Faults that block a direction now; by `from * 256 + to`. */
   readonly #blocks = new Map<number, number>();
@@ -58,6 +62,10 @@ export class Links {
   powerOn(machine: number): void {
     if (!this.#powerless.delete(machine)) return;
     for (const key of [...this.#waiting.keys()]) this.#wake(Math.floor(key / 256), key % 256);
+  }
+
+  lossBetween(from: number, to: number): number {
+    return Math.max(this.packetLoss.get(from) ?? 0, this.packetLoss.get(to) ?? 0);
   }
 
   passesDatagram(from: number, to: number): boolean {

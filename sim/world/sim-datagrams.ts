@@ -61,6 +61,8 @@ export class SimDatagrams {
     this.#scheduler.plan(delay_ms, EventKind.datagram, null, () => {
       const bound = this.#bound.get(address);
       if (bound === undefined || !this.#links.passesDatagram(from, bound.lane.machine)) return;
+      const loss = this.#links.lossBetween(from, bound.lane.machine);
+      if (loss > 0 && this.#prng.chance(loss)) return;
       this.#scheduler.hash.bytes(bytes);
       this.#scheduler.enter(EventKind.datagram, bound.lane, () => bound.onDatagram(bytes));
     });

@@ -23,6 +23,9 @@ interface Listening {
 const nothing = (): void => undefined;
 /** How long the kernel of a sender takes to repeat what was lost, once it gets through again, at most. */
 const RETRANSMIT_MS = 50;
+/** The first timeout after a single lost packet; it doubles with each further loss. */
+const LOST_PACKET_MS = 200;
+const NEVER_MS = 3_600_000;
 
 export class SimNetwork {
   readonly scheduler: Scheduler;
@@ -289,7 +292,13 @@ export class StreamEnd implements Connection {
 
   #fly(segment: Segment): void {
     const last = this.#flying[this.#flying.length - 1];
-    segment.arrive_ms = Math.max(this.#network.scheduler.now_ms + this.#network.delay_ms(), last?.arrive_ms ?? 0);
+    const { scheduler, links, prng } = this.#network;
+    let arrive_ms = scheduler.now_ms + this.#network.delay_ms();
+    const loss = links.lossBetween(this.machine, this.peerMachine);
+    for (let timeout_ms = LOST_PACKET_MS; loss > 0 && prng.chance(loss); timeout_ms *= 2) arrive_ms += timeout_ms;
+    if ((segment.bytes?.length ?? 0) > (links.mtu_bytes.get(this.machine) ?? Number.POSITIVE_INFINITY))
+      arrive_ms += NEVER_MS;
+    segment.arrive_ms = Math.max(arrive_ms, last?.arrive_ms ?? 0);
     this.#flying.push(segment);
     if (!this.#arrivalPlanned) this.#planArrival();
   }

@@ -63,6 +63,7 @@ const source: AdminSource = {
     throw new TypeError('a bug');
   },
   setReplicationFactor: async () => undefined,
+  whyNodeIsNotReady: () => [],
   removeNode: async () => undefined,
   block: (nodes, deafTo) => {
     calls.push(`block ${nodes.join(' ')}, deaf to ${deafTo.join(' ')}`);

@@ -17,6 +17,8 @@ export interface AdminSource {
   status(): ClusterStatus;
   /** True when every door serves. */
   ready(): boolean;
+  /** What keeps this node itself from serving; empty when nothing does. */
+  whyNodeIsNotReady(): readonly string[];
   /** Whether the process works at all: not wedged, disk writable. */
   healthy(): HealthReport;
   metricsText(): Promise<string>;

@@ -82,6 +82,8 @@ export interface NodeStatus {
   readonly diskFull?: boolean;
   /** The node lacks a change of users or schemas, as it does not reach the metadata leader, and refuses clients. */
   readonly catalogBehind?: boolean;
+  /** The symptom for which the node leads nothing, if that can be helped: a broken link, packet loss, a slow disk. */
+  readonly sick?: string;
   /** Goes up with every start of the node. */
   readonly epoch?: number;
   /** Given for the node that answered only. */

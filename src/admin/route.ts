@@ -38,3 +38,7 @@ export interface Route {
   readonly binary_bytes_max?: number;
   answer(source: AdminSource, request: RouteRequest): RouteReply | Promise<RouteReply>;
 }
+
+export function json(status: number, value: unknown): RouteReply {
+  return { status, type: 'application/json', body: `${JSON.stringify(value)}\n` };
+}

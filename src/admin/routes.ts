@@ -5,7 +5,8 @@ import { isReplicationFactor } from '../cluster/metadata/replication-factor.ts';
 import type { AdminSource, FirstAccess } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';
-import type { Route, RouteAccess, RouteReply, RouteRequest } from './route.ts';
+import { PROBE_ROUTES } from './probe-routes.ts';
+import { json, type Route, type RouteAccess, type RouteRequest } from './route.ts';
 import { USER_ROUTES } from './user-routes.ts';
 
 export type { Route, RouteAccess, RouteReply, RouteRequest } from './route.ts';
@@ -26,7 +27,7 @@ export const ROUTES: readonly Route[] = [
     access: 'everybody',
     path: '/readyz',
     summary:
-      'Whether every door serves: 200, or 503 with reasons; a full disk is named with 200, since reads go on. For readiness probes and load balancers.',
+      'Whether every door serves: 200, or 503 with reasons; a full disk is named with 200, since reads go on. It also needs a leader for every tablet, so prefer `/readyz/node`.',
     answer: (source) => {
       const postgres = reasonOfPostgres(source.status());
       // Reads go on: a load balancer that took a full node away would take all of them, one after the other.
@@ -35,6 +36,7 @@ export const ROUTES: readonly Route[] = [
       return json(503, { ok: false, reasons: reasonsNotReady(source) });
     },
   },
+  ...PROBE_ROUTES,
   {
     method: 'GET',
     access: 'scraper',
@@ -414,8 +416,4 @@ function reasonOfPostgres({ postgres, nodes, self }: ClusterStatus): string {
 function fullDisks({ nodes }: ClusterStatus): string[] {
   const names = nodes.filter(({ diskFull }) => diskFull === true).map(({ name }) => name);
   return names.length === 0 ? [] : [`the disk is full on ${names.join(', ')}: free some space, or writes are refused`];
-}
-
-function json(status: number, value: unknown): RouteReply {
-  return { status, type: 'application/json', body: `${JSON.stringify(value)}\n` };
 }

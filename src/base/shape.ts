@@ -5,6 +5,7 @@ export type TypeOf<S> = S extends Shape<infer T> ? T : never;
 
 /** A whole number from 0. */
 export const count: Shape<number> = (value): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+export const text: Shape<string> = (value) => typeof value === 'string';
 export const flag: Shape<boolean> = (value) => typeof value === 'boolean';
 
 export function listOf<T>(item: Shape<T>): Shape<readonly T[]> {

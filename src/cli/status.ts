@@ -48,6 +48,7 @@ export function statusLines(status: ClusterStatus): string[] {
   );
   const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
+  for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
   if (status.upgradeWaitsFor) summary.push(`upgrade in progress: waiting for ${status.upgradeWaitsFor.join(', ')}`);
   return [...summary, '', ...nodes];
 }

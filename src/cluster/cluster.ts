@@ -27,6 +27,7 @@ import { makeCatalog } from './catalog/make-catalog.ts';
 import type { TabletFences } from './catalog/tablet-fences.ts';
 import { ClusterClock } from './cluster-clock.ts';
 import { ClusterVersion } from './cluster-version.ts';
+import { NodeHealth } from './health/node-health.ts';
 import { Administration, isSameNode } from './membership/administration.ts';
 import type { Seed } from './membership/cluster-messages.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
@@ -43,6 +44,7 @@ import { VersionWatch } from './membership/version-watch.ts';
 import { BALANCE_AFTER_MS, Balancer } from './metadata/balancer.ts';
 import { MetadataController } from './metadata/controller.ts';
 import { MetadataGroup } from './metadata/group.ts';
+import { rebuildingNodes } from './metadata/membership-changes.ts';
 import { EMPTY_METADATA, FIRST_NODE, METADATA_FOUNDERS, METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
 import { metadataVoters } from './metadata/placement.ts';
 import { LocalReplicas } from './replicas/local-replicas.ts';
@@ -72,6 +74,8 @@ const DUTIES_INTERVAL_MS = 250;
 const ANNOUNCE_INTERVAL_MS = 1_000;
 /** A node that comes back is needed soon, and a refused or failed connection attempt costs little. */
 const RECONNECT_MS_MAX = 250;
+/** More than a jumbo frame. */
+const PROBE_BYTES = 10_000;
 const LINEAGE_INTERVAL_MS = 1_000;
 const SEARCH_INTERVAL_MS = 1_000;
 
@@ -98,6 +102,7 @@ export class Cluster implements Router {
   readonly access: AccessControl;
   readonly backup: BackupService;
   readonly version: VersionWatch;
+  readonly health: NodeHealth;
   readonly #metadataController: MetadataController;
   readonly #balancer: Balancer;
   readonly #administration: Administration;
@@ -124,6 +129,7 @@ export class Cluster implements Router {
   #viewVersion = 1;
   readonly #tunnels = new Map<string, TunnelHandler>();
   #onEntered: (() => void)[] = [];
+  #hasCaughtUp = false;
   #stopped = false;
 
   constructor(options: ClusterOptions) {
@@ -250,6 +256,7 @@ export class Cluster implements Router {
       watch: this.#watch,
       news: this.#news,
       administration: this.#administration,
+      isSick: (node) => this.health.sicknessOf(node) !== '',
     });
     const ask: RebuildOptions['ask'] = (seed, request) => this.#administration.ask(this.#transport, seed, request);
     this.#copies = new CopyGuard({
@@ -260,6 +267,21 @@ export class Cluster implements Router {
       host,
       durableBatch: () => this.#storage?.wal.durableBatch ?? 0,
       ask,
+    });
+    this.health = new NodeHealth({
+      clock,
+      logger,
+      rpc,
+      liveness: options.liveness,
+      self,
+      peers,
+      nameOf: (node) => this.metadata.nodes.get(node)?.name ?? `node ${node}`,
+      isConnected: (node) => this.#transport.connected(node),
+      probe: async (node) => {
+        const place = this.#transport.triedPlace(node);
+        return place !== undefined && (await ask(place, { type: 'hello', padding: ' '.repeat(PROBE_BYTES) })) !== null;
+      },
+      isDeaf: (node) => this.#calls.peerSilent(node),
     });
     this.#removal = new RemovalWatch({ identity: this.#identity, ask, removed: options.removed });
     this.#search = new MemberSearch({
@@ -387,6 +409,26 @@ export class Cluster implements Router {
     const { voters, votersOutgoing } = group.confState;
     const nodes = [...this.metadata.nodes.values()].filter(({ id, leaving }) => leaving !== true && this.isAlive(id));
     return votersOutgoing.length === 0 && voters.length >= metadataVoters(nodes.length);
+  }
+
+  /** What keeps this node itself from serving; the state of other nodes and their tablets does not count. */
+  whyNotServing(): string[] {
+    const record = this.metadata.nodes.get(this.#identity.current.node);
+    if (record === undefined || !this.isComplete) return ['this node has not joined a formed cluster yet'];
+    // Once is enough: lag under load must not take one node after the other from a load balancer.
+    this.#hasCaughtUp ||= [...(this.#host?.all() ?? [])].every((tablet) => !this.#lags(tablet));
+    const isRebuilt = [...this.metadata.tablets.values()].some((tablet) => rebuildingNodes(tablet).includes(record.id));
+    return [
+      ...(this.#mayServe ? [] : ['this node cannot confirm its users, schemas and time']),
+      ...(isSameNode(record, this.#self) ? [] : ['the new address of this node is not recorded yet']),
+      ...(this.#hasCaughtUp && !(isRebuilt && this.#host?.counters.replicasLost) ? [] : ['this node is catching up']),
+    ];
+  }
+
+  /** A tablet without a leader has nothing to catch up with. */
+  #lags(tablet: Tablet): boolean {
+    const leader = this.#leaders.get(tablet.id)?.node ?? 0;
+    return leader !== 0 && this.isAlive(leader) && !tablet.hasCaughtUp;
   }
 
   get #mayServe(): boolean {
@@ -792,6 +834,7 @@ export class Cluster implements Router {
     const record = this.metadata.nodes.get(this.#identity.current.node);
     if (record !== undefined && !this.#news.draining) this.#administration.move(record, this.#self);
     this.#streams.step(DUTIES_INTERVAL_MS);
+    this.health.step();
     this.#news.isBehind = this.#lease.isBehind;
     this.#fencing.step(this.#catalog.version);
     this.#duties.step();

@@ -44,6 +44,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
       ...(cluster.isDrained(node.id) ? { drained: true } : {}),
       ...(cluster.isFull(node.id) ? { diskFull: true } : {}),
       ...(node.alive && cluster.isBehind(node.id) ? { catalogBehind: true } : {}),
+      ...(node.alive && cluster.health.sicknessOf(node.id) !== '' ? { sick: cluster.health.sicknessOf(node.id) } : {}),
       ...(node.id === view.self
         ? { uptime_s: Math.round(uptime_s), epoch: cluster.identity.epoch }
         : { epoch: cluster.epochOf(node.id) }),

@@ -311,6 +311,15 @@ export class Node implements NodeApi, AdminSource {
     return this.#ready && !isLeaving && this.#cluster.serving && !this.#cluster.backup.isRestoring;
   }
 
+  whyNodeIsNotReady(): readonly string[] {
+    const cluster = this.#cluster;
+    if (this.#draining || cluster.isDrained(cluster.identity.node)) return ['this node is drained, or about to stop'];
+    if (cluster.backup.isRestoring) return ['a restore is not complete'];
+    const reasons = [...this.healthy().reasons, ...cluster.whyNotServing()];
+    const isStarting = this.#doors.some(({ state }) => state === 'starting');
+    return reasons.length === 0 && isStarting ? ['this node is starting'] : reasons;
+  }
+
   healthy(): HealthReport {
     const reasons: string[] = [];
     if (this.#failure !== null) reasons.push(this.#failure.message);

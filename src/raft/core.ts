@@ -55,6 +55,11 @@ export class RaftCore {
   heartbeatElapsed = 0;
   /** This term's random timeout in [T, 2T). */
   electionTimeout = 0;
+  /** Votes given, to itself too, since a leader was last known. */
+  fruitlessVotes = 0;
+  /** The last vote is not durable yet; and for how many ticks it has not been, or was not. */
+  isVoteUnstable = false;
+  voteSyncTicks = 0;
 
   /** Terms of the configuration changes that the state machine has been given and has not applied, in order. */
   readonly confChangesInApply: Term[] = [];
@@ -157,8 +162,22 @@ export class RaftCore {
   becomeCandidate(): void {
     assert(!this.isLeader, 'raft: a leader does not campaign');
     this.reset(this.term + 1);
-    this.vote = this.id;
+    this.voteFor(this.id);
     this.role = Role.candidate;
+  }
+
+  voteFor(candidate: ReplicaId): void {
+    if (this.vote === candidate) return;
+    this.vote = candidate;
+    this.fruitlessVotes++;
+    this.isVoteUnstable = true;
+    this.voteSyncTicks = 0;
+  }
+
+  noteLeaderKnown(): void {
+    this.fruitlessVotes = 0;
+    this.isVoteUnstable = false;
+    this.voteSyncTicks = 0;
   }
 
   /** Begins a term, or a new role within one. */
@@ -168,6 +187,7 @@ export class RaftCore {
     if (term !== this.term) {
       this.term = term;
       this.vote = 0;
+      this.isVoteUnstable = false;
     }
     this.leader = 0;
     this.electionElapsed = 0;

@@ -8,16 +8,32 @@ import { noteOwnStable } from './replication.ts';
 import { askForPromises, dropPromise, quorumSupports, standsByLeader, transferCampaign } from './support.ts';
 import { EntryType, type LogIndex, type Message, MessageType, Role, type Term } from './types.ts';
 
+const DOUBLINGS_MAX = 4;
+
 /** Follower or candidate, once a tick. */
 export function tickElection(core: RaftCore): void {
   if (standsByLeader(core)) {
     core.electionElapsed = 0;
     return;
   }
+  // Nobody has heard of the vote yet.
+  if (core.isVoteUnstable) {
+    core.voteSyncTicks++;
+    return;
+  }
   core.electionElapsed++;
-  const patience = core.electionTimeout + core.priority * (core.config.priorityTicks ?? 0);
   // One that may not campaign keeps counting: it has lost its leader all the same, and gives its vote to another.
-  if (core.electionElapsed >= patience) campaign(core);
+  if (core.electionElapsed >= timeoutTicks(core)) campaign(core);
+}
+
+/**
+ * An election takes the voters' syncs, however slow their disks are. This replica's own sync is the first guess at them, and
+ * the timeout doubles with each election that fails after the first: a split vote is retried at once.
+ */
+function timeoutTicks(core: RaftCore): number {
+  const doublings = Math.min(Math.max(0, core.fruitlessVotes - 1), DOUBLINGS_MAX);
+  const syncs = Math.min(2 * core.voteSyncTicks, core.electionTimeout << DOUBLINGS_MAX);
+  return (core.electionTimeout << doublings) + syncs + core.priority * (core.config.priorityTicks ?? 0);
 }
 
 /** Campaigns if this replica may: asks first with PreVote. False when it may not. */
@@ -137,7 +153,7 @@ export function handleVoteRequest(core: RaftCore, message: Message): void {
   }
   if (granted) {
     core.electionElapsed = 0;
-    core.vote = message.from;
+    core.voteFor(message.from);
   }
   core.sendAfterAppend(response);
 }
@@ -193,6 +209,7 @@ function becomeLeader(core: RaftCore): void {
   core.role = Role.leader;
   core.leader = core.id;
   core.ledTerm = 0;
+  core.noteLeaderKnown();
   dropPromise(core);
   const { log, tracker } = core;
   for (const progress of tracker.all) progress.restart(log.lastIndex);

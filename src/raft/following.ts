@@ -10,6 +10,7 @@ import { type LogIndex, type Message, MessageType, type SnapshotMeta } from './t
 export function hearLeader(core: RaftCore, message: Message): void {
   core.electionElapsed = 0;
   core.leader = message.from;
+  core.noteLeaderKnown();
   promiseTo(core, message.from);
 }
 

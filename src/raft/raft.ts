@@ -58,6 +58,9 @@ import {
   type Term,
 } from './types.ts';
 
+/** Long enough for the word to arrive after a few retransmissions, and for an election. */
+const ABDICATION_TIMEOUTS = 20;
+
 export class Raft {
   readonly #core: RaftCore;
   #sequence = 0;
@@ -162,6 +165,15 @@ export class Raft {
 
   set needsAllVotes(value: boolean) {
     this.#core.needsAllVotes = value;
+  }
+
+  /** Leader: gives up without an heir, and lets the others campaign first. For one whose handovers do not get through. */
+  abdicate(): void {
+    const core = this.#core;
+    if (!core.isLeader) return;
+    core.becomeFollower(core.term, 0);
+    core.electionTimeout += ABDICATION_TIMEOUTS * core.config.electionTicks;
+    core.invariants();
   }
 
   /** Time passes. After a stall call it once, not once for every interval that was missed. */
@@ -281,6 +293,7 @@ export class Raft {
   appended(ticket: AppendTicket): void {
     const core = this.#core;
     if (!core.log.acknowledge(ticket)) return;
+    if (ticket.term === core.term && ticket.vote === core.vote) core.isVoteUnstable = false;
     if (core.isLeader) noteOwnStable(core);
     else if (ticket.vote === core.id) noteOwnVote(core, ticket.term);
     core.invariants();

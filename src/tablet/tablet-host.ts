@@ -308,6 +308,7 @@ export class TabletHost {
         this.#options.events.diverged?.();
         return;
       }
+      if (message.type === MessageType.append) tablet.leaderCommit = message.commit;
       // Sent again with the next heartbeats, and written when there is room.
       if (message.type === MessageType.append && !this.#takes(tablet, bytesOf(message))) return;
       tablet.raft.step(message);

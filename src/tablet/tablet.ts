@@ -87,6 +87,9 @@ interface ConfirmedRead {
   readonly askedAt_ms: number;
 }
 
+/** Entries that a replica may miss and still count as caught up: less than one turn under load makes. */
+export const CAUGHT_UP_ENTRIES = 64;
+
 export class Tablet {
   readonly id: number;
   readonly replica: ReplicaId;
@@ -120,6 +123,8 @@ export class Tablet {
   writeDelay_ms = 0;
   /** The commit index that waits to be told to followers, 0 while none does (commit-news.ts). */
   untoldCommit = 0;
+  /** The commit index in the last append of a leader. */
+  leaderCommit = Number.POSITIVE_INFINITY;
   /** While a backup marks its moment, what is evaluated is not proposed. */
   isHeld = false;
   /** A backup has yet to read the log after this index. */
@@ -194,6 +199,11 @@ export class Tablet {
    */
   get isCurrent(): boolean {
     return this.raft.appliedIndex >= this.earlierLog.index || this.appliedTerm > this.earlierLog.term;
+  }
+
+  /** It leads, or has applied nearly all that its leader has committed. */
+  get hasCaughtUp(): boolean {
+    return this.raft.isLeader || (!this.installing && this.raft.appliedIndex + CAUGHT_UP_ENTRIES >= this.leaderCommit);
   }
 
   /** Operations whose fate is open, for metrics and draining. */

@@ -141,6 +141,8 @@ export interface Liveness {
   /** An fdatasync on which acknowledgements wait begins, ends. One at a time. */
   syncStarted(): void;
   syncFinished(): void;
+  /** The shortest of the last three, so that one large write does not count; 0 when the last was seconds ago. */
+  recentSync_ms(): number;
   /** Fault injection: datagrams to and from `nodes`, and those from `deafTo`, are dropped, until called with others. */
   block(nodes: Iterable<NodeId>, deafTo?: Iterable<NodeId>): void;
   /** As of about a second ago at most. */

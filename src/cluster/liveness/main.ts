@@ -22,6 +22,7 @@ import {
 import { LIVENESS_PEERS_MAX, LivenessMemory, type ReceivedSupport } from './memory.ts';
 
 const LOOP_INTERVAL_MS = 50;
+const SYNC_RECENT_MS = 5_000;
 /** The wall clock and the monotonic one drift apart by less than this between two looks, unless the machine slept. */
 const CLOCK_JUMP_MS_MAX = 50;
 /** Readings of both clocks that are further apart than this do not count. */
@@ -75,6 +76,9 @@ export class LivenessMain implements Liveness {
   /** Support for heartbeats from before this does not count. */
   #ignoreSentBefore_ms = Number.NEGATIVE_INFINITY;
   #clockJumps = 0;
+  readonly #syncs_ms = new Float64Array(3);
+  #syncCount = 0;
+  #syncStartedAt_ms = 0;
 
   constructor(clock: Clock, options: Partial<LivenessOptions>, startEngine: StartEngine) {
     this.#clock = clock;
@@ -158,11 +162,17 @@ export class LivenessMain implements Liveness {
   }
 
   syncStarted(): void {
-    this.#memory.syncStarted(this.#clock.monotonic_ms());
+    this.#syncStartedAt_ms = this.#clock.monotonic_ms();
+    this.#memory.syncStarted(this.#syncStartedAt_ms);
   }
 
   syncFinished(): void {
     this.#memory.syncFinished();
+    this.#syncs_ms[this.#syncCount++ % this.#syncs_ms.length] = this.#clock.monotonic_ms() - this.#syncStartedAt_ms;
+  }
+
+  recentSync_ms(): number {
+    return this.#clock.monotonic_ms() - this.#syncStartedAt_ms > SYNC_RECENT_MS ? 0 : Math.min(...this.#syncs_ms);
   }
 
   block(nodes: Iterable<NodeId>, deafTo: Iterable<NodeId> = []): void {

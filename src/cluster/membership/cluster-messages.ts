@@ -39,6 +39,8 @@ export interface HelloRequest {
   readonly node?: NodeId;
   /** The member that asks, when it has lost its replica of the metadata group: who is asked may not reach it any more later. */
   readonly damaged?: NodeId;
+  /** Makes the request longer than a packet. */
+  readonly padding?: string;
 }
 
 /** Asks the leader of the metadata group for a change. */

@@ -1,11 +1,10 @@
 /** How far a leader's followers are, as placement and leadership decisions need it. */
+
 import type { Raft } from '../../raft/raft.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
+import { CAUGHT_UP_ENTRIES } from '../../tablet/tablet.ts';
 import type { NodeId } from '../view.ts';
-
-/** Entries that a replica may miss and still count as caught up: less than one turn under load makes. */
-const CAUGHT_UP_ENTRIES = 64;
 
 /**
  * Whether `replica` has nearly everything that this leader has, and gets the rest by ordinary appends. One that has never

@@ -29,6 +29,7 @@ function duties(
     tabletMembers: new TabletMembers({ logger: silentLogger, aliveFor_ms: () => 0 }),
     news: new LeadershipNews({ clock, leaders, self, host, send: () => undefined }),
     administration: {} as Administration,
+    isSick: () => false,
     ...parts,
   });
 }

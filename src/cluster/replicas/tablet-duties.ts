@@ -1,6 +1,8 @@
 /** What a node does for the tablets that it leads, again and again, and what it does for them before it leaves. */
+
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import type { ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
@@ -9,9 +11,12 @@ import { preferredLeader } from '../metadata/balance.ts';
 import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import type { LeadershipNews } from '../routing/leadership-news.ts';
 import type { PeerWatch } from '../routing/peer-watch.ts';
+import type { NodeId } from '../view.ts';
 import type { TabletMembers } from './tablet-members.ts';
 
 const DRAIN_POLL_MS = 5;
+/** Still leading so soon after a handover began, a node knows that it failed. */
+const HANDOVER_RETRY_MS = 1_000;
 
 export class TabletDuties {
   readonly #clock: Clock;
@@ -21,6 +26,9 @@ export class TabletDuties {
   readonly #watch: PeerWatch;
   readonly #news: LeadershipNews;
   readonly #administration: Administration;
+  readonly #isSick: (node: NodeId) => boolean;
+  /** When a tablet was last to be handed over because this node is sick. */
+  readonly #handOverAt_ms = new WeakMap<Tablet, number>();
   #isStopping = false;
 
   constructor(options: {
@@ -31,6 +39,7 @@ export class TabletDuties {
     watch: PeerWatch;
     news: LeadershipNews;
     administration: Administration;
+    isSick: (node: NodeId) => boolean;
   }) {
     this.#clock = options.clock;
     this.#host = options.host;
@@ -39,6 +48,7 @@ export class TabletDuties {
     this.#watch = options.watch;
     this.#news = options.news;
     this.#administration = options.administration;
+    this.#isSick = options.isSick;
   }
 
   /** One step for every tablet led here: towards its members, or leadership back to whom it belongs (one a step). */
@@ -55,20 +65,46 @@ export class TabletDuties {
         host.markDirty(tablet);
         continue;
       }
+      if (tablet.raft.isLeader && this.#isSick(nodeOf(tablet.replica)) && this.#leaveSickNode(tablet)) {
+        host.markDirty(tablet);
+        continue;
+      }
       const record = this.#metadata().tablets.get(tablet.id);
       if (record === undefined || !tablet.serving) continue;
       if (this.#tabletMembers.manageMembers(tablet, record)) {
         this.#administration.confirm(tablet.id, record);
-        const mayReturn = this.#watch.hearsThisNode(nodeOf(preferredLeader(record) ?? tablet.replica));
+        const preferred = nodeOf(preferredLeader(record) ?? tablet.replica);
+        const mayReturn = this.#watch.hearsThisNode(preferred) && !this.#isSick(preferred);
         if (!transferred && mayReturn) transferred = this.#tabletMembers.returnLeadership(tablet, record);
       }
       host.markDirty(tablet);
     }
   }
 
-  /** Another node is to lead this tablet, because the replica here is damaged. */
+  /** Another node is to lead this tablet; a sick one only if no other can. */
   handOver(tablet: Tablet): void {
-    this.#tabletMembers.handOver(tablet, this.#metadata().tablets.get(tablet.id)?.replicas ?? []);
+    this.#tabletMembers.handOver(tablet, [...this.#wellHeirs(tablet), ...tablet.confState.voters]);
+  }
+
+  /** A handover needs a quick round trip, which a sick node may not get: then the others elect without it, if they can. */
+  #leaveSickNode(tablet: Tablet): boolean {
+    const heirs = this.#wellHeirs(tablet);
+    const { voters, votersOutgoing } = tablet.confState;
+    const able = voters.filter((voter) => heirs.includes(voter) && this.#watch.aliveFor_ms(nodeOf(voter)) > 0);
+    const hasFailed =
+      this.#clock.monotonic_ms() - (this.#handOverAt_ms.get(tablet) ?? Number.NEGATIVE_INFINITY) < HANDOVER_RETRY_MS;
+    if (hasFailed && votersOutgoing.length === 0 && able.length * 2 > voters.length) {
+      tablet.raft.abdicate();
+      return true;
+    }
+    this.#handOverAt_ms.set(tablet, this.#clock.monotonic_ms());
+    return this.#tabletMembers.handOver(tablet, heirs);
+  }
+
+  /** In the order of preference. */
+  #wellHeirs({ id, confState }: Tablet): ReplicaId[] {
+    const replicas = [...(this.#metadata().tablets.get(id)?.replicas ?? []), ...confState.voters];
+    return replicas.filter((replica) => !this.#isSick(nodeOf(replica)) && this.#watch.hearsThisNode(nodeOf(replica)));
   }
 
   /** Whether this node leads nothing if that can be helped. */
@@ -133,7 +169,7 @@ export class TabletDuties {
         // Nobody else can lead it: the only voter is here, or all others are gone or leaving too.
         if (!tablet.raft.isLeader || !this.#hasHeir(tablet)) continue;
         leading += 1;
-        this.#tabletMembers.handOver(tablet, this.#metadata().tablets.get(tablet.id)?.replicas ?? []);
+        this.handOver(tablet);
         this.#host()?.markDirty(tablet);
       }
       if (leading === 0 || this.#clock.monotonic_ms() >= deadline_ms) return;

@@ -82,11 +82,10 @@ export class TabletMembers {
     return tablet.transferLeadership(preferred);
   }
 
-  /** Hands the tablet to the best other voter. False when there is none that is alive and caught up. */
-  handOver(tablet: Tablet, preferred: readonly ReplicaId[]): boolean {
+  /** Hands the tablet to the first of `heirs` that votes. False when there is none that is alive and caught up. */
+  handOver(tablet: Tablet, heirs: readonly ReplicaId[]): boolean {
     if (tablet.raft.transferee !== 0) return true;
-    const order = [...preferred, ...tablet.confState.voters];
-    for (const replica of order) {
+    for (const replica of heirs) {
       if (replica === tablet.replica || !tablet.confState.voters.includes(replica)) continue;
       if (this.#aliveFor_ms(nodeOf(replica)) <= 0 || !isCaughtUp(tablet.raft, replica)) continue;
       if (tablet.transferLeadership(replica)) return true;

@@ -3,7 +3,9 @@
  * replicate. So liveness is made deaf to them until the stream is heard again, which makes it an ordinary partition. That is always
  * safe: it is no more than a loss of datagrams.
  */
+
 import type { Logger } from '../../base/log.ts';
+import { ClusterVersion } from '../cluster-version.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { NodeId } from '../view.ts';
@@ -13,11 +15,15 @@ const QUIET_MS = 3_000;
 /** The shortest silence that counts; a long support duration extends it. */
 export const UNHEARD_MS = 4_000;
 
+/** A node of 0.3 or later reports its health twice a second. */
+const REPORTED_WITHIN_MS = 900;
+
 export class StreamWatch {
   readonly #transport: Transport;
   readonly #liveness: Liveness;
   readonly #log: Logger;
   readonly #unheard_ms_max: number;
+  readonly #unreported_ms_max: number;
   readonly #streams = new Map<NodeId, { received_bytes: number; unheard_ms: number }>();
   readonly #ignored = new Set<NodeId>();
   #blocked: readonly NodeId[] = [];
@@ -28,6 +34,7 @@ export class StreamWatch {
     this.#liveness = liveness;
     this.#log = logger;
     this.#unheard_ms_max = Math.max(UNHEARD_MS, QUIET_MS + supportDuration_ms);
+    this.#unreported_ms_max = REPORTED_WITHIN_MS + supportDuration_ms;
   }
 
   /** Intervals are added up, and no clock is read: after a stall of this node the peers' bytes are read first. */
@@ -39,10 +46,12 @@ export class StreamWatch {
       stream.received_bytes = received_bytes;
       stream.unheard_ms = isHeard || this.#liveness.supportFor(node) === 0 ? 0 : stream.unheard_ms + interval_ms;
       if (isHeard && this.#ignored.delete(node)) this.#tellLiveness();
-      if (stream.unheard_ms < this.#unheard_ms_max || this.#ignored.has(node)) continue;
+      const reports = this.#transport.versionOf(node) >= ClusterVersion.v0_3;
+      if (stream.unheard_ms < (reports ? this.#unreported_ms_max : this.#unheard_ms_max) || this.#ignored.has(node))
+        continue;
       this.#log.warn(
         { peer: node },
-        'a node is heard by UDP and not by TCP, and counts as dead: open its peer port for both',
+        'a node is heard by UDP and not by TCP, and counts as dead: open its peer port for both, and check the MTU',
       );
       this.#ignored.add(node);
       this.#tellLiveness();

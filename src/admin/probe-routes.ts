@@ -1,0 +1,42 @@
+/** The probes that tell this node's readiness from the cluster's health. `/readyz` asks for both at once. */
+import type { ClusterStatus } from './cluster-status.ts';
+import { json, type Route, type RouteReply } from './route.ts';
+
+export const PROBE_ROUTES: readonly Route[] = [
+  {
+    method: 'GET',
+    access: 'everybody',
+    path: '/readyz/node',
+    summary:
+      'Whether this node can serve and has caught up, whatever the state of the others: 200, or 503 with reasons. For load balancers and rolling restarts.',
+    answer: (source) => verdict(source.whyNodeIsNotReady()),
+  },
+  {
+    method: 'GET',
+    access: 'everybody',
+    path: '/readyz/cluster',
+    summary:
+      'Whether all nodes are well and all tablets have a leader and their replicas, as this node sees it: 200, or 503 with reasons. For alerts.',
+    answer: (source) => verdict(clusterProblems(source.status())),
+  },
+];
+
+function verdict(reasons: readonly string[]): RouteReply {
+  return json(reasons.length === 0 ? 200 : 503, { ok: reasons.length === 0, reasons });
+}
+
+function clusterProblems({ nodes, tablets, underReplicated, postgres, restoring }: ClusterStatus): string[] {
+  if (tablets.length === 0) return ['the cluster is not formed yet'];
+  const problems = nodes.flatMap(({ name, alive, sick, diskFull, catalogBehind }) => [
+    ...(alive ? [] : [`${name} is dead`]),
+    ...(sick === undefined ? [] : [`${name} is sick: ${sick}`]),
+    ...(diskFull ? [`the disk of ${name} is full`] : []),
+    ...(catalogBehind ? [`${name} lacks a change of users or schemas`] : []),
+  ]);
+  const leaderless = tablets.filter(({ leader }) => leader === 0).length;
+  if (leaderless > 0) problems.push(`${leaderless} of ${tablets.length} tablets have no known leader`);
+  if (underReplicated > 0) problems.push(`${underReplicated} of ${tablets.length} tablets are under-replicated`);
+  if (postgres?.availability === 'unavailable') problems.push(`PostgreSQL: ${postgres.reason}`);
+  if (restoring !== undefined) problems.push(`the restore of ${restoring} is not complete`);
+  return problems;
+}

@@ -1,0 +1,68 @@
+/**
+ * Whether a node is worse placed to lead than one of its peers, as a pure function of what they report
+ * (docs/internals/health.md). Sickness is relative: when all nodes are equally bad, moving leaders helps nobody.
+ */
+import type { NodeId } from '../view.ts';
+
+/** A disk is slow from here on, if a peer's is so many times faster. */
+const SLOW_SYNC_MS = 100;
+const SLOW_SYNC_RATIO = 5;
+
+/** By then a peer has also noticed a node that has died. */
+const CONFIRM_AFTER_MS = 500;
+/** Loss shows on the links of a lossy node one after the other: the first says little about which end is to blame. */
+const CONFIRM_ONE_LOSSY_LINK_MS = 4_000;
+
+export interface Vitals {
+  /** Peers that this node does not reach in both directions. */
+  readonly unreachable: readonly NodeId[];
+  /** Peers on whose link heartbeats get lost. */
+  readonly lossy: readonly NodeId[];
+  /** The shortest of the last few syncs of the log; 0 when there were none lately. */
+  readonly sync_ms: number;
+}
+
+export interface Symptom {
+  readonly text: string;
+  /** It has to last so long. */
+  readonly confirmAfter_ms: number;
+  /** Peers that are better off. */
+  readonly witnesses: readonly NodeId[];
+}
+
+export function diagnose(
+  self: NodeId,
+  own: Vitals,
+  peers: ReadonlyMap<NodeId, Vitals>,
+  nameOf: (node: NodeId) => string,
+): Symptom | null {
+  const all = new Map(peers).set(self, own);
+  const names = (nodes: readonly NodeId[]): string => nodes.map(nameOf).join(', ');
+  const links = (node: NodeId): number => badLinks(node, all).size;
+  // A link is blamed on the end that has more bad ones, such as a dead node, or on both.
+  const isOwn = (peer: NodeId): boolean => links(peer) <= links(self);
+  const betterLinked = [...peers.keys()].filter((peer) => links(peer) < links(self));
+  if (betterLinked.length > 0) {
+    const [unreachable, lossy] = [own.unreachable.filter(isOwn), own.lossy.filter(isOwn)];
+    const witnesses = betterLinked;
+    if (unreachable.length > 0) {
+      return { text: `no link to ${names(unreachable)}`, witnesses, confirmAfter_ms: CONFIRM_AFTER_MS };
+    }
+    const confirmAfter_ms = links(self) > 1 ? 0 : CONFIRM_ONE_LOSSY_LINK_MS;
+    if (lossy.length > 0) return { text: `packet loss to ${names(lossy)}`, witnesses, confirmAfter_ms };
+  }
+  const faster = [...peers].filter(([, { sync_ms }]) => sync_ms > 0 && sync_ms * SLOW_SYNC_RATIO <= own.sync_ms);
+  if (own.sync_ms < SLOW_SYNC_MS || faster.length === 0) return null;
+  return { text: 'slow disk', witnesses: faster.map(([peer]) => peer), confirmAfter_ms: CONFIRM_AFTER_MS };
+}
+
+/** As either end reports them. */
+function badLinks(node: NodeId, all: ReadonlyMap<NodeId, Vitals>): Set<NodeId> {
+  const ends = new Set<NodeId>();
+  for (const [reporter, { unreachable, lossy }] of all) {
+    const named = [...unreachable, ...lossy];
+    if (reporter === node) for (const peer of named) ends.add(peer);
+    else if (named.includes(node)) ends.add(reporter);
+  }
+  return ends;
+}

@@ -1,0 +1,51 @@
+/** The quality of this node's links, from the heartbeats that liveness sends anyway. */
+import type { Liveness } from '../liveness/liveness.ts';
+import type { NodeId } from '../view.ts';
+
+/** So many heartbeats without an answer within the window: about one in ten. */
+const LOST_MIN = 3;
+const WINDOW_MS = 3_000;
+/** Loss comes in runs, and stays reported between them. */
+const LOSSY_FOR_MS = 5_000;
+/** Links to a node that starts come up at different moments; that makes none of its peers better than another. */
+const SETTLE_MS = 2_000;
+
+interface Link {
+  downAt_ms: number;
+  lossyUntil_ms: number;
+  /** Heartbeats without an answer so far, by the time of the look. */
+  samples: { readonly at_ms: number; readonly unanswered: number }[];
+}
+
+export class LinkMonitor {
+  unreachable: readonly NodeId[] = [];
+  /** Unreachable, or only just reached. */
+  unsettled: readonly NodeId[] = [];
+  lossy: readonly NodeId[] = [];
+  readonly #liveness: Pick<Liveness, 'stats'>;
+  readonly #isUp: (node: NodeId) => boolean;
+  #links = new Map<NodeId, Link>();
+
+  constructor(liveness: Pick<Liveness, 'stats'>, isUp: (node: NodeId) => boolean) {
+    this.#liveness = liveness;
+    this.#isUp = isUp;
+  }
+
+  look(peers: readonly NodeId[], now_ms: number): void {
+    const fresh = (): Link => ({ downAt_ms: now_ms, lossyUntil_ms: 0, samples: [] });
+    this.#links = new Map(peers.map((node) => [node, (this.#isUp(node) && this.#links.get(node)) || fresh()]));
+    for (const { node, heartbeatsSent, answersReceived } of this.#liveness.stats().peers) {
+      const link = this.#links.get(node);
+      // The counters are up to a second old: what was lost while the link was down must be in them first.
+      if (link === undefined || now_ms - link.downAt_ms < SETTLE_MS) continue;
+      const unanswered = heartbeatsSent - answersReceived;
+      link.samples = [...link.samples.filter(({ at_ms }) => now_ms - at_ms < WINDOW_MS), { at_ms: now_ms, unanswered }];
+      if (unanswered - (link.samples[0]?.unanswered ?? 0) >= LOST_MIN) link.lossyUntil_ms = now_ms + LOSSY_FOR_MS;
+    }
+    const where = (holds: (link: Link) => boolean): NodeId[] =>
+      peers.filter((node) => holds(this.#links.get(node) as Link));
+    this.unreachable = where(({ downAt_ms }) => downAt_ms === now_ms);
+    this.unsettled = where(({ downAt_ms }) => now_ms - downAt_ms < SETTLE_MS);
+    this.lossy = where(({ lossyUntil_ms }) => now_ms < lossyUntil_ms);
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Keeps leadership off a node that is alive but sick (docs/internals/health.md). Each node judges itself against what its
+ * peers report, and tells them the verdict. It only moves leaders: no guarantee rests on it.
+ *
+ *   well ── a symptom that a peer's later report bears out ──> sick
+ *   sick ── no symptom for a delay that doubles with each relapse, and large packets pass ──> well
+ */
+import type { Clock } from '../../base/clock.ts';
+import type { Logger } from '../../base/log.ts';
+import { count, flag, listOf, recordOf, type TypeOf, text } from '../../base/shape.ts';
+import { ClusterVersion } from '../cluster-version.ts';
+import type { Liveness } from '../liveness/liveness.ts';
+import type { Rpc } from '../transport/rpc.ts';
+import type { NodeId } from '../view.ts';
+import { diagnose, type Symptom } from './diagnosis.ts';
+import { LinkMonitor } from './link-monitor.ts';
+
+const report = recordOf({ unreachable: listOf(count), lossy: listOf(count), sync_ms: count, sickness: text });
+type Report = TypeOf<typeof report>;
+const REPORT = { name: 'health.report', since: ClusterVersion.v0_3, argument: report, result: flag };
+
+const REPORT_INTERVAL_MS = 450;
+const REPORT_VALID_MS = 1_500;
+const PROBATION_MS_MIN = 2_000;
+const PROBATION_MS_MAX = 300_000;
+const RELAPSE_WITHIN_MS = 600_000;
+const LARGE_PACKETS = 'large packets are lost; check the MTU';
+
+export interface NodeHealthOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly rpc: Rpc;
+  readonly liveness: Pick<Liveness, 'stats' | 'supportFor' | 'supportFrom' | 'recentSync_ms'>;
+  readonly self: () => NodeId;
+  readonly peers: () => readonly NodeId[];
+  readonly nameOf: (node: NodeId) => string;
+  readonly isConnected: (node: NodeId) => boolean;
+  /** Sends the peer more than fits into one packet, on a connection of its own. True when it answers. */
+  readonly probe: (node: NodeId) => Promise<boolean>;
+  /** The peer is alive, and has not heard this node for a while: calls to it will not be answered. */
+  readonly isDeaf: (node: NodeId) => void;
+}
+
+export class NodeHealth {
+  readonly #options: NodeHealthOptions;
+  readonly #links: LinkMonitor;
+  readonly #reports = new Map<NodeId, Report & { readonly at_ms: number }>();
+  #unanswering: readonly NodeId[] = [];
+  #sickness = '';
+  #symptomSince_ms: number | null = null;
+  #symptomAt_ms = Number.NEGATIVE_INFINITY;
+  #probation_ms = 0;
+  #isProbing = false;
+  #sent = { at_ms: Number.NEGATIVE_INFINITY, verdict: '' };
+
+  constructor(options: NodeHealthOptions) {
+    const { clock, rpc, liveness, isConnected } = options;
+    this.#options = options;
+    this.#links = new LinkMonitor(
+      liveness,
+      (node) => isConnected(node) && liveness.supportFor(node) !== 0 && liveness.supportFrom(node) !== 0,
+    );
+    rpc.serve(REPORT, (told, from) => {
+      this.#reports.set(from, { ...told, at_ms: clock.monotonic_ms() });
+      return true;
+    });
+  }
+
+  /** The symptom for which a node is to lead nothing, as it last said; empty while it is well. */
+  sicknessOf(node: NodeId): string {
+    return node === this.#options.self() ? this.#sickness : (this.#reports.get(node)?.sickness ?? '');
+  }
+
+  /** To be called a few times a second. */
+  step(): void {
+    const { clock, liveness, peers, self, nameOf } = this.#options;
+    const now_ms = clock.monotonic_ms();
+    this.#links.look(peers(), now_ms);
+    this.#findDeaf();
+    const { unreachable, unsettled, lossy } = this.#links;
+    const sync_ms = Math.ceil(liveness.recentSync_ms());
+    const fresh = new Map([...this.#reports].filter(([, { at_ms }]) => now_ms - at_ms < REPORT_VALID_MS));
+    this.#judge(diagnose(self(), { unreachable, lossy, sync_ms }, fresh, nameOf), now_ms);
+    this.#tell({ unreachable: unsettled, lossy, sync_ms, sickness: this.#sickness }, now_ms);
+  }
+
+  /** Twice in a row, since support is also missing for a moment after this node's own stall. */
+  #findDeaf(): void {
+    const { liveness, peers, isDeaf } = this.#options;
+    const before = this.#unanswering;
+    this.#unanswering = peers().filter((node) => liveness.supportFor(node) !== 0 && liveness.supportFrom(node) === 0);
+    for (const node of this.#unanswering) if (before.includes(node)) isDeaf(node);
+  }
+
+  #judge(symptom: Symptom | null, now_ms: number): void {
+    if (symptom === null) {
+      this.#symptomSince_ms = null;
+      const isDue = this.#sickness !== '' && now_ms - this.#symptomAt_ms >= this.#probation_ms;
+      if (isDue && !this.#isProbing) void this.#prove();
+      return;
+    }
+    this.#symptomSince_ms ??= now_ms;
+    const confirmAt_ms = this.#symptomSince_ms + symptom.confirmAfter_ms;
+    if (!symptom.witnesses.some((node) => (this.#reports.get(node)?.at_ms ?? 0) >= confirmAt_ms)) return;
+    if (this.#sickness === '') {
+      const isRelapse = now_ms - this.#symptomAt_ms < RELAPSE_WITHIN_MS;
+      this.#probation_ms = isRelapse ? Math.min(2 * this.#probation_ms, PROBATION_MS_MAX) : PROBATION_MS_MIN;
+      this.#options.logger.warn({ symptom: symptom.text }, 'this node is sick, and hands its tablets to others');
+    }
+    this.#sickness = symptom.text;
+    this.#symptomAt_ms = now_ms;
+  }
+
+  /** A node that leads nothing sends only small packets, so a wrong MTU shows no symptom. */
+  async #prove(): Promise<void> {
+    const { clock, logger, peers, probe } = this.#options;
+    this.#isProbing = true;
+    const reached = peers().filter((node) => !this.#links.unreachable.includes(node));
+    const answers = await Promise.all(reached.map(probe));
+    this.#isProbing = false;
+    if (this.#symptomSince_ms !== null) return;
+    if (answers.length > 0 && answers.every(Boolean)) {
+      this.#sickness = '';
+      logger.info({}, 'this node is well again');
+      return;
+    }
+    if (answers.length > 0) this.#sickness = LARGE_PACKETS;
+    this.#symptomAt_ms = clock.monotonic_ms();
+  }
+
+  #tell(own: Report, now_ms: number): void {
+    const { rpc, peers } = this.#options;
+    const verdict = JSON.stringify([own.unreachable, own.lossy, own.sickness]);
+    if (verdict === this.#sent.verdict && now_ms - this.#sent.at_ms < REPORT_INTERVAL_MS) return;
+    this.#sent = { at_ms: now_ms, verdict };
+    for (const node of peers()) void rpc.call(node, REPORT, own, REPORT_VALID_MS);
+  }
+}

@@ -1,0 +1,53 @@
+/** Nodes that are alive and unwell, and the probes that tell a node's readiness from the cluster's health. */
+import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import { folkmoot } from './support/command.ts';
+import { RespClient } from './support/resp-client.ts';
+
+const WAIT_MS = 60_000;
+const POLL = { timeout: WAIT_MS, interval: 100 };
+
+async function probe({ host, ports }: ClusterNode, path: string): Promise<string> {
+  const reply = await fetch(`http://${host}:${ports.admin}${path}`);
+  return `${reply.status} ${((await reply.json()) as { reasons: string[] }).reasons.join('; ')}`.trim();
+}
+
+test('with one link down, the node that reaches both ends leads, and all three serve everything', async () => {
+  const cluster = await createCluster({ nodes: 3, tablets: 6, options: { postgres: 'off' } });
+  onTestFinished(() => cluster.close());
+  const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+  await cluster.waitFor(({ underReplicated }) => underReplicated === 0);
+  await cluster.disconnect([first, second]);
+  const leaders = async () => new Set((await cluster.status(third)).tablets.map(({ leader }) => leader));
+  await expect.poll(leaders, POLL).toEqual(new Set([third.id]));
+  const { stdout } = await folkmoot('status', `--host=${third.host}`, `--admin-port=${third.ports.admin}`);
+  expect(stdout).toContain('node-2 is SICK: no link to node-1');
+  expect(await probe(third, '/readyz/cluster')).toMatch(/^503 node-1 is sick: no link to node-2/);
+
+  for (const { host, ports, name } of cluster.nodes) {
+    const client = new RespClient({ host, port: ports.redisSingle }, WAIT_MS);
+    onTestFinished(() => client.close());
+    expect(await client.command('ACL', 'SETUSER', name)).toBe('OK');
+    for (let key = 0; key < 30; key++) expect(await client.command('SET', `key:${key}`, name)).toBe('OK');
+  }
+  await cluster.heal();
+  await expect.poll(async () => (await leaders()).size, POLL).toBe(3);
+  await expect.poll(() => probe(third, '/readyz/cluster'), POLL).toBe('200');
+});
+
+test('a node is ready by itself, also when it starts while a tablet has no leader', async () => {
+  const options = { postgres: 'off', 'replication-factor': 1, 'request-timeout-ms': 1_000 };
+  const cluster = await createCluster({ nodes: 3, tablets: 3, options });
+  onTestFinished(() => cluster.close());
+  const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+  await cluster.kill(third);
+  await expect.poll(() => probe(first, '/readyz'), POLL).toMatch(/^503/);
+  expect(await probe(first, '/readyz/node')).toBe('200');
+  expect(await probe(first, '/readyz/cluster')).toMatch(/^503 node-3 is dead; 1 of 3 tablets have no known leader/);
+
+  await Promise.all([cluster.kill(first), cluster.kill(second)]);
+  await cluster.start(second, { ready: false });
+  expect(await probe(second, '/readyz/node')).toMatch(/^503/);
+  await cluster.start(first, { ready: false });
+  for (const node of [first, second]) await expect.poll(() => probe(node, '/readyz/node'), POLL).toBe('200');
+});
