@@ -333,6 +333,7 @@ export class Cluster implements Router {
     this.#listenPort = port;
     this.#self = { ...self, ports: { ...self.ports, peer: self.announced?.ports.peer || port } };
     await this.#identity.beginLife(self.token);
+    this.#viewChanged();
     this.#transport.requireVersion(this.version.current);
     await this.#secrets.begin(this.#identity.current);
     this.#self = { ...this.#self, token: this.#identity.current.token };

@@ -152,6 +152,18 @@ export const FAULTS = {
     nodes_min: 3,
     isTimed: true,
   },
+  revoke: {
+    what: 'a table emptied and a user removed while one link is down',
+    duration_ms: [200, 2_000],
+    concern: 'network',
+    nodes_min: 2,
+  },
+  'roll-back': {
+    what: 'the log and the store of one node put back to an older copy',
+    duration_ms: [1_000, 3_000],
+    concern: 'disk',
+    nodes_min: 3,
+  },
 } as const satisfies Record<string, FaultSpec>;
 
 export type FaultKind = keyof typeof FAULTS;

@@ -2,6 +2,7 @@
  * A run: a cluster of real processes, clients on every door, a nemesis, and a verdict. `folkmoot verify` and
  * `npm run torture` are thin over this. docs/internals/torture.md says what a run covers.
  */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,6 +18,7 @@ import { ClientCuts } from './client-cuts.ts';
 import { hasContainers } from './containers.ts';
 import { type CqlLine, CqlSession, connectCql } from './cql-session.ts';
 import { Disks } from './disks.ts';
+import { foundersOf, grow } from './growth.ts';
 import { type Judgement, judge } from './judge.ts';
 import { compareReplicas, cutPower, mend, missingCommands, type ReaderSession, readAll } from './last-reads.ts';
 import { DOORS, type Door, Load, type LoadClient, type Tally } from './load.ts';
@@ -102,7 +104,7 @@ export async function torture(options: TortureOptions): Promise<TortureResult> {
   const disks = dataFolder === undefined ? undefined : await Disks.mount(dataFolder, nodes);
   try {
     const cluster = await createCluster({
-      nodes,
+      nodes: foundersOf(options.seed, nodes),
       tablets: TABLETS,
       startTimeout_ms: START_TIMEOUT_MS,
       options: {
@@ -162,6 +164,7 @@ class Run {
   }
 
   async run(): Promise<TortureResult> {
+    await this.#attempt('growing from one node', () => grow(this.#cluster, this.#options.nodes));
     const { workloads, leftOut } = await this.#workloads();
     const faults = (this.#options.faults ?? FAULT_KINDS).filter((kind) => {
       const why = this.#whyNot(FAULTS[kind]);

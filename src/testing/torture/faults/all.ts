@@ -1,13 +1,15 @@
 /** How each kind of fault is carried out. */
+
 import type { Fault } from '../fault.ts';
 import type { FaultKind } from '../plan.ts';
 import { clients } from './clients.ts';
 import { clock } from './clocks.ts';
-import { corrupt, diskFull } from './disk.ts';
+import { corrupt, diskFull, rollBack } from './disk.ts';
 import { address, addressAll, container, signalGroup } from './machines.ts';
 import { move, remove, transfer } from './members.ts';
 import { bridge, halves, isolate, oneWay, ring } from './network.ts';
 import { kill, killAll, killLeader, pause, pauseLeader, restart } from './processes.ts';
+import { revoke } from './revocation.ts';
 import { schema } from './schema.ts';
 import { sqlOperator } from './sql-operator.ts';
 
@@ -36,4 +38,6 @@ export const carryOut: Readonly<Record<FaultKind, Fault>> = {
   container,
   'signal-group': signalGroup,
   'sql-operator': sqlOperator,
+  revoke,
+  'roll-back': rollBack,
 };

@@ -1,11 +1,14 @@
 /** Faults of disks. */
-import { open, readdir } from 'node:fs/promises';
+
+import { cp, mkdtemp, open, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../../base/prng.ts';
 import type { ClusterNode } from '../../cluster-node.ts';
 import type { Fault, FaultContext } from '../fault.ts';
 import { untilInPlace } from '../last-reads.ts';
 import { RECOVERY_MS_MAX } from '../recovery.ts';
+import { untilGroupIsWhole } from './sql-operator.ts';
 
 /** One disk, or all. Nodes may refuse writes, but not end; with space they must serve again. */
 export const diskFull: Fault = async (context) => {
@@ -50,6 +53,39 @@ export const corrupt: Fault = async ({ cluster, reach, disruption, node, say }) 
     await cluster.start(victim, { ready: false });
     reach.setUp([victim], true);
     await untilInPlace(cluster);
+    say(`${victim.name} is whole again`);
+  };
+};
+
+/** PostgreSQL's folder is left out: its processes do not stand still with the node. */
+const SNAPSHOT_PARTS = ['node.json', 'lineage.json', 'wal', 'store'];
+
+/** As after damage, the disruption is over when the node has been rebuilt. */
+export const rollBack: Fault = async ({ cluster, reach, node, say }) => {
+  const victim = node(0);
+  if (!victim.running) return async () => undefined;
+  await untilInPlace(cluster);
+  await untilGroupIsWhole(cluster);
+  const snapshot = await mkdtemp(join(tmpdir(), 'folkmoot-snapshot-'));
+  const copy = async (from: string, to: string): Promise<void> => {
+    for (const part of SNAPSHOT_PARTS) {
+      await rm(join(to, part), { recursive: true, force: true });
+      await cp(join(from, part), join(to, part), { recursive: true });
+    }
+  };
+  reach.setUp([victim], false);
+  cluster.pause(victim);
+  await copy(victim.dataFolder, snapshot);
+  await cluster.resume(victim);
+  say(`a snapshot of ${victim.name} taken`);
+  return async () => {
+    await cluster.kill(victim);
+    await copy(snapshot, victim.dataFolder).finally(() => rm(snapshot, { recursive: true }));
+    say(`${victim.name} killed and put back to the snapshot`);
+    await cluster.start(victim);
+    reach.setUp([victim], true);
+    await untilInPlace(cluster);
+    await untilGroupIsWhole(cluster);
     say(`${victim.name} is whole again`);
   };
 };

@@ -45,7 +45,7 @@ export const oneWay: Fault = async (context) => {
   return () => heal(context);
 };
 
-async function cut(context: FaultContext, text: string, pairs: readonly Pair[]): Promise<() => Promise<void>> {
+export async function cut(context: FaultContext, text: string, pairs: readonly Pair[]): Promise<() => Promise<void>> {
   const { wire, reach, say, disruption } = context;
   const silently = disruption.draw % 2 === 0;
   say(`${text}${silently ? ', packets lost' : ', connections refused'}`);
