@@ -61,7 +61,7 @@ export interface Transaction {
   readonly sequence: number;
   /**
    * On a leader: keeps it from handing the tablet over until the result is called, once, soon, and outside of any `execute`. Undefined
-   * when a handover waits already.
+   * when a handover waits already, or has just happened.
    */
   deferHandover?(): (() => void) | undefined;
   /** The value or undefined. Shared with others: read it, never change it, copy it to keep a part of it for long. */

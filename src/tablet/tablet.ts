@@ -183,7 +183,8 @@ export class Tablet {
     this.#limits = options.limits;
     this.#log = options.logger;
     this.#transaction = new LeaderTransaction(options.overlay, options.host.clock);
-    this.#transaction.deferHandover = () => this.#handover.defer();
+    // Raft may have stepped down in this turn, which `serving` shows only at its end.
+    this.#transaction.deferHandover = () => (this.raft.isLeader ? this.#handover.defer() : undefined);
     this.#appliedTransaction = new AppliedTransaction(options.overlay);
   }
 
