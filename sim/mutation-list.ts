@@ -25,6 +25,17 @@ const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
   {
+    name: 'commands-retry-by-themselves',
+    focus: 'redis',
+    edits: [
+      {
+        file: 'src/doors/redis/connection.ts',
+        find: 'if (effect === Effect.tablet) this.order.submit(operation);',
+        replace: 'if (effect === Effect.none) this.order.submit(operation);',
+      },
+    ],
+  },
+  {
     name: 'change-skips-silent-nodes',
     focus: 'links',
     edits: [{ file: 'src/cluster/catalog/catalog.ts', find: 'options?.isFenced !== false', replace: 'false' }],
