@@ -12,6 +12,7 @@ import type { Connection } from '../base/network.ts';
 import { NO_PORTS } from '../base/ports.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
+import { FILLER_GROUP } from '../storage/wal-format.ts';
 import { Outcome, type TabletOperation, type Transaction } from '../tablet/operation.ts';
 import { nodeOf, replicaId } from '../tablet/replica-id.ts';
 import type { Tablet } from '../tablet/tablet.ts';
@@ -358,6 +359,23 @@ export class Cluster implements Router {
   /** Whether all initial members have joined. */
   get isComplete(): boolean {
     return this.metadata.tablets.size > 0;
+  }
+
+  get hasCurrentCatalog(): boolean {
+    return this.#lease.state === 'held';
+  }
+
+  get folderHistory(): { clusterId: string; origin: string; rolledBack: number } {
+    const { clusterId, cloning } = this.#identity.current;
+    return { clusterId, origin: cloning?.origin ?? clusterId, rolledBack: this.#copies.lineage.rolledBackGeneration };
+  }
+
+  /** For data outside the log. Peers remember the log's last batch, so one without effect is written. */
+  noteFolderChanged(): void {
+    const wal = this.#storage?.wal;
+    if (wal === undefined || this.#stopped || wal.spaceError !== null || this.metadata.nodes.size < 2) return;
+    wal.removeGroup(FILLER_GROUP);
+    wal.flush();
   }
 
   get host(): TabletHost | null {

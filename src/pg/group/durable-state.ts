@@ -22,6 +22,13 @@ export interface DurableState {
   readonly isCopy: boolean;
   /** The database that it belongs to, once anybody could write to that. */
   readonly systemIdentifier: string;
+  /** The `FolderHistory` that it has taken note of. Older software wrote neither these nor the next two. */
+  readonly clusterId?: string;
+  readonly rolledBack?: number;
+  /** Its folder was put back to a snapshot: data and state may be older than what it has acknowledged and pledged. */
+  readonly isOutdated?: boolean;
+  /** Its folder was cloned, and the new cluster has not served yet. */
+  readonly isClone?: boolean;
 }
 
 export const NEW_MEMBER: DurableState = {

@@ -5,7 +5,7 @@
 import type { NodeId } from '../../cluster/view.ts';
 import { lacksRoom } from './disk-guard.ts';
 import type { MemberReport } from './group-calls.ts';
-import { type GroupRecord, hasNode, membersOf, pledgesNeeded } from './group-record.ts';
+import { type GroupRecord, hasNode, membersOf, pledgesAwaited } from './group-record.ts';
 import { upgradeDue } from './upgrade.ts';
 
 export interface ServerPicture {
@@ -118,7 +118,7 @@ function stateOf({ record, isOff, isAlive, mayServe }: PictureInput): Pick<Group
     return { availability: 'failing-over', reason: `the group is being upgraded to PostgreSQL ${upgradeDue(record)}` };
   }
   if (phase !== 'recruiting') return { availability: 'failing-over', reason: `node ${primary} becomes primary` };
-  const needed = pledgesNeeded(record);
+  const needed = pledgesAwaited(record);
   const { pledges } = record;
   const alive = record.voters.filter(({ node }) => isAlive(node)).length;
   return alive < needed

@@ -41,6 +41,8 @@ export interface Pledge {
   readonly dataEpoch: number;
   /** Decimal. */
   readonly lsn: string;
+  /** From a clone: the servers are copies of different moments, so only all of them together have the newest commit. */
+  readonly needsAll?: boolean;
 }
 
 /** An operator has given up what the rules protect. Kept for ever. */
@@ -119,6 +121,11 @@ export function acknowledgersOf(voterCount: number): number {
  */
 export function pledgesNeeded(record: Pick<GroupRecord, 'voters' | 'k'>): number {
   return record.voters.length - record.k;
+}
+
+/** For the election that is going on. */
+export function pledgesAwaited(record: GroupRecord): number {
+  return record.pledges.some(({ needsAll }) => needsAll) ? record.voters.length : pledgesNeeded(record);
 }
 
 /**

@@ -20,7 +20,7 @@ import {
   membersOf,
   openChange,
   type Pledge,
-  pledgesNeeded,
+  pledgesAwaited,
   VOTERS_MAX,
   type Voter,
 } from './group-record.ts';
@@ -110,8 +110,10 @@ function applied(
       return handedOver(record, request.lastRecord);
     case 'released':
       return request.node === record.deposed && !record.released ? { ...record, released: true } : record;
-    case 'pledge':
-      return pledge(record, { node: request.node, dataEpoch: request.dataEpoch, lsn: request.lsn });
+    case 'pledge': {
+      const { node, dataEpoch, lsn, needsAll } = request;
+      return pledge(record, { node, dataEpoch, lsn, ...(needsAll && { needsAll }) });
+    }
     case 'promoted':
       return promoted(record, request);
     case 'open':
@@ -209,7 +211,7 @@ function pledge(record: GroupRecord, given: Pledge): GroupRecord {
 /** The record with a primary, when enough have pledged themselves. */
 function chosen(record: GroupRecord): GroupRecord {
   const { pledges, target } = record;
-  if (pledges.length < pledgesNeeded(record)) return record;
+  if (pledges.length < pledgesAwaited(record)) return record;
   const isWaited = target !== 0 && pledges.length < record.voters.length;
   if (isWaited && !pledges.some(({ node }) => node === target)) return record;
   return withBest(record);

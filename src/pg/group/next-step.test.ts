@@ -61,6 +61,7 @@ function view(
     self: 3,
     record: SERVING,
     supportsFormerPrimary: false,
+    isRecordCurrent: true,
     mayVote: true,
     phaseFor_ms: 0,
     othersSuffice: false,

@@ -11,7 +11,7 @@
  *  5. Who takes over from a primary that was shut down cleanly has replayed the last record of that one: it needs no pledges, since
  *     nothing can be acknowledged any more that it does not have.
  *  6. Data is given up only for a copy of a primary that is served, and a server that has given up what it may have acknowledged
- *     answers no election until it has the copy.
+ *     answers no election until it has the copy. Nor does one whose folder was put back to a snapshot.
  *  7. The primary completes a change of voters only when its commits and its lease depend on the new voters, and enough of them have a
  *     barrier: a record written after the last commit under the old rule.
  */
@@ -42,6 +42,8 @@ export interface MemberView {
   readonly server: ServerView;
   /** Another node's lease as primary may rest on this node. */
   readonly supportsFormerPrimary: boolean;
+  /** The record is known not to be an old one. */
+  readonly isRecordCurrent: boolean;
   /** False while a lease may rest on promises of this node's life before, which it has forgotten. */
   readonly mayVote: boolean;
   /** How long the group has been in this phase of this epoch, as far as the node knows. */
@@ -149,6 +151,7 @@ export function nextStep(view: MemberView): Step {
   if (record.hasServed && state.systemIdentifier === '' && state.voted === record.epoch) {
     return { do: 'remember', state: { ...state, systemIdentifier: record.systemIdentifier } };
   }
+  if (state.isOutdated === true) return asOutdated(view);
   if (isMine) return asPrimary(view);
   if (record.phase === 'forming') return nothing('another node makes the database');
   if (record.phase === 'recruiting' || record.phase === 'promoting') return inElection(view);
@@ -169,6 +172,22 @@ function ruleFor(record: GroupRecord): RuleStep {
 
 function hasRule(server: ServerView, { names, k }: RuleStep): boolean {
   return server.rule === ruleOf(names, k);
+}
+
+const INCOMPLETE = 'its data is not complete, and it may have acknowledged what is not there';
+
+/** Rule 6. Nothing that it remembers counts, and the record may be as old as the folder. */
+function asOutdated(view: MemberView): Step {
+  const { self, record, state, server } = view;
+  const { epoch, phase } = record;
+  if (server.is === 'primary') return { do: 'fence', why: INCOMPLETE };
+  if (!view.isRecordCurrent) return nothing(INCOMPLETE);
+  const hasNoSource = !record.hasServed || record.voters.every(({ node }) => node === self);
+  if (hasNoSource) return { do: 'remember', state: { ...state, isOutdated: false } };
+  if (state.voted < epoch) return { do: 'remember', state: { ...state, pledged: epoch, voted: epoch } };
+  if (record.primary === self) return down(view);
+  if (phase === 'recruiting' || phase === 'promoting') return inElection(view);
+  return state.rebuild?.epoch === epoch ? goOnRebuilding(view, 'clone') : decideRebuild(view, 'clone');
 }
 
 function asPrimary(view: MemberView): Step {
@@ -321,9 +340,7 @@ function inElection(view: MemberView): Step {
   if (record.deposed === self && !record.released)
     return { do: 'tell', request: { type: 'released', epoch, node: self } };
   const isEmpty = hasNothing(view);
-  if (isEmpty && !mayAnswerEmpty(state)) {
-    return nothing('its data is not complete, and it may have acknowledged what is not there');
-  }
+  if (state.isOutdated === true || (isEmpty && !mayAnswerEmpty(state))) return nothing(INCOMPLETE);
   const last = lastRecordOf(record);
   const step = last === null ? null : followOn(view, last);
   if (step !== null) return step;
@@ -340,10 +357,8 @@ function inElection(view: MemberView): Step {
   if (record.pledges.some(({ node }) => node === self)) return nothing('waiting for the answers of the others');
   const lsn = isEmpty ? 0n : server.replayed;
   const epochOfData = isEmpty ? 0 : dataEpoch(state, lsn);
-  return {
-    do: 'tell',
-    request: { type: 'pledge', epoch, node: self, dataEpoch: epochOfData, lsn: String(lsn) },
-  };
+  const pledge = { node: self, dataEpoch: epochOfData, lsn: String(lsn), ...(state.isClone && { needsAll: true }) };
+  return { do: 'tell', request: { type: 'pledge', epoch, ...pledge } };
 }
 
 const UNHURRIED = 'the others can do without it until the group serves';
@@ -444,5 +459,5 @@ export function copied(state: DurableState, record: GroupRecord): DurableState {
   const start = currentStart(record);
   assert(start !== null, 'copies are made of the primary of the epoch');
   const { epoch, fork } = start;
-  return { ...state, base: epoch, branch: { epoch, fork }, rebuild: null, isCopy: true };
+  return { ...state, base: epoch, branch: { epoch, fork }, rebuild: null, isCopy: true, isOutdated: false };
 }

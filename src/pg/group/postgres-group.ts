@@ -22,6 +22,7 @@ import { refusalOf } from '../server/user-settings.ts';
 import { CommitWatch } from './commit-watch.ts';
 import { ConnectionStream, join } from './connection-stream.ts';
 import { DiskGuard } from './disk-guard.ts';
+import type { FolderHistory } from './folder-history.ts';
 import { GatewayTunnels } from './gateway-tunnels.ts';
 import { type GroupAnswer, type GroupCall, GroupCalls, type MemberReport } from './group-calls.ts';
 import { awaitsStandby, type GroupPicture, pictureOf, type ServerPicture } from './group-picture.ts';
@@ -56,6 +57,11 @@ export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'> {
   readonly leadsMetadata: boolean;
   /** All initial members have joined. */
   readonly isComplete: boolean;
+  /** This node's catalog has all changes that were acknowledged. */
+  readonly hasCurrentCatalog: boolean;
+  readonly folderHistory: FolderHistory;
+  /** Makes the other nodes remember that the folder has changed, so that they know an older copy of it. */
+  noteFolderChanged(): void;
   openTunnel(node: NodeId, name: string): Connection;
   serveTunnel(name: string, handler: (from: NodeId) => ((connection: Connection) => void) | string): void;
 }
@@ -92,6 +98,8 @@ const REPORT_MS = 100;
 const REPEAT_MS = 250;
 /** How often a standby is asked whether it still can replay. */
 const OUTGROWN_MS = 2_000;
+/** How often the other nodes learn that a server's log has grown. It costs a write to the node's own log. */
+const WITNESS_MS = 250;
 const QUIESCE_MS = 5_000;
 const ASK_MS = 10_000;
 /** A setting may be tried on a server that is made for it. */
@@ -122,6 +130,7 @@ export class PostgresGroup {
   #diskGuard: DiskGuard | null = null;
   #picture: GroupPicture | null = null;
   #isRelieving = false;
+  #witnessedLsn = '0';
   #unwatch: () => void = () => undefined;
 
   constructor(options: GroupOptions) {
@@ -180,6 +189,7 @@ export class PostgresGroup {
     this.#timers.push(
       clock.every(TICK_MS, () => this.#tick()),
       clock.every(REPORT_MS, () => this.#sendReports()),
+      clock.every(WITNESS_MS, () => this.#tellWitnesses()),
       clock.every(OUTGROWN_MS, () => void local?.server.endOutgrown().catch(() => undefined)),
     );
     this.#changed();
@@ -333,7 +343,7 @@ export class PostgresGroup {
   // The server of this node.
 
   async #startLocal(local: LocalOptions): Promise<void> {
-    const { clock } = this.#options;
+    const { clock, cluster } = this.#options;
     await mkdir(local.folder, { recursive: true });
     const connectToPrimary = (): Duplex => this.connect(this.record?.primary ?? 0);
     const socket = new StandbySocket({
@@ -357,6 +367,9 @@ export class PostgresGroup {
       connectToPrimary,
       self: () => this.#self,
       record: () => this.record,
+      isRecordCurrent: () => cluster.hasCurrentCatalog,
+      history: () => cluster.folderHistory,
+      isServed: ({ phase, primary }) => phase === 'serving' && this.#reports.get(primary)?.role === 'primary',
       supports: (node) => this.#options.supportFor(node) !== 0,
       mayVote: this.#options.mayVote,
       othersSuffice: (record) =>
@@ -548,6 +561,13 @@ export class PostgresGroup {
     for (const { id, alive, connected } of this.#options.cluster.view().nodes) {
       if (id !== this.#self && alive && connected) this.#calls.ask(id, { type: 'report', report }, () => undefined);
     }
+  }
+
+  #tellWitnesses(): void {
+    const lsn = this.#reports.get(this.#self)?.replayed ?? '0';
+    if (lsn === this.#witnessedLsn) return;
+    this.#witnessedLsn = lsn;
+    this.#options.cluster.noteFolderChanged();
   }
 
   #ownReport(): MemberReport | null {

@@ -46,6 +46,9 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
       connectToPrimary: () => connect(server.socketPath),
       self: () => 1,
       record: () => record,
+      isRecordCurrent: () => true,
+      history: () => ({ clusterId: 'a', origin: 'a', rolledBack: 0 }),
+      isServed: () => false,
       supports: () => false,
       mayVote: () => true,
       othersSuffice: () => {

@@ -12,6 +12,7 @@ import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { type LocalServer, LogMissing, NoRoom } from '../server/local-server.ts';
 import { DurableStateFile } from './durable-state-file.ts';
+import { type FolderHistory, withHistory } from './folder-history.ts';
 import type { GroupAnswer, Held, MemberReport } from './group-calls.ts';
 import { afterChange, type GroupRecord, lastRecordOf, learnerName, recordForLease, voterName } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
@@ -31,6 +32,10 @@ export interface StepRunnerOptions {
   readonly connectToPrimary: () => Duplex;
   readonly self: () => NodeId;
   readonly record: () => GroupRecord | null;
+  readonly isRecordCurrent: () => boolean;
+  readonly history: () => FolderHistory;
+  /** The primary of the record has said that it is one. */
+  readonly isServed: (record: GroupRecord) => boolean;
   readonly supports: (node: NodeId) => boolean;
   /** False while this node may have promised support in a life before. */
   readonly mayVote: () => boolean;
@@ -244,6 +249,7 @@ export class StepRunner {
       const record = this.#options.record();
       if (record === null) break;
       try {
+        await this.#noteHistory(record);
         await this.#applySettings(record);
         await this.#decideCopy(record);
         if (await this.#doNext(record)) this.#again = true;
@@ -253,6 +259,12 @@ export class StepRunner {
     }
     this.#isRunning = false;
     this.#onIdle?.();
+  }
+
+  async #noteHistory(record: GroupRecord): Promise<void> {
+    const { history, isServed } = this.#options;
+    const state = withHistory(this.#file.state, history(), isServed(record));
+    if (state !== this.#file.state) await this.#file.write(state);
   }
 
   /** As an operator has asked for. */
@@ -273,6 +285,7 @@ export class StepRunner {
       state: this.#file.state,
       server,
       supportsFormerPrimary: record.deposed !== self() && supports(record.deposed),
+      isRecordCurrent: this.#options.isRecordCurrent(),
       mayVote: mayVote(),
       phaseFor_ms: this.#phaseFor(record),
       othersSuffice: othersSuffice(record),

@@ -97,6 +97,7 @@ export class SimMembers {
       state: node.state,
       server: this.#viewOf(node, record),
       supportsFormerPrimary: !rules.has('no-wait-for-lease') && liveness.supports(node, record.deposed),
+      isRecordCurrent: true,
       mayVote: rules.has('pledges-after-a-restart') || liveness.mayVote(node),
       phaseFor_ms: clock.now_ms - node.stageSince_ms,
       othersSuffice:
