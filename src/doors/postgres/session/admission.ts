@@ -101,15 +101,18 @@ function pairOf({ user, database }: Applicant): string {
   return `${literal(user)}::name, ${literal(database)}::name`;
 }
 
-/** A row's xmin also tells of a change that was taken back, during which a backend may have started. */
+/**
+ * A row's xmin also tells of a change that was taken back, during which a backend may have started. The stamp is a digest:
+ * an answer that is too long for one role would fail for all that are asked for with it.
+ */
 function admissionQuery(pairs: readonly string[]): string {
   return `SELECT has_database_privilege(r.oid, d.oid, 'CONNECT'), CASE WHEN NOT r.rolsuper THEN d.datconnlimit END,
-    concat(r.oid, ' ', r.xmin, ' ', d.oid, ' ', d.datallowconn,
-      ARRAY(SELECT s.xmin::text || s.setconfig::text FROM pg_db_role_setting s
+    sha256(convert_to(concat(r.oid, ' ', r.xmin, ' ', d.oid, ' ', d.datallowconn,
+      ARRAY(SELECT concat(s.setrole, ' ', s.setdatabase, ' ', s.xmin) FROM pg_db_role_setting s
         WHERE s.setrole IN (0, r.oid) AND s.setdatabase IN (0, d.oid) ORDER BY 1),
       ARRAY(WITH RECURSIVE groups(id, version) AS (SELECT r.oid, '' UNION
           SELECT m.roleid, m.xmin::text FROM pg_auth_members m JOIN groups ON m.member = groups.id)
-        SELECT version FROM groups ORDER BY 1))
+        SELECT version FROM groups ORDER BY 1)), 'UTF8'))
     FROM (VALUES ${pairs.map((pair, index) => `(${index}, ${pair})`).join(', ')}) asked(number, role, database)
       LEFT JOIN pg_authid r ON r.rolname = asked.role LEFT JOIN pg_database d ON d.datname = asked.database
     ORDER BY asked.number`;
