@@ -14,6 +14,10 @@ test.each([
   ["SET\n  LOCAL a = 1; EXECUTE 'UPDATE ' || t || ' SET ' || list; PERFORM set_config(a, b, is_local => true)", ''],
   ["EXECUTE 'SET ' || name || ' = 1'", 'listedSettings computedSetting unmovable'],
   ["EXECUTE before || 'SET ROLE ' || name", 'listedSettings unmovable'],
+  ['BEGIN\n  -- prepare the row, then set defaults\n  RETURN NEW; END', ''],
+  ['UPDATE t\n  -- only the time\n  SET seen = now()', ''],
+  ['BEGIN\n  -- for the policies\n  SET app.a = 1; END', 'app.a'],
+  ["x := '\n--'; SET app.a = 1", 'app.a'],
   ['CREATE LOCAL TEMPORARY TABLE t ()', 'unmovable'],
 ])('%s may leave: %s', (body, expected) => {
   const { customSettings, ...flags } = possibleStateOf(body);

@@ -1,6 +1,6 @@
 /**
  * What the body of a function or block may leave in its session. It only says what is worth asking PostgreSQL after a
- * transaction, so it errs towards yes: comments count, and so do strings, which may be executed.
+ * transaction, so it errs towards yes: strings count, which may be executed, and so does what may be no comment.
  */
 
 export interface PossibleState {
@@ -25,10 +25,13 @@ const NAME = /("?\w+(?:"?\."?\w+)*(?![\w.%]))/.source;
 const SET = new RegExp(`(?:${START})${VERB}${NAME}?|(?:${POSSIBLE_START})${VERB}${NAME}`, 'gi');
 const SET_CONFIG = /\bset_config"?\s*\(\s*(?:'+([\w.]+)'+(?:::text)?\s*,)?/gi;
 const UPDATE_SETTINGS = /\bupdate\s+(?:pg_catalog\.)?pg_settings\b/i;
+/** A line that is all comment. With a quote in it, it may be the end of a string, and code may follow. */
+const COMMENT_LINE = /^[ \t]*--[^\n\r'"$*]*$/gm;
 /** Bounds the search for the end of a call. */
 const ARGUMENT_CHARS_MAX = 2_000;
 
-export function possibleStateOf(body: string): PossibleState {
+export function possibleStateOf(text: string): PossibleState {
+  const body = text.replaceAll(COMMENT_LINE, '');
   const calls = [...body.matchAll(SET_CONFIG)].filter(({ index }) => !isLocal(body, body.indexOf('(', index)));
   const names = [...body.matchAll(SET), ...calls].map(
     ([, one, other]) => (one ?? other)?.replaceAll('"', '').toLowerCase() ?? '',
