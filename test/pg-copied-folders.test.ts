@@ -22,7 +22,7 @@ describe.skipIf(!hasPostgres)(`copies of folders with SQL${needsPostgres}`, { ti
 
   beforeAll(async () => {
     copies = await mkdtemp(join(tmpdir(), 'folkmoot-copies-'));
-    const options = { postgres: 'on', 'support-duration-ms': 2_000 } as const;
+    const options = { postgres: 'on', 'support-duration-ms': 2_000, 'drain-timeout-ms': 500 } as const;
     cluster = await createCluster({ nodes: 3, tablets: 1, options, startTimeout_ms: WAIT_MS });
     await runSql(await untilGroup(cluster, 'a whole group', isWhole), 'CREATE TABLE notes (note text)');
   }, 2 * WAIT_MS);

@@ -272,6 +272,24 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
     expect((await admin.query("SELECT pg_has_role('jana', 'team', 'member') AS is")).rows).toEqual([{ is: false }]);
   });
 
+  test('an open session has lost a right by the time that another door acknowledges that', async () => {
+    await admin.query(`CREATE ROLE auditors; CREATE ROLE leaver LOGIN PASSWORD 'secret' IN ROLE auditors;
+      CREATE TABLE audit (); GRANT SELECT ON audit TO auditors`);
+    const leaver = await connect('leaver', 'secret');
+    await leaver.query('SELECT FROM audit');
+    await leaver.query('BEGIN');
+    const before = role('leaver') as Role;
+    await door.access.change(() => [{ name: 'leaver', before, after: { ...before, memberOf: [] } }]);
+    await expect(leaver.query('SELECT FROM audit')).rejects.toMatchObject({ code: '42501' });
+  });
+
+  test('a role with a huge setting keeps nobody from logging in', async () => {
+    await admin.query("CREATE ROLE hoarder LOGIN PASSWORD 'secret'");
+    await admin.query(`ALTER ROLE hoarder SET app.big = '${'x'.repeat(3_000_000)}'`);
+    const [hoarder] = await Promise.all([connect('hoarder', 'secret'), connect('postgres', PASSWORD)]);
+    expect((await hoarder.query("SELECT length(current_setting('app.big'))")).rows).toEqual([{ length: 3_000_000 }]);
+  });
+
   test('an open transaction that has changed one role holds up no other, and undoes no change', async () => {
     await admin.query("CREATE ROLE ida LOGIN PASSWORD 'old'; CREATE ROLE club");
     const ida = await connect('ida', 'old');

@@ -29,6 +29,8 @@ export interface AccessOptions {
 
 export class AccessControl {
   readonly decoySecret: DecoySecret;
+  /** Resolves when PostgreSQL, which checks the rights of its sessions itself, has the roles as they are now. */
+  untilEnforced: (() => Promise<void>) | null = null;
   readonly #options: AccessOptions;
   readonly #throttle: LoginThrottle;
   #roles: ReadonlyMap<string, Role> = new Map();
@@ -183,14 +185,19 @@ export class AccessControl {
     return false;
   }
 
-  /** Changes roles, and what follows from that (role-invariants.ts). Rejects with what either throws, or as `Catalog.change` does. */
+  /** As `record`; a right that it takes away is then also gone from open SQL sessions. */
   async change(edit: RoleEdit): Promise<void> {
+    const exchanges = await this.record(edit);
+    if (exchanges.some(({ before }) => before?.postgres !== undefined)) await this.untilEnforced?.();
+  }
+
+  /** Changes roles, and what follows from that (role-invariants.ts). Rejects with what either throws, or as `Catalog.change` does. */
+  async record(edit: RoleEdit): Promise<readonly AccessExchange[]> {
     const { catalog, clock } = this.#options;
     for (;;) {
       const { version } = catalog.section(ACCESS_SECTION);
       const exchanges = withConsequences(edit(this.roles), this.roles);
-      if (exchanges.length === 0) return;
-      if ((await catalog.change(ACCESS_SECTION, exchanges)) === true) return;
+      if (exchanges.length === 0 || (await catalog.change(ACCESS_SECTION, exchanges)) === true) return exchanges;
       // Somebody else was faster, and this node will hear of it soon if it has not yet.
       if (catalog.section(ACCESS_SECTION).version === version) {
         await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));

@@ -191,7 +191,9 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     await this.#ports.listen('postgresRead', readPort, (socket) => this.#accept(socket, 'read'));
     const unwatchServers = servers.watch(() => this.#routesChanged());
     const unwatchUsers = this.access.watch(() => this.#usersChanged());
+    this.access.untilEnforced = () => this.roles.untilEnforced();
     this.#unwatch = () => {
+      this.access.untilEnforced = null;
       unwatchServers();
       unwatchUsers();
     };

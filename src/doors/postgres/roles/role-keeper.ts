@@ -34,6 +34,8 @@ const COUNT_CHANGES = `SELECT sum(pg_catalog.pg_stat_get_tuples_inserted(t) + pg
   + pg_catalog.pg_stat_get_tuples_deleted(t)) FROM (VALUES (1260::oid), (1261::oid)) v(t)`;
 const COUNT_EVERY_MS = 1_000;
 const RETRY_MS = 100;
+/** Other doors must go on changing roles while PostgreSQL hangs. */
+const ENFORCE_TIMEOUT_MS = 2_000;
 /** Some changes are seen only when others are done: a membership when its group is there. */
 const PASSES_MAX = 5;
 
@@ -93,6 +95,17 @@ export class RoleKeeper {
     this.#lookOnPrimary((result) => {
       if (result === RoleSync.done) this.#confirmedVersion = version;
       done();
+    });
+  }
+
+  /** As `whenCurrent`, before another door acknowledges a change. */
+  untilEnforced(): Promise<void> {
+    return new Promise((resolve) => {
+      const timeout = this.#host.clock.after(ENFORCE_TIMEOUT_MS, resolve);
+      this.whenCurrent(() => {
+        timeout.cancel();
+        resolve();
+      });
     });
   }
 
@@ -160,7 +173,7 @@ export class RoleKeeper {
     for (let pass = 0; pass < PASSES_MAX; pass += 1) {
       const { version } = access;
       const found = await readRoles(query, cluster);
-      await access.change((roles) => {
+      await access.record((roles) => {
         if (!this.#isHere || routes.epoch !== epoch) throw new Error('this node has no primary any more');
         return planRoles(found, roles).exchanges;
       });
@@ -174,7 +187,7 @@ export class RoleKeeper {
       }
       const oids = await carryOut(query, found.version, plan, cluster, refused);
       const { system } = found;
-      await access.change((roles) =>
+      await access.record((roles) =>
         [...oids]
           .filter(([role]) => roles.get(role.name) === role)
           .map(([role, oid]) => ({ name: role.name, before: role, after: { ...role, postgres: { system, oid } } })),
