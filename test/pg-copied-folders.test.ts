@@ -64,7 +64,10 @@ describe.skipIf(!hasPostgres)(`copies of folders with SQL${needsPostgres}`, { ti
   async function startWithLateServer(late: ClusterNode): Promise<void> {
     const [data, hidden] = [join(late.dataFolder, 'postgres', 'data'), join(copies, 'hidden')];
     await rename(data, hidden);
-    await Promise.all(cluster.nodes.map((node) => cluster.start(node, { ready: false })));
+    // Its node is the witness of what the others have acknowledged.
+    await cluster.start(late, { ready: false });
+    const others = cluster.nodes.filter((node) => node !== late);
+    await Promise.all(others.map((node) => cluster.start(node, { ready: false })));
     const isAtRest = async (): Promise<boolean> => {
       const { servers } = await groupOf(cluster, late);
       const isWaiting = servers.every(({ note }) => /answers of the others|may have acknowledged/.test(note));
