@@ -256,3 +256,50 @@ test.each([1, 2])(
     expect(elected_ms).toBeLessThan(5_000);
   },
 );
+
+function sicknesses({ machines }: SimWorld): string[] {
+  return machines.flatMap(({ process, nodeId }) => process?.cluster.health.sicknessOf(nodeId) || []);
+}
+
+test('a busy node does not blame its disk', async () => {
+  const turn_ms = 130;
+  const seen = await play(({ world, leader }) => {
+    const { main } = leader.process as NodeProcess;
+    const symptoms = Array.from({ length: 4_000 / turn_ms }, () => {
+      main.freeze();
+      world.run(world.scheduler.now_ms + turn_ms);
+      main.thaw(world.scheduler);
+      world.run(world.scheduler.now_ms + 0.1);
+      return sicknesses(world);
+    });
+    return [...new Set(symptoms.flat())];
+  }, BUSY);
+  expect(seen).toEqual([]);
+});
+
+test.each(['pause', 'gap'])('one %s of 400 ms makes no node sick', async (fault) => {
+  const seen = await play(({ world, leader, follower }) => {
+    const { main, worker } = follower.process as NodeProcess;
+    const { scheduler, links } = world;
+    return Array.from({ length: 4 }, () => {
+      if (fault === 'gap') links.block(leader.number, follower.number);
+      else for (const lane of [main, worker]) lane.freeze();
+      world.run(scheduler.now_ms + 400);
+      if (fault === 'gap') links.restore(leader.number, follower.number);
+      else for (const lane of [main, worker]) lane.thaw(scheduler);
+      timeUntil_ms(world, () => sicknesses(world).length > 0, 10_850);
+      return sicknesses(world);
+    }).flat();
+  });
+  expect(seen).toEqual([]);
+});
+
+test('a node that returns to an idle cluster becomes ready', async () => {
+  const ready_ms = await play(({ world, follower }) => {
+    follower.crash(false);
+    world.restartLater(follower, 3_000);
+    world.run(world.scheduler.now_ms + 10_000);
+    return timeUntil_ms(world, () => follower.process?.cluster.whyNotServing().length === 0, 20_000);
+  });
+  expect(ready_ms).toBeLessThan(1_000);
+});

@@ -3,15 +3,16 @@
  * (docs/internals/health.md). Sickness is relative: when all nodes are equally bad, moving leaders helps nobody.
  */
 import type { NodeId } from '../view.ts';
+import { LOSS_REPORTED_MS } from './link-monitor.ts';
 
 /** A disk is slow from here on, if a peer's is so many times faster. */
-const SLOW_SYNC_MS = 100;
+export const SLOW_SYNC_MS = 100;
 const SLOW_SYNC_RATIO = 5;
 
 /** By then a peer has also noticed a node that has died. */
 const CONFIRM_AFTER_MS = 500;
-/** Loss shows on the links of a lossy node one after the other: the first says little about which end is to blame. */
-const CONFIRM_ONE_LOSSY_LINK_MS = 4_000;
+/** One link says little about which end is to blame. Longer than a single run of loss, such as a peer's pause, stays reported. */
+const CONFIRM_ONE_LOSSY_LINK_MS = LOSS_REPORTED_MS + 2_000;
 
 export interface Vitals {
   /** Peers that this node does not reach in both directions. */

@@ -7,6 +7,7 @@ const LOST_MIN = 3;
 const WINDOW_MS = 3_000;
 /** Loss comes in runs, and stays reported between them. */
 const LOSSY_FOR_MS = 5_000;
+export const LOSS_REPORTED_MS = WINDOW_MS + LOSSY_FOR_MS;
 /** Links to a node that starts come up at different moments; that makes none of its peers better than another. */
 const SETTLE_MS = 2_000;
 

@@ -13,6 +13,7 @@ import type { Liveness } from '../liveness/liveness.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId } from '../view.ts';
 import { diagnose, type Symptom } from './diagnosis.ts';
+import { DiskMonitor } from './disk-monitor.ts';
 import { LinkMonitor } from './link-monitor.ts';
 
 const report = recordOf({ unreachable: listOf(count), lossy: listOf(count), sync_ms: count, sickness: text });
@@ -44,6 +45,7 @@ export interface NodeHealthOptions {
 export class NodeHealth {
   readonly #options: NodeHealthOptions;
   readonly #links: LinkMonitor;
+  readonly #disk: DiskMonitor;
   readonly #reports = new Map<NodeId, Report & { readonly at_ms: number }>();
   #unanswering: readonly NodeId[] = [];
   #sickness = '';
@@ -56,6 +58,7 @@ export class NodeHealth {
   constructor(options: NodeHealthOptions) {
     const { clock, rpc, liveness, isConnected } = options;
     this.#options = options;
+    this.#disk = new DiskMonitor(clock);
     this.#links = new LinkMonitor(
       liveness,
       (node) => isConnected(node) && liveness.supportFor(node) !== 0 && liveness.supportFrom(node) !== 0,
@@ -80,7 +83,8 @@ export class NodeHealth {
     const { unreachable, unsettled, lossy } = this.#links;
     const sync_ms = Math.ceil(liveness.recentSync_ms());
     const fresh = new Map([...this.#reports].filter(([, { at_ms }]) => now_ms - at_ms < REPORT_VALID_MS));
-    this.#judge(diagnose(self(), { unreachable, lossy, sync_ms }, fresh, nameOf), now_ms);
+    const own = { unreachable, lossy, sync_ms: this.#disk.look(sync_ms, now_ms) };
+    this.#judge(diagnose(self(), own, fresh, nameOf), now_ms);
     this.#tell({ unreachable: unsettled, lossy, sync_ms, sickness: this.#sickness }, now_ms);
   }
 
