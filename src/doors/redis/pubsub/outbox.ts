@@ -20,7 +20,9 @@ export const BATCH_SPAN_MS = 100;
 const CONFIRM_TIMEOUT_MS = 1_000;
 /** Beyond this the messages for a node are dropped, and it closes its subscribers. As Redis's limit for one subscriber. */
 export const BACKLOG_BYTES_MAX = 32 * 1_048_576;
-/** The same for a node that answers: many senders, or some who do not wait, can be faster than it. */
+/** Nor more batches than this: when the node is back, new senders wait for a round trip for each. */
+const BACKLOG_BATCHES_MAX = 1_024;
+/** The bytes for a node that answers: many senders, or some who do not wait, can be faster than it. */
 const QUEUE_BYTES_MAX = 8 * BACKLOG_BYTES_MAX;
 /** What a message takes in memory beside its bytes. */
 const MESSAGE_OVERHEAD_BYTES = 128;
@@ -87,7 +89,7 @@ export class Outbox {
   /** `envelope` belongs to the outbox from here on. */
   add(envelope: Envelope, hasTold: boolean): void {
     const isAway = this.#isFailing || !this.#isPresent();
-    if (isAway && this.#bytes > BACKLOG_BYTES_MAX) this.#dropAll();
+    if (isAway && (this.#bytes > BACKLOG_BYTES_MAX || this.#batches.length > BACKLOG_BATCHES_MAX)) this.#dropAll();
     let batch = this.#batches.at(-1);
     if (batch === undefined || !this.#takesMore(batch)) batch = this.#begin(false);
     batch.isLate ||= isAway;
