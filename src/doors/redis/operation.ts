@@ -186,7 +186,9 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   execute(transaction: Transaction): void {
     const { lane } = this;
     const { pubsub, topology } = this.#executor;
-    if (!this.#passesClaims(transaction.term) || lane?.place(this, HERE) === false) throw OUT_OF_ORDER;
+    if (!this.#passesClaims(transaction.term)) throw OUT_OF_ORDER;
+    // A replica takes no refusal. Its read does no harm: the lane repeats it behind the step that has returned.
+    if (lane?.place(this, HERE) === false && !this.staleRead) throw OUT_OF_ORDER;
     const messages = this.#executor.run(this, transaction);
     if (messages === undefined) return;
     // A replica's read has no term, and no place among the tablet's writes.

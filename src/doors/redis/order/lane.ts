@@ -87,6 +87,8 @@ export class Lane implements Waiter {
 
   /** The step is about to be evaluated here, or sent to `node`. False: it must return instead. */
   place(step: Step, node: NodeId): boolean {
+    // It has found this node's replica damaged, and is now to go to the leader.
+    if (step.staleRead && step !== this.#unplaced) return false;
     assert(step === this.#unplaced, 'the step that was started last is placed, once');
     if (this.#hasReturned || (step.ticket === 0 && this.isFollowing && node !== this.#flightNode)) return false;
     this.#unplaced = undefined;

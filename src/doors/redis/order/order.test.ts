@@ -1,6 +1,6 @@
 /** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis-order.test.ts. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Service } from '../../../cluster/view.ts';
+import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
@@ -82,4 +82,35 @@ test.each(['GET a', 'MGET a a'])('who sees a later write of a window waits for t
   await expect.poll(() => doors.doors[1]?.clients.all()[0]?.inFlightCount).toBe(1);
   for (const send of delayed) send();
   expect([await written, (await replies).flat().at(-1)]).toEqual([['OK', 'OK'], 'job']);
+});
+
+/** Keeps the next operations of node 1 from its router. */
+async function intercept(client: RawClient, lines: string) {
+  await client.line('SET b 0');
+  await client.line('READONLY');
+  const router = doors.cluster.routers[0] as TestRouter;
+  const submit = router.submit.bind(router);
+  const operations: RoutedOperation[] = [];
+  router.submit = (operation) => {
+    operations.push(operation);
+    if (!operation.staleRead) operation.execute(doors.cluster.transaction());
+  };
+  const replies = pipeline(client, lines);
+  await expect.poll(() => operations.length).toBe(lines.split('|').length);
+  router.submit = submit;
+  return { operations, replies, submit };
+}
+
+test('a read of a replica that has waited in the router is repeated behind a write that has returned', async () => {
+  const { operations, replies, submit } = await intercept(await doors.clustered(), 'SET b 1|GET a');
+  operations[0]?.complete(Outcome.notLeader);
+  submit(operations[1] as RoutedOperation);
+  expect(await replies).toEqual(['OK', null]);
+});
+
+test('a read that finds its replica damaged is tried again', async () => {
+  const { operations, replies } = await intercept(await doors.single(), 'GET a');
+  operations[0]?.execute(doors.cluster.transaction());
+  operations[0]?.elsewhere(2);
+  expect(await replies).toEqual([null]);
 });

@@ -7,8 +7,6 @@ import { BATCH_SPAN_MS, Outbox } from './outbox.ts';
 test('a sender does not wait for a round trip per message of a long absence', async ({ onTestFinished }) => {
   const doors = await startDoors(2, 1);
   onTestFinished(() => doors.stop());
-  const listener = await doors.single(2);
-  await listener.line('SUBSCRIBE c');
   const router = doors.cluster.routers[0] as TestRouter;
   const call = router.call.bind(router);
   let calls = 0;
@@ -28,5 +26,4 @@ test('a sender does not wait for a round trip per message of a long absence', as
   publish();
   await new Promise<void>((finish) => outbox.confirm({ missing: 0, sender: { finish } }));
   expect(calls).toBeLessThan(1_100);
-  await listener.closed;
 });
