@@ -2,10 +2,10 @@
 import { createReadStream } from 'node:fs';
 import { FolkmootError } from '../../../base/errors.ts';
 
-/** The comments with which pg_dump and pg_dumpall begin and end. */
-const MARK = /\n-- PostgreSQL database (?:cluster )?dump( complete)?(?=\r?\n)/g;
-const MARK_CHARS_MAX = 50;
-const OPENINGS = ['--\n-- PostgreSQL database dump\n', '--\n-- PostgreSQL database cluster dump\n'];
+/** The comments with which pg_dump and pg_dumpall begin and end. All three lines, since a row may read like the middle one. */
+const MARK = /--\r?\n-- PostgreSQL database (?:cluster )?dump( complete)?\r?\n--/g;
+const MARK_CHARS_MAX = 52;
+const OPENINGS = ['--\n-- PostgreSQL database dump\n--', '--\n-- PostgreSQL database cluster dump\n--'];
 /** By the first bytes: the program that unpacks it. */
 const PACKED: Readonly<Record<string, string>> = {
   '\x1f\x8b': 'gunzip',
@@ -30,16 +30,19 @@ export async function checkPlainDump(path: string): Promise<void> {
     isBlank &&= chunk.trim() === '';
     const text = tail + chunk;
     for (const { 0: mark, 1: complete, index } of text.matchAll(MARK)) {
-      // One that ends within the tail, with its line, was counted with the chunk before.
-      const lineEnd = text.indexOf('\n', index + mark.length);
-      if (lineEnd >= tail.length) unfinished += complete === undefined ? 1 : -1;
+      // One that ends within the tail was counted with the chunk before.
+      if (index + mark.length > tail.length) unfinished += complete === undefined ? 1 : -1;
     }
     tail = text.slice(-MARK_CHARS_MAX);
   }
   const cure = 'Copy or export it again; nothing was imported.';
   if (isBlank) throw new FolkmootError('BAD_REQUEST', `${path} is empty`, cure);
-  if (unfinished > 0 || OPENINGS.some((opening) => opening.startsWith(head))) {
-    throw new FolkmootError('BAD_REQUEST', `${path} is cut off: it lacks the closing comment of pg_dump`, cure);
+  if (unfinished > 0 || OPENINGS.some((opening) => opening.startsWith(head.replaceAll('\r', '')))) {
+    throw new FolkmootError(
+      'BAD_REQUEST',
+      `${path} is cut off: it lacks the closing comment of pg_dump`,
+      `${cure} If it was shortened on purpose, delete its opening comment too.`,
+    );
   }
 }
 
