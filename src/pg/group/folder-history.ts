@@ -14,8 +14,9 @@ export function withHistory(state: DurableState, history: FolderHistory, isServe
   const { clusterId, origin, rolledBack } = history;
   if (state.clusterId !== clusterId) {
     const isClone = (state.clusterId ?? origin) !== clusterId;
-    // Where all voters answer, an older copy does no harm.
-    return withHistory({ ...state, clusterId, ...(isClone && { isClone, isOutdated: false }) }, history, isServed);
+    // Where all voters answer, an older copy does no harm. A clone's `rolledBack` begins anew.
+    const ofClone = isClone && { isClone, isOutdated: false, rolledBack: 0 };
+    return withHistory({ ...state, clusterId, ...ofClone }, history, isServed);
   }
   if (rolledBack !== 0 && rolledBack !== state.rolledBack) return { ...state, rolledBack, isOutdated: true };
   return state.isClone === true && isServed ? { ...state, isClone: false } : state;
