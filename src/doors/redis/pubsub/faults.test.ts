@@ -89,6 +89,22 @@ test('and when a message that was kept for its node would come behind a later on
   await listener.closed;
 });
 
+test('and when a message was under way for so long that a later one has passed it', async () => {
+  const router = doors.cluster.routers[0] as TestRouter;
+  const call = router.call.bind(router);
+  let arrive = () => {};
+  router.call = (node, service, request, onReply) => {
+    if (!Buffer.from(request).includes('earlier')) return call(node, service, request, onReply);
+    router.call = call;
+    arrive = () => call(node, service, request, onReply);
+  };
+  await publisher.line('PUBLISH c earlier');
+  await (await doors.single(2)).line('PUBLISH c later');
+  expect(decode(await listener.next())).toContain('later');
+  arrive();
+  await listener.closed;
+});
+
 test('a node that was restarted passes over what was kept for its last run', async ({ onTestFinished }) => {
   doors.cluster.setAlive(2, false);
   await doors.doors[1]?.stop();

@@ -40,12 +40,32 @@ export class Inbox {
     if (last?.life !== batch.life || last.number < batch.number) {
       this.#lastBatches.set(from, batch);
       this.#deliverBatch(from, request);
-    }
+    } else this.#checkDelivered(from, request);
     return request.length(3) > 0;
   }
 
+  /** When a late batch was begun. */
+  #made_ms(request: Request): number | undefined {
+    return request.length(5) > 0 ? this.#clock.monotonic_ms() - Number(request.string(5)) : undefined;
+  }
+
+  /** A batch that comes again may say that it was late the first time. */
+  #checkDelivered(from: NodeId, request: Request): void {
+    const made_ms = this.#made_ms(request);
+    if (made_ms === undefined) return;
+    for (let at = HEAD_PARTS; at + ENVELOPE_PARTS <= request.count; at += ENVELOPE_PARTS) {
+      const { kind, channel } = envelopeAt(request, at, true);
+      if (kind !== 'tracking') this.#closeOvertaken(from, kind, channel, made_ms);
+    }
+  }
+
+  /** What another node has published since then may be the later message. */
+  #closeOvertaken(from: NodeId, kind: Exclude<MessageKind, 'tracking'>, channel: string, made_ms: number): void {
+    this.#listeners.close(kind, channel, ({ heard }) => heard.ofOthers_ms(from) >= made_ms);
+  }
+
   #deliverBatch(from: NodeId, request: Request): void {
-    const made_ms = request.length(5) > 0 ? this.#clock.monotonic_ms() - Number(request.string(5)) : undefined;
+    const made_ms = this.#made_ms(request);
     // It was kept for the listeners of this node's last run.
     if (made_ms !== undefined && made_ms + BATCH_SPAN_MS < this.#started_ms) return;
     if (request.length(4) > 0) this.#listeners.closeAll();
@@ -66,8 +86,7 @@ export class Inbox {
       this.#listeners.close(kind, channel, () => true);
       return 0;
     }
-    // What another node has published since then may be the later message.
-    if (made_ms !== undefined) this.#listeners.close(kind, channel, ({ heard }) => heard.ofOthers_ms(from) >= made_ms);
+    if (made_ms !== undefined) this.#closeOvertaken(from, kind, channel, made_ms);
     return this.#listeners.deliver(kind, channel, bytes, from, this.#clock.monotonic_ms());
   }
 }

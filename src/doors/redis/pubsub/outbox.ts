@@ -179,10 +179,13 @@ export class Outbox {
     this.#called_ms = this.#clock.monotonic_ms();
     const isNumbered = hasVersion(this.#router.view(), ClusterVersion.v0_3);
     const request = encodeRequest(Request.from(isNumbered ? this.#numbered(batch) : unnumbered(batch)), 0, false);
+    const wasLate = batch.isLate;
     this.#router.call(this.#node, Service.redisPubSub, request, (reply, sent) => {
       this.#isFailing = reply === null;
       if (reply !== null) {
-        this.#confirmed(batch);
+        // It became late on its way, which the node has yet to learn.
+        if (isNumbered && batch.isLate && !wasLate) this.#send();
+        else this.#confirmed(batch);
         return;
       }
       this.#isBusy = false;
