@@ -303,3 +303,20 @@ test('a node that returns to an idle cluster becomes ready', async () => {
   });
   expect(ready_ms).toBeLessThan(1_000);
 });
+
+test('a node that returns is not ready before it has caught up', async () => {
+  const hasCaughtUp = await play(
+    ({ world, follower }) => {
+      follower.crash(false);
+      world.restartLater(follower, 20_000);
+      world.run(world.scheduler.now_ms + 19_990);
+      follower.disk.slowness = 100;
+      world.run(world.scheduler.now_ms + 10_000, () => follower.process?.cluster.whyNotServing().length === 0);
+      const { cluster } = follower.process as NodeProcess;
+      expect(cluster.whyNotServing()).toEqual([]);
+      return [...(cluster.host?.all() ?? [])].map((tablet) => tablet.hasCaughtUp);
+    },
+    { ...BUSY, think_ms: 10, valueBytes: 100 },
+  );
+  expect(hasCaughtUp).toEqual([true, true, true, true]);
+});

@@ -435,12 +435,14 @@ export class Cluster implements Router {
     const record = this.metadata.nodes.get(this.#identity.current.node);
     if (record === undefined || !this.isComplete) return ['this node has not joined a formed cluster yet'];
     // Once is enough: lag under load must not take one node after the other from a load balancer.
-    this.#hasCaughtUp ||= [...(this.#host?.all() ?? [])].every((tablet) => !this.#lags(tablet));
+    const tablets = [...(this.#host?.all() ?? [])];
+    this.#hasCaughtUp ||= this.#mayServe && tablets.every((tablet) => tablet.hasCaughtUp);
+    const isCurrent = this.#hasCaughtUp || !tablets.some((tablet) => this.#lags(tablet));
     const isRebuilt = [...this.metadata.tablets.values()].some((tablet) => rebuildingNodes(tablet).includes(record.id));
     return [
       ...(this.#mayServe ? [] : ['this node cannot confirm its users, schemas and time']),
       ...(isSameNode(record, this.#self) ? [] : ['the new address of this node is not recorded yet']),
-      ...(this.#hasCaughtUp && !(isRebuilt && this.#host?.counters.replicasLost) ? [] : ['this node is catching up']),
+      ...(isCurrent && !(isRebuilt && this.#host?.counters.replicasLost) ? [] : ['this node is catching up']),
     ];
   }
 
