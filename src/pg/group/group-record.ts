@@ -123,9 +123,11 @@ export function pledgesNeeded(record: Pick<GroupRecord, 'voters' | 'k'>): number
   return record.voters.length - record.k;
 }
 
-/** For the election that is going on. */
+/** For the election that is going on. A voter with data that does not ask for all has seen the clone serve. */
 export function pledgesAwaited(record: GroupRecord): number {
-  return record.pledges.some(({ needsAll }) => needsAll) ? record.voters.length : pledgesNeeded(record);
+  const isClone = record.pledges.some(({ needsAll }) => needsAll);
+  const hasServed = record.pledges.some(({ needsAll, dataEpoch }) => !needsAll && dataEpoch > 0);
+  return isClone && !hasServed ? record.voters.length : pledgesNeeded(record);
 }
 
 /**
