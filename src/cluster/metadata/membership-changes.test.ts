@@ -10,6 +10,7 @@ import {
   rebuildNode,
   rebuildReplica,
   replaceLost,
+  withoutNode,
 } from './membership-changes.ts';
 import { type Metadata, putNode, putTablet, readMetadata, type TabletRecord } from './metadata.ts';
 
@@ -85,6 +86,30 @@ beforeEach(() => {
 
 describe('a lost replica', () => {
   const lost = { tablet: 2, node: 1, replica: replicaId(1, 1) };
+
+  it('that was the last one wanted is rebuilt from one that was being given up', () => {
+    putTablet(book.transaction, withoutNode(withoutNode(book.tablet(), 2), 3));
+    rebuildReplica(book.transaction, book.state, lost);
+    book.direct();
+    expect(book.tablet().replicas).toEqual([replicaId(2, 1)]);
+    book.confirm();
+    book.direct();
+    expect(book.tablet().replicas).toContain(replicaId(1, 2));
+  });
+
+  it('also from one on a leaving node, which leaves afterwards', () => {
+    book.remove(2);
+    book.remove(3);
+    rebuildReplica(book.transaction, book.state, lost);
+    book.direct();
+    expect(book.tablet().replicas).toEqual([replicaId(2, 1)]);
+    for (let round = 0; round < 3; round++) {
+      book.confirm();
+      book.direct();
+    }
+    expect(book.tablet().replicas).toEqual([replicaId(1, 2)]);
+    expect([...book.state.nodes.keys()]).toEqual([1]);
+  });
 
   it('leaves first, and comes back as another generation at the same place', () => {
     expect(rebuildReplica(book.transaction, book.state, lost)).toBe(1);

@@ -153,6 +153,8 @@ export function unrecoverable(text: string): FolkmootError {
  */
 export function replaceLost(state: Metadata, alive: (node: NodeId) => boolean): TabletRecord | null {
   for (const record of state.tablets.values()) {
+    const kept = keepSource(state, record, alive);
+    if (kept !== null) return kept;
     const vacant = record.vacant ?? 0;
     const heir = vacant > 0 ? freeNode(state, record, alive) : undefined;
     if (heir !== undefined) return { ...withReplica(record, heir), vacant: vacant - 1 };
@@ -166,6 +168,22 @@ export function replaceLost(state: Metadata, alive: (node: NodeId) => boolean): 
     }
   }
   return null;
+}
+
+/**
+ * When the last wanted replica is lost, one that was being given up stays, since the group cannot shrink to nothing. On a
+ * leaving node it stays only until another is wanted. Null when there is nothing to do.
+ */
+function keepSource(state: Metadata, record: TabletRecord, alive: (node: NodeId) => boolean): TabletRecord | null {
+  const isLeaving = (replica: ReplicaId): boolean => state.nodes.get(nodeOf(replica))?.leaving === true;
+  if (record.replicas.length > 0) {
+    const leaving = record.replicas.length > 1 ? record.replicas.find(isLeaving) : undefined;
+    return leaving === undefined ? null : withoutNode(record, nodeOf(leaving));
+  }
+  const lost = awaitingNodes(record);
+  const sound = record.confirmed.filter((replica) => alive(nodeOf(replica)) && !lost.includes(nodeOf(replica)));
+  const kept = sound.find((replica) => !isLeaving(replica)) ?? sound[0];
+  return kept === undefined ? null : { ...record, replicas: [kept] };
 }
 
 /**
