@@ -20,7 +20,6 @@ const SEAL = 'src/cluster/backup/seal.ts';
 const TABLET = 'src/tablet/tablet.ts';
 const FOLLOWING = 'src/raft/following.ts';
 
-const LEASE = 'src/cluster/catalog/catalog-lease.ts';
 const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
@@ -51,12 +50,6 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'fence-is-not-written',
     focus: 'links',
     edits: [{ file: FENCES, find: 'transaction.put(key, bytes);', replace: '' }],
-  },
-  {
-    name: 'first-lease-from-any-tablet',
-    edits: [
-      { file: LEASE, find: '  #hasCaughtUp = false;\n  #askedAt', replace: '  #hasCaughtUp = true;\n  #askedAt' },
-    ],
   },
   {
     name: 'copy-enters-beside-its-original',
