@@ -1,4 +1,4 @@
-/** docs/access.md, written from the tables by which the doors decide; a test fails when the file is stale. */
+/** docs/reference/permissions.md, written from the tables by which the doors decide; a test fails when the file is stale. */
 import { ROUTES, type RouteAccess } from '../admin/routes.ts';
 import { STATEMENT_ACCESS, type StatementAccess } from '../doors/cql/planning/statement-access.ts';
 import { PACKET_ACCESS, REFUSALS, type RequestAccess } from '../doors/postgres/request-access.ts';
@@ -10,7 +10,7 @@ const HEAD = `# Who may do what
 
 <!-- Written by \`npx vitest run --project unit access-page -u\` from the tables by which the doors decide; do not edit. -->
 
-For clusters with users ([security.md](security.md)); without users everybody may do everything. Superusers may do everything that anybody may.
+For clusters with users ([security.md](../operations/security.md)); without users everybody may do everything. Superusers may do everything that anybody may.
 While a node starts it does not know its users yet and does nothing for anybody: the Redis ports answer \`LOADING\` (and INFO), the Cassandra port
 that the node is starting, the PostgreSQL ports that the database system is starting up, and the admin port 503, but for health and metrics.
 `;
@@ -96,7 +96,7 @@ function adminSection(): string {
   ]);
   return `## Admin port
 
-[security.md](security.md#the-admin-port) says who on the node's own machine needs no log-in.
+[security.md](../operations/security.md#the-admin-port) says who on the node's own machine needs no log-in.
 
 ${table(['path', 'for', 'only'], rows)}`;
 }

@@ -1,4 +1,4 @@
-/** docs/configuration.md, written from the option table; a test fails when the file is stale. */
+/** docs/reference/configuration.md, written from the option table; a test fails when the file is stale. */
 import { plain } from '../base/option-values.ts';
 import type { OptionGroup, OptionSpec } from '../base/options/option-spec.ts';
 import { environmentName, type OptionName, optionList } from '../base/options.ts';

@@ -12,7 +12,7 @@ export function commandsPage(): string {
       COMMANDS.map(({ name, summary }) => [`[${name}](#${name})`, summary]),
     ),
     paragraph(
-      'Exit codes: 0 success, 1 failure, 2 wrong command line, 3 no verdict (`verify`). The options are described in [Configuration](../configuration.md).',
+      'Exit codes: 0 success, 1 failure, 2 wrong command line, 3 no verdict (`verify`). The options are described in [Configuration](configuration.md).',
     ),
     ...COMMANDS.flatMap(({ name, argument, details }) => {
       const usage = `folkmoot ${name} [options]${argument === undefined ? '' : ` <${argument.name}>`}`;

@@ -25,7 +25,7 @@ export function limitsPage(): string {
   return page(
     'Numeric limits',
     'the constants that src/cli/reference/limits-page.ts imports',
-    '[Limits](../LIMITS.md) says what Folkmoot does not do, and which sizes were tested.',
+    '[Limits](../limits.md) says what Folkmoot does not do, and which sizes were tested.',
     '## Set by options',
     table(['option', 'default', 'maximum', 'meaning'], settings),
     '## Built in',

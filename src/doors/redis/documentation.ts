@@ -104,12 +104,12 @@ key. When a node or a leader comes or goes, tracking clients are told to drop th
 
 ## Importing and exporting
 
-[\`folkmoot import\` and \`folkmoot export\`](../redis-import.md) move data from and to servers, clusters and files.
+[\`folkmoot import\` and \`folkmoot export\`](../migration.md) move data from and to servers, clusters and files.
 
 ## Tested libraries
 
 \`test/redis-libraries.test.ts\` kills the leader under BullMQ, Celery, RQ, Sidekiq, Lettuce, redlock, connect-redis,
-rate-limiter-flexible and socket.io's three adapters. [Limits](../LIMITS.md#doors) says what a failover can cost them.
+rate-limiter-flexible and socket.io's three adapters. [Limits](../limits.md#doors) says what a failover can cost them.
 
 ## What differs from Redis
 
@@ -135,7 +135,7 @@ rate-limiter-flexible and socket.io's three adapters. [Limits](../LIMITS.md#door
   while ioredis (\`scaleReads\`) and node-redis (\`useReplicas\`) do not expect such nodes and end in redirections.
 * CLIENT commands and most [settings](#settings) are about one node, and last until it ends.
 * Streams, databases above 0, keys of more than 1,850 bytes, CLIENT TRACKING and the cluster's settings are refused while a
-  node of version 0.1 is left ([upgrading](../operations.md#restart-and-upgrade)).
+  node of version 0.1 is left ([upgrading](../operations/cluster.md#restart-and-upgrade)).
 * INFO estimates \`expires\` where a tablet has more than 1,000 such keys. \`avg_ttl\` and \`rdb_changes_since_last_save\` are 0.
 * Expiry times after the year 287396 are cut to it.
 * Sets, hashes and sorted sets give their elements in another order than Redis does once they are large; small ones in the
