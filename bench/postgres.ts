@@ -12,7 +12,6 @@ import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
 import { cpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { type PostgresRound, postgresReport } from './postgres-report.ts';
-import { rawFolder } from './raw-folder.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { PostgresServers, postgresProgram, type Way } from './servers/postgres.ts';
 
@@ -88,7 +87,7 @@ async function main(): Promise<void> {
   else {
     mkdirSync(out, { recursive: true });
     writeFileSync(
-      join(rawFolder(root, out), 'postgres.json'),
+      join(out, 'postgres.json'),
       `${JSON.stringify({ format: 1, machine, versions, settings, rounds }, undefined, 1)}\n`,
     );
     writeFileSync(join(out, 'postgres.md'), text);

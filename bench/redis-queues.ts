@@ -8,7 +8,6 @@ import { cpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { queuesPage, type Results, type Round, type RowResult, tableLine } from './queues/report.ts';
 import { ROWS, type Row, type Target } from './queues/rows.ts';
-import { rawFolder } from './raw-folder.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import type { Deployment } from './servers/deployment.ts';
 import { FolkmootCluster } from './servers/folkmoot.ts';
@@ -20,7 +19,7 @@ const flags = Flags.parse('Measures queues, pub/sub and scripts beside the redis
   rounds: { default: '3', help: 'rounds of each row, after one to warm up' },
   seconds: { default: '2', help: 'how long a round lasts' },
   only: { default: '', help: 'a regular expression for the rows to measure; no report is written then' },
-  out: { default: 'docs/performance', help: 'the folder for the report' },
+  out: { default: 'bench/results', help: 'the folder for the report' },
   profile: { default: '', help: 'a folder for CPU profiles of the nodes' },
 });
 const [rounds, seconds] = [flags.number('rounds'), flags.number('seconds')];
@@ -96,6 +95,6 @@ if (flags.text('only') === '') {
   const out = resolve(root, flags.text('out'));
   mkdirSync(out, { recursive: true });
   writeFileSync(join(out, 'redis-queues.md'), queuesPage(results));
-  writeFileSync(join(rawFolder(root, out), 'redis-queues.json'), `${JSON.stringify(results, null, 2)}\n`);
+  writeFileSync(join(out, 'redis-queues.json'), `${JSON.stringify(results, null, 2)}\n`);
 }
 await Promise.all(deployments.map((deployment) => deployment.stop()));

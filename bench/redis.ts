@@ -1,6 +1,6 @@
 /**
  * Folkmoot against the Redis of this machine, side by side in one run: `npm run bench:redis -- --rounds=5 --seconds=5`.
- * What is measured, and how the result is to be read, is said in the report that this writes (docs/performance/redis.md).
+ * What is measured, and how the result is to be read, is said in the report that this writes (bench/results/redis.md).
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,6 @@ import { fillForRedisBenchmark, runRedisBenchmark } from './measure/redis-benchm
 import { startFolkmoot, startRedisCluster } from './measure/startup.ts';
 import { TYPE_FILLS, TYPE_POINTS } from './measure/type-points.ts';
 import { Flags } from './options.ts';
-import { rawFolder } from './raw-folder.ts';
 import { reportText } from './report.ts';
 import type { Results } from './results.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
@@ -40,7 +39,7 @@ const flags = Flags.parse('Measures Folkmoot against the redis-server of this ma
   'failover-rounds': { default: '10', help: 'kills of each kind' },
   'failover-slow-rounds': { default: '3', help: 'kills in the Redis Cluster with its default time-out of 15 s' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
-  out: { default: '', help: 'where to write redis.json and redis.md; docs/performance for a run without --only' },
+  out: { default: '', help: 'where to write redis.json and redis.md; bench/results for a run without --only' },
   root: { default: REPOSITORY, help: 'the built package to measure' },
 });
 
@@ -233,14 +232,14 @@ async function killRounds(
 function write(): void {
   const text = reportText(results);
   const wantedOut = flags.text('out');
-  const out = wantedOut !== '' ? wantedOut : only.length === 0 ? join(root, 'docs', 'performance') : '';
+  const out = wantedOut !== '' ? wantedOut : only.length === 0 ? join(root, 'bench', 'results') : '';
   if (out === '') {
     console.log(`\n${text}`);
     return;
   }
   mkdirSync(out, { recursive: true });
   const name = suite === 'types' ? 'redis-types' : 'redis';
-  writeFileSync(join(rawFolder(root, out), `${name}.json`), `${JSON.stringify(results, shortened, 1)}\n`);
+  writeFileSync(join(out, `${name}.json`), `${JSON.stringify(results, shortened, 1)}\n`);
   writeFileSync(join(out, `${name}.md`), text);
   say(`written: ${join(out, `${name}.md`)}`);
 }

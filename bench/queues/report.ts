@@ -1,4 +1,4 @@
-/** Writes docs/performance/redis-queues.md. */
+/** Writes bench/results/redis-queues.md. */
 import type { Machine } from '../measure/machine.ts';
 import type { Side } from '../servers/deployment.ts';
 import { spreadOf } from '../statistics.ts';

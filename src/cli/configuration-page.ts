@@ -1,7 +1,8 @@
 /** docs/reference/configuration.md, written from the option table; a test fails when the file is stale. */
 import { plain } from '../base/option-values.ts';
 import type { OptionGroup, OptionSpec } from '../base/options/option-spec.ts';
-import { environmentName, type OptionName, optionList } from '../base/options.ts';
+import { type OptionName, optionList } from '../base/options.ts';
+import { code, page, table } from './reference/markdown.ts';
 
 const GROUPS: readonly OptionGroup[] = [
   'Node',
@@ -14,57 +15,51 @@ const GROUPS: readonly OptionGroup[] = [
   'Command',
 ];
 
-const HEAD = `# Configuration
-
-<!-- Written by \`npx vitest run --project unit configuration-page -u\` from src/base/options/; do not edit. -->
-
-Every option can come from three places. The first of them that names it wins:
+const INTRODUCTION = `An option comes from the first of these that names it:
 
 1. the command line: \`--redis-port=6400\`,
 2. the environment: \`FOLKMOOT_REDIS_PORT=6400\`,
 3. the JSON file that \`--config=FILE\` (or \`FOLKMOOT_CONFIG\`) names: \`{ "redis-port": 6400 }\`.
 
-A bad value is an error that says where it came from. One file may serve all commands; a name that no command knows is an
-error. Sizes take \`kb\`, \`mb\` and \`gb\` (powers of 1,024). On SIGHUP a node that has a config file reads it again and takes
-over the options marked *reloadable*; the others need a restart. Options marked *flag only* are taken from the command line
-alone.
-`;
+Bad values and unknown names are errors. One file may serve all commands; [Command line](cli.md) lists the options of
+each. Sizes take \`kb\`, \`mb\` and \`gb\` (powers of 1,024). Lists are comma-separated, or given several times. SIGHUP reloads
+the options marked *reloadable* from the file; the others need a restart. Those marked *flag only* come from the command
+line alone.`;
 
 export function configurationPage(): string {
-  const sections = GROUPS.map((group) => {
+  const sections = GROUPS.flatMap((group) => {
     const options = optionList.filter(([, spec]) => spec.group === group && spec.hidden !== true);
-    const title = group === 'Command' ? 'Of single commands' : group;
-    return `## ${title}\n\n${options.map(([name, spec]) => entry(name, spec)).join('\n')}`;
+    return [
+      `## ${group === 'Command' ? 'Single commands' : group}`,
+      table(['option', 'default (values)', 'meaning'], options.map(([name, spec]) => row(name, spec))),
+    ];
   });
-  return `${HEAD}\n${sections.join('\n')}`;
+  return page('Configuration', 'src/base/options/', INTRODUCTION, ...sections);
 }
 
-function entry(name: OptionName, spec: OptionSpec): string {
-  const notes = [valueNote(spec)];
-  notes.push(spec.flagOnly ? 'flag only' : `\`${environmentName(name)}\``);
-  if (spec.reloadable) notes.push('reloadable');
-  notes.push(spec.commands.map((command) => `\`${command}\``).join(', '));
+function row(name: OptionName, spec: OptionSpec): string[] {
   const flag = spec.type === 'boolean' ? `--${name}` : `--${name}=${spec.placeholder}`;
-  return `### \`${flag}\`\n\n${spec.description}\n\n${notes.join(' · ')}\n`;
+  const marks = `${spec.flagOnly ? ' *Flag only.*' : ''}${spec.reloadable ? ' *Reloadable.*' : ''}`;
+  return [code(flag), valueNote(spec), spec.description + marks];
 }
 
 function valueNote(spec: OptionSpec): string {
   switch (spec.type) {
     case 'integer':
     case 'bytes':
-      return `default ${defaultsNote(spec)}, from ${plain(spec.min)} to ${plain(spec.max)}`;
+      return `${defaultsNote(spec)} (${plain(spec.min)} to ${plain(spec.max)})`;
     case 'boolean':
-      return 'off unless given';
+      return 'off';
     case 'choice':
-      return `${spec.choices.join(', ')}; default ${spec.default}`;
+      return `${defaultsNote(spec)} (${spec.choices.join(', ')})`;
     case 'list':
-      return 'comma-separated, or given several times';
+      return '';
     case 'string':
-      return spec.default === undefined ? 'no default' : `default ${spec.default}`;
+      return spec.default ?? '';
   }
 }
 
 function defaultsNote(spec: OptionSpec): string {
-  const others = Object.entries(spec.defaults ?? {}).map(([command, value]) => `, of \`${command}\` ${plain(value)}`);
+  const others = Object.entries(spec.defaults ?? {}).map(([command, value]) => `; ${plain(value)} for \`${command}\``);
   return plain(spec.default) + others.join('');
 }

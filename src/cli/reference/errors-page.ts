@@ -42,7 +42,7 @@ const CURES: Readonly<Record<ErrorCode, string>> = {
   TLS_UNUSABLE: 'Run `folkmoot cert` again and copy the whole folder of this node.',
   DATA_DAMAGED: '[Replace the node](../operations/cluster.md#replace-a-dead-machine); its peers have the data.',
   WRONG_CLUSTER: 'Check the addresses in `--join`.',
-  WRONG_VERSION: 'Finish the [upgrade](../operations/cluster.md#restart-and-upgrade), one version at a time.',
+  WRONG_VERSION: 'Finish the [upgrade](../operations/upgrading.md), one version at a time.',
   NODE_UNREACHABLE: 'Check that it runs, and `--host`, `--admin-port` and `--ca`.',
   NODE_ENDED: 'Read the end of its log.',
   TIMED_OUT: 'Check `folkmoot status`: a change may still be in progress.',

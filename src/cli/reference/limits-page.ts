@@ -1,5 +1,4 @@
-/** docs/reference/limits.md, from the options and constants that enforce the limits. */
-import { optionList } from '../../base/options.ts';
+/** docs/reference/limits.md, from the constants that enforce the limits. */
 import { NESTING_MAX } from '../../doors/cql/language/token-stream.ts';
 import { FRAME_BYTES_MAX } from '../../doors/cql/protocol/frames.ts';
 import { KEY_VALUE_BYTES_MAX } from '../../doors/cql/rows/layout.ts';
@@ -8,34 +7,21 @@ import { NAME_LENGTH_MAX } from '../../doors/cql/schema/ddl-keyspaces.ts';
 import { COLUMNS_MAX } from '../../doors/cql/schema/ddl-tables.ts';
 import { DEFAULT_LIMITS } from '../../doors/postgres/limits.ts';
 import { COPY_BYTES_MAX } from '../../doors/redis/collections/copy.ts';
-import { KEY_NAME_BYTES_MAX } from '../../doors/redis/context.ts';
-import { MEMORY_BYTES_MAX } from '../../doors/redis/scripting/lua/machine.ts';
 import { ENTRY_BYTES_MAX } from '../../tablet/tablet-transaction.ts';
-import { code, page, table } from './markdown.ts';
+import { page, table } from './markdown.ts';
 
 const MIB = 1024 * 1024;
 
 export function limitsPage(): string {
-  const settings = optionList.flatMap(([name, spec]) => {
-    if (spec.group !== 'Limits' || spec.hidden === true || (spec.type !== 'bytes' && spec.type !== 'integer'))
-      return [];
-    const show = spec.type === 'bytes' ? bytes : count;
-    return [[code(`--${name}`), show(spec.default), show(spec.max), spec.description]];
-  });
   return page(
     'Numeric limits',
     'the constants that src/cli/reference/limits-page.ts imports',
-    '[Limits](../limits.md) says what Folkmoot does not do, and which sizes were tested.',
-    '## Set by options',
-    table(['option', 'default', 'maximum', 'meaning'], settings),
-    '## Built in',
+    'See also the [options](configuration.md#limits) that set limits, the further limits of [Redis](redis-commands.md#limits) and\n[CQL](cql.md#limits), and [what Folkmoot does not do](../limits.md).',
     table(
       ['what', 'limit'],
       [
         ['Redis and CQL: one log entry', bytes(ENTRY_BYTES_MAX)],
-        ['Redis: a key', bytes(KEY_NAME_BYTES_MAX)],
         ['Redis: a collection that is copied', bytes(COPY_BYTES_MAX)],
-        ['Redis: memory of Lua', bytes(MEMORY_BYTES_MAX)],
         ['CQL: a frame', bytes(FRAME_BYTES_MAX)],
         ['CQL: the values of one write', bytes(WRITE_BYTES_MAX)],
         ['CQL: a partition key', bytes(KEY_VALUE_BYTES_MAX)],

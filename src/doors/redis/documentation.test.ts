@@ -7,10 +7,10 @@ import { CommandTable } from './command-table.ts';
 import { commandSpecs } from './commands/all.ts';
 import { redisDocumentation } from './documentation.ts';
 
-const page = new URL('../../../docs/doors/redis.md', import.meta.url);
+const page = new URL('../../../docs/reference/redis-commands.md', import.meta.url);
 const table = new CommandTable(commandSpecs);
 
-test('docs/doors/redis.md is what the table of commands says (scripts/generate-redis-docs.js writes it)', () => {
+test('docs/reference/redis-commands.md is what the table of commands says (scripts/generate-redis-docs.js writes it)', () => {
   const text = redisDocumentation(commandSpecs);
   if (process.env['FOLKMOOT_WRITE_DOCS'] === '1') {
     mkdirSync(new URL('.', page), { recursive: true });

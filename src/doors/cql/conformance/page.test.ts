@@ -1,11 +1,11 @@
-/** docs/doors/cql.md says what works: its examples are run, and it names every function. */
+/** docs/reference/cql.md says what works: its examples are run, and it names every function. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { NATIVE_FUNCTIONS } from '../types/functions/all.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
 import type { WireClient } from './wire-client.test-support.ts';
 
-const page = readFileSync(new URL('../../../../docs/doors/cql.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../../../docs/reference/cql.md', import.meta.url), 'utf8');
 /** The last column of tables with three, where it is code. */
 const examples = [...page.matchAll(/^\|[^|]+\|[^|]+\| `([^|]+)` \|$/gm)].map((match) => match[1] ?? '');
 

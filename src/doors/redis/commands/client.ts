@@ -153,7 +153,7 @@ export const client = {
       ['KILL <ip:port>', 'Close the connection from that address.'],
       ['KILL <option> <value> [...]', 'Close connections by ID, ADDR, LADDR, TYPE, USER, SKIPME, MAXAGE.'],
       ['LIST [TYPE <type>] [ID <id> ...]', "Tell about this node's connections."],
-      ['NO-EVICT (ON|OFF)', 'Remembered; connections are never evicted here.'],
+      ['NO-EVICT (ON|OFF)', 'Remembered only: --max-client-buffer-bytes may still close the connection.'],
       ['NO-TOUCH (ON|OFF)', 'Do not count reads as uses of keys.'],
       ['ORDER (CONNECTION|TABLET)', 'Keep the order of all pipelined commands, or only within each tablet.'],
       ['PAUSE <milliseconds> [WRITE|ALL]', "Hold back the commands of this node's connections."],
@@ -180,7 +180,7 @@ export const client = {
       'NO-EVICT',
       '7.0.0',
       3,
-      'Remembered; connections are never evicted here.',
+      'Remembered only: --max-client-buffer-bytes may still close the connection.',
       administrative,
       (connection, request, reply) => {
         connection.noEvict = onOff(request, 2);

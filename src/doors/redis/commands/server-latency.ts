@@ -75,7 +75,7 @@ export const latency = withHelp({
   complexity: 'Depends on subcommand.',
   arity: -2,
   flags: [],
-  note: 'The events are `command` and `expire-cycle`. Waits for disks and replicas are in the Prometheus metrics.',
+  note: 'The events are `command` and `expire-cycle`. Waits for disks and replicas are not timed.',
   subcommands: [
     sub('DOCTOR', 2, 'Sums up the spikes.', doctor),
     sub('GRAPH', 3, 'Draws the spikes of an event.', graph),
