@@ -1,4 +1,4 @@
-// Checks that imports between the folders of src/ only point down and that there are no cycles (docs/ARCHITECTURE.md, Layers).
+// Checks that imports between the folders of src/ only point down and that there are no cycles (docs/internals/architecture.md, Layers).
 import { cruise } from 'dependency-cruiser';
 
 // A layer may import itself and those after it.

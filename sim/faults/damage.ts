@@ -1,6 +1,6 @@
 /**
  * Takes away what was durable on a machine's disks, and knows when that is allowed: a replica of each group may lose something as
- * long as a majority of whole ones is left, and not one more (docs/GUARANTEES.md).
+ * long as a majority of whole ones is left, and not one more (docs/guarantees.md).
  */
 import type { Prng } from '../../src/base/prng.ts';
 import { rebuildingNodes } from '../../src/cluster/metadata/membership-changes.ts';

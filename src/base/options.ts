@@ -1,6 +1,6 @@
 /**
  * The one table of options. Flags, `FOLKMOOT_*` variables, keys of the config file, help texts, types, checks and
- * docs/configuration.md all come from it (`option-values.ts`, `cli/`). One name everywhere: option `redis-port` is
+ * docs/reference/configuration.md all come from it (`option-values.ts`, `cli/`). One name everywhere: option `redis-port` is
  * `--redis-port`, `FOLKMOOT_REDIS_PORT` and `"redis-port"` in the file.
  *
  * Each group of them is a file in `options/`. Units come last in names; an option without a unit is a count or a name.

@@ -1,6 +1,6 @@
 /**
  * The time of day by which data expires: the machine's own while that agrees with the cluster, else that of a majority of the
- * machines. Expiry cannot be undone, so no single clock is trusted with it (docs/internals/clocks.md).
+ * machines. Expiry cannot be undone, so no single clock is trusted with it (docs/operations/machines.md).
  *
  *   1. When the machine's wall clock is stepped, time goes on by the monotonic clock. The step counts once it has lasted
  *      `STEP_PATIENCE_MS`, or at once when the machine is known to have slept for that long.

@@ -2,7 +2,7 @@
  * One replica of a tablet: a Raft group that replicates write batches, the overlay that they build, and on the leader the
  * evaluation of operations.
  *
- * Life of a write on the leader (thesis 3.5, and "proposer-evaluated" in docs/ARCHITECTURE.md):
+ * Life of a write on the leader (thesis 3.5, and "proposer-evaluated" in docs/internals/architecture.md):
  *   submit   evaluate once over applied + in-flight state, into the open batch
  *   seal     end of the event-loop turn: the open batch becomes one log entry
  *   commit   a quorum has the entry on disk: the batch moves from in flight to applied, without being decoded

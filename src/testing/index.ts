@@ -1,6 +1,6 @@
 /**
  * `folkmoot/testing`: real clusters for tests, and faults to put into them. Every node is a process of its own on loopback,
- * on addresses and ports that nothing else uses, so test files may run at the same time. See docs/testing.md. And what
+ * on addresses and ports that nothing else uses, so test files may run at the same time. See docs/getting-started/testing.md. And what
  * judges what the clients of a cluster were told: histories and their checkers. See docs/internals/checker.md.
  *
  * @example

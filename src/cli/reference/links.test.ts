@@ -13,12 +13,34 @@ function missing(page: string, pattern: RegExp, folder: string): string[] {
   return paths.filter((path) => !existsSync(join(root, folder, path))).map((path) => `${page}: ${path}`);
 }
 
+const PAGES = [
+  'README.md',
+  'CHANGELOG.md',
+  'CONTRIBUTING.md',
+  'examples/README.md',
+  ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.md'))
+    .map((file) => `docs/${file}`),
+];
+
 test('links between pages lead to files', () => {
-  const docs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map((file) => `docs/${file}`);
-  const pages = ['README.md', 'CONTRIBUTING.md', 'examples/README.md', ...docs.filter((file) => file.endsWith('.md'))];
-  expect(pages.flatMap((page) => missing(page, /\]\(([\w./-]+\.\w+)[#)]/g, dirname(page)))).toEqual([]);
+  expect(PAGES.flatMap((page) => missing(page, /\]\(([\w./-]+\.\w+)[#)]/g, dirname(page)))).toEqual([]);
 });
 
-test('each step of the walks in ARCHITECTURE is a file', () => {
-  expect(missing('docs/ARCHITECTURE.md', /`(\w+\/[\w/-]+\.ts)`/g, 'src')).toEqual([]);
+function anchorsOf(page: string): string[] {
+  const headings = readFileSync(join(root, page), 'utf8').matchAll(/^#+ (.*)$/gm);
+  return [...headings].map(([, title = '']) => title.toLowerCase().replace(/[^\w -]/g, '').replaceAll(' ', '-'));
+}
+
+test('links to sections lead to headings', () => {
+  const broken = PAGES.flatMap((page) =>
+    [...readFileSync(join(root, page), 'utf8').matchAll(/\]\(([\w./-]*)#([\w-]+)\)/g)]
+      .filter(([, file, anchor = '']) => !anchorsOf(file ? join(dirname(page), file) : page).includes(anchor))
+      .map(([link]) => `${page}: ${link}`),
+  );
+  expect(broken).toEqual([]);
+});
+
+test('each step of the walks in the architecture page is a file', () => {
+  expect(missing('docs/internals/architecture.md', /`(\w+\/[\w/-]+\.ts)`/g, 'src')).toEqual([]);
 });

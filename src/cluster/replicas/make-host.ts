@@ -23,7 +23,7 @@ const BATCH_BYTES_MAX = 1024 * 1024;
  * majority that lives on has a leader by then, which gives back what may be missing before this node votes for anybody.
  */
 const TORN_TAIL_SILENCE_MS = 2_500;
-/** Clocks of two machines are taken to run at the same rate within this (docs/GUARANTEES.md). */
+/** Clocks of two machines are taken to run at the same rate within this (docs/guarantees.md). */
 const CLOCK_DRIFT = 0.1;
 
 export function makeHost(from: {

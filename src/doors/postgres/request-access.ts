@@ -1,6 +1,6 @@
 /**
  * What the gateway decides by itself, before PostgreSQL hears of it: the packets that begin a connection, and statements that it does not pass
- * on. Everything else is PostgreSQL's to allow. docs/access.md is written from this, and a test runs through all of it.
+ * on. Everything else is PostgreSQL's to allow. docs/reference/permissions.md is written from this, and a test runs through all of it.
  */
 import type { StartupCode } from './protocol/codes.ts';
 

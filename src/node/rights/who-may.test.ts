@@ -1,6 +1,6 @@
 /**
  * Who may do what, asked at real doors: nobody, a user without rights, one with some, and a superuser, and everybody while the node starts. The
- * tables that it goes by are those of docs/access.md.
+ * tables that it goes by are those of docs/reference/permissions.md.
  */
 import { request } from 'node:http';
 import { connect } from 'node:net';

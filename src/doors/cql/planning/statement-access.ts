@@ -1,5 +1,5 @@
 /**
- * What each kind of statement needs permission for: the table that authorization.ts checks by and docs/access.md is written from. A kind
+ * What each kind of statement needs permission for: the table that authorization.ts checks by and docs/reference/permissions.md is written from. A kind
  * without an entry is an error of types.
  */
 import type { Permission } from '../../../cluster/access/role.ts';
