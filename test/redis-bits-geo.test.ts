@@ -63,7 +63,7 @@ test('node-redis Cluster: bits, fields of bits, HyperLogLogs and positions survi
   ]);
 
   await cluster.kill(await cluster.leaderOf('{k}:towns'));
-  // node-redis rejects what waits while it looks for the new leader (docs/limits.md): a program repeats its reads.
+  // node-redis rejects what waits while it looks for the new leader (docs/retries.md): a program repeats its reads.
   await expect.poll(seen, { timeout: 30_000 }).toEqual(before);
   await redis.close();
 });

@@ -28,7 +28,7 @@ export interface CqlSessionOptions {
   readonly through?: (line: CqlLine) => CqlLine;
 }
 
-/** Nothing was executed (docs/doors/cql.md); an id that the server does not know was not executed either. */
+/** Nothing was executed (docs/retries.md); an id that the server does not know was not executed either. */
 const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.unavailable,
   ErrorCode.isBootstrapping,

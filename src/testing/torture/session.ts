@@ -31,7 +31,7 @@ export interface SessionOptions {
   readonly through?: (line: RespLine) => RespLine;
 }
 
-/** `TIMEOUT the outcome is unknown ...`: docs/doors/redis.md. */
+/** `TIMEOUT the outcome is unknown ...`: docs/retries.md. */
 const UNKNOWN = new Set(['TIMEOUT']);
 /** Replies that promise that nothing was executed. */
 const REFUSED = new Set(['CLUSTERDOWN', 'TRYAGAIN', 'LOADING', 'ASK', 'MASTERDOWN', 'MOVED', 'EXECABORT', 'MISCONF']);
