@@ -31,7 +31,10 @@ export function configurationPage(): string {
     const options = optionList.filter(([, spec]) => spec.group === group && spec.hidden !== true);
     return [
       `## ${group === 'Command' ? 'Single commands' : group}`,
-      table(['option', 'default (values)', 'meaning'], options.map(([name, spec]) => row(name, spec))),
+      table(
+        ['option', 'default (values)', 'meaning'],
+        options.map(([name, spec]) => row(name, spec)),
+      ),
     ];
   });
   return page('Configuration', 'src/base/options/', INTRODUCTION, ...sections);

@@ -71,11 +71,7 @@ function limits(): string {
     ],
     ['memory of a script', `${MEMORY_BYTES_MAX / MEBIBYTE} MB`, 'an error of Lua: `not enough memory`'],
     ['time of a script', '5 s (`busy-reply-threshold`)', 'an error; nothing of it was executed'],
-    [
-      'unsent bytes of a subscriber',
-      '32 MB (`client-output-buffer-limit pubsub`, the hard limit)',
-      'closed',
-    ],
+    ['unsent bytes of a subscriber', '32 MB (`client-output-buffer-limit pubsub`, the hard limit)', 'closed'],
     [
       'wait for a leader',
       '10 s (`--request-timeout-ms`)',
@@ -107,7 +103,11 @@ function flatten(spec: CommandSpec, prefix = ''): { name: string; spec: CommandS
 
 function remarkOn({ summary, note, refusal }: CommandSpec): string {
   const parts = [NO_EFFECT.test(summary) ? summary : '', note, refusal === undefined ? '' : `Error: ${refusal}`];
-  return parts.filter(Boolean).join(' ').replaceAll('|', '\\|').replace('(#databases)', '(../doors/redis.md#databases)');
+  return parts
+    .filter(Boolean)
+    .join(' ')
+    .replaceAll('|', '\\|')
+    .replace('(#databases)', '(../doors/redis.md#databases)');
 }
 
 /** The names of the commands without a remark, then one row for each remark. */
@@ -128,7 +128,10 @@ export function redisDocumentation(specs: readonly CommandSpec[]): string {
   const offered = specs.filter((spec) => spec.internal !== true).flatMap((spec) => flatten(spec));
   const works = offered.filter((each) => each.spec.refusal === undefined).length;
   const sections = Object.entries(GROUP_TITLES).map(([group, title]) =>
-    section(title, offered.filter((each) => each.spec.group === group)),
+    section(
+      title,
+      offered.filter((each) => each.spec.group === group),
+    ),
   );
   const counts = `${works} commands and sub-commands work, ${offered.length - works} answer with an error that says what to do instead.`;
   return [INTRODUCTION, `## Commands\n\n${counts}\n`, ...sections, settings(), limits()].join('\n');
