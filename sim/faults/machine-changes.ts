@@ -4,6 +4,9 @@ import { CLOCK_SPIKE_MS, followsSpike } from '../oracles/expiry-time.ts';
 import type { Fault } from './fault.ts';
 import type { Injector } from './injector.ts';
 
+/** Until restarted nodes have elected leaders and serve. */
+const START_MS = 2_000;
+
 /** The first machine gets an unused address; the others unused ones, too, or each that of the one before it. */
 export function changeAddresses(injector: Injector, machines: readonly Machine[], fault: Fault): void {
   const { world } = injector;
@@ -29,16 +32,18 @@ export function spikeClock(injector: Injector, machine: Machine, fault: Fault): 
   // A node that is alone has only its own clock.
   const members = world.machines.filter(({ process, isLeaving }) => !isLeaving && process?.cluster.isComplete);
   world.hasSpike = members.length === world.machines.length && members.length > 1;
-  if (fault.amount % 4 === 0) {
+  const cutsPower = fault.amount % 4 <= 1;
+  const for_ms = fault.for_ms + (cutsPower ? START_MS : 0);
+  if (cutsPower) {
     for (const each of world.machines.filter(({ up }) => up)) {
       each.crash(true);
-      world.restartLater(each, each.number === fault.other ? fault.for_ms : 0);
+      world.restartLater(each, each.number === fault.other ? for_ms : 0);
     }
   } else if (machine.up && fault.amount % 2 === 0) {
     machine.crash(false);
     world.restartLater(machine, 0);
   }
-  injector.later(fault.for_ms, () => {
+  injector.later(for_ms, () => {
     const misled = world.machines.find((other) => (other !== machine || other.lives === lives) && followsSpike(other));
     if (misled !== undefined) world.fail('expiry-follows-one-clock', `machine ${misled.number} is a day ahead`);
     machine.clock.wallError_ms -= CLOCK_SPIKE_MS;
