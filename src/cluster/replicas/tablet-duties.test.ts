@@ -53,7 +53,8 @@ it.each([0, 1])('leadership returns only to a node that hears this one (its supp
   let transfers = 0;
   const record = { replicas: [replicaId(2, 1), replicaId(1, 1)] } as unknown as TabletRecord;
   const parts = {
-    host: () => ({ all: () => [{ id: 2, serving: true }], markDirty: () => undefined }) as unknown as TabletHost,
+    host: () =>
+      ({ all: () => [{ id: 2, serving: true, raft: {} }], markDirty: () => undefined }) as unknown as TabletHost,
     metadata: () => ({ ...EMPTY_METADATA, tablets: new Map([[2, record]]) }),
     tabletMembers: { manageMembers: () => true, returnLeadership: () => ++transfers } as unknown as TabletMembers,
     administration: { confirm: () => undefined } as unknown as Administration,

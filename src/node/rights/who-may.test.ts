@@ -218,7 +218,8 @@ describe('statements of CQL', { timeout: TIME_MS }, () => {
 describe('paths of the admin port', { timeout: TIME_MS }, () => {
   let server: AdminServer;
   beforeAll(async () => {
-    const status = { clusterId: 'c', self: 1, nodes: [], tablets: [], underReplicated: 0, version: '', viewVersion: 1 };
+    const tablets = [{ id: 2, leader: 1, replicas: [] }];
+    const status = { clusterId: 'c', self: 1, nodes: [], tablets, underReplicated: 0, version: '', viewVersion: 1 };
     const answers: Readonly<Record<string, unknown>> = { status, ready: true, healthy: { ok: true, reasons: [] } };
     const source = new Proxy({}, { get: (_target, name) => () => answers[String(name)] }) as AdminSource;
     server = await openAdmin(users, source);
