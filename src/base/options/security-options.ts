@@ -9,7 +9,7 @@ export const SECURITY_OPTIONS = {
     choices: ['auto', 'on', 'off'],
     placeholder: 'MODE',
     description:
-      'Whether clients say who they are; decided when the cluster is formed. `off`: whoever can connect may do everything. `auto`: on for local clusters and with --superuser, else off, which addresses beyond this machine refuse.',
+      'Whether clients must authenticate; decided when the cluster is formed. `off`: whoever can connect may do everything. `auto`: on for local clusters and with --superuser, else off, which addresses beyond this machine refuse.',
     commands: ['up', 'start', 'init'],
     reloadable: false,
   },

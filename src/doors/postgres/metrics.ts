@@ -17,10 +17,10 @@ export function registerGatewayMetrics(metrics: Metrics, door: Measured): void {
   counter('clients_rejected', 'Clients refused because there were too many', () => of.clientsRejected);
   counter('logins_failed', 'Log-ins with a wrong name or password', () => of.loginsFailed);
   counter('transactions', 'Transactions that ended', () => of.transactions);
-  counter('read_transactions', 'Of them, those on the port for reading', () => of.standbyTransactions);
+  counter('read_transactions', 'Transactions on the read port', () => of.standbyTransactions);
   counter('reads_on_primary', 'Reads that no standby could serve in time', () => of.readsOnPrimary);
   counter('waits', 'Transactions that waited for a connection', () => of.waits);
-  counter('wait_timeouts', 'Of them, those that got none in time', () => of.waitTimeouts);
+  counter('wait_timeouts', 'Waits for a server connection that timed out', () => of.waitTimeouts);
   counter('servers_opened', 'Connections to PostgreSQL opened', () => of.serversOpened);
   counter('servers_failed', 'Connections to PostgreSQL that could not be opened', () => of.serversFailed);
   counter('cancels', 'Statements cancelled by clients', () => of.cancels);
@@ -51,13 +51,13 @@ export function registerGatewayMetrics(metrics: Metrics, door: Measured): void {
   );
   metrics.gauges(
     'folkmoot_postgres_pool_waiting',
-    'Those that wait',
+    'Clients that wait for a server connection',
     labels,
     pools((row) => row.clientsWaiting),
   );
   metrics.gauges(
     'folkmoot_postgres_pool_pinned',
-    'Those that keep one',
+    'Clients that are pinned to a server connection',
     labels,
     pools((row) => row.clientsPinned),
   );
@@ -69,7 +69,7 @@ export function registerGatewayMetrics(metrics: Metrics, door: Measured): void {
   );
   metrics.gauges(
     'folkmoot_postgres_pool_idle',
-    'Those that nobody uses',
+    'Idle server connections',
     labels,
     pools((row) => row.serversIdle),
   );
