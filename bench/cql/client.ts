@@ -49,14 +49,14 @@ export class BenchClient {
   }
 
   execute(id: Buffer, values: readonly Buffer[], answered: Answered): void {
-    this.#send(Opcode.execute, [id, EXECUTE_OPTIONS, short(values.length), ...values], answered);
+    this.#send(Opcode.execute, [id, EXECUTE_OPTIONS, short(values.length), ...values, timestamp()], answered);
   }
 
   /** Unlogged, of one statement with several sets of values. */
   batch(id: Buffer, rows: readonly (readonly Buffer[])[], answered: Answered): void {
     const parts: Buffer[] = [Buffer.from([1]), short(rows.length)];
     for (const values of rows) parts.push(BY_ID, id, short(values.length), ...values);
-    parts.push(short(QUORUM), Buffer.from([0]));
+    parts.push(BATCH_OPTIONS, timestamp());
     this.#send(Opcode.batch, parts, answered);
   }
 
@@ -124,9 +124,20 @@ export async function answers(endpoint: Endpoint): Promise<boolean> {
   }
 }
 
-/** Consistency, and that values follow; the description of the columns is left out. */
-const EXECUTE_OPTIONS = Buffer.from([0, QUORUM, 0x03]);
+/** Consistency, and that values and a timestamp follow; the description of the columns is left out. */
+const EXECUTE_OPTIONS = Buffer.from([0, QUORUM, 0x23]);
+const BATCH_OPTIONS = Buffer.from([0, QUORUM, 0x20]);
 const BY_ID = Buffer.from([1]);
+
+let lastTimestamp_us = 0;
+
+/** Drivers send one with every request. */
+function timestamp(): Buffer {
+  lastTimestamp_us = Math.max(lastTimestamp_us + 1, Date.now() * 1_000);
+  const bytes = Buffer.allocUnsafe(8);
+  bytes.writeBigInt64BE(BigInt(lastTimestamp_us));
+  return bytes;
+}
 
 export function textValue(text: string): Buffer {
   const bytes = Buffer.from(text);
