@@ -24,6 +24,7 @@ import {
   readCatalogVersion,
   readVersion,
   scanRecords,
+  sectionNames,
   TransactionRecords,
 } from './catalog-store.ts';
 import { AWAIT_VERSION, type ChangeFencing } from './change-fencing.ts';
@@ -210,13 +211,18 @@ export class ClusterCatalog implements Catalog {
 
   /** The metadata group's replica on this node has applied something. */
   refresh(): void {
-    for (const name of new Set([...this.#sections.keys(), ...this.#watched.keys()])) {
+    const replica = this.#options.host()?.get(METADATA_TABLET);
+    const names = new Set([...this.#sections.keys(), ...this.#watched.keys()]);
+    // Also those that nobody has asked for yet: the lease outlasts the install of a snapshot, during which none can be read.
+    replica?.readLocal((transaction) => {
+      for (const name of sectionNames(transaction)) names.add(name);
+    });
+    for (const name of names) {
       const version = this.#load(name)?.version;
       if (version === undefined || version === this.#told.get(name)) continue;
       this.#told.set(name, version);
       for (const listener of this.#watched.get(name) ?? []) listener();
     }
-    const replica = this.#options.host()?.get(METADATA_TABLET);
     const isRead = replica?.readLocal((transaction) => {
       this.#version = readCatalogVersion(transaction);
     });
