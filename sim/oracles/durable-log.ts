@@ -50,6 +50,8 @@ export class DurableLog implements DiskObserver {
   readonly #groups = new Map<number, DurableGroup>();
   /** Salt of the segment in each file. */
   readonly #salts = new Map<string, number>();
+  /** Entries that a disk lost when it was put back: its log cannot drop them. */
+  readonly #takenAway = new WeakSet<DurableEntry>();
   readonly #folder: string;
   #sequence = 0;
 
@@ -64,7 +66,9 @@ export class DurableLog implements DiskObserver {
   /** Returns what takes the reading back to here, for a disk that is put back. What the groups held goes on counting. */
   bookmark(): () => void {
     const [sequence, salts] = [this.#sequence, [...this.#salts]];
+    const held = new Set(this.#allEntries());
     return () => {
+      for (const entry of this.#allEntries()) if (!held.has(entry)) this.#takenAway.add(entry);
       this.#sequence = sequence;
       for (const [path, salt] of salts) this.#salts.set(path, salt);
     };
@@ -77,6 +81,14 @@ export class DurableLog implements DiskObserver {
   torn(path: string, position: number, length: number, contents: Buffer): void {
     // A copy: entries are kept, and the file is written again.
     this.written(path, position, Buffer.from(contents.subarray(position, position + length)));
+  }
+
+  #allEntries(): DurableEntry[] {
+    return [...this.#groups.values()].flatMap(({ entries }) => [...entries.values()]);
+  }
+
+  #dropped(tablet: number, index: number, entry: DurableEntry): void {
+    if (!this.#takenAway.has(entry)) this.onDrop(tablet, index, entry);
   }
 
   #take(path: string, position: number, data: Buffer): void {
@@ -119,7 +131,7 @@ export class DurableLog implements DiskObserver {
         const dropped = group.entries.get(i);
         if (dropped === undefined || (i === index && dropped.term === term && dropped.hash === hash)) continue;
         group.entries.delete(i);
-        this.onDrop(id, i, dropped);
+        this.#dropped(id, i, dropped);
       }
       group.last = index;
       group.entries.set(index, { term, type, hash, data });
@@ -134,7 +146,7 @@ export class DurableLog implements DiskObserver {
       group.votes.set(term, vote);
       this.onVote(id, term, vote);
     } else if (kind === RecordKind.snapshotBase) {
-      for (const [i, dropped] of group.entries) if (i > index) this.onDrop(id, i, dropped);
+      for (const [i, dropped] of group.entries) if (i > index) this.#dropped(id, i, dropped);
       group.entries.clear();
       group.base = index;
       group.last = index;
