@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { CqlServer } from '../src/cli/import/cassandra/server.ts';
+import { RespConnection } from '../src/clients/redis/resp-connection.ts';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { type Cluster, type ClusterNode, createCluster } from '../src/testing/index.ts';
-import { RespConnection } from '../src/testing/redis/resp-connection.ts';
 import { torture } from '../src/testing/torture/torture.ts';
 import { killCommands, RunningCommand, until } from './support/command.ts';
 

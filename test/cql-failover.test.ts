@@ -1,9 +1,9 @@
 /** Nodes that are killed under a load of every kind of write of the Cassandra door: what was acknowledged is there, and as a whole. */
 import cassandra from 'cassandra-driver';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ConnectionLost } from '../src/testing/connection-lost.ts';
-import { CqlConnection } from '../src/testing/cql/cql-connection.ts';
-import { CqlServerError } from '../src/testing/cql/frame-connection.ts';
+import { ConnectionLost } from '../src/clients/connection-lost.ts';
+import { CqlConnection } from '../src/clients/cql/cql-connection.ts';
+import { CqlServerError } from '../src/clients/cql/frame-connection.ts';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
 
 /** More of them for evidence; three kill every node once. */

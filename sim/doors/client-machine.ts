@@ -1,9 +1,9 @@
 /** The machine of the doors' clients: the sessions and connections of `folkmoot verify`, on simulated time and streams. */
 import type { Socket } from 'node:net';
 import type { Prng } from '../../src/base/prng.ts';
-import { CqlConnection } from '../../src/testing/cql/cql-connection.ts';
-import type { Endpoint } from '../../src/testing/redis/cluster-client.ts';
-import { RespConnection } from '../../src/testing/redis/resp-connection.ts';
+import { CqlConnection } from '../../src/clients/cql/cql-connection.ts';
+import type { Endpoint } from '../../src/clients/redis/cluster-client.ts';
+import { RespConnection } from '../../src/clients/redis/resp-connection.ts';
 import { CqlSession } from '../../src/testing/torture/cql-session.ts';
 import type { Line } from '../../src/testing/torture/line.ts';
 import { type RespLine, Session } from '../../src/testing/torture/session.ts';

@@ -1,7 +1,8 @@
 /** Scans of all keys, in small steps so that faults come between them. Each rejects as a session does when it sees an error. */
+
+import { ConnectionLost } from '../../src/clients/connection-lost.ts';
+import { RespError, type RespValue } from '../../src/clients/redis/resp-connection.ts';
 import { SLOT_COUNT } from '../../src/cluster/view.ts';
-import { ConnectionLost } from '../../src/testing/connection-lost.ts';
-import { RespError, type RespValue } from '../../src/testing/redis/resp-connection.ts';
 import { NotDone } from '../../src/testing/torture/outcome.ts';
 import type { RespLine } from '../../src/testing/torture/session.ts';
 import { REGISTERS } from '../../src/testing/torture/workloads/cql-tables.ts';

@@ -1,8 +1,8 @@
-/** The Redis connection of `src/testing/redis` under the names that the end-to-end tests use. */
-import { ConnectionLost } from '../../src/testing/connection-lost.ts';
-import { RespConnection, RespError, type RespValue } from '../../src/testing/redis/resp-connection.ts';
+/** The Redis connection of `src/clients/redis` under the names that the end-to-end tests use. */
+import { ConnectionLost } from '../../src/clients/connection-lost.ts';
+import { RespConnection, RespError, type RespValue } from '../../src/clients/redis/resp-connection.ts';
 
-export type { Endpoint } from '../../src/testing/redis/cluster-client.ts';
+export type { Endpoint } from '../../src/clients/redis/cluster-client.ts';
 export { ConnectionLost as NoReply, RespError as ErrorReply, type RespValue as Reply };
 
 export class RespClient extends RespConnection {

@@ -1,9 +1,9 @@
 /** Reads everything that was acknowledged through one door of one node, and says what is missing. */
-import { CqlConnection } from '../../testing/cql/cql-connection.ts';
-import { CqlServerError } from '../../testing/cql/frame-connection.ts';
-import { PostgresConnection, PostgresServerError } from '../../testing/postgres/postgres-connection.ts';
-import type { Endpoint } from '../../testing/redis/cluster-client.ts';
-import { RespConnection, RespError } from '../../testing/redis/resp-connection.ts';
+import { CqlConnection } from '../../clients/cql/cql-connection.ts';
+import { CqlServerError } from '../../clients/cql/frame-connection.ts';
+import { PostgresConnection, PostgresServerError } from '../../clients/postgres/postgres-connection.ts';
+import type { Endpoint } from '../../clients/redis/cluster-client.ts';
+import { RespConnection, RespError } from '../../clients/redis/resp-connection.ts';
 import { CQL_USER, POSTGRES_USER, SELECT } from './write-clients.ts';
 
 const BATCH = 500;

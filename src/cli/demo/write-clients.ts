@@ -1,7 +1,8 @@
 /** Clients of the demo, one kind for each door: they write one key, and say whether that is done or unknown. */
+
+import { ClusterClient, type Endpoint, OutcomeUnknown } from '../../clients/redis/cluster-client.ts';
 import { slotOfToken, tokenOf } from '../../doors/cql/types/token.ts';
 import { slotOfString } from '../../doors/redis/slot.ts';
-import { ClusterClient, type Endpoint, OutcomeUnknown } from '../../testing/redis/cluster-client.ts';
 import { CqlSession } from '../../testing/torture/cql-session.ts';
 import { NotDone, OutcomeOpen } from '../../testing/torture/outcome.ts';
 import { PostgresSession } from '../../testing/torture/postgres-session.ts';

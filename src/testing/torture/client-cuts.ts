@@ -3,7 +3,7 @@
  * the answer to what was sent before, gets lost until the client has no patience left. Else connections break at once and new
  * ones are refused.
  */
-import { ConnectionLost } from '../connection-lost.ts';
+import { ConnectionLost } from '../../clients/connection-lost.ts';
 import type { Line } from './line.ts';
 
 export class ClientCuts {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../base/prng.ts';
-import { ConnectionLost } from '../connection-lost.ts';
-import type { CqlReply, CqlRequest } from '../cql/cql-connection.ts';
-import { CqlServerError } from '../cql/frame-connection.ts';
+import { ConnectionLost } from '../../clients/connection-lost.ts';
+import type { CqlReply, CqlRequest } from '../../clients/cql/cql-connection.ts';
+import { CqlServerError } from '../../clients/cql/frame-connection.ts';
 import { type CqlLine, CqlSession } from './cql-session.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
 import { sabotagedCql } from './sabotage.ts';

@@ -1,17 +1,17 @@
 /** One client of a torture run at the Cassandra door. Like `Session` it tells the three outcomes apart, and never sends again what may be done. */
 import type { Prng } from '../../base/prng.ts';
-import { ErrorCode } from '../../doors/cql/errors.ts';
-import { ConnectionLost } from '../connection-lost.ts';
+import { ConnectionLost } from '../../clients/connection-lost.ts';
 import {
   CqlConnection,
   type CqlReply,
   type CqlRequest,
   type CqlRow,
   type CqlStatement,
-} from '../cql/cql-connection.ts';
-import { CqlServerError } from '../cql/frame-connection.ts';
-import type { CqlValue } from '../cql/values.ts';
-import type { Endpoint } from '../redis/cluster-client.ts';
+} from '../../clients/cql/cql-connection.ts';
+import { CqlServerError } from '../../clients/cql/frame-connection.ts';
+import type { CqlValue } from '../../clients/cql/values.ts';
+import type { Endpoint } from '../../clients/redis/cluster-client.ts';
+import { ErrorCode } from '../../doors/cql/errors.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
 

@@ -2,9 +2,10 @@
  * The end of a run: everything is mended, all nodes are killed and started once more, so that what is read comes from disks,
  * and every key is read: as part of the history, and then from each replica.
  */
+
+import { RespConnection, type RespError } from '../../clients/redis/resp-connection.ts';
 import type { Cluster } from '../cluster.ts';
 import type { ClusterNode } from '../cluster-node.ts';
-import { RespConnection, type RespError } from '../redis/resp-connection.ts';
 import { DOORS, type Door, type Load } from './load.ts';
 import { NotDone, WrongReply } from './outcome.ts';
 import { type RespLine, Session } from './session.ts';

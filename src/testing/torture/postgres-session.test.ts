@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../base/prng.ts';
-import { ConnectionLost } from '../connection-lost.ts';
-import { type PostgresReply, PostgresServerError } from '../postgres/postgres-connection.ts';
+import { ConnectionLost } from '../../clients/connection-lost.ts';
+import { type PostgresReply, PostgresServerError } from '../../clients/postgres/postgres-connection.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
 import { type PostgresLine, PostgresSession } from './postgres-session.ts';
 import { sabotagedPostgres } from './sabotage.ts';

@@ -1,13 +1,13 @@
 /** One client of a torture run at the PostgreSQL door. Like `Session` it tells the three outcomes apart, and never sends again what may be done. */
 import type { Prng } from '../../base/prng.ts';
-import { ConnectionLost } from '../connection-lost.ts';
+import { ConnectionLost } from '../../clients/connection-lost.ts';
 import {
   PostgresConnection,
   type PostgresReply,
   type PostgresRow,
   PostgresServerError,
-} from '../postgres/postgres-connection.ts';
-import type { Endpoint } from '../redis/cluster-client.ts';
+} from '../../clients/postgres/postgres-connection.ts';
+import type { Endpoint } from '../../clients/redis/cluster-client.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
 

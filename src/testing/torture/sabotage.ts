@@ -2,9 +2,9 @@
  * Lies between clients and cluster. A verdict that cannot fail proves nothing, so everybody can have a run found out:
  * `folkmoot verify --sabotage=lost-write`. They are told at every door.
  */
-import type { CqlReply, CqlRequest } from '../cql/cql-connection.ts';
-import type { PostgresReply } from '../postgres/postgres-connection.ts';
-import type { RespValue } from '../redis/resp-connection.ts';
+import type { CqlReply, CqlRequest } from '../../clients/cql/cql-connection.ts';
+import type { PostgresReply } from '../../clients/postgres/postgres-connection.ts';
+import type { RespValue } from '../../clients/redis/resp-connection.ts';
 import type { CqlLine } from './cql-session.ts';
 import type { Line } from './line.ts';
 import type { PostgresLine } from './postgres-session.ts';

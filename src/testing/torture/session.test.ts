@@ -1,7 +1,7 @@
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { Prng } from '../../base/prng.ts';
-import type { RespValue } from '../redis/resp-connection.ts';
+import type { RespValue } from '../../clients/redis/resp-connection.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
 import { type Sabotage, sabotaged } from './sabotage.ts';
 import { type RespLine, Session } from './session.ts';

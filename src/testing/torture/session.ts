@@ -4,9 +4,9 @@
  */
 import { setTimeout } from 'node:timers/promises';
 import type { Prng } from '../../base/prng.ts';
-import { ConnectionLost } from '../connection-lost.ts';
-import type { Endpoint } from '../redis/cluster-client.ts';
-import { RespConnection, RespError, type RespValue } from '../redis/resp-connection.ts';
+import { ConnectionLost } from '../../clients/connection-lost.ts';
+import type { Endpoint } from '../../clients/redis/cluster-client.ts';
+import { RespConnection, RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
 

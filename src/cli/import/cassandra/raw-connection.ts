@@ -1,12 +1,12 @@
 /** Prepared statements whose values stay bytes in wire format, so that nothing is changed on its way from one server to the other. */
 
+import { ConnectionLost } from '../../../clients/connection-lost.ts';
+import { type Answer, type CqlServerError, FrameConnection, readError } from '../../../clients/cql/frame-connection.ts';
 import type { ByteWriter } from '../../../doors/cql/protocol/byte-writer.ts';
 import { Consistency, Opcode } from '../../../doors/cql/protocol/messages.ts';
 import type { Cell } from '../../../doors/cql/types/composite.ts';
 import type { DataType } from '../../../doors/cql/types/data-type.ts';
 import { readOption } from '../../../doors/cql/types/option.ts';
-import { ConnectionLost } from '../../../testing/connection-lost.ts';
-import { type Answer, type CqlServerError, FrameConnection, readError } from '../../../testing/cql/frame-connection.ts';
 
 export interface RawStatement {
   readonly text: string;

@@ -1,10 +1,10 @@
 /** One end of an import: a server by its URL. What fails for a passing reason is done again on a new connection. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { FolkmootError } from '../../../base/errors.ts';
+import { ConnectionLost } from '../../../clients/connection-lost.ts';
 import { ErrorCode } from '../../../doors/cql/errors.ts';
 import { Consistency } from '../../../doors/cql/protocol/messages.ts';
 import type { Cell } from '../../../doors/cql/types/composite.ts';
-import { ConnectionLost } from '../../../testing/connection-lost.ts';
 import { RawConnection, type RawPage, Refusal } from './raw-connection.ts';
 
 const TIMEOUT_MS = 60_000;

@@ -1,6 +1,7 @@
 /** The way back: writes the keys and functions of a running cluster as an RDB file that Redis 7.0 and newer load. */
 import { open, rename, rm, writeFile } from 'node:fs/promises';
 import { FolkmootError } from '../../../base/errors.ts';
+import { RespError } from '../../../clients/redis/resp-connection.ts';
 import { DATABASE_COUNT } from '../../../doors/redis/databases.ts';
 import { crc64 } from '../../../doors/redis/rdb/crc64.ts';
 import { DumpWriter, TRAILER_BYTES } from '../../../doors/redis/rdb/dump-writer.ts';
@@ -12,7 +13,6 @@ import {
   writeDatabase,
   writeKey,
 } from '../../../doors/redis/rdb/file.ts';
-import { RespError } from '../../../testing/redis/resp-connection.ts';
 import { readKeys, Tally } from './key-copier.ts';
 import type { RedisAddress } from './server.ts';
 import { Primary, requireSingleEndpoint } from './source.ts';

@@ -2,11 +2,11 @@ import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFi
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { encode } from '../../../clients/redis/resp-connection.ts';
 import { hasRedis, startRedis } from '../../../doors/redis/differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../../../doors/redis/door.test-support.ts';
 import type { RawClient } from '../../../doors/redis/raw-client.test-support.ts';
 import { Outcome } from '../../../tablet/operation.ts';
-import { encode } from '../../../testing/redis/resp-connection.ts';
 import { importRedisFile } from './import-file.ts';
 import { parseRedisUrl } from './server.ts';
 

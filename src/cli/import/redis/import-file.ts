@@ -1,10 +1,10 @@
 /** Loads an RDB file or an AOF. All of it is read first, so nothing is written from one that is damaged. */
 import { open } from 'node:fs/promises';
 import { FolkmootError } from '../../../base/errors.ts';
+import { RespError } from '../../../clients/redis/resp-connection.ts';
 import { DATABASE_COUNT } from '../../../doors/redis/databases.ts';
 import { RdbError } from '../../../doors/redis/rdb/rdb-error.ts';
 import type { Request } from '../../../doors/redis/request.ts';
-import { RespError } from '../../../testing/redis/resp-connection.ts';
 import { aofParts } from './aof-parts.ts';
 import { AofReader } from './aof-reader.ts';
 import { AofReplay } from './aof-replay.ts';

@@ -1,8 +1,8 @@
 /** Makes keys of the target what they are in the source. Copying, resuming, following and checking are all this. */
 import { isDeepStrictEqual } from 'node:util';
+import { RespError, type RespValue } from '../../../clients/redis/resp-connection.ts';
 import { RdbError } from '../../../doors/redis/rdb/rdb-error.ts';
 import { readDump } from '../../../doors/redis/rdb/value.ts';
-import { RespError, type RespValue } from '../../../testing/redis/resp-connection.ts';
 import type { CopiedKeys } from './copied-keys.ts';
 import type { RedisServer } from './server.ts';
 

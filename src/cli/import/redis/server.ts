@@ -1,8 +1,8 @@
 /** One end of an import, used for one batch at a time. All texts are bytes, one char each. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { FolkmootError } from '../../../base/errors.ts';
-import { ConnectionLost } from '../../../testing/connection-lost.ts';
-import { RespConnection, RespError, type RespValue } from '../../../testing/redis/resp-connection.ts';
+import { ConnectionLost } from '../../../clients/connection-lost.ts';
+import { RespConnection, RespError, type RespValue } from '../../../clients/redis/resp-connection.ts';
 
 const TIMEOUT_MS = 60_000;
 const PAUSES_MS = [100, 500, 2_000, 5_000, 10_000, 15_000];

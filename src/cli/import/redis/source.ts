@@ -3,7 +3,7 @@
  * from the replication stream: copying a key again is idempotent, and never spans slots as a replayed command may.
  */
 import { FolkmootError } from '../../../base/errors.ts';
-import type { RespValue } from '../../../testing/redis/resp-connection.ts';
+import type { RespValue } from '../../../clients/redis/resp-connection.ts';
 import { BATCH_KEYS } from './key-copier.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 

@@ -1,5 +1,5 @@
 /** Idempotent writes as a driver sends them whose retries and speculative execution are on: each has a stamp, which its repetitions keep. */
-import type { CqlRequest } from '../../cql/cql-connection.ts';
+import type { CqlRequest } from '../../../clients/cql/cql-connection.ts';
 import type { CqlSession } from '../cql-session.ts';
 import { NotDone, OutcomeOpen, WrongReply } from '../outcome.ts';
 

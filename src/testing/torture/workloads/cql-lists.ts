@@ -2,7 +2,7 @@
  * Lists that grow at their end: one by one, several of one partition in one batch, and several of as many partitions in one logged
  * batch. The order of a list is the order of all writes to it.
  */
-import type { CqlRow, CqlStatement } from '../../cql/cql-connection.ts';
+import type { CqlRow, CqlStatement } from '../../../clients/cql/cql-connection.ts';
 import type { Operation } from '../../linearizability/history.ts';
 import type { Model } from '../../linearizability/model.ts';
 import { type ListInput, type ListOutput, list } from '../../linearizability/models/list.ts';

@@ -1,5 +1,5 @@
 /** Rows with one value: written, read, and compared and set, which costs the Cassandra door one round like any write. */
-import type { CqlRow } from '../../cql/cql-connection.ts';
+import type { CqlRow } from '../../../clients/cql/cql-connection.ts';
 import type { RegisterInput, RegisterOutput } from '../../linearizability/models/register.ts';
 import type { CqlSession } from '../cql-session.ts';
 import { WrongReply } from '../outcome.ts';

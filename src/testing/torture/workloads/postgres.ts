@@ -2,10 +2,11 @@
  * The PostgreSQL door: transactions over three lists at the level SERIALIZABLE, which must all happen at one moment; a row that is read,
  * written, and compared and set; a counter; and rows that are inserted once. All of them go to the primary, whoever that is.
  */
+
+import type { PostgresRow } from '../../../clients/postgres/postgres-connection.ts';
 import type { Model } from '../../linearizability/model.ts';
 import type { CounterInput, CounterOutput } from '../../linearizability/models/counter.ts';
 import type { RegisterInput, RegisterOutput } from '../../linearizability/models/register.ts';
-import type { PostgresRow } from '../../postgres/postgres-connection.ts';
 import { type ListsInput, type ListsOutput, type ListsStep, lists } from '../models/lists.ts';
 import { WrongReply } from '../outcome.ts';
 import type { PostgresSession } from '../postgres-session.ts';

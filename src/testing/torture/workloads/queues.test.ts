@@ -1,8 +1,8 @@
 /** Queues and scripts through real doors, with mistakes planted between the clients and them. */
 import { expect, onTestFinished, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
+import type { RespValue } from '../../../clients/redis/resp-connection.ts';
 import { startDoors } from '../../../doors/redis/door.test-support.ts';
-import type { RespValue } from '../../redis/resp-connection.ts';
 import { judge } from '../judge.ts';
 import { Load } from '../load.ts';
 import { Meter } from '../meter.ts';

@@ -1,6 +1,7 @@
 /** Job queues of both kinds: a list that consumers block on, and a stream with a consumer group. */
+
+import type { RespValue } from '../../../clients/redis/resp-connection.ts';
 import type { Model } from '../../linearizability/model.ts';
-import type { RespValue } from '../../redis/resp-connection.ts';
 import { type QueueInput, type QueueOutput, type QueueState, queue } from '../models/queue.ts';
 import { WrongReply } from '../outcome.ts';
 import type { Session } from '../session.ts';

@@ -1,5 +1,5 @@
 /** Replies as the models want them. A reply of another type is a defect of the server. */
-import type { RespValue } from '../../redis/resp-connection.ts';
+import type { RespValue } from '../../../clients/redis/resp-connection.ts';
 import { WrongReply } from '../outcome.ts';
 import { TOKEN_LENGTH } from '../workload.ts';
 

@@ -1,7 +1,7 @@
 /** Several APPEND and GET on three keys of one slot, in MULTI or in a script: all happens at one moment, or nothing. */
 import { createHash } from 'node:crypto';
+import type { RespValue } from '../../../clients/redis/resp-connection.ts';
 import type { Model } from '../../linearizability/model.ts';
-import type { RespValue } from '../../redis/resp-connection.ts';
 import { type ListsInput, type ListsOutput, type ListsStep, lists } from '../models/lists.ts';
 import { WrongReply } from '../outcome.ts';
 import { defineWorkload, TOKEN_LENGTH, type Workload } from '../workload.ts';
