@@ -9,8 +9,8 @@ import { AdminClient } from '../dist/admin/admin-client.js';
 import { backUp } from '../dist/backup/backup.js';
 import { ClusterLink } from '../dist/backup/cluster-link.js';
 import { openRepository } from '../dist/backup/repository/repository.js';
-import { CqlServer } from '../dist/cli/import/cassandra/server.js';
 import { createCluster } from '../dist/testing/cluster.js';
+import { CqlServer } from '../dist/transfer/cassandra/server.js';
 
 const YEAR_2100_MS = Date.UTC(2100, 0);
 

@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pg from 'pg';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
-import { CqlServer } from '../src/cli/import/cassandra/server.ts';
 import { RespConnection } from '../src/clients/redis/resp-connection.ts';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { type Cluster, type ClusterNode, createCluster } from '../src/testing/index.ts';
 import { torture } from '../src/testing/torture/torture.ts';
+import { CqlServer } from '../src/transfer/cassandra/server.ts';
 import { killCommands, RunningCommand, until } from './support/command.ts';
 
 const PATIENCE_MS = 180_000;

@@ -7,9 +7,9 @@ import { AdminClient } from '../src/admin/admin-client.ts';
 import { ClusterLink } from '../src/backup/cluster-link.ts';
 import { openRepository } from '../src/backup/repository/repository.ts';
 import { type RestoreOptions, restore } from '../src/backup/restore.ts';
-import { CqlServer } from '../src/cli/import/cassandra/server.ts';
 import { encodeMessage } from '../src/cluster/backup/messages.ts';
 import { type Cluster, type ClusterNode, createCluster } from '../src/testing/index.ts';
+import { CqlServer } from '../src/transfer/cassandra/server.ts';
 import { folkmoot, killCommands, RunningCommand } from './support/command.ts';
 import { ErrorReply, type Reply, RespClient } from './support/resp-client.ts';
 

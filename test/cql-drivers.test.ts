@@ -7,8 +7,8 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { CqlServer } from '../src/cli/import/cassandra/server.ts';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
+import { CqlServer } from '../src/transfer/cassandra/server.ts';
 import { needs, Program, works } from './support/programs.ts';
 
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));

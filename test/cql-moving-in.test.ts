@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { CqlServer } from '../src/cli/import/cassandra/server.ts';
-import { exportCsv } from '../src/cli/import/csv/export-csv.ts';
 import { startDoor } from '../src/doors/cql/conformance/test-door.test-support.ts';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
+import { CqlServer } from '../src/transfer/cassandra/server.ts';
+import { exportCsv } from '../src/transfer/csv/export-csv.ts';
 import { needs, run } from './support/programs.ts';
 
 const FOLKMOOT = fileURLToPath(new URL('../bin/folkmoot.js', import.meta.url));

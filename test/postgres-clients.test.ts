@@ -13,7 +13,6 @@ import pg from 'pg';
 import postgres from 'postgres';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { silentLogger } from '../src/base/log.ts';
-import { exportDump, importDump } from '../src/cli/import/postgres/dump-files.ts';
 import { newRole, type Role } from '../src/cluster/access/role.ts';
 import { makeVerifier } from '../src/cluster/access/scram.ts';
 import type { PostgresDoor } from '../src/doors/postgres/door.ts';
@@ -29,6 +28,7 @@ import {
 import { CertificateFiles } from '../src/node/tls/certificate-files.ts';
 import { socketUpgrade } from '../src/node/tls/door-server.ts';
 import { makeCertificates } from '../src/node/tls/make-certificates.ts';
+import { exportDump, importDump } from '../src/transfer/postgres/dump-files.ts';
 
 const execute = promisify(execFile);
 /** A soft hyphen, an emoji with a variation selector that Unicode 3.2 knows, one that it does not, a letter of two parts. */

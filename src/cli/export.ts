@@ -1,10 +1,11 @@
 /** `folkmoot export FILE`: writes data of a running cluster in the format of the database that its door stands for. */
+
+import { CqlServer } from '../transfer/cassandra/server.ts';
+import { exportCsv } from '../transfer/csv/export-csv.ts';
+import { exportDump, isPostgresUrl } from '../transfer/postgres/dump-files.ts';
+import { exportRdbFile } from '../transfer/redis/export-file.ts';
+import { parseRedisUrl } from '../transfer/redis/server.ts';
 import { type Command, ExitCode } from './command.ts';
-import { CqlServer } from './import/cassandra/server.ts';
-import { exportCsv } from './import/csv/export-csv.ts';
-import { exportDump, isPostgresUrl } from './import/postgres/dump-files.ts';
-import { exportRdbFile } from './import/redis/export-file.ts';
-import { parseRedisUrl } from './import/redis/server.ts';
 
 export const exportCommand: Command = {
   name: 'export',

@@ -1,14 +1,14 @@
 /** `folkmoot import URL`: copies another database into a running cluster, as a client of both. */
 
 import { FolkmootError } from '../base/errors.ts';
+import { importCassandra } from '../transfer/cassandra/import-cassandra.ts';
+import { CqlServer } from '../transfer/cassandra/server.ts';
+import { importCsv } from '../transfer/csv/import-csv.ts';
+import { importDump, isPostgresUrl } from '../transfer/postgres/dump-files.ts';
+import { importRedisFile } from '../transfer/redis/import-file.ts';
+import { importRedis } from '../transfer/redis/import-redis.ts';
+import { parseRedisUrl } from '../transfer/redis/server.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
-import { importCassandra } from './import/cassandra/import-cassandra.ts';
-import { CqlServer } from './import/cassandra/server.ts';
-import { importCsv } from './import/csv/import-csv.ts';
-import { importDump, isPostgresUrl } from './import/postgres/dump-files.ts';
-import { importRedisFile } from './import/redis/import-file.ts';
-import { importRedis } from './import/redis/import-redis.ts';
-import { parseRedisUrl } from './import/redis/server.ts';
 import { listenForStop } from './stop-signals.ts';
 
 /** Resolves with false when something was left out. */

@@ -3,8 +3,8 @@ import { Redis } from 'ioredis';
 import { onTestFinished } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { ClusterLink } from '../../src/backup/cluster-link.ts';
-import { CqlServer } from '../../src/cli/import/cassandra/server.ts';
 import { type ClusterNode, createCluster } from '../../src/testing/index.ts';
+import { CqlServer } from '../../src/transfer/cassandra/server.ts';
 
 export async function startBackupNode(postgres: 'on' | 'off' = 'off', more: object = {}) {
   const options = { postgres, 'request-timeout-ms': 30_000, ...more };

@@ -14,8 +14,8 @@ import { PostgresRestore } from '../../backup/sql/restore.ts';
 import type { OptionValues } from '../../base/options.ts';
 import { freeAddresses, type NodeAddress } from '../../node/launch/addresses.ts';
 import { ChildNode } from '../../node/launch/child-node.ts';
+import { fileError } from '../../transfer/whole-file.ts';
 import type { CommandContext } from '../command.ts';
-import { fileError } from '../import/whole-file.ts';
 import { stopSignal } from './link.ts';
 
 const ADMIN_TIMEOUT_MS = 60_000;

@@ -1,0 +1,264 @@
+/**
+ * Copies keyspaces from a running Cassandra or ScyllaDB, page by page. Where each table goes on is noted in a table of the target's keyspace
+ * until everything is done, so that the note and the rows cannot be lost apart.
+ */
+
+import { FolkmootError } from '../../base/errors.ts';
+import { quoteName, quoteString } from '../../doors/cql/language/print-expression.ts';
+import { Consistency } from '../../doors/cql/protocol/messages.ts';
+import { type RawStatement, Refusal } from './raw-connection.ts';
+import { type ReadTarget, RowCopier } from './row-copier.ts';
+import type { CqlServer } from './server.ts';
+import { readKeyspace, type SourceColumn, type SourceKeyspace, type SourceTable } from './source-schema.ts';
+
+export interface CassandraImport {
+  readonly source: CqlServer;
+  readonly target: CqlServer;
+  print(line: string): void;
+}
+
+interface Progress {
+  /** The paging state as a literal; null at the beginning and at the end. */
+  next: string | null;
+  copied: number;
+  refused: number;
+  done: boolean;
+}
+
+const PROGRESS_TABLE = 'folkmoot_import';
+const OWN_KEYSPACES =
+  /^(system(_(auth|schema|distributed|traces|views|virtual|replicated|cluster|accord|metrics)\w*)?|dse_\w+)$/;
+const ROWS_AT_ONCE = 128;
+const BATCH_STATEMENTS_MAX = 10_000;
+const REFUSALS_SHOWN = 5;
+const REPORT_INTERVAL_MS = 2_000;
+
+/** False when something was left out, which has been printed. Closes both servers. */
+export async function importCassandra(parts: CassandraImport): Promise<boolean> {
+  try {
+    return await new Importer(parts).run();
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    throw new FolkmootError(
+      'BAD_REQUEST',
+      `A statement was refused: ${error.message}`,
+      'The source must be Cassandra 3.0 or newer, or ScyllaDB, and its schema must not change during the import.',
+    );
+  } finally {
+    parts.source.close();
+    parts.target.close();
+  }
+}
+
+class Importer {
+  readonly #source: CqlServer;
+  readonly #target: CqlServer;
+  readonly #print: (line: string) => void;
+  readonly #consistency: number;
+  readonly #pageSize: number;
+  #isWhole = true;
+
+  constructor({ source, target, print }: CassandraImport) {
+    this.#source = source;
+    this.#target = target;
+    this.#print = print;
+    const { consistency = 'QUORUM', page = '1000', ...others } = Object.fromEntries(source.parameters);
+    const level = new Map(Object.entries(Consistency)).get(consistency.toUpperCase());
+    if (level === undefined || !/^[1-9]\d{0,5}$/.test(page) || Object.keys(others).length > 0) {
+      throw new FolkmootError(
+        'OPTION_INVALID',
+        `The source cannot have the parameters ${source.parameters}.`,
+        'It takes a level and a number of rows, such as ?consistency=LOCAL_ONE&page=100.',
+      );
+    }
+    this.#consistency = level;
+    this.#pageSize = Number(page);
+  }
+
+  async run(): Promise<boolean> {
+    const keyspaces = await this.#keyspaces();
+    const [local] = await this.#target.json<{ cluster_name: string }>('cluster_name FROM system.local');
+    // In Cassandra the same statements would delete counters for good.
+    if (local?.cluster_name !== 'Folkmoot' || this.#source.name === this.#target.name) {
+      throw new FolkmootError(
+        'BAD_REQUEST',
+        `${this.#target.name} is the source itself, or no node of Folkmoot.`,
+        'Give the CQL port of the cluster to copy into as --to.',
+      );
+    }
+    for (const keyspace of keyspaces) await this.#copyKeyspace(keyspace);
+    for (const keyspace of keyspaces)
+      await this.#target.change(`DROP TABLE IF EXISTS ${quoteName(keyspace)}.${PROGRESS_TABLE}`);
+    return this.#isWhole;
+  }
+
+  async #keyspaces(): Promise<string[]> {
+    const rows = await this.#source.json<{ keyspace_name: string }>('keyspace_name FROM system_schema.keyspaces');
+    return this.#chosen(
+      'keyspace',
+      rows.map((row) => row.keyspace_name).filter((name) => !OWN_KEYSPACES.test(name)),
+      this.#source.path[0],
+    );
+  }
+
+  #chosen(what: string, names: string[], wanted: string | undefined): string[] {
+    if (wanted === undefined) return names;
+    if (names.includes(wanted)) return [wanted];
+    throw new FolkmootError(
+      'NOT_FOUND',
+      `${this.#source.name} has no ${what} ${wanted}.`,
+      `It has: ${names.join(', ') || 'none'}.`,
+    );
+  }
+
+  async #copyKeyspace(keyspace: string): Promise<void> {
+    const { create, types, tables } = await readKeyspace(this.#source, keyspace);
+    const names = this.#chosen(
+      'table',
+      tables.map(({ name }) => name).filter((name) => name !== PROGRESS_TABLE),
+      this.#source.path[1],
+    );
+    const notes = `${quoteName(keyspace)}.${PROGRESS_TABLE}`;
+    await this.#checkTypes(keyspace, types);
+    for (const text of create) await this.#make(text);
+    await this.#target.change(
+      `CREATE TABLE IF NOT EXISTS ${notes} (job text PRIMARY KEY, next blob, copied bigint, refused bigint, done boolean)`,
+    );
+    for (const table of tables.filter(({ name }) => names.includes(name))) {
+      if (!(await this.#make(table.create))) continue;
+      await this.#copyTable(table, `${keyspace}.${table.name}`, notes, await this.#checkedId(keyspace, table));
+      for (const text of table.dependents) await this.#make(text);
+    }
+  }
+
+  /** Fields are copied by their position, so a type that is there already must have the same ones in the same order. */
+  async #checkTypes(keyspace: string, types: SourceKeyspace['types']): Promise<void> {
+    const shapeOf = (type: (typeof types)[number]): string => withoutFrozen(`${type.field_names} ${type.field_types}`);
+    for (const found of (await readKeyspace(this.#target, keyspace)).types) {
+      const wanted = types.find(({ type_name }) => type_name === found.type_name);
+      if (wanted === undefined || shapeOf(wanted) === shapeOf(found)) continue;
+      throw new FolkmootError(
+        'CONFLICT',
+        `${this.#target.name} has a type ${keyspace}.${found.type_name} with other fields.`,
+        'Drop or alter it, and run the command again.',
+      );
+    }
+  }
+
+  /** The id of the target's table. One that was there before may have other types, which would read the same bytes as other values. */
+  async #checkedId(keyspace: string, { name, columns }: SourceTable): Promise<string> {
+    const shapeOf = (all: readonly SourceColumn[] = []): string =>
+      all
+        .map((column) => withoutFrozen(`${column.name} ${column.type} ${column.kind}`))
+        .sort()
+        .join();
+    const { tables } = await readKeyspace(this.#target, keyspace);
+    if (shapeOf(tables.find((table) => table.name === name)?.columns) !== shapeOf(columns)) {
+      throw new FolkmootError(
+        'CONFLICT',
+        `${this.#target.name} has a table ${keyspace}.${name} with other columns.`,
+        'Drop or alter it, and run the command again.',
+      );
+    }
+    const [row] = await this.#target.json<{ id: string }>(
+      `id FROM system_schema.tables WHERE keyspace_name = ${quoteString(keyspace)} AND table_name = ${quoteString(name)}`,
+    );
+    return row?.id ?? '';
+  }
+
+  async #make(text: string): Promise<boolean> {
+    const refusal = await refusalOf(this.#target.change(text));
+    if (refusal === null) return true;
+    this.#isWhole = false;
+    this.#print(`left out: ${text}\n  ${refusal}`);
+    return false;
+  }
+
+  async #copierOf(table: SourceTable, name: string): Promise<RowCopier> {
+    const exact = new RowCopier(table, true);
+    if ((await refusalOf(this.#source.run((connection) => connection.prepare(exact.select)))) === null) return exact;
+    this.#print(
+      `${name}: the source tells no times of collections; they get the time of the import and the table's default TTL`,
+    );
+    return new RowCopier(table, false);
+  }
+
+  async #copyTable(table: SourceTable, name: string, notes: string, id: string): Promise<void> {
+    const copier = await this.#copierOf(table, name);
+    const job = `${this.#source.name} ${id}`;
+    const [noted] = await this.#target.json<Progress>(
+      `next, copied, refused, done FROM ${notes} WHERE job = ${quoteString(job)}`,
+    );
+    const progress = noted ?? { next: null, copied: 0, refused: 0, done: false };
+    if (progress.next !== null) this.#print(`${name}: going on after ${progress.copied} rows`);
+    const read = await this.#readerOf(table);
+    let reported_ms = Number.NEGATIVE_INFINITY;
+    while (!progress.done) {
+      const from = progress.next === null ? null : Buffer.from(progress.next.slice(2), 'hex');
+      const { rows, next } = await this.#source.run((connection) =>
+        connection.page(copier.select, this.#consistency, this.#pageSize, from),
+      );
+      const refusals = await this.#write(
+        table,
+        rows.map((row, at) => () => copier.statements(row, rows[at - 1], read)),
+      );
+      for (const refusal of refusals)
+        if (progress.refused++ < REFUSALS_SHOWN) this.#print(`${name}: a row is left out: ${refusal}`);
+      progress.copied += rows.length - refusals.length;
+      progress.next = next === null ? null : `0x${next.toString('hex')}`;
+      progress.done = next === null;
+      await this.#target.change(`INSERT INTO ${notes} JSON ${quoteString(JSON.stringify({ job, ...progress }))}`);
+      if (progress.done || performance.now() - reported_ms < REPORT_INTERVAL_MS) continue;
+      reported_ms = performance.now();
+      this.#print(`${name}: ${progress.copied} rows so far`);
+    }
+    if (progress.refused > 0) this.#isWhole = false;
+    this.#print(
+      `${name}: ${progress.copied} rows copied${progress.refused > 0 ? `, ${progress.refused} left out` : ''}`,
+    );
+  }
+
+  /** Null while the table is empty. */
+  async #readerOf({ qualified }: SourceTable): Promise<ReadTarget | null> {
+    const read: ReadTarget = async (text, values) =>
+      (await this.#target.run((connection) => connection.page(text, Consistency.QUORUM, 2, null, values))).rows[0];
+    return (await read(`SELECT * FROM ${qualified} LIMIT 1`, [])) === undefined ? null : read;
+  }
+
+  /** Resolves with the reasons of those that were refused. */
+  async #write({ isCounter }: SourceTable, rows: readonly (() => Promise<RawStatement[]>)[]): Promise<string[]> {
+    const refusals: string[] = [];
+    const left = rows.values();
+    const send = (statements: readonly RawStatement[]): Promise<void> =>
+      this.#target.run(async (connection) => {
+        for (let at = 0; at < statements.length; at += BATCH_STATEMENTS_MAX)
+          await connection.batch(isCounter ? 'counter' : 'unlogged', statements.slice(at, at + BATCH_STATEMENTS_MAX));
+      });
+    const work = async (): Promise<void> => {
+      for (const statementsOf of left) {
+        const refusal = await refusalOf(statementsOf().then(send));
+        if (refusal !== null) refusals.push(refusal);
+      }
+    };
+    // None may still be at work when the servers are closed.
+    for (const result of await Promise.allSettled(Array.from({ length: ROWS_AT_ONCE }, work))) {
+      if (result.status === 'rejected') throw result.reason;
+    }
+    return refusals;
+  }
+}
+
+/** Servers differ in where they show it. */
+function withoutFrozen(types: string): string {
+  return types.replaceAll(/frozen<|>/g, '');
+}
+
+async function refusalOf(request: Promise<unknown>): Promise<string | null> {
+  try {
+    await request;
+    return null;
+  } catch (error) {
+    if (error instanceof Refusal) return error.message;
+    throw error;
+  }
+}

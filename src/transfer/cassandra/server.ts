@@ -1,0 +1,105 @@
+/** One end of an import: a server by its URL. What fails for a passing reason is done again on a new connection. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { FolkmootError } from '../../base/errors.ts';
+import { ConnectionLost } from '../../clients/connection-lost.ts';
+import { ErrorCode } from '../../doors/cql/errors.ts';
+import { Consistency } from '../../doors/cql/protocol/messages.ts';
+import type { Cell } from '../../doors/cql/types/composite.ts';
+import { RawConnection, type RawPage, Refusal } from './raw-connection.ts';
+
+const TIMEOUT_MS = 60_000;
+const PAUSES_MS = [0, 100, 500, 2_000, 5_000, 10_000, 15_000];
+/** Unavailable, overloaded, time-outs and failures of replicas. */
+const PASSING_CODES = { first: 0x1000, last: 0x1fff };
+const FORM = 'cassandra://[USER[:PASSWORD]@]HOST[:PORT][/KEYSPACE[/TABLE]], or cassandras:// for TLS';
+
+export class CqlServer {
+  /** Host and port: no password. */
+  readonly name: string;
+  /** Keyspace and table, as far as they are given. */
+  readonly path: readonly string[];
+  readonly parameters: URLSearchParams;
+  readonly #open: () => RawConnection;
+  #connection: RawConnection | undefined;
+  #hasAnswered = false;
+
+  /** `password`: where the URL has none. */
+  constructor(text: string, password?: string) {
+    try {
+      const url = new URL(text);
+      if (!/^cassandras?:$/.test(url.protocol) || url.hostname === '') throw new URIError();
+      const port = Number(url.port || 9042);
+      const options = {
+        user: decodeURIComponent(url.username) || 'cassandra',
+        password: decodeURIComponent(url.password) || (password ?? 'cassandra'),
+        isTls: url.protocol === 'cassandras:',
+        timeout_ms: TIMEOUT_MS,
+      };
+      this.name = `${url.hostname}:${port}`;
+      this.path = url.pathname.split('/').filter((part) => part !== '');
+      this.parameters = url.searchParams;
+      this.#open = () => new RawConnection(url.hostname.replace(/^\[|\]$/g, ''), port, options);
+    } catch {
+      throw new FolkmootError('OPTION_INVALID', 'An address is no URL of a Cassandra port.', `Write ${FORM}.`);
+    }
+  }
+
+  /** `work` must do no harm when it is done twice. Rejects with `Refusal` for what is wrong with a statement. */
+  async run<Result>(work: (connection: RawConnection) => Promise<Result>): Promise<Result> {
+    for (let attempt = 0; ; attempt += 1) {
+      if (this.#connection?.lost !== false) this.#connection = this.#open();
+      const connection = this.#connection;
+      try {
+        const result = await work(connection);
+        this.#hasAnswered = true;
+        return result;
+      } catch (error) {
+        this.#throwUnlessPassing(error, attempt);
+        connection.close();
+        await pause(PAUSES_MS[attempt]);
+      }
+    }
+  }
+
+  /** All rows of `SELECT JSON`. */
+  async json<Row>(rest: string): Promise<Row[]> {
+    const rows: Row[] = [];
+    let from: Cell = null;
+    do {
+      const page: RawPage = await this.run((connection) =>
+        connection.page(`SELECT JSON ${rest}`, Consistency.ONE, 1_000, from),
+      );
+      for (const [cell] of page.rows) rows.push(JSON.parse(String(cell)) as Row);
+      from = page.next;
+    } while (from !== null);
+    return rows;
+  }
+
+  change(text: string): Promise<void> {
+    return this.run((connection) => connection.change(text));
+  }
+
+  close(): void {
+    this.#connection?.close();
+  }
+
+  #throwUnlessPassing(error: unknown, attempt: number): void {
+    if (!(error instanceof Refusal || error instanceof ConnectionLost)) throw error;
+    const text = `${this.name}: ${error.message}`;
+    if (error instanceof Refusal) {
+      const { code } = error;
+      if (code === ErrorCode.badCredentials || code === ErrorCode.unauthorized) {
+        throw new FolkmootError('UNAUTHORIZED', text, 'Name a user with the rights, and its password, in the URL.');
+      }
+      if (code !== ErrorCode.unprepared && (code < PASSING_CODES.first || code > PASSING_CODES.last)) throw error;
+    }
+    if (!this.#hasAnswered && error instanceof ConnectionLost)
+      throw new FolkmootError(
+        'UNAVAILABLE',
+        text,
+        'Check the address, and whether the port speaks CQL with TLS or without.',
+      );
+    if (attempt === PAUSES_MS.length)
+      throw new FolkmootError('UNAVAILABLE', text, 'Run the same command again when it answers; it goes on from here.');
+  }
+}

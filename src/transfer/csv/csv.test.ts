@@ -1,0 +1,74 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import fc from 'fast-check';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startDoor } from '../../doors/cql/conformance/test-door.test-support.ts';
+import { CqlServer } from '../cassandra/server.ts';
+import { exportCsv } from './export-csv.ts';
+import { importCsv } from './import-csv.ts';
+import { RecordReader, recordText } from './records.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'folkmoot-csv-'));
+const file = join(folder, 'rows.csv');
+const quiet = (): void => undefined;
+let door: Awaited<ReturnType<typeof startDoor>>;
+let server: CqlServer;
+const at = (table: string): CqlServer => new CqlServer(`cassandra://127.0.0.1:${door.door.port}/csv/${table}`);
+
+beforeAll(async () => {
+  door = await startDoor(2);
+  server = at('');
+  await server.change("CREATE KEYSPACE csv WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+  await server.change('CREATE TYPE csv.place ("Town" text, since time, zip int)');
+});
+afterAll(async () => {
+  server.close();
+  await door.stop();
+  rmSync(folder, { recursive: true });
+});
+
+test('records are read as they were written, wherever the text is cut', () => {
+  const field = fc.option(fc.string({ unit: fc.constantFrom(...'a,"\\\r\n ') }));
+  const property = fc.property(fc.array(fc.array(field, { minLength: 2 })), fc.nat(60), (records, cut) => {
+    const text = records.map(recordText).join('');
+    const reader = new RecordReader();
+    expect([...reader.read(text.slice(0, cut)), ...reader.read(text.slice(cut)), ...reader.end()]).toEqual(records);
+  });
+  fc.assert(property);
+});
+
+test.each([
+  [
+    'kinds',
+    `k text, c int, s text STATIC, b blob, d double, t timestamp, u duration, v vector<float, 2>, n decimal,
+     m map<timestamp, frozen<list<text>>>, p frozen<place>, q tuple<inet, int, boolean>, e set<date>, PRIMARY KEY (k, c)`,
+    [
+      `INSERT INTO @ (k, c, s, b, d, t, u, v, n, m, p, q, e) VALUES ('a,"\\\n''', 1, '', 0x, NaN, -99999999999999, 1mo2ns,
+       [0.1, 2], 1.000000000000000000001, {1: ['', ' ]'',:']}, {"Town": 'Å', since: '01:02:03'}, ('::1', null, true), {'2020-02-29'})`,
+      "INSERT INTO @ (k, c) VALUES ('nulls', 2)",
+      "INSERT INTO @ (k, s) VALUES ('no rows', 'static')",
+    ],
+  ],
+  ['counters', 'k int PRIMARY KEY, a counter, b counter', ['UPDATE @ SET a = a - 7 WHERE k = 1']],
+])('a table of %s comes back as it was', async (name, columns, statements) => {
+  for (const table of [name, `${name}_copy`]) await server.change(`CREATE TABLE csv.${table} (${columns})`);
+  for (const statement of statements) await server.change(statement.replace('@', `csv.${name}`));
+  await exportCsv(at(name), file, quiet);
+  await importCsv(file, at(`${name}_copy`), quiet);
+  expect(await server.json(`* FROM csv.${name}_copy`)).toEqual(await server.json(`* FROM csv.${name}`));
+});
+
+test('a wrong file changes nothing, and that of a spreadsheet is read', async () => {
+  await server.change('CREATE TABLE csv.t (k int PRIMARY KEY, a text)');
+  for (const wrong of ['x,b', '2', ',b', '2,"b']) {
+    writeFileSync(file, `1,a\n${wrong}`);
+    await expect(importCsv(file, at('t'), quiet)).rejects.toThrow('record 2');
+  }
+  expect(await server.json('* FROM csv.t')).toEqual([]);
+  for (const encoding of ['utf8', 'utf16le'] as const) {
+    writeFileSync(file, `\ufeffa,k\r\nearlier,1\r\n\r\n"""${encoding}""",1`, encoding);
+    await importCsv(file, at('t?header=true'), quiet);
+    expect(await server.json('* FROM csv.t')).toEqual([{ k: 1, a: `"${encoding}"` }]);
+  }
+});

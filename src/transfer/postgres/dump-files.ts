@@ -1,0 +1,86 @@
+/** One database to and from the four formats of pg_dump, by PostgreSQL's own programs as clients of the door. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { extname, resolve } from 'node:path';
+import { buffer, text } from 'node:stream/consumers';
+import { FolkmootError } from '../../base/errors.ts';
+import { fileError, writeWhole } from '../whole-file.ts';
+import { checkPlainDump } from './plain-dump.ts';
+
+const FORMATS: Readonly<Record<string, string>> = { '.sql': 'plain', '.tar': 'tar', '': 'directory' };
+const REASON_CHARS_MAX = 1_000;
+const TAR_MARK_AT = 257;
+
+export interface Database {
+  readonly url: string;
+  /** Where the URL has none. */
+  readonly password: string | undefined;
+}
+
+export function isPostgresUrl(url: string | undefined): boolean {
+  return /^postgres(ql)?:\/\//.test(url ?? '');
+}
+
+export async function exportDump(from: Database, path: string, print: (line: string) => void): Promise<void> {
+  const format = FORMATS[path.endsWith('/') ? '' : extname(path).toLowerCase()] ?? 'custom';
+  await writeWhole(path, (file) => run('pg_dump', from, [`--format=${format}`, `--file=${file}`]));
+  print(`written to ${path}, in pg_dump's ${format} format`);
+}
+
+/** In one transaction. */
+export async function importDump(path: string, to: Database, print: (line: string) => void): Promise<void> {
+  const file = resolve(path);
+  if (await isArchive(file)) await run('pg_restore', to, ['--single-transaction', file]);
+  else {
+    await checkPlainDump(file);
+    await run('psql', to, ['--single-transaction', '--no-psqlrc', '--set=ON_ERROR_STOP=1', `--file=${file}`]);
+  }
+  print(`${path} imported`);
+}
+
+async function isArchive(path: string): Promise<boolean> {
+  try {
+    if ((await stat(path)).isDirectory()) return true;
+    const head = (await buffer(createReadStream(path, { end: 2 * TAR_MARK_AT }))).toString('latin1');
+    return head.startsWith('PGDMP') || head.startsWith('ustar\0', TAR_MARK_AT);
+  } catch (error) {
+    throw fileError(error, path);
+  }
+}
+
+async function run(program: string, database: Database, list: readonly string[]): Promise<void> {
+  const { url, password } = withoutPassword(database);
+  const env = password === undefined ? process.env : { ...process.env, PGPASSWORD: password };
+  const child = spawn(program, ['--no-password', `--dbname=${url}`, ...list], {
+    env,
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  const [said, [code]] = await Promise.all([text(child.stderr), once(child, 'exit')]).catch((cause: unknown) => {
+    const cure = "Install PostgreSQL's client programs (Debian: postgresql-client), and put them on PATH.";
+    throw new FolkmootError('NOT_FOUND', `${program} cannot be run`, cure, { cause });
+  });
+  if (code === 0) return;
+  const reason = said
+    .slice(Math.max(0, said.search(/^.*error:/im)))
+    .replace(/\s+/g, ' ')
+    .trim();
+  const cure = 'Remove the cause and run the command again.';
+  throw new FolkmootError('BAD_REQUEST', reason.slice(0, REASON_CHARS_MAX) || `${program} failed`, cure);
+}
+
+/** Others on the machine can read a program's arguments. */
+function withoutPassword(database: Database): Database {
+  try {
+    const url = new URL(database.url);
+    if (url.hostname === '') throw new URIError();
+    const password = decodeURIComponent(url.password) || database.password;
+    url.password = '';
+    url.username ||= 'postgres';
+    return { url: url.href, password };
+  } catch {
+    const cure = 'Write postgres://[USER[:PASSWORD]@]HOST[:PORT]/DATABASE.';
+    throw new FolkmootError('OPTION_INVALID', 'The address is not the URL of a database.', cure);
+  }
+}

@@ -1,0 +1,119 @@
+import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { encode } from '../../clients/redis/resp-connection.ts';
+import { hasRedis, startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
+import { startDoors, type TestDoors } from '../../doors/redis/door.test-support.ts';
+import type { RawClient } from '../../doors/redis/raw-client.test-support.ts';
+import { Outcome } from '../../tablet/operation.ts';
+import { importRedisFile } from './import-file.ts';
+import { parseRedisUrl } from './server.ts';
+
+let doors: TestDoors;
+let target: RawClient;
+let folder: string;
+let printed: string[];
+beforeEach(async () => {
+  doors = await startDoors(3, 12, { deadline_ms: 30_000 });
+  [target, folder, printed] = [await doors.single(), mkdtempSync(join(tmpdir(), 'folkmoot-aof-')), []];
+});
+afterEach(async () => {
+  await doors.stop();
+  rmSync(folder, { recursive: true });
+});
+
+const send = (client: RawClient, lines: string) => Promise.all(lines.split('|').map((line) => client.line(line)));
+const logOf = (lines: string) =>
+  lines
+    .split('|')
+    .map((line) => encode(line.split(' ')))
+    .join('');
+const library = (name: string) => `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)`;
+const load = (path: string) =>
+  importRedisFile(path, parseRedisUrl(`redis://127.0.0.1:${target.socket.remotePort}`, 0), (line) =>
+    printed.push(line),
+  );
+
+function write(name: string, content: string | Buffer): string {
+  writeFileSync(join(folder, name), content);
+  return join(folder, name);
+}
+
+test.skipIf(!hasRedis()).each(['yes', 'no'])('the AOF of redis-server gives its data; RDB base: %s', async (rdb) => {
+  const { server, client: source } = await startRedis(
+    ...['--dir', folder, '--appendonly', 'yes', '--appendfsync', 'always', '--appendfilename', 'mön log.aof'],
+    ...['--aof-use-rdb-preamble', rdb, '--aof-timestamp-enabled', 'yes'],
+  );
+  onTestFinished(() => void server.kill('SIGKILL'));
+  const many = Array.from({ length: 4_000 }, (_, index) => index).join(' ');
+  const long = '\xff'.repeat(3_000);
+  await source.call('FUNCTION', 'LOAD', library('old'));
+  await send(source, `RPUSH l ${many}|ZADD z ${many} 7 ${long}|SADD s ${many}|HSET h ${many}|SET n 1 EX 9000`);
+  await send(source, 'XADD x 1 f v|XADD x 2 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c COUNT 1 STREAMS x >');
+  await send(source, 'SELECT 5|SET five 5|SELECT 0|BGREWRITEAOF');
+  await expect.poll(() => source.line('INFO persistence'), { timeout: 60_000 }).toContain('aof_rewrite_in_progress:0');
+  await source.call('FUNCTION', 'LOAD', library('new'));
+  await send(source, `FUNCTION DELETE old|SET ${long} ${'v'.repeat(1_500_000)}|MULTI|INCR n|MSET a 1 b 2|EXEC`);
+  await send(source, 'BRPOPLPUSH l m 0|LTRIM l 700 -700|ZPOPMAX z 3|ZREMRANGEBYRANK z 300 900|SPOP s 5|HDEL h 2');
+  await send(source, "EVAL redis.call('rename','a','c') 0|XREADGROUP GROUP g d STREAMS x >|XACK x g 1|XADD x * f v");
+  await send(source, 'MOVE b 5|COPY n copy DB 5|SWAPDB 5 6|SELECT 7|SET gone 1|FLUSHDB');
+  const reads = [
+    `SELECT 0|DBSIZE|MGET a b c n|STRLEN ${long}|LRANGE l 0 -1|LRANGE m 0 -1|ZRANGE z 0 -1|SORT s|HLEN h|XRANGE x - +`,
+    'XPENDING x g|XPENDING x g IDLE 3600000 - + 9|FCALL new 0|FCALL old 0',
+    'SELECT 5|DBSIZE|SELECT 6|MGET five b copy|PEXPIRETIME copy|SELECT 7|DBSIZE',
+  ].join('|');
+  const expected = await send(source, reads);
+
+  const parts = join(folder, 'appendonlydir');
+  const files = readdirSync(parts)
+    .filter((name) => name.includes('.2.'))
+    .sort()
+    .map((name) => join(parts, name));
+  appendFileSync(files[1] as string, logOf('MULTI|SET half 1'));
+  // Before 7.0 Redis kept the same in one file.
+  const single = write('single.aof', Buffer.concat(files.map((file) => readFileSync(file))));
+  for (const path of [parts, single]) {
+    await send(target, 'FLUSHALL|FUNCTION FLUSH');
+    doors.cluster.nextOutcome = Outcome.unknown;
+    expect(await load(path)).toBe(true);
+    expect(await send(target, reads)).toEqual(expected);
+  }
+});
+
+test("keys expire only after the replay, and the target's own are not deleted", async () => {
+  const past = Date.UTC(2020, 0);
+  await send(target, 'SET own 1|SET deleted 1|SET expired 1');
+  const lines = `FLUSHALL|DEL deleted|SET expired 5 PXAT ${past}|INCR expired|SET kept 5 PXAT ${past}|PERSIST kept|SETEX t 9000 v`;
+  expect(await load(write('a.aof', logOf(lines)))).toBe(true);
+  expect(await send(target, 'MGET own deleted expired kept|PERSIST t')).toEqual([['1', '1', '1', '5'], 1]);
+});
+
+test('an end that is cut at any byte loses its last transaction whole, and says so', async () => {
+  const tail = logOf('MULTI|INCR n|EXEC');
+  for (let size = 1; size < tail.length; size += 1) {
+    expect(await load(write('a.aof', logOf('INCR n') + tail.slice(0, size)))).toBe(true);
+    expect(await target.line('GETDEL n')).toBe('1');
+    expect(printed.splice(0).join()).toContain(`last ${size} bytes`);
+  }
+});
+
+test('nothing is written from an AOF that cannot be replayed whole', async () => {
+  const good = logOf('SET a 1');
+  write('cut.aof', `${good}*2`);
+  write('good.aof', good);
+  for (const [name, content, error] of [
+    ['a.aof', `${good}garbage${good}`, `at byte ${good.length}`],
+    ['a.aof', good + logOf('JSON.SET a $ 1'), '"JSON.SET" fails'],
+    ['a.aof', good + logOf('EVAL return 0'), 'effects of scripts'],
+    ['a.aof', good + logOf('SELECT'), 'invalid DB index'],
+    ['a.aof', good + logOf('SELECT 16') + good, 'above 15'],
+    ['a.1.incr.aof', good, 'only one part'],
+    ['a.manifest', '\ufefffile cut.aof seq 1 type b\r\nfile good.aof seq 1 type i\r\n', 'not the last part'],
+    ['a.manifest', 'file good.aof seq 1 type b\nfile lost.aof seq 1 type i\n', 'lost.aof cannot be read'],
+    ['a.manifest', 'file ../good.aof seq 1 type b\n', 'line 1'],
+  ] as const) {
+    await expect(load(write(name, content))).rejects.toThrow(error);
+  }
+  expect(doors.cluster.map.size).toBe(0);
+});

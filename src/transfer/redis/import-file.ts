@@ -1,0 +1,162 @@
+/** Loads an RDB file or an AOF. All of it is read first, so nothing is written from one that is damaged. */
+import { open } from 'node:fs/promises';
+import { FolkmootError } from '../../base/errors.ts';
+import { RespError } from '../../clients/redis/resp-connection.ts';
+import { DATABASE_COUNT } from '../../doors/redis/databases.ts';
+import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
+import type { Request } from '../../doors/redis/request.ts';
+import { aofParts } from './aof-parts.ts';
+import { AofReader } from './aof-reader.ts';
+import { AofReplay } from './aof-replay.ts';
+import { FileWindow } from './file-window.ts';
+import { BATCH_KEYS, PROGRESS_MS, Tally } from './key-copier.ts';
+import { rdbCommands } from './rdb-commands.ts';
+import { type RedisAddress, RedisServer } from './server.ts';
+import { requireSingleEndpoint } from './source.ts';
+
+const BATCH_BYTES = 1_048_576;
+const RDB_CURE = 'Give a complete RDB file without data of modules.';
+const AOF_CURE =
+  'Give a whole AOF: its folder, since Redis 7.0. redis-check-aof repairs one, and BGREWRITEAOF rids it of commands that cannot be replayed.';
+
+/** What is not named `.rdb` is taken for an AOF. Resolves with false when something was left out. */
+export async function importRedisFile(path: string, to: RedisAddress, print: (line: string) => void): Promise<boolean> {
+  const target = new RedisServer(to);
+  const importer = new FileImporter(path, target, print);
+  const isRdb = path.endsWith('.rdb');
+  try {
+    await (isRdb ? importer.fromRdb() : importer.fromAof());
+  } catch (error) {
+    if (!(error instanceof RdbError || 'syscall' in (error as Error))) throw error;
+    const cause = `${importer.reading} cannot be read: ${(error as Error).message}.`;
+    throw new FolkmootError('BAD_REQUEST', cause, isRdb ? RDB_CURE : AOF_CURE);
+  } finally {
+    target.close();
+  }
+  const { failures, written, failed } = importer.tally;
+  for (const failure of failures) print(`left out: ${failure}`);
+  print(`${written} keys and libraries written, ${failed} left out`);
+  return failed === 0;
+}
+
+class FileImporter {
+  readonly tally = new Tally();
+  /** The file that an error is about. */
+  reading: string;
+  readonly #path: string;
+  readonly #target: RedisServer;
+  readonly #print: (line: string) => void;
+  #reported_ms = performance.now();
+
+  constructor(path: string, target: RedisServer, print: (line: string) => void) {
+    this.reading = path;
+    this.#path = path;
+    this.#target = target;
+    this.#print = print;
+  }
+
+  async fromRdb(): Promise<void> {
+    const file = await open(this.#path);
+    try {
+      await requireSingleEndpoint(this.#target);
+      const databases = new Set<number>();
+      for await (const [name, number] of rdbCommands(new FileWindow(file))) {
+        if (name === 'SELECT') databases.add(Number(number));
+      }
+      await this.#load([...databases], rdbCommands(new FileWindow(file)));
+    } finally {
+      await file.close();
+    }
+  }
+
+  async fromAof(): Promise<void> {
+    const parts = await aofParts(this.#path);
+    await requireSingleEndpoint(this.#target);
+    const replay = new AofReplay();
+    try {
+      for (const part of parts) {
+        const cutBytes = await this.#replay(part, replay);
+        if (cutBytes === 0) continue;
+        if (part !== parts.at(-1)) throw new RdbError('it is cut off, and is not the last part');
+        this.#print(`${part} ends inside a command or transaction; its last ${cutBytes} bytes are ignored`);
+      }
+      await this.#load(replay.databases, replay.commands(this.tally));
+    } finally {
+      await replay.close();
+    }
+  }
+
+  /** Resolves with the size of an incomplete end. */
+  async #replay(part: string, replay: AofReplay): Promise<number> {
+    this.reading = part;
+    const file = await open(part);
+    try {
+      const window = new FileWindow(file);
+      const reader = new AofReader(window);
+      const batch: Request[] = [];
+      let applied = 0;
+      for await (const request of reader.commands()) {
+        if (batch.push(request) < BATCH_KEYS && window.position - applied < BATCH_BYTES) continue;
+        replay.apply(batch.splice(0));
+        applied = window.position;
+        this.#progress(`${applied} bytes of ${part} read`);
+      }
+      replay.apply(batch);
+      return reader.cutBytes;
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #load(databases: readonly number[], commands: AsyncIterable<string[]> | Iterable<string[]>): Promise<void> {
+    this.#checkDatabases(databases);
+    this.#print(`${this.#path} is checked; loading it`);
+    let [database, bytes] = [0, 0];
+    const batch: string[][] = [];
+    for await (const words of commands) {
+      if (words[0] === 'SELECT' || batch.length >= BATCH_KEYS || bytes > BATCH_BYTES) {
+        await this.#write(database, batch.splice(0));
+        bytes = 0;
+      }
+      if (words[0] === 'SELECT') database = Number(words[1]);
+      else if (!isExpiredKey(words)) batch.push(words);
+      for (const word of words) bytes += word.length;
+    }
+    await this.#write(database, batch);
+  }
+
+  #checkDatabases(databases: readonly number[]): void {
+    const isMapped = this.#target.address.database !== undefined;
+    if (isMapped && databases.length > 1) {
+      throw new FolkmootError('OPTION_INVALID', `${this.#path} has several databases.`, 'Name none in --to.');
+    }
+    if (!isMapped && databases.some((number) => number >= DATABASE_COUNT)) {
+      throw new FolkmootError(
+        'OPTION_INVALID',
+        `${this.#path} has databases above ${DATABASE_COUNT - 1}.`,
+        'Load it into a redis-server, and import its databases one by one.',
+      );
+    }
+  }
+
+  async #write(database: number, batch: readonly string[][]): Promise<void> {
+    const replies = await this.#target.batch(this.#target.address.database ?? database, batch);
+    for (const [index, words] of batch.entries()) {
+      const reply = replies[index];
+      if (reply instanceof RespError) this.tally.fail(words.slice(0, 2).join(' '), reply);
+      else this.tally.written += 1;
+    }
+    this.#progress(`${this.tally.written} keys written`);
+  }
+
+  #progress(text: string): void {
+    if (performance.now() - this.#reported_ms < PROGRESS_MS) return;
+    this.#reported_ms = performance.now();
+    this.#print(`so far: ${text}`);
+  }
+}
+
+/** Restoring one would delete the target's key of that name. */
+function isExpiredKey([name, , expire_ms]: readonly string[]): boolean {
+  return name === 'RESTORE' && expire_ms !== '0' && Number(expire_ms) <= Date.now();
+}

@@ -1,0 +1,134 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { hasRedis, startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
+import { startDoors, type TestDoors } from '../../doors/redis/door.test-support.ts';
+import type { RawClient } from '../../doors/redis/raw-client.test-support.ts';
+import { Outcome } from '../../tablet/operation.ts';
+import { exportRdbFile } from './export-file.ts';
+import { importRedisFile } from './import-file.ts';
+import { importRedis, type RedisImport } from './import-redis.ts';
+import { parseRedisUrl } from './server.ts';
+
+const at = ({ socket }: RawClient, path = '', login = '') =>
+  parseRedisUrl(`redis://${login}127.0.0.1:${socket.remotePort}${path}`, 0);
+const send = (client: RawClient, lines: string) => Promise.all(lines.split('|').map((line) => client.line(line)));
+const PATIENCE = { timeout: 20_000 };
+
+describe.skipIf(!hasRedis())('import from redis-server 7 (skipped where it is not installed)', () => {
+  let doors: TestDoors;
+  let redis: Awaited<ReturnType<typeof startRedis>>;
+  let source: RawClient;
+  let target: RawClient;
+  let printed: string[];
+  beforeEach(async () => {
+    doors = await startDoors(3);
+    doors.clock.standStill = true;
+    redis = await startRedis();
+    [source, target, printed] = [redis.client, await doors.single(), []];
+  });
+  afterEach(async () => {
+    redis.server.kill('SIGKILL');
+    await doors.stop();
+  });
+  const run = (job: Partial<RedisImport> = {}) =>
+    importRedis({
+      source: at(source),
+      target: at(target),
+      follow: undefined,
+      print: (line) => printed.push(line),
+      ...job,
+    });
+
+  test('copies every type, database and function; a second run writes only what differs', async () => {
+    await source.call('MSET', ...Array.from({ length: 1_200 }, (_, index) => index));
+    await source.call('FUNCTION', 'LOAD', "#!lua name=lib\nredis.register_function('one', function() return 1 end)");
+    await send(
+      source,
+      `SET \xff\0 ${'\xfe'.repeat(300_000)}|RPUSH l a b|HSET h f v|SADD s 1 2|ZADD z -inf a 0.5 b|SELECT 4|SET t v EX 900`,
+    );
+    await send(source, 'XADD x 1 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c STREAMS x >');
+    doors.cluster.nextOutcome = Outcome.unknown;
+    expect(await run()).toBe(true);
+    const reads =
+      'SELECT 0|DBSIZE|GET \xff\0|LRANGE l 0 -1|HGETALL h|SMEMBERS s|ZRANGE z 0 -1 WITHSCORES|FCALL one 0|SELECT 4|XPENDING x g|PERSIST t';
+    expect(await send(target, reads)).toEqual(await send(source, reads));
+    await target.line('SET t other');
+    expect(await run()).toBe(true);
+    expect(printed).toContain('copy: 607 keys compared, 1 written, 0 left out');
+  });
+
+  test('follows changes into another database until it is told to stop', async () => {
+    await send(source, 'MSET a 1 b 2|XADD x 1 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c STREAMS x >');
+    const stop = { asked: false };
+    const done = run({ source: at(source, '/0'), target: at(target, '/1'), follow: () => stop });
+    await expect.poll(() => printed.join(), PATIENCE).toContain('Following');
+    await send(source, 'RENAME a c');
+    await target.line('SELECT 1');
+    await expect.poll(() => target.line('MGET a c'), PATIENCE).toEqual([null, '1']);
+    await send(source, 'DEL b|XACK x g 1');
+    stop.asked = true;
+    expect(await done).toBe(true);
+    expect(await send(target, 'EXISTS b|XPENDING x g - + 9')).toEqual([0, []]);
+  });
+
+  test('following deletes no key that only the target has', async () => {
+    await send(source, 'MSET copied 1 kept 1');
+    await send(target, 'SET own mine');
+    const stop = { asked: false };
+    const done = run({ follow: () => stop });
+    await expect.poll(() => printed.join(), PATIENCE).toContain('Following');
+    await send(source, 'DEL copied');
+    await expect.poll(() => target.line('EXISTS copied'), PATIENCE).toBe(0);
+    await send(target, 'SET copied mine');
+    await send(source, 'SELECT 2|MSET own other copied other');
+    stop.asked = true;
+    expect(await done).toBe(true);
+    expect(await target.line('MGET own copied')).toEqual(['mine', 'mine']);
+    expect(printed.at(-1)).toContain('database 0: 2 keys are only in the target');
+  });
+
+  test('reads each primary of a cluster', async () => {
+    const cluster = await startDoors(3);
+    onTestFinished(() => cluster.stop());
+    await send(await cluster.single(), [...'abcdefghij'].map((key) => `SET ${key} v`).join('|'));
+    expect(await run({ source: at(await cluster.clustered()) })).toBe(true);
+    expect(await target.line('DBSIZE')).toBe(10);
+  });
+
+  test('redis-server loads an export, and what it saves is imported unless it is damaged', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'folkmoot-rdb-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const path = join(folder, 'dump.rdb');
+    const print = (line: string) => printed.push(line);
+    await target.call('FUNCTION', 'LOAD', "#!lua name=lib\nredis.register_function('one', function() return 1 end)");
+    await send(target, `SET \xff ${'\xfe'.repeat(1_500_000)}|ZADD z 1 a|SELECT 4|SET t v EX 900|SET u v|XADD x 1 f v`);
+    expect(await exportRdbFile(at(target), path, print)).toBe(true);
+    const loaded = await startRedis('--dir', folder, '--rdbcompression', 'no');
+    onTestFinished(() => void loaded.server.kill('SIGKILL'));
+    await loaded.client.line('SAVE');
+    const reads = 'SELECT 0|STRLEN \xff|ZSCORE z a|FCALL one 0|SELECT 4|XLEN x|PERSIST t|PERSIST u';
+    const expected = ['OK', 1_500_000, '1', 1, 'OK', 1, 1, 0];
+    expect(await send(loaded.client, reads)).toEqual(expected);
+
+    await send(target, 'FLUSHALL|FUNCTION FLUSH');
+    const saved = readFileSync(path);
+    for (const damaged of [saved.subarray(0, -20), Buffer.from(saved).fill(0, 9_000, 9_001), '']) {
+      writeFileSync(path, damaged);
+      await expect(importRedisFile(path, at(target), print)).rejects.toThrow(/cut off|checksum/);
+    }
+    expect(doors.cluster.map.size).toBe(0);
+    writeFileSync(path, saved);
+    expect(await importRedisFile(path, at(target), print)).toBe(true);
+    expect(await send(target, reads)).toEqual(expected);
+  });
+
+  test('says what it cannot do', async () => {
+    await expect(run({ target: at(await doors.clustered()) })).rejects.toThrow(/cluster port/);
+    await send(source, 'MSET open 1 hidden 2|ACL SETUSER reader on >secret +@all ~open');
+    await expect(run({ source: at(source, '', 'reader:wrong@') })).rejects.toThrow(/WRONGPASS/);
+    expect(await run({ source: at(source, '', 'reader:secret@') })).toBe(false);
+    expect(printed.join()).toContain('left out: "hidden": NOPERM');
+  });
+});

@@ -1,0 +1,105 @@
+/** Makes keys of the target what they are in the source. Copying, resuming, following and checking are all this. */
+import { isDeepStrictEqual } from 'node:util';
+import { RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
+import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
+import { readDump } from '../../doors/redis/rdb/value.ts';
+import type { CopiedKeys } from './copied-keys.ts';
+import type { RedisServer } from './server.ts';
+
+export const BATCH_KEYS = 250;
+export const PROGRESS_MS = 5_000;
+/** The two sides are not asked at the same instant. */
+const TTL_TOLERANCE_MS = 5_000;
+const PERSISTENT = -1;
+
+export interface Database {
+  readonly server: RedisServer;
+  readonly number: number;
+}
+
+export class Tally {
+  compared = 0;
+  written = 0;
+  failed = 0;
+  /** The first few. */
+  readonly failures: string[] = [];
+
+  fail(key: string, { text }: { readonly text: string }): void {
+    this.failed += 1;
+    if (this.failures.length < 20) this.failures.push(`${JSON.stringify(key.slice(0, 200))}: ${text}`);
+  }
+}
+
+/** Null: the key is not there. */
+type KeyState = { readonly dump: string; readonly ttl_ms: number } | RespError | null;
+
+export async function readKeys({ server, number }: Database, keys: readonly string[]): Promise<KeyState[]> {
+  const replies = await server.batch(
+    number,
+    keys.flatMap((key) => [
+      ['DUMP', key],
+      ['PTTL', key],
+    ]),
+  );
+  return keys.map((_, index) => {
+    const [dump, ttl_ms] = replies.slice(2 * index, 2 * index + 2) as [RespValue, RespValue];
+    if (dump instanceof RespError) return dump;
+    if (ttl_ms instanceof RespError) return ttl_ms;
+    const isThere = dump !== null && (ttl_ms === PERSISTENT || Number(ttl_ms) > 0);
+    return isThere ? { dump: String(dump), ttl_ms: Number(ttl_ms) } : null;
+  });
+}
+
+/** Without what depends on the server that made the dump, or changes when a consumer merely polls. */
+function contentOf(dump: string): unknown {
+  const value = readDump(Buffer.from(dump, 'latin1'));
+  if (value.type === 'sortedSet') return new Map(value.entries.map(({ member, score }) => [member, String(score)]));
+  if (value.type !== 'stream') return value;
+  const groups = value.groups.map((group) => ({
+    ...group,
+    consumers: group.consumers.map(({ name, pending }) => ({ name, pending })),
+  }));
+  return { ...value, groups };
+}
+
+function isSame(wanted: Exclude<KeyState, RespError>, found: KeyState): boolean {
+  if (wanted === null || found === null || found instanceof RespError) return wanted === found;
+  if ((wanted.ttl_ms === PERSISTENT) !== (found.ttl_ms === PERSISTENT)) return false;
+  if (Math.abs(wanted.ttl_ms - found.ttl_ms) > TTL_TOLERANCE_MS) return false;
+  try {
+    return isDeepStrictEqual(contentOf(wanted.dump), contentOf(found.dump));
+  } catch (error) {
+    if (error instanceof RdbError) return false;
+    throw error;
+  }
+}
+
+/** Without `copied`, nothing is deleted. */
+export async function copyKeys(
+  from: Database,
+  to: Database,
+  keys: readonly string[],
+  tally: Tally,
+  copied?: CopiedKeys,
+): Promise<void> {
+  const [source, target] = await Promise.all([readKeys(from, keys), readKeys(to, keys)]);
+  const gone = copied?.note(from.number, keys, (index) => source[index] !== null);
+  const writes: [command: string, key: string, ...rest: string[]][] = [];
+  for (const [index, key] of keys.entries()) {
+    const wanted = source[index] ?? null;
+    if (wanted === null && gone?.has(key) !== true) continue;
+    if (wanted instanceof RespError) tally.fail(key, wanted);
+    else if (!isSame(wanted, target[index] ?? null)) {
+      writes.push(
+        wanted === null ? ['DEL', key] : ['RESTORE', key, String(Math.max(0, wanted.ttl_ms)), wanted.dump, 'REPLACE'],
+      );
+    }
+  }
+  const replies = await to.server.batch(to.number, writes);
+  for (const [index, [, key]] of writes.entries()) {
+    const reply = replies[index];
+    if (reply instanceof RespError) tally.fail(key, reply);
+    else tally.written += 1;
+  }
+  tally.compared += keys.length;
+}

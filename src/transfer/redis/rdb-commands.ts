@@ -1,0 +1,58 @@
+/** Reads an RDB file, or the RDB preamble of an AOF, as the commands that recreate it. */
+import { crc64 } from '../../doors/redis/rdb/crc64.ts';
+import {
+  CHECKSUM_BYTES,
+  FILE_HEADER,
+  type FileRecord,
+  readFileVersion,
+  readRecord,
+} from '../../doors/redis/rdb/file.ts';
+import { RdbCutOffError, RdbError } from '../../doors/redis/rdb/rdb-error.ts';
+import type { FileWindow } from './file-window.ts';
+
+/** `expire_ms`: 0 for never. */
+export function restoreCommand(key: string, expire_ms: number, dump: string): string[] {
+  return ['RESTORE', key, String(expire_ms), dump, 'REPLACE', 'ABSTTL'];
+}
+
+export const loadCommand = (code: string): string[] => ['FUNCTION', 'LOAD', 'REPLACE', code];
+
+/** SELECT, and commands that may be repeated. Throws `RdbError`, for a wrong checksum only at the end. */
+export async function* rdbCommands(window: FileWindow): AsyncGenerator<string[]> {
+  let expire_ms = 0;
+  for await (const record of recordsOf(window)) {
+    if (record.type === 'database') yield ['SELECT', String(record.number)];
+    else if (record.type === 'expiry') expire_ms = Math.max(1, Math.min(record.moment_ms, Number.MAX_SAFE_INTEGER));
+    else if (record.type === 'library') yield loadCommand(record.code);
+    else if (record.type === 'key') {
+      yield restoreCommand(record.key, expire_ms, record.dump.latin1Slice());
+      expire_ms = 0;
+    }
+  }
+}
+
+async function* recordsOf(window: FileWindow): AsyncGenerator<FileRecord> {
+  await need(window, FILE_HEADER.length);
+  const header = window.take(FILE_HEADER.length);
+  const version = readFileVersion(header);
+  let checksum = crc64(header);
+  for (;;) {
+    try {
+      const { record, size } = readRecord(window.bytes, version);
+      checksum = crc64(window.take(size), checksum);
+      if (record.type === 'end') break;
+      yield record;
+    } catch (error) {
+      if (!(error instanceof RdbCutOffError)) throw error;
+      await need(window, window.bytes.length + 1);
+    }
+  }
+  await need(window, CHECKSUM_BYTES);
+  const stated = window.take(CHECKSUM_BYTES).readBigUInt64LE();
+  // 0: written with `rdbchecksum no`.
+  if (stated !== 0n && stated !== checksum) throw new RdbError('its checksum is wrong');
+}
+
+async function need(window: FileWindow, size: number): Promise<void> {
+  while (window.bytes.length < size) if (!(await window.grow())) throw new RdbError('it is cut off');
+}

@@ -1,0 +1,121 @@
+/** One end of an import, used for one batch at a time. All texts are bytes, one char each. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { FolkmootError } from '../../base/errors.ts';
+import { ConnectionLost } from '../../clients/connection-lost.ts';
+import { RespConnection, RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
+
+const TIMEOUT_MS = 60_000;
+const PAUSES_MS = [100, 500, 2_000, 5_000, 10_000, 15_000];
+const PASSING = ['TRYAGAIN', 'TIMEOUT', 'CLUSTERDOWN', 'LOADING', 'BUSY'];
+const DENIED = ['NOAUTH', 'WRONGPASS', 'NOPERM'];
+const FORM = 'redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS';
+
+export interface RedisAddress {
+  readonly host: string;
+  readonly port: number;
+  readonly isTls: boolean;
+  /** The arguments of AUTH, if any. */
+  readonly login: readonly string[];
+  readonly database: number | undefined;
+}
+
+/** `port` and `password` count where the URL has none. */
+export function parseRedisUrl(text: string, port: number, password = ''): RedisAddress {
+  try {
+    const url = new URL(text);
+    if (!/^rediss?:$/.test(url.protocol) || url.hostname === '' || !/^\/?\d*$/.test(url.pathname)) throw new URIError();
+    const [user, secret] = [decodeURIComponent(url.username), decodeURIComponent(url.password) || password];
+    return {
+      host: url.hostname.replace(/^\[|\]$/g, ''),
+      port: Number(url.port || port),
+      isTls: url.protocol === 'rediss:',
+      login: (user === '' ? [secret].filter(Boolean) : [user, secret]).map((word) => Buffer.from(word).latin1Slice()),
+      database: url.pathname.length > 1 ? Number(url.pathname.slice(1)) : undefined,
+    };
+  } catch {
+    throw new FolkmootError('OPTION_INVALID', 'An address is not a Redis URL.', `Write ${FORM}.`);
+  }
+}
+
+export class RedisServer {
+  readonly address: RedisAddress;
+  readonly #onPush: ((value: RespValue) => void) | undefined;
+  #connection: RespConnection | undefined;
+  /** -1 until the connection is set up. */
+  #database = -1;
+  #mayRetry = false;
+
+  /** With `onPush` it never reconnects, since it would have missed something. */
+  constructor(address: RedisAddress, onPush?: (value: RespValue) => void) {
+    this.address = address;
+    this.#onPush = onPush;
+  }
+
+  /** Repeats the commands after a passing failure, so they must be idempotent. Other error replies are returned. */
+  async batch(database: number, commands: readonly string[][]): Promise<RespValue[]> {
+    for (let attempt = 0; ; attempt += 1) {
+      try {
+        const connection = await this.#ready(database);
+        const replies = await Promise.all(commands.map((words) => connection.send(...words)));
+        this.#mayRetry = this.#onPush === undefined;
+        for (const reply of replies) this.#check(reply, false);
+        return replies;
+      } catch (error) {
+        if (!(error instanceof ConnectionLost)) throw error;
+        if (!this.#mayRetry || attempt === PAUSES_MS.length) throw this.#failure(error.message);
+        this.close();
+        await pause(PAUSES_MS[attempt]);
+      }
+    }
+  }
+
+  /** A command that must not fail. */
+  async ask(database: number, ...words: string[]): Promise<RespValue> {
+    const [reply = null] = await this.batch(database, [words]);
+    this.#check(reply, true);
+    return reply;
+  }
+
+  close(): void {
+    this.#connection?.close();
+    this.#connection = undefined;
+    this.#database = -1;
+  }
+
+  async #ready(database: number): Promise<RespConnection> {
+    const { host, port, isTls, login } = this.address;
+    this.#connection ??= new RespConnection(host, port, {
+      timeout_ms: TIMEOUT_MS,
+      encoding: 'latin1',
+      isTls,
+      onPush: this.#onPush,
+    });
+    const connection = this.#connection;
+    if (this.#database < 0 && login.length > 0) this.#check(await connection.send('AUTH', ...login), true);
+    // An import needs no order between keys, and is many times faster without. Other servers answer with an error.
+    if (this.#database < 0 && this.#onPush === undefined) await connection.send('CLIENT', 'ORDER', 'TABLET');
+    if (this.#database !== database) this.#check(await connection.send('SELECT', String(database)), true);
+    this.#database = database;
+    return connection;
+  }
+
+  #check(reply: RespValue, mustSucceed: boolean): void {
+    if (!(reply instanceof RespError)) return;
+    if (PASSING.includes(reply.prefix)) throw new ConnectionLost(true, reply.text);
+    if (!mustSucceed) return;
+    if (!DENIED.includes(reply.prefix)) throw this.#failure(reply.text);
+    throw new FolkmootError('UNAUTHORIZED', this.#about(reply.text), 'Give a user with the rights, and its password.');
+  }
+
+  #about(text: string): string {
+    return `${this.address.host}:${this.address.port}: ${text}`;
+  }
+
+  #failure(text: string): FolkmootError {
+    return new FolkmootError(
+      'UNAVAILABLE',
+      this.#about(text),
+      'Check the address and the server, then run the command again.',
+    );
+  }
+}
