@@ -28,7 +28,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'redis',
     edits: [
       {
-        file: 'src/doors/redis/connection.ts',
+        file: 'src/doors/redis/connection/connection.ts',
         find: 'if (effect === Effect.tablet) this.order.submit(operation);',
         replace: 'if (effect === Effect.none) this.order.submit(operation);',
       },
@@ -502,7 +502,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'redis',
     edits: [
       {
-        file: 'src/doors/redis/scan-shares.ts',
+        file: 'src/doors/redis/execution/scan-shares.ts',
         find: 'isHeld(tablet) || tablet.replicas[0] === self || this.#topology.visitorOf(tablet) === self',
         replace: 'tablet.leader === self',
       },
@@ -511,14 +511,14 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'scan-share-not-held',
     focus: 'redis',
-    edits: [{ file: 'src/doors/redis/scan-shares.ts', find: 'isHeld(tablet) || ', replace: '' }],
+    edits: [{ file: 'src/doors/redis/execution/scan-shares.ts', find: 'isHeld(tablet) || ', replace: '' }],
   },
   {
     name: 'slot-map-with-holes',
     focus: 'redis',
     edits: [
       {
-        file: 'src/doors/redis/topology.ts',
+        file: 'src/doors/redis/execution/topology.ts',
         find: '    const leader = ownerOf(tablet);',
         replace: '    const { leader } = tablet;\n    if (leader === 0) continue;',
       },

@@ -3,7 +3,7 @@ import cassandra from 'cassandra-driver';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
-import { slotOfString } from '../src/doors/redis/slot.ts';
+import { slotOfString } from '../src/doors/redis/protocol/slot.ts';
 import { RespClient } from './support/resp-client.ts';
 
 const WAIT_MS = 60_000;

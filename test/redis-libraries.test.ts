@@ -1,7 +1,7 @@
 /** Unmodified libraries at work on one cluster, while the leader of all their keys is killed. */
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, test, vi } from 'vitest';
-import { homeSlot, slotOfDatabase } from '../src/doors/redis/databases.ts';
+import { homeSlot, slotOfDatabase } from '../src/doors/redis/keys/databases.ts';
 import { bullMq, celery, lettuce, rq, sidekiq } from './support/libraries/job-queues.ts';
 import { PATIENCE, type Scenario, Site } from './support/libraries/scenario.ts';
 import { rateLimiter, redlock, sessions, socketIo } from './support/libraries/web-servers.ts';

@@ -2,7 +2,7 @@
 import { FolkmootError } from '../base/errors.ts';
 import type { SectionContent } from '../cluster/backup/restore-steps.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
-import { DATABASES_SECTION, physicalDatabasesIn } from '../doors/redis/database-map.ts';
+import { DATABASES_SECTION, physicalDatabasesIn } from '../doors/redis/execution/database-map.ts';
 import { type DatabaseMove, keyNameItems } from '../doors/redis/restore/key-items.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import type { Report } from './progress.ts';

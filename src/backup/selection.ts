@@ -7,7 +7,7 @@ import { finishOpenWork } from '../doors/cql/restore/open-work.ts';
 import { RowItems } from '../doors/cql/restore/row-items.ts';
 import { oneKeyspace, type Spaces, tablesIn } from '../doors/cql/restore/schema-restorer.ts';
 import { CQL_SECTION } from '../doors/cql/schema/records.ts';
-import { DATABASES_SECTION } from '../doors/redis/database-map.ts';
+import { DATABASES_SECTION } from '../doors/redis/execution/database-map.ts';
 import { type DatabaseMove, IN_PLACE, keyItems } from '../doors/redis/restore/key-items.ts';
 import type { Stage } from './stage.ts';
 

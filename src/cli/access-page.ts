@@ -3,8 +3,8 @@ import type { RouteAccess } from '../admin/routes.ts';
 import { STATEMENT_ACCESS, type StatementAccess } from '../doors/cql/planning/statement-access.ts';
 import { PACKET_ACCESS, REFUSALS, type RequestAccess } from '../doors/postgres/request-access.ts';
 import { accessOf, type CommandAccess, commandsByName } from '../doors/redis/acl/command-access.ts';
-import { CommandTable } from '../doors/redis/command-table.ts';
 import { commandSpecs } from '../doors/redis/commands/all.ts';
+import { CommandTable } from '../doors/redis/table/command-table.ts';
 
 const HEAD = `# Permissions
 

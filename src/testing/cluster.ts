@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import type { ClusterStatus, TabletStatus } from '../admin/cluster-status.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { LogLevel } from '../base/options.ts';
-import { slotOfString } from '../doors/redis/slot.ts';
+import { slotOfString } from '../doors/redis/protocol/slot.ts';
 import { freeAddresses, type NodeAddress } from '../node/launch/addresses.ts';
 import { ChildNode } from '../node/launch/child-node.ts';
 import { killAll, localNodes } from '../node/launch/local-nodes.ts';

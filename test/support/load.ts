@@ -4,7 +4,7 @@
  * once; only a redirection, which says that nothing was done, is followed.
  */
 import type { Cluster, ClusterStatus } from 'folkmoot/testing';
-import { slotOfString } from '../../src/doors/redis/slot.ts';
+import { slotOfString } from '../../src/doors/redis/protocol/slot.ts';
 import { type Endpoint, ErrorReply, NoReply, type Reply, RespClient } from './resp-client.ts';
 
 export interface Write {

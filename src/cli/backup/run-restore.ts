@@ -5,7 +5,7 @@ import type { Selection } from '../../backup/selection.ts';
 import { PostgresRestore } from '../../backup/sql/restore.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { OptionValues } from '../../base/options.ts';
-import { DATABASE_COUNT } from '../../doors/redis/databases.ts';
+import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { openLink, stopSignal } from './link.ts';
 import { repositoryOptionsOf } from './target.ts';

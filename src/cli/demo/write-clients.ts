@@ -2,7 +2,7 @@
 
 import { ClusterClient, type Endpoint, OutcomeUnknown } from '../../clients/redis/cluster-client.ts';
 import { slotOfToken, tokenOf } from '../../doors/cql/types/token.ts';
-import { slotOfString } from '../../doors/redis/slot.ts';
+import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { CqlSession } from '../../testing/torture/cql-session.ts';
 import { NotDone, OutcomeOpen } from '../../testing/torture/outcome.ts';
 import { PostgresSession } from '../../testing/torture/postgres-session.ts';

@@ -2,7 +2,7 @@
  * A Redis Cluster client as small as it can be: HELLO, CLUSTER SLOTS, MOVED, and another node when one is gone. It tries a
  * command again only when the command certainly had no effect.
  */
-import { slotOfString } from '../../doors/redis/slot.ts';
+import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { ConnectionLost } from '../connection-lost.ts';
 import { RespConnection, RespError, type RespValue } from './resp-connection.ts';
 

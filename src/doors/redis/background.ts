@@ -5,12 +5,12 @@
 
 import { SLOT_COUNT, type TabletView } from '../../cluster/view.ts';
 import { Background, type Sweep } from '../common/background.ts';
-import type { DoorServices } from './connection-view.ts';
-import { databaseSlotsIn } from './databases.ts';
 import { RecountSweep } from './eviction/recount-sweep.ts';
-import { ExpirySweep } from './expiry.ts';
-import { FIELD_MOMENTS, KEY_MOMENTS } from './key-layout.ts';
-import { ReclaimSweep } from './reclaim.ts';
+import { ExpirySweep } from './execution/expiry.ts';
+import { databaseSlotsIn } from './keys/databases.ts';
+import { FIELD_MOMENTS, KEY_MOMENTS } from './keys/key-layout.ts';
+import { ReclaimSweep } from './keys/reclaim.ts';
+import type { DoorServices } from './server/connection-view.ts';
 
 const PIECES_MAX = 10;
 

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Outcome } from '../../tablet/operation.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
+import { slotOfString } from './protocol/slot.ts';
 import type { RawClient } from './raw-client.test-support.ts';
-import { slotOfString } from './slot.ts';
 
 describe('three nodes', () => {
   let doors: TestDoors;

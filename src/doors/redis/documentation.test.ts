@@ -1,11 +1,11 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { commandsByName } from './acl/command-access.ts';
-import { type Argument, parseArguments } from './command-arguments.ts';
-import { syntaxOf } from './command-syntax.ts';
-import { CommandTable } from './command-table.ts';
 import { commandSpecs } from './commands/all.ts';
 import { redisDocumentation } from './documentation.ts';
+import { type Argument, parseArguments } from './table/command-arguments.ts';
+import { syntaxOf } from './table/command-syntax.ts';
+import { CommandTable } from './table/command-table.ts';
 
 const page = new URL('../../../docs/reference/redis-commands.md', import.meta.url);
 const table = new CommandTable(commandSpecs);
@@ -20,7 +20,7 @@ test('docs/reference/redis-commands.md is what the table of commands says (scrip
 });
 
 test('every command of Valkey 9.1 works, or is refused with a reason', () => {
-  const lines = readFileSync(new URL('./valkey-commands.tsv', import.meta.url), 'utf8')
+  const lines = readFileSync(new URL('./table/valkey-commands.tsv', import.meta.url), 'utf8')
     .trim()
     .split('\n');
   const names = lines.slice(1).map((line) => line.split('\t')[1] as string);

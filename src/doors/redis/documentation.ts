@@ -1,12 +1,13 @@
 /** Writes docs/reference/redis-commands.md from the table of commands, so that it cannot say what is not so. */
-import type { CommandSpec } from './command-spec.ts';
-import { CLUSTER_SETTINGS, EFFECTIVE_SETTINGS } from './configuration.ts';
-import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from './connection.ts';
-import { KEY_NAME_BYTES_MAX } from './context.ts';
-import { INLINE_BYTES_MAX, MULTIBULK_LENGTH_MAX } from './resp-parser.ts';
+
+import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from './connection/connection.ts';
+import { KEY_NAME_BYTES_MAX } from './execution/context.ts';
+import { INLINE_BYTES_MAX, MULTIBULK_LENGTH_MAX } from './protocol/resp-parser.ts';
+import { REDIS_VERSION } from './protocol/version.ts';
 import { MEMORY_BYTES_MAX } from './scripting/lua/machine.ts';
 import { SCRIPT_BYTES_MAX, SCRIPTS_BYTES_MAX, SCRIPTS_MAX, SENT_PER_MINUTE_MAX } from './scripting/script-store.ts';
-import { REDIS_VERSION } from './version.ts';
+import { CLUSTER_SETTINGS, EFFECTIVE_SETTINGS } from './server/configuration.ts';
+import type { CommandSpec } from './table/command-spec.ts';
 
 const GROUP_TITLES: Readonly<Record<string, string>> = {
   string: 'Strings',

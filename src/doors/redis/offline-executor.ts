@@ -5,17 +5,17 @@
 import { Prng } from '../../base/prng.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { WaitQueues } from './blocking/wait-queues.ts';
-import { CommandTable } from './command-table.ts';
 import { commandSpecs } from './commands/all.ts';
-import { Configuration } from './configuration.ts';
-import { CommandContext } from './context.ts';
-import { slotOfDatabase } from './databases.ts';
-import { replyError } from './errors.ts';
-import { metaRangeEnd, metaRangeStart, storedKeyOf } from './key-layout.ts';
+import { CommandContext } from './execution/context.ts';
+import { slotOfDatabase } from './keys/databases.ts';
+import { metaRangeEnd, metaRangeStart, storedKeyOf } from './keys/key-layout.ts';
 import { Effects } from './notifications/effects.ts';
-import { Constant, ReplyForm, replyBytes } from './reply-writer.ts';
-import { Request } from './request.ts';
-import { bulkPayload, integerValue } from './resp-reader.ts';
+import { replyError } from './protocol/errors.ts';
+import { Constant, ReplyForm, replyBytes } from './protocol/reply-writer.ts';
+import { Request } from './protocol/request.ts';
+import { bulkPayload, integerValue } from './protocol/resp-reader.ts';
+import { Configuration } from './server/configuration.ts';
+import { CommandTable } from './table/command-table.ts';
 
 export type OrderedMap = Omit<Transaction, 'now_ms' | 'term' | 'sequence'>;
 

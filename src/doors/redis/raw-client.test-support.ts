@@ -1,6 +1,6 @@
 /** A client for tests that shows replies as the bytes they are, or decoded. */
 import { connect, type Socket } from 'node:net';
-import { skipReply } from './resp-reader.ts';
+import { skipReply } from './protocol/resp-reader.ts';
 
 export type Decoded = string | number | null | boolean | Decoded[];
 

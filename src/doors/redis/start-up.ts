@@ -3,8 +3,8 @@
  * cluster port asks at once who leads what, and takes the answer of a node that does not know for that of an empty cluster.
  */
 import type { Clock } from '../../base/clock.ts';
-import type { PortKind } from './connection-view.ts';
-import type { Topology } from './topology.ts';
+import type { Topology } from './execution/topology.ts';
+import type { PortKind } from './server/connection-view.ts';
 
 const LOOK_MS = 20;
 

@@ -1,10 +1,10 @@
 /** The small pure parts: patterns, slots, numbers. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { globMatches } from './glob.ts';
-import { addDecimal, formatDouble, parseFloatText } from './number-format.ts';
-import { parseInteger, parseSmallInteger } from './request.ts';
-import { slotOfString } from './slot.ts';
+import { globMatches } from './keys/glob.ts';
+import { addDecimal, formatDouble, parseFloatText } from './protocol/number-format.ts';
+import { parseInteger, parseSmallInteger } from './protocol/request.ts';
+import { slotOfString } from './protocol/slot.ts';
 
 describe('patterns', () => {
   test.each([

@@ -23,10 +23,10 @@ import { hasPostgres, needsPostgres, RealServer, TestServers } from '../../doors
 import { type PACKET_ACCESS, REFUSALS } from '../../doors/postgres/request-access.ts';
 import { accessOf, commandsByName } from '../../doors/redis/acl/command-access.ts';
 import { sampleOf } from '../../doors/redis/acl/sample-command.test-support.ts';
-import { CommandTable } from '../../doors/redis/command-table.ts';
 import { commandSpecs } from '../../doors/redis/commands/all.ts';
 import type { RedisDoor } from '../../doors/redis/door.ts';
 import { RawClient } from '../../doors/redis/raw-client.test-support.ts';
+import { CommandTable } from '../../doors/redis/table/command-table.ts';
 import { openAdmin, openCql, openRedis } from '../strangers/doors.test-support.ts';
 import { type TestUsers, withUsers } from '../strangers/users.test-support.ts';
 import { EXAMPLES, type StatementKind } from './statements.test-support.ts';

@@ -1,6 +1,7 @@
 /** Reads one file of an AOF: perhaps an RDB preamble, then commands in RESP, with `#` annotations between them. */
+
+import { parseSmallInteger, Request } from '../../doors/redis/protocol/request.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
-import { parseSmallInteger, Request } from '../../doors/redis/request.ts';
 import type { FileWindow } from './file-window.ts';
 import { rdbCommands } from './rdb-commands.ts';
 

@@ -2,11 +2,12 @@
  * Works out the data that an AOF describes, in a temporary file. Its commands cannot simply be sent to the target: they
  * span slots, cannot be repeated after an unknown outcome, and would delete keys that are the target's own.
  */
-import { ReplyError, replyError } from '../../doors/redis/errors.ts';
+
 import { OfflineExecutor, type OrderedMap } from '../../doors/redis/offline-executor.ts';
+import { ReplyError, replyError } from '../../doors/redis/protocol/errors.ts';
+import { Request } from '../../doors/redis/protocol/request.ts';
 import { readFunctions } from '../../doors/redis/rdb/functions.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
-import { Request } from '../../doors/redis/request.ts';
 import { readLibraryHead } from '../../doors/redis/scripting/library-loader.ts';
 import type { Tally } from './key-copier.ts';
 import { loadCommand, restoreCommand } from './rdb-commands.ts';

@@ -2,7 +2,7 @@
  * The keys that this import has found in the source: the only ones that it may delete in the target. That a key is
  * reported as changed and is absent proves nothing, because Redis does not say in which database it changed.
  */
-import { storedKey } from '../../doors/redis/key-layout.ts';
+import { storedKey } from '../../doors/redis/keys/key-layout.ts';
 import { ScratchMap } from './scratch-map.ts';
 
 const PRESENT = Buffer.of(1);

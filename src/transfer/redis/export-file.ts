@@ -2,7 +2,7 @@
 import { open, rename, rm, writeFile } from 'node:fs/promises';
 import { FolkmootError } from '../../base/errors.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
-import { DATABASE_COUNT } from '../../doors/redis/databases.ts';
+import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
 import { crc64 } from '../../doors/redis/rdb/crc64.ts';
 import { DumpWriter, TRAILER_BYTES } from '../../doors/redis/rdb/dump-writer.ts';
 import {

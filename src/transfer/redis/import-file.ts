@@ -2,9 +2,9 @@
 import { open } from 'node:fs/promises';
 import { FolkmootError } from '../../base/errors.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
-import { DATABASE_COUNT } from '../../doors/redis/databases.ts';
+import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
+import type { Request } from '../../doors/redis/protocol/request.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
-import type { Request } from '../../doors/redis/request.ts';
 import { aofParts } from './aof-parts.ts';
 import { AofReader } from './aof-reader.ts';
 import { AofReplay } from './aof-replay.ts';

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { CommandKind, CommandTable } from '../command-table.ts';
 import { commandSpecs } from '../commands/all.ts';
 import { hasRedis, startRedis } from '../differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
+import { CommandKind, CommandTable } from '../table/command-table.ts';
 import { accessOf, commandsByName, strayNames } from './command-access.ts';
 import { sampleOf } from './sample-command.test-support.ts';
 

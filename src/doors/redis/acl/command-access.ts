@@ -2,9 +2,10 @@
  * Whom each command is for. A user needs the right to the command, and to the keys that it names; what a command without keys is about is said
  * here, since rules for keys do not bound it. docs/reference/permissions.md is written from this, and a test runs through all of it.
  */
-import type { KeyFlag } from '../command-shape.ts';
-import { type Command, CommandKind } from '../command-table.ts';
-import type { Request } from '../request.ts';
+
+import type { Request } from '../protocol/request.ts';
+import type { KeyFlag } from '../table/command-shape.ts';
+import { type Command, CommandKind } from '../table/command-table.ts';
 
 /** What a command without keys is about. */
 export type Subject = 'itself' | 'all keys' | 'channels' | 'other connections' | 'the node' | 'users';

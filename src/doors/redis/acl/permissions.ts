@@ -1,8 +1,9 @@
 /** What one user may run and touch, worked out once from its rules so that a command costs two look-ups. */
-import type { KeyFlag } from '../command-shape.ts';
-import type { Command } from '../command-table.ts';
-import { globMatches } from '../glob.ts';
-import type { Request } from '../request.ts';
+
+import { globMatches } from '../keys/glob.ts';
+import type { Request } from '../protocol/request.ts';
+import type { KeyFlag } from '../table/command-shape.ts';
+import type { Command } from '../table/command-table.ts';
 import { flagsOf, isRead, isWrite } from './command-access.ts';
 import { type AclUser, asBytes, type KeyPattern } from './rules.ts';
 

@@ -1,5 +1,5 @@
 /** A request of each command that is long enough to be looked at, with `key` wherever a key may be. */
-import type { Command } from '../command-table.ts';
+import type { Command } from '../table/command-table.ts';
 
 export function sampleOf(command: Command, key: string): string[] {
   const words = command.fullName.toUpperCase().split('|');

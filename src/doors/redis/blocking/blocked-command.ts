@@ -10,14 +10,14 @@
 import type { Timer } from '../../../base/clock.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import type { Command } from '../command-table.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { databaseOf } from '../databases.ts';
-import { CommandOperation, WhenElsewhere } from '../operation.ts';
-import type { PendingReply, ReplyOwner, Requester } from '../pending-reply.ts';
-import { Constant, ReplyForm, replyBytes } from '../reply-writer.ts';
-import { Request } from '../request.ts';
-import { errorText } from '../resp-reader.ts';
+import { CommandOperation, WhenElsewhere } from '../execution/operation.ts';
+import { databaseOf } from '../keys/databases.ts';
+import type { PendingReply, ReplyOwner, Requester } from '../protocol/pending-reply.ts';
+import { Constant, ReplyForm, replyBytes } from '../protocol/reply-writer.ts';
+import { Request } from '../protocol/request.ts';
+import { errorText } from '../protocol/resp-reader.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import type { Command } from '../table/command-table.ts';
 import type { Sleeper } from './blocking.ts';
 import { parseNotice, type WaitNotice } from './wait.ts';
 

@@ -7,9 +7,9 @@
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
-import { Request } from '../request.ts';
-import { decodeRequest, encodeRequest } from '../request-codec.ts';
-import type { Topology } from '../topology.ts';
+import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
+import type { Topology } from '../execution/topology.ts';
+import { Request } from '../protocol/request.ts';
 import { type Ticket, WaitQueues } from './wait-queues.ts';
 
 export interface Sleeper {

@@ -10,8 +10,8 @@
  *  3. All changes of a large collection but its metadata are written at once; nothing is right before `save`.
  *  4. The counted index counts the elements of the order that the type names, all of them.
  */
-import type { Keyspace } from '../keyspace.ts';
-import { expireOf, hasFlag, headerBytes, ValueFlag, type ValueType } from '../value.ts';
+import type { Keyspace } from '../keys/keyspace.ts';
+import { expireOf, hasFlag, headerBytes, ValueFlag, type ValueType } from '../keys/value.ts';
 import { COPY_BYTES_MAX } from './copy.ts';
 import { CountedIndex } from './counted-index.ts';
 import { ElementSpace } from './element-space.ts';

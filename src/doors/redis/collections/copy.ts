@@ -1,7 +1,8 @@
 /** COPY of a large collection: its elements, with their index, below an id of their own. */
-import { ErrorText, replyError } from '../errors.ts';
-import { afterPrefix, elementPrefix } from '../key-layout.ts';
-import type { Keyspace } from '../keyspace.ts';
+
+import { afterPrefix, elementPrefix } from '../keys/key-layout.ts';
+import type { Keyspace } from '../keys/keyspace.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
 import { bodyStart, collectionIdOf, readLargeHead } from './payload.ts';
 
 /** A command is one log entry, and a log entry has to fit into one frame between nodes. */

@@ -16,8 +16,8 @@
  */
 import { createHash } from 'node:crypto';
 import { assert } from '../../../base/assert.ts';
-import { ELEMENT_BYTES_MAX } from '../key-layout.ts';
-import { scanHashHalves } from '../scan-hash.ts';
+import { ELEMENT_BYTES_MAX } from '../keys/key-layout.ts';
+import { scanHashHalves } from '../keys/scan-hash.ts';
 
 export const Order = { member: 'd', score: 's', position: 'l', expiry: 'x' } as const;
 /** The first char after each order. */

@@ -3,7 +3,7 @@
  * what follows the prefix; their first char says which order they belong to (element-keys.ts).
  */
 import type { Transaction } from '../../../tablet/operation.ts';
-import { elementPrefix } from '../key-layout.ts';
+import { elementPrefix } from '../keys/key-layout.ts';
 
 /** Returns false to end. Must not write. */
 export type ElementVisitor = (key: string, value: Buffer) => boolean;

@@ -8,8 +8,8 @@
  */
 import { sizeOfVarint } from '../../../storage/varint.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { u64 } from '../key-layout.ts';
-import { hasFlag, ValueFlag } from '../value.ts';
+import { u64 } from '../keys/key-layout.ts';
+import { hasFlag, ValueFlag } from '../keys/value.ts';
 import { HASH_BYTES, isStandIn, Order, OrderEnd } from './element-keys.ts';
 import { ElementSpace } from './element-space.ts';
 import { bodyStart, nextExpiryOf, PackedReader, putText, readLargeHead, readMoment, writeMoment } from './payload.ts';

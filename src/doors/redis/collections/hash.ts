@@ -5,7 +5,7 @@
  * A field whose time has come is not there for any reader. In a small hash the next write drops it; in a large one the
  * background does (reclaim.ts), and counts and picks leave it out until then.
  */
-import { hasFlag, ValueFlag, ValueType } from '../value.ts';
+import { hasFlag, ValueFlag, ValueType } from '../keys/value.ts';
 import { Collection, type CollectionContext, type LargePart } from './collection.ts';
 import { memberSuffix, Order } from './element-keys.ts';
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { ValueType, writeHeader } from '../value.ts';
+import { ValueType, writeHeader } from '../keys/value.ts';
 import { IndexCache, type IndexTree } from './index-cache.ts';
 
 const SLOT = 7;

@@ -9,7 +9,7 @@
  *
  * One cache serves a door.
  */
-import { stampOf } from '../value.ts';
+import { stampOf } from '../keys/value.ts';
 
 /** Neighbouring entries of one level, whose parent is one entry of the next level. */
 export interface IndexNode {

@@ -2,8 +2,8 @@
  * Lists. Packed: (text element)*. Large: 'l' entries, position -> element (positions.ts); the counted index turns a place
  * in the list into a position.
  */
-import { afterPrefix } from '../key-layout.ts';
-import { ValueType } from '../value.ts';
+import { afterPrefix } from '../keys/key-layout.ts';
+import { ValueType } from '../keys/value.ts';
 import { Collection, type CollectionContext, type LargePart } from './collection.ts';
 import { Order, OrderEnd } from './element-keys.ts';
 import { Encoding, PackedReader, packedTextBytes, putText } from './payload.ts';

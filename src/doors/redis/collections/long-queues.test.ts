@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
 import { Overlay } from '../../../storage/overlay.ts';
 import { OfflineExecutor, type OrderedMap } from '../offline-executor.ts';
-import { Request } from '../request.ts';
+import { Request } from '../protocol/request.ts';
 
 class CountingStore extends MemoryStore {
   override count(lo: string, hi: string): number {

@@ -1,5 +1,5 @@
 /** How commands get at collections. All throw WRONGTYPE when the key holds something else. */
-import { ValueType } from '../value.ts';
+import { ValueType } from '../keys/value.ts';
 import type { CollectionContext } from './collection.ts';
 import { RedisHash } from './hash.ts';
 import { RedisList } from './list.ts';

@@ -15,8 +15,8 @@
 import { assert } from '../../../base/assert.ts';
 import { copyText } from '../../../base/copy-bytes.ts';
 import { type ByteCursor, getVarint, putVarint, sizeOfVarint } from '../../../storage/varint.ts';
-import { COLLECTION_ID_BYTES } from '../key-layout.ts';
-import { hasFlag, payloadStart, ValueFlag } from '../value.ts';
+import { COLLECTION_ID_BYTES } from '../keys/key-layout.ts';
+import { hasFlag, payloadStart, ValueFlag } from '../keys/value.ts';
 
 export const Encoding = { listpack: 0, intset: 1, hashtable: 2, quicklist: 3, skiplist: 4 } as const;
 export type Encoding = (typeof Encoding)[keyof typeof Encoding];

@@ -1,5 +1,5 @@
 /** Collections over an in-memory map, without a door: each step is a transaction of its own. */
-import { Keyspace } from '../keyspace.ts';
+import { Keyspace } from '../keys/keyspace.ts';
 import { TestClock, TestCluster } from '../single-node-router.test-support.ts';
 import type { CollectionContext } from './collection.ts';
 import type { CollectionLimits } from './limits.ts';

@@ -2,8 +2,9 @@
  * Sets. Packed: (text member)*, integers in their order while all members are integers, otherwise in the order in which
  * they were added. Large: 'd' entries, whose data is empty or a long member.
  */
-import { parseInteger } from '../request.ts';
-import { ValueType } from '../value.ts';
+
+import { ValueType } from '../keys/value.ts';
+import { parseInteger } from '../protocol/request.ts';
 import { Collection, type CollectionContext, type LargePart } from './collection.ts';
 import { memberSuffix, Order } from './element-keys.ts';
 import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';

@@ -9,8 +9,8 @@
  *
  * Every range of ranks, scores or members becomes a range of ranks [from, to), and `visitRanks` walks over it.
  */
-import { afterPrefix } from '../key-layout.ts';
-import { ValueType } from '../value.ts';
+import { afterPrefix } from '../keys/key-layout.ts';
+import { ValueType } from '../keys/value.ts';
 import { Collection, type CollectionContext, type LargePart } from './collection.ts';
 import { memberPart, memberSuffix, Order, OrderEnd, SCORE_BYTES, scoreBytes, scoreOfBytes } from './element-keys.ts';
 import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';

@@ -1,7 +1,7 @@
 /** Every command of the door, in the order of the documentation. A new command is added to its family and to this list. */
 
-import type { CommandSpec } from '../command-spec.ts';
 import * as eviction from '../eviction/steps.ts';
+import type { CommandSpec } from '../table/command-spec.ts';
 import * as acl from './acl.ts';
 import * as bit from './bitmap-bit.ts';
 import * as field from './bitmap-field.ts';

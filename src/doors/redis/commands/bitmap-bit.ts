@@ -1,11 +1,12 @@
 /** Single bits and ranges of them in strings: SETBIT, GETBIT, BITCOUNT, BITPOS. */
-import { bitOffset, editable } from '../bitmap/bit-arguments.ts';
+
 import { countOnes, countOnesOfBits, findBit } from '../bitmap/bit-range.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
-import { payloadStart } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { payloadStart } from '../keys/value.ts';
+import { replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { bitOffset, editable } from './bitmap-arguments.ts';
 
 /** Bit `offset` of the string's payload; past its end all bits are zero. */
 function bitAt(value: Buffer | undefined, offset: number): number {

@@ -3,7 +3,7 @@
  *
  * All operations are read before the first is done, so that an error in the last leaves nothing changed.
  */
-import { bitOffset, editable } from '../bitmap/bit-arguments.ts';
+
 import {
   type FieldType,
   fittedSum,
@@ -13,10 +13,11 @@ import {
   readField,
   writeField,
 } from '../bitmap/bit-field.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
-import { payloadStart } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { payloadStart } from '../keys/value.ts';
+import { replyError } from '../protocol/errors.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { bitOffset, editable } from './bitmap-arguments.ts';
 
 interface FieldOperation {
   readonly kind: 'GET' | 'SET' | 'INCRBY';

@@ -1,9 +1,10 @@
 /** BITOP: AND, OR, XOR and NOT over whole strings. */
-import { payloadAt } from '../bitmap/bit-arguments.ts';
-import { allKeys, type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
-import { headerBytes, ValueFlag, ValueType } from '../value.ts';
+
+import type { CommandContext } from '../execution/context.ts';
+import { headerBytes, ValueFlag, ValueType } from '../keys/value.ts';
+import { replyError } from '../protocol/errors.ts';
+import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { payloadAt } from './bitmap-arguments.ts';
 
 /** Each changes `target` in place. `source` is as long as `target` or shorter, and goes on in zeros. */
 const operations: Readonly<Record<string, (target: Buffer, source: Buffer) => void>> = {

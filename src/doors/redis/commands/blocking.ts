@@ -4,11 +4,11 @@
  */
 import { formatNotice } from '../blocking/wait.ts';
 import { openList, openSortedSet } from '../collections/open.ts';
-import { type CommandSpec, countedKeys, keyRange } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { parseFloatText } from '../number-format.ts';
-import { TYPE_NAMES, ValueType } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { TYPE_NAMES, ValueType } from '../keys/value.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { parseFloatText } from '../protocol/number-format.ts';
+import { type CommandSpec, countedKeys, keyRange } from '../table/command-spec.ts';
 import { lmove, lmpop, moveElement, popElements, sideAt } from './list-ends.ts';
 import { parseMultiPop } from './multi-pop.ts';
 import { popMembers, writePopped, zmpop } from './sorted-set-pop.ts';

@@ -1,9 +1,9 @@
 /** CLIENT KILL, in its old form with an address and its new one with filters. */
 
-import type { ClientConnection } from '../connection-view.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
 import { clientType, isKnownClientType } from './client-line.ts';
 
 type Filter = (client: ClientConnection) => boolean;

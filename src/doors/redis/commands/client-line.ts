@@ -1,7 +1,7 @@
 /** A connection as CLIENT LIST and CLIENT INFO show it. */
 
-import type { ClientConnection } from '../connection-view.ts';
 import type { Kind } from '../pubsub/kinds.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
 
 export function clientLine(client: ClientConnection, now_ms: number): string {
   const age_s = Math.max(0, Math.floor((now_ms - client.created_ms) / 1000));

@@ -1,5 +1,5 @@
 /** Names that clients give themselves. */
-import type { ClientConnection } from '../connection-view.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
 
 /** Only chars from `!` to `~`, so that a line of CLIENT LIST stays one. */
 export function isClientText(text: string): boolean {

@@ -1,13 +1,14 @@
 /** CLIENT TRACKING, CACHING and TRACKINGINFO. The table of keys is in notifications/tracking.ts. */
-import type { ClientConnection } from '../connection-view.ts';
-import { ErrorText, replyError } from '../errors.ts';
+
+import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import type { TrackingOptions } from '../notifications/tracking.ts';
-import type { PendingReply } from '../pending-reply.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import { writeTree } from '../protocol/reply-tree.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
 import { changedBy } from '../pubsub/kinds.ts';
-import { writeTree } from '../reply-tree.ts';
-import { Constant } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
-import { requireUpgraded } from '../upgrade-gate.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
 import type { Answer } from './server-subcommand.ts';
 
 const MODES = ['bcast', 'optin', 'optout'] as const;

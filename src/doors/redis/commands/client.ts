@@ -1,11 +1,11 @@
 /** CLIENT and its sub-commands. */
 
-import type { CommandFlag, CommandSpec } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { helpCommand } from '../help.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
+import { helpCommand } from '../table/help.ts';
 import { kill } from './client-kill.ts';
 import { clientLine, clientType, isKnownClientType } from './client-line.ts';
 import { isClientText, setClientName } from './client-text.ts';

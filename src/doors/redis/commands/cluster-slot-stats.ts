@@ -1,14 +1,14 @@
 /** CLUSTER SLOT-STATS, for the slots that this node leads. */
 import { SLOT_COUNT } from '../../../cluster/view.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { runOnRanges } from '../fan-out.ts';
-import type { PendingReply } from '../pending-reply.ts';
-import { writeTree } from '../reply-tree.ts';
-import { ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
-import { integerRows } from '../resp-reader.ts';
-import { IDLE_SLOT } from '../timings.ts';
+import { runOnRanges } from '../execution/fan-out.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import { writeTree } from '../protocol/reply-tree.ts';
+import { ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { integerRows } from '../protocol/resp-reader.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import { IDLE_SLOT } from '../stats/timings.ts';
 
 type Row = [slot: number, metrics: Record<string, number>];
 type Selection = (rows: Row[]) => Row[];

@@ -1,15 +1,15 @@
 /** CLUSTER: what clients and tools read of the cluster. What changes it is not done through this port. */
 import { SLOT_COUNT } from '../../../cluster/view.ts';
-import { clusterInfoText, clusterNodes, nodesText, writeShards, writeSlots } from '../cluster-replies.ts';
-import type { CommandFlag, CommandSpec } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { runStep } from '../fan-out.ts';
-import { helpCommand } from '../help.ts';
-import type { PendingReply } from '../pending-reply.ts';
-import { ReplyForm, type ReplyHolder, ReplyWriter, replyBytes } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
-import { slotOf } from '../slot.ts';
+import { runStep } from '../execution/fan-out.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import { ReplyForm, type ReplyHolder, ReplyWriter, replyBytes } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { slotOf } from '../protocol/slot.ts';
+import { clusterInfoText, clusterNodes, nodesText, writeShards, writeSlots } from '../server/cluster-replies.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
+import { helpCommand } from '../table/help.ts';
 import { slotStats } from './cluster-slot-stats.ts';
 
 type Answer = (connection: ClientConnection, request: Request, reply: ReplyWriter) => void;

@@ -4,11 +4,11 @@
  */
 import { HASH_RANGE } from '../collections/element-keys.ts';
 import { findHash, findSet, findSortedSet } from '../collections/open.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { globMatches } from '../glob.ts';
-import { formatDouble } from '../number-format.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { globMatches } from '../keys/glob.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { formatDouble } from '../protocol/number-format.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 const COUNT_DEFAULT = 10;
 const COUNT_MAX = 1_000_000;

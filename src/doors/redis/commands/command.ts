@@ -1,13 +1,14 @@
 /** COMMAND: the table tells about itself. */
-import { aclCategories, writeCommandDocs, writeCommandInfo } from '../command-reply.ts';
-import type { CommandFlag, CommandSpec } from '../command-spec.ts';
-import type { Command } from '../command-table.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { globMatches } from '../glob.ts';
-import { helpCommand } from '../help.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
-import { Request } from '../request.ts';
+
+import { globMatches } from '../keys/glob.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
+import { Request } from '../protocol/request.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import { aclCategories, writeCommandDocs, writeCommandInfo } from '../table/command-reply.ts';
+import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
+import type { Command } from '../table/command-table.ts';
+import { helpCommand } from '../table/help.ts';
 
 type Answer = (connection: ClientConnection, request: Request, reply: ReplyWriter) => void;
 

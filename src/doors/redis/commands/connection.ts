@@ -1,15 +1,15 @@
 /** Commands of the connection itself, CLIENT apart. */
 
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
-import type { CommandSpec } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { DATABASE_COUNT } from '../databases.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import type { PendingReply } from '../pending-reply.ts';
-import { Constant, ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
-import { requireUpgraded } from '../upgrade-gate.ts';
-import { REDIS_VERSION } from '../version.ts';
+import { requireUpgraded } from '../execution/upgrade-gate.ts';
+import { DATABASE_COUNT } from '../keys/databases.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import { Constant, ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { REDIS_VERSION } from '../protocol/version.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import type { CommandSpec } from '../table/command-spec.ts';
 import { isClientText, setClientName } from './client-text.ts';
 
 const always = ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'] as const;

@@ -1,5 +1,5 @@
 /** EX, PX, EXAT, PXAT: how string commands give an expiry time. */
-import type { CommandContext } from '../context.ts';
+import type { CommandContext } from '../execution/context.ts';
 
 /** Milliseconds a unit, and whether the number counts from now. */
 const UNITS: Readonly<Record<string, { readonly unit_ms: number; readonly relative: boolean }>> = {

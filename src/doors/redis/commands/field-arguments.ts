@@ -1,6 +1,6 @@
 /** `FIELDS numfields field [field ...]`, as the commands on fields that expire take them. */
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { replyError } from '../protocol/errors.ts';
 
 const MISSING = 'ERR Mandatory argument FIELDS is missing or not at the right position';
 const NOT_POSITIVE = 'ERR Parameter `numFields` should be greater than 0';

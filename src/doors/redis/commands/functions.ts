@@ -1,16 +1,17 @@
 /** FUNCTION and FCALL: libraries of functions, which all nodes have. What runs them is in scripting/. */
-import type { CommandFlag, CommandSpec } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { replyError } from '../errors.ts';
-import { globMatches } from '../glob.ts';
-import { helpCommand } from '../help.ts';
-import type { PendingReply } from '../pending-reply.ts';
+
+import { globMatches } from '../keys/glob.ts';
+import { replyError } from '../protocol/errors.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
 import { readFunctions, writeFunctions } from '../rdb/functions.ts';
 import { RdbError } from '../rdb/rdb-error.ts';
 import { isDump } from '../rdb/value.ts';
-import { Constant, type ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
 import type { LibraryRecord } from '../scripting/function-store.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
+import { helpCommand } from '../table/help.ts';
 import { changesAll, checkFlushOption, NOT_BUSY, runsScript } from './scripting.ts';
 
 export const functionCall = runsScript('FCALL', '7.0.0', 'Runs a function.', false, (context) =>

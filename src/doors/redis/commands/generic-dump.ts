@@ -12,15 +12,15 @@ import {
   newSortedSet,
 } from '../collections/open.ts';
 import { readLargeHead } from '../collections/payload.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
 import { FREQUENCY_NEW } from '../eviction/access-table.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { hasFlag, payloadStart, typeOf, ValueFlag, ValueType } from '../keys/value.ts';
+import { replyError } from '../protocol/errors.ts';
 import { RdbError } from '../rdb/rdb-error.ts';
 import { isDump, type RdbValue, readDump, writeDump } from '../rdb/value.ts';
 import { dumpStream, restoreStream } from '../streams/dump.ts';
 import { RedisStream } from '../streams/stream.ts';
-import { hasFlag, payloadStart, typeOf, ValueFlag, ValueType } from '../value.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 /** The whole value at a key that is there. */
 export function readValue(context: CommandContext, key: string, raw: Buffer): RdbValue {

@@ -1,10 +1,10 @@
 /** EXPIRE and its kind, TTL and its kind, PERSIST. */
 
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
-import { expireOf } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { expireOf } from '../keys/value.ts';
+import { replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 interface Conditions {
   nx: boolean;

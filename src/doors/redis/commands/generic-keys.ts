@@ -1,12 +1,8 @@
 /** Commands on keys of any type. */
 
 import { copyElements } from '../collections/copy.ts';
-import { allKeys, type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { databaseOf } from '../databases.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { databaseOf } from '../keys/databases.ts';
 import {
   expireOf,
   hasFlag,
@@ -16,7 +12,11 @@ import {
   typeOf,
   ValueFlag,
   type ValueType,
-} from '../value.ts';
+} from '../keys/value.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { copyToDatabase, databaseAt } from './generic-move.ts';
 import { changesAll } from './scripting.ts';
 

@@ -3,18 +3,19 @@
  * copy, remove the key if it has not changed. If it has, the copy is removed and MOVE starts again. A key is removed
  * only while another one stands for it, so a failure can leave it in both databases but not in neither.
  */
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { DATABASE_COUNT, slotOfDatabase } from '../databases.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { askLeader } from '../fan-out.ts';
+
+import { askLeader } from '../execution/fan-out.ts';
+import { requireUpgraded } from '../execution/upgrade-gate.ts';
+import { DATABASE_COUNT, slotOfDatabase } from '../keys/databases.ts';
+import { expireOf, stampOf } from '../keys/value.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { arrayElements, bulkPayload, errorText, integerValue } from '../protocol/resp-reader.ts';
+import { slotOf } from '../protocol/slot.ts';
 import { readDump, writeDump } from '../rdb/value.ts';
-import { Constant } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
-import { arrayElements, bulkPayload, errorText, integerValue } from '../resp-reader.ts';
-import { slotOf } from '../slot.ts';
-import { requireUpgraded } from '../upgrade-gate.ts';
-import { expireOf, stampOf } from '../value.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { readValue, writeValue } from './generic-dump.ts';
 import { changesAll } from './scripting.ts';
 

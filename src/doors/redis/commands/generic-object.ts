@@ -1,13 +1,13 @@
 /** OBJECT and MEMORY USAGE: what is known about a value beside what it is. */
 
 import { ENCODING_NAMES, encodingOfCollection } from '../collections/payload.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
 import { sizeOfKey } from '../eviction/policy.ts';
-import { withHelp } from '../help.ts';
-import { parseInteger } from '../request.ts';
-import { hasFlag, payloadStart, typeOf, ValueFlag, ValueType } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { hasFlag, payloadStart, typeOf, ValueFlag, ValueType } from '../keys/value.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { parseInteger } from '../protocol/request.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { withHelp } from '../table/help.ts';
 
 /** Redis stores shorter strings in one piece with their header. */
 const EMBEDDED_BYTES_MAX = 44;

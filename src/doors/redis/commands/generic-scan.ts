@@ -2,20 +2,20 @@
 
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
-import type { CommandSpec } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { type SlotRange, slotOfDatabase } from '../databases.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { rangesInScope, runOnRanges, runStep } from '../fan-out.ts';
-import { literalOf } from '../glob.ts';
-import type { KeyCounts } from '../info.ts';
-import type { PendingReply } from '../pending-reply.ts';
-import { Constant, ReplyForm, ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
-import { arrayElements, bulkPayload, errorText, integerRows, integerValue } from '../resp-reader.ts';
-import { formatCursor, parseCursor, type ScanPlace } from '../scan.ts';
-import { slotOfString } from '../slot.ts';
-import { TYPE_NAMES } from '../value.ts';
+import { rangesInScope, runOnRanges, runStep } from '../execution/fan-out.ts';
+import { formatCursor, parseCursor, type ScanPlace } from '../execution/scan.ts';
+import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
+import { literalOf } from '../keys/glob.ts';
+import { TYPE_NAMES } from '../keys/value.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import { Constant, ReplyForm, ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { arrayElements, bulkPayload, errorText, integerRows, integerValue } from '../protocol/resp-reader.ts';
+import { slotOfString } from '../protocol/slot.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import type { KeyCounts } from '../server/info.ts';
+import type { CommandSpec } from '../table/command-spec.ts';
 
 const merging = new ReplyWriter();
 const COUNT_DEFAULT = 10;

@@ -1,15 +1,15 @@
 /** SORT and SORT_RO. */
 
 import { findHash, findList, findSet, findSortedSet, newList } from '../collections/open.ts';
-import type { OptionKey } from '../command-shape.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import { type CommandContext, ELEMENT_BYTES_MAX } from '../context.ts';
-import { isDatabaseSlot } from '../databases.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { parseLooseFloat } from '../number-format.ts';
-import type { Request } from '../request.ts';
-import { slotOfString } from '../slot.ts';
-import { payloadStart, typeOf, ValueType } from '../value.ts';
+import { type CommandContext, ELEMENT_BYTES_MAX } from '../execution/context.ts';
+import { isDatabaseSlot } from '../keys/databases.ts';
+import { payloadStart, typeOf, ValueType } from '../keys/value.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { parseLooseFloat } from '../protocol/number-format.ts';
+import type { Request } from '../protocol/request.ts';
+import { slotOfString } from '../protocol/slot.ts';
+import type { OptionKey } from '../table/command-shape.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 interface SortOptions {
   descending: boolean;

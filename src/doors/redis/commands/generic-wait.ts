@@ -3,11 +3,12 @@
  * nothing to wait for beyond the replies of this connection's own commands, which come in order anyway. The answer is
  * what is certain, at once, also when more replicas were asked for: waiting would not make more of it certain.
  */
-import type { CommandSpec } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import type { CommandSpec } from '../table/command-spec.ts';
 
 /** Replicas, besides the leader, that certainly have an acknowledged write, whichever tablet it is in. */
 function certainReplicas(connection: ClientConnection): number {

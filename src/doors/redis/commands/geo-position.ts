@@ -1,10 +1,10 @@
 /** Positions in sorted sets: GEOADD, GEOPOS, GEOHASH, GEODIST. A position is a score (../geo/geohash.ts). */
 import { findSortedSet, openSortedSet } from '../collections/open.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
+import type { CommandContext } from '../execution/context.ts';
 import { coordinateText, distance_m, distanceText } from '../geo/distance.ts';
 import { geohashText, type Position, positionOf, scoreOf } from '../geo/geohash.ts';
-import { positionArgument, unitArgument } from '../geo/search-arguments.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { positionArgument, unitArgument } from './geo-search-arguments.ts';
 
 const shared = { group: 'geo', categories: ['geo'] } as const;
 

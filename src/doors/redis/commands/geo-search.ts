@@ -1,18 +1,18 @@
 /** Searching sorted sets by position: GEOSEARCH, GEOSEARCHSTORE, and the older GEORADIUS commands. */
 import { findSortedSet, newSortedSet } from '../collections/open.ts';
 import type { RedisSortedSet } from '../collections/sorted-set.ts';
-import type { OptionKey } from '../command-shape.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
+import type { CommandContext } from '../execution/context.ts';
 import { coveringRanges } from '../geo/covering-cells.ts';
 import { distanceText } from '../geo/distance.ts';
 import { type Position, positionOf } from '../geo/geohash.ts';
-import { type GeoSearch, parseGeoSearch, type SearchForm } from '../geo/search-arguments.ts';
 import { distanceWithin } from '../geo/shape.ts';
-import { Constant } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import type { OptionKey } from '../table/command-shape.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { replyPosition } from './geo-position.ts';
+import { type GeoSearch, parseGeoSearch, type SearchForm } from './geo-search-arguments.ts';
 
 interface Found {
   readonly member: string;

@@ -1,8 +1,8 @@
 /** Fields that expire: HEXPIRE and its kind, HTTL and its kind, HPERSIST. */
 import { findHash } from '../collections/open.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { replyError } from '../protocol/errors.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { fieldArguments } from './field-arguments.ts';
 
 /** What these commands answer for a field. */

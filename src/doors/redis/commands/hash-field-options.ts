@@ -1,8 +1,8 @@
 /** HGETEX, HSETEX, HGETDEL: fields read or set together with their expiry time. */
 import { findHash, openHash } from '../collections/open.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { Constant } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { expireOption, isExpireOption } from './expire-options.ts';
 import { fieldArguments } from './field-arguments.ts';
 import { replySlice } from './hash-read.ts';

@@ -1,10 +1,10 @@
 /** Hashes: fields that are numbers. */
 import { openHash } from '../collections/open.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { addDecimal, parseFloatText } from '../number-format.ts';
-import { fitsInt64, parseInteger } from '../request.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { addDecimal, parseFloatText } from '../protocol/number-format.ts';
+import { fitsInt64, parseInteger } from '../protocol/request.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 const shared = {
   group: 'hash',

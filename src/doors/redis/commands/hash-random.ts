@@ -1,9 +1,9 @@
 /** HRANDFIELD. */
 import type { RedisHash, Slice } from '../collections/hash.ts';
 import { findHash } from '../collections/open.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { Constant, type ReplyWriter } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { distinctRanks, randomCount } from './random-picks.ts';
 
 interface Picked {

@@ -1,9 +1,9 @@
 /** Hashes: reading fields. */
 import type { RedisHash, Slice } from '../collections/hash.ts';
 import { findHash } from '../collections/open.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { Constant } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 const shared = {
   group: 'hash',

@@ -1,9 +1,9 @@
 /** Hashes: setting and removing fields. */
 import { findHash, openHash } from '../collections/open.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { arityText, replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { arityText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 /** Sets the pairs from argument 2 on; returns how many fields are new. */
 function setPairs(context: CommandContext): number {

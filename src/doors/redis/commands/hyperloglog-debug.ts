@@ -1,16 +1,16 @@
 /** PFDEBUG and PFSELFTEST: for tests of HyperLogLogs, here and in clients. */
 import { assert } from '../../../base/assert.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
+import type { CommandContext } from '../execution/context.ts';
 import { emptySparse, HEADER_BYTES, isSparse, unpackDense } from '../hyperloglog/format.ts';
 import { countOf, HyperLogLogEditor, toDense } from '../hyperloglog/hyperloglog.ts';
 import { markOf, REGISTER_COUNT } from '../hyperloglog/registers.ts';
 import { runAt } from '../hyperloglog/sparse.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
-import { Constant } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+import { replyError } from '../protocol/errors.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { hyperLogLogAt, putHyperLogLog, sound } from './hyperloglog.ts';
 
 interface Found {

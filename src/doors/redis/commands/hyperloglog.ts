@@ -1,7 +1,6 @@
 /** PFADD, PFCOUNT, PFMERGE: how many different elements there were, to about 0.8 %, in at most 12 KB. */
-import { allKeys, type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
+
+import type { CommandContext } from '../execution/context.ts';
 import { cachedEstimate, emptySparse, isHyperLogLog, isSparse } from '../hyperloglog/format.ts';
 import {
   CORRUPT,
@@ -12,8 +11,10 @@ import {
   mergeInto,
 } from '../hyperloglog/hyperloglog.ts';
 import { markOf, REGISTER_COUNT } from '../hyperloglog/registers.ts';
-import { Constant } from '../reply-writer.ts';
-import { expireOf, headerBytes, payloadStart, ValueFlag, ValueType } from '../value.ts';
+import { expireOf, headerBytes, payloadStart, ValueFlag, ValueType } from '../keys/value.ts';
+import { replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 /** The HyperLogLog at the key that argument `index` is, and when it expires; undefined when there is none. */
 export function hyperLogLogAt(

@@ -3,18 +3,18 @@
  * tablet's range of slots. Arguments of visits begin with the first and the last slot.
  */
 
-import type { CommandSpec } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../databases.ts';
-import { ErrorText, ReplyError, replyError } from '../errors.ts';
-import { globMatches } from '../glob.ts';
-import { slotRanges } from '../key-layout.ts';
-import { writeTree } from '../reply-tree.ts';
-import { Request } from '../request.ts';
-import { parseCursor, scanDatabase, scanRange } from '../scan.ts';
-import { POSITION_BITS } from '../scan-hash.ts';
-import { STAMP_ABSENT, stampOf } from '../value.ts';
-import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../visit-counts.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { parseCursor, scanDatabase, scanRange } from '../execution/scan.ts';
+import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../execution/visit-counts.ts';
+import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../keys/databases.ts';
+import { globMatches } from '../keys/glob.ts';
+import { slotRanges } from '../keys/key-layout.ts';
+import { POSITION_BITS } from '../keys/scan-hash.ts';
+import { STAMP_ABSENT, stampOf } from '../keys/value.ts';
+import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
+import { writeTree } from '../protocol/reply-tree.ts';
+import { Request } from '../protocol/request.ts';
+import type { CommandSpec } from '../table/command-spec.ts';
 
 const shared = { group: 'server', since: '7.2.0', internal: true } as const;
 const visit = { ...shared, visitsSlots: true } as const;

@@ -2,10 +2,10 @@
 
 import type { RedisList } from '../collections/list.ts';
 import { findList, openList } from '../collections/open.ts';
-import { type CommandSpec, countedKeys, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { arityText, ErrorText, replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, countedKeys, oneKey } from '../table/command-spec.ts';
 import { parseMultiPop } from './multi-pop.ts';
 
 const shared = { group: 'list', categories: ['list'] } as const;

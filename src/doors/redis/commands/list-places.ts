@@ -1,10 +1,10 @@
 /** Lists: elements by their place, and by what they are. */
 import type { RedisList } from '../collections/list.ts';
 import { findList } from '../collections/open.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 const shared = { group: 'list', categories: ['list'] } as const;
 

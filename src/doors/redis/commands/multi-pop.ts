@@ -1,6 +1,6 @@
 /** The arguments of LMPOP and ZMPOP: `numkeys key [key ...] first|last [COUNT count]`. */
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
 
 export interface MultiPop {
   readonly keys: readonly string[];

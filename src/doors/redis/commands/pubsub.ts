@@ -1,15 +1,16 @@
 /** Pub/sub: messages to whoever listens, on any node. What carries them is in pubsub/. */
-import { allKeys, type CommandFlag, type CommandSpec, oneKey } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { globMatches } from '../glob.ts';
-import { helpCommand } from '../help.ts';
-import type { PendingReply } from '../pending-reply.ts';
+
+import { globMatches } from '../keys/glob.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { slotOf } from '../protocol/slot.ts';
 import type { Kind } from '../pubsub/kinds.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
 import { publishAtCommit } from '../scripting/connection-commands.ts';
-import { slotOf } from '../slot.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import { allKeys, type CommandFlag, type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { helpCommand } from '../table/help.ts';
 
 const flags: readonly CommandFlag[] = ['pubsub', 'noscript', 'loading', 'stale'];
 const shared = { group: 'pubsub', since: '2.0.0' } as const;

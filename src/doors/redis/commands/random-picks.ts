@@ -1,6 +1,6 @@
 /** How SRANDMEMBER, HRANDFIELD, ZRANDMEMBER and SPOP draw. */
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
 
 const INT64_MAX = 0x7fff_ffff_ffff_ffffn;
 

@@ -1,5 +1,5 @@
 /** Commands that make no sense here: the error says what to do instead. */
-import type { CommandFlag, CommandGroup, CommandSpec } from '../command-spec.ts';
+import type { CommandFlag, CommandGroup, CommandSpec } from '../table/command-spec.ts';
 
 function refused(
   name: string,

@@ -1,13 +1,13 @@
 /** EVAL and its kind, and SCRIPT. Functions are in functions.ts, what runs them in scripting/. */
 import { CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
-import { type CommandFlag, type CommandSpec, countedKeys } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import type { CommandContext } from '../context.ts';
-import { clientErrorText, replyError } from '../errors.ts';
-import { helpCommand } from '../help.ts';
-import type { PendingReply } from '../pending-reply.ts';
-import { Constant, type ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { clientErrorText, replyError } from '../protocol/errors.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import { type CommandFlag, type CommandSpec, countedKeys } from '../table/command-spec.ts';
+import { helpCommand } from '../table/help.ts';
 
 const shared = { group: 'scripting', categories: ['scripting'] } as const;
 const runFlags: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];

@@ -2,16 +2,16 @@
 
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { commandsByName } from '../acl/command-access.ts';
-import type { CommandSpec } from '../command-spec.ts';
-import { CLUSTER_SETTINGS } from '../configuration.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { DATABASE_COUNT } from '../databases.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { globMatches } from '../glob.ts';
-import { helpCommand } from '../help.ts';
-import { Constant, type ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
-import { requireUpgraded } from '../upgrade-gate.ts';
+import { requireUpgraded } from '../execution/upgrade-gate.ts';
+import { DATABASE_COUNT } from '../keys/databases.ts';
+import { globMatches } from '../keys/glob.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { CLUSTER_SETTINGS } from '../server/configuration.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import type { CommandSpec } from '../table/command-spec.ts';
+import { helpCommand } from '../table/help.ts';
 import { changesAll } from './scripting.ts';
 
 const shared = {

@@ -1,15 +1,16 @@
 /** The part of DEBUG that test suites of clients and applications use. Nothing here can stall or end a node. */
-import { oneKey } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { slotOfDatabase } from '../databases.ts';
-import { ErrorText, replyError } from '../errors.ts';
+
 import { sizeOfKey } from '../eviction/policy.ts';
-import { askLeader } from '../fan-out.ts';
-import { withHelp } from '../help.ts';
-import { Constant } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
-import { errorText } from '../resp-reader.ts';
-import { slotOfString } from '../slot.ts';
+import { askLeader } from '../execution/fan-out.ts';
+import { slotOfDatabase } from '../keys/databases.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { errorText } from '../protocol/resp-reader.ts';
+import { slotOfString } from '../protocol/slot.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import { oneKey } from '../table/command-spec.ts';
+import { withHelp } from '../table/help.ts';
 import { encodingOf, idleTime_s } from './generic-object.ts';
 import { changesAll } from './scripting.ts';
 import type { Answer } from './server-subcommand.ts';

@@ -1,10 +1,10 @@
 /** LATENCY: reports from timings.ts. */
 import { commandsByName } from '../acl/command-access.ts';
-import type { CommandSpec } from '../command-spec.ts';
-import { replyError } from '../errors.ts';
-import { withHelp } from '../help.ts';
-import { writeTree } from '../reply-tree.ts';
-import type { Spikes } from '../timings.ts';
+import { replyError } from '../protocol/errors.ts';
+import { writeTree } from '../protocol/reply-tree.ts';
+import type { Spikes } from '../stats/timings.ts';
+import type { CommandSpec } from '../table/command-spec.ts';
+import { withHelp } from '../table/help.ts';
 import { type Answer, serverSubcommand } from './server-subcommand.ts';
 
 const GRAPH_COLUMNS = 60;

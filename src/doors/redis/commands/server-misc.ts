@@ -1,11 +1,12 @@
 /** Small commands of the server group. */
-import type { CommandSpec } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { infoText, type KeyCounts } from '../info.ts';
-import type { PendingReply } from '../pending-reply.ts';
-import { ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import { ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import { infoText, type KeyCounts } from '../server/info.ts';
+import type { CommandSpec } from '../table/command-spec.ts';
 import { countDatabases } from './generic-scan.ts';
 import { drawing } from './lolwut.ts';
 

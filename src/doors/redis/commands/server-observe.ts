@@ -1,12 +1,12 @@
 /** MONITOR, SLOWLOG, COMMANDLOG, MEMORY, MODULE: what tools ask; measurements are in the node's Prometheus metrics. */
 
-import type { CommandFlag, CommandSpec } from '../command-spec.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { helpCommand } from '../help.ts';
-import { memoryNow } from '../info.ts';
-import { type ReplyTree, writeTree } from '../reply-tree.ts';
-import { Constant } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { type ReplyTree, writeTree } from '../protocol/reply-tree.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import { memoryNow } from '../server/info.ts';
+import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
+import { helpCommand } from '../table/help.ts';
 import { memoryUsage } from './generic-object.ts';
 import { type Answer, serverSubcommand } from './server-subcommand.ts';
 

@@ -1,8 +1,9 @@
 /** A subcommand of the server group that answers from the node's own state, without a key. */
-import type { CommandFlag, CommandSpec } from '../command-spec.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
-import type { Request } from '../request.ts';
+
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
 
 export type Answer = (connection: ClientConnection, request: Request, reply: ReplyWriter) => void;
 

@@ -2,9 +2,9 @@
 import { assertFitsOneCommand } from '../collections/copy.ts';
 import { findSet, newSet } from '../collections/open.ts';
 import type { RedisSet } from '../collections/set.ts';
-import { allKeys, type CommandSpec, countedKeys, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { allKeys, type CommandSpec, countedKeys, oneKey } from '../table/command-spec.ts';
 
 /** Works out members; stops at `limit` of them where that saves work. */
 type Operation = (sets: readonly (RedisSet | undefined)[], limit: number) => Set<string>;

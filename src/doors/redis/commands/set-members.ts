@@ -1,10 +1,10 @@
 /** Sets: single members. */
 import { findSet, openSet } from '../collections/open.ts';
 import type { RedisSet } from '../collections/set.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { distinctRanks, randomCount } from './random-picks.ts';
 
 const shared = { group: 'set', categories: ['set'] } as const;

@@ -1,11 +1,11 @@
 /** Sorted sets: union, intersection and difference, of sorted sets and of sets, whose members all have the score 1. */
 import { findSet, findSortedSet } from '../collections/open.ts';
 import { compare, type ScoredMember } from '../collections/sorted-set.ts';
-import { type CommandSpec, countedKeys, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
-import { parseScore } from '../number-format.ts';
-import { typeOf, ValueType } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { typeOf, ValueType } from '../keys/value.ts';
+import { replyError } from '../protocol/errors.ts';
+import { parseScore } from '../protocol/number-format.ts';
+import { type CommandSpec, countedKeys, oneKey } from '../table/command-spec.ts';
 import { cardinalityLimit } from './set-algebra.ts';
 import { storeMembers } from './sorted-set-ranges.ts';
 import { writeMembers } from './sorted-set-reply.ts';

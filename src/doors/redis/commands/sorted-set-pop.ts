@@ -1,10 +1,10 @@
 /** ZPOPMIN, ZPOPMAX, ZMPOP and ZRANDMEMBER. */
 import { findSortedSet } from '../collections/open.ts';
 import type { RedisSortedSet, ScoredMember } from '../collections/sorted-set.ts';
-import { type CommandSpec, countedKeys, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, countedKeys, oneKey } from '../table/command-spec.ts';
 import { parseMultiPop } from './multi-pop.ts';
 import { distinctRanks, randomCount } from './random-picks.ts';
 import { beginMembers, writeMember } from './sorted-set-reply.ts';

@@ -1,8 +1,8 @@
 /** Ranges of sorted sets, by rank, score or member: from arguments to ranks. */
 import type { RedisSortedSet } from '../collections/sorted-set.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { parseLooseFloat } from '../number-format.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { parseLooseFloat } from '../protocol/number-format.ts';
 
 /** Ranks from <= rank < to. */
 export interface RankRange {

@@ -2,10 +2,10 @@
 import { assertFitsOneCommand } from '../collections/copy.ts';
 import { findSortedSet, newSortedSet } from '../collections/open.ts';
 import type { ScoredMember } from '../collections/sorted-set.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { limited, parseRange, type RangeKind, type RangeOf } from './sorted-set-range.ts';
 import { writeRanks } from './sorted-set-reply.ts';
 

@@ -1,9 +1,9 @@
 /** Sorted sets: scores, ranks and counts. */
 import { findSortedSet } from '../collections/open.ts';
 import type { RedisSortedSet } from '../collections/sorted-set.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { arityText, replyError } from '../errors.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { arityText, replyError } from '../protocol/errors.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { parseRange, type RangeKind } from './sorted-set-range.ts';
 
 const shared = {

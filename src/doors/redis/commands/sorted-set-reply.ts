@@ -1,6 +1,6 @@
 /** How members and scores are laid out in replies. */
 import type { RedisSortedSet, ScoredMember } from '../collections/sorted-set.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import type { RankRange } from './sorted-set-range.ts';
 
 /** Begins a list of members: pairs are arrays of their own in RESP3, and one after the other in RESP2. */

@@ -1,10 +1,10 @@
 /** Sorted sets: adding, scoring and removing members. */
 import { findSortedSet, openSortedSet } from '../collections/open.ts';
 import type { RedisSortedSet } from '../collections/sorted-set.ts';
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { parseScore } from '../number-format.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { parseScore } from '../protocol/number-format.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 interface AddOptions {
   nx: boolean;

@@ -1,11 +1,12 @@
 /** XGROUP: consumer groups and their consumers. */
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
-import { helpCommand } from '../help.ts';
+
+import type { CommandContext } from '../execution/context.ts';
+import { replyError } from '../protocol/errors.ts';
 import { ConsumerGroup } from '../streams/group.ts';
 import { parseBound, parseId } from '../streams/id.ts';
 import { findStream, RedisStream, UNKNOWN } from '../streams/stream.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { helpCommand } from '../table/help.ts';
 import { requireGroupOf, seeConsumer, streamCommand, subcommandSyntaxError } from './stream-shared.ts';
 
 function parseOptions(context: CommandContext, mayCreate: boolean): { creates: boolean; entriesRead: bigint } {

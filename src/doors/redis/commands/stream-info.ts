@@ -1,13 +1,14 @@
 /** XINFO: reports on a stream, its groups and their consumers. */
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { helpCommand } from '../help.ts';
-import { type ReplyTree, writeTree } from '../reply-tree.ts';
+
+import type { CommandContext } from '../execution/context.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { type ReplyTree, writeTree } from '../protocol/reply-tree.ts';
 import { ALL_IDS, ConsumerGroup } from '../streams/group.ts';
 import { formatId } from '../streams/id.ts';
 import type { Entry } from '../streams/id-range.ts';
 import { fieldsOf, findStream, type RedisStream, UNKNOWN } from '../streams/stream.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { helpCommand } from '../table/help.ts';
 import { elapsed_ms, requireGroupOf, streamCommand, subcommandSyntaxError } from './stream-shared.ts';
 
 const FULL_COUNT_DEFAULT = 10;

@@ -1,11 +1,12 @@
 /** Streams: entries that were delivered and are not acknowledged yet. */
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { oneLine, replyError } from '../errors.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
+
+import type { CommandContext } from '../execution/context.ts';
+import { oneLine, replyError } from '../protocol/errors.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import { ALL_IDS, type Consumer, type ConsumerGroup, type PendingEntry } from '../streams/group.ts';
 import { formatId, ID_MAX, parseEnd, parseId, parseStart, type StreamId, tryParseId } from '../streams/id.ts';
 import type { Entry, IdRange } from '../streams/id-range.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { elapsed_ms, findGroup, requireGroup, seeConsumer, streamCommand, writeEntries } from './stream-shared.ts';
 
 const PAGE_ENTRIES = 128;

@@ -1,14 +1,14 @@
 /** Streams: ranges, and reading what is new, alone or in a group. */
 import { READERS } from '../blocking/wait.ts';
-import { type CommandSpec, oneKey, streamKeys } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import type { Request } from '../request.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { ValueType } from '../keys/value.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import type { Request } from '../protocol/request.ts';
 import type { ConsumerGroup } from '../streams/group.ts';
 import { formatId, ID_MAX, parseEnd, parseId, parseStart, type StreamId } from '../streams/id.ts';
 import { findReadOption, OPTION_WIDTHS } from '../streams/read-options.ts';
 import { findStream, RedisStream } from '../streams/stream.ts';
-import { ValueType } from '../value.ts';
+import { type CommandSpec, oneKey, streamKeys } from '../table/command-spec.ts';
 import {
   type ListedEntry,
   requireGroup,

@@ -1,7 +1,7 @@
 /** What the stream commands share: finding groups, and entries in replies. */
-import type { CommandContext } from '../context.ts';
-import { oneLine, replyError } from '../errors.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { oneLine, replyError } from '../protocol/errors.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import { type Consumer, ConsumerGroup } from '../streams/group.ts';
 import { formatId, type StreamId } from '../streams/id.ts';
 import type { Entry } from '../streams/id-range.ts';

@@ -1,9 +1,10 @@
 /** Streams: adding, deleting and trimming. */
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { arityText, ErrorText, replyError } from '../errors.ts';
+
+import type { CommandContext } from '../execution/context.ts';
+import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
 import { formatId, ID_MAX, makeId, parseId, type StreamId, timeOf } from '../streams/id.ts';
 import { findStream, RedisStream } from '../streams/stream.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { streamCommand } from './stream-shared.ts';
 
 /** `~` trims in steps of this many entries, as Redis does with its default size of nodes. */

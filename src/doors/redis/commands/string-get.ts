@@ -1,9 +1,9 @@
 /** Reading strings. */
 
-import { allKeys, type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { Constant } from '../reply-writer.ts';
-import { expireOf, payloadStart, typeOf, ValueType } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { expireOf, payloadStart, typeOf, ValueType } from '../keys/value.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { expireOption, isExpireOption } from './expire-options.ts';
 
 function runGet(context: CommandContext): void {

@@ -1,9 +1,9 @@
 /** LCS key1 key2 [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]: the longest common subsequence of two strings. */
 
-import { type CommandSpec, keyRange } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { replyError } from '../errors.ts';
-import { payloadStart, typeOf, ValueType } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { payloadStart, typeOf, ValueType } from '../keys/value.ts';
+import { replyError } from '../protocol/errors.ts';
+import { type CommandSpec, keyRange } from '../table/command-spec.ts';
 
 interface Options {
   length: boolean;

@@ -1,10 +1,10 @@
 /** MSETEX numkeys key value [key value ...] [NX | XX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL] */
 
-import { type CommandSpec, countedKeys } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { arityText, replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
-import { expireOf } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { expireOf } from '../keys/value.ts';
+import { arityText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { type CommandSpec, countedKeys } from '../table/command-spec.ts';
 import { expireOption, isExpireOption } from './expire-options.ts';
 import { putArgument } from './string-set.ts';
 

@@ -1,11 +1,11 @@
 /** Strings that are numbers: INCR and its kind. */
 
-import { type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { ErrorText, replyError } from '../errors.ts';
-import { addDecimal, parseFloatText } from '../number-format.ts';
-import { fitsInt64, parseInteger, parseSmallInteger } from '../request.ts';
-import { expireOf, headerBytes, payloadStart, ValueType } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { expireOf, headerBytes, payloadStart, ValueType } from '../keys/value.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
+import { addDecimal, parseFloatText } from '../protocol/number-format.ts';
+import { fitsInt64, parseInteger, parseSmallInteger } from '../protocol/request.ts';
+import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 /** Doubles are exact below this; sums beyond take the way with bigints. */
 const EXACT_MAX = 9_007_199_254_740_991;

@@ -1,10 +1,10 @@
 /** Writing strings. */
 
-import { allKeys, type CommandSpec, oneKey } from '../command-spec.ts';
-import type { CommandContext } from '../context.ts';
-import { arityText, ErrorText, replyError } from '../errors.ts';
-import { Constant } from '../reply-writer.ts';
-import { expireOf, headerBytes, payloadStart, ValueFlag, ValueType } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { expireOf, headerBytes, payloadStart, ValueFlag, ValueType } from '../keys/value.ts';
+import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
+import { Constant } from '../protocol/reply-writer.ts';
+import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { expireOption, isExpireOption } from './expire-options.ts';
 
 /** Stores argument `index` at the key. */

@@ -1,5 +1,5 @@
 /** MULTI and its kind: the connection carries them out (transaction-state.ts). */
-import { allKeys, type CommandSpec } from '../command-spec.ts';
+import { allKeys, type CommandSpec } from '../table/command-spec.ts';
 
 const shared = { group: 'transactions', categories: ['transaction'], control: true } as const;
 

@@ -2,12 +2,12 @@
 
 import { RESTORING_TEXT } from '../../../cluster/backup/records.ts';
 import { NO_LEASE_TEXT } from '../../../cluster/catalog/catalog-lease.ts';
-import { type Command, CommandKind } from '../command-table.ts';
-import type { ClientConnection } from '../connection-view.ts';
-import { arityText, ErrorText, unknownCommandText, unknownSubcommandText } from '../errors.ts';
-import { infoText } from '../info.ts';
-import type { Request } from '../request.ts';
-import type { TransactionContext, TransactionState } from '../transaction-state.ts';
+import type { TransactionContext, TransactionState } from '../execution/transaction-state.ts';
+import { arityText, ErrorText, unknownCommandText, unknownSubcommandText } from '../protocol/errors.ts';
+import type { Request } from '../protocol/request.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
+import { infoText } from '../server/info.ts';
+import { type Command, CommandKind } from '../table/command-table.ts';
 
 type ConnectionCommand = Command<ClientConnection>;
 

@@ -2,9 +2,9 @@
 import type { Role } from '../../../cluster/access/role.ts';
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
 import type { Denial, Permissions } from '../acl/permissions.ts';
-import type { Command } from '../command-table.ts';
-import type { ClientConnection, DoorServices } from '../connection-view.ts';
-import { Request } from '../request.ts';
+import { Request } from '../protocol/request.ts';
+import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
+import type { Command } from '../table/command-table.ts';
 
 export class Authentication {
   user: string = DEFAULT_REDIS_USER;

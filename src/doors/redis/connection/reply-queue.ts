@@ -1,8 +1,8 @@
 /** The replies of one connection in the order of their requests, whatever order they are finished in, and what is pushed between them. */
-import type { OutputAssembler } from '../output.ts';
-import type { PendingReply } from '../pending-reply.ts';
-import { ReplyForm } from '../reply-writer.ts';
-import type { DoorStatistics } from '../statistics.ts';
+import type { OutputAssembler } from '../protocol/output.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
+import { ReplyForm } from '../protocol/reply-writer.ts';
+import type { DoorStatistics } from '../stats/statistics.ts';
 
 const MINUS = 0x2d;
 

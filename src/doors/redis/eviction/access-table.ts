@@ -5,7 +5,7 @@
  *   entry: fingerprint u24 | frequency u8 | tick of the last use, i32 (wraps around)
  */
 import type { Prng } from '../../../base/prng.ts';
-import { scanHashHalves } from '../scan-hash.ts';
+import { scanHashHalves } from '../keys/scan-hash.ts';
 import type { EvictionPolicy } from './policy.ts';
 
 export interface KeyAccess {

@@ -1,10 +1,10 @@
 /** The keys of a segment that its leader would evict next: the best of all that it has sampled. */
 import type { Prng } from '../../../base/prng.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
-import { KEY_MOMENTS, momentRangeStart, slotOfKey } from '../key-layout.ts';
-import { WALK_START, type WalkedKey, walkExpiring, walkKeys } from '../key-walk.ts';
-import type { Keyspace } from '../keyspace.ts';
-import { expireOf } from '../value.ts';
+import { KEY_MOMENTS, momentRangeStart, slotOfKey } from '../keys/key-layout.ts';
+import { WALK_START, type WalkedKey, walkExpiring, walkKeys } from '../keys/key-walk.ts';
+import type { Keyspace } from '../keys/keyspace.ts';
+import { expireOf } from '../keys/value.ts';
 import type { AccessTable } from './access-table.ts';
 import { type EvictionPolicy, sizeOfKey } from './policy.ts';
 import type { Segment } from './segment.ts';

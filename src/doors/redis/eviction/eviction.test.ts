@@ -2,10 +2,10 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { Ending, encodeAnswer } from '../../common/leader-operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { Keyspace } from '../keyspace.ts';
+import { Keyspace } from '../keys/keyspace.ts';
+import { slotOfString } from '../protocol/slot.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
 import type { TestRouter } from '../single-node-router.test-support.ts';
-import { slotOfString } from '../slot.ts';
 import { EMPTY_BYTES } from './memory-meter.ts';
 import { Segment, Usage } from './segment.ts';
 

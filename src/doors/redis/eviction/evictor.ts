@@ -3,9 +3,9 @@
  * and tells each leader how many to evict, so that the coldest keys go wherever they are (docs/internals/eviction.md).
  */
 import type { Timer } from '../../../base/clock.ts';
-import type { DoorServices } from '../connection-view.ts';
-import { askLeader } from '../fan-out.ts';
-import { errorText, integerRows } from '../resp-reader.ts';
+import { askLeader } from '../execution/fan-out.ts';
+import { errorText, integerRows } from '../protocol/resp-reader.ts';
+import type { DoorServices } from '../server/connection-view.ts';
 import type { MemoryMeter } from './memory-meter.ts';
 
 const PERIOD_MS = 100;

@@ -5,9 +5,9 @@
 import type { Prng } from '../../../base/prng.ts';
 import type { TabletView } from '../../../cluster/view.ts';
 import { Outcome, type Transaction } from '../../../tablet/operation.ts';
-import { isDatabaseSlot } from '../databases.ts';
-import type { Keyspace } from '../keyspace.ts';
-import type { Topology } from '../topology.ts';
+import type { Topology } from '../execution/topology.ts';
+import { isDatabaseSlot } from '../keys/databases.ts';
+import type { Keyspace } from '../keys/keyspace.ts';
 import { AccessTable, type KeyAccess } from './access-table.ts';
 import { CandidatePool } from './candidate-pool.ts';
 import type { EvictionPolicy } from './policy.ts';

@@ -1,7 +1,7 @@
 /** The settings of eviction, and what a key counts against `maxmemory`. */
 import { readLargeHead } from '../collections/payload.ts';
-import { ELEMENT_PREFIX_BYTES } from '../key-layout.ts';
-import { hasFlag, ValueFlag } from '../value.ts';
+import { ELEMENT_PREFIX_BYTES } from '../keys/key-layout.ts';
+import { hasFlag, ValueFlag } from '../keys/value.ts';
 
 export interface EvictionPolicy {
   /** 0: no limit. */

@@ -1,8 +1,8 @@
 /** Runs the recounts of a tablet's segments (segment.ts). Called by background.ts. */
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
-import { databaseSlotsIn } from '../databases.ts';
-import { Keyspace } from '../keyspace.ts';
+import { databaseSlotsIn } from '../keys/databases.ts';
+import { Keyspace } from '../keys/keyspace.ts';
 import type { Audience } from '../notifications/effects.ts';
 
 const keyspace = new Keyspace();

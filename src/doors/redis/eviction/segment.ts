@@ -6,11 +6,11 @@
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import type { SlotRange } from '../databases.ts';
-import { metaKey } from '../key-layout.ts';
-import { WALK_START, walkKeys } from '../key-walk.ts';
-import type { Keyspace } from '../keyspace.ts';
-import { expireOf } from '../value.ts';
+import type { SlotRange } from '../keys/databases.ts';
+import { metaKey } from '../keys/key-layout.ts';
+import { WALK_START, walkKeys } from '../keys/key-walk.ts';
+import type { Keyspace } from '../keys/keyspace.ts';
+import { expireOf } from '../keys/value.ts';
 import { sizeOfKey } from './policy.ts';
 
 const RECOUNT_KEYS = 250;

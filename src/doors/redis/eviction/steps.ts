@@ -1,6 +1,7 @@
 /** What the evictor asks of leaders. */
-import type { CommandSpec } from '../command-spec.ts';
-import { writeTree } from '../reply-tree.ts';
+
+import { writeTree } from '../protocol/reply-tree.ts';
+import type { CommandSpec } from '../table/command-spec.ts';
 
 const shared = { group: 'server', since: '7.2.0', internal: true, arity: 2, flags: ['readonly'] } as const;
 

@@ -2,8 +2,9 @@
  * Names the keyspace events of a command from the keys that it has changed, so that commands need not know about
  * notifications. Most events are named like their command and have the class of the key's type; the rest is here.
  */
-import type { Request } from '../request.ts';
-import { expireOf, typeOf } from '../value.ts';
+
+import { expireOf, typeOf } from '../keys/value.ts';
+import type { Request } from '../protocol/request.ts';
 
 /** Metadata values; at least one of the two is there. */
 export interface KeyChange {

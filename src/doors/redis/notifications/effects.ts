@@ -3,13 +3,13 @@
  * behind it. Messages (of scripts, keyspace events, invalidations) are collected, to be sent when it is committed.
  */
 import type { Blocking } from '../blocking/blocking.ts';
-import { databaseOf } from '../databases.ts';
 import type { MemoryMeter } from '../eviction/memory-meter.ts';
-import type { KeyObserver } from '../keyspace.ts';
-import type { Requester } from '../pending-reply.ts';
+import { databaseOf } from '../keys/databases.ts';
+import type { KeyObserver } from '../keys/keyspace.ts';
+import { expireOf } from '../keys/value.ts';
+import type { Requester } from '../protocol/pending-reply.ts';
+import type { Request } from '../protocol/request.ts';
 import { CHANGED_KEYS, changedBy, FLUSHED, type Message, type MessageKind } from '../pubsub/kinds.ts';
-import type { Request } from '../request.ts';
-import { expireOf } from '../value.ts';
 import { type KeyChange, nameEvents } from './command-events.ts';
 
 export interface Audience {

@@ -3,9 +3,10 @@
  * node the names of the keys that it changes (effects.ts). Whenever some of those may have been lost, all caches are
  * declared void, as after FLUSHALL.
  */
-import type { Command } from '../command-table.ts';
+
+import type { Request } from '../protocol/request.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
-import type { Request } from '../request.ts';
+import type { Command } from '../table/command-table.ts';
 
 export interface TrackingOptions {
   readonly mode: 'default' | 'bcast' | 'optin' | 'optout';

@@ -12,8 +12,8 @@
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
-import type { Topology } from '../topology.ts';
-import type { Waiter } from '../turn-budget.ts';
+import type { Topology } from '../execution/topology.ts';
+import type { Waiter } from '../protocol/turn-budget.ts';
 
 /** Added to a slot that is to be written. */
 export const WRITES = 0x8000;

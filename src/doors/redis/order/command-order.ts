@@ -2,7 +2,7 @@
  * The one owner of the order in which a connection's commands take effect (docs/internals/order.md). Commands of one kind of `Effect`
  * may be under way together, since their way keeps their order; a command of another kind waits until they are answered.
  */
-import type { Configuration } from '../configuration.ts';
+import type { Configuration } from '../server/configuration.ts';
 import { Lane, type LaneContext } from './lane.ts';
 import type { Step } from './step.ts';
 

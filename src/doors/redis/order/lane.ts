@@ -16,8 +16,8 @@
 import { assert } from '../../../base/assert.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { Ending, RETRY_DELAY_MS } from '../../common/leader-operation.ts';
+import type { TurnBudget, Waiter } from '../protocol/turn-budget.ts';
 import type { Publication } from '../pubsub/publications.ts';
-import type { TurnBudget, Waiter } from '../turn-budget.ts';
 import { OVERTAKEN, type Step, StepState } from './step.ts';
 import { WINDOW_STEPS_MAX, Window, type WindowContext } from './window.ts';
 

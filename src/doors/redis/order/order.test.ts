@@ -3,9 +3,9 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { slotOf } from '../protocol/slot.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 import type { TestRouter } from '../single-node-router.test-support.ts';
-import { slotOf } from '../slot.ts';
 
 let doors: TestDoors;
 beforeEach(async () => {

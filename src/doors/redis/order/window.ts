@@ -8,7 +8,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { Ending } from '../../common/leader-operation.ts';
-import type { Topology } from '../topology.ts';
+import type { Topology } from '../execution/topology.ts';
 import { type Claims, type Grant, WRITES } from './claims.ts';
 import { type Step, StepState } from './step.ts';
 

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { NodeId, TabletId } from '../../../cluster/view.ts';
-import type { Request } from '../request.ts';
+import type { Request } from '../protocol/request.ts';
 import { FLUSHED, type MessageKind } from './kinds.ts';
 import type { Listeners } from './listeners.ts';
 import { Word } from './news.ts';

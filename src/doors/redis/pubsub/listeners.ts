@@ -1,7 +1,7 @@
 /** Who listens to what on this node. */
 import type { NodeId } from '../../../cluster/view.ts';
-import { globMatches } from '../glob.ts';
-import type { PendingReply } from '../pending-reply.ts';
+import { globMatches } from '../keys/glob.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
 import { MessageFrames } from './frames.ts';
 import type { Kind } from './kinds.ts';
 

@@ -4,7 +4,7 @@
  */
 
 import type { NodeId } from '../../../cluster/view.ts';
-import { globMatches } from '../glob.ts';
+import { globMatches } from '../keys/glob.ts';
 import type { Kind, MessageKind } from './kinds.ts';
 
 /** How many listen, by name. */

@@ -4,8 +4,8 @@
  */
 import type { NodeId, Router } from '../../../cluster/view.ts';
 import { Service } from '../../../cluster/view.ts';
-import { Request } from '../request.ts';
-import { encodeRequest } from '../request-codec.ts';
+import { encodeRequest } from '../execution/request-codec.ts';
+import { Request } from '../protocol/request.ts';
 import { KINDS, type Kind } from './kinds.ts';
 import type { Listeners } from './listeners.ts';
 import type { Neighbours } from './neighbours.ts';

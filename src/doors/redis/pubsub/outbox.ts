@@ -8,8 +8,8 @@
 import type { Clock } from '../../../base/clock.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
-import { Request } from '../request.ts';
-import { encodeRequest } from '../request-codec.ts';
+import { encodeRequest } from '../execution/request-codec.ts';
+import { Request } from '../protocol/request.ts';
 import { FLUSHED, type Message } from './kinds.ts';
 import { Word } from './news.ts';
 

@@ -5,9 +5,9 @@
 
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
-import { globMatches } from '../glob.ts';
-import type { Request } from '../request.ts';
-import { decodeRequest } from '../request-codec.ts';
+import { decodeRequest } from '../execution/request-codec.ts';
+import { globMatches } from '../keys/glob.ts';
+import type { Request } from '../protocol/request.ts';
 import { Inbox } from './inbox.ts';
 import type { Kind, Message, MessageKind } from './kinds.ts';
 import { Listeners } from './listeners.ts';

@@ -1,6 +1,6 @@
 /** What one connection listens to. */
 import type { Permissions } from '../acl/permissions.ts';
-import type { PendingReply } from '../pending-reply.ts';
+import type { PendingReply } from '../protocol/pending-reply.ts';
 import { frame } from './frames.ts';
 import { KIND_WORDS, KINDS, type Kind } from './kinds.ts';
 import type { Listener } from './listeners.ts';

@@ -2,10 +2,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { BACKUP_SECTION, RESTORE_KEY } from '../../../cluster/backup/records.ts';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
-import { SETTINGS_SECTION } from '../cluster-settings.ts';
-import { DATABASES_SECTION } from '../database-map.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { DATABASES_SECTION } from '../execution/database-map.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
+import { SETTINGS_SECTION } from '../server/cluster-settings.ts';
 
 let catalog: MemoryCatalog;
 let doors: TestDoors;

@@ -11,8 +11,8 @@ import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { TabletRange } from '../../common/background.ts';
 import { bodyStart, collectionIdOf } from '../collections/payload.ts';
-import { DATABASE_COUNT, databaseSlotsIn, homeSlot, slotOfDatabase } from '../databases.ts';
-import { globMatches } from '../glob.ts';
+import { DATABASE_COUNT, databaseSlotsIn, homeSlot, slotOfDatabase } from '../keys/databases.ts';
+import { globMatches } from '../keys/glob.ts';
 import {
   afterPrefix,
   COLLECTION_ID_BYTES,
@@ -20,10 +20,10 @@ import {
   metaRangeEnd,
   metaRangeStart,
   storedKeyOf,
-} from '../key-layout.ts';
-import { Keyspace } from '../keyspace.ts';
-import { slotOfString } from '../slot.ts';
-import { hasFlag, ValueFlag } from '../value.ts';
+} from '../keys/key-layout.ts';
+import { Keyspace } from '../keys/keyspace.ts';
+import { hasFlag, ValueFlag } from '../keys/value.ts';
+import { slotOfString } from '../protocol/slot.ts';
 
 export const ELEMENT_ITEM = 'e';
 const KEY_ITEM = 'k';

@@ -4,11 +4,11 @@ import type { Loaded, Loader } from '../../../cluster/backup/loading.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { TabletRange } from '../../common/background.ts';
 import { collectionIdOf } from '../collections/payload.ts';
-import { COLLECTION_ID_BYTES, elementPrefix } from '../key-layout.ts';
-import { Keyspace } from '../keyspace.ts';
+import { COLLECTION_ID_BYTES, elementPrefix } from '../keys/key-layout.ts';
+import { Keyspace } from '../keys/keyspace.ts';
+import { expireOf, hasFlag, payloadStart, ValueFlag } from '../keys/value.ts';
 import { type Audience, Effects } from '../notifications/effects.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
-import { expireOf, hasFlag, payloadStart, ValueFlag } from '../value.ts';
 import { ELEMENT_ITEM, partsOfKeyItem, slotsIn } from './key-items.ts';
 
 interface Collection {

@@ -6,14 +6,14 @@
 
 import { copyBytes } from '../../../base/copy-bytes.ts';
 import type { Denial, Permissions } from '../acl/permissions.ts';
-import type { Command, CommandTable } from '../command-table.ts';
-import type { CommandContext } from '../context.ts';
-import { databaseOf } from '../databases.ts';
-import { ErrorText, ReplyError } from '../errors.ts';
-import { formatDouble } from '../number-format.ts';
-import { Constant, ReplyForm, type ReplyHolder, ReplyWriter } from '../reply-writer.ts';
-import { Request } from '../request.ts';
-import { CROSS_SLOT, commonSlot, hasKeysIn } from '../routing.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { CROSS_SLOT, commonSlot, hasKeysIn } from '../execution/routing.ts';
+import { databaseOf } from '../keys/databases.ts';
+import { ErrorText, ReplyError } from '../protocol/errors.ts';
+import { formatDouble } from '../protocol/number-format.ts';
+import { Constant, ReplyForm, type ReplyHolder, ReplyWriter } from '../protocol/reply-writer.ts';
+import { Request } from '../protocol/request.ts';
+import type { Command, CommandTable } from '../table/command-table.ts';
 import { runForScript } from './connection-commands.ts';
 import { LuaType } from './lua/exports.ts';
 import type { LuaMachine } from './lua/machine.ts';

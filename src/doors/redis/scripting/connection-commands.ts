@@ -1,6 +1,7 @@
 /** Commands that a connection's node answers itself, as scripts have them: a script may run on another node. */
-import type { Command } from '../command-table.ts';
-import type { CommandContext } from '../context.ts';
+
+import type { CommandContext } from '../execution/context.ts';
+import type { Command } from '../table/command-table.ts';
 
 const COMMANDS: Readonly<Record<string, (context: CommandContext) => void>> = {
   ping: ({ request, reply }) => (request.count > 1 ? reply.bulk(request.bytes(1)) : reply.status('PONG')),

@@ -5,8 +5,8 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { Permissions } from '../acl/permissions.ts';
-import type { CommandContext } from '../context.ts';
-import { AbandonedError, replyError } from '../errors.ts';
+import type { CommandContext } from '../execution/context.ts';
+import { AbandonedError, replyError } from '../protocol/errors.ts';
 import { type CallerContext, CommandCaller } from './command-caller.ts';
 import { bitLibrary } from './libraries/bit.ts';
 import { jsonLibrary } from './libraries/json.ts';

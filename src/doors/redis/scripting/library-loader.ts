@@ -1,5 +1,5 @@
 /** Runs the text of a library, which registers its functions. */
-import { replyError } from '../errors.ts';
+import { replyError } from '../protocol/errors.ts';
 import type { FunctionRecord } from './function-store.ts';
 import { type LuaFunction, LuaType } from './lua/exports.ts';
 import type { LuaMachine } from './lua/machine.ts';

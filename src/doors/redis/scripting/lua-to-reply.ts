@@ -1,6 +1,6 @@
 /** What a script returns as a reply, by Redis's rules. */
-import { replyError } from '../errors.ts';
-import type { ReplyWriter } from '../reply-writer.ts';
+import { replyError } from '../protocol/errors.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import { LuaType } from './lua/exports.ts';
 import type { LuaMachine } from './lua/machine.ts';
 

@@ -1,7 +1,7 @@
 /** The library `redis`, without what runs commands and what registers functions. */
 import { createHash } from 'node:crypto';
 import type { Logger } from '../../../base/log.ts';
-import { REDIS_VERSION } from '../version.ts';
+import { REDIS_VERSION } from '../protocol/version.ts';
 import type { CommandCaller } from './command-caller.ts';
 import type { LuaFunction } from './lua/exports.ts';
 import { LuaType } from './lua/exports.ts';

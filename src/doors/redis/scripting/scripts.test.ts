@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { slotOf } from '../slot.ts';
+import { slotOf } from '../protocol/slot.ts';
 
 const GET = "return redis.call('get', KEYS[1])";
 const GET_SHA = '4e6d8fc8bb01276962cce5371fa795a7763657ae';

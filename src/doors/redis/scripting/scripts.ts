@@ -1,9 +1,9 @@
 /** Scripts and functions of one node: what EVAL, EVALSHA and FCALL run, with Lua behind it from the first of them on. */
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import type { Permissions } from '../acl/permissions.ts';
-import type { CommandContext, ScriptRunner } from '../context.ts';
-import { ErrorText, ReplyError, replyError } from '../errors.ts';
-import { Request } from '../request.ts';
+import type { CommandContext, ScriptRunner } from '../execution/context.ts';
+import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
+import { Request } from '../protocol/request.ts';
 import { type EngineContext, ScriptEngine } from './engine.ts';
 import { FunctionStore, type LibraryRecord } from './function-store.ts';
 import { type LoadedFunction, readLibraryHead } from './library-loader.ts';

@@ -1,5 +1,5 @@
 /** The first line of a script or library that begins with `#!`: the engine, and settings `name=value`. */
-import { replyError } from '../errors.ts';
+import { replyError } from '../protocol/errors.ts';
 
 export interface Shebang {
   readonly engine: string;

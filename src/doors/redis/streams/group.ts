@@ -15,7 +15,7 @@
 import { assert } from '../../../base/assert.ts';
 import { memberPart } from '../collections/element-keys.ts';
 import type { ElementSpace } from '../collections/element-space.ts';
-import { afterPrefix, u64 } from '../key-layout.ts';
+import { afterPrefix, u64 } from '../keys/key-layout.ts';
 import { ID_MAX, idKey, readId, type StreamId, writeId } from './id.ts';
 import { type IdRange, readRange } from './id-range.ts';
 import { type RedisStream, UNKNOWN } from './stream.ts';

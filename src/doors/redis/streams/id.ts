@@ -1,6 +1,6 @@
 /** Ids of stream entries: milliseconds and a sequence number, 64 bits each, held as one number of 128 bits. */
 import { copyBytes, copyText } from '../../../base/copy-bytes.ts';
-import { replyError } from '../errors.ts';
+import { replyError } from '../protocol/errors.ts';
 
 export type StreamId = bigint;
 

@@ -1,5 +1,5 @@
 /** Finds options of XREAD and XREADGROUP without running them. A group or a consumer may be named like an option. */
-import type { Request } from '../request.ts';
+import type { Request } from '../protocol/request.ts';
 
 /** How many arguments each option takes up, itself included. */
 export const OPTION_WIDTHS: ReadonlyMap<string, number> = new Map([

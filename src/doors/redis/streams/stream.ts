@@ -22,9 +22,9 @@ import {
   writeHead,
   writeLargeHead,
 } from '../collections/payload.ts';
-import type { CommandContext } from '../context.ts';
-import type { Keyspace } from '../keyspace.ts';
-import { expireOf, headerBytes, ValueFlag, ValueType } from '../value.ts';
+import type { CommandContext } from '../execution/context.ts';
+import type { Keyspace } from '../keys/keyspace.ts';
+import { expireOf, headerBytes, ValueFlag, ValueType } from '../keys/value.ts';
 import { ID_BYTES, ID_MAX, idKey, idOfKey, readId, type StreamId, writeId } from './id.ts';
 import { type Entry, type IdRange, readRange } from './id-range.ts';
 

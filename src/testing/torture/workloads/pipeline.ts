@@ -3,7 +3,7 @@
  * operation on its list, and `misordered` checks that they took effect in the order in which they were sent.
  */
 import { SLOT_COUNT } from '../../../cluster/view.ts';
-import { slotOf } from '../../../doors/redis/slot.ts';
+import { slotOf } from '../../../doors/redis/protocol/slot.ts';
 import type { Operation } from '../../linearizability/history.ts';
 import { list } from '../../linearizability/models/list.ts';
 import type { Piped } from '../session.ts';

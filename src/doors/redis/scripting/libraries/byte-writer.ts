@@ -1,6 +1,6 @@
 /** Bytes that are made one after the other, for what libraries encode. */
 import { growBuffer } from '../../../../base/grow-buffer.ts';
-import { AbandonedError } from '../../errors.ts';
+import { AbandonedError } from '../../protocol/errors.ts';
 import { USABLE_BYTES } from '../lua/machine.ts';
 
 export class ByteWriter {

@@ -1,0 +1,737 @@
+/**
+ * One client connection: takes requests off its bytes, sends each on its way, and writes the replies. Its parts: who it is
+ * (connection/authentication.ts), what it may run (connection/admission.ts), when a command may start (order/command-order.ts), and
+ * the order of replies (connection/reply-queue.ts).
+ *
+ * Invariants:
+ * 1. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that the socket is paused.
+ * 2. When the door has done enough in this turn of the event loop, no request is taken until the next one.
+ * 3. No request is taken behind one that is held back, or behind an exclusive command.
+ * 4. Behind a blocking command the socket is still read, to notice a client that leaves.
+ * 5. While the node's lease on its users is being renewed, no request is taken and no message is delivered.
+ */
+
+import type { Socket } from 'node:net';
+import type { Lobby } from '../../../base/lobby.ts';
+import type { LeaseState } from '../../../cluster/catalog/catalog-lease.ts';
+import type { ClientMemory } from '../../common/client-memory.ts';
+import type { AclLogEntry } from '../acl/acl-log.ts';
+import { BlockedCommand } from '../blocking/blocked-command.ts';
+import { clientLine } from '../commands/client-line.ts';
+import { startSplit } from '../execution/fan-out.ts';
+import { CommandOperation, WhenElsewhere } from '../execution/operation.ts';
+import { CROSS_SLOT, commonSlot, hasKeysIn } from '../execution/routing.ts';
+import { type TransactionContext, TransactionState } from '../execution/transaction-state.ts';
+import type { TrackedClient } from '../notifications/tracking.ts';
+import { CommandOrder, Effect } from '../order/command-order.ts';
+import { arityText, clientErrorText, ErrorText, oneLine } from '../protocol/errors.ts';
+import type { OutputAssembler } from '../protocol/output.ts';
+import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
+import { Constant, ReplyForm, type ReplyWriter } from '../protocol/reply-writer.ts';
+import { Request } from '../protocol/request.ts';
+import { ProtocolError, RespParser } from '../protocol/resp-parser.ts';
+import type { TurnBudget, Waiter } from '../protocol/turn-budget.ts';
+import { Heard, type Listener } from '../pubsub/listeners.ts';
+import { Subscriptions } from '../pubsub/subscriptions.ts';
+import type { ClientConnection, DoorServices, PortKind, ReplyMode } from '../server/connection-view.ts';
+import { monitorLine } from '../server/monitor-line.ts';
+import { type Command, CommandKind } from '../table/command-table.ts';
+import { Admission } from './admission.ts';
+import { Authentication, deniedText } from './authentication.ts';
+import { ReplyQueue } from './reply-queue.ts';
+
+type ConnectionCommand = Command<ClientConnection>;
+
+/** A command becomes one log entry, which has to fit into one frame between nodes (1 GiB): the largest value, and its key. */
+const REQUEST_BYTES_MAX = 513 * 1_048_576;
+export const IN_FLIGHT_MAX = 16_384;
+export const IN_FLIGHT_BYTES_MAX = 64 * 1_048_576;
+
+/** Ends a wait that is to go on in another physical database. */
+const SWAPPED = Buffer.from('-SWAPPED\r\n');
+
+/** What all connections of a door share. */
+export interface ConnectionContext {
+  readonly door: DoorServices;
+  readonly lobby: Lobby<Connection>;
+  readonly memory: ClientMemory;
+  readonly output: OutputAssembler;
+  readonly turn: TurnBudget;
+  /** For replies of commands that this node answers itself. */
+  readonly writer: ReplyWriter;
+  /** Asks for `connection.flush()` at the end of this turn. */
+  flushLater(connection: Connection): void;
+  closed(connection: Connection): void;
+}
+
+export class Connection implements TransactionContext, ReplyOwner, Waiter, Listener {
+  readonly id: number;
+  readonly requester = this;
+  readonly kind: PortKind;
+  readonly door: DoorServices;
+  readonly remote: string;
+  readonly remoteHost: string;
+  readonly local: string;
+  readonly created_ms: number;
+  name = '';
+  libraryName = '';
+  libraryVersion = '';
+  resp3 = false;
+  database = 0;
+  tracked: TrackedClient | undefined;
+  readonly order: CommandOrder;
+  readonly heard = new Heard();
+  readOnly = false;
+  isLoading = true;
+  isRestoring = false;
+  noEvict = false;
+  noTouch = false;
+  replyMode: ReplyMode = 'on';
+  lastCommand = 'NULL';
+  lastActive_ms: number;
+  commandCount = 0;
+  bytesIn = 0;
+  bytesOut = 0;
+  /** Set while it is in the door's list of connections to flush. */
+  flushPending = false;
+  blocked: BlockedCommand | undefined;
+
+  readonly #host: ConnectionContext;
+  readonly #socket: Socket;
+  readonly #parser: RespParser;
+  readonly #transaction: TransactionState;
+  readonly #authentication: Authentication;
+  readonly #admission: Admission;
+  readonly #replies = new ReplyQueue();
+  /** Undefined as long as it has never listened to anything. */
+  #subscriptions: Subscriptions | undefined;
+  /** A request that is held back, until it is taken. */
+  #held: Request | undefined;
+  #heldBy: 'pause' | 'order' | undefined;
+  /** As it was after the requests at hand had arrived. */
+  #lease: LeaseState = 'held';
+  #paused = false;
+  #waitsForTurn = false;
+  /** The client has closed its side. */
+  #ended = false;
+  /** Set while input is taken: replies are written when it is over. */
+  #taking = false;
+  /** The physical database of the blocking command. */
+  #blockedIn = 0;
+  #skipReplies = 0;
+  #closing = false;
+  #closed = false;
+
+  constructor(host: ConnectionContext, socket: Socket, kind: PortKind, now_ms: number) {
+    this.#host = host;
+    this.door = host.door;
+    this.#socket = socket;
+    this.kind = kind;
+    this.id = host.door.clients.nextId();
+    this.remoteHost = socket.remoteAddress ?? '';
+    this.remote = `${bracketed(socket.remoteAddress)}:${socket.remotePort ?? 0}`;
+    this.local = `${bracketed(socket.localAddress)}:${socket.localPort ?? 0}`;
+    this.created_ms = now_ms;
+    this.lastActive_ms = now_ms;
+    const configuration = host.door.configuration;
+    this.#parser = new RespParser(configuration);
+    this.order = new CommandOrder(host.door.executor, kind === 'cluster');
+    this.#authentication = new Authentication(host.door);
+    this.#beNobody();
+    this.#transaction = new TransactionState(this);
+    this.#admission = new Admission(this, this.#transaction);
+    socket.setNoDelay(true);
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
+    socket.on('end', () => this.#onEnd());
+    socket.on('error', () => this.destroy());
+    socket.on('close', () => this.#onClose());
+    socket.on('drain', () => this.#take());
+  }
+
+  get user(): string {
+    return this.#authentication.user;
+  }
+
+  get authenticated(): boolean {
+    return this.#authentication.isAuthenticated;
+  }
+
+  get loginExpectedSince_ms(): number {
+    return this.#authentication.expectedSince_ms;
+  }
+
+  get physicalDatabase(): number {
+    return this.door.executor.databases.physicalOf(this.database);
+  }
+
+  get noLoopId(): number {
+    return this.tracked?.options.noLoop ? this.id : 0;
+  }
+
+  get queuedCount(): number {
+    return this.#transaction.queuedCount;
+  }
+
+  get watchedCount(): number {
+    return this.#transaction.watchedCount;
+  }
+
+  get inFlightCount(): number {
+    return this.#replies.count;
+  }
+
+  get inputBytes(): number {
+    return this.#parser.heldBytes;
+  }
+
+  get outputBytes(): number {
+    return this.#socket.writableLength;
+  }
+
+  get bufferedBytes(): number {
+    return this.inputBytes + this.#transaction.queuedBytes + this.#replies.bytes + this.outputBytes;
+  }
+
+  evict(reason: string): void {
+    if (this.#replies.count === 0) this.#socket.write(`-OOM ${reason}\r\n`);
+    this.destroy();
+  }
+
+  // --- input
+
+  #onData(chunk: Buffer): void {
+    if (this.#closing) return;
+    this.bytesIn += chunk.length;
+    this.lastActive_ms = this.door.clock.wall_ms();
+    const statistics = this.door.statistics;
+    statistics.bytesIn += chunk.length;
+    statistics.readsProcessed += 1;
+    this.#host.memory.noteTraffic(chunk.length);
+    this.#parser.push(chunk);
+    if (this.#parser.heldBytes > this.door.configuration.queryBytes_max) {
+      this.destroy();
+      return;
+    }
+    this.#take();
+  }
+
+  /** It may be told while requests that have arrived still wait to be taken. */
+  #onEnd(): void {
+    this.#ended = true;
+    this.#take();
+  }
+
+  /** Takes requests while there are any and the limits allow. */
+  #take(): void {
+    if (this.#taking) return;
+    while (!this.#closed) {
+      this.#takeArrived();
+      if (!this.#write()) return;
+    }
+  }
+
+  #takeArrived(): void {
+    this.#taking = true;
+    this.#lease = this.isLoading ? 'held' : this.door.lease.state;
+    if (this.#host.turn.isSpent) this.#waitForTurn();
+    try {
+      while (this.#mayTake()) {
+        const request = this.#held ?? this.#parser.next();
+        if (request === undefined) break;
+        this.#held = undefined;
+        this.#dispatchOrRefuse(request);
+        if (this.#host.turn.isSpent) this.#waitForTurn();
+      }
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      this.replyError(`ERR Protocol error: ${oneLine(error.message)}`);
+      this.closeAfterReplies();
+    } finally {
+      this.order.startGathered();
+      this.#taking = false;
+    }
+    this.#regulate();
+    if (this.#ended) this.#endInput();
+  }
+
+  #endInput(): void {
+    if (this.blocked !== undefined) this.#abandonWait();
+    else if (!this.#paused) this.#closing = true;
+  }
+
+  #mayTake(): boolean {
+    return !this.#isHeld() && this.blocked === undefined && !this.#closing && !this.#isFull() && !this.#waitsForTurn;
+  }
+
+  #isHeld(): boolean {
+    return this.#heldBy !== undefined || this.order.isClosed || this.#lease === 'renewing';
+  }
+
+  #waitForTurn(): void {
+    if (this.#waitsForTurn) return;
+    this.#waitsForTurn = true;
+    this.#host.turn.wait(this);
+  }
+
+  nextTurn(): void {
+    this.#waitsForTurn = false;
+    this.#take();
+  }
+
+  #isFull(): boolean {
+    return (
+      this.#replies.count >= IN_FLIGHT_MAX ||
+      this.#replies.bytes >= IN_FLIGHT_BYTES_MAX ||
+      this.#socket.writableLength > this.#socket.writableHighWaterMark * 64
+    );
+  }
+
+  /** Back-pressure: reads from the socket only while requests are being taken. */
+  #regulate(): void {
+    const stop = (this.#isHeld() && this.blocked === undefined) || this.#waitsForTurn || this.#isFull();
+    if (stop === this.#paused) return;
+    this.#paused = stop;
+    if (stop) this.#socket.pause();
+    else this.#socket.resume();
+  }
+
+  #dispatchOrRefuse(request: Request): void {
+    try {
+      this.#dispatch(request);
+    } catch (error) {
+      const text = clientErrorText(error);
+      if (text === undefined) throw error;
+      this.#admission.refuse(text);
+    }
+  }
+
+  #dispatch(request: Request): void {
+    const command = this.#admission.admit(request, this.#lease === 'held');
+    if (command === undefined) {
+      this.#count();
+      return;
+    }
+    const isQueued = this.#transaction.active && command.kind !== CommandKind.control;
+    const effect = isQueued ? Effect.none : this.#effectOf(command, request);
+    if (this.#admission.isPaused(command)) this.#heldBy = 'pause';
+    else if (!this.order.mayStart(effect)) this.#heldBy = 'order';
+    if (this.#heldBy !== undefined) {
+      this.#held = request;
+      return;
+    }
+    this.#count();
+    command.calls += 1;
+    this.lastCommand = command.fullName;
+    if (isQueued) this.#transaction.queue(command, request);
+    else {
+      this.#perform(command, request, effect);
+      if (this.#replies.tail?.done === false) this.order.started(effect);
+      this.observe(command, request);
+    }
+    if (this.tracked !== undefined && !this.#transaction.active && command.parent?.fullName !== 'client')
+      this.tracked.isException = false;
+    if (this.#skipReplies > 0) this.#skipReplies -= 1;
+  }
+
+  #count(): void {
+    this.commandCount += 1;
+    this.door.statistics.commandsProcessed += 1;
+  }
+
+  #effectOf(command: ConnectionCommand, request: Request): Effect {
+    if (command.kind === CommandKind.control) return this.#transaction.effectOf(command);
+    if (command.kind !== CommandKind.keyed) {
+      if (command.spec.start !== undefined) return Effect.exclusive;
+      return command.isPublish ? Effect.message : Effect.none;
+    }
+    const isExclusive =
+      command.startsIf?.(this, request) ||
+      command.mayBlock?.(request) ||
+      this.#isFree(command, request) ||
+      (this.#maySplit(command) && commonSlot(command, request, this.physicalDatabase) === CROSS_SLOT);
+    return isExclusive ? Effect.exclusive : Effect.tablet;
+  }
+
+  /** A script that goes to the slot of the first key that it touches. */
+  #isFree(command: ConnectionCommand, request: Request): boolean {
+    return command.isScript && this.physicalDatabase === 0 && !hasKeysIn(command, request);
+  }
+
+  #maySplit(command: ConnectionCommand): boolean {
+    return this.kind === 'single' && command.spec.split !== undefined;
+  }
+
+  observe(command: ConnectionCommand, request: Request): void {
+    const { monitors, tracking } = this.door;
+    if (monitors.size > 0 && !command.spec.flags.includes('admin')) {
+      const line = monitorLine(this, command, request);
+      for (const monitor of monitors) monitor.push(line);
+    }
+    if (this.tracked === undefined) return;
+    // An invalidation that overtook the value would leave it in the client's cache for good.
+    if (command.isReadOnly && this.blocked === undefined) this.#replies.pushesBehind = this.#replies.tail;
+    tracking.note(this.tracked, command, request);
+  }
+
+  stopTracking(): void {
+    if (this.tracked !== undefined) this.door.tracking.remove(this.tracked);
+    this.tracked = undefined;
+  }
+
+  /** Ends all that other parts of the door keep for it. */
+  #detach(): void {
+    this.#transaction.reset();
+    this.#subscriptions?.leaveAll();
+    this.stopTracking();
+    this.door.monitors.delete(this);
+  }
+
+  refusalOf(command: ConnectionCommand, request: Request): string | undefined {
+    const denial = this.#authentication.denialOf(command, request);
+    if (denial === null) return undefined;
+    this.noteDenial(denial.reason, denial.object);
+    return deniedText(denial);
+  }
+
+  /** The node has learned what it needs for this connection's port. */
+  portOpened(): void {
+    this.isLoading = false;
+    this.#beNobody();
+    if (this.#admission.hasMissedContext) this.closeAfterReplies();
+  }
+
+  #perform(command: ConnectionCommand, request: Request, effect: Effect): void {
+    if (command.kind === CommandKind.keyed && !command.startsIf?.(this, request))
+      this.#submit(command, request, effect);
+    else if (command.spec.start !== undefined) this.#start(command, request);
+    else if (command.kind === CommandKind.here) this.#answer(command, request);
+    else if (command.kind === CommandKind.refused) this.replyError(command.spec.refusal as string);
+    else if (command.kind === CommandKind.control) this.#transaction.control(command, request);
+    else this.replyError(arityText(command.fullName));
+  }
+
+  #submit(command: ConnectionCommand, request: Request, effect: Effect): void {
+    if (request.weight() > REQUEST_BYTES_MAX) {
+      this.#admission.refuse(
+        `ERR the command has ${request.weight()} bytes, the limit is ${REQUEST_BYTES_MAX}; nothing was executed`,
+      );
+      return;
+    }
+    const isFree = this.#isFree(command, request);
+    const slot = isFree ? this.door.topology.ownSlot() : commonSlot(command, request, this.physicalDatabase);
+    if (slot === CROSS_SLOT) {
+      if (this.#maySplit(command)) startSplit(this, command, request, this.newReply(request.weight()));
+      else this.replyError(ErrorText.crossSlot);
+      return;
+    }
+    if (command.mayBlock?.(request) === true) {
+      this.#block(command, request, slot, this.newReply(request.weight()));
+      return;
+    }
+    const sent = this.withRights(command, request);
+    const operation = new CommandOperation(
+      this,
+      this.door.executor,
+      sent === request ? command : this.door.table.internal('@ASUSER'),
+      sent,
+      slot,
+      this.resp3,
+      this.readOnly && command.isReadOnly && this.tracked === undefined && this.#isLedElsewhere(slot),
+      this.kind === 'cluster' ? WhenElsewhere.redirect : WhenElsewhere.forward,
+    );
+    operation.weight = request.weight();
+    this.#append(operation);
+    if (effect === Effect.tablet) this.order.submit(operation);
+    else operation.submit();
+  }
+
+  #block(command: ConnectionCommand, request: Request, slot: number, reply: PendingReply): void {
+    this.#blockedIn = this.physicalDatabase;
+    this.blocked = new BlockedCommand(this, command, request, slot, (bytes) => {
+      this.blocked = undefined;
+      this.lastActive_ms = this.door.clock.wall_ms();
+      if (bytes.length === 0) this.#closing = true;
+      if (bytes === SWAPPED) this.#blockAgain(command, request, reply);
+      else reply.finishWith(bytes);
+    });
+    this.blocked.wake();
+  }
+
+  databasesSwapped(): void {
+    if (this.#blockedIn !== this.physicalDatabase) this.blocked?.interrupt(SWAPPED);
+  }
+
+  #blockAgain(command: ConnectionCommand, request: Request, reply: PendingReply): void {
+    const slot = commonSlot(command, request, this.physicalDatabase);
+    const refusal = slot === CROSS_SLOT ? ErrorText.crossSlot : this.refusalOf(command, request);
+    if (this.#closing || this.#ended) reply.finishWith(Constant.empty);
+    else if (refusal !== undefined) reply.finishError(refusal);
+    else this.#block(command, request, slot, reply);
+  }
+
+  /** Closes without a reply unless an element was taken already: clients send such a command again when they reconnect. */
+  #abandonWait(): void {
+    this.blocked?.interrupt(Constant.empty);
+  }
+
+  withRights(command: ConnectionCommand, request: Request): Request {
+    return this.#authentication.withRights(command, request);
+  }
+
+  /** The leader itself answers readers of replicas as it answers all others: with what is newest. */
+  #isLedElsewhere(slot: number): boolean {
+    const { topology } = this.door;
+    return topology.tabletOf(slot)?.leader !== topology.view().self;
+  }
+
+  #answer(command: ConnectionCommand, request: Request): void {
+    const writer = this.#host.writer;
+    const reply = this.newReply(0);
+    writer.begin(this.resp3);
+    this.answerInto(command, request, writer);
+    // Decided before the command may have changed it: CLIENT REPLY OFF is silent, ON is not.
+    reply.silent = this.isSilent;
+    if (writer.isEmpty) reply.finishWith(Constant.empty);
+    else if (command.isPublish) {
+      writer.takeInto(reply);
+      this.door.pubsub.afterDelivery(reply);
+    } else reply.finishFrom(writer);
+  }
+
+  /** Runs a command that this node answers itself and writes its reply, or its error. */
+  answerInto(command: ConnectionCommand, request: Request, writer: ReplyWriter): void {
+    const mark = writer.mark();
+    try {
+      command.spec.answer?.(this, request, writer);
+    } catch (error) {
+      const text = clientErrorText(error);
+      if (text === undefined) throw error;
+      writer.rewind(mark);
+      writer.error(text);
+    }
+  }
+
+  #start(command: ConnectionCommand, request: Request): void {
+    const reply = this.newReply(request.weight());
+    try {
+      command.spec.start?.(this, request, reply);
+    } catch (error) {
+      const text = clientErrorText(error);
+      if (text === undefined) throw error;
+      reply.finishError(text);
+    }
+  }
+
+  // --- replies
+
+  /** Takes the next place in the order of replies. */
+  newReply(weight: number): PendingReply {
+    const reply = new PendingReply(this);
+    reply.weight = weight;
+    this.#append(reply);
+    return reply;
+  }
+
+  #append(reply: PendingReply): void {
+    reply.silent = this.isSilent;
+    this.#replies.append(reply);
+  }
+
+  get isSilent(): boolean {
+    return this.replyMode === 'off' || this.#skipReplies > 0;
+  }
+
+  /** CLIENT REPLY SKIP: this command and the next are silent. */
+  skipNext(): void {
+    this.#skipReplies = 2;
+  }
+
+  replyBytes(bytes: Buffer): void {
+    this.newReply(0).finishWith(bytes);
+  }
+
+  replyError(text: string): void {
+    this.newReply(0).finishError(oneLine(text));
+  }
+
+  replyReady(reply: PendingReply): void {
+    if (this.#taking || this.flushPending || this.#replies.head !== reply) return;
+    this.flushPending = true;
+    this.#host.flushLater(this);
+  }
+
+  push(bytes: Buffer): void {
+    if (this.#closed) return;
+    const pushed = new PendingReply(this);
+    pushed.replyForm = ReplyForm.bytes;
+    pushed.replyBuffer = bytes;
+    pushed.done = true;
+    this.#replies.push(pushed);
+    this.replyReady(pushed);
+  }
+
+  pushBehind(reply: PendingReply): void {
+    this.#replies.pushesBehind = reply;
+  }
+
+  missedMessage(): void {
+    this.door.logger.warn({ client: this.remote }, 'redis: a subscriber was closed, it may have missed a message');
+    this.#subscriptions?.leaveAll();
+    this.#closing = true;
+    // Not at once: this may be the middle of another client's command.
+    this.door.clock.endOfTurn(() => this.closeAfterReplies());
+  }
+
+  get subscriptions(): Subscriptions {
+    this.#subscriptions ??= new Subscriptions(this.door.pubsub, this);
+    return this.#subscriptions;
+  }
+
+  get isListening(): boolean {
+    return this.#subscriptions !== undefined && !this.#subscriptions.isEmpty;
+  }
+
+  get #getsMessages(): boolean {
+    return this.isListening || (this.door.monitors.size > 0 && this.door.monitors.has(this));
+  }
+
+  flush(): void {
+    if (this.#write()) this.#take();
+  }
+
+  /** Writes the replies that are due. True when that may let further requests be taken. */
+  #write(): boolean {
+    this.flushPending = false;
+    const replies = this.#replies;
+    if (replies.head?.done !== true || this.#closed) {
+      this.#endIfDue();
+      return false;
+    }
+    if (this.#getsMessages && this.door.lease.state !== 'held') return false;
+    const output = this.#host.output;
+    const statistics = this.door.statistics;
+    output.begin(this.#socket);
+    replies.drainInto(output, statistics);
+    const bytes = output.end();
+    this.bytesOut += bytes;
+    this.#host.memory.noteTraffic(bytes);
+    statistics.bytesOut += bytes;
+    statistics.writesProcessed += 1;
+    const { outputBytes_max, listenerOutputBytes_max } = this.door.configuration;
+    const limit = this.isListening ? listenerOutputBytes_max : outputBytes_max;
+    if (limit > 0 && this.#socket.writableLength > limit) {
+      statistics.outputLimitDisconnections += 1;
+      this.destroy();
+      return false;
+    }
+    this.#endIfDue();
+    const wasHeld = this.#isHeld();
+    if (replies.head === undefined) {
+      this.order.allAnswered();
+      if (this.#heldBy === 'order') this.#heldBy = undefined;
+    }
+    return this.#paused || (wasHeld && !this.#isHeld());
+  }
+
+  // --- state
+
+  resume(): void {
+    if (this.#heldBy !== 'pause') return;
+    this.#heldBy = undefined;
+    this.#take();
+  }
+
+  resetState(): void {
+    this.#detach();
+    this.database = 0;
+    this.name = '';
+    this.resp3 = false;
+    this.readOnly = false;
+    this.noEvict = false;
+    this.noTouch = false;
+    this.replyMode = 'on';
+    this.order.isAcrossTablets = undefined;
+    this.#beNobody();
+  }
+
+  // --- users
+
+  becomeUser(name: string): void {
+    const exists = this.#authentication.logIn(name);
+    this.#authenticationChanged();
+    if (!exists) this.closeAfterReplies();
+  }
+
+  /** Roles have changed. A user who is gone has nothing left to do here. */
+  accessChanged(): void {
+    if (!this.authenticated || this.isLoading) {
+      this.#beNobody();
+      return;
+    }
+    const authentication = this.#authentication;
+    if (!authentication.refresh() || this.#subscriptions?.areAllowed(authentication.permissions) === false)
+      this.closeAfterReplies();
+    const monitor = this.door.monitors.has(this) ? this.door.table.byName('monitor') : undefined;
+    if (monitor && authentication.denialOf(monitor, Request.of('MONITOR'))) this.closeAfterReplies();
+    const { blocked } = this;
+    const denial = blocked && authentication.denialOf(blocked.command, blocked.request);
+    if (denial) blocked?.fail(deniedText(denial));
+  }
+
+  /** The lease is back, or has been missing for too long. Messages that were kept back may not be for this user any more. */
+  leaseChanged(): void {
+    if (this.#getsMessages && (this.#closing || this.door.lease.state === 'lost')) this.destroy();
+    else this.#take();
+  }
+
+  #beNobody(): void {
+    this.#authentication.reset(this.isLoading);
+    this.#authenticationChanged();
+  }
+
+  #authenticationChanged(): void {
+    this.#parser.isStranger = !this.authenticated;
+    if (this.authenticated) this.#host.lobby.leave(this);
+    else this.#host.lobby.enter(this, this.remoteHost);
+  }
+
+  noteDenial(reason: AclLogEntry['reason'], object: string, user = this.user): void {
+    const context = this.#transaction.active ? 'multi' : 'toplevel';
+    const client = clientLine(this, this.door.clock.wall_ms());
+    this.door.acl.log.add({ reason, context, object, username: user, client });
+  }
+
+  // --- closing
+
+  closeAfterReplies(): void {
+    this.#closing = true;
+    this.#abandonWait();
+    if (!this.#taking) this.flush();
+  }
+
+  #endIfDue(): void {
+    if (this.#closing && this.#replies.head === undefined && !this.#closed)
+      this.#socket.end(() => this.#socket.destroy());
+  }
+
+  destroy(): void {
+    this.#closing = true;
+    this.#socket.destroy();
+    this.#abandonWait();
+  }
+
+  #onClose(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#closing = true;
+    this.#abandonWait();
+    this.#detach();
+    this.#host.lobby.leave(this);
+    this.#host.closed(this);
+  }
+}
+
+function bracketed(address: string | undefined): string {
+  if (address === undefined) return '';
+  return address.includes(':') ? `[${address}]` : address;
+}

@@ -1,0 +1,211 @@
+/** What a command that runs inside a transaction may use. One object serves a whole door: commands run one at a time. */
+
+import type { Prng } from '../../../base/prng.ts';
+import type { Wait } from '../blocking/wait.ts';
+import type { CollectionLimits } from '../collections/limits.ts';
+import type { MemoryMeter } from '../eviction/memory-meter.ts';
+import { isDatabaseSlot } from '../keys/databases.ts';
+import { USER_KEY_BYTES_MAX } from '../keys/key-layout.ts';
+import { Keyspace } from '../keys/keyspace.ts';
+import { typeOf, type ValueType } from '../keys/value.ts';
+import type { Effects } from '../notifications/effects.ts';
+import { ErrorText, invalidExpireText, keyTooLongText, replyError } from '../protocol/errors.ts';
+import { ReplyWriter } from '../protocol/reply-writer.ts';
+import { Request } from '../protocol/request.ts';
+import { slotOf } from '../protocol/slot.ts';
+
+/** Limits that commands obey; changed by CONFIG SET. */
+export interface CommandLimits extends CollectionLimits {
+  bulkBytes_max: number;
+  /** A HyperLogLog that is larger turns dense. */
+  sparseHyperLogLogBytes_max: number;
+}
+
+/** Longest text that JavaScript can hold, and so the longest element of a collection: just below 512 MB. */
+export const ELEMENT_BYTES_MAX = 2 ** 29 - 32;
+
+/** Keys are repeated in replies and messages, which have to fit into a text too. */
+export const KEY_NAME_BYTES_MAX = 64 * 1_048_576;
+
+/** A command as EXEC runs it. */
+export interface RunnableCommand {
+  readonly fullName: string;
+  /** False for a script that declares none. */
+  readonly hasKeys: boolean;
+  readonly needsMemory: boolean;
+  run(context: CommandContext): void;
+}
+
+/** Runs scripts for the commands that ask for it (scripting/scripts.ts). */
+export interface ScriptRunner {
+  /**
+   * Asked before a script goes to its tablet. Undefined: it can go. Else it resolves when every node has been told of a new script, or when
+   * this node has asked whether another one knows it.
+   */
+  whenKnown(request: Request): Promise<void> | undefined;
+  /** EVAL: the script itself is the first argument. */
+  runText(context: CommandContext, isReadOnly: boolean): void;
+  /** EVALSHA: the first argument names a script that has been sent before. */
+  runKnown(context: CommandContext, isReadOnly: boolean): void;
+  /** FCALL */
+  runFunction(context: CommandContext, isReadOnly: boolean): void;
+}
+
+/** Commands that look at a key without counting as a use of it. */
+const INSPECTS = /^(object|memory|debug|type|exists|p?ttl|p?expiretime|@watch|@exec)\b/;
+
+export class CommandContext {
+  readonly keyspace = new Keyspace();
+  /** A command of a script has another one for the time that it runs. */
+  reply = new ReplyWriter();
+  readonly limits: CommandLimits;
+  request: Request = new Request(Buffer.alloc(0), []);
+  /** Name of the command, as error texts show it: sub-commands as `object|encoding`. */
+  commandName = '';
+  /** The slot by which the command was routed. All keys are in it, except for commands whose spec says `split`. */
+  slot = 0;
+  /** Finds the command that a request of a transaction names; undefined for one that cannot be part of it. */
+  readonly findRunnable: (request: Request) => RunnableCommand | undefined;
+  /** Draws of SPOP and its kind. */
+  readonly prng: Prng;
+  readonly scripts: ScriptRunner;
+  /** Whose rights the commands of a script have; null: all. */
+  user: string | null = null;
+  readonly effects: Effects;
+  /** Above -1: nothing was done, since the command belongs to this slot. */
+  wantedSlot = -1;
+  /** The operation has keys in its slot, so a script without declared keys cannot take it to another. */
+  isPinned = false;
+  /** Set by a blocking command that has found nothing. */
+  wait: Wait | undefined;
+  /** This is not the first attempt of a blocking command. */
+  hasWaited = false;
+  /** `maxmemory` was exhausted when the operation began. */
+  isOutOfMemory = false;
+  /** CLIENT NO-TOUCH. */
+  noTouch = false;
+
+  constructor(
+    limits: CommandLimits,
+    prng: Prng,
+    findRunnable: (request: Request) => RunnableCommand | undefined,
+    scripts: ScriptRunner,
+    effects: Effects,
+  ) {
+    this.effects = effects;
+    this.keyspace.observer = effects;
+    this.limits = limits;
+    this.prng = prng;
+    this.findRunnable = findRunnable;
+    this.scripts = scripts;
+  }
+
+  get now_ms(): number {
+    return this.keyspace.now_ms;
+  }
+
+  get meter(): MemoryMeter | undefined {
+    return this.effects.audience.meter;
+  }
+
+  keyRead(slot: number, key: string): void {
+    const isUse = this.noTouch ? this.commandName === 'touch' : !INSPECTS.test(this.commandName);
+    if (isUse) this.meter?.touch(slot, key, this.now_ms);
+  }
+
+  requireMemory(): void {
+    if (this.isOutOfMemory) throw replyError(ErrorText.outOfMemory);
+  }
+
+  /** Throws while a node of 0.1 is left. */
+  requireUpgraded(feature: string): void {
+    this.effects.audience.requireUpgraded(feature);
+  }
+
+  /** Runs a command that a step of the door's own carries. */
+  runInner(request: Request): void {
+    const command = this.findRunnable(request);
+    if (command === undefined) throw replyError('ERR this node does not know the command yet');
+    if (command.needsMemory) this.requireMemory();
+    this.request = request;
+    this.commandName = command.fullName;
+    command.run(this);
+    this.effects.commandDone(command.fullName, request);
+  }
+
+  /** A keyspace event of a stream that does not follow from its metadata (notifications/command-events.ts). */
+  notifyStream(event: string, key: string): void {
+    this.effects.notify('t', event, this.slot, key);
+  }
+
+  /** As `Keyspace.findType`, except that a client which waits already goes on waiting while the key has another type. */
+  findAwaited(key: string, type: ValueType): Buffer | undefined {
+    if (!this.hasWaited) return this.keyspace.findType(this.slot, key, type);
+    const value = this.keyspace.find(this.slot, key);
+    return value !== undefined && typeOf(value) === type ? value : undefined;
+  }
+
+  /** The user key that argument `index` is. */
+  key(index: number): string {
+    const start = this.request.start(index);
+    const end = this.request.end(index);
+    if (end - start > USER_KEY_BYTES_MAX) {
+      if (end - start > KEY_NAME_BYTES_MAX) throw replyError(keyTooLongText(KEY_NAME_BYTES_MAX));
+      this.requireUpgraded(`keys of more than ${USER_KEY_BYTES_MAX} bytes`);
+    }
+    return this.request.buffer.latin1Slice(start, end);
+  }
+
+  /** An element of a collection, a field, a member or a value, as latin1 text. */
+  element(index: number): string {
+    if (this.request.length(index) > ELEMENT_BYTES_MAX) throw replyError(ErrorText.stringTooLong);
+    return this.request.string(index);
+  }
+
+  /** The elements that the arguments from `first` on are. */
+  elements(first: number, end: number = this.request.count): string[] {
+    const list: string[] = [];
+    for (let index = first; index < end; index += 1) list.push(this.element(index));
+    return list;
+  }
+
+  /** The slot of the key that argument `index` is: for commands that may be split over slots. */
+  slotAt(index: number): number {
+    if (isDatabaseSlot(this.slot)) return this.slot;
+    return slotOf(this.request.buffer, this.request.start(index), this.request.end(index));
+  }
+
+  /** A 64-bit integer argument; throws Redis's error for anything else. */
+  integer(index: number, text: string = ErrorText.notInteger): bigint {
+    const value = this.request.integer(index);
+    if (value === undefined) throw replyError(text);
+    return value;
+  }
+
+  /** As `integer`, clamped to what a double holds exactly: for offsets and counts. */
+  number(index: number, text: string = ErrorText.notInteger): number {
+    const value = this.integer(index, text);
+    if (value > 9_007_199_254_740_991n) return Number.MAX_SAFE_INTEGER;
+    return value < -9_007_199_254_740_991n ? Number.MIN_SAFE_INTEGER : Number(value);
+  }
+
+  syntaxError(): never {
+    throw replyError(ErrorText.syntax);
+  }
+
+  /**
+   * The moment that an expiry argument means, milliseconds since 1970. `unit_ms` is 1 or 1000, `relative` adds now.
+   * Moments after the year 287396 are cut to it.
+   */
+  expireMoment(index: number, unit_ms: number, relative: boolean, positive: boolean): number {
+    const value = this.integer(index);
+    if (positive && value <= 0n) throw replyError(invalidExpireText(this.commandName));
+    const limit = 0x7fff_ffff_ffff_ffffn;
+    const scaled = value * BigInt(unit_ms);
+    const moment = relative
+      ? scaled + BigInt(Math.floor(scaled > 0n ? this.keyspace.lifeBegins_ms : this.now_ms))
+      : scaled;
+    if (scaled > limit || scaled < -limit || moment > limit) throw replyError(invalidExpireText(this.commandName));
+    return moment > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(moment);
+  }
+}

@@ -1,0 +1,61 @@
+/** The slots that have keys, from the counts that each write keeps. */
+
+import type { SlotRange } from '../keys/databases.ts';
+import {
+  countKey,
+  countRangeEnd,
+  KEY_MOMENTS,
+  momentRangeEnd,
+  momentRangeStart,
+  slotOfKey,
+} from '../keys/key-layout.ts';
+import { WALK_START, walkKeys } from '../keys/key-walk.ts';
+import { countOf } from '../keys/keyspace.ts';
+import { expireOf } from '../keys/value.ts';
+import type { CommandContext } from './context.ts';
+
+/** Visits the slots first..last that have keys, in order. The visitor returns false to end. */
+export function visitCounts(
+  context: CommandContext,
+  first: number,
+  last: number,
+  visit: (slot: number, count: number) => boolean,
+): void {
+  if (first > last) return;
+  context.keyspace.transaction.scan(countKey(first), countRangeEnd(last), false, (key, value) =>
+    visit(slotOfKey(key), countOf(value)),
+  );
+}
+
+export function slotsWithKeys(context: CommandContext, first: number, last: number): number[] {
+  const slots: number[] = [];
+  visitCounts(context, first, last, (slot) => {
+    slots.push(slot);
+    return true;
+  });
+  return slots;
+}
+
+export function countKeys(context: CommandContext, { first, last }: SlotRange): number {
+  let sum = 0;
+  visitCounts(context, first, last, (_slot, count) => {
+    sum += count;
+    return true;
+  });
+  return sum;
+}
+
+const EXACT_MAX = 1_000;
+const SAMPLE_KEYS = 50;
+
+/** How many of a range's `total` keys have a time to live. Many are estimated: clients send INFO as they connect. */
+export function countExpiring({ keyspace }: CommandContext, range: SlotRange, total: number): number {
+  if (total === 0) return 0;
+  const [lo, hi] = [momentRangeStart(KEY_MOMENTS, range.first), momentRangeEnd(KEY_MOMENTS, range.last)];
+  if (keyspace.transaction.keyAt(lo, hi, EXACT_MAX) === undefined) return keyspace.transaction.count(lo, hi);
+  const { keys } = walkKeys(keyspace, range, WALK_START, SAMPLE_KEYS);
+  return Math.max(
+    EXACT_MAX,
+    Math.round((total * keys.filter(({ value }) => expireOf(value) !== 0).length) / keys.length),
+  );
+}

@@ -1,0 +1,36 @@
+/** What `/metrics` says about this door. */
+import type { Metrics } from '../../../base/metrics.ts';
+import type { DoorStatistics } from './statistics.ts';
+
+interface Measured {
+  readonly statistics: DoorStatistics;
+  readonly clients: { readonly size: number };
+}
+
+export function registerRedisMetrics(metrics: Metrics, door: Measured): void {
+  const of = door.statistics;
+  metrics.counter('folkmoot_redis_commands_total', 'Redis commands taken', () => of.commandsProcessed);
+  metrics.counter('folkmoot_redis_connections_total', 'Redis connections accepted', () => of.connectionsReceived);
+  metrics.counter(
+    'folkmoot_redis_connections_rejected_total',
+    'Redis connections refused because there were too many',
+    () => of.connectionsRejected,
+  );
+  metrics.gauge('folkmoot_redis_connections', 'Redis connections open', () => door.clients.size);
+  metrics.counter('folkmoot_redis_error_replies_total', 'Error replies', () => of.errorReplies);
+  metrics.counter('folkmoot_redis_moved_replies_total', 'MOVED replies', () => of.movedReplies);
+  metrics.counter('folkmoot_redis_forwarded_total', 'Commands sent on to another node', () => of.forwardedOut);
+  metrics.counter(
+    'folkmoot_redis_unknown_outcomes_total',
+    'Replies that said: outcome unknown',
+    () => of.unknownOutcomes,
+  );
+  metrics.counter('folkmoot_redis_evicted_keys_total', 'Keys evicted because of maxmemory', () => of.evictedKeys);
+  metrics.counter('folkmoot_redis_input_bytes_total', 'Bytes read from Redis clients', () => of.bytesIn);
+  metrics.counter('folkmoot_redis_output_bytes_total', 'Bytes written to Redis clients', () => of.bytesOut);
+  metrics.counter(
+    'folkmoot_redis_expired_keys_total',
+    'Keys removed because their time was over',
+    () => of.expiredKeys,
+  );
+}

@@ -1,0 +1,48 @@
+/** The commands whose evaluation has kept this node busy for long. Waiting for disks and replicas does not count. */
+import type { ReplyTree } from '../protocol/reply-tree.ts';
+import type { Request } from '../protocol/request.ts';
+
+const ARGUMENTS_MAX = 32;
+const ARGUMENT_BYTES_MAX = 128;
+
+export interface SlowLogLimits {
+  readonly slowCommand_ms: number;
+  readonly slowLogEntries_max: number;
+}
+
+export class SlowLog {
+  /** As SLOWLOG GET shows them, the oldest first. */
+  readonly entries: ReplyTree[] = [];
+  readonly limits: SlowLogLimits;
+  #nextId = 0;
+
+  constructor(limits: SlowLogLimits) {
+    this.limits = limits;
+  }
+
+  /** Nothing is known of a client of another node. */
+  add(
+    request: Request,
+    now_ms: number,
+    took_ms: number,
+    client: { readonly remote?: string; readonly name?: string },
+  ): void {
+    const words = abridged(request, ARGUMENTS_MAX, ARGUMENT_BYTES_MAX);
+    const { remote = '', name = '' } = client;
+    this.entries.push([this.#nextId, Math.floor(now_ms / 1_000), Math.round(took_ms * 1_000), words, remote, name]);
+    this.#nextId += 1;
+    this.entries.splice(0, this.entries.length - this.limits.slowLogEntries_max);
+  }
+}
+
+/** The start of each of the first arguments, with notes on what is left out. */
+export function abridged(request: Request, arguments_max: number, bytes_max: number): string[] {
+  const shown = request.count > arguments_max ? arguments_max - 1 : request.count;
+  const words = Array.from({ length: shown }, (_, index) => {
+    const rest = request.length(index) - bytes_max;
+    return rest > 0
+      ? `${request.bytes(index).latin1Slice(0, bytes_max)}... (${rest} more bytes)`
+      : request.string(index);
+  });
+  return shown < request.count ? [...words, `... (${request.count - shown} more arguments)`] : words;
+}
