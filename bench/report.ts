@@ -50,7 +50,6 @@ function loadSection({ points }: Results): string {
     const pairs = ratios(each);
     return [
       describePoint(each),
-      goalText(each),
       spreadText(spreadOf(pairs), ratioText),
       spreadText(rates(each.rounds.folkmoot), thousands),
       spreadText(rates(each.rounds.redis), thousands),
@@ -89,7 +88,7 @@ function loadSection({ points }: Results): string {
 * While Redis is measured, Folkmoot's nodes are stopped, because they use some CPU when idle (heartbeats, ticks); an idle
   Redis uses next to none and stays. After each start there is load that does not count, until the code is compiled.
 
-${table(['operation, clients, pipeline', 'goal', 'ratio', 'Folkmoot ops/s', 'Redis ops/s'], throughput)}
+${table(['operation, clients, pipeline', 'ratio', 'Folkmoot ops/s', 'Redis ops/s'], throughput)}
 
 Latency in milliseconds, Folkmoot / Redis (a pipeline counts as long as its last reply takes; medians over the rounds), and
 the longest delay of an event loop of a Folkmoot node in any round:
@@ -185,7 +184,7 @@ function startupSection({ startup }: Results): string {
   ];
   return `## Start
 
-Goal: below 1.5 s. ${startup.folkmootUp.length} rounds. The Redis Cluster counts as started when all six servers say \`cluster_state:ok\`;
+${startup.folkmootUp.length} rounds. The Redis Cluster counts as started when all six servers say \`cluster_state:ok\`;
 its replicas may still be copying then.
 
 ${table(['', 'seconds'], rows)}
@@ -224,17 +223,6 @@ function ratios({ rounds }: PointResults): number[] {
     const other = rounds.redis[index];
     return other === undefined ? [] : [result.opsPerSecond / other.opsPerSecond];
   });
-}
-
-function goalText(each: PointResults): string {
-  const { goal } = each.point;
-  if (goal === undefined) return '';
-  const reached =
-    'ratio' in goal
-      ? spreadOf(ratios(each)).median >= goal.ratio
-      : rates(each.rounds.folkmoot).median >= goal.opsPerSecond;
-  const wanted = 'ratio' in goal ? goal.ratio.toFixed(1) : `${thousands(goal.opsPerSecond)}/s`;
-  return `${wanted}: ${reached ? 'reached' : '**missed**'}`;
 }
 
 function describePoint({ point }: PointResults): string {

@@ -1,9 +1,7 @@
 /** The tables for people, made of nothing but the result. */
 import { type Spread, spreadOf } from '../statistics.ts';
-import { CQL_POINTS, type CqlPoint, type CqlResult, WHAT } from './load.ts';
+import { CQL_POINTS, type CqlResult, WHAT } from './load.ts';
 import type { CqlResults } from './results.ts';
-
-const GOALS: Readonly<Partial<Record<CqlPoint, string>>> = { insert: '2.0', batch: '2.0', lwt: '5.0' };
 
 export function cqlTables({ machine, nodes, clients, seconds, rounds }: CqlResults): string {
   const measured = CQL_POINTS.filter((point) => (rounds.folkmoot[point] ?? rounds.cassandra[point]) !== undefined);
@@ -24,7 +22,6 @@ export function cqlTables({ machine, nodes, clients, seconds, rounds }: CqlResul
       );
     return [
       WHAT[point],
-      GOALS[point] ?? '',
       spreadText(ratios, 1),
       spreadText(ours.map(rate), 0),
       spreadText(theirs.map(rate), 0),
@@ -45,8 +42,8 @@ export function cqlTables({ machine, nodes, clients, seconds, rounds }: CqlResul
   const count = Math.max(...measured.map((point) => rounds.folkmoot[point]?.length ?? 0), 0);
   return `Measured on ${machine.date}, commit ${machine.commit}, ${nodes} nodes each, ${clients} statements under way, ${count} rounds of ${seconds} s, ${errors} errors.
 
-| operation | goal | ratio | Folkmoot ops/s | Cassandra ops/s | 99 % in ms, F / C | server CPU us/op, F / C | load CPU us/op, F / C |
-|---|---|---|---|---|---|---|---|
+| operation | ratio | Folkmoot ops/s | Cassandra ops/s | 99 % in ms, F / C | server CPU us/op, F / C | load CPU us/op, F / C |
+|---|---|---|---|---|---|---|
 ${rows.map((row) => `| ${row} |`).join('\n')}
 `;
 }

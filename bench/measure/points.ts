@@ -18,8 +18,6 @@ export interface Point {
   readonly pipeline: number;
   /** Instead of the keys of the run. */
   readonly keyCount?: number;
-  /** The ratio (Folkmoot / Redis) to reach, or the operations a second. */
-  readonly goal?: { readonly ratio: number } | { readonly opsPerSecond: number };
   /** The same command for redis-benchmark, without the key. */
   readonly benchmarkCommand?: readonly [string, ...string[]];
 }
@@ -38,18 +36,16 @@ const set = (clients: number, pipeline = 1): Point => ({
   isWrite: true,
   clients,
   pipeline,
-  goal: { ratio: 1 },
   benchmarkCommand: ['SET', VALUE],
 });
 
-const get = (pipeline: number, ratio: number): Point => ({
+const get = (pipeline: number): Point => ({
   name: `get-50${pipeline > 1 ? `-p${pipeline}` : ''}`,
   title: `GET, 50${pipelineText(pipeline)}`,
   shape: { command: ['GET', KEY], expects: '$', members: 1 },
   isWrite: false,
   clients: 50,
   pipeline,
-  goal: { ratio },
   benchmarkCommand: ['GET'],
 });
 
@@ -59,8 +55,8 @@ export const POINTS: readonly Point[] = [
   set(50),
   set(200),
   set(50, 16),
-  get(1, 0.8),
-  get(16, 0.5),
+  get(1),
+  get(16),
   {
     name: 'incr-50',
     title: 'INCR one key, 50',
@@ -68,7 +64,6 @@ export const POINTS: readonly Point[] = [
     isWrite: true,
     clients: 50,
     pipeline: 1,
-    goal: { opsPerSecond: 20_000 },
     benchmarkCommand: ['INCR'],
   },
 ];
