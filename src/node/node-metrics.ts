@@ -13,7 +13,7 @@ export function registerNodeMetrics(
   doors: readonly Door[],
   liveness: Liveness,
 ): void {
-  metrics.gauges('folkmoot_door_open', '1 while the door lets clients in', ['door'], () =>
+  metrics.gauges('folkmoot_door_open', '1 while the door accepts clients', ['door'], () =>
     doors.map(({ name, state }) => ({ labels: { door: name }, value: state === 'serving' ? 1 : 0 })),
   );
   for (const door of doors) door.registerMetrics(metrics);
@@ -26,7 +26,7 @@ export function registerNodeMetrics(
 export function registerCertificateMetrics(metrics: Metrics, certificates: CertificateFiles): void {
   metrics.gauge(
     'folkmoot_certificate_expires_seconds',
-    'When the certificate of this node ends, in seconds since 1970',
+    'Expiry time of the TLS certificate of this node, in Unix seconds',
     () => certificates.current.expires.getTime() / 1_000,
   );
 }
@@ -34,7 +34,7 @@ export function registerCertificateMetrics(metrics: Metrics, certificates: Certi
 function registerBackup(metrics: Metrics, { backup }: Cluster): void {
   metrics.gauge(
     'folkmoot_backup_last_seal_age_seconds',
-    'Age of the newest moment that a backup has stored; infinite before the first',
+    'Age of the newest backup restore point (seal); infinite before the first one',
     () => Math.max(0, backup.node.clock.wall_ms() - (backup.lastSeal?.time_ms ?? Number.NEGATIVE_INFINITY)) / 1_000,
   );
 }
@@ -58,7 +58,7 @@ export function registerPostgresMetrics(metrics: Metrics, group: PostgresGroup):
   );
   metrics.gauges(
     'folkmoot_postgres_replayed_bytes',
-    'How far a server has replayed the log, as last heard',
+    'WAL position that a server has replayed, as last reported',
     ['server'],
     servers(({ replayedLsn }) => Number(replayedLsn)),
   );
@@ -67,7 +67,7 @@ export function registerPostgresMetrics(metrics: Metrics, group: PostgresGroup):
 function registerTablets(metrics: Metrics, cluster: Cluster): void {
   metrics.gauge(
     'folkmoot_tablets_under_replicated',
-    'Tablets of the cluster with fewer live replicas than they are to have, as this node sees it',
+    'Under-replicated tablets of the cluster (too few live replicas), as this node sees it',
     () => clusterStatus(cluster, 0).underReplicated,
   );
   const tablets = () => [...(cluster.host?.all() ?? [])];
@@ -82,25 +82,25 @@ function registerTablets(metrics: Metrics, cluster: Cluster): void {
     'Tablets that this node leads with a lease',
     () => tablets().filter((tablet) => tablet.raft.hasLease()).length,
   );
-  metrics.gauges('folkmoot_raft_term', 'Term of the group', ['tablet'], () =>
+  metrics.gauges('folkmoot_raft_term', 'Current Raft term', ['tablet'], () =>
     tablets().map((tablet) => sample(tablet.id, tablet.raft.term)),
   );
-  metrics.gauges('folkmoot_raft_commit_index', 'Highest committed entry', ['tablet'], () =>
+  metrics.gauges('folkmoot_raft_commit_index', 'Raft commit index', ['tablet'], () =>
     tablets().map((tablet) => sample(tablet.id, tablet.raft.commitIndex)),
   );
   metrics.gauges('folkmoot_raft_log_entries', 'Entries held in memory', ['tablet'], () =>
     tablets().map((tablet) => sample(tablet.id, tablet.raft.lastIndex - tablet.raft.firstIndex + 1)),
   );
-  metrics.gauge('folkmoot_tablet_open_operations', 'Operations whose outcome is open', () =>
+  metrics.gauge('folkmoot_tablet_open_operations', 'Operations in flight', () =>
     tablets().reduce((sum, tablet) => sum + tablet.openOperationCount, 0),
   );
-  metrics.gauge('folkmoot_tablet_inflight_bytes', 'Bytes evaluated and not committed', () =>
+  metrics.gauge('folkmoot_tablet_inflight_bytes', 'Bytes of uncommitted writes', () =>
     tablets().reduce((sum, tablet) => sum + tablet.inFlightBytes, 0),
   );
   metrics.gauge('folkmoot_router_waiting', 'Requests that wait for a leader', () => cluster.slots.waitingCount);
   const counters = () => cluster.host?.counters;
   metrics.counter('folkmoot_raft_entries_total', 'Log entries appended', () => counters()?.proposals ?? 0);
-  metrics.counter('folkmoot_tablet_turns_total', 'Turns of the event loop with work', () => counters()?.turns ?? 0);
+  metrics.counter('folkmoot_tablet_turns_total', 'Event loop iterations with work', () => counters()?.turns ?? 0);
   metrics.counter('folkmoot_snapshots_sent_total', 'Snapshots sent', () => counters()?.snapshotsSent ?? 0);
   metrics.counter(
     'folkmoot_snapshots_installed_total',
@@ -109,24 +109,20 @@ function registerTablets(metrics: Metrics, cluster: Cluster): void {
   );
   metrics.counter(
     'folkmoot_replicas_lost_total',
-    'Replicas given up because of damage',
+    'Replicas lost to data corruption',
     () => counters()?.replicasLost ?? 0,
   );
   metrics.counter(
     'folkmoot_replicas_rebuilt_total',
-    'Replicas that took the place of lost ones and are whole',
+    'Replicas that were completely rebuilt to replace lost ones',
     () => counters()?.replicasRebuilt ?? 0,
   );
 }
 
 function registerStorage(metrics: Metrics, cluster: Cluster): void {
-  metrics.counter(
-    'folkmoot_wal_batches_total',
-    'Durable writes of the log',
-    () => cluster.storage?.wal.durableBatch ?? 0,
-  );
-  metrics.gauge('folkmoot_wal_segments', 'Segment files in use', () => cluster.storage?.wal.segmentCount ?? 0);
-  metrics.gauge('folkmoot_wal_open_bytes', 'Bytes waiting for the log', () => cluster.storage?.wal.openBytes ?? 0);
+  metrics.counter('folkmoot_wal_batches_total', 'Synced WAL writes', () => cluster.storage?.wal.durableBatch ?? 0);
+  metrics.gauge('folkmoot_wal_segments', 'WAL segments in use', () => cluster.storage?.wal.segmentCount ?? 0);
+  metrics.gauge('folkmoot_wal_open_bytes', 'Bytes waiting for a WAL write', () => cluster.storage?.wal.openBytes ?? 0);
   metrics.gauge(
     'folkmoot_store_size_bytes',
     'Size of the store on disk',
@@ -134,10 +130,10 @@ function registerStorage(metrics: Metrics, cluster: Cluster): void {
   );
   metrics.gauge(
     'folkmoot_clock_offset_seconds',
-    'How far the clock of this machine is ahead of the time by which data expires',
+    'Clock skew: how far the clock of this machine is ahead of the cluster time',
     () => cluster.clock.machineAhead_ms / 1_000,
   );
-  metrics.gauge('folkmoot_disk_full', '1 while the disk of this node has no room and it takes no writes', () =>
+  metrics.gauge('folkmoot_disk_full', '1 while the disk of this node is full and it accepts no writes', () =>
     (cluster.host?.fullReason ?? '') === '' ? 0 : 1,
   );
   metrics.counter('folkmoot_store_flushes_total', 'Flushes into the store', () => cluster.host?.counters.flushes ?? 0);
@@ -158,7 +154,7 @@ function registerLiveness(metrics: Metrics, liveness: Liveness): void {
     liveness.stats().peers.map((peer) => ({ labels: { peer: String(peer.node) }, value: read(peer) }));
   metrics.gauges(
     'folkmoot_liveness_rtt_seconds',
-    'Last round trip to a peer',
+    'Last round-trip time to a peer',
     ['peer'],
     peers((peer) => peer.rtt_ms / 1_000),
   );
@@ -170,7 +166,7 @@ function registerLiveness(metrics: Metrics, liveness: Liveness): void {
   );
   metrics.counters(
     'folkmoot_liveness_breaks_total',
-    'Times that support for a peer ended and began anew',
+    'Times that a peer was suspected dead and came back',
     ['peer'],
     peers((peer) => peer.breaks),
   );

@@ -10,7 +10,7 @@ function announcedPort(option: PortOption) {
     min: 0,
     max: 65_535,
     placeholder: 'PORT',
-    description: `The port at which clients reach --${option}, where a port mapping changes it. 0: the same.`,
+    description: `Advertised --${option}, behind a port mapping. 0: the same.`,
     commands: START,
     reloadable: false,
   } as const satisfies OptionSpec;
@@ -27,14 +27,13 @@ export const ANNOUNCE_OPTIONS = {
     default: undefined,
     placeholder: 'HOST',
     description:
-      'The address that clients are told, where they cannot reach --listen: in front of a container network or a port mapping. The nodes go on using --listen among themselves, unless that is 0.0.0.0 or ::, or --announce-peer-port is given. Left out: --listen.',
+      'Address advertised to clients, for NAT, containers and port mappings. Nodes use it too if --listen is 0.0.0.0 or ::, or --announce-peer-port is set. Default: --listen.',
     commands: START,
     reloadable: false,
   },
   ...ANNOUNCED_PORTS,
   'announce-peer-port': {
     ...announcedPort('peer-port'),
-    description:
-      'Other nodes reach --peer-port at --announce and this port, by TCP and UDP; --join names the same. 0: no mapping.',
+    description: 'Advertised --peer-port (TCP and UDP) at --announce; use it in --join too. 0: no mapping.',
   },
 } as const satisfies Record<string, OptionSpec>;

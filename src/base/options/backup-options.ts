@@ -13,7 +13,7 @@ export const BACKUP_OPTIONS = {
     min: 100,
     max: 3_600_000,
     placeholder: 'MS',
-    description: 'With --follow: the time between two points that can be restored.',
+    description: 'With --follow: interval between restore points (seals).',
   },
   'full-every-hours': {
     ...BACKUP,
@@ -22,7 +22,7 @@ export const BACKUP_OPTIONS = {
     min: 1,
     max: 336,
     placeholder: 'HOURS',
-    description: 'With --follow: the time between two full backups.',
+    description: 'With --follow: interval between full backups.',
   },
   'max-pause-ms': {
     ...BACKUP,
@@ -31,8 +31,7 @@ export const BACKUP_OPTIONS = {
     min: 1,
     max: 5_000,
     placeholder: 'MS',
-    description:
-      'How long a seal may hold writes before it is given up and tried again. Raise it if nodes are far apart.',
+    description: 'How long a restore point may pause writes before it is retried. Raise it if nodes are far apart.',
   },
   'copy-percent': {
     ...BACKUP,
@@ -41,15 +40,14 @@ export const BACKUP_OPTIONS = {
     min: 1,
     max: 100,
     placeholder: 'PERCENT',
-    description:
-      'How much of the time a full backup copies while a node is busy with clients. With 100 it never rests.',
+    description: 'Throttle: the share of time that a full backup copies while a node is busy. 100 disables it.',
   },
   keep: {
     ...BACKUP,
     ...TEXT,
     placeholder: 'RULE',
     description:
-      'Which backups to keep, such as within=3d,last=2,daily=7,weekly=4,monthly=12. Every moment of the last day stays unless within says otherwise. Without it none is deleted.',
+      'Retention policy, such as within=3d,last=2,daily=7,weekly=4,monthly=12; within defaults to one day. Without it nothing is deleted.',
   },
   restore: {
     ...BACKUP,
@@ -65,7 +63,7 @@ export const BACKUP_OPTIONS = {
     commands: ['restore', 'backup'],
     ...TEXT,
     placeholder: 'TIME',
-    description: 'Restore the newest seal that is not later than this, such as 2026-03-01T14:30:00Z.',
+    description: 'Point in time to restore, such as 2026-03-01T14:30:00Z: the last seal up to then.',
   },
   keyspace: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore only this CQL keyspace.' },
   database: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore only this SQL database.' },
@@ -108,7 +106,6 @@ export const BACKUP_OPTIONS = {
     commands: ['restore', 'backup'],
     ...TEXT,
     placeholder: 'DIR',
-    description:
-      'Where the backup is unpacked, and stays after an interruption; a temporary folder when it is left out.',
+    description: 'Directory to unpack the backup in, kept after an interruption. Default: a temporary one.',
   },
 } as const satisfies Record<string, OptionSpec>;

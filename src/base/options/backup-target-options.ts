@@ -16,7 +16,7 @@ export const TARGET_OPTIONS = {
   's3-secret-key': {
     ...TEXT,
     placeholder: 'SECRET',
-    description: 'Its secret. Others on the machine can read flags: use FOLKMOOT_S3_SECRET_KEY.',
+    description: 'Its secret. Flags are visible to other users: prefer FOLKMOOT_S3_SECRET_KEY.',
   },
   passphrase: {
     ...TEXT,

@@ -8,7 +8,7 @@ export const CLUSTER_OPTIONS = {
     default: [],
     placeholder: 'HOST,...',
     description:
-      'The initial members (HOST or HOST:PEER-PORT), this node included; or, for a further node, members to ask. Without it the node is a cluster by itself.',
+      'Seed nodes (HOST or HOST:PEER-PORT): all initial members, this node included, or members of the cluster to join. Without it the node forms its own cluster.',
     commands: START,
     reloadable: false,
   },
@@ -31,7 +31,7 @@ export const CLUSTER_OPTIONS = {
     min: 0,
     max: 2_000,
     placeholder: 'N',
-    description: 'How many tablets to form the cluster with. 0 chooses: four for each node that it begins with.',
+    description: 'Number of tablets (shards) of a new cluster. 0: four per initial node.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -55,7 +55,7 @@ export const CLUSTER_OPTIONS = {
     max: 86_400_000,
     placeholder: 'MS',
     description:
-      'Replicas and leaders are spread evenly once all nodes have been up for so long; 0 for never. Give all nodes the same value.',
+      'Rebalance replicas and leaders once all nodes have been up this long; 0 disables it. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -9,7 +9,7 @@ export const TIMING_OPTIONS = {
     min: 10,
     max: 10_000,
     placeholder: 'MS',
-    description: 'How often two nodes tell each other that they live.',
+    description: 'Interval between heartbeats of nodes.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -21,7 +21,7 @@ export const TIMING_OPTIONS = {
     max: 60_000,
     placeholder: 'MS',
     description:
-      'How long a node stands by another without a heartbeat: the least time until a dead node is replaced as leader. At least three heartbeats.',
+      'Failure detection timeout and lease duration: the minimum time until a dead leader is replaced. At least three heartbeats.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -43,8 +43,7 @@ export const TIMING_OPTIONS = {
     min: 2,
     max: 100,
     placeholder: 'N',
-    description:
-      'Ticks without a leader, once its node has lost its support, before a replica campaigns (randomized up to twice).',
+    description: 'Election timeout in ticks, counted after --support-duration-ms; randomized up to twice this.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -55,8 +54,7 @@ export const TIMING_OPTIONS = {
     min: 10,
     max: 60_000,
     placeholder: 'MS',
-    description:
-      'How long changes may wait in memory before they go to the store. Durability does not depend on it: that is the WAL.',
+    description: 'Longest time before changes are flushed to the store. Durability rests on the WAL, not on this.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -79,7 +77,7 @@ export const TIMING_OPTIONS = {
     max: 600_000,
     placeholder: 'MS',
     description:
-      'How long a node that is told to stop spends on each of: handing over PostgreSQL, handing over tablets, closing connections.',
+      'Timeout for each step of a graceful shutdown: handing over PostgreSQL, handing over tablets, closing connections.',
     commands: LOCAL,
     reloadable: false,
   },

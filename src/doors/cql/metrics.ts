@@ -10,17 +10,17 @@ interface Measured {
 
 export function registerCqlMetrics(metrics: Metrics, door: Measured): void {
   const of = door.statistics;
-  metrics.counter('folkmoot_cql_requests_total', 'Requests of Cassandra clients taken', () => of.requests);
+  metrics.counter('folkmoot_cql_requests_total', 'CQL requests received', () => of.requests);
   metrics.counter('folkmoot_cql_prepared_total', 'Statements prepared', () => of.prepared);
   metrics.counter('folkmoot_cql_errors_total', 'Requests answered with an error', () => of.errors);
   metrics.counter(
     'folkmoot_cql_unknown_outcomes_total',
-    'Requests answered with a time-out: outcome unknown',
+    'CQL requests that timed out with an unknown outcome',
     () => of.unknownOutcomes,
   );
   metrics.counter(
     'folkmoot_cql_superseded_writes_total',
-    'Writes that lost, wholly or in part, to a newer time stamp in a tablet that this node leads',
+    'Writes that lost, wholly or in part, to a newer timestamp in a tablet that this node leads',
     () => door.supersededWrites,
   );
   metrics.counter('folkmoot_cql_connections_total', 'Cassandra connections accepted', () => of.connectionsReceived);

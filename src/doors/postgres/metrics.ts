@@ -15,8 +15,8 @@ export function registerGatewayMetrics(metrics: Metrics, door: Measured): void {
     metrics.counter(`folkmoot_postgres_gateway_${name}_total`, help, read);
   counter('clients', 'PostgreSQL clients accepted', () => of.clientsReceived);
   counter('clients_rejected', 'Clients refused because there were too many', () => of.clientsRejected);
-  counter('logins_failed', 'Log-ins with a wrong name or password', () => of.loginsFailed);
-  counter('transactions', 'Transactions that ended', () => of.transactions);
+  counter('logins_failed', 'Failed logins: wrong name or password', () => of.loginsFailed);
+  counter('transactions', 'Transactions completed', () => of.transactions);
   counter('read_transactions', 'Transactions on the read port', () => of.standbyTransactions);
   counter('reads_on_primary', 'Reads that no standby could serve in time', () => of.readsOnPrimary);
   counter('waits', 'Transactions that waited for a connection', () => of.waits);
@@ -24,7 +24,7 @@ export function registerGatewayMetrics(metrics: Metrics, door: Measured): void {
   counter('servers_opened', 'Connections to PostgreSQL opened', () => of.serversOpened);
   counter('servers_failed', 'Connections to PostgreSQL that could not be opened', () => of.serversFailed);
   counter('cancels', 'Statements cancelled by clients', () => of.cancels);
-  counter('prepared_again', 'Statements prepared on another connection', () => of.preparedAgain);
+  counter('prepared_again', 'Statements re-prepared on another connection', () => of.preparedAgain);
   counter('settings_applied', 'Connections given the settings of another session', () => of.settingsApplied);
   counter('refused', 'Statements answered with an error of the gateway', () => of.refused);
   counter('interrupted', 'Sessions that lost their connection and had not committed (57P01)', () => of.interrupted);
@@ -33,7 +33,7 @@ export function registerGatewayMetrics(metrics: Metrics, door: Measured): void {
   counter('output_bytes', 'Bytes from PostgreSQL to clients', () => of.bytesOut);
   metrics.counters(
     'folkmoot_postgres_gateway_pinned_total',
-    'Sessions that kept their connection for what they did',
+    'Sessions that were pinned to a server connection, by reason',
     ['reason'],
     () => Object.entries(of.pinned).map(([reason, value]): Sample => ({ labels: { reason }, value })),
   );
@@ -63,7 +63,7 @@ export function registerGatewayMetrics(metrics: Metrics, door: Measured): void {
   );
   metrics.gauges(
     'folkmoot_postgres_pool_servers',
-    'Connections of a pool',
+    'Server connections of a pool',
     labels,
     pools((row) => row.servers),
   );

@@ -9,7 +9,7 @@ interface Measured {
 
 export function registerRedisMetrics(metrics: Metrics, door: Measured): void {
   const of = door.statistics;
-  metrics.counter('folkmoot_redis_commands_total', 'Redis commands taken', () => of.commandsProcessed);
+  metrics.counter('folkmoot_redis_commands_total', 'Redis commands processed', () => of.commandsProcessed);
   metrics.counter('folkmoot_redis_connections_total', 'Redis connections accepted', () => of.connectionsReceived);
   metrics.counter(
     'folkmoot_redis_connections_rejected_total',
@@ -19,10 +19,10 @@ export function registerRedisMetrics(metrics: Metrics, door: Measured): void {
   metrics.gauge('folkmoot_redis_connections', 'Redis connections open', () => door.clients.size);
   metrics.counter('folkmoot_redis_error_replies_total', 'Error replies', () => of.errorReplies);
   metrics.counter('folkmoot_redis_moved_replies_total', 'MOVED replies', () => of.movedReplies);
-  metrics.counter('folkmoot_redis_forwarded_total', 'Commands sent on to another node', () => of.forwardedOut);
+  metrics.counter('folkmoot_redis_forwarded_total', 'Commands forwarded to another node', () => of.forwardedOut);
   metrics.counter(
     'folkmoot_redis_unknown_outcomes_total',
-    'Replies that said: outcome unknown',
+    'Redis commands that ended with an unknown outcome',
     () => of.unknownOutcomes,
   );
   metrics.counter('folkmoot_redis_evicted_keys_total', 'Keys evicted because of maxmemory', () => of.evictedKeys);
@@ -30,7 +30,7 @@ export function registerRedisMetrics(metrics: Metrics, door: Measured): void {
   metrics.counter('folkmoot_redis_output_bytes_total', 'Bytes written to Redis clients', () => of.bytesOut);
   metrics.counter(
     'folkmoot_redis_expired_keys_total',
-    'Keys removed because their time was over',
+    'Keys removed because their TTL has expired',
     () => of.expiredKeys,
   );
 }
