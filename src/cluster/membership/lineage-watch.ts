@@ -97,7 +97,9 @@ export class LineageWatch {
   }
 
   judge(node: NodeId, told: Lineage): Finding {
-    return compareLineage(this.#peers.get(node), told, this.#incarnations.at(-1)?.hasServed === true);
+    // Before `begin` the last incarnation is an earlier process.
+    const last = this.#incarnations.at(-1);
+    return compareLineage(this.#peers.get(node), told, last?.id === this.#options.transport.process && last.hasServed);
   }
 
   isTrusted(node: NodeId): boolean {

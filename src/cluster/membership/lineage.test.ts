@@ -3,6 +3,7 @@ import { silentLogger } from '../../base/log.ts';
 import { MemoryDisk } from '../../storage/memory-disk.test-support.ts';
 import { NEWEST_VERSION } from '../cluster-version.ts';
 import { compareLineage, type Incarnation, type Lineage } from './lineage.ts';
+import { saveLineage } from './lineage-file.ts';
 import { LineageWatch } from './lineage-watch.ts';
 
 const PEER = 2;
@@ -36,9 +37,9 @@ test('a witness that has served itself has a node rebuilt, whatever that has don
 });
 
 /** Takes the frames of a peer, and says whether it is trusted after each lineage. */
-function witness() {
+function witness(disk = new MemoryDisk()) {
   const watch = new LineageWatch({
-    disk: new MemoryDisk(),
+    disk,
     folder: '/data',
     logger: silentLogger,
     transport: { process: 1, versionOf: () => NEWEST_VERSION, sendUrgent: () => true },
@@ -48,6 +49,7 @@ function witness() {
     diverged: () => undefined,
   });
   return {
+    watch,
     trusts(told: Lineage): boolean {
       watch.frame(PEER, Buffer.concat([Buffer.of(1), Buffer.from(JSON.stringify(told))]));
       return watch.isTrusted(PEER);
@@ -77,4 +79,19 @@ test('a rolled-back node that dies before it has stored the verdict is still rol
   const restarted = folder(30, ...PUT_BACK.incarnations, run(4, 30));
   expect(trusts(restarted)).toBe(false);
   expect(trusts({ ...restarted, generation: 2 })).toBe(true);
+});
+
+test('a witness that starts has not served, whatever its last incarnation did', async () => {
+  const disk = new MemoryDisk();
+  await disk.makeFolder('/data');
+  const own = folder(70, run(1, 0, { hasServed: true }));
+  await saveLineage(disk, '/data', { own, peers: [{ node: PEER, lineage: REMEMBERED }], rolledBack: 0 });
+  const { watch } = witness(disk);
+  const wentOn = folder(99, run(1, 0), run(2, 20), run(3, 30, { hasServed: true }));
+  await watch.load();
+  expect(watch.judge(PEER, wentOn)).toBe('diverged');
+  await watch.begin(2, 70);
+  expect(watch.judge(PEER, wentOn)).toBe('diverged');
+  watch.noteServed();
+  expect(watch.judge(PEER, wentOn)).toBe('rolledBack');
 });
