@@ -150,6 +150,7 @@ export class Cluster implements Router {
           this.#copies.refused(this.#transport.triedPlace(peer), verdict);
         },
         isAlive: (node) => this.isAlive(node),
+        isBusy: (node) => options.liveness.isBusy(node),
         onPeerRestarted: () => this.#tellLiveness(),
         onUnknownMember: () => this.#search.step(),
         onGuest: (request, respond, isProven) => this.#administration.guest(request, respond, isProven),
@@ -567,6 +568,10 @@ export class Cluster implements Router {
     const replica = this.#host?.get(tablet);
     if (replica === undefined || !this.#mayServe) operation.complete(Outcome.notLeader);
     else replica.submit(operation, false);
+  }
+
+  announceWork(): void {
+    this.#host?.work.announce();
   }
 
   ledTablets(): readonly TabletId[] {

@@ -91,6 +91,8 @@ export interface Router {
   submit(operation: RoutedOperation): void;
   /** As `submit`, for one tablet that this node leads now; `Outcome.notLeader` when it does not. For background work. */
   submitToTablet(tablet: TabletId, operation: TabletOperation): void;
+  /** To be called every second at least by bounded work that keeps the main thread, so that this node is not taken for stuck. */
+  announceWork?(): void;
   /** Ids of the tablets that this node leads now. */
   ledTablets(): readonly TabletId[];
   /**

@@ -6,6 +6,7 @@ import type { ReplicaId } from '../raft/types.ts';
 import type { KeyFinder, KeyRange, OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
 import type { WalRecovery } from '../storage/wal-types.ts';
+import type { WorkListener } from './long-work.ts';
 import type { PeerLink, SupportSource } from './peer-link.ts';
 import type { Tablet, TabletLimits } from './tablet.ts';
 
@@ -19,6 +20,7 @@ export interface TabletHostOptions {
   readonly store: OrderedStore;
   readonly peers: PeerLink;
   readonly support: SupportSource;
+  readonly workListener?: WorkListener;
   /**
    * The key ranges of a tablet that may hold something of `content`, from the metadata; asked when its data is sent or removed.
    * Null while the metadata does not know the tablet.

@@ -17,6 +17,7 @@ import type { ByteKey } from '../storage/ordered-store.ts';
 import { encodeConfState, membersOf } from './conf-state-codec.ts';
 import { contradicts, hasForgotten, type LostReplica, lostReplicas } from './damage.ts';
 import { DiskRoom } from './disk-room.ts';
+import { LongWork } from './long-work.ts';
 import { LostReplicas } from './lost-replicas.ts';
 import type { Outcome, TabletOperation } from './operation.ts';
 import type { SnapshotSink } from './peer-link.ts';
@@ -38,6 +39,7 @@ export type { NewReplica, TabletHostEvents, TabletHostOptions } from './tablet-h
 
 export class TabletHost {
   readonly clock: Clock;
+  readonly work: LongWork;
   readonly counters: HostCounters = {
     turns: 0,
     proposals: 0,
@@ -71,6 +73,8 @@ export class TabletHost {
     this.#options = options;
     this.clock = clock;
     this.#log = logger;
+    const work = new LongWork(options.workListener);
+    this.work = work;
     const damaged = (tablet: Tablet, error: DamagedError): void => this.#lost.found(tablet, error);
     const reportSnapshot = (tablet: Tablet, replica: ReplicaId, complete: boolean): void => {
       if (complete) counters.snapshotsSent += 1;
@@ -82,7 +86,7 @@ export class TabletHost {
     this.#outbox = new PeerOutbox(peers, (node) => this.peerDown(node));
     const outbox = this.#outbox;
     const appended = (tablet: number, bytes: number): void => this.#flusher.appended(tablet, bytes);
-    this.#turns = new TurnDriver({ clock, wal, tablets, outbox, senders, events, counters, appended, damaged });
+    this.#turns = new TurnDriver({ clock, work, wal, tablets, outbox, senders, events, counters, appended, damaged });
     const turns = this.#turns;
     this.#flusher = new StoreFlusher({
       ...options,

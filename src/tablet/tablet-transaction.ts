@@ -6,6 +6,7 @@ import { assert, unreachable } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../storage/ordered-store.ts';
 import type { Overlay, PendingBatch } from '../storage/overlay.ts';
+import { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type Transaction } from './operation.ts';
 
 /** An entry has to fit into one frame between nodes (1 GiB), behind the smaller ones that are in it already. */
@@ -30,6 +31,7 @@ export class LeaderTransaction implements Transaction {
   batch: PendingBatch | null = null;
   readonly #overlay: Overlay;
   readonly #clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>;
+  readonly #work: LongWork;
   #batchSequence = 0;
   #active = false;
   #refusal: Outcome = Outcome.done;
@@ -38,7 +40,8 @@ export class LeaderTransaction implements Transaction {
   /** Set by the tablet. */
   deferHandover: () => (() => void) | undefined = () => undefined;
 
-  constructor(overlay: Overlay, clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>) {
+  constructor(overlay: Overlay, clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>, work = new LongWork()) {
+    this.#work = work;
     this.#overlay = overlay;
     this.#clock = clock;
   }
@@ -73,18 +76,22 @@ export class LeaderTransaction implements Transaction {
   }
 
   get(key: ByteKey): Buffer | undefined {
-    return this.#overlay.getNewest(key);
+    const value = this.#overlay.getNewest(key);
+    this.#work.step(value);
+    return value;
   }
 
   put(key: ByteKey, value: Buffer): void {
     assert(key.length <= KEY_BYTES_MAX, 'a key is longer than the store allows');
     const batch = this.#writable();
+    this.#work.step(value);
     batch.put(key, value);
     if (batch.bytes > ENTRY_BYTES_MAX) throw new RefusedError('an entry is longer than a frame between nodes');
     if (batch.bytes > this.roomBytes) throw new RefusedError('the disk has no room for the entry', Outcome.full);
   }
 
   delete(key: ByteKey): void {
+    this.#work.step();
     this.#writable().delete(key);
   }
 
@@ -93,7 +100,7 @@ export class LeaderTransaction implements Transaction {
   }
 
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
-    this.#overlay.scan(lo, hi, reverse, true, visit);
+    this.#work.scan(this.#overlay, lo, hi, reverse, true, visit);
   }
 
   count(lo: ByteKey, hi: ByteKey): number {
@@ -122,13 +129,17 @@ export class AppliedTransaction implements Transaction {
   readonly term = 0;
   readonly sequence = 0;
   readonly #overlay: Overlay;
+  readonly #work: LongWork;
 
-  constructor(overlay: Overlay) {
+  constructor(overlay: Overlay, work: LongWork) {
     this.#overlay = overlay;
+    this.#work = work;
   }
 
   get(key: ByteKey): Buffer | undefined {
-    return this.#overlay.getApplied(key);
+    const value = this.#overlay.getApplied(key);
+    this.#work.step(value);
+    return value;
   }
 
   put(): void {
@@ -144,7 +155,7 @@ export class AppliedTransaction implements Transaction {
   }
 
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
-    this.#overlay.scan(lo, hi, reverse, false, visit);
+    this.#work.scan(this.#overlay, lo, hi, reverse, false, visit);
   }
 
   count(lo: ByteKey, hi: ByteKey): number {

@@ -29,6 +29,7 @@ import { DamagedError } from '../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../storage/ordered-store.ts';
 import type { Overlay, PendingBatch } from '../storage/overlay.ts';
 import { Handover } from './handover.ts';
+import type { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type TabletOperation, type Transaction } from './operation.ts';
 import { AppliedTransaction, LeaderTransaction } from './tablet-transaction.ts';
 
@@ -49,6 +50,7 @@ export interface TabletLimits {
 /** What a tablet asks of the host that drives it. */
 export interface TabletHostLink {
   readonly clock: Clock;
+  readonly work: LongWork;
   /** The tablet has output to be taken at the end of this turn. */
   markDirty(tablet: Tablet): void;
   /** `operation.complete(outcome)` at the end of this turn, after all state has settled. */
@@ -182,10 +184,10 @@ export class Tablet {
     this.#host = options.host;
     this.#limits = options.limits;
     this.#log = options.logger;
-    this.#transaction = new LeaderTransaction(options.overlay, options.host.clock);
+    this.#transaction = new LeaderTransaction(options.overlay, options.host.clock, options.host.work);
     // Raft may have stepped down in this turn, which `serving` shows only at its end.
     this.#transaction.deferHandover = () => (this.raft.isLeader ? this.#handover.defer() : undefined);
-    this.#appliedTransaction = new AppliedTransaction(options.overlay);
+    this.#appliedTransaction = new AppliedTransaction(options.overlay, options.host.work);
   }
 
   /** Whether operations submitted now are evaluated here. */
@@ -234,9 +236,12 @@ export class Tablet {
     const transaction = this.#transaction;
     transaction.roomBytes = this.entryBytesMax;
     transaction.begin(this.#refusal());
+    const { work } = this.#host;
+    work.begin(this.raft);
     try {
       operation.execute(transaction);
     } catch (error) {
+      work.end();
       transaction.end();
       if (error instanceof RefusedError) {
         if (transaction.wrote) this.#dropOpenBatch();
@@ -247,6 +252,7 @@ export class Tablet {
       operation.complete(Outcome.notLeader);
       return;
     }
+    work.end();
     transaction.end();
     if (transaction.wrote) {
       (isPaced ? this.#openOperations : this.#openPrompt).push(operation);
@@ -257,11 +263,16 @@ export class Tablet {
     const dependsOn = this.overlay.dependsOn;
     if (dependsOn !== 0) {
       this.#completeWithBatch(dependsOn, operation);
-    } else if (this.raft.hasLease()) {
+    } else if (this.#ranUnderLease) {
       operation.complete(Outcome.done);
     } else {
       this.#awaitQuorum(0, operation);
     }
+  }
+
+  /** Of the operation that was just evaluated. */
+  get #ranUnderLease(): boolean {
+    return this.#host.work.hadLease || this.raft.hasLease();
   }
 
   /** What a write that comes now is refused with; `done` when it is not. */
@@ -573,7 +584,7 @@ export class Tablet {
     }
     // Votes for the batch may already be under way while their givers elect someone else: its commit alone does not prove
     // that this replica led when the read ran. A lease does; so does a batch that is proposed after the read (above).
-    if (this.raft.hasLease()) this.#completeAfterCommit(sequence, operation);
+    if (this.#ranUnderLease) this.#completeAfterCommit(sequence, operation);
     else this.#awaitQuorum(sequence, operation);
   }
 

@@ -14,6 +14,7 @@ import { type Message, MessageType } from '../raft/types.ts';
 import type { DamagedError } from '../storage/errors.ts';
 import type { Wal } from '../storage/wal.ts';
 import { CommitNews } from './commit-news.ts';
+import type { LongWork } from './long-work.ts';
 import { Outcome, type TabletOperation } from './operation.ts';
 import type { PeerOutbox } from './peer-outbox.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
@@ -30,6 +31,7 @@ interface Waiting {
 
 export interface TurnDriverOptions {
   readonly clock: Clock;
+  readonly work: LongWork;
   readonly wal: Wal;
   /** The replicas of this node; a tablet that is not in it any more is passed over. */
   readonly tablets: ReadonlyMap<number, Tablet>;
@@ -44,6 +46,7 @@ export interface TurnDriverOptions {
 
 export class TurnDriver implements TabletHostLink {
   readonly clock: Clock;
+  readonly work: LongWork;
   readonly #wal: Wal;
   readonly #tablets: ReadonlyMap<number, Tablet>;
   readonly #outbox: PeerOutbox;
@@ -74,6 +77,7 @@ export class TurnDriver implements TabletHostLink {
 
   constructor(options: TurnDriverOptions) {
     this.clock = options.clock;
+    this.work = options.work;
     this.#wal = options.wal;
     this.#tablets = options.tablets;
     this.#outbox = options.outbox;

@@ -6,7 +6,8 @@
  *
  *  1. A sends every peer a heartbeat per interval, with its time and the ages of its main loop and of its running fdatasync.
  *  2. B answers "I support you, in generation g, for D from now" and keeps that as its promise. It does not answer when A is
- *     stuck: the worker of a wedged node goes on sending.
+ *     stuck: the worker of a wedged node goes on sending. A main loop that is late in work which it has announced is busy, not
+ *     stuck. That only keeps promises going, so no lease rests on it.
  *  3. A counts on the support from when it sent the heartbeat, for 0.9 D. B made its promise later than that, and 0.1 D covers
  *     clocks that run at different speeds. No two clocks are ever compared.
  *  4. A generation is one unbroken stretch. When B's promise has run out, or B's main thread withdrew it, the next answer has
@@ -32,6 +33,8 @@ import { LIVENESS_EPOCH_MAX } from './liveness.ts';
 import { type LivenessMemory, PROMISE_MS_MAX } from './memory.ts';
 
 export const GENERATIONS_PER_EPOCH = 2 ** 24;
+/** A main loop that is less late is not called busy: a node that always has long work must still be heard on its connections. */
+const BUSY_AFTER_MS = 300;
 
 export interface LivenessCorePeer {
   readonly node: NodeId;
@@ -156,6 +159,7 @@ export class LivenessCore {
     out.epoch = this.#identity.epoch;
     out.loopAge_ms = this.#memory.loopAge_ms(now_ms);
     out.syncAge_ms = this.#memory.syncAge_ms(now_ms);
+    out.isBusy = out.loopAge_ms > BUSY_AFTER_MS && this.#memory.workAge_ms(now_ms) <= this.#options.work_age_ms_max;
     for (const peer of this.#peers) {
       if (this.#blocked.has(peer.node)) continue;
       peer.sequence++;
@@ -271,7 +275,12 @@ export class LivenessCore {
     const now_ms = this.#world.now_ms();
     peer.heartbeatSeen = datagram.sequence;
     this.#noteGap(peer, now_ms);
-    if (datagram.loopAge_ms > this.#options.loop_age_ms_max || datagram.syncAge_ms > this.#options.sync_age_ms_max) {
+    // The end of a sync is not noticed either while the loop is busy.
+    if (datagram.isBusy) this.#memory.heardBusy(peer.slot, now_ms);
+    else if (
+      datagram.loopAge_ms > this.#options.loop_age_ms_max ||
+      datagram.syncAge_ms > this.#options.sync_age_ms_max
+    ) {
       peer.refused++;
       return;
     }

@@ -1,7 +1,7 @@
 /**
  * The datagrams of liveness: a heartbeat, and the support that answers it. One fixed layout for both, little-endian.
  *
- *    0 magic u32 "FMLV"        4 version u8      5 type u8 (1 heartbeat, 2 support)   6 zero u16
+ *    0 magic u32 "FMLV"        4 version u8      5 type u8 (1 heartbeat, 2 support)   6 flags u16 (1 busy)
  *    8 cluster id 16 bytes    24 from u32       28 to u32
  *   32 epoch of the sender f64                  40 sequence of the heartbeat f64
  *   48 monotonic time in us at which the heartbeat was sent, by its sender's clock; echoed f64
@@ -12,7 +12,7 @@
  *   76 age of the running fdatasync in ms u32   76 zero u32
  *   80 seal 32 bytes: HMAC-SHA256 over the bytes before it with the key of the cluster; zero without one
  *
- * Version log: 1, first.
+ * Version log: 1, first. The flags were zero before 0.3, and are not read there: such a node takes a busy peer for a stuck one.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { LIVENESS_EPOCH_MAX } from './liveness.ts';
@@ -21,6 +21,7 @@ export const DATAGRAM_BYTES = 112;
 const SEAL_AT = 80;
 const MAGIC = 0x564c4d46;
 const VERSION = 1;
+const BUSY = 1;
 
 export const DatagramType = { heartbeat: 1, support: 2 } as const;
 export type DatagramType = (typeof DatagramType)[keyof typeof DatagramType];
@@ -42,6 +43,8 @@ export interface Datagram {
   /** In heartbeats. */
   loopAge_ms: number;
   syncAge_ms: number;
+  /** In heartbeats: the main loop is late because of work that it has announced. */
+  isBusy: boolean;
 }
 
 export function newDatagram(): Datagram {
@@ -57,6 +60,7 @@ export function newDatagram(): Datagram {
     promise_ms: 0,
     loopAge_ms: 0,
     syncAge_ms: 0,
+    isBusy: false,
   };
 }
 
@@ -70,6 +74,7 @@ export function encodeDatagram(datagram: Datagram, clusterId: Uint8Array, key: B
   bytes.writeUInt32LE(MAGIC, 0);
   bytes[4] = VERSION;
   bytes[5] = datagram.type;
+  bytes[6] = isHeartbeat && datagram.isBusy ? BUSY : 0;
   bytes.set(clusterId, 8);
   bytes.writeUInt32LE(datagram.from, 24);
   bytes.writeUInt32LE(datagram.to, 28);
@@ -115,6 +120,7 @@ export function decodeDatagram(bytes: Buffer, clusterId: Buffer, into: Datagram,
   into.promise_ms = isHeartbeat ? 0 : bytes.readUInt32LE(72);
   into.loopAge_ms = isHeartbeat ? bytes.readUInt32LE(72) : 0;
   into.syncAge_ms = isHeartbeat ? bytes.readUInt32LE(76) : 0;
+  into.isBusy = isHeartbeat && (bytes.readUInt16LE(6) & BUSY) !== 0;
   const valid =
     isCount(into.epoch) &&
     into.epoch >= 1 &&

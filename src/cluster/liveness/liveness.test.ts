@@ -321,6 +321,29 @@ describe('a node that is stuck', () => {
     expect(b.liveness.supportFor(1)).toBeGreaterThan(0);
   });
 
+  it('keeps its support while it announces work, and loses it when the announcements end', async () => {
+    const [a, b] = await pair();
+    const generation = b.liveness.supportFor(1);
+    wedge(a);
+    a.liveness.syncStarted();
+    for (let second = 0; second < 20; second++) {
+      a.liveness.announceWork();
+      base.advance(1_000);
+      expect([a.liveness.supportFrom(2), b.liveness.isBusy(1)]).toEqual([generation, true]);
+    }
+    base.advance(4_800);
+    expect([b.liveness.supportFor(1), b.liveness.isBusy(1)]).toEqual([0, false]);
+  });
+
+  it('is not excused by work that it announced in an earlier turn', async () => {
+    const [a, b] = await pair();
+    a.liveness.announceWork();
+    a.liveness.mainLoopTurn();
+    wedge(a);
+    base.advance(1_800);
+    expect(b.liveness.supportFor(1)).toBe(0);
+  });
+
   it('loses its support when its disk does not sync', async () => {
     const [a, b] = await pair();
     a.liveness.syncStarted();

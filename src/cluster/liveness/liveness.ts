@@ -19,6 +19,8 @@ export interface LivenessOptions {
   readonly promise_used: number;
   /** A node whose main loop did not turn for so long is not supported. */
   readonly loop_age_ms_max: number;
+  /** So long after its last announcement, work still counts as going on: enough to sort and to encode what was read. */
+  readonly work_age_ms_max: number;
   /** A node whose fdatasync takes so long is not supported. */
   readonly sync_age_ms_max: number;
   /** Hexadecimal; seals every datagram, so that nobody else can promise anything in a node's name. Empty: no seal. */
@@ -30,6 +32,7 @@ export const defaultLivenessOptions: LivenessOptions = {
   promise_ms: 600,
   promise_used: 0.9,
   loop_age_ms_max: 1000,
+  work_age_ms_max: 5000,
   sync_age_ms_max: 5000,
   sealKey: '',
 };
@@ -138,6 +141,10 @@ export interface Liveness {
   onFailed: (error: Error) => void;
   /** The main loop turns. Cheap; called by itself 20 times a second, and by whoever knows of turns in between. */
   mainLoopTurn(): void;
+  /** The main loop is in bounded work that makes progress. Until its next turn, peers do not take this node for stuck. */
+  announceWork(): void;
+  /** `node` is in such work, or was a moment ago: nothing is to be expected on its connections. */
+  isBusy(node: NodeId): boolean;
   /** An fdatasync on which acknowledgements wait begins, ends. One at a time. */
   syncStarted(): void;
   syncFinished(): void;

@@ -161,6 +161,16 @@ export class LivenessMain implements Liveness {
     this.#memory.loopTurned(now_ms);
   }
 
+  announceWork(): void {
+    this.#memory.workAnnounced(this.#clock.monotonic_ms());
+  }
+
+  isBusy(node: NodeId): boolean {
+    const words = this.#words.get(node);
+    if (words === undefined) return false;
+    return this.#memory.busyAge_ms(words.slot, this.#clock.monotonic_ms()) < this.#options.promise_ms;
+  }
+
   syncStarted(): void {
     this.#syncStartedAt_ms = this.#clock.monotonic_ms();
     this.#memory.syncStarted(this.#syncStartedAt_ms);

@@ -54,6 +54,7 @@ export const PROMISE_MS_MAX = 60_000;
 /** Words of slot 0, which is this node's own. */
 const LOOP_AT = 0;
 const SYNC_SINCE = 1;
+const WORK_AT = 2;
 
 /** Words of a peer's slot. */
 const GIVEN = 0;
@@ -66,6 +67,7 @@ const LENGTH = 7;
 const GENERATION_HIGH = 8;
 const GENERATION_LOW = 9;
 const EPOCH = 12;
+const BUSY_AT = 13;
 
 /** An age beyond what can be told apart. */
 export const AGE_MS_MAX = 2 ** 31 - 1;
@@ -86,6 +88,11 @@ export class LivenessMemory {
 
   loopTurned(now_ms: number): void {
     Atomics.store(this.#words, LOOP_AT, timeWord(now_ms));
+    Atomics.store(this.#words, WORK_AT, 0);
+  }
+
+  workAnnounced(now_ms: number): void {
+    Atomics.store(this.#words, WORK_AT, timeWord(now_ms));
   }
 
   syncStarted(now_ms: number): void {
@@ -100,6 +107,11 @@ export class LivenessMemory {
 
   loopAge_ms(now_ms: number): number {
     return ageOf(Atomics.load(this.#words, LOOP_AT), now_ms);
+  }
+
+  /** Since the last announcement; `AGE_MS_MAX` when the loop has turned after it. */
+  workAge_ms(now_ms: number): number {
+    return this.#ageIfSet(WORK_AT, now_ms);
   }
 
   /** 0 when no sync is running. */
@@ -202,6 +214,23 @@ export class LivenessMemory {
     into.generation = generationHigh * TWO_32 + (generationLow >>> 0);
     into.until_ms = (untilHigh * TWO_32 + (untilLow >>> 0)) / 1000;
     into.length_ms = length_ms;
+  }
+
+  // ---- Peers that are busy
+
+  /** Worker. */
+  heardBusy(slot: number, now_ms: number): void {
+    Atomics.store(this.#words, slot * WORDS_PER_SLOT + BUSY_AT, timeWord(now_ms));
+  }
+
+  /** Main: since the peer last said that it is busy. */
+  busyAge_ms(slot: number, now_ms: number): number {
+    return this.#ageIfSet(slot * WORDS_PER_SLOT + BUSY_AT, now_ms);
+  }
+
+  #ageIfSet(at: number, now_ms: number): number {
+    const word = Atomics.load(this.#words, at);
+    return word === 0 ? AGE_MS_MAX : ageOf(word, now_ms);
   }
 
   // ---- Epochs

@@ -61,6 +61,7 @@ export function makeHost(from: {
       openSnapshot: (to, header) => openSnapshot(transport, to, header),
     },
     support: options.liveness,
+    workListener: options.liveness,
     rangesOf: from.rangesOf,
     silentUntil_ms:
       identity.epoch === 1 ? 0 : options.bornAt_ms + Math.max(isTorn ? TORN_TAIL_SILENCE_MS : 0, promise_ms),

@@ -9,6 +9,7 @@ test.each([600, 10_000])('only a peer whose support of %i ms is renewed without 
   let ignored: number[] = [];
   const liveness: Partial<Liveness> = {
     supportFor: () => 1,
+    isBusy: () => false,
     block: (_nodes, deafTo = []) => {
       ignored = [...deafTo];
     },

@@ -44,7 +44,8 @@ export class StreamWatch {
       this.#streams.set(node, stream);
       const isHeard = received_bytes !== stream.received_bytes;
       stream.received_bytes = received_bytes;
-      stream.unheard_ms = isHeard || this.#liveness.supportFor(node) === 0 ? 0 : stream.unheard_ms + interval_ms;
+      if (isHeard || this.#liveness.supportFor(node) === 0) stream.unheard_ms = 0;
+      else if (!this.#liveness.isBusy(node)) stream.unheard_ms += interval_ms;
       if (isHeard && this.#ignored.delete(node)) this.#tellLiveness();
       const reports = this.#transport.versionOf(node) >= ClusterVersion.v0_3;
       if (stream.unheard_ms < (reports ? this.#unreported_ms_max : this.#unheard_ms_max) || this.#ignored.has(node))

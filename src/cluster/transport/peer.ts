@@ -52,6 +52,7 @@ export interface LinkOwner {
   /** Members that do not speak this version are refused. */
   readonly version_min: number;
   isAlive(node: NodeId): boolean;
+  isBusy(node: NodeId): boolean;
   isBlocked(node: NodeId): boolean;
   /** True: whatever the node sends gets lost. */
   isDeafTo(node: NodeId): boolean;
@@ -488,7 +489,7 @@ export class PeerLink {
     }
     this.#flaps = 0;
     // Intervals of this node's own loop are counted, not time: after a stall of ours the peer's bytes are read first.
-    this.#silentIntervals++;
+    if (!this.#owner.isBusy(this.node)) this.#silentIntervals++;
     if (this.#silentIntervals > this.#owner.options.silent_intervals_max) {
       this.reset('the peer is silent');
       return;

@@ -340,6 +340,10 @@ export class Transport {
     this.#callbacks.onUnknownMember?.();
   }
 
+  isBusy(node: NodeId): boolean {
+    return this.#callbacks.isBusy?.(node) ?? false;
+  }
+
   isAlive(node: NodeId): boolean {
     return this.#callbacks.isAlive?.(node) ?? false;
   }

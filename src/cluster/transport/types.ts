@@ -102,6 +102,8 @@ export interface TransportCallbacks {
   onRefused?(node: NodeId, reason: string, verdict: number): void;
   /** Whether the incarnation of a peer that was accepted last still gives signs of life. Then no other takes its place. */
   isAlive?(node: NodeId): boolean;
+  /** Whether a peer is known to be in long work. Its silence does not count meanwhile. */
+  isBusy?(node: NodeId): boolean;
   /** Another incarnation of the peer has been accepted. */
   onPeerRestarted?(node: NodeId): void;
   onGuest?: GuestHandler;

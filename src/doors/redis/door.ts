@@ -110,6 +110,7 @@ export class RedisDoor implements Door {
       table,
       logger,
       clock,
+      announceWork: () => router.announceWork?.(),
       runTime_ms: () => configuration.scriptTime_ms,
       denied: (username, denial) => acl.log.add({ ...denial, context: 'lua', username, client: '' }),
       permissionsOf: (user) => acl.permissionsOf(user),

@@ -9,7 +9,7 @@ import type { KeyObserver } from '../keys/keyspace.ts';
 import { expireOf } from '../keys/value.ts';
 import type { Requester } from '../protocol/pending-reply.ts';
 import type { Request } from '../protocol/request.ts';
-import { CHANGED_KEYS, changedBy, FLUSHED, type Message, type MessageKind } from '../pubsub/kinds.ts';
+import { CHANGED_KEYS, changedBy, FLUSHED, type Message, type MessageKind, memoryOf } from '../pubsub/kinds.ts';
 import { type KeyChange, nameEvents } from './command-events.ts';
 
 export interface Audience {
@@ -29,6 +29,8 @@ export interface Audience {
 export class Effects implements KeyObserver {
   readonly audience: Audience;
   messages: Message[] | undefined;
+  /** The memory that `messages` take. */
+  messageBytes = 0;
   /** Whose changes these are. */
   author: Requester | undefined;
   /** Those of the command that runs. */
@@ -41,12 +43,14 @@ export class Effects implements KeyObserver {
 
   begin(now_ms: number): void {
     this.messages = undefined;
+    this.messageBytes = 0;
     this.author = undefined;
     this.#changes = undefined;
     this.#now_ms = now_ms;
   }
 
   publish(kind: MessageKind, channel: string, bytes: Buffer): void {
+    this.messageBytes += memoryOf(channel, bytes);
     this.messages ??= [];
     this.messages.push({ kind, channel, bytes });
   }

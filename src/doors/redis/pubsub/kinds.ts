@@ -22,3 +22,10 @@ export interface Message {
   readonly channel: string;
   readonly bytes: Buffer;
 }
+
+const MESSAGE_OVERHEAD_BYTES = 128;
+
+/** What a message takes in memory. */
+export function memoryOf(channel: string, bytes: Buffer): number {
+  return MESSAGE_OVERHEAD_BYTES + channel.length + bytes.length;
+}

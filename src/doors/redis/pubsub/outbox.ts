@@ -10,7 +10,7 @@ import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts'
 import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
 import { encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
-import { FLUSHED, type Message } from './kinds.ts';
+import { FLUSHED, type Message, memoryOf } from './kinds.ts';
 import { Word } from './news.ts';
 
 const BATCH_BYTES_MAX = 262_144;
@@ -24,8 +24,6 @@ export const BACKLOG_BYTES_MAX = 32 * 1_048_576;
 const BACKLOG_BATCHES_MAX = 1_024;
 /** The bytes for a node that answers: many senders, or some who do not wait, can be faster than it. */
 const QUEUE_BYTES_MAX = 8 * BACKLOG_BYTES_MAX;
-/** What a message takes in memory beside its bytes. */
-const MESSAGE_OVERHEAD_BYTES = 128;
 
 /** Where a message was made. */
 export interface Stamp {
@@ -152,7 +150,7 @@ export class Outbox {
   }
 
   #put(batch: Batch, envelope: Envelope): void {
-    const bytes = MESSAGE_OVERHEAD_BYTES + envelope.channel.length + envelope.bytes.length;
+    const bytes = memoryOf(envelope.channel, envelope.bytes);
     batch.envelopes.push(envelope);
     batch.bytes += bytes;
     this.#bytes += bytes;

@@ -1,13 +1,18 @@
 /** Commands that a connection's node answers itself, as scripts have them: a script may run on another node. */
 
 import type { CommandContext } from '../execution/context.ts';
+import { AbandonedError } from '../protocol/errors.ts';
+
+/** Messages are kept until the commit, outside Lua and its memory limit. */
+const PUBLISHED_MB_MAX = 256;
+
 import type { Command } from '../table/command-table.ts';
 
 const COMMANDS: Readonly<Record<string, (context: CommandContext) => void>> = {
   ping: ({ request, reply }) => (request.count > 1 ? reply.bulk(request.bytes(1)) : reply.status('PONG')),
   echo: ({ request, reply }) => reply.bulk(request.bytes(1)),
-  publish: (context) => publishAtCommit(context, 'channel'),
-  spublish: (context) => publishAtCommit(context, 'shard'),
+  publish: (context) => publishForScript(context, 'channel'),
+  spublish: (context) => publishForScript(context, 'shard'),
   /** It stands still while a script runs. */
   time: ({ now_ms, reply }) => {
     reply.array(2);
@@ -15,6 +20,14 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => void>> = {
     reply.text(String(Math.floor((now_ms % 1_000) * 1_000)));
   },
 };
+
+function publishForScript(context: CommandContext, kind: 'channel' | 'shard'): void {
+  publishAtCommit(context, kind);
+  if (context.effects.messageBytes <= PUBLISHED_MB_MAX * 1_048_576) return;
+  throw new AbandonedError(
+    `ERR the script publishes more than ${PUBLISHED_MB_MAX} MB; nothing of it was executed, spread the messages over several calls`,
+  );
+}
 
 /** Sent when what the script or transaction has written is committed. */
 export function publishAtCommit(context: CommandContext, kind: 'channel' | 'shard'): void {

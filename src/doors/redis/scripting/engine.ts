@@ -25,12 +25,15 @@ import { SANDBOX, SANDBOX_NAME } from './sandbox.ts';
 
 /** Lua's memory does not shrink: above this it is given back as a whole. */
 const MEMORY_KEPT_MAX = 64 * 1_048_576;
+const ANNOUNCE_INTERVAL_MS = 20;
 
 export interface EngineContext extends CallerContext {
   readonly logger: Logger;
   readonly clock: Clock;
   /** How long a script may run. */
   readonly runTime_ms: () => number;
+  /** A script takes long, and is within its limit: `Router.announceWork`. */
+  readonly announceWork: () => void;
 }
 
 /** What to run, and with what. */
@@ -59,6 +62,7 @@ export class ScriptEngine {
   readonly #random = new ScriptRandom();
   #json: JsonSettings = newJsonSettings();
   #end_ms = 0;
+  #announceAt_ms = 0;
   readonly #globals: number;
   /** The table behind the globals. */
   readonly #behind: number;
@@ -158,7 +162,9 @@ export class ScriptEngine {
   #start(): void {
     this.#json = newJsonSettings();
     this.#random.forgetSeed();
-    this.#end_ms = this.#host.clock.monotonic_ms() + this.#host.runTime_ms();
+    const now_ms = this.#host.clock.monotonic_ms();
+    this.#end_ms = now_ms + this.#host.runTime_ms();
+    this.#announceAt_ms = now_ms + ANNOUNCE_INTERVAL_MS;
     this.isRunning = true;
   }
 
@@ -259,7 +265,13 @@ export class ScriptEngine {
 
   /** Out of Lua whatever catches errors there. */
   readonly #checkTime = (): void => {
-    if (!this.isRunning || this.#host.clock.monotonic_ms() < this.#end_ms) return;
+    if (!this.isRunning) return;
+    const now_ms = this.#host.clock.monotonic_ms();
+    if (now_ms >= this.#announceAt_ms) {
+      this.#announceAt_ms = now_ms + ANNOUNCE_INTERVAL_MS;
+      this.#host.announceWork();
+    }
+    if (now_ms < this.#end_ms) return;
     this.#isUnfit = true;
     const limit_ms = this.#host.runTime_ms();
     throw new AbandonedError(
