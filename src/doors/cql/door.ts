@@ -16,6 +16,7 @@ import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts
 import { FlushQueue } from '../common/flush-queue.ts';
 import { CqlError, ErrorCode } from './errors.ts';
 import { registerCqlMetrics } from './metrics.ts';
+import { sandbox } from './planning/routines/sandbox.ts';
 import { ByteWriter } from './protocol/byte-writer.ts';
 import { VERSION_MAX, writeFrame } from './protocol/frames.ts';
 import { Opcode } from './protocol/messages.ts';
@@ -144,6 +145,8 @@ export class CqlDoor implements Door {
     registerCqlMetrics(metrics, this);
   }
 
+  readonly #announceWork = (): void => this.#options.router.announceWork?.();
+
   async start(): Promise<void> {
     const { port, schema, clock } = this.#options;
     await this.#ports.listen('cql', port, (socket) => this.#accept(socket));
@@ -165,6 +168,7 @@ export class CqlDoor implements Door {
     this.#startUps = clock.every(START_UP_CHECK_MS, () => {
       for (const connection of this.#connections) connection.closeUnlessStarted(START_UP_PATIENCE_MS);
     });
+    sandbox.onWork.add(this.#announceWork);
     this.#options.background.start();
     void this.#catchUp();
   }
@@ -191,6 +195,7 @@ export class CqlDoor implements Door {
   }
 
   async stop(): Promise<void> {
+    sandbox.onWork.delete(this.#announceWork);
     this.#options.background.stop();
     this.#events.stop();
     this.#startUps?.cancel();

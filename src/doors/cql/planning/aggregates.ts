@@ -9,6 +9,8 @@ import { averageFold, sumFold } from '../types/number-folds.ts';
 export interface Accumulator {
   add(value: Cell): void;
   result(): Cell;
+  /** Frees what it holds outside the heap. Called when the group ends, with or without a result. */
+  release?(): void;
 }
 
 export interface Aggregate {

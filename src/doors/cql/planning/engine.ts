@@ -56,7 +56,7 @@ export interface EngineOptions {
 }
 
 type Plan =
-  | { readonly kind: 'select'; readonly select: SelectPlan }
+  | { readonly kind: 'select'; readonly select: SelectPlan; readonly callsFunctions: boolean }
   | { readonly kind: 'modification'; readonly modification: ModificationPlan }
   | { readonly kind: 'batch'; readonly type: Batch['type']; readonly modifications: readonly ModificationPlan[] }
   | { readonly kind: 'setting'; readonly setting: SettingPlan }
@@ -168,7 +168,7 @@ export class Engine implements StatementEngine {
     switch (plan.kind) {
       case 'select':
         checkReadConsistency(options.consistency);
-        this.#select(plan.select, at, options, requester, sink);
+        this.#select(plan, at, options, requester, sink);
         return;
       case 'modification':
         checkWriteConsistency(options, [plan]);
@@ -200,7 +200,7 @@ export class Engine implements StatementEngine {
   }
 
   #select(
-    plan: SelectPlan,
+    { select: plan, callsFunctions }: Extract<Plan, { kind: 'select' }>,
     at: Evaluation,
     { pageSize: asked, pagingState }: QueryOptions,
     requester: Requester,
@@ -220,7 +220,13 @@ export class Engine implements StatementEngine {
         };
     const pageSize = plan.isGathered && !mayPageGroups(router.view()) ? 0 : asked;
     const key = router.view().clusterId;
-    const execution = new SelectExecution(source, plan, at, { pageSize, pagingState, key, clock }, sink);
+    const execution = new SelectExecution(
+      source,
+      plan,
+      at,
+      { pageSize, pagingState, key, clock, callsFunctions },
+      sink,
+    );
     if (isEstimateTable(plan.table)) this.#withEstimates(plan.reads(at), execution, sink);
     else execution.start();
   }
@@ -315,7 +321,7 @@ function planOf(statement: Syntax, context: PrepareContext): Plan {
     return { kind: 'setting', setting: new SettingPlan(statement, context) };
   switch (statement.kind) {
     case 'select':
-      return { kind: 'select', select: new SelectPlan(statement, context) };
+      return { kind: 'select', select: new SelectPlan(statement, context), callsFunctions: context.called.size > 0 };
     case 'insert':
     case 'insertJson':
     case 'update':

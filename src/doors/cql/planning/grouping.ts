@@ -74,7 +74,20 @@ export class Grouping {
     // Without GROUP BY there is a row about all rows, also where there is none.
     const group = this.#group ?? (this.#grouped.length === 0 ? this.#plan.selection.group(this.#at) : null);
     if (group === null) return null;
-    this.#group = null;
+    try {
+      return this.#resultOf(group);
+    } finally {
+      this.#group = null;
+      group.release();
+    }
+  }
+
+  /** The statement has failed. */
+  abandon(): void {
+    this.#group?.release();
+  }
+
+  #resultOf(group: Group): EndedGroup | null {
     const partition = this.#partitionKey.map((place) => this.#first[place] ?? null);
     if (!partition.every((cell, i) => isSame(cell, this.#partition[i]))) this.#partitionGroups = 0;
     this.#partition = partition;

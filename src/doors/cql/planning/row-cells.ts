@@ -1,25 +1,52 @@
-/** Rows of a page, taken apart: [int length | bytes] for each item. */
+/** Rows of pages, taken apart: [int length | bytes] for each item. */
+import type { RowPage } from '../rows/commands.ts';
 import type { Cell } from '../types/composite.ts';
 
-/** Calls `visit` for each row with its cells; the array is the same each time. */
+export class RowCursor {
+  /** Of the current row; the array is the same for each. */
+  readonly cells: Cell[];
+  readonly #pages: readonly Pick<RowPage, 'rowCount' | 'bytes'>[];
+  #page = 0;
+  #row = 0;
+  #at = 0;
+
+  constructor(pages: readonly Pick<RowPage, 'rowCount' | 'bytes'>[], itemCount: number) {
+    this.#pages = pages;
+    this.cells = new Array<Cell>(itemCount).fill(null);
+  }
+
+  /** False behind the last row. */
+  next(): boolean {
+    let page = this.#pages[this.#page];
+    while (page !== undefined && this.#row === page.rowCount) {
+      this.#page += 1;
+      this.#row = 0;
+      this.#at = 0;
+      page = this.#pages[this.#page];
+    }
+    if (page === undefined) return false;
+    const { bytes } = page;
+    const { cells } = this;
+    let at = this.#at;
+    for (let item = 0; item < cells.length; item += 1) {
+      const length = bytes.readInt32BE(at);
+      at += 4;
+      cells[item] = length < 0 ? null : bytes.subarray(at, at + length);
+      if (length > 0) at += length;
+    }
+    this.#at = at;
+    this.#row += 1;
+    return true;
+  }
+}
+
+/** Calls `visit` for each row of one page with its cells; the array is the same each time. */
 export function eachRow(
   bytes: Buffer,
   rowCount: number,
   itemCount: number,
   visit: (cells: readonly Cell[]) => void,
 ): void {
-  const cells: Cell[] = new Array<Cell>(itemCount).fill(null);
-  let at = 0;
-  for (let row = 0; row < rowCount; row += 1) {
-    for (let item = 0; item < itemCount; item += 1) {
-      const length = bytes.readInt32BE(at);
-      at += 4;
-      if (length < 0) cells[item] = null;
-      else {
-        cells[item] = bytes.subarray(at, at + length);
-        at += length;
-      }
-    }
-    visit(cells);
-  }
+  const rows = new RowCursor([{ bytes, rowCount }], itemCount);
+  while (rows.next()) visit(rows.cells);
 }

@@ -36,7 +36,7 @@ async function answerOf(
       error: resolve,
       warn: never,
     };
-    const options = { pageSize: 0, pagingState: null, key: '', clock: new StillClock() };
+    const options = { pageSize: 0, pagingState: null, key: '', callsFunctions: false, clock: new StillClock() };
     new SelectExecution(sourceOf(bytes, reject), plan, at, options, sink).start();
   });
 }

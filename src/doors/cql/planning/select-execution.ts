@@ -10,12 +10,14 @@ import type { Evaluation } from '../types/value.ts';
 import { Grouping, hasDerivableKeys } from './grouping.ts';
 import { decodePagingState, encodePagingState } from './paging-state.ts';
 import { ResultWriter } from './result-writer.ts';
-import { eachRow } from './row-cells.ts';
+import { RowCursor } from './row-cells.ts';
 import type { SelectPlan } from './select-plan.ts';
 import type { RowEvaluation } from './selection.ts';
 
 /** Rows that are read at once where all of them have to be looked at. */
 const GATHERED_ROWS = 10_000;
+/** For a statement with functions of users, in one turn of the event loop. */
+const SLICE_MS = 10;
 
 /** Nothing is read there any more. */
 const BEHIND_ALL: PagePosition = { read: 0xffffffff, after: null };
@@ -26,7 +28,9 @@ export interface SelectOptions {
   readonly pagingState: Buffer | null;
   /** Seals paging states. */
   readonly key: string;
-  readonly clock: Pick<Clock, 'endOfTurn'>;
+  readonly clock: Pick<Clock, 'endOfTurn' | 'monotonic_ms'>;
+  /** The statement calls functions of users. */
+  readonly callsFunctions: boolean;
 }
 
 /** What one page of the reads has given. */
@@ -121,28 +125,64 @@ export class SelectExecution {
   }
 
   pageDone(read: PageOfRows): void {
-    if (read.error !== null) {
-      this.#sink.error(read.error);
-      return;
-    }
+    if (read.error !== null) this.#fail(read.error);
+    else if (this.#plan.selection.isPlain && !this.#plan.isGathered && !this.#isWhole) {
+      this.#plain.push(...read.pages.map((page) => page.bytes));
+      this.#plainRows += read.rowCount;
+      this.#givePage(read);
+    } else this.#evaluate(read, new RowCursor(read.pages, this.#plan.selection.projection.wanted.length));
+  }
+
+  /** Goes through the rows of a page. Where functions of users run, others get their turn between two rows. */
+  #evaluate(read: PageOfRows, rows: RowCursor): void {
+    const { clock, callsFunctions } = this.#options;
+    const until_ms = callsFunctions ? clock.monotonic_ms() + SLICE_MS : 0;
     // Functions may fail on what a row has. Pages of other nodes come when nobody is left above who would catch that.
     try {
-      if (this.#plan.isGathered) this.#group(read);
-      else if (this.#isWhole) this.#gather(read);
-      else this.#givePage(read);
+      const visit = this.#rowVisitor();
+      this.#at.cells = rows.cells;
+      while (rows.next()) {
+        visit();
+        if (callsFunctions && clock.monotonic_ms() >= until_ms) {
+          clock.endOfTurn(() => this.#evaluate(read, rows));
+          return;
+        }
+      }
+      if (this.#grouping !== null) this.#endPageOfGroups(read, this.#grouping);
+      else if (!this.#isWhole) this.#givePage(read);
+      else if (read.next !== null) this.#readOn(read.next);
+      else this.#finish(null);
     } catch (error) {
       if (!(error instanceof CqlError)) throw error;
-      this.#sink.error(error);
+      this.#fail(error);
     }
+  }
+
+  #rowVisitor(): () => void {
+    const { isGathered, selection } = this.#plan;
+    const at = this.#at;
+    if (!isGathered) {
+      if (this.#isWhole) return () => this.#addToSorted(selection.values(at), at.cells);
+      return () => this.#writer.row(selection.values(at));
+    }
+    // Made only now, when the source has checked the client's position.
+    this.#grouping ??= new Grouping(this.#plan, at, this.#from?.after ?? null);
+    const grouping = this.#grouping;
+    const room = this.#room;
+    return () => {
+      if (grouping.isAtBoundary) this.#endGroup(grouping);
+      if (this.#writer.rowCount < room) grouping.add();
+    };
+  }
+
+  #fail(error: CqlError): void {
+    this.#grouping?.abandon();
+    this.#sink.error(error);
   }
 
   #givePage(read: PageOfRows): void {
     const { selection } = this.#plan;
     this.#left -= read.rowCount;
-    if (selection.isPlain) {
-      this.#plain.push(...read.pages.map((page) => page.bytes));
-      this.#plainRows += read.rowCount;
-    } else this.#each(read, () => this.#writer.row(selection.values(this.#at)));
     const next = this.#left > 0 ? (read.next ?? this.#afterFullPage(read.rowCount)) : null;
     // A client that wants everything at once gets it, however many pieces it comes in.
     if (next !== null && this.#options.pageSize === 0) {
@@ -165,31 +205,8 @@ export class SelectExecution {
     return pageSize > 0 && rowCount >= pageSize ? BEHIND_ALL : null;
   }
 
-  #each(read: PageOfRows, visit: () => void): void {
-    const items = this.#plan.selection.projection.wanted.length;
-    for (const page of read.pages) {
-      eachRow(page.bytes, page.rowCount, items, (cells) => {
-        this.#at.cells = cells;
-        visit();
-      });
-    }
-  }
-
-  #gather(read: PageOfRows): void {
-    this.#each(read, () => this.#addToSorted(this.#plan.selection.values(this.#at), this.#at.cells));
-    if (read.next !== null) this.#readOn(read.next);
-    else this.#finish(null);
-  }
-
-  #group(read: PageOfRows): void {
-    // Made only now, when the source has checked the client's position.
-    this.#grouping ??= new Grouping(this.#plan, this.#at, this.#from?.after ?? null);
-    const grouping = this.#grouping;
+  #endPageOfGroups(read: PageOfRows, grouping: Grouping): void {
     const room = this.#room;
-    this.#each(read, () => {
-      if (grouping.isAtBoundary) this.#endGroup(grouping);
-      if (this.#writer.rowCount < room) grouping.add();
-    });
     if (this.#writer.rowCount === room) this.#finish(room < this.#left ? grouping.position(this.#reads) : null);
     else if (read.next !== null) this.#readOn(read.next);
     else {

@@ -137,6 +137,10 @@ export class Group {
       this.#accumulators.map((accumulator) => accumulator.result()),
     );
   }
+
+  release(): void {
+    for (const accumulator of this.#accumulators) accumulator.release?.();
+  }
 }
 
 function copied(cell: Cell): Cell {

@@ -82,6 +82,34 @@ describe('functions of users', { timeout: 60_000 }, () => {
     ]);
   });
 
+  it('a fold that takes longer than one call may take finishes, and others are served between its rows', async () => {
+    await create('slow(s int, v int)', 'int', 'const last = Date.now() + 600; while (Date.now() < last); s + 1');
+    await client.query('CREATE AGGREGATE slowly(int) SFUNC slow STYPE int INITCOND 0');
+    await create('pause(v int)', 'int', 'const last = Date.now() + 600; while (Date.now() < last); v');
+    expect(await last('SELECT slowly(c) FROM t WHERE k = 0')).toBe('= 3');
+    expect((await client.query('SELECT pause(c) FROM t WHERE k = 0')).slice(1)).toEqual(['= 1', '= 2', '= 3']);
+
+    await create('stamp(v int)', 'bigint', 'const last = Date.now() + 50; while (Date.now() < last); last');
+    const turns: number[] = [];
+    const timer = setInterval(() => turns.push(Date.now()), 1);
+    const stamps = (await client.query('SELECT stamp(c) FROM t WHERE k = 0')).map((row) => Number(row.slice(2)));
+    clearInterval(timer);
+    expect(turns.some((at) => at >= Number(stamps[1]) && at < Number(stamps[3]))).toBe(true);
+  });
+
+  it('a map stays in the interpreter between rows, and a set is made a set after each', async () => {
+    const body = 'if (globalThis.last === s) s.same = (s.same ?? 0) + 1; s["k" + v] = v; globalThis.last = s';
+    await create('tally(s map<text, int>, v int)', 'map<text, int>', body);
+    await client.query('CREATE AGGREGATE tallied(int) SFUNC tally STYPE map<text, int> INITCOND {}');
+    expect(await last('SELECT tallied(c) FROM t WHERE k = 0')).toBe("= {'k1': 1, 'k2': 2, 'k3': 3, 'same': 2}");
+    expect(await last('SELECT tallied(6 / (3 - c)) FROM t WHERE k = 0')).toContain('/ by zero');
+    expect(await last('SELECT tallied(c) FROM t WHERE k = 0 GROUP BY k, c')).toBe("= {'k3': 3}");
+
+    await create('grow(s set<int>, v int)', 'set<int>', '[...s, 0, s.length]');
+    await client.query('CREATE AGGREGATE grown(int) SFUNC grow STYPE set<int> INITCOND {0}');
+    expect(await last('SELECT grown(c) FROM t WHERE k = 0')).toBe('= {0, 1, 2, 3}');
+  });
+
   it('a prepared statement calls the function that is there now', async () => {
     await create('g(a int)', 'int', '1');
     await create('g(a text)', 'int', '3');

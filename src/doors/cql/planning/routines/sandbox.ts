@@ -1,6 +1,6 @@
 /**
  * Runs the bodies of users' functions in QuickJS, compiled to WebAssembly: they see their arguments and the language, and nothing of this
- * process. Each has a runtime of its own. Arguments and results pass as JSON. It is loaded when the first function is needed.
+ * process. Each has a runtime of its own. Arguments and results pass as JSON, except the state that an aggregate keeps there. It is loaded when the first function is needed.
  */
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -18,8 +18,11 @@ export class ScriptError extends Error {
   override readonly name = 'ScriptError';
 }
 
-/** For all calls in one turn of the event loop, in which the node does nothing else. */
-const TURN_MS_MAX = 1_500;
+const CALL_MS_MAX = 1_500;
+/** No call begins once calls have taken so much of one turn of the event loop: a row or a batch can have any number of them. */
+const TURN_MS_MAX = 5_000;
+const ANNOUNCE_INTERVAL_MS = 20;
+const RESTARTING = 'the interpreter is being started anew; try again';
 /** After this much more, QuickJS is stuck in a built-in function, where it cannot stop by itself, and is thrown away. */
 const GRACE_MS = 100;
 /** For all functions together, in pages of 64 KB: 16 MB to 64 MB. */
@@ -45,19 +48,40 @@ const COMPILE = `({ argumentNames, body }) => {
     : value instanceof Map ? Object.fromEntries(value)
     : value;
   const exact = (_, value) => (value?.['\\0bigint'] === undefined ? value : BigInt(value['\\0bigint']));
-  return (text) => JSON.stringify(run(...JSON.parse(text, exact)) ?? null, plain);
+  const { isArray } = Array;
+  const { getPrototypeOf, prototype } = Object;
+  const isPlain = (value) => isArray(value) || (value != null && getPrototypeOf(value) === prototype);
+  return (text, keeps, state) => {
+    if (text === '') return JSON.stringify(state, plain);
+    const args = JSON.parse(text, exact);
+    if (state !== undefined) args[0] = state;
+    const result = run(...args);
+    return keeps && isPlain(result) ? result : JSON.stringify(result ?? null, plain);
+  };
 }`;
 
 interface Compiled {
   readonly context: QuickJSContext;
   readonly run: QuickJSHandle;
+  readonly module: QuickJSWASMModule;
+  /** The cache, and each value that is kept in it. */
+  users: number;
+}
+
+/** An array or object that a function has returned and that stays in the interpreter, until `Sandbox.release`. */
+export interface KeptValue {
+  readonly compiled: Compiled;
+  readonly handle: QuickJSHandle;
 }
 
 class Sandbox {
+  /** Told regularly while functions run: they keep the thread of every node in this process. */
+  readonly onWork = new Set<() => void>();
   #module: QuickJSWASMModule | undefined;
   #loading: Promise<void> | undefined;
   readonly #compiled = new Map<Script, Compiled>();
   #spent_ms = 0;
+  #announceAt_ms = 0;
   #deadline_ms = Number.POSITIVE_INFINITY;
 
   get isLoaded(): boolean {
@@ -73,36 +97,47 @@ class Sandbox {
 
   /** Throws `ScriptError` unless it compiles. */
   check(script: Script): void {
-    this.#limited(script, () => undefined);
+    this.#limited(script, undefined, () => undefined);
     this.#forget(script);
   }
 
   /** `args`: an array. Throws `ScriptError`. */
   call(script: Script, args: string): string {
-    return this.#limited(script, ({ context, run }) => {
-      const result = context
-        .newString(withExactIntegers(args))
-        .consume((text) => context.callFunction(run, context.undefined, text));
-      return unwrapped(context, result).consume((text) => context.getString(text));
-    });
+    return this.#limited(script, undefined, (compiled) => invoke(compiled, args, false) as string);
   }
 
-  #limited<Result>(script: Script, work: (compiled: Compiled) => Result): Result {
+  /** As `call`, with `state` in place of the first argument. The result is kept if it can be. */
+  callKeeping(script: Script, args: string, state: KeptValue | undefined): KeptValue | string {
+    return this.#limited(script, state, (compiled) => invoke(compiled, args, true, state));
+  }
+
+  /** As JSON. Throws `ScriptError`. */
+  textOf(script: Script, value: KeptValue): string {
+    return this.#limited(script, value, (compiled) => invoke(compiled, '', false, value) as string);
+  }
+
+  release({ compiled, handle }: KeptValue): void {
+    this.#leave(compiled, handle);
+  }
+
+  #limited<Result>(script: Script, kept: KeptValue | undefined, work: (compiled: Compiled) => Result): Result {
+    if (kept !== undefined && kept.compiled.module !== this.#module) throw new ScriptError(RESTARTING);
+    if (this.#spent_ms >= TURN_MS_MAX) throw new ScriptError(`functions ran longer than ${TURN_MS_MAX} ms at a time`);
     const start_ms = performance.now();
+    this.#announce(start_ms);
     if (this.#spent_ms === 0)
       setImmediate(() => {
         this.#spent_ms = 0;
       });
-    this.#deadline_ms = start_ms + TURN_MS_MAX - this.#spent_ms;
+    this.#deadline_ms = start_ms + CALL_MS_MAX;
     try {
-      if (this.#spent_ms >= TURN_MS_MAX) throw new ScriptError();
-      return work(this.#compiled.get(script) ?? this.#compile(script));
+      return work(kept?.compiled ?? this.#compiled.get(script) ?? this.#compile(script));
     } catch (error) {
       // What is no exception of the script may have left the interpreter in any state.
       if (error instanceof ScriptError && !error.message.includes('out of memory')) this.#forget(script);
       else this.#discard();
       if (performance.now() >= this.#deadline_ms)
-        throw new ScriptError(`functions ran longer than ${TURN_MS_MAX} ms at a time`);
+        throw new ScriptError(`the function ran longer than ${CALL_MS_MAX} ms`);
       throw error instanceof ScriptError ? error : new ScriptError(String(error));
     } finally {
       this.#spent_ms += performance.now() - start_ms;
@@ -111,20 +146,31 @@ class Sandbox {
   }
 
   readonly #endIfStuck = (): void => {
-    if (performance.now() >= this.#deadline_ms + GRACE_MS) throw new Error('the interpreter was interrupted');
+    const now_ms = performance.now();
+    if (now_ms >= this.#deadline_ms + GRACE_MS) throw new Error('the interpreter was interrupted');
+    this.#announce(now_ms);
   };
+
+  #announce(now_ms: number): void {
+    if (now_ms < this.#announceAt_ms) return;
+    this.#announceAt_ms = now_ms + ANNOUNCE_INTERVAL_MS;
+    for (const listener of this.onWork) listener();
+  }
 
   #compile(script: Script): Compiled {
     if (this.#compiled.size >= COMPILED_MAX) this.#forget(this.#compiled.keys().next().value as Script);
-    if (this.#module === undefined) throw new ScriptError('the interpreter is being started anew; try again');
-    const context = this.#module.newContext();
+    const module = this.#module;
+    if (module === undefined) throw new ScriptError(RESTARTING);
+    const context = module.newContext();
     context.runtime.setMaxStackSize(STACK_BYTES_MAX);
     context.runtime.setInterruptHandler(() => performance.now() >= this.#deadline_ms);
     // Noted first, so that it is freed if the body does not compile.
-    this.#compiled.set(script, { context, run: context.undefined });
+    this.#compiled.set(script, { context, run: context.undefined, module, users: 1 });
     const { argumentNames, body } = script;
     const compiled = {
       context,
+      module,
+      users: 1,
       run: unwrapped(
         context,
         context.evalCode(`(${COMPILE})(${JSON.stringify({ argumentNames, body })})`, 'function', { type: 'global' }),
@@ -137,9 +183,18 @@ class Sandbox {
   #forget(script: Script): void {
     const compiled = this.#compiled.get(script);
     this.#compiled.delete(script);
+    if (compiled !== undefined) this.#leave(compiled);
+  }
+
+  /** The last user frees the runtime. */
+  #leave(compiled: Compiled, handle?: QuickJSHandle): void {
+    if (compiled.module !== this.#module) return;
+    compiled.users -= 1;
     try {
-      compiled?.run.dispose();
-      compiled?.context.dispose();
+      handle?.dispose();
+      if (compiled.users > 0) return;
+      compiled.run.dispose();
+      compiled.context.dispose();
     } catch {
       // QuickJS aborts when it finds that it has lost track of an object.
       this.#discard();
@@ -175,6 +230,19 @@ async function loadModule(atWork: () => void): Promise<QuickJSWASMModule> {
       emscriptenModule: { instantiateWasm },
     }),
   );
+}
+
+function invoke(compiled: Compiled, args: string, keeps: boolean, state?: KeptValue): KeptValue | string {
+  const { context, run } = compiled;
+  const rest =
+    keeps || state !== undefined ? [keeps ? context.true : context.false, state?.handle ?? context.undefined] : [];
+  const result = context
+    .newString(withExactIntegers(args))
+    .consume((text) => context.callFunction(run, context.undefined, text, ...rest));
+  const handle = unwrapped(context, result);
+  if (!keeps || context.typeof(handle) !== 'object') return handle.consume((text) => context.getString(text));
+  compiled.users += 1;
+  return { compiled, handle };
 }
 
 function unwrapped(context: QuickJSContext, result: ReturnType<QuickJSContext['evalCode']>): QuickJSHandle {
