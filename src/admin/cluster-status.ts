@@ -19,6 +19,10 @@ export interface ClusterStatus {
   readonly replicationFactor?: number | undefined;
   /** What is being restored from a backup, from the start of `folkmoot restore` until it has succeeded. */
   readonly restoring?: string | undefined;
+  /** Each time that `folkmoot recover` went on with the `survivors` alone; no replica was left of the `emptied` tablets. */
+  readonly recoveries?:
+    | readonly { readonly at_ms: number; readonly survivors: readonly number[]; readonly emptied: readonly number[] }[]
+    | undefined;
   /** The group of PostgreSQL servers, where there is one. */
   readonly postgres?: PostgresStatus;
   /** Version of the software of the node that answered. */

@@ -1,10 +1,8 @@
 /** `folkmoot clone NAME`: turns a copy of a data folder into a node of a new, separate cluster. */
-import { access } from 'node:fs/promises';
-import { FolkmootError, folderError } from '../base/errors.ts';
 import { cloneFolder } from '../cluster/membership/clone.ts';
-import { lockFolder } from '../node/folder-lock.ts';
 import { RealDisk } from '../node/real-disk.ts';
 import { type Command, ExitCode } from './command.ts';
+import { withStoppedFolder } from './stopped-folder.ts';
 
 export const cloneCommand: Command = {
   name: 'clone',
@@ -13,21 +11,11 @@ export const cloneCommand: Command = {
 
   folkmoot clone staging --data=/var/lib/folkmoot`,
   argument: { name: 'name', description: 'any word; the same for all nodes of the new cluster' },
-  async run({ options: { data }, argument, print }) {
-    if (data === undefined) {
-      throw new FolkmootError('OPTION_INVALID', '--data is missing', 'Name the copied folder: --data=DIR.');
-    }
-    try {
-      await access(data);
-      const lock = await lockFolder(data);
-      const { node, clusterId, seeds } = await cloneFolder(new RealDisk(), data, argument).finally(() =>
-        lock.release(),
-      );
-      print(`${data} is now node ${node} of cluster ${clusterId}`);
+  run: ({ options, argument, print }) =>
+    withStoppedFolder(options.data, async (folder) => {
+      const { node, clusterId, seeds } = await cloneFolder(new RealDisk(), folder, argument);
+      print(`${folder} is now node ${node} of cluster ${clusterId}`);
       if (seeds.length > 1) print(`it serves once all ${seeds.length} nodes are cloned as "${argument}" and started`);
       return ExitCode.ok;
-    } catch (error) {
-      throw folderError(error, data);
-    }
-  },
+    }),
 };

@@ -20,6 +20,7 @@ import { exportCommand } from './export.ts';
 import { importCommand } from './import.ts';
 import { initCommand } from './init.ts';
 import { pgCommand } from './pg.ts';
+import { recoverCommand } from './recover.ts';
 import { removeCommand } from './remove.ts';
 import { replicationFactorCommand } from './replication-factor.ts';
 import { restoreCommand } from './restore.ts';
@@ -42,6 +43,7 @@ export const COMMANDS: readonly Command[] = [
   removeCommand,
   replicationFactorCommand,
   cloneCommand,
+  recoverCommand,
   pgCommand,
   userCommand,
   certCommand,

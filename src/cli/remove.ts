@@ -52,7 +52,11 @@ export const removeCommand: Command = {
 function otherThan(status: ClusterStatus, node: NodeStatus, options: OptionValues): AdminClient {
   const other = status.nodes.find(({ id, alive }) => id !== node.id && alive);
   if (other === undefined) {
-    throw new FolkmootError('CONFLICT', `no other node than ${node.name} is alive`, 'Start another node first.');
+    throw new FolkmootError(
+      'CONFLICT',
+      `no other node than ${node.name} is alive`,
+      'Start another node first. If the others are lost for good, see "folkmoot recover --help".',
+    );
   }
   return adminClientOf(options, other);
 }

@@ -42,6 +42,7 @@ describe('what people see of a cluster', () => {
       [
         'cluster c1   folkmoot 1.2.3',
         '1 of 2 nodes alive; 2 tablets, 1 without a leader, 2 under-replicated',
+        'NO MAJORITY: start the dead nodes; if they are lost for good, see "folkmoot recover --help"',
         '',
         'id  name    host       zone  state  leads  replicas  redis  single   cql  admin',
         ' 1  node-1  127.0.0.1  east  alive      1         1   6379    6380  9042   7070',

@@ -50,7 +50,21 @@ export function statusLines(status: ClusterStatus): string[] {
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
   if (status.upgradeWaitsFor) summary.push(`upgrade in progress: waiting for ${status.upgradeWaitsFor.join(', ')}`);
-  return [...summary, '', ...nodes];
+  return [...summary, ...recoveryLines(status), '', ...nodes];
+}
+
+function recoveryLines({ recoveries = [], nodes, tablets }: ClusterStatus): string[] {
+  const lines = recoveries.map(({ at_ms, survivors, emptied }) => {
+    const lost = emptied.length > 0 ? `; tablets ${emptied.join(', ')} began empty` : '';
+    return `recovered ${new Date(at_ms).toISOString()} from nodes ${survivors.join(', ')} alone${lost}`;
+  });
+  const alive = new Set(nodes.filter((node) => node.alive).map(({ id }) => id));
+  const hasMajority = tablets.every(
+    ({ replicas }) => replicas.filter((id) => alive.has(id)).length * 2 > replicas.length,
+  );
+  if (!hasMajority)
+    lines.push('NO MAJORITY: start the dead nodes; if they are lost for good, see "folkmoot recover --help"');
+  return lines;
 }
 
 export function replicationLine({ replicationFactor: factor = 0, nodes }: ClusterStatus): string {

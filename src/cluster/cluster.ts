@@ -39,6 +39,7 @@ import type { Identity } from './membership/identity.ts';
 import { IdentityKeeper } from './membership/identity-keeper.ts';
 import { Joining, type Membership } from './membership/joining.ts';
 import { MemberSearch } from './membership/member-search.ts';
+import { finishRecovery } from './membership/recovery/recovery-start.ts';
 import { RemovalWatch } from './membership/removal-watch.ts';
 import { SecretWatch } from './membership/secret-watch.ts';
 import { VersionWatch } from './membership/version-watch.ts';
@@ -268,6 +269,7 @@ export class Cluster implements Router {
       identity: this.#identity,
       host,
       durableBatch: () => this.#storage?.wal.durableBatch ?? 0,
+      metadata: () => this.metadata,
       ask,
     });
     this.health = new NodeHealth({
@@ -292,6 +294,7 @@ export class Cluster implements Router {
       addresses: () => [...this.#transport.peers(), ...this.#others()],
       ask: (seed) => ask(seed, { type: 'hello' }),
       found: (members) => this.#connect([...this.#listed(), ...members]),
+      foundOther: (place) => this.#copies.askAgain(place),
     });
     this.#rebuild = new Rebuild({
       ...options,
@@ -340,6 +343,14 @@ export class Cluster implements Router {
     await this.#secrets.begin(this.#identity.current);
     this.#self = { ...this.#self, token: this.#identity.current.token };
     await this.#copies.checkIdentity(this.#others());
+    await finishRecovery({
+      ...this.#options,
+      identity: this.#identity,
+      place: { host: self.host, port: this.#self.ports.peer },
+      others: this.#others(),
+      ask: (place, request) => this.#administration.ask(this.#transport, place, request),
+      isStopped: () => this.#stopped,
+    });
     this.#storage = await this.#options.openStorage(this.#others().length > 0);
     if (this.#identity.current.node !== 0) await this.#enter();
     else this.#joining.lookForCluster();

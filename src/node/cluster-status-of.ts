@@ -56,6 +56,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     clusterVersion: cluster.version.current,
     ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),
     restoring: openRestore(cluster.catalog)?.plan.what,
+    recoveries: metadata.cluster?.recoveries,
     viewVersion: view.version,
   };
 }

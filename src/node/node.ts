@@ -50,6 +50,7 @@ import { closeToOthers } from './private-folder.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
 import { RealNetwork } from './real-network.ts';
+import { recoverSections } from './recover-sections.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
 import { doorServerFactory } from './tls/door-server.ts';
 import { TlsNetwork } from './tls/peer-network.ts';
@@ -129,6 +130,7 @@ export class Node implements NodeApi, AdminSource {
       logger,
       liveness: this.#liveness,
       openStorage: (canRebuild) => this.#openStorage(prng.fork(), canRebuild),
+      recoverSections,
       folder: options.dataFolder,
       listenHost: options.host,
       bornAt_ms: this.#startedAt_ms,

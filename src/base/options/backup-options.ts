@@ -89,10 +89,11 @@ export const BACKUP_OPTIONS = {
   },
   'dry-run': {
     ...RESTORE,
+    commands: ['restore', 'recover'],
     type: 'boolean',
     default: false,
     placeholder: '',
-    description: 'Show the seal and what would be restored, and change nothing.',
+    description: 'Show what would be restored or given up, and change nothing.',
   },
   replace: {
     ...RESTORE,

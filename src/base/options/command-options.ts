@@ -131,6 +131,16 @@ export const COMMAND_OPTIONS = {
     reloadable: false,
     flagOnly: true,
   },
+  yes: {
+    group: 'Command',
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: 'Do not ask for confirmation.',
+    commands: ['recover'],
+    reloadable: false,
+    flagOnly: true,
+  },
   json: {
     group: 'Command',
     type: 'boolean',

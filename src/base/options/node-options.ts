@@ -17,7 +17,7 @@ export const NODE_OPTIONS = {
     default: undefined,
     placeholder: 'DIR',
     description: 'Data directory. Required by `start`; without it `up` uses a temporary one and removes it on exit.',
-    commands: [...LOCAL, 'clone'],
+    commands: [...LOCAL, 'clone', 'recover'],
     reloadable: false,
   },
   name: {

@@ -12,6 +12,7 @@ export type CommandName =
   | 'remove'
   | 'replication-factor'
   | 'clone'
+  | 'recover'
   | 'pg'
   | 'user'
   | 'cert'

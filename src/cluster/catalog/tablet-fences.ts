@@ -54,6 +54,11 @@ export interface TabletFencesOptions {
   readonly isReachable: (node: NodeId) => boolean;
 }
 
+/** Of the data tablet that begins at `slotFirst`. */
+export function readFence(transaction: Transaction, slotFirst: number): number {
+  return transaction.get(slotKey(CATALOG_FENCE_SPACE, slotFirst))?.readUIntBE(0, FENCE_BYTES) ?? 0;
+}
+
 export class TabletFences {
   readonly #options: TabletFencesOptions;
   readonly #grantedAt_ms = new Map<NodeId, number>();
@@ -103,8 +108,8 @@ export class TabletFences {
 
   #fenceIn(transaction: Transaction, id: TabletId): number | null {
     if (id === METADATA_TABLET) return readCatalogVersion(transaction);
-    const key = this.#keyOf(id);
-    return key === null ? null : (transaction.get(key)?.readUIntBE(0, FENCE_BYTES) ?? 0);
+    const record = this.#options.metadata().tablets.get(id);
+    return record === undefined ? null : readFence(transaction, record.slotFirst);
   }
 
   /** Null while the metadata here does not know the tablet. */

@@ -50,6 +50,7 @@ import {
   type FactorRequest,
   type HelloRequest,
   type IdentifyRequest,
+  type InventoryRequest,
   type JoinRequest,
   type MoveRequest,
   type RebuildNodeRequest,
@@ -78,12 +79,16 @@ const GUEST_REQUESTS: ReadonlySet<ClusterRequest['type']> = new Set([
   'join',
   'rebuildNode',
   'identify',
+  'inventory',
   'vote',
   'returnVote',
 ]);
 
 type OperatorRequest = ReplicaRequest | TransferRequest | RemoveNodeRequest | FactorRequest;
-type MetadataRequest = Exclude<ClusterRequest, HelloRequest | TransferRequest | VoteRequest | IdentifyRequest>;
+type MetadataRequest = Exclude<
+  ClusterRequest,
+  HelloRequest | TransferRequest | VoteRequest | IdentifyRequest | InventoryRequest
+>;
 
 export interface AdministrationOptions {
   readonly clock: Clock;
@@ -192,7 +197,7 @@ export class Administration {
     return new FolkmootError(
       'UNAVAILABLE',
       `no leader has carried this out within ${TRANSFER_TIMEOUT_MS / 1_000} s: ${known}`,
-      'See "folkmoot status", and try again.',
+      'See "folkmoot status", and try again. If most nodes are lost for good, see "folkmoot recover --help".',
     );
   }
 
@@ -244,9 +249,11 @@ export class Administration {
 
   async #answer(request: ClusterRequest, mayPassOn: boolean): Promise<ClusterReply> {
     if (isVote(request)) return await this.#options.vote(request);
-    const { clusterId } = this.#options.identity();
+    const { clusterId, node, recovery } = this.#options.identity();
     if (clusterId === '') return reply({ again: true });
     if (request.type === 'hello') return this.#hello(request);
+    if (request.type === 'inventory')
+      return reply({ clusterId, node, ...(recovery && { inventory: recovery.inventory }) });
     if (request.type === 'identify') return await this.#options.identify(request);
     if (request.type === 'rebuildNode' && request.clusterId !== clusterId) {
       return reply({ error: `this node belongs to cluster ${clusterId}` });

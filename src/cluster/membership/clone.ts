@@ -7,19 +7,35 @@ import { LINEAGE_FILE } from './lineage-file.ts';
 
 /** Copies of one cluster that are given the same `name` get the same new id. Doing it twice before a start is harmless. */
 export async function cloneFolder(disk: Disk, folder: string, name: string): Promise<Identity> {
-  const identity = await readIdentity(disk, folder);
-  if (identity.node === 0) {
-    throw new FolkmootError(
-      'FOLDER_UNUSABLE',
-      `${folder} is not the data folder of a cluster's node`,
-      'Give --data the folder that holds node.json.',
-    );
-  }
+  const identity = await readMember(disk, folder);
   const origin = identity.cloning?.origin ?? identity.clusterId;
-  const clusterId = createHash('sha256').update(`${origin} ${name}`).digest('hex').slice(0, 32);
-  const cloned = { ...identity, clusterId, cloning: { origin } };
-  // The copies are of different moments, and would take each other for rolled back.
+  return await leaveCluster(disk, folder, identity, derivedClusterId(origin, name));
+}
+
+export async function readMember(disk: Disk, folder: string): Promise<Identity> {
+  const identity = await readIdentity(disk, folder);
+  if (identity.node !== 0) return identity;
+  throw new FolkmootError(
+    'FOLDER_UNUSABLE',
+    `${folder} is not the data folder of a cluster's node`,
+    'Give --data the folder that holds node.json.',
+  );
+}
+
+export function derivedClusterId(origin: string, name: string): string {
+  return createHash('sha256').update(`${origin} ${name}`).digest('hex').slice(0, 32);
+}
+
+/** The folder belongs to the cluster `clusterId` from now on. */
+export async function leaveCluster(
+  disk: Disk,
+  folder: string,
+  identity: Identity,
+  clusterId: string,
+): Promise<Identity> {
+  const moved = { ...identity, clusterId, cloning: identity.cloning ?? { origin: identity.clusterId } };
+  // The folders are of different moments, and would take each other for rolled back.
   await disk.remove(`${folder}/${LINEAGE_FILE}`);
-  await saveIdentity(disk, folder, cloned);
-  return cloned;
+  await saveIdentity(disk, folder, moved);
+  return moved;
 }

@@ -9,6 +9,7 @@ import { isReplicationFactor } from '../metadata/replication-factor.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../view.ts';
 import { lineage } from './lineage.ts';
 import { isPorts } from './node-ports.ts';
+import { type Inventory, inventory } from './recovery/inventory.ts';
 
 /** A host name and a port. */
 const ADDRESS_LENGTH_MAX = 255 + 6;
@@ -124,11 +125,17 @@ export interface IdentifyRequest {
   readonly process: number;
 }
 
+/** A survivor asks another what its folder held (recovery/recovery-start.ts). */
+export interface InventoryRequest {
+  readonly type: 'inventory';
+}
+
 /** Another process as that node: its epoch, or 0, and whether it is alive. `lineage` is the answering node's own. */
 const seen = recordOf({ epoch: count, isAlive: flag, lineage: orNull(lineage) });
 
 export type ClusterRequest =
   | IdentifyRequest
+  | InventoryRequest
   | FactorRequest
   | VoteRequest
   | MoveRequest
@@ -160,6 +167,7 @@ export interface ClusterReply {
   readonly isStrict: boolean;
   /** identify. */
   readonly seen?: TypeOf<typeof seen>;
+  readonly inventory?: Inventory;
 }
 
 export function reply(fields: Partial<ClusterReply>): ClusterReply {
@@ -204,6 +212,8 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
         ...(isId(value['node']) ? { node: value['node'] as NodeId } : {}),
         ...(isId(value['damaged']) ? { damaged: value['damaged'] as NodeId } : {}),
       };
+    case 'inventory':
+      return { type: 'inventory' };
     case 'join':
       return isText(value, ['token', 'redisId', 'name', 'host', 'zone']) &&
         isId(value['version'] ?? 1) &&
@@ -267,6 +277,7 @@ export function decodeReply(bytes: Buffer): ClusterReply | null {
   if (typeof value['again'] !== 'boolean') return null;
   if (!Number.isSafeInteger(value['node']) || !Array.isArray(value['seeds'])) return null;
   if (value['seen'] !== undefined && !seen(value['seen'])) return null;
+  if (value['inventory'] !== undefined && !inventory(value['inventory'])) return null;
   return reply(value as Partial<ClusterReply>);
 }
 

@@ -10,6 +10,7 @@ import type { WalRecovery } from '../../storage/wal-types.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { ClusterSecret } from '../transport/cluster-secret.ts';
 import type { JoinRequest } from './cluster-messages.ts';
+import type { RecoverSections } from './recovery/recovered-metadata.ts';
 import type { SecretSource } from './secret-watch.ts';
 
 export interface ClusterOptions {
@@ -24,6 +25,7 @@ export interface ClusterOptions {
   readonly secretSource?: SecretSource | undefined;
   /** `canRebuild`: a store that is unusable may be put aside for an empty one, since other nodes are known. */
   readonly openStorage: (canRebuild: boolean) => Promise<OpenedStorage>;
+  readonly recoverSections?: RecoverSections;
   readonly folder: string;
   /** Where the peer port is opened, when that is no address under which others find the node, such as 0.0.0.0. */
   readonly listenHost?: string | undefined;

@@ -24,6 +24,7 @@ export interface CopyGuardOptions extends Pick<ClusterOptions, 'clock' | 'disk' 
   readonly identity: IdentityKeeper;
   readonly host: () => TabletHost | null;
   readonly durableBatch: () => number;
+  readonly metadata: IdentityCheckOptions['metadata'];
   readonly ask: IdentityCheckOptions['ask'];
 }
 
@@ -79,8 +80,13 @@ export class CopyGuard {
 
   /** A peer, at `place`, has refused a connection of this node. */
   refused(place: HostPort | undefined, verdict: number): void {
-    if (verdict !== Verdict.identityTaken && verdict !== Verdict.staleEpoch) return;
-    if (place === undefined || this.#isChecking) return;
+    const isAboutIdentity = verdict === Verdict.identityTaken || verdict === Verdict.staleEpoch;
+    if (isAboutIdentity && place !== undefined) this.askAgain(place);
+  }
+
+  /** Asks the node at `place` what it knows of this one, and ends this one if need be. */
+  askAgain(place: HostPort): void {
+    if (this.#isChecking) return;
     this.#isChecking = true;
     this.#recheck(place)
       .catch(this.#options.failed)

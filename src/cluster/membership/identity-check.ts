@@ -5,13 +5,23 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import type { Metadata } from '../metadata/metadata.ts';
 import type { PeerCalls } from '../transport/calls.ts';
 import type { HostPort } from '../transport/peer-addresses.ts';
 import type { Transport } from '../transport/transport.ts';
 import { type NodeId, Service } from '../view.ts';
-import { type ClusterReply, type ClusterRequest, encode, type IdentifyRequest, reply } from './cluster-messages.ts';
+import {
+  type ClusterReply,
+  type ClusterRequest,
+  encode,
+  errorOf,
+  errorReply,
+  type IdentifyRequest,
+  reply,
+} from './cluster-messages.ts';
 import type { Identity } from './identity.ts';
 import type { LineageWatch } from './lineage-watch.ts';
+import { oldMemberError } from './recovery/old-members.ts';
 
 /**
  * Only a member that is paused or unreachable takes so long. Its link makes the same checks later, but by then this node
@@ -25,6 +35,7 @@ export interface IdentityCheckOptions {
   readonly calls: Pick<PeerCalls, 'call'>;
   readonly lineage: LineageWatch;
   readonly identity: () => Identity;
+  readonly metadata: () => Metadata;
   readonly ask: (address: HostPort, request: ClusterRequest) => Promise<ClusterReply | null>;
 }
 
@@ -37,7 +48,7 @@ export class IdentityCheck {
 
   /**
    * Resolves with the highest epoch at which another process was seen as this node; 0 when none is known. Rejects with
-   * FOLDER_COPIED or HISTORY_DIVERGED.
+   * FOLDER_COPIED or HISTORY_DIVERGED, or because the cluster was recovered without this folder.
    */
   async run(addresses: readonly HostPort[]): Promise<number> {
     const { clock, transport, lineage, identity, ask } = this.#options;
@@ -56,6 +67,8 @@ export class IdentityCheck {
         resolve();
       });
     });
+    const refusal = answers.find(({ code }) => code !== '');
+    if (refusal !== undefined) throw errorOf(refusal);
     if (answers.some(({ seen }) => seen?.isAlive)) throw copied(node);
     for (const { node: peer, seen } of answers) {
       if (seen?.lineage && lineage.judge(peer, seen.lineage) === 'diverged') throw diverged(`node ${peer}`);
@@ -64,8 +77,10 @@ export class IdentityCheck {
   }
 
   async answer(request: IdentifyRequest): Promise<ClusterReply> {
-    const { transport, lineage, identity } = this.#options;
+    const { transport, lineage, identity, metadata } = this.#options;
     const { clusterId, node } = identity();
+    const refusal = oldMemberError(request, identity(), metadata());
+    if (refusal !== null) return { ...errorReply(refusal), clusterId: request.clusterId };
     if (request.clusterId !== clusterId || request.node === node) return reply({ clusterId, node });
     const isOther = (epoch: number, id: number): boolean =>
       epoch !== request.epoch || (id !== 0 && id !== request.process);

@@ -7,8 +7,17 @@ import type { Disk } from '../../base/disk.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { InitialAccess } from '../access/access-records.ts';
 import { ClusterVersion, NEWEST_VERSION } from '../cluster-version.ts';
+import type { RecoveryRecord } from '../metadata/metadata.ts';
 import type { NodeId } from '../view.ts';
 import type { Seed } from './cluster-messages.ts';
+import type { Inventory } from './recovery/inventory.ts';
+
+/** What `folkmoot recover` has marked the folder with. */
+export interface Recovery extends Omit<RecoveryRecord, 'emptied'> {
+  readonly inventory: Inventory;
+  /** The storage has been rewritten. Other survivors may still ask for the inventory. */
+  readonly isDone: boolean;
+}
 
 export interface Identity {
   /** 32 hexadecimal digits; empty until the node belongs to a cluster. */
@@ -38,6 +47,8 @@ export interface Identity {
   readonly vote?: { readonly founder: string; readonly attempt: number } | undefined;
   /** The folder is a copy from the cluster `origin`, and not all of its replicas have had a leader since (clone.ts). */
   readonly cloning?: { readonly origin: string } | undefined;
+  /** The last recovery that this folder was a survivor of. */
+  readonly recovery?: Recovery;
   /** As last heard; 1 when left out. Stored as the version of the file, so that older software does not open the folder. */
   readonly clusterVersion?: number;
 }
@@ -94,7 +105,7 @@ export async function readIdentity(disk: Disk, folder: string): Promise<Identity
   }
   const raised = parsed.version > ClusterVersion.v0_1 ? { clusterVersion: parsed.version } : {};
   const { clusterId, node, epoch, token = '', seeds, voters = [], begun = node !== 0, firstAccess, isStrict } = parsed;
-  const { vote, cloning } = parsed;
+  const { vote, cloning, recovery } = parsed;
   const known = {
     clusterId,
     node,
@@ -106,6 +117,7 @@ export async function readIdentity(disk: Disk, folder: string): Promise<Identity
     ...raised,
     ...(vote && { vote }),
     ...(cloning && { cloning }),
+    ...(recovery && { recovery }),
   };
   const identity = isStrict === true ? { ...known, isStrict } : known;
   return firstAccess === undefined ? identity : { ...identity, firstAccess };

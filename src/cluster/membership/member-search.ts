@@ -20,6 +20,8 @@ export interface MemberSearchOptions {
   readonly ask: (address: HostPort) => Promise<ClusterReply | null>;
   /** Members, and where each may be; a node may be among them more than once. */
   readonly found: (members: readonly Seed[]) => void;
+  /** A node of another cluster is where a member may be: the cluster may have been recovered without this node. */
+  readonly foundOther?: (address: HostPort) => void;
 }
 
 export class MemberSearch {
@@ -66,9 +68,10 @@ export class MemberSearch {
   }
 
   async #askOne(address: HostPort): Promise<void> {
-    const { clusterId, ask, found } = this.#options;
+    const { clusterId, ask, found, foundOther } = this.#options;
     const answer = await ask(address);
-    if (answer === null || answer.clusterId !== clusterId()) return;
+    if (answer === null || answer.clusterId === '') return;
+    if (answer.clusterId !== clusterId()) return foundOther?.(address);
     const self = { node: answer.node, ...address };
     const others = answer.seeds.filter(({ node }) => node !== answer.node);
     this.learn([...others, self]);

@@ -230,7 +230,7 @@ export function beginRemoval(
     throw new FolkmootError(
       'CONFLICT',
       `without node ${node} ${what} would have no majority of living replicas`,
-      'Start the nodes that are down, or let others join, then remove it.',
+      'Start the nodes that are down, or let others join, then remove it. If they are lost for good, see "folkmoot recover --help".',
     );
   }
   for (const change of changes) putTablet(transaction, change);

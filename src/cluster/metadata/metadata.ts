@@ -38,6 +38,19 @@ export interface ClusterRecord {
   readonly version?: number;
   /** The version at which it was formed; left out before 3. */
   readonly formedVersion?: number;
+  /** Oldest first. */
+  readonly recoveries?: readonly RecoveryRecord[];
+}
+
+/** An operator has gone on with the survivors of a lost majority. Kept for ever. */
+export interface RecoveryRecord {
+  readonly at_ms: number;
+  /** The id that the cluster had until then. */
+  readonly origin: string;
+  /** Ascending. */
+  readonly survivors: readonly NodeId[];
+  /** Tablets of which no replica was left. */
+  readonly emptied: readonly TabletId[];
 }
 
 export interface NodeRecord {
@@ -135,6 +148,10 @@ export function deleteNode(transaction: Transaction, id: NodeId): void {
 
 export function putRemoved(transaction: Transaction, record: RemovedRecord): void {
   transaction.put(`${METADATA_SPACE}r${idKey(record.id)}`, toBytes(record));
+}
+
+export function deleteRemoved(transaction: Transaction, id: NodeId): void {
+  transaction.delete(`${METADATA_SPACE}r${idKey(id)}`);
 }
 
 export function putTablet(transaction: Transaction, record: TabletRecord): void {

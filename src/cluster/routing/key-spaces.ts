@@ -30,6 +30,11 @@ export function slotRanges(slotFirst: number, slotLast: number, content: KeyFind
   }));
 }
 
+/** The highest space of a table or index that holds anything; 0 for none. */
+export function lastSpaceIn(content: KeyFinder): number {
+  return tableSpaces(content).at(-1) ?? 0;
+}
+
 /** Whoever's slots they are: one seek for each space that is there. */
 function tableSpaces(content: KeyFinder): number[] {
   const spaces: number[] = [];

@@ -1,0 +1,83 @@
+/** `folkmoot recover NODE...`: makes a working cluster of the survivors of one that has lost its majority for good. */
+import { createInterface } from 'node:readline';
+import { FolkmootError } from '../base/errors.ts';
+import { readMember } from '../cluster/membership/clone.ts';
+import { markSurvivor } from '../cluster/membership/recovery/mark-folder.ts';
+import type { Metadata } from '../cluster/metadata/metadata.ts';
+import type { NodeId } from '../cluster/view.ts';
+import { RealDisk } from '../node/real-disk.ts';
+import { type Command, type CommandContext, ExitCode } from './command.ts';
+import { recoveryReport } from './recovery-report.ts';
+import { withStoppedFolder } from './stopped-folder.ts';
+
+export const recoverCommand: Command = {
+  name: 'recover',
+  summary: 'go on with the survivors after a majority is lost for good',
+  details: `The last resort when most nodes will never come back: acknowledged writes that only they had are lost. Stop the surviving nodes and run this on the folder of each, naming all survivors every time. It says what may be missing, and asks before it changes anything. Then start them all: each tablet goes on from its best surviving replica, and the other nodes are refused from then on.
+
+  folkmoot recover db-1 db-4 --data=/var/lib/folkmoot`,
+  argument: { name: 'node', description: 'id, name or host of every surviving node', isMany: true },
+  run: (context) => withStoppedFolder(context.options.data, (folder) => recover(folder, context)),
+};
+
+async function recover(folder: string, { options, words, print }: CommandContext): Promise<ExitCode> {
+  const disk = new RealDisk();
+  const identity = await readMember(disk, folder);
+  // Loaded here, since other commands need no store.
+  const { surveyFolder } = await import('../node/survey-folder.ts');
+  const survey = await surveyFolder(folder, identity.node);
+  const { metadata, inventory } = survey;
+  const survivors = [...new Set(words.map((word) => nodeNamed(metadata, word)))].sort((a, b) => a - b);
+  if (!survivors.includes(identity.node)) {
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      `${folder} is the folder of ${inventory.node.name}, which is not among the survivors`,
+      'Name all survivors, this one included.',
+    );
+  }
+  const next = survivors.length > 1 ? 'run the same on the other survivors, then start them all' : 'start the node';
+  const pending = identity.recovery?.isDone === false ? identity.recovery.survivors : undefined;
+  if (pending?.join() === survivors.join()) {
+    print(`${folder} is prepared for these survivors already: ${next}`);
+    return ExitCode.ok;
+  }
+  if (pending === undefined && [...metadata.nodes.keys()].every((node) => survivors.includes(node))) {
+    print('these are all nodes of the cluster, so there is nothing to recover: start them');
+    return ExitCode.ok;
+  }
+  for (const line of recoveryReport(survey, survivors)) print(line);
+  if (options['dry-run']) return ExitCode.ok;
+  if (!options.yes && !(await isConfirmed())) {
+    throw new FolkmootError(
+      'CONFLICT',
+      'not confirmed; nothing was changed',
+      'Start the other nodes instead if that is possible at all. If not, answer "yes" or give --yes.',
+    );
+  }
+  const { clusterId } = await markSurvivor(disk, folder, identity, { survivors, inventory, at_ms: Date.now() });
+  print(`${folder} is now node ${identity.node} of cluster ${clusterId}: ${next}`);
+  return ExitCode.ok;
+}
+
+/** An id is taken as it is, since the node may have joined after this folder last heard of the others. */
+function nodeNamed({ nodes, cluster }: Metadata, word: string): NodeId {
+  const all = [...nodes.values()];
+  const found = all.filter(({ id, name, host }) => [String(id), name, host].includes(word));
+  if (found.length === 1 && found[0] !== undefined) return found[0].id;
+  if (/^\d{1,9}$/.test(word) && Number(word) >= (cluster?.nextNode ?? 1)) return Number(word);
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    `"${word}" means ${found.length === 0 ? 'no' : 'more than one'} node that this folder knows`,
+    `It knows ${all.map(({ name }) => name).join(', ')}. Give a node that joined later by its id.`,
+  );
+}
+
+async function isConfirmed(): Promise<boolean> {
+  process.stderr.write('Give the other nodes up for good? Type "yes": ');
+  for await (const line of createInterface({ input: process.stdin })) {
+    process.stdin.destroy();
+    return line.trim() === 'yes';
+  }
+  process.stderr.write('\n');
+  return false;
+}

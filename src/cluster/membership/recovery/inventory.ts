@@ -1,0 +1,62 @@
+/** What a surviving folder holds. It is taken once, by `folkmoot recover`, so that every survivor plans by the same facts. */
+import { FolkmootError } from '../../../base/errors.ts';
+import { count, listOf, recordOf, type TypeOf, text } from '../../../base/shape.ts';
+import { OfflineReplica, type OfflineStorage } from '../../../tablet/offline-replicas.ts';
+import { readFence } from '../../catalog/tablet-fences.ts';
+import { METADATA_RANGE, METADATA_TABLET, type Metadata, readMetadata } from '../../metadata/metadata.ts';
+import { lastSpaceIn, slotRanges } from '../../routing/key-spaces.ts';
+import type { NodeId } from '../../view.ts';
+import { isPorts } from '../node-ports.ts';
+
+export const inventory = recordOf({
+  node: recordOf({ id: count, redisId: text, name: text, host: text, zone: text, ports: isPorts, token: text }),
+  /** The sound replicas, that of the metadata group included, with the last entry of each. */
+  replicas: listOf(recordOf({ tablet: count, term: count, index: count })),
+  /** Of all tablets, by id. */
+  slots: listOf(recordOf({ tablet: count, slotFirst: count, slotLast: count })),
+  /** The highest catalog version and key space that the data rests on: the surviving metadata may be older. */
+  fence: count,
+  lastSpace: count,
+});
+export type Inventory = TypeOf<typeof inventory>;
+
+export interface Survey {
+  readonly metadata: Metadata;
+  readonly metadataReplica: OfflineReplica;
+  readonly inventory: Inventory;
+}
+
+/** Changes nothing. Throws UNRECOVERABLE when the folder has no metadata to go by. */
+export function surveyStorage(storage: OfflineStorage, self: NodeId): Survey {
+  const { store } = storage;
+  const found = OfflineReplica.readAll(storage);
+  const isDamaged = ({ lo, hi }: typeof METADATA_RANGE): boolean =>
+    store.damagedKeys.some((key) => lo <= key && key < hi);
+  const metadataReplica = isDamaged(METADATA_RANGE) ? null : found.get(METADATA_TABLET);
+  const metadata = metadataReplica && readMetadata(metadataReplica.state);
+  const node = metadata?.nodes.get(self);
+  if (!metadataReplica || !metadata || node === undefined || metadata.tablets.size === 0) {
+    throw new FolkmootError(
+      'UNRECOVERABLE',
+      `the metadata in the folder of node ${self} is damaged or incomplete, or no longer lists that node`,
+      'Nothing was changed. Recover from the other surviving folders without this one, or restore a backup.',
+    );
+  }
+  const replicas = [lastEntryOf(METADATA_TABLET, metadataReplica)];
+  let fence = 0;
+  let lastSpace = 0;
+  const slots = [...metadata.tablets.values()].map(({ id, slotFirst, slotLast }) => {
+    const replica = found.get(id);
+    if (replica && !slotRanges(slotFirst, slotLast, store).some(isDamaged)) {
+      replicas.push(lastEntryOf(id, replica));
+      fence = Math.max(fence, readFence(replica.state, slotFirst));
+      lastSpace = Math.max(lastSpace, lastSpaceIn(replica.overlay));
+    }
+    return { tablet: id, slotFirst, slotLast };
+  });
+  return { metadata, metadataReplica, inventory: { node, replicas, slots, fence, lastSpace } };
+}
+
+function lastEntryOf(tablet: number, { term, overlay }: OfflineReplica): Inventory['replicas'][number] {
+  return { tablet, term, index: overlay.appliedIndex };
+}

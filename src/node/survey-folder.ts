@@ -1,0 +1,27 @@
+/** Reads what the data folder of a node that does not run holds, and changes none of it. */
+import { join } from 'node:path';
+import { silentLogger } from '../base/log.ts';
+import { TransactionRecords } from '../cluster/catalog/catalog-store.ts';
+import { type Survey, surveyStorage } from '../cluster/membership/recovery/inventory.ts';
+import type { NodeId } from '../cluster/view.ts';
+import { GROUP_SECTION, type GroupRecord, readGroup } from '../pg/group/group-record.ts';
+import { recoverLog } from '../storage/wal-recovery.ts';
+import { openStore } from './open-store.ts';
+import { RealDisk } from './real-disk.ts';
+
+export interface FolderSurvey extends Omit<Survey, 'metadataReplica'> {
+  readonly postgres: GroupRecord | null;
+}
+
+export async function surveyFolder(folder: string, node: NodeId): Promise<FolderSurvey> {
+  const log = await recoverLog(new RealDisk(), join(folder, 'wal'));
+  for (const { file } of [...log.segments, ...log.prepared]) await file.close();
+  const recovery = { groups: log.replay.groups, damage: log.damage, tornTail: log.tornTail };
+  const { store } = await openStore(join(folder, 'store'), false, silentLogger);
+  try {
+    const { metadataReplica, ...survey } = surveyStorage({ store, recovery, lastBatch: log.nextSequence - 1 }, node);
+    return { ...survey, postgres: readGroup(new TransactionRecords(metadataReplica.state, GROUP_SECTION)) };
+  } finally {
+    await store.close();
+  }
+}
