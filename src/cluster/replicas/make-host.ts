@@ -42,8 +42,6 @@ export function makeHost(from: {
   const { options, identity, storage, transport, copies } = from;
   const { wal, recovery, store } = storage;
   const { overlayBytesMax = OVERLAY_BYTES_MAX } = options;
-  // A first life has promised nothing. A later one waits until what the one before may have promised is over.
-  const promise_ms = options.supportDuration_ms * (1 + CLOCK_DRIFT);
   const isTorn = recovery.tornTail && identity.voters.length > 1;
   return new TabletHost({
     node: identity.node,
@@ -63,8 +61,9 @@ export function makeHost(from: {
     support: options.liveness,
     workListener: options.liveness,
     rangesOf: from.rangesOf,
+    // A first life has promised nothing.
     silentUntil_ms:
-      identity.epoch === 1 ? 0 : options.bornAt_ms + Math.max(isTorn ? TORN_TAIL_SILENCE_MS : 0, promise_ms),
+      identity.epoch === 1 ? 0 : options.bornAt_ms + silenceAtStart_ms(options.supportDuration_ms, isTorn),
     needsAllVotes: identity.cloning !== undefined,
     tick_ms: options.tick_ms,
     electionTicks: options.electionTicks,
@@ -91,4 +90,9 @@ export function makeHost(from: {
       failed: options.failed,
     },
   });
+}
+
+/** A node that restarts gives no vote until what it may have promised before is over. */
+export function silenceAtStart_ms(supportDuration_ms: number, isTorn: boolean): number {
+  return Math.max(isTorn ? TORN_TAIL_SILENCE_MS : 0, supportDuration_ms * (1 + CLOCK_DRIFT));
 }
