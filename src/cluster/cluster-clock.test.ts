@@ -11,8 +11,8 @@ const LONG_MS = 3 * STEP_PATIENCE_MS;
 function machinesOf(...errors_ms: number[]) {
   const truth = new ManualClock();
   const handlers: ServiceHandler[] = [];
-  // The nodes from 2 on are far away.
-  const world = { errors_ms, slept_ms: 0, delay_ms: 0, farDelay_ms: 0, down: -1 };
+  // The nodes from `near` on are far away.
+  const world = { errors_ms, slept_ms: 0, delay_ms: 0, near: 2, farDelay_ms: 0, down: -1 };
   const clocks = errors_ms.map((_, self) => {
     const clock = new ClusterClock({
       machine: {
@@ -28,7 +28,9 @@ function machinesOf(...errors_ms: number[]) {
         call(node, _service, request, onReply) {
           if (node === world.down) return onReply(null, false);
           handlers[node]?.(self, Buffer.from(request), (reply) =>
-            truth.after(world.delay_ms + (node >= 2 ? world.farDelay_ms : 0), () => onReply(Buffer.from(reply), true)),
+            truth.after(world.delay_ms + (node >= world.near ? world.farDelay_ms : 0), () =>
+              onReply(Buffer.from(reply), true),
+            ),
           );
         },
       },
@@ -112,4 +114,24 @@ test('two clocks of four that are ahead move nothing forward by answering first'
   world.farDelay_ms = 100;
   world.errorsAfter(1_500);
   for (let ms = 0; ms < 2_000; ms += 50) expect(world.errorsAfter(50)[0]).toBeLessThanOrEqual(0);
+});
+
+test.each([
+  [[HOUR_MS, HOUR_MS, 0, 0], 2],
+  [[HOUR_MS, HOUR_MS, HOUR_MS, 0, 0, 0, 0], 3],
+])('a start does not go by the clocks that answer first: %j', (errors_ms, near) => {
+  const world = machinesOf(...errors_ms);
+  Object.assign(world, { near, farDelay_ms: 900 });
+  for (let ms = 0; ms < LONG_MS; ms += 50) {
+    const [error_ms = 0] = world.errorsAfter(50);
+    if (world.clocks[0]?.isKnown) expect(error_ms).toBeLessThanOrEqual(0);
+  }
+  expect(world.clocks[0]?.isKnown).toBe(true);
+});
+
+test('half of the nodes serve by their own clocks when the others stay away', () => {
+  const world = machinesOf(0, 0, 0, 0);
+  world.farDelay_ms = HOUR_MS;
+  world.errorsAfter(LONG_MS);
+  expect(world.clocks[0]?.isKnown).toBe(true);
 });

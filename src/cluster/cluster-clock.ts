@@ -28,6 +28,8 @@ export const SKEW_MS_MAX = 250;
 const UPTIME_ERROR_MS = 2_000;
 /** Clocks that agree within this, round trips included, confirm a time. */
 const CONFIRMED_WITHIN_MS = 1_000;
+/** A process waits so long for the clocks of a majority before it serves by fewer. */
+const MAJORITY_TIMEOUT_MS = 5_000;
 /** Asks for the confirmed time after the machine's. Nodes before 0.3 ignore it. */
 const WITH_CLUSTER_TIME = Uint8Array.of(1);
 
@@ -54,6 +56,7 @@ export class ClusterClock implements Clock {
   #isConfirmed = false;
   /** How many clocks the doubt rests on. */
   #doubtedBy = 0;
+  #firstAskedAt_ms: number | undefined;
   readonly #options: ClusterClockOptions;
   readonly #machine: Clock;
   #lastWall_ms: number;
@@ -177,6 +180,8 @@ export class ClusterClock implements Clock {
   }
 
   #judge(members: number): void {
+    this.#firstAskedAt_ms ??= this.monotonic_ms();
+    const hasWaited = this.monotonic_ms() - this.#firstAskedAt_ms >= MAJORITY_TIMEOUT_MS;
     const majority = majorityOf(members);
     const heard = this.#readings.length;
     if (heard >= majority) {
@@ -184,7 +189,11 @@ export class ClusterClock implements Clock {
       if (this.#isConfirmed) this.#follow(range);
       else if (range.most_ms - range.least_ms <= CONFIRMED_WITHIN_MS) this.#confirm(range);
       else this.#doubt(range);
-    } else if (!this.#isConfirmed && heard >= Math.max(majorityOf(metadataVoters(members)), this.#doubtedBy)) {
+    } else if (
+      !this.#isConfirmed &&
+      hasWaited &&
+      heard >= Math.max(majorityOf(metadataVoters(members)), this.#doubtedBy)
+    ) {
       // So few can elect a metadata leader, and serve. But the first to answer do not overrule what more have said.
       this.#doubt(this.#rangeOf(heard));
     }
