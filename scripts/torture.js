@@ -3,13 +3,11 @@
 //
 //   npm run torture -- --minutes=10 --seed=7 --nodes=5 --nemesis=kill,pause
 
-import { spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { runAndShow } from '../dist/cli/verify/run.js';
-import { dropNamespaces, makeNamespaces } from '../dist/testing/torture/namespaces.js';
+import { makeNamespaces, runInRouter } from '../dist/testing/torture/namespaces.js';
 import { FAULT_KINDS } from '../dist/testing/torture/plan.js';
 
 const { values } = parseArgs({
@@ -35,9 +33,10 @@ if (unknown.length > 0) {
   console.error(`torture: no such disruption: ${unknown.join(', ')}. There are ${FAULT_KINDS.join(', ')}.`);
   process.exit(2);
 }
-const isRoot = !values.plain && process.getuid?.() === 0;
-if (isRoot && values.router === undefined && spawnSync('ip', ['netns', 'list']).status === 0) {
-  process.exit(await runInRouter());
+if (!values.plain && values.router === undefined) {
+  const code = await runInRouter();
+  if (code !== null) process.exit(code);
+  console.error('torture: network namespaces need root and ip; the nodes cut the network themselves');
 }
 const SPARE_NODES = 3;
 const network =
@@ -55,7 +54,7 @@ const report = await runAndShow({
   out: values.out,
   ...(values.sabotage === undefined ? {} : { sabotage: values.sabotage }),
   otherPostgres: values['other-postgres'],
-  disks: isRoot,
+  disks: values.router !== undefined,
   ...network,
   print: (line) => console.log(line),
 });
@@ -65,28 +64,3 @@ writeFileSync(
   JSON.stringify({ verdict, seed, ...total, lost, gaps, problems }),
 );
 process.exit(verdict === 'valid' ? 0 : verdict === 'violation' ? 1 : 3);
-
-/** Runs this script again in a network namespace of its own, which then routes between those of the nodes. */
-async function runInRouter() {
-  const router = `folkmoot${process.pid}`;
-  const made = spawnSync('ip', ['netns', 'add', router]);
-  if (made.status !== 0) {
-    console.error(
-      `torture: no network namespaces (${String(made.stderr).trim()}); the nodes cut the network themselves`,
-    );
-    return runAgain(process.execPath, ['--plain']);
-  }
-  try {
-    return await runAgain('ip', ['netns', 'exec', router, process.execPath], [`--router=${router}`]);
-  } finally {
-    await dropNamespaces(router);
-  }
-}
-
-function runAgain(program, before, after = []) {
-  const self = fileURLToPath(import.meta.url);
-  const [first, rest] = program === process.execPath ? [[], before] : [before, after];
-  const child = spawn(program, [...first, self, ...process.argv.slice(2), ...rest], { stdio: 'inherit' });
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal));
-  return new Promise((resolve) => child.on('close', (code) => resolve(code ?? 3)));
-}

@@ -51,3 +51,29 @@ test('a node is ready by itself, also when it starts while a tablet has no leade
   await cluster.start(first, { ready: false });
   for (const node of [first, second]) await expect.poll(() => probe(node, '/readyz/node'), POLL).toBe('200');
 });
+
+test.each([
+  ['slow disk', 'slowDisk', 400],
+  ['packet loss|no link', 'dropPackets', 0.25],
+] as const)(
+  '%s: leaders leave the node, status says why, and they return after the cure',
+  async (symptom, fault, size) => {
+    const cluster = await createCluster({ nodes: 3, tablets: 6, options: { postgres: 'off' } });
+    onTestFinished(() => cluster.close());
+    const [sick, healthy] = cluster.nodes as [ClusterNode, ClusterNode];
+    const client = new RespClient({ host: healthy.host, port: healthy.ports.redisSingle }, WAIT_MS);
+    onTestFinished(() => client.close());
+    let key = 0;
+    const look = async () => {
+      await client.command('SET', `key:${key++}`, 'value');
+      const { nodes, tablets } = await cluster.status(healthy);
+      const sickness = nodes.find(({ id }) => id === sick.id)?.sick ?? '';
+      return { leads: tablets.some(({ leader }) => leader === sick.id), sickness };
+    };
+    await expect(cluster[fault](sick, -1)).rejects.toThrow(/not a number from 0 to/);
+    await cluster[fault](sick, size);
+    await expect.poll(look, POLL).toEqual({ leads: false, sickness: expect.stringMatching(symptom) });
+    await cluster[fault](sick, 0);
+    await expect.poll(look, POLL).toEqual({ leads: true, sickness: '' });
+  },
+);

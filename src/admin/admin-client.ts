@@ -81,6 +81,14 @@ export class AdminClient {
     await this.call('POST', '/api/faults/disk', { full });
   }
 
+  async slowDisk(delay_ms: number): Promise<void> {
+    await this.call('POST', '/api/faults/slow-disk', { delay_ms });
+  }
+
+  async dropPackets(share: number): Promise<void> {
+    await this.call('POST', '/api/faults/packet-loss', { share });
+  }
+
   async shiftClock(by_ms: number): Promise<void> {
     await this.call('POST', '/api/faults/clock', { by_ms });
   }

@@ -92,6 +92,8 @@ const source: AdminSource = {
     calls.push(`override ${epoch}`);
   },
   setDiskFull: () => undefined,
+  slowDisk: () => undefined,
+  dropPackets: () => undefined,
   shiftClock: (by_ms) => {
     calls.push(`clock ${by_ms}`);
   },

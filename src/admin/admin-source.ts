@@ -72,6 +72,10 @@ export interface AdminSource {
   shiftClock(by_ms: number): void;
   /** Fault injection: the node finds no room on its disk. */
   setDiskFull(isFull: boolean): void;
+  /** Fault injection: each sync of the log takes so much longer. */
+  slowDisk(delay_ms: number): void;
+  /** Fault injection: this share of the packets from other nodes is lost. */
+  dropPackets(share: number): void;
 }
 
 export interface SqlSessionFilter {

@@ -42,3 +42,7 @@ export interface Route {
 export function json(status: number, value: unknown): RouteReply {
   return { status, type: 'application/json', body: `${JSON.stringify(value)}\n` };
 }
+
+export function isId(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value > 0;
+}

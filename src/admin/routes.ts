@@ -5,8 +5,9 @@ import { isReplicationFactor } from '../cluster/metadata/replication-factor.ts';
 import type { AdminSource, FirstAccess } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';
+import { FAULT_ROUTES } from './fault-routes.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
-import { json, type Route, type RouteAccess, type RouteRequest } from './route.ts';
+import { isId, json, type Route, type RouteAccess, type RouteRequest } from './route.ts';
 import { USER_ROUTES } from './user-routes.ts';
 
 export type { Route, RouteAccess, RouteReply, RouteRequest } from './route.ts';
@@ -268,52 +269,7 @@ export const ROUTES: readonly Route[] = [
       return json(200, { epoch: body['epoch'] });
     },
   },
-  {
-    method: 'POST',
-    access: 'superuser',
-    path: '/api/faults/block',
-    summary:
-      '`{"nodes": [2], "deafTo": [3]}`: until told otherwise, exchanges nothing with nodes, and loses what those in deafTo send.',
-    faultInjection: true,
-    answer: (source, request) => {
-      const { nodes, deafTo = [] } = request.body;
-      for (const [name, list] of Object.entries({ nodes, deafTo })) {
-        if (Array.isArray(list) && list.every(isId)) continue;
-        throw new FolkmootError('BAD_REQUEST', `"${name}" is not a list of node ids`, 'Send {"nodes": [2, 3]}.');
-      }
-      source.block(nodes as number[], deafTo as number[]);
-      return json(200, { blocked: nodes, deafTo });
-    },
-  },
-  {
-    method: 'POST',
-    access: 'superuser',
-    path: '/api/faults/clock',
-    summary: '`{"by_ms": -5000}`: the wall clock of the node jumps, forward or back.',
-    faultInjection: true,
-    answer: (source, request) => {
-      const { by_ms } = request.body;
-      if (!Number.isSafeInteger(by_ms)) {
-        throw new FolkmootError('BAD_REQUEST', '"by_ms" is not a whole number', 'Send {"by_ms": 5000}.');
-      }
-      source.shiftClock(by_ms as number);
-      return json(200, { by_ms });
-    },
-  },
-  {
-    method: 'POST',
-    access: 'superuser',
-    path: '/api/faults/disk',
-    summary: '`{"full": true}`: the node finds no room on its disk, until `false` or a restart.',
-    faultInjection: true,
-    answer: (source, { body: { full } }) => {
-      if (typeof full !== 'boolean') {
-        throw new FolkmootError('BAD_REQUEST', '"full" is neither true nor false', 'Send {"full": true}.');
-      }
-      source.setDiskFull(full);
-      return json(200, { full });
-    },
-  },
+  ...FAULT_ROUTES,
 ];
 
 function firstAccess({ auth = 'auto', superuser }: RouteRequest['body']): FirstAccess {
@@ -385,10 +341,6 @@ function tabletAndNode(status: ClusterStatus, request: RouteRequest, field: stri
     throw new FolkmootError('NOT_FOUND', `there is no node ${node}`, 'See /api/status.');
   }
   return { tablet, node };
-}
-
-function isId(value: unknown): value is number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value > 0;
 }
 
 function reasonsNotReady(source: AdminSource): string[] {

@@ -41,6 +41,7 @@ import { clusterStatus } from './cluster-status-of.ts';
 import { makeDoors } from './doors.ts';
 import { decideAccess } from './first-access.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
+import { LossyNetwork } from './lossy-network.ts';
 import { clientBuffer_bytes_max, clientFiles_max } from './machine-limits.ts';
 import type { NodeApi, NodeOptions } from './node-api.ts';
 import { registerCertificateMetrics, registerNodeMetrics, registerPostgresMetrics } from './node-metrics.ts';
@@ -80,6 +81,9 @@ export class Node implements NodeApi, AdminSource {
   readonly #group: PostgresGroup;
   readonly #postgres: PostgresDoor;
   readonly #stopSqlBackups: () => Promise<void>;
+  /** Only with fault injection. */
+  readonly #lossyNetwork: LossyNetwork | null;
+  #diskDelay_ms = 0;
   #local: LocalPostgres | null = null;
   readonly #admin: AdminServer;
   #lock: FolderLock | null = null;
@@ -117,12 +121,14 @@ export class Node implements NodeApi, AdminSource {
     const prng = new Prng(seed);
     this.#secretFile = new SecretFile(options.dataFolder);
     const secret = certificates === null ? secretOf(options) : undefined;
+    const network =
+      secret === undefined
+        ? new TlsNetwork(certificates as CertificateFiles)
+        : new ProvingNetwork(new RealNetwork(), secret);
+    this.#lossyNetwork = options.faultInjection ? new LossyNetwork(network, prng.fork()) : null;
     this.#cluster = new Cluster({
       disk: new RealDisk(),
-      network:
-        secret === undefined
-          ? new TlsNetwork(certificates as CertificateFiles)
-          : new ProvingNetwork(new RealNetwork(), secret),
+      network: this.#lossyNetwork ?? network,
       secret,
       secretSource: this.#secretFile,
       clock,
@@ -402,6 +408,15 @@ export class Node implements NodeApi, AdminSource {
     pretendFull(this.#options.dataFolder, isFull);
   }
 
+  slowDisk(delay_ms: number): void {
+    this.#diskDelay_ms = delay_ms;
+  }
+
+  dropPackets(share: number): void {
+    this.#liveness.dropDatagrams(share);
+    if (this.#lossyNetwork !== null) this.#lossyNetwork.share = share;
+  }
+
   shiftClock(by_ms: number): void {
     this.#clock.shiftWall(by_ms);
   }
@@ -464,7 +479,7 @@ export class Node implements NodeApi, AdminSource {
   async #openStorage(prng: Prng, canRebuild: boolean): Promise<OpenedStorage> {
     const { dataFolder, walSegment_bytes } = this.#options;
     const { wal, recovery } = await Wal.open({
-      disk: new WatchedDisk(new RealDisk(), this.#liveness),
+      disk: new WatchedDisk(new RealDisk(), this.#liveness, () => this.#diskDelay_ms),
       folder: join(dataFolder, 'wal'),
       logger: this.#log,
       prng,

@@ -9,8 +9,11 @@ export interface SyncWatcher {
 export class WatchedDisk implements Disk {
   readonly #disk: Disk;
   readonly #watcher: SyncWatcher;
+  readonly #delay_ms: () => number;
 
-  constructor(disk: Disk, watcher: SyncWatcher) {
+  /** `delay_ms` is for fault injection: so much longer each durable write takes. */
+  constructor(disk: Disk, watcher: SyncWatcher, delay_ms = (): number => 0) {
+    this.#delay_ms = delay_ms;
     this.#disk = disk;
     this.#watcher = watcher;
   }
@@ -24,11 +27,11 @@ export class WatchedDisk implements Disk {
   }
 
   async open(path: string): Promise<DiskFile> {
-    return new WatchedFile(await this.#disk.open(path), this.#watcher);
+    return new WatchedFile(await this.#disk.open(path), this.#watcher, this.#delay_ms);
   }
 
   async create(path: string, size: number): Promise<DiskFile> {
-    return new WatchedFile(await this.#disk.create(path, size), this.#watcher);
+    return new WatchedFile(await this.#disk.create(path, size), this.#watcher, this.#delay_ms);
   }
 
   readFile(path: string): Promise<Buffer> {
@@ -51,6 +54,7 @@ export class WatchedDisk implements Disk {
 class WatchedFile implements DiskFile {
   readonly #file: DiskFile;
   readonly #watcher: SyncWatcher;
+  readonly #delay_ms: () => number;
   #done: (error: Error | null) => void = () => undefined;
   // One write at a time per file: one function serves them all.
   readonly #finished = (error: Error | null): void => {
@@ -58,7 +62,8 @@ class WatchedFile implements DiskFile {
     this.#done(error);
   };
 
-  constructor(file: DiskFile, watcher: SyncWatcher) {
+  constructor(file: DiskFile, watcher: SyncWatcher, delay_ms: () => number) {
+    this.#delay_ms = delay_ms;
     this.#file = file;
     this.#watcher = watcher;
   }
@@ -74,7 +79,10 @@ class WatchedFile implements DiskFile {
   writeDurably(position: number, pieces: readonly Uint8Array[], done: (error: Error | null) => void): void {
     this.#done = done;
     this.#watcher.syncStarted();
-    this.#file.writeDurably(position, pieces, this.#finished);
+    const delay_ms = this.#delay_ms();
+    const finished =
+      delay_ms === 0 ? this.#finished : (error: Error | null) => setTimeout(this.#finished, delay_ms, error);
+    this.#file.writeDurably(position, pieces, finished);
   }
 
   close(): Promise<void> {

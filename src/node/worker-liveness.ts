@@ -16,13 +16,23 @@ import type { LivenessMemory } from '../cluster/liveness/memory.ts';
 import type { FromLivenessWorker, LivenessWorkerData, ToLivenessWorker } from '../cluster/liveness/messages.ts';
 
 export class WorkerLiveness extends LivenessMain {
+  readonly #loss: Float64Array;
+
   /** `clock` is a `RealClock`: its monotonic time must be the worker's. */
   constructor(clock: Clock, options: Partial<LivenessOptions> = {}) {
-    super(clock, options, startWorker);
+    const loss = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
+    super(clock, options, (...rest) => startWorker(loss, ...rest));
+    this.#loss = loss;
+  }
+
+  /** Fault injection: this share of the datagrams that arrive is lost. */
+  dropDatagrams(share: number): void {
+    this.#loss[0] = share;
   }
 }
 
 function startWorker(
+  loss: Float64Array,
   memory: LivenessMemory,
   start: LivenessStart,
   options: LivenessOptions,
@@ -33,7 +43,7 @@ function startWorker(
     // From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of.
     const extension = extname(fileURLToPath(import.meta.url)) === '.ts' ? '.ts' : '.js';
     const file = new URL(`../cluster/liveness/worker${extension}`, import.meta.url);
-    const data: LivenessWorkerData = { memory: memory.shared, start, options };
+    const data: LivenessWorkerData = { memory: memory.shared, start, options, loss };
     const worker = new Worker(file, { workerData: data, name: 'liveness', execArgv: [] });
     const post = (message: ToLivenessWorker): void => worker.postMessage(message);
     let stats: LivenessStats = emptyLivenessStats;

@@ -90,6 +90,13 @@ export interface Cluster {
   shiftClock(node: ClusterNode, by_ms: number): Promise<void>;
   /** The node finds no room on its disk, until `false` or a restart. Nothing is really filled. */
   setDiskFull(node: ClusterNode, isFull: boolean): Promise<void>;
+  /** Each sync of the node's log takes so much longer, until 0 or a restart. Its PostgreSQL server is not slowed. */
+  slowDisk(node: ClusterNode, delay_ms: number): Promise<void>;
+  /**
+   * This share (0 to 1) of the packets that other nodes send to the node is lost, until 0 or a restart: datagrams for good,
+   * while a TCP stream waits for the retransmission.
+   */
+  dropPackets(node: ClusterNode, share: number): Promise<void>;
 
   /** The node that leads the tablet of a Redis key; waits while there is none. */
   leaderOf(key: string, options?: WaitOptions): Promise<ClusterNode>;
@@ -289,6 +296,14 @@ class TestCluster implements Cluster {
 
   async setDiskFull(node: ClusterNode, isFull: boolean): Promise<void> {
     await this.#own(node).admin.setDiskFull(isFull);
+  }
+
+  async slowDisk(node: ClusterNode, delay_ms: number): Promise<void> {
+    await this.#own(node).admin.slowDisk(delay_ms);
+  }
+
+  async dropPackets(node: ClusterNode, share: number): Promise<void> {
+    await this.#own(node).admin.dropPackets(share);
   }
 
   async leaderOf(key: string, options: WaitOptions = {}): Promise<ClusterNode> {

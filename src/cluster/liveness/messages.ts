@@ -9,6 +9,8 @@ export interface LivenessWorkerData {
   readonly memory: SharedArrayBuffer;
   readonly start: LivenessStart;
   readonly options: LivenessOptions;
+  /** Fault injection, shared with the main thread: the share of arriving datagrams that is lost. */
+  readonly loss: Float64Array;
 }
 
 export type ToLivenessWorker =

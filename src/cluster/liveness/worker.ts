@@ -86,7 +86,10 @@ const udp: DatagramNetwork = {
     return new Promise((resolve, reject) => {
       const family = host.includes(':') ? 6 : 4;
       const socket = createSocket({ type: family === 6 ? 'udp6' : 'udp4' });
-      socket.on('message', onDatagram);
+      const { loss } = workerData as LivenessWorkerData;
+      socket.on('message', (datagram) => {
+        if (Math.random() >= (loss[0] as number)) onDatagram(datagram);
+      });
       socket.once('error', (error: NodeJS.ErrnoException) => {
         socket.close();
         reject(new AddressError(error.code ?? 'unknown', host, port, 'UDP', error));

@@ -52,7 +52,7 @@ export async function measureGaps(cluster: Cluster, loss: Loss, hasPostgres: boo
 }
 
 /** Waits until the cluster can do without any one node. */
-async function chooseVictim(cluster: Cluster, hasPostgres: boolean): Promise<ClusterNode> {
+export async function chooseVictim(cluster: Cluster, hasPostgres: boolean): Promise<ClusterNode> {
   await untilInPlace(cluster);
   let victim = 0;
   await cluster.waitFor(
@@ -71,7 +71,7 @@ async function chooseVictim(cluster: Cluster, hasPostgres: boolean): Promise<Clu
   return cluster.nodes.find(({ id }) => id === victim) as ClusterNode;
 }
 
-function sessionsAt({ host, ports }: ClusterNode) {
+export function sessionsAt({ host, ports }: ClusterNode) {
   const prng = { pick: <T>(list: readonly T[]): T => list[0] as T };
   const at = (port: number, timeout_ms = TIMEOUT_MS) => ({ endpoints: () => [{ host, port }], prng, timeout_ms });
   return {

@@ -1,11 +1,11 @@
 /**
  * A network of its own for a cluster, made of network namespaces: each node in one, all joined by a router, which is the
  * namespace of this process. The router drops what is to be lost, so that nodes meet a real network that is really broken. Linux,
- * root and `ip` only; see `scripts/torture.js`, which starts itself in the router.
+ * root and `ip` only.
  *
  *   router 10.77.N.1 --- veth --- 10.77.N.2 node N
  */
-import { execFile } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { NodeAddress } from '../../node/launch/addresses.ts';
 import type { Pair, Wire } from './wire.ts';
@@ -28,7 +28,22 @@ export interface Namespaces {
   readonly wire: Wire;
 }
 
-/** To be called in the router's namespace, which `router` names; `dropNamespaces` removes all of it from outside. */
+/**
+ * Runs this program again in a new namespace, with `--router=NAME` added, and removes all namespaces afterwards. Resolves with
+ * its exit code, or with null where no namespace can be made.
+ */
+export async function runInRouter(): Promise<number | null> {
+  const router = `folkmoot${process.pid}`;
+  if (process.getuid?.() !== 0 || spawnSync('ip', ['netns', 'add', router]).status !== 0) return null;
+  const command = [process.execPath, ...process.argv.slice(1), `--router=${router}`];
+  const child = spawn('ip', ['netns', 'exec', router, ...command], { stdio: 'inherit' });
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => child.kill(signal));
+  const code = await new Promise<number | null>((resolve) => child.on('close', resolve));
+  await dropNamespaces(router);
+  return code ?? 3;
+}
+
+/** To be called in the router's namespace, which `router` names. */
 export async function makeNamespaces(router: string, nodes: number): Promise<Namespaces> {
   await ip('link', 'set', 'lo', 'up');
   await run('sysctl', ['-qw', 'net.ipv4.ip_forward=1']);
@@ -50,7 +65,7 @@ export async function makeNamespaces(router: string, nodes: number): Promise<Nam
 }
 
 /** Removes the router and the namespaces of its nodes; what runs in them should have ended. */
-export async function dropNamespaces(router: string): Promise<void> {
+async function dropNamespaces(router: string): Promise<void> {
   const { stdout } = await run('ip', ['netns', 'list']);
   for (const line of stdout.split('\n')) {
     const name = line.split(' ', 1)[0] ?? '';

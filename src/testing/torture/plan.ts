@@ -164,6 +164,19 @@ export const FAULTS = {
     concern: 'disk',
     nodes_min: 3,
   },
+  link: { what: 'one link is down', duration_ms: [2_000, 5_000], concern: 'network', nodes_min: 3 },
+  'packet-loss': {
+    what: 'one node loses 10 to 30 % of its packets',
+    duration_ms: [2_000, 5_000],
+    concern: 'network',
+    nodes_min: 2,
+  },
+  'slow-disk': {
+    what: 'syncs of one node take 100 to 400 ms',
+    duration_ms: [2_000, 5_000],
+    concern: 'disk',
+    nodes_min: 1,
+  },
 } as const satisfies Record<string, FaultSpec>;
 
 export type FaultKind = keyof typeof FAULTS;

@@ -7,10 +7,11 @@ import { clock } from './clocks.ts';
 import { corrupt, diskFull, rollBack } from './disk.ts';
 import { address, addressAll, container, signalGroup } from './machines.ts';
 import { move, remove, transfer } from './members.ts';
-import { bridge, halves, isolate, oneWay, ring } from './network.ts';
+import { bridge, halves, isolate, link, oneWay, ring } from './network.ts';
 import { kill, killAll, killLeader, pause, pauseLeader, restart } from './processes.ts';
 import { revoke } from './revocation.ts';
 import { schema } from './schema.ts';
+import { packetLoss, slowDisk } from './sickness.ts';
 import { sqlOperator } from './sql-operator.ts';
 
 export const carryOut: Readonly<Record<FaultKind, Fault>> = {
@@ -40,4 +41,7 @@ export const carryOut: Readonly<Record<FaultKind, Fault>> = {
   'sql-operator': sqlOperator,
   revoke,
   'roll-back': rollBack,
+  link,
+  'packet-loss': packetLoss,
+  'slow-disk': slowDisk,
 };

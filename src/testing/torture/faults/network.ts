@@ -11,6 +11,11 @@ export const isolate: Fault = (context) => {
   return cut(context, `${victim?.name} cut off`, between([victim as ClusterNode], others));
 };
 
+export const link: Fault = (context) => {
+  const [a, b] = [context.node(0), context.node(1)];
+  return cut(context, `no link between ${a.name} and ${b.name}`, [[a, b]]);
+};
+
 export const halves: Fault = (context) => {
   const nodes = inOrder(context);
   const [a, b] = [nodes.slice(0, nodes.length >> 1), nodes.slice(nodes.length >> 1)];
