@@ -38,13 +38,13 @@ interface Scene {
 }
 
 /** In a task of its own, since the world runs promise reactions itself. */
-function play<T>(act: (scene: Scene) => T, shape: Partial<Swarm> = {}): Promise<T> {
+function play<T>(act: (scene: Scene) => T, shape: Partial<Swarm> = {}, seed = 2): Promise<T> {
   return new Promise((resolve, reject) => {
     setImmediate(() => {
       try {
         const swarm = drawSwarm(new Prng(1), () => ({ ...SHAPE, ...shape }));
         applySizes(swarm);
-        const world = new SimWorld(swarm, new Prng(2));
+        const world = new SimWorld(swarm, new Prng(seed));
         world.start();
         world.run(5_000);
         const leader = (world.leaderOf(METADATA_TABLET + 1) as NodeProcess).machine;
@@ -214,6 +214,69 @@ test.each(Object.entries(SICKNESSES))(
     expect(seen).toMatchObject({ relapse_ms: Number.POSITIVE_INFINITY, named: expect.stringContaining(symptom) });
     expect(seen.left_ms).toBeLessThanOrEqual(3_000);
     expect(seen.back_ms).toBeLessThan(30_000);
+  },
+);
+
+/** A client that writes to all tablets in turn, asks `machine` who leads, and gives up on a silent node after 200 ms. */
+function startWriter(world: SimWorld, machine: Machine): number[] {
+  const { scheduler, slots } = world;
+  const doneAt_ms: number[] = [];
+  const operation: SlotOperation = { ...WRITE, kind: 'set', value: 'v'.repeat(3_000) };
+  const write = (node: number): void => {
+    new ClientAttempt(
+      world,
+      slots[doneAt_ms.length % slots.length] as number,
+      operation,
+      node,
+      200,
+      (outcome, leader) => {
+        if (outcome === Outcome.done) doneAt_ms.push(scheduler.now_ms);
+        scheduler.plan(leader === 0 ? 20 : 0, EventKind.client, null, () => write(leader || machine.number));
+      },
+    );
+  };
+  write(machine.number);
+  return doneAt_ms;
+}
+
+const LASTING: Readonly<Record<string, (scene: Scene) => unknown>> = {
+  ...SICKNESSES,
+  'heavy packet loss': ({ world, leader }) => world.links.packetLoss.set(leader.number, 0.3),
+  'only sends': ({ world, leader }) => cut(world, leader, 'in'),
+  'only sends, and its streams fill': (scene) => {
+    cut(scene.world, scene.leader, 'in');
+    for (const { number } of scene.world.machines) scene.world.links.clog(scene.leader.number, number);
+  },
+  'only receives': ({ world, leader }) => cut(world, leader, 'out'),
+};
+
+test.each(Object.entries(LASTING))(
+  '"%s": clients of every other node wait 3 s at most, and keep their throughput',
+  async (_, strike) => {
+    for (const seed of [6, 7]) {
+      const { left_ms, shares, wait_ms } = await play(
+        (scene) => {
+          const { world, leader } = scene;
+          const writers = world.machines.filter((other) => other !== leader).map((other) => startWriter(world, other));
+          const rates = (duration_ms: number): number[] => {
+            const from_ms = world.scheduler.now_ms;
+            world.run(from_ms + duration_ms);
+            return writers.map((doneAt_ms) => doneAt_ms.filter((at_ms) => at_ms > from_ms).length / duration_ms);
+          };
+          const healthy = rates(1_000);
+          strike(scene);
+          const left_ms = timeUntil_ms(world, () => leads(leader) === 0, 10_000);
+          rates(Math.max(0, 3_000 - left_ms));
+          const shares = rates(4_000).map((rate, at) => rate / (healthy[at] as number));
+          const waits_ms = writers.flatMap((times) => times.map((at_ms, index) => at_ms - (times[index - 1] ?? at_ms)));
+          return { left_ms, shares, wait_ms: Math.max(...waits_ms) };
+        },
+        BUSY,
+        seed,
+      );
+      expect(Math.min(...shares), `seed ${seed}`).toBeGreaterThan(0.8);
+      expect(Math.max(left_ms, wait_ms), `seed ${seed}`).toBeLessThanOrEqual(3_000);
+    }
   },
 );
 

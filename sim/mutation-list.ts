@@ -11,6 +11,8 @@ export interface Mutation {
   readonly name: string;
   /** To save time only the seeds that are about this are tried. */
   readonly focus?: FocusName;
+  /** In place of seeds: the tests of `lasting-faults.test.ts` whose names match, as the mistake costs time and not data. */
+  readonly lasting?: string;
   readonly edits: readonly Edit[];
 }
 
@@ -595,5 +597,62 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'full-disk-is-full-for-ever',
     focus: 'disks',
     edits: [{ file: 'src/tablet/disk-room.ts', find: 'wal.tryAgain();', replace: 'void 0;' }],
+  },
+  {
+    name: 'broken-link-is-not-seen',
+    lasting: 'no link to.*leaders leave',
+    edits: [
+      { file: 'src/cluster/health/diagnosis.ts', find: 'if (unreachable.length > 0) {', replace: 'if (false) {' },
+    ],
+  },
+  {
+    name: 'packet-loss-is-not-seen',
+    lasting: 'packet loss.*leaders leave',
+    edits: [
+      { file: 'src/cluster/health/diagnosis.ts', find: 'if (lossy.length > 0) return', replace: 'if (false) return' },
+    ],
+  },
+  {
+    name: 'slow-disk-is-not-seen',
+    lasting: 'slow disk.*leaders leave',
+    edits: [{ file: 'src/cluster/health/diagnosis.ts', find: 'own.sync_ms < SLOW_SYNC_MS ||', replace: 'true ||' }],
+  },
+  {
+    name: 'well-without-a-large-packet',
+    lasting: 'large packets.*leaders leave',
+    edits: [{ file: 'src/cluster/health/node-health.ts', find: 'answers.every(Boolean)', replace: 'true' }],
+  },
+  {
+    name: 'probation-does-not-grow',
+    lasting: 'each relapse',
+    edits: [
+      { file: 'src/cluster/health/node-health.ts', find: '2 * this.#probation_ms', replace: 'this.#probation_ms' },
+    ],
+  },
+  {
+    name: 'busy-loop-is-a-slow-disk',
+    lasting: 'a busy node',
+    edits: [{ file: 'src/cluster/health/disk-monitor.ts', find: 'TURNS_PER_SYNC = 3', replace: 'TURNS_PER_SYNC = 0' }],
+  },
+  {
+    name: 'one-hiccup-is-a-sickness',
+    lasting: 'makes no node sick',
+    edits: [{ file: 'src/cluster/health/diagnosis.ts', find: '? 0 : CONFIRM_ONE_LOSSY_LINK_MS', replace: '? 0 : 0' }],
+  },
+  {
+    name: 'resignation-waits-in-a-stream',
+    lasting: 'heavy packet loss',
+    edits: [{ file: 'src/cluster/replicas/vacancies.ts', find: 'if (isVacant) this.#mute();', replace: '' }],
+  },
+  {
+    name: 'election-timeout-is-fixed',
+    lasting: 'syncs of 400 ms',
+    edits: [
+      {
+        file: 'src/raft/election.ts',
+        find: '(core.electionTimeout << doublings) + syncs',
+        replace: 'core.electionTimeout',
+      },
+    ],
   },
 ];

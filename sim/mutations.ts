@@ -4,11 +4,13 @@
  *
  *   npm run sim:mutations [-- NAME ...] [--seeds=2000]
  */
+
 import { readFileSync, rmSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'rolldown';
+import { createVitest } from 'vitest/node';
 import { focusNameOf } from './focus.ts';
 import { runSeeds } from './many-seeds.ts';
 import { type Edit, MUTATIONS, type Mutation } from './mutation-list.ts';
@@ -18,7 +20,7 @@ import type { RunResult } from './run.ts';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const MUTANT = join(ROOT, `sim/dist/mutant-${process.pid}.js`);
 
-async function buildMutant(edits: readonly Edit[]): Promise<void> {
+function pluginOf(edits: readonly Edit[]): { name: string; load: (path: string) => string | undefined } {
   const edited = new Map<string, string>();
   for (const { file, find, replace } of edits) {
     const path = join(ROOT, file);
@@ -26,11 +28,15 @@ async function buildMutant(edits: readonly Edit[]): Promise<void> {
     if (parts.length !== 2) throw new Error(`${file} does not hold this exactly once: ${find}`);
     edited.set(path, parts.join(replace));
   }
+  return { name: 'mutation', load: (path) => edited.get(path) };
+}
+
+async function buildMutant(edits: readonly Edit[]): Promise<void> {
   await build({
     input: join(ROOT, 'sim/seed-process.ts'),
     platform: 'node',
     external: (id) => !id.startsWith('.') && !isAbsolute(id),
-    plugins: [{ name: 'mutation', load: (path) => edited.get(path) }],
+    plugins: [pluginOf(edits)],
     output: { file: MUTANT, codeSplitting: false },
   });
 }
@@ -47,6 +53,20 @@ async function firstFailure({ edits, focus }: Mutation, lastSeed: number): Promi
   return failed;
 }
 
+/** The name of the first test that fails. */
+async function firstFailingTest(edits: readonly Edit[], testNamePattern: string): Promise<string | undefined> {
+  const options = { config: false, root: ROOT, watch: false, testTimeout: 300_000 } as const;
+  const vitest = await createVitest(
+    'test',
+    { ...options, reporters: [{}], include: ['sim/lasting-faults.test.ts'], testNamePattern },
+    { plugins: [pluginOf(edits)] },
+  );
+  const { exitCode } = process;
+  const { testModules } = await vitest.start().finally(() => vitest.close());
+  process.exitCode = exitCode;
+  return testModules.flatMap(({ children }) => [...children.allTests('failed')])[0]?.name;
+}
+
 const { values, positionals } = parseArgs({
   options: { seeds: { type: 'string', default: '2000' } },
   allowPositionals: true,
@@ -55,6 +75,12 @@ const unknown = positionals.find((wanted) => !MUTATIONS.some(({ name }) => name 
 if (unknown !== undefined) throw new Error(`sim/mutation-list.ts has no mutation ${unknown}`);
 for (const mutation of MUTATIONS) {
   if (positionals.length > 0 && !positionals.includes(mutation.name)) continue;
+  if (mutation.lasting !== undefined) {
+    const test = await firstFailingTest(mutation.edits, mutation.lasting);
+    if (test === undefined) process.exitCode = 1;
+    console.log(`| \`${mutation.name}\` | | ${test ?? 'NOT CAUGHT'} |`);
+    continue;
+  }
   const failed = await firstFailure(mutation, Number(values.seeds));
   if (failed === undefined) process.exitCode = 1;
   const rule = failed?.failure?.rule ?? `NOT CAUGHT by ${values.seeds} seeds`;

@@ -1,6 +1,7 @@
 /** Nodes that are alive and unwell, and the probes that tell a node's readiness from the cluster's health. */
 import { type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { folkmoot } from './support/command.ts';
 import { RespClient } from './support/resp-client.ts';
 
@@ -77,3 +78,17 @@ test.each([
     await expect.poll(look, POLL).toEqual({ leads: true, sickness: '' });
   },
 );
+
+test.skipIf(!hasPostgres)(`the primary of PostgreSQL leaves a node with a broken link${needsPostgres}`, async () => {
+  const cluster = await createCluster({ nodes: 3, tablets: 3, options: { postgres: 'on' }, startTimeout_ms: WAIT_MS });
+  onTestFinished(() => cluster.close());
+  const { postgres } = await cluster.waitFor(
+    ({ postgres }) => postgres?.servers.filter(({ role }) => role === 'standby').length === 2,
+    { timeout_ms: WAIT_MS },
+  );
+  const primary = cluster.nodes.find(({ id }) => id === postgres?.primary) as ClusterNode;
+  const [cutOff, healthy] = cluster.nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];
+  await cluster.disconnect([primary, cutOff]);
+  const seen = async () => (await cluster.status(cutOff)).postgres;
+  await expect.poll(seen, POLL).toMatchObject({ primary: healthy.id, availability: 'serving' });
+});

@@ -55,6 +55,7 @@ import { Rebuild, type RebuildOptions, refuseAlone, refuseStrangers } from './re
 import { receiveSnapshot } from './replicas/snapshot-link.ts';
 import { TabletDuties } from './replicas/tablet-duties.ts';
 import { TabletMembers } from './replicas/tablet-members.ts';
+import { Vacancies } from './replicas/vacancies.ts';
 import { LeaderTable } from './routing/leader-table.ts';
 import { LeadershipNews } from './routing/leadership-news.ts';
 import { PeerWatch } from './routing/peer-watch.ts';
@@ -105,6 +106,10 @@ export class Cluster implements Router {
   readonly backup: BackupService;
   readonly version: VersionWatch;
   readonly health: NodeHealth;
+  readonly #vacancies = new Vacancies(
+    () => this.health.hasBadNetwork,
+    () => this.#streams.mute(),
+  );
   readonly #metadataController: MetadataController;
   readonly #balancer: Balancer;
   readonly #administration: Administration;
@@ -260,6 +265,7 @@ export class Cluster implements Router {
       news: this.#news,
       administration: this.#administration,
       isSick: (node) => this.health.sicknessOf(node) !== '',
+      isWell: (node) => this.health.isWell(node),
     });
     const ask: RebuildOptions['ask'] = (seed, request) => this.#administration.ask(this.#transport, seed, request);
     this.#copies = new CopyGuard({
@@ -874,6 +880,7 @@ export class Cluster implements Router {
     this.health.step();
     this.#news.isBehind = this.#lease.isBehind;
     this.#fencing.step(this.#catalog.version);
+    this.#vacancies.step(this.#host?.all() ?? []);
     this.#duties.step();
     this.#balancer.step();
     this.version.step();

@@ -11,6 +11,7 @@ import type { AdminSource, FirstAccess } from '../admin/admin-source.ts';
 import { AdminToken } from '../admin/admin-token.ts';
 import type { ClusterStatus, HealthReport } from '../admin/cluster-status.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
+import type { Timer } from '../base/clock.ts';
 import { describeError, FolkmootError, folderError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { AddressError } from '../base/network.ts';
@@ -52,6 +53,7 @@ import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
 import { RealNetwork } from './real-network.ts';
 import { recoverSections } from './recover-sections.ts';
+import { watchSickPrimary } from './sick-primary.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
 import { doorServerFactory } from './tls/door-server.ts';
 import { TlsNetwork } from './tls/peer-network.ts';
@@ -84,6 +86,7 @@ export class Node implements NodeApi, AdminSource {
   /** Only with fault injection. */
   readonly #lossyNetwork: LossyNetwork | null;
   #diskDelay_ms = 0;
+  #sickPrimary: Timer | undefined;
   #local: LocalPostgres | null = null;
   readonly #admin: AdminServer;
   #lock: FolderLock | null = null;
@@ -251,6 +254,7 @@ export class Node implements NodeApi, AdminSource {
 
   async drain(): Promise<void> {
     this.#draining = true;
+    this.#sickPrimary?.cancel();
     // While the metadata group still has its leader: the change of the primary goes through it.
     await this.#group.handOver(this.#options.drainTimeout_ms);
     await this.#cluster.drain(this.#options.drainTimeout_ms);
@@ -296,6 +300,7 @@ export class Node implements NodeApi, AdminSource {
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
+    this.#sickPrimary?.cancel();
     for (const door of this.#doors) await door.stop();
     await Promise.all([this.#stopSqlBackups(), this.#group.stop()]);
     await this.#cluster.stop();
@@ -498,6 +503,8 @@ export class Node implements NodeApi, AdminSource {
     if (this.#stopped) return;
     try {
       await this.#group.start(this.#local);
+      if (this.#local === null || this.#stopped) return;
+      this.#sickPrimary = watchSickPrimary(this.#cluster, this.#group, this.#clock, this.#log);
     } catch (error) {
       // The other doors serve all the same.
       this.#log.error({ error }, 'the PostgreSQL server of this node cannot be used');

@@ -49,7 +49,9 @@ export function diagnose(
     if (unreachable.length > 0) {
       return { text: `no link to ${names(unreachable)}`, witnesses, confirmAfter_ms: CONFIRM_AFTER_MS };
     }
-    const confirmAfter_ms = links(self) > 1 ? 0 : CONFIRM_ONE_LOSSY_LINK_MS;
+    const isDead = (node: NodeId): boolean => [...all.values()].every((vitals) => vitals.unreachable.includes(node));
+    const toLiving = [...badLinks(self, all)].filter((node) => !isDead(node));
+    const confirmAfter_ms = toLiving.length > 1 ? 0 : CONFIRM_ONE_LOSSY_LINK_MS;
     if (lossy.length > 0) return { text: `packet loss to ${names(lossy)}`, witnesses, confirmAfter_ms };
   }
   const faster = [...peers].filter(([, { sync_ms }]) => sync_ms > 0 && sync_ms * SLOW_SYNC_RATIO <= own.sync_ms);

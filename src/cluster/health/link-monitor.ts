@@ -33,11 +33,16 @@ export class LinkMonitor {
   }
 
   look(peers: readonly NodeId[], now_ms: number): void {
-    const fresh = (): Link => ({ downAt_ms: now_ms, lossyUntil_ms: 0, samples: [] });
-    this.#links = new Map(peers.map((node) => [node, (this.#isUp(node) && this.#links.get(node)) || fresh()]));
+    const current = (node: NodeId): Link => {
+      const link = this.#links.get(node);
+      if (link !== undefined && this.#isUp(node)) return link;
+      // Heavy loss takes a link down now and then, which does not make it a good one.
+      return { downAt_ms: now_ms, lossyUntil_ms: link?.lossyUntil_ms ?? 0, samples: [] };
+    };
+    this.#links = new Map(peers.map((node) => [node, current(node)]));
     for (const { node, heartbeatsSent, answersReceived } of this.#liveness.stats().peers) {
       const link = this.#links.get(node);
-      // The counters are up to a second old: what was lost while the link was down must be in them first.
+      // The counters are a little old: what was lost while the link was down must be in them first.
       if (link === undefined || now_ms - link.downAt_ms < SETTLE_MS) continue;
       const unanswered = heartbeatsSent - answersReceived;
       link.samples = [...link.samples.filter(({ at_ms }) => now_ms - at_ms < WINDOW_MS), { at_ms: now_ms, unanswered }];

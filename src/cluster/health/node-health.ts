@@ -53,6 +53,7 @@ export class NodeHealth {
   #symptomAt_ms = Number.NEGATIVE_INFINITY;
   #probation_ms = 0;
   #isProbing = false;
+  #isolatedLooks = 0;
   #sent = { at_ms: Number.NEGATIVE_INFINITY, verdict: '' };
 
   constructor(options: NodeHealthOptions) {
@@ -74,6 +75,18 @@ export class NodeHealth {
     return node === this.#options.self() ? this.#sickness : (this.#reports.get(node)?.sickness ?? '');
   }
 
+  /** The word of a node that loses packets comes late, so what this node sees of it counts too. */
+  isWell(node: NodeId): boolean {
+    const silent_ms = this.#options.clock.monotonic_ms() - (this.#reports.get(node)?.at_ms ?? Number.POSITIVE_INFINITY);
+    return this.sicknessOf(node) === '' && silent_ms < REPORT_VALID_MS && !this.#links.lossy.includes(node);
+  }
+
+  /** This node is sick with most of its links bad, or has reached nobody at two looks in a row. */
+  get hasBadNetwork(): boolean {
+    const bad = new Set([...this.#links.unreachable, ...this.#links.lossy]);
+    return this.#isolatedLooks > 1 || (this.#sickness !== '' && 2 * bad.size > this.#options.peers().length);
+  }
+
   /** To be called a few times a second. */
   step(): void {
     const { clock, liveness, peers, self, nameOf } = this.#options;
@@ -81,10 +94,13 @@ export class NodeHealth {
     this.#links.look(peers(), now_ms);
     this.#findDeaf();
     const { unreachable, unsettled, lossy } = this.#links;
+    this.#isolatedLooks = unreachable.length > 0 && unreachable.length === peers().length ? this.#isolatedLooks + 1 : 0;
     const sync_ms = Math.ceil(liveness.recentSync_ms());
     const fresh = new Map([...this.#reports].filter(([, { at_ms }]) => now_ms - at_ms < REPORT_VALID_MS));
     const own = { unreachable, lossy, sync_ms: this.#disk.look(sync_ms, now_ms) };
-    this.#judge(diagnose(self(), own, fresh, nameOf), now_ms);
+    // Without a report to compare with, a sick node shows no symptom; that is no recovery.
+    if (fresh.size === 0 && this.#sickness !== '') this.#symptomAt_ms = now_ms;
+    else this.#judge(diagnose(self(), own, fresh, nameOf), now_ms);
     this.#tell({ unreachable: unsettled, lossy, sync_ms, sickness: this.#sickness }, now_ms);
   }
 

@@ -13,7 +13,7 @@ import type { DatagramNetwork, DatagramSocket } from './liveness.ts';
 import { LivenessMemory } from './memory.ts';
 import type { FromLivenessWorker, LivenessWorkerData, ToLivenessWorker } from './messages.ts';
 
-const STATS_INTERVAL_MS = 1000;
+const STATS_INTERVAL_MS = 250;
 const LOOKUP_INTERVAL_MS = 10_000;
 
 /** `process.hrtime`, as the main thread's `RealClock`: the same in all threads. */

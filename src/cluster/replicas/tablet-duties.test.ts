@@ -30,6 +30,7 @@ function duties(
     news: new LeadershipNews({ clock, leaders, self, host, send: () => undefined }),
     administration: {} as Administration,
     isSick: () => false,
+    isWell: () => true,
     ...parts,
   });
 }

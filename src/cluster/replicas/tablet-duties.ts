@@ -27,6 +27,7 @@ export class TabletDuties {
   readonly #news: LeadershipNews;
   readonly #administration: Administration;
   readonly #isSick: (node: NodeId) => boolean;
+  readonly #isWell: (node: NodeId) => boolean;
   /** When a tablet was last to be handed over because this node is sick. */
   readonly #handOverAt_ms = new WeakMap<Tablet, number>();
   #isStopping = false;
@@ -40,6 +41,8 @@ export class TabletDuties {
     news: LeadershipNews;
     administration: Administration;
     isSick: (node: NodeId) => boolean;
+    /** More than not sick: nothing speaks against giving leadership back to it. */
+    isWell: (node: NodeId) => boolean;
   }) {
     this.#clock = options.clock;
     this.#host = options.host;
@@ -49,6 +52,7 @@ export class TabletDuties {
     this.#news = options.news;
     this.#administration = options.administration;
     this.#isSick = options.isSick;
+    this.#isWell = options.isWell;
   }
 
   /** One step for every tablet led here: towards its members, or leadership back to whom it belongs (one a step). */
@@ -74,7 +78,7 @@ export class TabletDuties {
       if (this.#tabletMembers.manageMembers(tablet, record)) {
         this.#administration.confirm(tablet.id, record);
         const preferred = nodeOf(preferredLeader(record) ?? tablet.replica);
-        const mayReturn = this.#watch.hearsThisNode(preferred) && !this.#isSick(preferred);
+        const mayReturn = this.#watch.hearsThisNode(preferred) && this.#isWell(preferred);
         if (!transferred && mayReturn) transferred = this.#tabletMembers.returnLeadership(tablet, record);
       }
       host.markDirty(tablet);
@@ -88,6 +92,7 @@ export class TabletDuties {
 
   /** A handover needs a quick round trip, which a sick node may not get: then the others elect without it, if they can. */
   #leaveSickNode(tablet: Tablet): boolean {
+    if (tablet.raft.transferee !== 0) return true;
     const heirs = this.#wellHeirs(tablet);
     const { voters, votersOutgoing } = tablet.confState;
     const able = voters.filter((voter) => heirs.includes(voter) && this.#watch.aliveFor_ms(nodeOf(voter)) > 0);

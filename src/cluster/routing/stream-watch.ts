@@ -17,6 +17,8 @@ export const UNHEARD_MS = 4_000;
 
 /** A node of 0.3 or later reports its health twice a second. */
 const REPORTED_WITHIN_MS = 900;
+/** A heartbeat may be under way, and its receiver needs a tick to see that the promise is over. */
+const MUTE_MARGIN_MS = 100;
 
 export class StreamWatch {
   readonly #transport: Transport;
@@ -26,6 +28,8 @@ export class StreamWatch {
   readonly #unreported_ms_max: number;
   readonly #streams = new Map<NodeId, { received_bytes: number; unheard_ms: number }>();
   readonly #ignored = new Set<NodeId>();
+  readonly #supportDuration_ms: number;
+  #muted_ms = 0;
   #blocked: readonly NodeId[] = [];
   #deafTo: readonly NodeId[] = [];
 
@@ -33,12 +37,17 @@ export class StreamWatch {
     this.#transport = transport;
     this.#liveness = liveness;
     this.#log = logger;
+    this.#supportDuration_ms = supportDuration_ms;
     this.#unheard_ms_max = Math.max(UNHEARD_MS, QUIET_MS + supportDuration_ms);
     this.#unreported_ms_max = REPORTED_WITHIN_MS + supportDuration_ms;
   }
 
   /** Intervals are added up, and no clock is read: after a stall of this node the peers' bytes are read first. */
   step(interval_ms: number): void {
+    if (this.#muted_ms > 0) {
+      this.#muted_ms -= interval_ms;
+      this.#tellLiveness();
+    }
     for (const { node, received_bytes } of this.#transport.stats().links) {
       const stream = this.#streams.get(node) ?? { received_bytes, unheard_ms: 0 };
       this.#streams.set(node, stream);
@@ -59,6 +68,12 @@ export class StreamWatch {
     }
   }
 
+  /** Exchanges no datagrams until every promise to this node has run out. */
+  mute(): void {
+    this.#muted_ms = this.#supportDuration_ms + MUTE_MARGIN_MS;
+    this.#tellLiveness();
+  }
+
   /** Fault injection, as `Liveness.block`. */
   block(nodes: readonly NodeId[], deafTo: readonly NodeId[]): void {
     this.#blocked = nodes;
@@ -67,6 +82,7 @@ export class StreamWatch {
   }
 
   #tellLiveness(): void {
-    this.#liveness.block(this.#blocked, [...this.#deafTo, ...this.#ignored]);
+    const blocked = this.#muted_ms > 0 ? this.#transport.stats().links.map(({ node }) => node) : this.#blocked;
+    this.#liveness.block(blocked, [...this.#deafTo, ...this.#ignored]);
   }
 }

@@ -1,0 +1,39 @@
+/**
+ * Takes the primary of PostgreSQL off a sick node by an ordinary switchover. A standby on a well node asks for it, since the sick
+ * one may not get a word through.
+ */
+import type { Clock, Timer } from '../base/clock.ts';
+import type { Logger } from '../base/log.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { NodeId } from '../cluster/view.ts';
+import type { PostgresGroup } from '../pg/group/postgres-group.ts';
+
+const LOOK_INTERVAL_MS = 250;
+/** A switchover ends open transactions, so a hiccup is not enough for one. */
+const SICK_FOR_MS = 750;
+const SWITCHOVER_TIMEOUT_MS = 1_000;
+const RETRY_MS = 5_000;
+
+export function watchSickPrimary(cluster: Cluster, group: PostgresGroup, clock: Clock, logger: Logger): Timer {
+  let due_ms = 0;
+  return clock.every(LOOK_INTERVAL_MS, () => {
+    const now_ms = clock.monotonic_ms();
+    const self = cluster.identity.node;
+    const { primary = 0, phase } = group.record ?? {};
+    const symptom = phase === 'serving' && cluster.isAlive(primary) ? cluster.health.sicknessOf(primary) : '';
+    if (symptom === '') due_ms = now_ms + SICK_FOR_MS;
+    if (now_ms < due_ms || successorOf(cluster, group) !== self) return;
+    due_ms = now_ms + RETRY_MS;
+    logger.warn({ primary, symptom }, 'the primary of PostgreSQL is on a sick node; switching over to this one');
+    group.switchover(self, SWITCHOVER_TIMEOUT_MS).catch((error: unknown) => {
+      logger.warn({ error }, 'the switchover from a sick node is not complete');
+    });
+  });
+}
+
+/** The same on every well node, so that one of them asks. */
+function successorOf(cluster: Cluster, group: PostgresGroup): NodeId {
+  const standbys = group.view().servers.filter(({ role, isAlive }) => role === 'standby' && isAlive);
+  const fit = standbys.filter(({ node }) => cluster.health.sicknessOf(node) === '' && !cluster.isDrained(node));
+  return Math.min(...fit.map(({ node }) => node));
+}
