@@ -38,6 +38,7 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
   let standby: RealServer;
   let servers: TestServers;
   let door: PostgresDoor;
+  /** Its clients wait as long as a test takes, so their waiting cannot pass unseen. */
   let other: PostgresDoor;
   const clients: RawClient[] = [];
 
@@ -48,7 +49,11 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     const nodes = new TestNodes([1, 2]);
     const limits = { wait_ms: 1_500, replay_ms: 1_000 };
     door = await startGateway(servers, { authentication: false, router: nodes.router(1), limits });
-    other = await startGateway(servers, { authentication: false, router: nodes.router(2), limits });
+    other = await startGateway(servers, {
+      authentication: false,
+      router: nodes.router(2),
+      limits: { wait_ms: 300_000 },
+    });
   });
 
   afterEach(() => {
@@ -93,20 +98,20 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
   });
 
   test('finds connections when the new primary serves, one for each that waits, and is served only then', async () => {
-    const sessions = await Promise.all([open(), open()]);
+    const sessions = await Promise.all([open(other.port), open(other.port)]);
     servers.set('failing-over', { primary: 0, epoch: 3 });
     const answers = sessions.map((session) => session.ask(ask('SELECT pg_backend_pid()')));
     const states = (): string => {
-      const [row] = door.poolRows().filter(({ port }) => port === 'primary');
+      const [row] = other.poolRows().filter(({ port }) => port === 'primary');
       return `${row?.clientsWaiting} wait, ${row?.servers} connections, ${row?.serversIdle} free`;
     };
     await until(() => states() === '2 wait, 0 connections, 0 free');
     servers.set('failing-over', { primary: 0, upcoming: 1, epoch: 3 });
     await until(() => states() === '2 wait, 2 connections, 2 free');
-    const opened = door.poolRows().reduce((sum, row) => sum + row.servers, 0);
+    const opened = other.poolRows().reduce((sum, row) => sum + row.servers, 0);
     servers.set('serving', { primary: 1, epoch: 3 });
     expect(await Promise.all(answers)).toEqual(['TDCZ', 'TDCZ']);
-    expect(door.poolRows().reduce((sum, row) => sum + row.servers, 0)).toBe(opened);
+    expect(other.poolRows().reduce((sum, row) => sum + row.servers, 0)).toBe(opened);
   });
 
   test('gives up waiting for a primary with 57P03 and its reason, and the session goes on', async () => {
@@ -179,11 +184,11 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
   });
 
   test('can cancel a statement that still waits', async () => {
-    const client = await open();
+    const client = await open(other.port);
     servers.set('switching');
     client.send(ask('SELECT 1'));
-    await until(() => door.poolRows().some(({ clientsWaiting }) => clientsWaiting === 1));
-    await cancel(door.port, client);
+    await until(() => other.poolRows().some(({ clientsWaiting }) => clientsWaiting === 1));
+    await cancel(other.port, client);
     expect((await client.until('Z')).map(letters).join('')).toBe('E57014 Z');
   });
 

@@ -89,19 +89,15 @@ describe.skipIf(!hasPostgres)(`what a session has set and holds${needsPostgres}`
   });
 
   test('a statement that is too long to be looked at is there as long as its session', async () => {
-    const two = await startGateway(servers, { authentication: false, limits: { pool_max: 2, wait_ms: 500 } });
-    const [one, other, third] = await Promise.all([1, 2, 3].map(() => RawClient.open(two.port)));
-    try {
-      expect(await one?.ask(parse('long', `SELECT 1 /*${'x'.repeat(1_100_000)}*/`), sync)).toBe('1Z');
-      const looked = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'SELECT session_user%' AND state = 'idle'";
-      while (servers.servers[0]?.sql(looked) === '0') await new Promise((resolve) => setImmediate(resolve));
-      for (const client of [other, third]) client?.send(ask('BEGIN'));
-      await other?.until('Z');
-      expect(await one?.ask(bind('long'), execute, sync)).toBe('2DCZ');
-    } finally {
-      for (const client of [one, other, third]) client?.close();
-      await two.stop();
-    }
+    const one = await open({ application_name: 'long' });
+    // Well above the limit of 1 MiB: one that ends in the chunk which crosses the limit arrives whole, and is looked at.
+    expect(await one.ask(parse('long', `SELECT 1 /*${'x'.repeat(2_000_000)}*/`), sync)).toBe('1Z');
+    const looked = `SELECT count(*) FROM pg_stat_activity
+      WHERE application_name = 'long' AND query LIKE 'SELECT session_user%' AND state = 'idle'`;
+    await expect.poll(() => servers.servers[0]?.sql(looked), { timeout: 60_000 }).toBe('1');
+    // It would get the connection that was given back last.
+    await (await open()).ask(ask('BEGIN'));
+    expect(await one.ask(bind('long'), execute, sync)).toBe('2DCZ');
   });
 
   test('settings and channels are what they are in the client\u2019s encoding', async () => {
@@ -159,7 +155,7 @@ describe.skipIf(!hasPostgres)(`what a session has set and holds${needsPostgres}`
       ['BEGIN; DECLARE kept CURSOR WITH HOLD FOR SELECT 1; COMMIT', 'CLOSE kept'],
       ['SET ROLE kept_role', 'RESET ROLE'],
       ['PREPARE kept AS SELECT 1', 'DEALLOCATE kept'],
-      [`SELECT length('${'x'.repeat(1_100_000)}')`, 'SELECT 1'],
+      [`SELECT length('${'x'.repeat(2_000_000)}')`, 'SELECT 1'],
     ] as const) {
       const session = await open();
       await session.ask(ask(take));
