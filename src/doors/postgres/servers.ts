@@ -27,6 +27,8 @@ export interface PostgresView {
   readonly servers: readonly ServerView[];
   /** Transactions are read-only, because disks are full. */
   readonly isFull?: boolean;
+  /** Of PostgreSQL; 0 or left out while it is not known. */
+  readonly majorVersion?: number;
 }
 
 export interface PostgresServers {

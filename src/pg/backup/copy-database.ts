@@ -3,12 +3,12 @@ import { createHash } from 'node:crypto';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
+import { ownParameters } from '../../base/postgres-own-session.ts';
 import { conninfoOf, quotedName } from '../server/configuration.ts';
 import { makePrivate, SOCKET_NAME } from '../server/folders.ts';
 import type { Row } from '../server/local-server.ts';
 import type { RecoveryPlace } from '../server/postgres-server.ts';
 import { runProgram } from '../server/programs.ts';
-import { ownParameters } from '../server/sessions.ts';
 import { WireClient } from '../server/wire-client.ts';
 
 export interface DatabaseCopy extends RecoveryPlace {

@@ -3,15 +3,16 @@ import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
 import { formatLsn } from '../../base/postgres-lsn.ts';
+import { ownParameters } from '../../base/postgres-own-session.ts';
 import { LOG_AT } from '../server/log-stream.ts';
-import { LastingClient, ownParameters } from '../server/sessions.ts';
+import { LastingClient } from '../server/sessions.ts';
 import { PostgresError, WireClient } from '../server/wire-client.ts';
 import type { PrimaryState, SqlMark } from './calls.ts';
 import { within } from './patience.ts';
 
 /** No primary waits for this name, and the stream is too short-lived to need signs of life. */
 export const REPLICATION = {
-  user: 'postgres',
+  ...ownParameters(0),
   replication: 'true',
   application_name: 'folkmoot backup',
   wal_sender_timeout: '0',

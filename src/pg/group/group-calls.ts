@@ -22,6 +22,8 @@ export interface MemberReport {
    * For one that needs a copy and has no room for it beside its data; left out by all others, and by older software.
    */
   readonly held?: Held;
+  /** Its server makes no progress (stall-watch.ts); left out by all others, and by older software. */
+  readonly isStalled?: boolean;
   /** Its disk has too little room (disk-guard.ts); left out by older software. */
   readonly isFull?: boolean;
   /** Whether it may be taken into the group. Left out by older software, which knows no changes of members. */

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Sabotage } from './model/broken-rules.test-support.ts';
 import { GroupModel, type ModelResult } from './model/group-model.test-support.ts';
+import { SICKNESSES, type Sickness } from './model/sim-node.test-support.ts';
 import { FIRST_VERSION } from './model/sim-server.test-support.ts';
 
 const FAULTS_MS = 20_000;
@@ -61,6 +62,27 @@ test('a server that connects before it is verified counts for nothing, by its na
     const { violations } = new GroupModel(seed, ['connects-before-verified']).run(FAULTS_MS);
     expect(violations, `seed ${seed}`).toEqual([]);
   }
+});
+
+describe('with a server that is sick for good under a living node', () => {
+  const SEEDS = Array.from({ length: 40 }, (_, index) => index + 1);
+  const run = (seed: number, sickness: Sickness, sabotage: readonly Sabotage[] = []) => {
+    const model = new GroupModel(seed, sabotage);
+    model.run(3_000);
+    return model.sicken(sickness);
+  };
+
+  test.each(SICKNESSES)('the others serve and lose nothing: %s', (sickness) => {
+    for (const seed of SEEDS) expect(run(seed, sickness), `seed ${seed}`).toEqual([]);
+  });
+
+  test.each<[Sabotage, Sickness]>([
+    ['trusts-a-stalled-server', 'stalled'],
+    ['trusts-a-node-without-a-server', 'absent'],
+    ['has-no-deadlines', 'stuck'],
+  ])('the mistake %s is noticed', (sabotage, sickness) => {
+    expect(SEEDS.some((seed) => /does not serve/.test(run(seed, sickness, [sabotage]).join()))).toBe(true);
+  });
 });
 
 describe('with operators who add, remove and lose machines, load in bulk and restart', () => {

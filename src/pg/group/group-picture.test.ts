@@ -21,6 +21,7 @@ function rolesIn(record: GroupRecord, said: readonly MemberReport['role'][]): st
     record,
     isOff: false,
     isAlive: () => true,
+    hasServer: () => true,
     nameOf: (node) => `node-${node}`,
     report: (node) => ({ role: said[node - 1] ?? 'down', replayed: '0', note: '' }),
     mayServe: true,

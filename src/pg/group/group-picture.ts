@@ -27,6 +27,8 @@ export interface GroupPicture {
   readonly servers: readonly ServerPicture[];
   /** Writes are refused, because disks are full. */
   readonly isFull: boolean;
+  /** Of PostgreSQL; 0 while it is not known. */
+  readonly majorVersion: number;
   /** Equal when nothing has changed but how far servers are. */
   readonly essence: string;
   /** Equal when nothing has changed. */
@@ -37,6 +39,8 @@ export interface PictureInput {
   readonly record: GroupRecord | null;
   readonly isOff: boolean;
   readonly isAlive: (node: NodeId) => boolean;
+  /** False for a node that was started without the door. */
+  readonly hasServer: (node: NodeId) => boolean;
   readonly nameOf: (node: NodeId) => string;
   readonly report: (node: NodeId) => MemberReport | null;
   /** False on the node of the primary while it may not write. */
@@ -65,6 +69,7 @@ export function pictureOf(input: PictureInput): GroupPicture {
     upcoming,
     servers,
     isFull,
+    majorVersion: record?.version ?? 0,
     essence,
     text: [essence, ...places].join('; '),
   };
@@ -76,16 +81,26 @@ export function awaitsStandby({ availability, servers }: GroupPicture, self: Nod
   return availability === 'serving' && counts && servers.some(({ role, isAlive }) => isAlive && role === 'down');
 }
 
-function serverOf({ isAlive, nameOf, report }: PictureInput, record: GroupRecord, node: NodeId): ServerPicture {
-  const said = isAlive(node) ? report(node) : null;
+function serverOf(
+  { isAlive, hasServer, nameOf, report }: PictureInput,
+  record: GroupRecord,
+  node: NodeId,
+): ServerPicture {
+  const said = isAlive(node) && hasServer(node) ? report(node) : null;
   return {
     node,
     name: nameOf(node),
-    role: said === null ? 'down' : roleNow(record, node, said.role),
+    role: said === null || said.isStalled === true ? 'down' : roleNow(record, node, said.role),
     isAlive: isAlive(node),
     replayedLsn: BigInt(said?.replayed ?? 0),
-    note: said?.isFull === true ? `disk full; ${said.note}` : (said?.note ?? 'not heard of'),
+    note: isAlive(node) && !hasServer(node) ? 'the node runs without PostgreSQL' : noteOf(said),
   };
+}
+
+function noteOf(said: MemberReport | null): string {
+  if (said === null) return 'not heard of';
+  if (said.isStalled === true) return 'stalled: its processes or its disk stand still';
+  return said.isFull === true ? `disk full; ${said.note}` : said.note;
 }
 
 /** What the record knows is newer than what a server has said: that may be of a time before this node stood still. */
@@ -101,12 +116,15 @@ function roleNow(
   return hasOpened && said === 'standby' ? 'primary' : said;
 }
 
-function stateOf({ record, isOff, isAlive, mayServe }: PictureInput): Pick<GroupPicture, 'availability' | 'reason'> {
+function stateOf(input: PictureInput): Pick<GroupPicture, 'availability' | 'reason'> {
+  const { record, isOff, isAlive, hasServer, report, mayServe } = input;
   if (isOff) return { availability: 'off', reason: 'the node runs without the PostgreSQL door; see --postgres' };
   if (record === null) return { availability: 'starting', reason: 'the group of PostgreSQL servers is not formed yet' };
   const { phase, primary, hasServed } = record;
   if (phase === 'serving' || phase === 'switching') {
     if (!isAlive(primary)) return { availability: 'failing-over', reason: `node ${primary}, the primary, is dead` };
+    if (!hasServer(primary))
+      return { availability: 'failing-over', reason: `node ${primary}, the primary, runs without PostgreSQL` };
     if (!mayServe)
       return { availability: 'failing-over', reason: 'this node, the primary, has too few others behind it' };
     return phase === 'serving'
@@ -120,7 +138,9 @@ function stateOf({ record, isOff, isAlive, mayServe }: PictureInput): Pick<Group
   if (phase !== 'recruiting') return { availability: 'failing-over', reason: `node ${primary} becomes primary` };
   const needed = pledgesAwaited(record);
   const { pledges } = record;
-  const alive = record.voters.filter(({ node }) => isAlive(node)).length;
+  const alive = record.voters.filter(
+    ({ node }) => isAlive(node) && hasServer(node) && report(node)?.isStalled !== true,
+  ).length;
   return alive < needed
     ? {
         availability: 'unavailable',

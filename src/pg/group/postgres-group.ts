@@ -1,6 +1,6 @@
 /**
  * The group of PostgreSQL servers as this node takes part in it: its own server, if it has one; what the gateway sees of all of them; and,
- * on the node that leads the metadata group, the forming of the group, changes of its members and the replacement of a primary that is dead.
+ * on the node that leads the metadata group, the forming of the group, changes of its members and the replacement of a primary that is of no use.
  *
  * Life: the constructor registers what other nodes may ask; `start` when the node belongs to a cluster; `handOver` before a stop in order;
  * `stop`.
@@ -44,9 +44,10 @@ import { LogRetention } from './log-retention.ts';
 import { planMembers } from './membership-plan.ts';
 import { PrimaryLease } from './primary-lease.ts';
 import { refusalAfterTrial } from './setting-rules.ts';
+import { StallWatch } from './stall-watch.ts';
 import { joinWhenPrimary, StandbySocket } from './standby-socket.ts';
 import { StepRunner } from './step-runner.ts';
-import { Suspicion } from './suspicion.ts';
+import { type Observations, Suspicion } from './suspicion.ts';
 import { upgradeObstacle } from './upgrade.ts';
 
 /** What the group needs of the cluster beside calls. */
@@ -121,12 +122,18 @@ export class PostgresGroup {
   readonly #timers: Timer[] = [];
   readonly #tunnels = new GatewayTunnels();
   readonly #suspicion = new Suspicion();
+  readonly #observations: Observations = {
+    isPresent: (node) => this.#isPresent(node),
+    report: (node) => this.#reportOf(node),
+  };
+  #isStarted = false;
   #local: LocalOptions | null = null;
   #gateway: Quiesce | null = null;
   #runner: StepRunner | null = null;
   #socket: StandbySocket | null = null;
   #retention: LogRetention | null = null;
   #commitWatch: CommitWatch | null = null;
+  #stallWatch: StallWatch | null = null;
   #diskGuard: DiskGuard | null = null;
   #picture: GroupPicture | null = null;
   #isRelieving = false;
@@ -184,6 +191,7 @@ export class PostgresGroup {
   async start(local: LocalOptions | null): Promise<void> {
     const { cluster, clock } = this.#options;
     this.#local = local;
+    this.#isStarted = true;
     if (local !== null) await this.#startLocal(local);
     this.#unwatch = cluster.catalog.watch(GROUP_SECTION, () => this.#changed());
     this.#timers.push(
@@ -215,7 +223,10 @@ export class PostgresGroup {
   /** Why every write hangs though the group serves; empty when none does. */
   get stall(): string {
     const { availability, primary } = this.view();
-    return availability === 'serving' ? (this.#reports.get(primary)?.stall ?? '') : '';
+    const report = availability === 'serving' ? this.#reports.get(primary) : undefined;
+    return report?.isStalled === true
+      ? 'the PostgreSQL server of the primary makes no progress'
+      : (report?.stall ?? '');
   }
 
   watch(listener: () => void): () => void {
@@ -358,6 +369,7 @@ export class PostgresGroup {
     this.#retention = new LogRetention(local.server, this.#log);
     this.#diskGuard = new DiskGuard(local.server, local.folder, this.#log);
     this.#commitWatch = new CommitWatch(local.server);
+    this.#stallWatch = new StallWatch(local.server, this.#log);
     this.#runner = await StepRunner.open({
       clock,
       logger: this.#log,
@@ -373,7 +385,7 @@ export class PostgresGroup {
       supports: (node) => this.#options.supportFor(node) !== 0,
       mayVote: this.#options.mayVote,
       othersSuffice: (record) =>
-        this.#othersOf(record).filter((node) => this.#isAlive(node)).length >= pledgesNeeded(record),
+        this.#othersOf(record).filter((node) => this.#isPresent(node)).length >= pledgesNeeded(record),
       holdsLease: (record) => this.#holdsLease(record),
       tell: (request) => this.#tell(request),
       demand: (node, epoch) => this.#demand(node, epoch),
@@ -425,7 +437,8 @@ export class PostgresGroup {
       case 'stands':
         return { yes: this.#runner !== null && this.#runner.pledged <= call.epoch };
       case 'demand':
-        if (this.#runner === null) return {};
+        // A node without a server leads nobody to one.
+        if (this.#runner === null) return { yes: this.#isStarted && this.#local === null };
         await this.#runner.yield(call.epoch);
         return { yes: this.#runner.primaryEpoch === 0 };
       case 'checkpoint':
@@ -512,7 +525,7 @@ export class PostgresGroup {
     // A node that has just started has heard of nobody yet.
     if (!this.#options.mayVote()) return;
     const now_ms = this.#options.clock.monotonic_ms();
-    const request = this.#suspicion.look(now_ms, record, (node) => this.#isAlive(node));
+    const request = this.#suspicion.look(now_ms, record, this.#observations);
     if (request !== null) this.#tell(request);
     else this.#directMembers(record);
   }
@@ -537,8 +550,7 @@ export class PostgresGroup {
   /** Null for a node that is dead or has no server. */
   #reportOf(node: NodeId): MemberReport | null {
     // A node that was started again without the door has left its last report behind.
-    const hasServer = this.#isAlive(node) && this.#gatewayNodes().includes(node);
-    return hasServer ? (this.#reports.get(node) ?? null) : null;
+    return this.#isPresent(node) ? (this.#reports.get(node) ?? null) : null;
   }
 
   #form(): void {
@@ -551,6 +563,7 @@ export class PostgresGroup {
   }
 
   #sendReports(): void {
+    this.#stallWatch?.look(this.#options.clock.monotonic_ms());
     const own = this.#ownReport();
     if (own === null) return;
     const report = this.#withStall(own);
@@ -572,7 +585,10 @@ export class PostgresGroup {
 
   #ownReport(): MemberReport | null {
     const report = this.#runner?.report() ?? null;
-    return report !== null && this.#diskGuard?.isFull === true ? { ...report, isFull: true } : report;
+    if (report === null) return null;
+    const isFull = this.#diskGuard?.isFull === true;
+    const isStalled = this.#stallWatch?.isStalled === true;
+    return isFull || isStalled ? { ...report, ...(isFull && { isFull }), ...(isStalled && { isStalled }) } : report;
   }
 
   /** A primary without room hands over when the others can commit without it. */
@@ -645,6 +661,7 @@ export class PostgresGroup {
       record,
       isOff: this.#local === null,
       isAlive: (node) => this.#isAlive(node),
+      hasServer: (node) => this.#hasServer(node),
       nameOf: (node) => nodes.find(({ id }) => id === node)?.name ?? `node ${node}`,
       report: (node) => (node === this.#self ? this.#ownReport() : this.#reports.get(node)) ?? null,
       mayServe: this.#mayServe(),
@@ -653,6 +670,15 @@ export class PostgresGroup {
 
   #isAlive(node: NodeId): boolean {
     return node === this.#self || this.#options.supportFor(node) !== 0;
+  }
+
+  #hasServer(node: NodeId): boolean {
+    if (node === this.#self && this.#isStarted) return this.#local !== null;
+    return this.#options.cluster.view().nodes.some(({ id, ports }) => id === node && (ports.postgres ?? 0) !== 0);
+  }
+
+  #isPresent(node: NodeId): boolean {
+    return this.#isAlive(node) && this.#hasServer(node);
   }
 
   #gatewayNodes(): NodeId[] {

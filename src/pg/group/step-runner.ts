@@ -102,6 +102,8 @@ export class StepRunner {
   #replayed = 0n;
   /** As JSON: those that the server was given last; null for others than the record's. */
   #settings: string | null = null;
+  #settingsNotBefore_ms = 0;
+  #isMeasuring = false;
   #wantsCopy = false;
   /** An operator has said so. */
   #mayGiveUp = false;
@@ -351,7 +353,7 @@ export class StepRunner {
       fork: this.#fork,
       systemIdentifier: this.#systemIdentifier,
       rule: this.#rule,
-      flushedBy: is === 'primary' && record.phase !== 'serving' ? await this.#flushedBy(record, this.#firstRecord) : -1,
+      flushedBy: is === 'primary' && !isOpen(record) ? await this.#flushedBy(record, this.#firstRecord) : -1,
       barrierFlushedBy:
         barrier !== null && barrier.revision === record.revision
           ? await this.#flushedBy(afterChange(record), barrier.lsn)
@@ -595,15 +597,18 @@ export class StepRunner {
   async #applySettings(record: GroupRecord): Promise<void> {
     // Every change of the record makes new objects of all that is in it.
     const settings = JSON.stringify(record.settings);
-    if (settings === this.#settings) return;
-    const { server } = this.#options;
+    const { server, clock } = this.#options;
+    if (settings === this.#settings || clock.monotonic_ms() < this.#settingsNotBefore_ms) return;
     if (server.state === 'starting' || server.state === 'stopping') return;
     this.#settings = settings;
     try {
       await server.setSettings(record.settings, true);
     } catch (error) {
       const isRefused = error instanceof FolkmootError && error.code === 'BAD_REQUEST';
-      if (!isRefused) this.#settings = null;
+      if (!isRefused) {
+        this.#settings = null;
+        this.#settingsNotBefore_ms = clock.monotonic_ms() + RETRY_MS;
+      }
       this.#log.warn({ error }, 'PostgreSQL did not take settings');
     }
   }
@@ -614,10 +619,9 @@ export class StepRunner {
     const record = this.#options.record();
     if (record === null || this.#isFencing || !this.#isRunning) return;
     const isMine = record.primary === self() && record.phase !== 'recruiting' && this.#primaryEpoch === record.epoch;
-    const isOpen = record.phase === 'serving' || record.phase === 'switching';
     const isWrong =
       server.state === 'primary'
-        ? !isMine || (isOpen && !this.holdsLease(record))
+        ? !isMine || (isOpen(record) && !this.holdsLease(record))
         : isOfPrimary(this.#step) && this.#stepEpoch !== record.epoch;
     if (!isWrong) return;
     this.#isFencing = true;
@@ -659,13 +663,20 @@ export class StepRunner {
   async #measure(): Promise<void> {
     const { server } = this.#options;
     if (server.state !== 'primary' && server.state !== 'standby') return;
-    const replayed = await this.#replayedNow();
-    if (replayed !== null) this.#replayed = replayed;
+    if (!this.#isMeasuring) {
+      this.#isMeasuring = true;
+      this.#replayed = (await this.#replayedNow()) ?? this.#replayed;
+      this.#isMeasuring = false;
+    }
     if (this.#follows === '' || this.#isRefused || !(await server.isRefusedLog())) return;
     this.#log.warn({}, 'the primary does not have the log that this PostgreSQL server needs: it is copied anew');
     this.#isRefused = true;
     this.wake();
   }
+}
+
+function isOpen({ phase }: GroupRecord): boolean {
+  return phase === 'serving' || phase === 'switching';
 }
 
 /** It waits for the primary of its epoch. A server that starts alone is wanted in every epoch, and may have hours of log to replay. */

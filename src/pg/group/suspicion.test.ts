@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
-import { Suspicion } from './suspicion.ts';
+import { type Observations, Suspicion } from './suspicion.ts';
 
 /** Node 1 was to hand over to node 2, and has ended otherwise than in order. */
 function electionFor2(): GroupRecord {
@@ -22,27 +22,83 @@ function changed(record: GroupRecord | null, request: GroupRequest): GroupRecord
   return after;
 }
 
+function seeing(isPresent: Observations['isPresent'] = () => true, stalled: readonly number[] = []): Observations {
+  return {
+    isPresent,
+    report: (node) => ({ role: 'standby', replayed: '1', note: '', isStalled: stalled.includes(node) }),
+  };
+}
+
+/** Null when nobody is suspected within ten minutes. */
+function timeToSuspect_ms(suspicion: Suspicion, record: GroupRecord, seen = seeing()): number | null {
+  for (let now_ms = 0; now_ms < 600_000; now_ms += 100)
+    if (suspicion.look(now_ms, record, seen) !== null) return now_ms;
+  return null;
+}
+
+const inPhase = (phase: GroupRecord['phase'], epoch = 3): GroupRecord => ({
+  ...electionFor2(),
+  epoch,
+  phase,
+  primary: 3,
+});
+
+test('every phase on the way to a new primary has a deadline, which grows while takeovers fail', () => {
+  const suspicion = new Suspicion();
+  const records = [
+    inPhase('switching'),
+    inPhase('promoting', 4),
+    inPhase('opening', 5),
+    inPhase('serving', 6),
+    inPhase('promoting', 7),
+  ];
+  expect(records.map((record) => timeToSuspect_ms(suspicion, record))).toEqual([20_000, 30_000, 60_000, null, 30_000]);
+});
+
+test('an upgrade, a copy for the opening and a pause of the leader are no reason for an election', () => {
+  const upgrading = { ...inPhase('promoting'), upgrade: { epoch: 3, version: 18, problem: '' } };
+  expect(timeToSuspect_ms(new Suspicion(), upgrading)).toBeNull();
+  const copying: Observations = { isPresent: () => true, report: () => ({ role: 'down', replayed: '0', note: '' }) };
+  expect(timeToSuspect_ms(new Suspicion(), inPhase('opening'), copying)).toBeNull();
+  const suspicion = new Suspicion();
+  for (const now_ms of [0, 600_000]) expect(suspicion.look(now_ms, inPhase('switching'), seeing())).toBeNull();
+});
+
+test('a stalled primary is given up only when the others can elect without it', () => {
+  const look = (seen: Observations) => new Suspicion().look(0, inPhase('serving'), seen);
+  expect(look(seeing(() => true, [3]))).toMatchObject({ node: 3 });
+  expect(look(seeing(() => true, [1, 3]))).toBeNull();
+  expect(look(seeing((node) => node !== 1, [3]))).toBeNull();
+});
+
 test('a wanted primary that lives and does not answer is not waited for without end', () => {
   let record = electionFor2();
   expect(record).toMatchObject({ phase: 'recruiting', target: 2 });
   for (const node of [1, 3]) record = changed(record, { type: 'pledge', epoch: 2, node, dataEpoch: 1, lsn: `${node}` });
   expect(record.phase).toBe('recruiting');
   const suspicion = new Suspicion();
-  const look = (now_ms: number) => suspicion.look(now_ms, record, () => true);
-  expect(look(10_000)).toBeNull();
-  expect(look(11_000)).toBeNull();
-  const request = look(13_000);
-  expect(request).not.toBeNull();
+  expect(timeToSuspect_ms(suspicion, record)).toBe(2_000);
+  const request = suspicion.look(2_100, record, seeing());
   record = changed(record, request as GroupRequest);
   expect(record).toMatchObject({ phase: 'promoting', primary: 3 });
-  // Nobody who lives is considered dead later.
-  expect(look(100_000)).toBeNull();
 });
 
 test('a dead primary is suspected at once, and a dead successor of it', () => {
   const suspicion = new Suspicion();
   const record = electionFor2();
-  expect(suspicion.look(0, record, (node) => node !== 2)).toMatchObject({ node: 2, successor: 1 });
+  expect(
+    suspicion.look(
+      0,
+      record,
+      seeing((node) => node !== 2),
+    ),
+  ).toMatchObject({ node: 2, successor: 1 });
   const serving: GroupRecord = { ...record, epoch: 3, phase: 'serving', primary: 3 };
-  expect(suspicion.look(0, serving, (node) => node === 2)).toMatchObject({ epoch: 3, node: 3, successor: 2 });
+  expect(
+    suspicion.look(
+      0,
+      serving,
+      seeing((node) => node === 2),
+    ),
+  ).toMatchObject({ epoch: 3, node: 3, successor: 2 });
 });

@@ -1,27 +1,72 @@
-/** Whom the leader of the metadata group holds for no use to the group of PostgreSQL servers any more: the dead, and who does not answer. */
+/**
+ * Whom the leader of the metadata group holds for no use to the group of PostgreSQL servers any more: a node that is dead or
+ * has no server, a server that has stalled, and one that does not get through a phase in time. An election is always safe,
+ * but ends the primary: one that may recover is given up only when the others can elect without it.
+ */
 import type { NodeId } from '../../cluster/view.ts';
-import type { GroupRecord } from './group-record.ts';
+import type { MemberReport } from './group-calls.ts';
+import { type GroupRecord, pledgesNeeded } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
+import { isRestoreDue } from './restore.ts';
+import { RunningTime } from './running-time.ts';
+import { upgradeDue } from './upgrade.ts';
 
 /** A server that is wanted as primary has followed the one before, so it answers an election at once, or stands still. */
-const TARGET_PATIENCE_MS = 2_000;
+const TARGET_TIMEOUT_MS = 2_000;
+/** Transactions get 5 s to end, and so does the server. */
+const SWITCHING_TIMEOUT_MS = 20_000;
+/** For a promotion, and for the opening after it. It doubles each time it runs out: a promotion may have to replay much log. */
+const TAKEOVER_TIMEOUT_MS = 30_000;
+
+export interface Observations {
+  /** The node lives and has a server. */
+  readonly isPresent: (node: NodeId) => boolean;
+  readonly report: (node: NodeId) => MemberReport | null;
+}
 
 export class Suspicion {
-  #epoch = 0;
-  #since_ms = 0;
+  readonly #inStage = new RunningTime();
+  #stage = '';
+  #takeoverTimeout_ms = TAKEOVER_TIMEOUT_MS;
+  #wasOverdue = false;
 
   /** What has to be asked for; null for nothing. To be called often. */
-  look(now_ms: number, record: GroupRecord, isAlive: (node: NodeId) => boolean): GroupRequest | null {
+  look(now_ms: number, record: GroupRecord, seen: Observations): GroupRequest | null {
     const { epoch, phase, target, primary, voters } = record;
-    if (epoch !== this.#epoch) {
-      this.#epoch = epoch;
-      this.#since_ms = now_ms;
-    }
-    const isElection = phase === 'recruiting';
-    const node = isElection ? target : primary;
-    const isAwaited = !isElection || now_ms - this.#since_ms < TARGET_PATIENCE_MS;
-    if (node === 0 || (isAwaited && isAlive(node))) return null;
-    const successor = voters.find((voter) => voter.node !== node && isAlive(voter.node))?.node ?? 0;
-    return { type: 'suspect', epoch, node, successor };
+    const isOverdue = this.#isOverdue(now_ms, record, seen);
+    const node = phase === 'recruiting' ? target : primary;
+    const works = (each: NodeId): boolean => seen.isPresent(each) && seen.report(each)?.isStalled !== true;
+    if (node === 0 || (works(node) && !isOverdue)) return null;
+    const others = voters.filter((voter) => voter.node !== node && works(voter.node));
+    if (phase !== 'recruiting' && seen.isPresent(node) && others.length < pledgesNeeded(record)) return null;
+    return { type: 'suspect', epoch, node, successor: others[0]?.node ?? 0 };
   }
+
+  #isOverdue(now_ms: number, record: GroupRecord, seen: Observations): boolean {
+    const { epoch, phase } = record;
+    // An opening waits for standbys, which may have to be copied or to catch up: it is timed while they follow and stand still.
+    const followers = phase === 'opening' ? positionsOfStandbys(record, seen) : [];
+    const stage = `${epoch} ${phase} ${followers}`;
+    let elapsed_ms = this.#inStage.advance(now_ms);
+    if (stage !== this.#stage) {
+      if (phase === 'serving') this.#takeoverTimeout_ms = TAKEOVER_TIMEOUT_MS;
+      else if (this.#wasOverdue) this.#takeoverTimeout_ms *= 2;
+      this.#stage = stage;
+      this.#wasOverdue = false;
+      this.#inStage.reset();
+      elapsed_ms = 0;
+    }
+    if (phase === 'recruiting') return elapsed_ms >= TARGET_TIMEOUT_MS;
+    if (phase === 'switching') return elapsed_ms >= SWITCHING_TIMEOUT_MS;
+    // An upgrade and a restore take as long as the data needs.
+    const isPromotion = phase === 'promoting' && upgradeDue(record) === 0 && !isRestoreDue(record);
+    const isTimed = isPromotion || (phase === 'opening' && followers.length >= record.k);
+    this.#wasOverdue = isTimed && elapsed_ms >= this.#takeoverTimeout_ms;
+    return this.#wasOverdue;
+  }
+}
+
+function positionsOfStandbys({ voters, primary }: GroupRecord, { report }: Observations): string[] {
+  const reports = voters.filter(({ node }) => node !== primary).map(({ node }) => report(node));
+  return reports.flatMap((each) => (each?.role === 'standby' ? [each.replayed] : []));
 }

@@ -9,6 +9,7 @@ import type { Duplex } from 'node:stream';
 import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { parseLsn } from '../../base/postgres-lsn.ts';
+import { ownParameters } from '../../base/postgres-own-session.ts';
 import { FileWriter } from './file-writer.ts';
 import { syncTree } from './folders.ts';
 import type { Row } from './local-server.ts';
@@ -48,7 +49,11 @@ export async function receiveBackup(options: BackupOptions): Promise<void> {
   };
   signal.addEventListener('abort', abort);
   try {
-    const client = await WireClient.open(connect(), { user: 'postgres', replication: 'true', application_name: label });
+    const client = await WireClient.open(connect(), {
+      ...ownParameters(0),
+      replication: 'true',
+      application_name: label,
+    });
     try {
       checkVersion(client.majorVersion, await options.ownVersionFor(client.majorVersion));
       signal.throwIfAborted();

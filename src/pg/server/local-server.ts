@@ -132,6 +132,11 @@ export interface LocalServer {
    * called a few times a second.
    */
   isRefusedLog(): Promise<boolean>;
+  /**
+   * False, or no answer, when its processes stand still or it has waited for its disk since the last call without writing
+   * any log. True for one that does not run. Never rejects. One call at a time.
+   */
+  makesProgress(): Promise<boolean>;
   /** Throws NOT_READY before the server takes connections. */
   position(): Promise<Position>;
   /** Resolves when it takes writes, with the new timeline. */

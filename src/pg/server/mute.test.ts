@@ -54,4 +54,21 @@ describe.skipIf(binaries === null)(`a standby that takes no connections${needsPo
     const lock = 'BEGIN; LOCK TABLE pg_attribute IN ACCESS EXCLUSIVE MODE';
     await takesOver(await pair((client) => client.query(lock)));
   });
+
+  test('since a catalog was locked while it ran, is cut off all the same', async () => {
+    const primary = await rig.primary('a');
+    await primary.query('CREATE TABLE t AS SELECT 7 AS n');
+    const standby = await rig.standby('b', primary);
+    await until(async () => (await standby.position().catch(() => null)) !== null);
+    await primary.replication();
+    const client = await WireClient.open(connect(primary.socketPath), { user: 'postgres', database: 'postgres' });
+    await client.query('SELECT pg_current_wal_insert_lsn()');
+    await client.query('BEGIN; LOCK TABLE pg_attribute IN ACCESS EXCLUSIVE MODE; CHECKPOINT');
+    const { received } = await primary.position();
+    await until(async () => ((await primary.replication())[0]?.replayed ?? 0n) >= received);
+    await primary.fence();
+    await standby.follow(null);
+    expect((await standby.position()).replayed).toBeGreaterThanOrEqual(received);
+    await takesOver(standby);
+  });
 });

@@ -14,19 +14,12 @@ import { InstalledVersions } from './installed-versions.ts';
 import type { Ancestor, Follow, LocalServer, Position, Replica, Row, ServerState, StopMode } from './local-server.ts';
 import { untilSome } from './operations.ts';
 import { endProcesses } from './processes.ts';
-import {
-  primaryPosition,
-  promotionIsComplete,
-  replayIsComplete,
-  replicasOf,
-  settingIsRead,
-  standbyPosition,
-} from './replay.ts';
+import { primaryPosition, promotionIsComplete, replicasOf, standbyPosition } from './replay.ts';
 import { ServerData } from './server-data.ts';
 import { asNotReady, notReady } from './server-errors.ts';
 import { ServerLife } from './server-life.ts';
 import { ServerSettings } from './server-settings.ts';
-import { REPLAYED_MS, untilWaiting } from './start-watch.ts';
+import { REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
 import type { SystemUser } from './system-user.ts';
 
 /** How often a server that is being shut down is looked at. */
@@ -243,8 +236,7 @@ export class PostgresServer implements LocalServer {
           void this.#life.dropSlots(() => sessions.look(DROP_SLOTS));
           return;
         }
-        await settingIsRead(sessions, 'primary_conninfo', '', signal);
-        await replayIsComplete(sessions, signal);
+        if (!(await untilCut(postmaster, sessions, signal))) await this.#life.askMute(signal);
       } catch (error) {
         throw asNotReady(error);
       }
@@ -260,6 +252,11 @@ export class PostgresServer implements LocalServer {
     } catch (error) {
       throw asNotReady(error);
     }
+  }
+
+  async makesProgress(): Promise<boolean> {
+    const { running, state } = this.#life;
+    return running === null || running.pulse.beats(state === 'standby' || state === 'primary');
   }
 
   async isRefusedLog(): Promise<boolean> {

@@ -121,6 +121,11 @@ export class Postmaster {
     return waits ? now_ms - (this.#waitsSince_ms ?? now_ms) : 0;
   }
 
+  /** `waitsFor_ms` counts from now on. */
+  forgetWaiting(): void {
+    this.#waitsSince_ms = null;
+  }
+
   /** Whether it has paused its replay because its primary has more of a setting; somebody else may have paused it. */
   async isOutgrown(): Promise<boolean> {
     const size = await sizeOf(this.#folders.log);

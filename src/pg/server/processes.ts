@@ -29,6 +29,11 @@ export function titlesOf(mark: ServerMark): string[] {
   return listInProc(mark).map((pid) => textOf(`/proc/${pid}/cmdline`).replaceAll('\0', ' ').trim());
 }
 
+/** Stopped by a signal, as SIGSTOP. Known on Linux only. */
+export function isSuspended(pid: number): boolean {
+  return HAS_PROC && textOf(`/proc/${pid}/stat`).includes(') T ');
+}
+
 /**
  * Ends all of them and resolves when none is left, which is the only way it resolves: SIGQUIT, on which PostgreSQL exits without writing
  * anything, and SIGKILL to what is left after 200 ms. Then they are listed again, since a postmaster that was not dead yet may have had

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
+import { ownParameters } from '../../base/postgres-own-session.ts';
 import type { Binaries } from './binaries.ts';
 import { environment } from './postmaster.ts';
 import { asUser, type SystemUser } from './system-user.ts';
@@ -47,7 +48,9 @@ export async function runRewind(
   user: SystemUser | null,
   signal: AbortSignal,
 ): Promise<string> {
-  const source = `host='${sourceSocketFolder.replace(/['\\]/g, '\\$&')}' port=5432 user=postgres dbname=postgres`;
+  // It sets its timeouts and its search path itself.
+  const options = "options='-c role=none -c local_preload_libraries= -c session_preload_libraries='";
+  const source = `host='${sourceSocketFolder.replace(/['\\]/g, '\\$&')}' port=5432 user=postgres dbname=postgres ${options}`;
   const text = await runProgram(
     binaries,
     'pg_rewind',
@@ -62,14 +65,14 @@ export async function runRewind(
  * Has the source of a rewind make a checkpoint: until then its control file tells the timeline before its promotion, and pg_rewind
  * sees no divergence.
  */
-export async function checkpointAt(socketPath: string, signal: AbortSignal): Promise<void> {
+export async function checkpointAt(socketPath: string, majorVersion: number, signal: AbortSignal): Promise<void> {
   const socket = connect(socketPath);
   const abort = (): void => {
     socket.destroy();
   };
   signal.addEventListener('abort', abort);
   try {
-    const client = await WireClient.open(socket, { user: 'postgres', database: 'postgres' });
+    const client = await WireClient.open(socket, { ...ownParameters(majorVersion), database: 'postgres' });
     await client.query('CHECKPOINT');
     client.close();
   } finally {

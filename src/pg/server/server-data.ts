@@ -91,7 +91,7 @@ export class ServerData {
     return operations.run(async (signal) => {
       await this.#life.mustNotRun();
       if (!this.#life.binaries.hasRewind || !(await this.#life.exists())) return false;
-      await checkpointAt(join(sourceSocketFolder, SOCKET_NAME), signal);
+      await checkpointAt(join(sourceSocketFolder, SOCKET_NAME), this.#life.binaries.majorVersion, signal);
       await writeFile(folders.rewinding, '');
       await syncFolder(folders.root);
       // What did not stop in order is recovered first, in a mode that knows no standbys.

@@ -23,6 +23,7 @@ import type { Position, ServerState, StopMode } from './local-server.ts';
 import { Operations } from './operations.ts';
 import { Postmaster, pidFileOf } from './postmaster.ts';
 import { endProcesses, type ServerMark } from './processes.ts';
+import { Pulse } from './pulse.ts';
 import { conflict, notReady, stopped } from './server-errors.ts';
 import { Sessions } from './sessions.ts';
 import { REPLAYED_MS, untilUsable, untilWaiting } from './start-watch.ts';
@@ -47,6 +48,7 @@ export interface ServerParts {
 export interface Running {
   readonly postmaster: Postmaster;
   readonly sessions: Sessions;
+  readonly pulse: Pulse;
 }
 
 export class ServerLife {
@@ -162,7 +164,7 @@ export class ServerLife {
     const { postmaster, sessions } = await this.launch(as, signal, isAlone);
     try {
       const isUp = await untilUsable(postmaster, this.mark, sessions, as, isAlone, signal);
-      if (!isUp) return await this.#askMute(signal);
+      if (!isUp) return await this.askMute(signal);
     } catch (error) {
       // Whoever hears of it finds the server ended.
       if (!signal.aborted) this.#end('immediate', stopped()).catch(() => undefined);
@@ -196,7 +198,8 @@ export class ServerLife {
     if (as === 'successor') list.push('-c', 'hot_standby=off');
     const postmaster = await Postmaster.start(this.#binaries, this.folders, this.user, list, signal);
     this.#failure = '';
-    const running = { postmaster, sessions: new Sessions(this.socketPath, this.#binaries.majorVersion) };
+    const sessions = new Sessions(this.socketPath, this.#binaries.majorVersion);
+    const running = { postmaster, sessions, pulse: new Pulse(this.socketPath, postmaster.pid, sessions) };
     this.#running = running;
     this.become('starting');
     void postmaster.ended.then(() => this.#postmasterEnded(postmaster));
@@ -207,7 +210,7 @@ export class ServerLife {
    * It may take no connections as long as transactions of its dead primary are open in its log, or their locks lock everybody out. It writes how
    * far it is when it is shut down: exactly, if it has passed no checkpoint since its start, as in a second one.
    */
-  async #askMute(signal: AbortSignal): Promise<void> {
+  async askMute(signal: AbortSignal): Promise<void> {
     this.logger.warn({}, 'this PostgreSQL standby takes no connections before it is promoted or its primary is back');
     await this.shutDown();
     const { postmaster } = await this.launch('standby', signal, true);

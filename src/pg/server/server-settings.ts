@@ -32,7 +32,7 @@ export class ServerSettings {
       const { sessions } = this.#life.running;
       await this.#reload('synchronous_standby_names', configuration.synchronous, signal);
       // Whether commits wait at all is told by the checkpointer, which reads the configuration before each checkpoint.
-      if (!hadRule && k > 0) await sessions.once('CHECKPOINT');
+      if (!hadRule && k > 0) await sessions.workAnew('CHECKPOINT');
       if (this.#life.state === 'primary') await oldRuleIsGone(sessions, signal);
     });
   }

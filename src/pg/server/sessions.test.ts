@@ -19,4 +19,16 @@ describe.skipIf(needsPostgres !== '')(`the node's own sessions${needsPostgres}`,
     }
     sessions.close();
   });
+
+  test('take no role, library or timeout that users have set for the database', async () => {
+    const server = await rig.primary('a');
+    const hasTimeout = server.majorVersion >= 17;
+    const settings = ['role = owner', 'local_preload_libraries = missing', 'session_preload_libraries = missing'];
+    if (hasTimeout) settings.push('transaction_timeout = 1');
+    await server.query('CREATE ROLE owner');
+    for (const setting of settings) await server.query(`ALTER DATABASE postgres SET ${setting}`);
+    const sessions = new Sessions(server.socketPath, server.majorVersion);
+    expect(await sessions.once('SELECT current_user FROM pg_sleep(0.05)')).toEqual([['postgres']]);
+    sessions.close();
+  });
 });

@@ -1,37 +1,23 @@
 /**
  * The node's own connections to its server, made when they are needed:
  *
- * - watching: short looks at the server's state. Nothing that can wait for a standby or a lock is run on it.
+ * - watching: short looks at the server's state. Nothing that can wait for a standby is run on it.
+ * - probing: for pulse.ts alone, so that no other question holds it up.
  * - working: what the group wants to be run, which may wait.
  * - replication: for IDENTIFY_SYSTEM, the only way to learn the timeline of what a standby has replayed. It would be listed among the
  *   standbys of a primary, so it exists only on standbys.
+ *
+ * Users can lock catalogs, also on standbys, so `look`, `once` and `identify` have a timeout.
  */
 import { connect, type Socket } from 'node:net';
+import { FolkmootError } from '../../base/errors.ts';
+import { ownParameters } from '../../base/postgres-own-session.ts';
 import type { Row } from './local-server.ts';
 import { type StartupParameters, WireClient } from './wire-client.ts';
 
-/** Neither users' settings for roles and databases nor their functions reach these sessions, which are a superuser's. */
-const PARAMETERS: StartupParameters = {
-  user: 'postgres',
-  application_name: 'folkmoot',
-  client_encoding: 'UTF8',
-  search_path: 'pg_catalog',
-  synchronous_commit: 'on',
-  default_transaction_read_only: 'off',
-  default_transaction_isolation: 'read committed',
-  statement_timeout: '0',
-  lock_timeout: '0',
-  idle_in_transaction_session_timeout: '0',
-  idle_session_timeout: '0',
-};
-
 const DATABASE = 'postgres';
-/** From then on users' triggers may run when somebody logs in, also on standbys: one that writes keeps everybody out there. */
-const LOGIN_TRIGGERS_SINCE = 17;
-
-export function ownParameters(majorVersion: number): StartupParameters {
-  return majorVersion < LOGIN_TRIGGERS_SINCE ? PARAMETERS : { ...PARAMETERS, event_triggers: 'off' };
-}
+/** For questions that take no time, unless a user holds a lock on a catalog. */
+const ANSWER_TIMEOUT_MS = 10_000;
 
 export class Sessions {
   readonly #socketPath: string;
@@ -39,7 +25,12 @@ export class Sessions {
   readonly #sockets = new Set<Socket>();
   readonly #watching = new LastingClient(() => this.#connect({ ...this.#parameters, database: DATABASE }));
   readonly #working = new LastingClient(() => this.#connect({ ...this.#parameters, database: DATABASE }));
-  readonly #replication = new LastingClient(() => this.#connect({ user: 'postgres', replication: 'true' }));
+  readonly #replication = new LastingClient(() => this.#connect({ ...this.#parameters, replication: 'true' }));
+  readonly #probing = new LastingClient(() =>
+    this.#connect({ ...this.#parameters, database: DATABASE, lock_timeout: '100ms' }),
+  );
+  /** Kinds of questions of which one has timed out and is still open. */
+  readonly #overdue = new Set<string>();
   #isClosed = false;
 
   constructor(socketPath: string, majorVersion: number) {
@@ -47,16 +38,27 @@ export class Sessions {
     this.#parameters = ownParameters(majorVersion);
   }
 
-  async look(sql: string): Promise<readonly Row[]> {
-    return (await this.#watching.get()).query(sql);
+  look(sql: string): Promise<readonly Row[]> {
+    return this.#inTime('look', async () => (await this.#watching.get()).query(sql));
+  }
+
+  /** Null while it is being opened. */
+  probing(): WireClient | null {
+    this.#probing.get().catch(() => undefined);
+    return this.#probing.opened;
   }
 
   async work(sql: string, database = DATABASE): Promise<readonly Row[]> {
-    return database === DATABASE ? (await this.#working.get()).query(sql) : this.once(sql, database);
+    return database === DATABASE ? (await this.#working.get()).query(sql) : this.workAnew(sql, database);
   }
 
   /** In a session that is new: its process has the configuration that the postmaster has now. */
-  async once(sql: string, database = DATABASE): Promise<readonly Row[]> {
+  once(sql: string): Promise<readonly Row[]> {
+    return this.#inTime('once', () => this.workAnew(sql));
+  }
+
+  /** As `once`, for what may take long. */
+  async workAnew(sql: string, database = DATABASE): Promise<readonly Row[]> {
     const client = await this.#connect({ ...this.#parameters, database });
     try {
       return await client.query(sql);
@@ -67,7 +69,7 @@ export class Sessions {
 
   /** Columns: system identifier, timeline, place, database. */
   async identify(): Promise<Row> {
-    const rows = await (await this.#replication.get()).query('IDENTIFY_SYSTEM');
+    const rows = await this.#inTime('identify', async () => (await this.#replication.get()).query('IDENTIFY_SYSTEM'));
     return rows[0] ?? [];
   }
 
@@ -81,6 +83,23 @@ export class Sessions {
     for (const socket of this.#sockets) socket.destroy();
   }
 
+  /** A backend that waits for a lock outlives its connection, so no more are started until it has answered. */
+  #inTime<T>(kind: string, ask: () => Promise<T>): Promise<T> {
+    if (this.#overdue.has(kind)) return Promise.reject(noAnswer());
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => {
+        this.#overdue.add(kind);
+        reject(noAnswer());
+      }, ANSWER_TIMEOUT_MS);
+      ask()
+        .finally(() => {
+          clearTimeout(timer);
+          this.#overdue.delete(kind);
+        })
+        .then(resolve, reject);
+    });
+  }
+
   #connect(parameters: StartupParameters): Promise<WireClient> {
     const socket = connect(this.#socketPath);
     this.#sockets.add(socket);
@@ -88,6 +107,15 @@ export class Sessions {
     if (this.#isClosed) socket.destroy();
     return WireClient.open(socket, parameters);
   }
+}
+
+function noAnswer(): FolkmootError {
+  const text = `PostgreSQL has not answered for ${ANSWER_TIMEOUT_MS / 1_000} s`;
+  return new FolkmootError(
+    'NODE_UNREACHABLE',
+    text,
+    'End the transaction that has locked a system catalog, if there is one.',
+  );
 }
 
 /** A connection that is made when it is needed, and again when it was lost. Those who ask at the same time share one. */
@@ -98,6 +126,11 @@ export class LastingClient {
 
   constructor(open: () => Promise<WireClient>) {
     this.#open = open;
+  }
+
+  /** Null until `get` has resolved. */
+  get opened(): WireClient | null {
+    return this.#client;
   }
 
   get(): Promise<WireClient> {

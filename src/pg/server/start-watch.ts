@@ -1,9 +1,9 @@
-/** Watches a starting server until it can be used, or is known to take no connections. */
+/** Watches a server that starts or is cut off until it can be used, or is known to take no connections. */
 import { LogMissing } from './local-server.ts';
 import { untilSome } from './operations.ts';
 import type { Postmaster } from './postmaster.ts';
 import { type ServerMark, titlesOf } from './processes.ts';
-import { isNotReady, replayIsComplete } from './replay.ts';
+import { isNotReady, replayIsComplete, settingIsRead } from './replay.ts';
 import type { Sessions } from './sessions.ts';
 
 /** A standby that has replayed all that it has takes connections at once, or never. */
@@ -24,19 +24,32 @@ export async function untilUsable(
     await untilUp(postmaster, mark, as, false, signal);
     return true;
   }
-  const decided = new AbortController();
-  const either = AbortSignal.any([signal, decided.signal]);
-  const isUp = async (): Promise<boolean> => {
+  return unlessMute(postmaster, signal, async (either) => {
     await untilUp(postmaster, mark, as, true, either);
     // It takes connections when it is consistent, which may be long before the end of what it has.
-    await untilReplayed(sessions, either);
-    return true;
-  };
-  const isMute = async (): Promise<boolean> => {
-    await untilWaiting(postmaster, MUTE_MS, either);
-    return false;
-  };
-  const answers = [isUp(), isMute()];
+    await untilAnswered(() => replayIsComplete(sessions, either), either);
+  });
+}
+
+/** For a standby that was told to follow nobody: until it has replayed all that it has. False when it has, and answers nobody. */
+export function untilCut(postmaster: Postmaster, sessions: Sessions, signal: AbortSignal): Promise<boolean> {
+  return unlessMute(postmaster, signal, (either) =>
+    untilAnswered(async () => {
+      await settingIsRead(sessions, 'primary_conninfo', '', either);
+      await replayIsComplete(sessions, either);
+    }, either),
+  );
+}
+
+/** A replay may take any time, so the timeout of `ask` begins when the server's log says that it is over. */
+async function unlessMute(
+  postmaster: Postmaster,
+  signal: AbortSignal,
+  ask: (signal: AbortSignal) => Promise<void>,
+): Promise<boolean> {
+  const decided = new AbortController();
+  const either = AbortSignal.any([signal, decided.signal]);
+  const answers = [ask(either).then(() => true), untilWaiting(postmaster, MUTE_MS, either).then(() => false)];
   for (const answer of answers) answer.catch(() => undefined);
   try {
     return await Promise.race(answers);
@@ -70,11 +83,11 @@ async function untilUp(
   );
 }
 
-async function untilReplayed(sessions: Sessions, signal: AbortSignal): Promise<void> {
+async function untilAnswered(ask: () => Promise<void>, signal: AbortSignal): Promise<void> {
   await untilSome(
     async () => {
       try {
-        await replayIsComplete(sessions, signal);
+        await ask();
         return true;
       } catch (error) {
         // When it has ended, the signal says why.
@@ -89,5 +102,6 @@ async function untilReplayed(sessions: Sessions, signal: AbortSignal): Promise<v
 
 /** Until it has found no more log for so long. */
 export async function untilWaiting(postmaster: Postmaster, duration_ms: number, signal: AbortSignal): Promise<void> {
+  postmaster.forgetWaiting();
   await untilSome(async () => ((await postmaster.waitsFor_ms()) >= duration_ms ? true : null), signal, 100);
 }

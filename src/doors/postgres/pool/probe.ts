@@ -1,6 +1,6 @@
 /** A connection of the gateway's own to one server, on which one small question at a time is asked. */
 import type { NodeId } from '../../../cluster/view.ts';
-import { OWN_SESSION } from './own-session.ts';
+import { ownSession } from './own-session.ts';
 import type { PoolContext } from './pool-context.ts';
 import { type Rows, ServerConnection } from './server-connection.ts';
 
@@ -33,7 +33,7 @@ export class Probe {
   constructor(host: PoolContext, node: NodeId) {
     this.node = node;
     this.epoch = host.routes.epoch;
-    const place = { node, epoch: this.epoch, user: USER, database: USER, atStart: OWN_SESSION };
+    const place = { node, epoch: this.epoch, user: USER, database: USER, atStart: ownSession(host.routes) };
     const ended = (): void => this.#answered(null);
     this.#connection = new ServerConnection(
       {

@@ -6,7 +6,7 @@
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { Ask } from '../gateway-peers.ts';
-import { OWN_SESSION } from '../pool/own-session.ts';
+import { ownSession } from '../pool/own-session.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { type Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
@@ -28,7 +28,7 @@ export interface RoleKeeperContext extends PoolContext {
 }
 
 /** A role that a client's open transaction has locked is skipped. The end of that is counted, which brings a new look. */
-const SETTINGS = new Map([...OWN_SESSION, ['lock_timeout', '200ms']]);
+const LOCK_TIMEOUT = '200ms';
 /** Changes of pg_authid and pg_auth_members, as far as PostgreSQL has counted them, which may take it ten seconds. */
 const COUNT_CHANGES = `SELECT sum(pg_catalog.pg_stat_get_tuples_inserted(t) + pg_catalog.pg_stat_get_tuples_updated(t)
   + pg_catalog.pg_stat_get_tuples_deleted(t)) FROM (VALUES (1260::oid), (1261::oid)) v(t)`;
@@ -229,7 +229,8 @@ export class RoleKeeper {
     const before = this.#connection;
     if (before !== null && !before.isClosed && before.epoch === routes.epoch) return before;
     before?.destroy();
-    const place = { node: this.#self, epoch: routes.epoch, user: OWN_ROLE, database: 'postgres', atStart: SETTINGS };
+    const atStart = ownSession(routes).set('lock_timeout', LOCK_TIMEOUT);
+    const place = { node: this.#self, epoch: routes.epoch, user: OWN_ROLE, database: 'postgres', atStart };
     const opened = new Promise<void>((resolve) => {
       this.#opened = resolve;
     });

@@ -5,7 +5,7 @@
  * A LISTEN runs where the session's transaction runs, with PostgreSQL's own rules: what it has come to is asked at the end of the
  * transaction, taken over here, and only then is the client told that it has ended. What is notified from then on is heard here.
  */
-import { OWN_SESSION } from '../pool/own-session.ts';
+import { ownSession } from '../pool/own-session.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { ServerConnection } from '../pool/server-connection.ts';
 import { textAt } from '../protocol/messages.ts';
@@ -144,7 +144,7 @@ class DatabaseListener {
     const { routes, now_ms, servers } = this.#host;
     if (routes.isHeld('primary') || now_ms < this.#retryAt_ms) return;
     const node = routes.primary;
-    const place = { node, epoch: routes.epoch, user: USER, database: this.#database, atStart: OWN_SESSION };
+    const place = { node, epoch: routes.epoch, user: USER, database: this.#database, atStart: ownSession(routes) };
     const ended = (): void => {
       this.#connection = null;
       this.#isReady = false;

@@ -18,7 +18,7 @@ import { SimLiveness } from './sim-liveness.test-support.ts';
 import { SimMembers } from './sim-members.test-support.ts';
 import { SimMetadata } from './sim-metadata.test-support.ts';
 import { SimNetwork } from './sim-network.test-support.ts';
-import { SimNode } from './sim-node.test-support.ts';
+import { type Sickness, SimNode } from './sim-node.test-support.ts';
 import { SimReplication } from './sim-replication.test-support.ts';
 import { SimServer } from './sim-server.test-support.ts';
 
@@ -126,6 +126,19 @@ export class GroupModel {
       healing_ms: this.#clock.now_ms - duration_ms,
       outcome,
     };
+  }
+
+  /** After `run`: one node falls sick for good. Says what is wrong, unless the others acknowledge writes again in time. */
+  sicken(sickness: Sickness): readonly string[] {
+    const clock = this.#clock;
+    const oracles = this.#oracles;
+    this.#nemesis.sicken(sickness);
+    this.#runUntil(clock.now_ms + 1_000);
+    const { acknowledged, violations } = oracles;
+    const end_ms = clock.now_ms + HEALING_MS;
+    const isOver = (): boolean => oracles.acknowledged > acknowledged + 20 || violations.length > 0;
+    while (clock.now_ms < end_ms && !isOver()) this.#runUntil(clock.now_ms + 500);
+    return isOver() ? violations : [`with a server that is ${sickness} it does not serve: ${this.#picture()}`];
   }
 
   #start(node: SimNode): void {

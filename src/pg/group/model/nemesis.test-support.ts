@@ -6,7 +6,7 @@ import type { SimLiveness } from './sim-liveness.test-support.ts';
 import type { SimMembers } from './sim-members.test-support.ts';
 import type { SimMetadata } from './sim-metadata.test-support.ts';
 import type { SimNetwork } from './sim-network.test-support.ts';
-import type { SimNode } from './sim-node.test-support.ts';
+import type { Sickness, SimNode } from './sim-node.test-support.ts';
 import type { SimReplication } from './sim-replication.test-support.ts';
 
 export interface NemesisOptions {
@@ -64,6 +64,21 @@ export class Nemesis {
       const target = clock.chance(0.5) ? other.id : 0;
       metadata.tell(node, { type: 'switchover', epoch: metadata.record.epoch, target });
     } else if (clock.chance(0.2)) for (const each of nodes) this.kill(each, clock.between(50, 1_000));
+  }
+
+  /** For good, and perhaps at some step of a switchover. */
+  sicken(sickness: Sickness): void {
+    const { clock, metadata, members, nodes } = this.#options;
+    const { epoch, primary } = metadata.record;
+    const target = (primary % nodes.length) + 1;
+    const node = nodes[(clock.chance(0.5) ? primary : target) - 1] as SimNode;
+    if (clock.chance(0.7)) metadata.tell(node, { type: 'switchover', epoch, target });
+    clock.after(clock.between(0, 400), () => {
+      node.sickness = sickness;
+      node.sickSince_ms = clock.now_ms;
+      node.life++;
+      if (sickness === 'absent') members.stopServer(node);
+    });
   }
 
   destroy(node: SimNode): void {

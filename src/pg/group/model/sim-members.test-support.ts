@@ -58,6 +58,7 @@ export class SimMembers {
     return (
       node.isUp &&
       !node.isPaused &&
+      node.sickness !== 'stalled' &&
       server.is === 'primary' &&
       record.primary === node.id &&
       server.primaryEpoch === record.epoch &&
@@ -84,7 +85,7 @@ export class SimMembers {
     const record = metadata.recordOf(node);
     this.#fenceWhatIsWrong(node, record);
     if (this.#starts.isOutgrown(node)) this.stopServer(node);
-    if (clock.now_ms < node.busyUntil_ms) return;
+    if (clock.now_ms < node.busyUntil_ms || node.sickness !== null) return;
     this.#starts.applySettings(node, record);
     const stage = `${record.epoch} ${record.phase}`;
     if (stage !== node.stage) {

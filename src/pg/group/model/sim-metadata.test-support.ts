@@ -4,6 +4,7 @@ import { type GroupRecord, learnerName } from '../group-record.ts';
 import { changeGroup, type GroupRequest } from '../group-rules.ts';
 import { planMembers } from '../membership-plan.ts';
 import { mayJoin } from '../next-step.ts';
+import { STALL_MS } from '../stall-watch.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimLiveness } from './sim-liveness.test-support.ts';
@@ -63,30 +64,32 @@ export class SimMetadata {
 
   /** As the leader of the metadata group, which is the first node that can be it. */
   direct(node: SimNode): void {
-    const { nodes, network, liveness } = this.#options;
+    const { clock, nodes, network, liveness, rules } = this.#options;
     const leader = nodes.find(
       (other) => other.isUp && !other.isPaused && !network.isOffline(other) && liveness.mayVote(other),
     );
-    const { phase, primary, target, epoch } = this.record;
-    const dead = phase === 'recruiting' ? target : primary;
     if (leader !== node) return;
-    const isSuspect = dead !== 0 && dead !== node.id && !liveness.supports(node, dead);
-    const request: GroupRequest | null = isSuspect
-      ? { type: 'suspect', epoch, node: dead, successor: node.id }
-      : planMembers({
-          record: this.record,
-          staying: nodes.filter(({ isLeaving }) => !isLeaving).map(({ id }) => ({ node: id, name: `node-${id}` })),
-          report: (id) => this.#reportOf(node, id),
-        });
+    const isPresent = (id: number): boolean =>
+      (id === node.id || liveness.supports(node, id)) &&
+      (nodes[id - 1]?.sickness !== 'absent' || rules.has('trusts-a-node-without-a-server'));
+    const report = (id: number) => (isPresent(id) ? this.#reportOf(nodes[id - 1] as SimNode) : null);
+    const now_ms = rules.has('has-no-deadlines') ? 0 : clock.now_ms;
+    const request =
+      node.suspicion.look(now_ms, this.record, { isPresent, report }) ??
+      planMembers({
+        record: this.record,
+        staying: nodes.filter(({ isLeaving }) => !isLeaving).map(({ id }) => ({ node: id, name: `node-${id}` })),
+        report,
+      });
     if (request !== null) this.tell(node, request);
   }
 
-  #reportOf(leader: SimNode, id: number): MemberReport | null {
-    const { nodes, liveness } = this.#options;
-    if (id !== leader.id && !liveness.supports(leader, id)) return null;
-    const { server, state } = nodes[id - 1] as SimNode;
+  #reportOf({ id, server, state, sickness, sickSince_ms }: SimNode): MemberReport {
+    const { clock, rules } = this.#options;
+    const isStalled =
+      sickness === 'stalled' && clock.now_ms - sickSince_ms >= STALL_MS && !rules.has('trusts-a-stalled-server');
     const following = server.follows === learnerName(id) ? 'learner' : 'standby';
     const role = server.is === 'primary' ? 'primary' : server.follows === '' ? 'down' : following;
-    return { role, replayed: String(server.replayed), note: '', mayJoin: mayJoin(this.record, id, state) };
+    return { role, replayed: String(server.replayed), note: '', mayJoin: mayJoin(this.record, id, state), isStalled };
   }
 }

@@ -1,8 +1,13 @@
 /** A node: its process, its server, and what it knows of the others. */
 import { type DurableState, NEW_MEMBER } from '../durable-state.ts';
 import type { PrimaryLease } from '../primary-lease.ts';
+import { Suspicion } from '../suspicion.ts';
 import { SimInstallation } from './sim-installation.test-support.ts';
 import type { Replica, SimServer } from './sim-server.test-support.ts';
+
+/** Of a node that lives. `stalled`: its server does nothing. `absent`: it has none. `stuck`: a step never ends. */
+export const SICKNESSES = ['stalled', 'absent', 'stuck'] as const;
+export type Sickness = (typeof SICKNESSES)[number];
 
 export class SimNode {
   readonly id: number;
@@ -10,6 +15,9 @@ export class SimNode {
   readonly installation = new SimInstallation();
   isUp = true;
   isPaused = false;
+  sickness: Sickness | null = null;
+  sickSince_ms = 0;
+  readonly suspicion = new Suspicion();
   /** An operator has asked for its removal. */
   isLeaving = false;
   /** It never starts again. */

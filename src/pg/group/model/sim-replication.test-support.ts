@@ -45,7 +45,7 @@ export class SimReplication {
       this.disconnect(node);
       return;
     }
-    if (primary.server.is !== 'primary') {
+    if (primary.server.is !== 'primary' || primary.sickness === 'stalled' || node.sickness === 'stalled') {
       this.disconnect(node);
       return;
     }

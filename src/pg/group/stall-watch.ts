@@ -1,0 +1,58 @@
+/**
+ * Whether the server of this node has stalled: its processes stand still, or its disk does. A stalled primary is replaced
+ * (suspicion.ts). Any other server is ended here, which frees the step that waits for it, and starts again.
+ */
+import type { Logger } from '../../base/log.ts';
+import type { LocalServer } from '../server/local-server.ts';
+import { RunningTime } from './running-time.ts';
+
+/** Far more than one sync takes on a busy disk; and with the failover less than clients wait for a primary by default. */
+export const STALL_MS = 8_000;
+const ASK_EVERY_MS = 500;
+
+type WatchedServer = Pick<LocalServer, 'state' | 'makesProgress' | 'fence'>;
+
+export class StallWatch {
+  readonly #server: WatchedServer;
+  readonly #log: Logger;
+  readonly #withoutProgress = new RunningTime();
+  #askedAt_ms = Number.NEGATIVE_INFINITY;
+  #isAsking = false;
+  #isStalled = false;
+
+  constructor(server: WatchedServer, logger: Logger) {
+    this.#server = server;
+    this.#log = logger;
+  }
+
+  get isStalled(): boolean {
+    return this.#isStalled;
+  }
+
+  /** To be called several times a second. */
+  look(now_ms: number): void {
+    const { state } = this.#server;
+    // A stop has timeouts of its own. Processes on a hung volume outlast even SIGKILL: then the server stays stalled.
+    if (state === 'stopping') {
+      this.#withoutProgress.reset();
+      return;
+    }
+    if (!this.#isAsking && now_ms - this.#askedAt_ms >= ASK_EVERY_MS) void this.#ask(now_ms);
+    if (this.#withoutProgress.advance(now_ms) < STALL_MS) return;
+    if (!this.#isStalled) this.#log.warn({ state }, `PostgreSQL has made no progress for ${STALL_MS / 1_000} s`);
+    this.#isStalled = true;
+    if (state === 'primary') return;
+    this.#withoutProgress.reset();
+    this.#server.fence().catch((error: unknown) => this.#log.error({ error }, 'PostgreSQL could not be fenced'));
+  }
+
+  async #ask(now_ms: number): Promise<void> {
+    this.#askedAt_ms = now_ms;
+    this.#isAsking = true;
+    const makesProgress = await this.#server.makesProgress();
+    this.#isAsking = false;
+    if (!makesProgress || this.#server.state === 'stopping') return;
+    this.#withoutProgress.reset();
+    this.#isStalled = false;
+  }
+}
