@@ -1,6 +1,7 @@
 /**
  * Receives the write-ahead log of a server beside a copy of its data, from the copy's start: however long the copy takes, the source has to
- * keep only what is on its way. A temporary slot, which goes with the connection, keeps that much.
+ * keep only what is on its way. A temporary slot, which goes with the connection, keeps that much. Where users hold all slots, wal_keep_size
+ * has to do.
  */
 import { randomBytes } from 'node:crypto';
 import { type FileHandle, mkdir, open, writeFile } from 'node:fs/promises';
@@ -8,10 +9,11 @@ import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
 import { formatLsn } from '../../base/postgres-lsn.ts';
+import { ownParameters } from '../../base/postgres-own-session.ts';
 import { syncTree } from './folders.ts';
 import { giveTo, type SystemUser } from './system-user.ts';
 import { historyFileName } from './timeline-history.ts';
-import { WireClient } from './wire-client.ts';
+import { PostgresError, WireClient } from './wire-client.ts';
 
 /** Pieces of the stream: a letter, then for w (log) and k (a sign of life) places and a time, 8 bytes each. */
 export const LOG_AT = 25;
@@ -20,6 +22,8 @@ const REPLY_WANTED_AT = 17;
 const REPLY_BYTES = 1024 * 1024;
 /** A standby is given up after seconds. But this disk is busy with the copy, which would begin anew; and the connections of a dead node are ended. */
 const PATIENCE = '5min';
+/** All slots are in use; max_replication_slots is 0. */
+const NO_SLOT: ReadonlySet<string> = new Set(['53400', '55000']);
 /** Names of segments count within 4 GiB. */
 const NAME_BYTES = 0x1_0000_0000n;
 
@@ -35,7 +39,7 @@ export interface LogStreamOptions {
 export class LogStream {
   readonly #options: LogStreamOptions;
   readonly #client: WireClient;
-  readonly #slot: string;
+  readonly #slot: string | null;
   readonly #segmentBytes: bigint;
   #timeline = 0;
   #file: FileHandle | null = null;
@@ -55,14 +59,13 @@ export class LogStream {
   static async open(options: LogStreamOptions): Promise<LogStream> {
     const { stream, label } = options;
     const client = await WireClient.open(stream, {
-      user: 'postgres',
+      ...ownParameters(0),
       replication: 'true',
       application_name: label,
       wal_sender_timeout: PATIENCE,
     });
     try {
-      const slot = `folkmoot_${randomBytes(8).toString('hex')}`;
-      await client.query(`CREATE_REPLICATION_SLOT ${slot} TEMPORARY PHYSICAL (RESERVE_WAL true)`);
+      const slot = await takeSlot(client);
       const [row = []] = await client.query('SHOW wal_segment_size');
       return new LogStream(options, client, slot, bytesOf(row[0] ?? ''));
     } catch (error) {
@@ -71,7 +74,7 @@ export class LogStream {
     }
   }
 
-  private constructor(options: LogStreamOptions, client: WireClient, slot: string, segmentBytes: bigint) {
+  private constructor(options: LogStreamOptions, client: WireClient, slot: string | null, segmentBytes: bigint) {
     this.#options = options;
     this.#client = client;
     this.#slot = slot;
@@ -122,7 +125,7 @@ export class LogStream {
     }
     const from = `${formatLsn(this.#end)} TIMELINE ${this.#timeline}`;
     await this.#client.copyOut(
-      `START_REPLICATION SLOT ${this.#slot} PHYSICAL ${from}`,
+      `START_REPLICATION ${this.#slot === null ? '' : `SLOT ${this.#slot} `}PHYSICAL ${from}`,
       () => undefined,
       (piece) => this.#take(piece),
     );
@@ -190,6 +193,18 @@ export class LogStream {
     this.#failure ??= error;
     this.#reject(error);
     this.#onProgress();
+  }
+}
+
+/** Null when there is none to be had. */
+async function takeSlot(client: WireClient): Promise<string | null> {
+  const slot = `folkmoot_${randomBytes(8).toString('hex')}`;
+  try {
+    await client.query(`CREATE_REPLICATION_SLOT ${slot} TEMPORARY PHYSICAL (RESERVE_WAL true)`);
+    return slot;
+  } catch (error) {
+    if (error instanceof PostgresError && NO_SLOT.has(error.sqlstate)) return null;
+    throw error;
   }
 }
 
