@@ -289,6 +289,28 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     expect(door.statistics.standbyTransactions).toBeGreaterThan(40);
   });
 
+  test('on the port for reading is not held up by an open transaction whose log is flushed in part', async () => {
+    primary.sql('CREATE TABLE wide (a text); ALTER TABLE wide ALTER a SET STORAGE EXTERNAL');
+    const [writer, reader] = await Promise.all([
+      open(),
+      open(other.readPort, { options: '-c folkmoot.pool_mode=session' }),
+    ]);
+    const before = primary.sql('SELECT pg_current_wal_insert_lsn()');
+    await writer.ask(ask("BEGIN; INSERT INTO wide VALUES (repeat('x', 100000))"));
+    // The WAL writer flushes whole pages.
+    await until(() => primary.sql(`SELECT pg_current_wal_flush_lsn() > '${before}'::pg_lsn + 50000`) === 't');
+    // Otherwise the read waits until this process logs the running transactions, which it does every 15 s.
+    const writerOfLog = Number(
+      primary.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'"),
+    );
+    process.kill(writerOfLog, 'SIGSTOP');
+    try {
+      expect(await reader.value('SELECT pg_is_in_recovery()::text')).toBe('true');
+    } finally {
+      process.kill(writerOfLog, 'SIGCONT');
+    }
+  }, 60_000);
+
   test('on the port for reading goes to the primary when the standby does not follow, and cannot write there', async () => {
     const reader = await open(door.readPort);
     const writer = await open();

@@ -14,6 +14,10 @@ import type { PoolContext } from './pool-context.ts';
 import { Probe } from './probe.ts';
 
 const ASK_PRIMARY = 'SELECT pg_catalog.pg_current_wal_flush_lsn()';
+/** A commit that waits for no standby: it flushes all log before it. */
+const FLUSH_AND_ASK = `BEGIN; SET LOCAL synchronous_commit = local;
+  SELECT pg_catalog.pg_logical_emit_message(true, 'folkmoot', ''); COMMIT; ${ASK_PRIMARY}`;
+const WAL_PAGE_BYTES = 8_192n;
 const ASK_STANDBY = 'SELECT pg_catalog.pg_last_wal_replay_lsn()';
 /** Between two questions to a standby that is not there yet. */
 const REPLAY_POLL_MS = 1;
@@ -40,6 +44,9 @@ export class CausalReads {
   /** Reads for which the primary has not been asked yet. */
   #wishes: Wish[] = [];
   #asking = false;
+  /** The last position for which the primary was asked to flush the rest of a record, and whether that is still to be done. */
+  #completed = 0n;
+  #mustFlush = false;
   #primary: Probe | null = null;
   readonly #standbys = new Map<NodeId, Probe>();
   readonly #catching = new Map<NodeId, Catching[]>();
@@ -67,7 +74,7 @@ export class CausalReads {
     const late = this.#wishes.filter(({ since_ms }) => now_ms - since_ms > limits.wait_ms);
     this.#wishes = this.#wishes.filter((wish) => !late.includes(wish));
     for (const { chosen } of late) chosen(-1);
-    if (!this.#asking && this.#wishes.length > 0) this.#ask();
+    if (!this.#asking && (this.#wishes.length > 0 || this.#mustFlush)) this.#ask();
   }
 
   end(): void {
@@ -88,14 +95,16 @@ export class CausalReads {
     const wishes = this.#wishes;
     this.#wishes = [];
     this.#asking = true;
-    probe.ask(ASK_PRIMARY, (rows) => {
+    const question = this.#mustFlush ? FLUSH_AND_ASK : ASK_PRIMARY;
+    this.#mustFlush = false;
+    probe.ask(question, (rows) => {
       this.#asking = false;
-      const lsn = parseLsn(rows?.[0]?.[0]);
+      const lsn = parseLsn(rows?.at(-1)?.[0]);
       // Those who have come meanwhile need a new answer: what they must see may be newer than this one.
       if (lsn === null) this.#wishes = [...wishes, ...this.#wishes];
       else {
         for (const wish of wishes) this.#chooseBy(lsn, wish);
-        if (this.#wishes.length > 0) this.#ask();
+        if (this.#wishes.length > 0 || this.#mustFlush) this.#ask();
       }
     });
   }
@@ -148,6 +157,7 @@ export class CausalReads {
   #standbyIsAt(node: NodeId, replayed: bigint | null): void {
     const catching = this.#catching.get(node) ?? [];
     this.#catching.delete(node);
+    const standsStill = replayed !== null && this.#host.routes.hasReplayed(node, replayed);
     if (replayed !== null) this.#host.routes.noteReplayed(node, replayed);
     const left: Catching[] = [];
     for (const wish of catching) {
@@ -156,7 +166,19 @@ export class CausalReads {
       else left.push(wish);
     }
     if (left.length > 0) this.#catching.set(node, [...left, ...(this.#catching.get(node) ?? [])]);
+    if (standsStill && left[0] !== undefined) this.#completeRecordAt(left[0].lsn);
     this.#clock.after(REPLAY_POLL_MS, () => this.#askStandby(node));
+  }
+
+  /**
+   * The log of open transactions is flushed in whole pages, so a position at the end of a page may lie within a record. No
+   * standby gets there before the rest is flushed, which a quiet primary does only after seconds.
+   */
+  #completeRecordAt(lsn: bigint): void {
+    if (lsn % WAL_PAGE_BYTES !== 0n || lsn === this.#completed) return;
+    this.#completed = lsn;
+    this.#mustFlush = true;
+    if (!this.#asking) this.#ask();
   }
 
   #readPrimary(chosen: Chosen): void {
