@@ -14,7 +14,8 @@ describe.skipIf(!hasPostgres || process.platform !== 'linux')(`PostgreSQL under 
   let writers: PostgresWriters;
 
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    const options = { postgres: 'on', 'replication-factor': 1 } as const;
+    cluster = await createCluster({ nodes: 3, options, startTimeout_ms: SETTLE_MS });
     await whole();
     writers = await PostgresWriters.start(cluster);
   }, SETTLE_MS);
@@ -45,6 +46,18 @@ describe.skipIf(!hasPostgres || process.platform !== 'linux')(`PostgreSQL under 
       for (const pid of await processesOf({ dataFolder, clusterName: '' })) process.kill(pid, 'SIGSTOP');
       await expectSuccessorOf(primary, epoch);
       await whole();
+    },
+    2 * SETTLE_MS,
+  );
+
+  test(
+    'a failover does not wait for tablets, not even for those that are lost with the node',
+    async () => {
+      const primary = await whole();
+      const { epoch } = await groupOf(cluster, primary);
+      await cluster.kill(primary);
+      await expectSuccessorOf(primary, epoch);
+      await cluster.start(primary);
     },
     2 * SETTLE_MS,
   );

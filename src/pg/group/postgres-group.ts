@@ -406,7 +406,10 @@ export class PostgresGroup {
     return voters.map(({ node }) => node).filter((node) => node !== this.#self);
   }
 
-  /** Asks for a change of the record. Whether it was made is seen in the record; if not, it is asked for again. */
+  /**
+   * Asks for a change of the record. Whether it was made is seen in the record; if not, it is asked for again. Epochs and the
+   * lease are the group's fence: the catalog's would make each step of a failover wait for a leader of every tablet.
+   */
   #tell(request: GroupRequest): void {
     const now_ms = this.#options.clock.monotonic_ms();
     const key = JSON.stringify(request);
@@ -415,7 +418,7 @@ export class PostgresGroup {
     this.#asked.set(key, now_ms);
     this.#log.debug({ request }, 'a change of the PostgreSQL group is asked for');
     this.#options.cluster.catalog
-      .change(GROUP_SECTION, request)
+      .change(GROUP_SECTION, request, UNFENCED)
       .catch((error: unknown) => this.#log.debug({ error, request }, 'the PostgreSQL group was not changed'));
   }
 
