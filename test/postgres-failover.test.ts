@@ -98,20 +98,21 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
   });
 
   test('finds connections when the new primary serves, one for each that waits, and is served only then', async () => {
-    const sessions = await Promise.all([open(other.port), open(other.port)]);
+    const sessions = await Promise.all([open(other.port), open(other.port), open(other.port)]);
     servers.set('failing-over', { primary: 0, epoch: 3 });
     const answers = sessions.map((session) => session.ask(ask('SELECT pg_backend_pid()')));
     const states = (): string => {
       const [row] = other.poolRows().filter(({ port }) => port === 'primary');
       return `${row?.clientsWaiting} wait, ${row?.servers} connections, ${row?.serversIdle} free`;
     };
-    await until(() => states() === '2 wait, 0 connections, 0 free');
+    await until(() => states() === '3 wait, 0 connections, 0 free');
     servers.set('failing-over', { primary: 0, upcoming: 1, epoch: 3 });
-    await until(() => states() === '2 wait, 2 connections, 2 free');
-    const opened = other.poolRows().reduce((sum, row) => sum + row.servers, 0);
+    // No more than two: each costs the new primary a process while it opens.
+    await until(() => /^3 wait, (\d) connections, \1 free$/.test(states()) && !states().includes(' 0 '));
+    expect(states()).toBe('3 wait, 2 connections, 2 free');
     servers.set('serving', { primary: 1, epoch: 3 });
-    expect(await Promise.all(answers)).toEqual(['TDCZ', 'TDCZ']);
-    expect(other.poolRows().reduce((sum, row) => sum + row.servers, 0)).toBe(opened);
+    expect(states()).toMatch(/^1 wait/);
+    expect(await Promise.all(answers)).toEqual(['TDCZ', 'TDCZ', 'TDCZ']);
   });
 
   test('gives up waiting for a primary with 57P03 and its reason, and the session goes on', async () => {

@@ -35,6 +35,9 @@ const RETRY_MS = 20;
 /** From the first byte to a connection that can serve; past it the way to the server is taken for broken. */
 const OPENING_MS = 5_000;
 
+/** Opened to a primary that does not serve yet. Each costs it a process, while its standbys' first answer is waited for. */
+const AHEAD_MAX = 2;
+
 export class Pool implements ConnectionOwner {
   readonly kind: PoolKind;
   readonly database: string;
@@ -380,7 +383,8 @@ export class Pool implements ConnectionOwner {
     if (isHeld && this.kind !== 'primary') return;
     // While transactions are held, those that are there wait for the primary as their sessions do.
     const ready = isHeld ? this.#idle.length : 0;
-    while (this.#opening + ready < this.#waiting.length) {
+    const opening_max = isHeld ? AHEAD_MAX - ready : Number.POSITIVE_INFINITY;
+    while (this.#opening + ready < this.#waiting.length && this.#opening < opening_max) {
       const waiter = this.#waiting[this.#opening] as Waiter;
       const node = waiter.node === 0 ? routes.nextPrimary : waiter.node;
       if (node === 0 || !this.#hasRoom(node) || !this.#host.room.take(node, this)) return;
