@@ -124,7 +124,7 @@ class Demo {
     await each((writers) => writers.start('a', seconds));
     this.say(`${writerCount} writers at each door write; a majority syncs to disk before each acknowledgement`);
     await sleep((seconds * 1_000) / 3);
-    const victim = this.#busiest(await this.#status());
+    const victim = this.#busiest(await this.#statusWithStandbys());
     await victim.node.kill();
     this.say(`kill -9 ${victim.node.name}, ${victim.roles}`);
     await sleep((seconds * 1_000) / 3);
@@ -277,7 +277,7 @@ class Demo {
     return candidates.reduce((most, other) => (other.weight > most.weight ? other : most));
   }
 
-  /** After a restart of all nodes PostgreSQL serves before it has both standbys, and cannot fail over until then. */
+  /** After a start of all nodes PostgreSQL serves before it has both standbys, and cannot fail over until then. */
   async #statusWithStandbys(): Promise<ClusterStatus> {
     const deadline_ms = performance.now() + STANDBY_PATIENCE_MS;
     for (;;) {

@@ -60,10 +60,12 @@ export class Writers {
   }
 
   async #write(client: WriteClient, prefix: string, pace_ms: number): Promise<void> {
-    const begin = performance.now();
+    let due_ms = performance.now();
     for (let sequence = 0; !this.#stopping; sequence++) {
       // What was missed in a gap is not made up for: the load after it stays the same as before.
-      const ahead_ms = Math.min(pace_ms, begin + sequence * pace_ms - performance.now());
+      const now_ms = performance.now();
+      const ahead_ms = due_ms - now_ms;
+      due_ms = Math.max(due_ms, now_ms) + pace_ms;
       if (ahead_ms > 1) await new Promise((resolve) => setTimeout(resolve, ahead_ms));
       await this.#writeOne(client, `${prefix}:${sequence}`);
     }
