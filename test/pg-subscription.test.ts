@@ -40,7 +40,19 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
     expect(await mode()).toBe('on');
     await client.query("ALTER SUBSCRIPTION idle SET (synchronous_commit = 'off', binary = true)");
     expect(await mode()).toBe('on');
-    await client.query("COMMIT; DO 'BEGIN ALTER SUBSCRIPTION idle SET (synchronous_commit = local); END'");
+    const weaken = 'BEGIN ALTER SUBSCRIPTION idle SET (synchronous_commit = local); END';
+    await client.query(`DO '${weaken}' -- in a block`);
+    expect(await mode()).toBe('on');
+    const create = `CREATE SUBSCRIPTION made ${source} WITH (connect = false, slot_name = NONE)`;
+    const text = `DO LANGUAGE plpgsql $folkmoot$ BEGIN EXECUTE $$${create}$$; END $folkmoot$`;
+    expect((await client.query({ name: 'create', text })).command).toBe('DO');
+    expect((await client.query('SELECT subsynccommit FROM pg_subscription')).rows).toEqual([
+      { subsynccommit: 'on' },
+      { subsynccommit: 'on' },
+    ]);
+    await client.query('COMMIT');
+    await client.query("DO 'BEGIN ALTER SUBSCRIPTION made SET (binary = true); COMMIT; DROP SUBSCRIPTION made; END'");
+    await client.query(`CREATE FUNCTION weaken() RETURNS void LANGUAGE plpgsql AS '${weaken}'; SELECT weaken()`);
     await expect.poll(mode, WAIT).toBe('on');
     await client.query('DROP SUBSCRIPTION idle');
     await client.end();

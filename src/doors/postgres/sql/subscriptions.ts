@@ -4,8 +4,18 @@ import { statementsOf, type Token } from './tokens.ts';
 const OPTION = 'synchronous_commit';
 const WEAKER = /^(?:off|false|no|0|local|remote_write)$/i;
 
-/** CREATE or ALTER SUBSCRIPTION. */
-export function isOfSubscription([first, second]: readonly Token[]): boolean {
+const IN_BLOCK = /\b(?:create|alter)\s+subscription\b/i;
+/** For PL/pgSQL, with the rights of the client. */
+const CORRECT_OWN = `DECLARE weak pg_catalog.name; BEGIN FOR weak IN
+  SELECT subname FROM pg_catalog.pg_subscription s JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
+    WHERE datname = pg_catalog.current_database() AND subsynccommit NOT IN ('on', 'remote_apply')
+      AND pg_catalog.pg_has_role(subowner, 'USAGE')
+  LOOP EXECUTE pg_catalog.format('ALTER SUBSCRIPTION %I SET (${OPTION} = on)', weak); END LOOP; END`;
+
+/** CREATE or ALTER SUBSCRIPTION, or a DO that has one in it. */
+export function isOfSubscription(tokens: readonly Token[]): boolean {
+  const [first, second] = tokens;
+  if (first?.value === 'do') return tokens.some(({ kind, value }) => kind === 'text' && IN_BLOCK.test(value));
   return /^(?:create|alter)$/.test(first?.value ?? '') && second?.kind === 'word' && second.value === 'subscription';
 }
 
@@ -18,6 +28,10 @@ export function withSynchronousSubscriptions(text: Buffer): Buffer {
 
 function corrected(sql: string, tokens: readonly Token[]): string {
   const splice = (start: number, end: number, text: string): string => sql.slice(0, start) + text + sql.slice(end);
+  const [first] = tokens;
+  const last = tokens.at(-1);
+  if (first === undefined || last === undefined) return sql;
+  if (first.value === 'do') return splice(first.start, last.end, correctedBlock(sql.slice(first.start, last.end)));
   const open = tokens.findIndex((token) => isSymbol(token, '('));
   const option = tokens.findIndex(
     ({ kind, value }, at) => open >= 0 && at > open && kind !== 'text' && value === OPTION,
@@ -26,11 +40,17 @@ function corrected(sql: string, tokens: readonly Token[]): string {
     const value = tokens[option + 2];
     return value !== undefined && WEAKER.test(value.value) ? splice(value.start, value.end, 'on') : sql;
   }
-  const last = tokens.at(-1);
-  if (tokens[0]?.value !== 'create' || last === undefined) return sql;
+  if (first.value !== 'create') return sql;
   return isSymbol(last, ')')
     ? splice(last.start, last.start, `, ${OPTION} = on`)
     : splice(last.end, last.end, ` WITH (${OPTION} = on)`);
+}
+
+/** A block may compose its statements, so it is run as it is, within one that corrects the result before the commit. */
+function correctedBlock(block: string): string {
+  let quote = '$folkmoot$';
+  while (block.includes(quote)) quote = `$_${quote.slice(1)}`;
+  return `DO ${quote} BEGIN ${block}; ${CORRECT_OWN}; END ${quote}`;
 }
 
 function isSymbol({ kind, value }: Token, symbol: string): boolean {
