@@ -58,3 +58,22 @@ function recordAfterFailover(): GroupRecord {
 function pledge(node: number): GroupRequest {
   return { type: 'pledge', epoch: 2, node, dataEpoch: 1, lsn: '9' };
 }
+
+test('servers that are stalled or absent are shown as down, and an election that needs them as unavailable', () => {
+  const { availability, reason, servers } = pictureOf({
+    record: changeGroup(serving, { type: 'suspect', epoch: 1, node: 1, successor: 2 }, 0) as GroupRecord,
+    isOff: false,
+    isAlive: () => true,
+    hasServer: (node) => node !== 1,
+    nameOf: (node) => `node-${node}`,
+    report: (node) => ({ role: 'standby', replayed: '0', note: 'following', isStalled: node === 2 }),
+    mayServe: true,
+  });
+  expect(servers.map(({ role, note }) => `${role}, ${note}`)).toEqual([
+    'down, the node runs without PostgreSQL',
+    'down, stalled: its processes or its disk stand still',
+    'standby, following',
+  ]);
+  expect(availability).toBe('unavailable');
+  expect(reason).toMatch(/^1 of 3 servers/);
+});
