@@ -134,4 +134,7 @@ test('the only node that has writes which the others went on without keeps them,
   await Promise.all([cluster.start(second), cluster.start(third)]);
   await expect(cluster.start(first)).rejects.toThrow(/node 3 was put back.*only in this folder/s);
   await write(second, 'later');
+  // Also when only the node that went on with the rolled-back one is there to tell.
+  await cluster.stop(third);
+  await expect(cluster.start(first, { ready: false })).rejects.toThrow(/node 3 was put back.*only in this folder/s);
 });

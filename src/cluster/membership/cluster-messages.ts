@@ -7,7 +7,7 @@ import { ERRORS, type ErrorCode, FolkmootError } from '../../base/errors.ts';
 import { count, flag, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
 import { isReplicationFactor } from '../metadata/replication-factor.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../view.ts';
-import { lineage } from './lineage.ts';
+import { lineage, type PeerLineages, peerLineages } from './lineage.ts';
 import { isPorts } from './node-ports.ts';
 import { type Inventory, inventory } from './recovery/inventory.ts';
 
@@ -167,6 +167,8 @@ export interface ClusterReply {
   readonly isStrict: boolean;
   /** identify. */
   readonly seen?: TypeOf<typeof seen>;
+  /** identify. */
+  readonly remembered?: PeerLineages;
   readonly inventory?: Inventory;
 }
 
@@ -277,6 +279,7 @@ export function decodeReply(bytes: Buffer): ClusterReply | null {
   if (typeof value['again'] !== 'boolean') return null;
   if (!Number.isSafeInteger(value['node']) || !Array.isArray(value['seeds'])) return null;
   if (value['seen'] !== undefined && !seen(value['seen'])) return null;
+  if (value['remembered'] !== undefined && !peerLineages(value['remembered'])) return null;
   if (value['inventory'] !== undefined && !inventory(value['inventory'])) return null;
   return reply(value as Partial<ClusterReply>);
 }

@@ -73,6 +73,9 @@ export class IdentityCheck {
     for (const { node: peer, seen } of answers) {
       if (seen?.lineage && lineage.judge(peer, seen.lineage) === 'diverged') throw diverged(`node ${peer}`);
     }
+    // The rolled-back node itself may be down or slow.
+    const reported = answers.flatMap(({ remembered = [] }) => remembered).find((each) => lineage.hasDiverged(each));
+    if (reported !== undefined) throw diverged(`node ${reported.node}`);
     return Math.max(0, ...answers.map(({ seen }) => seen?.epoch ?? 0));
   }
 
@@ -90,7 +93,7 @@ export class IdentityCheck {
     const remembered = last !== undefined && isOther(last.epoch, last.id) ? last.epoch : 0;
     const isAlive = linked > 0 && (await this.#answers(request.node));
     const seen = { epoch: Math.max(linked, remembered), isAlive, lineage: transport.identity && lineage.own };
-    return reply({ clusterId, node, seen });
+    return reply({ clusterId, node, seen, remembered: lineage.remembered });
   }
 
   /** A reply on the open link was made after the asking process began, so there are two. No timeout has to be guessed. */

@@ -2,14 +2,14 @@
 import { crc32 } from 'node:zlib';
 import type { Disk } from '../../base/disk.ts';
 import { errnoOf } from '../../base/errors.ts';
-import { count, listOf, parseJson, recordOf, type TypeOf } from '../../base/shape.ts';
-import { lineage } from './lineage.ts';
+import { count, parseJson, recordOf, type TypeOf } from '../../base/shape.ts';
+import { lineage, peerLineages } from './lineage.ts';
 
 export const LINEAGE_FILE = 'lineage.json';
 
 const stored = recordOf({
   own: lineage,
-  peers: listOf(recordOf({ node: count, lineage })),
+  peers: peerLineages,
   /** The generation of the metadata replica that was last found to be rolled back; 0 for none. */
   rolledBack: count,
 });

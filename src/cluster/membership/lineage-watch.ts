@@ -5,7 +5,8 @@
  *  2. The number of the durable batch goes ahead of the Raft frames that rest on it, so a peer that has an
  *     acknowledgement also has its batch. What is remembered reaches the disk within a second.
  *
- * Frame: kind u8 | 1: a lineage, JSON | 2: durable batch f64 | 3: "you are rolled back", the remembered lineage, JSON.
+ * Frame: kind u8 | 1: a lineage, JSON | 2: durable batch f64 | 3: "you are rolled back", the remembered lineage, JSON
+ *              | 4: the current incarnation has served.
  */
 import type { Disk } from '../../base/disk.ts';
 import type { Logger } from '../../base/log.ts';
@@ -14,10 +15,10 @@ import { ClusterVersion } from '../cluster-version.ts';
 import type { Transport } from '../transport/transport.ts';
 import { Channel } from '../transport/types.ts';
 import type { NodeId } from '../view.ts';
-import { compareLineage, type Finding, type Incarnation, type Lineage, lineage } from './lineage.ts';
+import { compareLineage, type Finding, type Incarnation, type Lineage, lineage, type PeerLineages } from './lineage.ts';
 import { readLineage, saveLineage } from './lineage-file.ts';
 
-const Kind = { lineage: 1, batch: 2, rolledBack: 3 } as const;
+const Kind = { lineage: 1, batch: 2, rolledBack: 3, served: 4 } as const;
 const BATCH_FRAME_BYTES = 9;
 const INCARNATIONS_MAX = 16;
 
@@ -90,6 +91,12 @@ export class LineageWatch {
     if (current === undefined || current.hasServed) return;
     this.#incarnations = this.#incarnations.with(-1, { ...current, hasServed: true });
     this.#isDirty = true;
+    for (const node of this.#told.keys())
+      this.#options.transport.sendUrgent(node, Channel.lineage, Buffer.of(Kind.served));
+  }
+
+  get remembered(): PeerLineages {
+    return [...this.#peers].map(([node, lineage]) => ({ node, lineage }));
   }
 
   lastIncarnationOf(node: NodeId): Incarnation | undefined {
@@ -100,6 +107,11 @@ export class LineageWatch {
     // Before `begin` the last incarnation is an earlier process.
     const last = this.#incarnations.at(-1);
     return compareLineage(this.#peers.get(node), told, last?.id === this.#options.transport.process && last.hasServed);
+  }
+
+  /** By what a third node remembers, which may be from before a rebuild that this one has seen. */
+  hasDiverged({ node, lineage }: PeerLineages[number]): boolean {
+    return lineage.generation === this.#peers.get(node)?.generation && this.judge(node, lineage) === 'diverged';
   }
 
   isTrusted(node: NodeId): boolean {
@@ -140,6 +152,14 @@ export class LineageWatch {
       const batch = bytes.readDoubleLE(1);
       if (known === undefined || !this.#followed.has(from) || !Number.isSafeInteger(batch)) return;
       known.batch = batch;
+      this.#isDirty = true;
+      return;
+    }
+    if (bytes[0] === Kind.served) {
+      const known = this.#peers.get(from);
+      const current = known?.incarnations.at(-1);
+      if (known === undefined || current === undefined || !this.#followed.has(from)) return;
+      known.incarnations = known.incarnations.with(-1, { ...current, hasServed: true });
       this.#isDirty = true;
       return;
     }
@@ -197,13 +217,12 @@ export class LineageWatch {
 
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
-      const peers = [...this.#peers].map(([node, lineage]) => ({ node, lineage }));
       this.#isDirty = false;
       this.#isSaving = true;
       try {
         await saveLineage(this.#options.disk, this.#options.folder, {
           own: this.own,
-          peers,
+          peers: this.remembered,
           rolledBack: this.#rolledBack,
         });
       } catch (error) {

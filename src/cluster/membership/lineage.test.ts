@@ -95,3 +95,11 @@ test('a witness that starts has not served, whatever its last incarnation did', 
   watch.noteServed();
   expect(watch.judge(PEER, wentOn)).toBe('rolledBack');
 });
+
+test('what a third node remembers from before a rebuild accuses nobody', () => {
+  const { watch, trusts } = witness();
+  trusts({ ...folder(90, run(1, 0), run(6, 20)), generation: 2 });
+  const lost = folder(70, run(1, 0), run(5, 50, { hasServed: true }));
+  expect(watch.hasDiverged({ node: PEER, lineage: lost })).toBe(false);
+  expect(watch.hasDiverged({ node: PEER, lineage: { ...lost, generation: 2 } })).toBe(true);
+});

@@ -13,6 +13,10 @@ export type Incarnation = TypeOf<typeof incarnation>;
 export const lineage = recordOf({ generation: count, batch: count, incarnations: listOf(incarnation) });
 export type Lineage = TypeOf<typeof lineage>;
 
+/** What a node remembers of its peers. */
+export const peerLineages = listOf(recordOf({ node: count, lineage }));
+export type PeerLineages = TypeOf<typeof peerLineages>;
+
 /**
  * `rolledBack`: the node has to be rebuilt. `diverged`: it is too late for that. It has helped to elect leaders while
  * the witness was down, so the witness may hold acknowledged writes that the cluster has gone on without.
