@@ -461,6 +461,11 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [{ file: 'src/storage/wal.ts', find: 'if (isDiskFull(error)) {', replace: 'if (false) {' }],
   },
   {
+    name: 'aborted-flush-forgotten',
+    focus: 'disks',
+    edits: [{ file: 'src/storage/overlay.ts', find: 'this.#cells.thaw();', replace: 'this.#cells.forgetFrozen();' }],
+  },
+  {
     name: 'needed-segment-recycled',
     focus: 'disks',
     edits: [{ file: 'src/storage/wal.ts', find: 'if (this.#groups.isNeeded(oldest)) return;', replace: '' }],

@@ -3,11 +3,12 @@
  * Linux.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import cassandra from 'cassandra-driver';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { freeAddresses } from '../src/node/launch/addresses.ts';
 import { fill, free } from './support/ballast.ts';
 import { Load, print, untilReplicated, verify } from './support/load.ts';
@@ -45,7 +46,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-async function clusterOnSmallDisks(nodes: number): Promise<Cluster> {
+async function clusterOnSmallDisks(nodes: number, flushInterval_ms = 200): Promise<Cluster> {
   folder = mkdtempSync(join(IMAGES, 'folkmoot-full-'));
   const addresses = (await freeAddresses(nodes, 0)).map((address, index) => {
     const image = join(folder, `disk-${index + 1}`);
@@ -58,7 +59,7 @@ async function clusterOnSmallDisks(nodes: number): Promise<Cluster> {
     tablets: 6,
     addresses,
     dataFolder: folder,
-    options: { postgres: 'off', 'wal-segment-bytes': 8 * 1024 * 1024, 'flush-interval-ms': 200 },
+    options: { postgres: 'off', 'wal-segment-bytes': 8 * 1024 * 1024, 'flush-interval-ms': flushInterval_ms },
   });
 }
 
@@ -139,4 +140,111 @@ test.runIf(canMount)(
     for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
   },
   180_000,
+);
+
+test.runIf(canMount)(
+  'a volume that data has filled is emptied, also after a restart, and takes writes again',
+  async () => {
+    cluster = await clusterOnSmallDisks(1);
+    const running = cluster;
+    const node = running.nodes[0] as ClusterNode;
+    const connect = () => new RespClient({ host: node.host, port: node.ports.redisSingle }, 60_000);
+    let client = connect();
+    onTestFinished(() => client.close());
+    const send = (...command: string[]): Promise<string> =>
+      client.command(...command).then((reply) => (reply instanceof ErrorReply ? reply.text : String(reply)));
+    const value = 'v'.repeat(20_000);
+    /** Returns how many were written before the disk was full for good: a store that is only behind catches up. */
+    const fillWith = async (write: (number: number) => Promise<string>): Promise<number> => {
+      let count = 0;
+      for (let refusals = 0; refusals < 15; ) {
+        const replies = await Promise.all(Array.from({ length: 50 }, (_, at) => write(count + at)));
+        if (replies.includes('OK')) count += 50;
+        refusals = replies.some((reply) => reply.includes('disk is full')) ? refusals + 1 : 0;
+        if (refusals > 0) await new Promise((resolve) => setTimeout(resolve, 100));
+      }
+      return count;
+    };
+    const fillWithKeys = () => fillWith((number) => send('SET', `k${number}`, value));
+    const untilWritable = () => expect.poll(() => send('SET', 'x', 'y'), { timeout: 60_000 }).toBe('OK');
+
+    await send('HSET', 'hash', 'a', '1', 'b', '2', 'c', '3');
+    const count = await fillWithKeys();
+    expect(await send('DEL', 'k0')).toBe('1');
+    expect(await send('HDEL', 'hash', 'a')).toBe('1');
+    await send('MULTI');
+    await send('HDEL', 'hash', 'b');
+    expect(await send('EXEC')).toBe('1');
+    await running.kill(node);
+    await running.start(node);
+    client = connect();
+    expect([await send('EXISTS', 'k0'), await send('HKEYS', 'hash'), await send('GET', 'k1')]).toEqual([
+      '0',
+      'c',
+      value,
+    ]);
+    const removed = await send('UNLINK', ...Array.from({ length: count / 2 }, (_, at) => `k${2 * at}`));
+    expect(Number(removed)).toBeGreaterThan(count / 4);
+    await untilWritable();
+
+    await fillWithKeys();
+    expect(await send('FLUSHALL')).toBe('OK');
+    await untilWritable();
+
+    const driver = new cassandra.Client({
+      contactPoints: [`${node.host}:${node.ports.cql}`],
+      localDataCenter: 'datacenter1',
+      credentials: { username: 'cassandra', password: 'cassandra' },
+      socketOptions: { readTimeout: 60_000 },
+    });
+    onTestFinished(() => driver.shutdown());
+    await driver.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+    await driver.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v text)');
+    const insert = (number: number): Promise<string> =>
+      driver
+        .execute('INSERT INTO ks.t (k, v) VALUES (?, ?)', [number, value], { prepare: true })
+        .then(() => 'OK', String);
+    for (const statement of ['TRUNCATE ks.t', 'DROP TABLE ks.t']) {
+      expect(await fillWith(insert)).toBeGreaterThan(100);
+      await driver.execute(statement);
+      await untilWritable();
+    }
+    expect(node.crashes).toEqual([]);
+  },
+  300_000,
+);
+
+test.runIf(canMount)(
+  'removals pass what waits for room in the stores of three nodes',
+  async () => {
+    cluster = await clusterOnSmallDisks(3, 5_000);
+    const running = cluster;
+    const [first] = running.nodes as [ClusterNode];
+    const client = new RespClient({ host: first.host, port: first.ports.redisSingle }, 60_000);
+    onTestFinished(() => client.close());
+    const value = 'v'.repeat(50_000);
+    const set = (from: number, count: number) =>
+      Promise.all(Array.from({ length: count }, (_, at) => client.command('SET', `k${from + at}`, value)));
+    await set(0, 500);
+    await running.waitFor(
+      () =>
+        running.nodes.every(
+          ({ pid, dataFolder }) => statSync(`/proc/${pid}/root${dataFolder}/store/data.mdb`).size > 32e6,
+        ),
+      { timeout_ms: 60_000, what: 'stored values' },
+    );
+    // More than the stores' files have room for.
+    await set(500, 500);
+    await Promise.all(running.nodes.map(fill));
+    const refusal = () =>
+      client.command('SET', 'x', 'y').then((reply) => (reply instanceof ErrorReply ? reply.text : ''));
+    await expect.poll(refusal, { timeout: 60_000 }).toMatch(/^MISCONF/);
+    // Longer than the flush interval, so that the flushes have begun and found no room.
+    await new Promise((resolve) => setTimeout(resolve, 6_000));
+    expect(String(await client.command('FLUSHALL'))).toBe('OK');
+    await expect.poll(refusal, { timeout: 90_000 }).toBe('');
+    expect(await client.command('DBSIZE')).toBe(1);
+    for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
+  },
+  300_000,
 );

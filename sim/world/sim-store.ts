@@ -5,7 +5,14 @@
  */
 import type { Prng } from '../../src/base/prng.ts';
 import { StoreDamagedError, StoreFullError } from '../../src/storage/errors.ts';
-import type { ByteKey, KeyRange, OrderedStore, StoreChange, Visitor } from '../../src/storage/ordered-store.ts';
+import type {
+  ByteKey,
+  KeyRange,
+  OrderedStore,
+  StoreChange,
+  Visitor,
+  WhenFull,
+} from '../../src/storage/ordered-store.ts';
 import { EventKind, type Lane, type Scheduler } from './scheduler.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
@@ -21,6 +28,7 @@ export interface StoreShape {
 
 /** How the store of one process waits for room. */
 interface Room {
+  whenFull?: WhenFull | undefined;
   error: Error | null;
   isWaitedFor: boolean;
   tryAgain: () => void;
@@ -105,7 +113,10 @@ export class SimStore {
       firstKey: (lo, hi) => this.#visible.range(lo, hi, 1)[0],
       count: (lo, hi) => this.#visible.range(lo, hi, Number.MAX_SAFE_INTEGER).length,
       keyAt: (lo, hi, index) => this.#visible.range(lo, hi, index + 1)[index],
-      write: (ranges, entries, trailer) => this.#write(lane, room, ranges, [...entries], trailer),
+      write: (ranges, entries, trailer, whenFull) => {
+        room.whenFull = whenFull;
+        return this.#write(lane, room, ranges, [...entries], trailer);
+      },
       sizeBytes: () => 0,
       close: () => Promise.resolve(),
     };
@@ -160,7 +171,7 @@ export class SimStore {
   async #transaction(lane: Lane, room: Room, changes: readonly Change[]): Promise<void> {
     while (this.isFull) {
       room.error = new StoreFullError('of the simulation', changes.length);
-      if (!room.isWaitedFor) throw room.error;
+      if (!room.isWaitedFor || room.whenFull?.givesWay()) throw room.error;
       await new Promise<void>((resolve) => {
         room.tryAgain = resolve;
       });

@@ -72,6 +72,17 @@ export class CellGenerations {
     return frozen;
   }
 
+  /** Undoes `freeze`: what was not overwritten since is young again. */
+  thaw(): void {
+    for (const { key, source, from, to } of this.#frozen?.values() ?? []) {
+      const cell = this.obtain(key);
+      if (cell.source !== undefined || source === undefined) continue;
+      if (source === null) this.#young.setDeleted(cell);
+      else this.#young.setApplied(cell, source, from, to);
+    }
+    this.#frozen = null;
+  }
+
   forgetFrozen(): void {
     this.#frozen = null;
   }

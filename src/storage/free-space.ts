@@ -26,8 +26,12 @@ export function pretendFull(folder: string, isFull: boolean): void {
   else pretendedFull.delete(resolve(folder) + sep);
 }
 
+export function isPretendedFull(folder: string): boolean {
+  return [...pretendedFull].some((full) => (resolve(folder) + sep).startsWith(full));
+}
+
 export async function freeSpace(folder: string): Promise<FreeSpace> {
-  for (const full of pretendedFull) if ((resolve(folder) + sep).startsWith(full)) return { ...UNKNOWN, bytes: 0 };
+  if (isPretendedFull(folder)) return { ...UNKNOWN, bytes: 0 };
   try {
     const { bavail, blocks, bsize, type } = await statfs(folder);
     // ramfs, tmpfs without a limit and many FUSE file systems count no blocks at all.

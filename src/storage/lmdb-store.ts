@@ -19,9 +19,9 @@ import { arrivalChecksumOf } from '../base/arrival-checksums.ts';
 import { AssertionError, assert } from '../base/assert.ts';
 import { combineCrc32 } from '../base/crc32-combine.ts';
 import { DamagedError, StoreDamagedError, StoreFullError, StoreOpenError, StoreWriteError } from './errors.ts';
-import { freeSpace } from './free-space.ts';
+import { freeSpace, isPretendedFull } from './free-space.ts';
 import { checkStoreFile, DAMAGED_KEYS_MAX, type StoreCheck } from './lmdb-store-check.ts';
-import { StoreRoom } from './lmdb-store-room.ts';
+import { bytesToLeave, RESERVE_BYTES, StoreRoom } from './lmdb-store-room.ts';
 import {
   type ByteKey,
   KEY_BYTES_MAX,
@@ -31,6 +31,7 @@ import {
   type StoreChange,
   storeChange,
   type Visitor,
+  type WhenFull,
 } from './ordered-store.ts';
 import { SortedChanges } from './sorted-changes.ts';
 import { TransactionSize } from './transaction-size.ts';
@@ -91,10 +92,25 @@ type ValueBlock = Buffer & { start?: number; end?: number };
 const SHARED_VALUES = { decoder: { decode: (bytes: Buffer) => bytes }, decoderCopies: true } as const;
 
 /** A part of what `getStats` gives. */
-interface StoreStats {
+interface TreeStats {
+  readonly treeBranchPageCount: number;
+  readonly treeLeafPageCount: number;
+  readonly overflowPages: number;
+}
+
+interface StoreStats extends TreeStats {
+  /** The tree that lists free pages. */
+  readonly free: TreeStats;
   readonly pageSize: number;
   readonly lastPageNumber: number;
   readonly treeDepth: number;
+}
+
+const META_PAGES = 2;
+
+function freePageBytes(stats: StoreStats): number {
+  const pagesOf = (tree: TreeStats): number => tree.treeBranchPageCount + tree.treeLeafPageCount + tree.overflowPages;
+  return (stats.lastPageNumber + 1 - META_PAGES - pagesOf(stats) - pagesOf(stats.free)) * stats.pageSize;
 }
 
 /** Options that lmdb-js has and its type file leaves out. */
@@ -271,21 +287,24 @@ export class LmdbStore implements OrderedStore {
     ranges: readonly KeyRange[],
     entries: Iterable<StoreChange>,
     trailer: readonly (readonly [ByteKey, Uint8Array | null])[],
+    whenFull?: WhenFull,
   ): Promise<void> {
     assert(!this.#closed && !this.#writing, 'one write at a time, on an open store');
     this.#writing = true;
     try {
       const changes_max = await this.#size.changes(() => this.freeBytes());
-      for (const range of ranges) await this.#removeRange(range, changes_max);
-      // In key order neighbouring keys share a transaction and so the pages that it copies: 30 % less CPU at 10,000
-      // random keys, for a sort that costs less than 1 us a key.
-      const changes = await SortedChanges.of(entries, this.#nextTurn);
-      let part = changes.take(changes_max, STORE_TRANSACTION_BYTES);
-      for (; changes.left > 0; part = changes.take(changes_max, STORE_TRANSACTION_BYTES)) {
-        await this.#transaction(part);
-      }
-      for (const [key, value] of trailer) part.push(storeChange(key, value));
-      if (part.length > 0) await this.#transaction(part);
+      for (const range of ranges) await this.#removeRange(range, changes_max, whenFull);
+      const last = trailer.map(([key, value]) => storeChange(key, value));
+      if (whenFull?.inSteps) {
+        const all = [...entries];
+        const [removals, puts] = [
+          all.filter(({ source }) => source === null),
+          all.filter(({ source }) => source !== null),
+        ];
+        await this.#writeEntries(removals, [], changes_max, whenFull);
+        await this.#writeEntries(puts, [], changes_max, whenFull);
+        await this.#writeEntries([], last, changes_max, whenFull);
+      } else await this.#writeEntries(entries, last, changes_max, whenFull);
       // LMDB makes transactions durable in their order, so the last one speaks for all.
       await this.#database.flushed;
     } catch (error) {
@@ -296,31 +315,73 @@ export class LmdbStore implements OrderedStore {
     }
   }
 
-  async #removeRange(range: KeyRange, changes_max: number): Promise<void> {
+  async #writeEntries(
+    entries: Iterable<StoreChange>,
+    trailer: readonly StoreChange[],
+    changes_max: number,
+    whenFull: WhenFull | undefined,
+  ): Promise<void> {
+    // In key order neighbouring keys share a transaction and so the pages that it copies: 30 % less CPU at 10,000
+    // random keys, for a sort that costs less than 1 us a key.
+    const changes = await SortedChanges.of(entries, this.#nextTurn);
+    do {
+      const part = changes.take(changes_max, STORE_TRANSACTION_BYTES);
+      await this.#commit(part, changes.left > 0 ? [] : trailer, whenFull?.inSteps === true, whenFull);
+    } while (changes.left > 0);
+  }
+
+  async #removeRange(range: KeyRange, changes_max: number, whenFull: WhenFull | undefined): Promise<void> {
     let from = range.lo === '' ? LOWEST_KEY : range.lo;
     while (from < range.hi) {
       const keys = [...this.#database.getKeys({ start: from, end: range.hi, limit: changes_max })];
       const last = keys[keys.length - 1];
       if (last === undefined) return;
-      await this.#transaction(keys.map((key) => storeChange(key, null)));
+      await this.#commit(
+        keys.map((key) => storeChange(key, null)),
+        [],
+        true,
+        whenFull,
+      );
       if (keys.length < changes_max) return;
       from = `${last}\0`;
     }
   }
 
-  /** One transaction; lmdb-js resolves it when it is visible and synced. */
-  async #transaction(changes: readonly StoreChange[]): Promise<void> {
-    let size = 0;
-    for (const { key, source, from, to } of changes) {
-      assert(key.length > 0 && key.length <= KEY_BYTES_MAX, 'a key has 1 to KEY_BYTES_MAX bytes');
-      if (source !== null) size += CRC_BYTES + to - from;
+  /** One transaction, as soon as there is room; or, with `maySplit`, as many as the room demands. The trailer may use the reserve. */
+  async #commit(
+    changes: readonly StoreChange[],
+    trailer: readonly StoreChange[],
+    maySplit: boolean,
+    whenFull: WhenFull | undefined,
+  ): Promise<void> {
+    const all = trailer.length === 0 ? changes : [...changes, ...trailer];
+    if (all.length === 0) return;
+    const size = packedBytes(all);
+    for (;;) {
+      const error = await this.#takeRoom(all.length, size, changes);
+      if (error === null) break;
+      if (maySplit && changes.length > 1) {
+        const half = changes.length >>> 1;
+        await this.#commit(changes.slice(0, half), [], true, whenFull);
+        return await this.#commit(changes.slice(half), trailer, true, whenFull);
+      }
+      if (!this.#waitsForRoom || whenFull?.givesWay()) throw error;
+      this.#spaceError = error;
+      await new Promise<void>((resolve) => {
+        this.#tryAgain = resolve;
+      });
     }
+    this.#spaceError = null;
+    await this.#transaction(all, size);
+  }
+
+  /** One transaction; lmdb-js resolves it when it is visible and synced. */
+  async #transaction(changes: readonly StoreChange[], size: number): Promise<void> {
     // One block for all values of a transaction: lmdb-js keeps the memory in place until its thread has copied it.
     const block = Buffer.allocUnsafeSlow(size);
     // Another object for the same memory: writing to one that has properties of its own is slow.
     const handed: ValueBlock = block.subarray();
     const isLarge = size > SLICE_BYTES;
-    await this.#takeRoom(changes.length, size);
     if (isLarge) await this.#packInSlices(block, changes);
     let end = 0;
     const begin_ms = this.#now_ms();
@@ -343,21 +404,14 @@ export class LmdbStore implements OrderedStore {
     if (!isLarge) this.#size.committed(changes.length, this.#now_ms() - begin_ms);
   }
 
-  /** Resolves when the disk has room for whatever a transaction may add to the file. */
-  async #takeRoom(changes: number, bytes: number): Promise<void> {
-    for (;;) {
-      const { pageSize, lastPageNumber, treeDepth } = this.#database.getStats() as unknown as StoreStats;
-      const pages = changes * (treeDepth + PAGES_SPLIT) + PAGES_BESIDE;
-      const needed = pages * pageSize + bytes;
-      const reason = await this.#room.reserve((lastPageNumber + 1) * pageSize, needed);
-      if (reason === null) break;
-      this.#spaceError = new StoreFullError(`${this.#path}/${FILE_NAME}`, needed, reason);
-      if (!this.#waitsForRoom) throw this.#spaceError;
-      await new Promise<void>((resolve) => {
-        this.#tryAgain = resolve;
-      });
-    }
-    this.#spaceError = null;
+  /** Null when the disk has room for whatever `count` changes may add to the file, and for what `changes` have to leave. */
+  async #takeRoom(count: number, bytes: number, changes: readonly StoreChange[]): Promise<StoreFullError | null> {
+    const stats = this.#stats();
+    const { pageSize, lastPageNumber, treeDepth } = stats;
+    const pages = count * (treeDepth + PAGES_SPLIT) + PAGES_BESIDE;
+    const needed = pages * pageSize + bytes + bytesToLeave(changes, freePageBytes(stats));
+    const reason = await this.#room.reserve((lastPageNumber + 1) * pageSize, needed);
+    return reason === null ? null : new StoreFullError(`${this.#path}/${FILE_NAME}`, needed, reason);
   }
 
   get spaceError(): Error | null {
@@ -375,6 +429,16 @@ export class LmdbStore implements OrderedStore {
 
   async freeBytes(): Promise<number> {
     return (await freeSpace(this.#path)).bytes;
+  }
+
+  reusableBytes(): number {
+    if (this.#closed || isPretendedFull(this.#path)) return 0;
+    // Some pages are always free: those that the last transactions have copied.
+    return Math.max(0, freePageBytes(this.#stats()) - RESERVE_BYTES / 2);
+  }
+
+  #stats(): StoreStats {
+    return this.#database.getStats() as unknown as StoreStats;
   }
 
   /** As `pack` for each change; the event loop turns after every slice. */
@@ -417,6 +481,15 @@ export class LmdbStore implements OrderedStore {
     this.#closed = true;
     await this.#database.close();
   }
+}
+
+function packedBytes(changes: readonly StoreChange[]): number {
+  let size = 0;
+  for (const { key, source, from, to } of changes) {
+    assert(key.length > 0 && key.length <= KEY_BYTES_MAX, 'a key has 1 to KEY_BYTES_MAX bytes');
+    if (source !== null) size += CRC_BYTES + to - from;
+  }
+  return size;
 }
 
 /** Below this a loop is faster than the calls of `set` and `crc32` with the view that they need. */

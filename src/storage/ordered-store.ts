@@ -62,6 +62,7 @@ export interface OrderedStore extends KeyFinder {
     ranges: readonly KeyRange[],
     entries: Iterable<StoreChange>,
     trailer: readonly (readonly [ByteKey, Uint8Array | null])[],
+    whenFull?: WhenFull,
   ): Promise<void>;
   /** Not null: a `write` waits because the disk is full; `tryAgain`, called now and then, lets it look again. */
   readonly spaceError?: Error | null;
@@ -70,9 +71,19 @@ export interface OrderedStore extends KeyFinder {
   waitNoMore?(): void;
   /** What the disk has left. */
   freeBytes?(): Promise<number>;
+  /** Room within the store that removals have left, and that the disk does not count as free. */
+  reusableBytes?(): number;
   /** Bytes on disk, for metrics. */
   sizeBytes(): number;
   close(): Promise<void>;
+}
+
+/** What a `write` does that finds no room. Without it, it waits. */
+export interface WhenFull {
+  /** Deletions go before puts, and transactions are as small as the room demands: then no write is atomic. */
+  readonly inSteps: boolean;
+  /** Asked before each wait. True: the write rejects with `StoreFullError`, and leaves what a crash may leave. */
+  givesWay(): boolean;
 }
 
 export interface KeyRange {

@@ -403,6 +403,12 @@ class Model {
     this.flushing.landed = true;
   }
 
+  /** The store has all of it, or nothing. */
+  flushAbort(): void {
+    if (this.flushing !== null) this.overlay.abortFlush(this.flushing.set);
+    this.flushing = null;
+  }
+
   flushEnd(): void {
     this.flushLand();
     if (this.flushing === null) return;
@@ -520,7 +526,10 @@ const commandArbitrary = fc.oneof(
       what: fc.nat(3),
     }),
   },
-  { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom('flushBegin' as const, 'flushLand', 'flushEnd') }) },
+  {
+    weight: 3,
+    arbitrary: fc.record({ kind: fc.constantFrom('flushBegin' as const, 'flushLand', 'flushEnd', 'flushAbort') }),
+  },
   {
     weight: 2,
     arbitrary: fc.record({

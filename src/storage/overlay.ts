@@ -322,7 +322,7 @@ export class Overlay {
 
   /**
    * Freezes what is applied now, for the store to write: `ranges`, then `entries`. Null when nothing has been applied
-   * since the last one. One at a time: `endFlush` comes before the next.
+   * since the last one. One at a time: `endFlush` or `abortFlush` comes before the next.
    */
   beginFlush(): FlushSet | null {
     assert(!this.isClosed, 'nothing is stored for a replica that has left');
@@ -343,6 +343,17 @@ export class Overlay {
     if (set.rangeSet !== null) this.#cache.deleteRanges(set.rangeSet);
     this.#cache.flushed();
     this.#cells.forgetFrozen();
+  }
+
+  /** The store has any part of `set`, and takes no more: the next flush has it again, as far as it still counts. */
+  abortFlush(set: FlushSet): void {
+    if (this.#flushing !== set) return;
+    this.#flushing = null;
+    if (set.rangeSet !== null) {
+      this.#appliedRanges ??= new RangeSet();
+      this.#appliedRanges.addAll(set.rangeSet);
+    }
+    this.#cells.thaw();
   }
 
   /** The replica has left this node. */

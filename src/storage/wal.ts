@@ -199,7 +199,11 @@ export class Wal {
     const again = this.#whenRoom;
     this.#whenRoom = null;
     if (again !== null) again();
-    else if (this.#segments.spaceError !== null) this.#segments.prepare();
+    else if (this.#segments.spaceError !== null) {
+      // An old segment is free for reuse once its release is durable, and on a full disk no other write may come.
+      this.flush();
+      this.#segments.prepare();
+    }
   }
 
   /** Segment files in use, for metrics and tests. */

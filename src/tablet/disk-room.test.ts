@@ -107,6 +107,27 @@ it('keeps room in the log of a full follower for its votes', async () => {
   expect(small.wal?.isStalled).toBe(false);
 });
 
+it.each(['removals', 'metadata'])(
+  'logs that take no more writes take %s, on the leader and its followers',
+  async (kind) => {
+    let isMetadata = false;
+    const rig = new Rig(3, { isMetadata: () => isMetadata });
+    await rig.found([1, 2, 3]);
+    const leader = await rig.elect(1);
+    for (const station of rig.stations) {
+      fill(station);
+      station.store.write = () => new Promise(() => undefined);
+    }
+    // Nobody knows of the others, so the logs are used up to their reserve.
+    for (let n = 0; (await rig.run(leader, put(`k${n}`, 'v'))).outcome === Outcome.done; n++) await rig.pass(250);
+    isMetadata = kind === 'metadata';
+    for (const { host } of rig.stations) host.fullNodes = new Set([1, 2, 3]);
+    const change = Object.assign(put('k0', 'changed'), { usesReserve: !isMetadata });
+    expect((await rig.run(leader, change)).outcome).toBe(Outcome.done);
+    await rig.until(() => rig.stations.every(({ node }) => rig.appliedAt(node, 'k0') === 'changed'));
+  },
+);
+
 it('answers writes that were taken just before the log found no room', async () => {
   const { rig, station } = await alone();
   refuseWrites(station);

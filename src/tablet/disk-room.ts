@@ -4,6 +4,8 @@
  *
  *   isFull       others are to lead, and to know it; what is led here is refused when too few replicas have room
  *   takes(n)     what is left of the log's segments has room for n more bytes, whatever the disk has
+ *
+ * The end of the log is a reserve: half of it for removals, a quarter more for the metadata, and the rest for votes and terms.
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -17,8 +19,10 @@ const RETRY_LOOKS = 4;
 const MARGIN_BYTES = 8 * 1024 * 1024;
 /** The decay of what was needed, with each look. */
 const FALL = 0.95;
-/** The reserve of the log, for votes, terms and whatever else must not wait. */
-const LOG_RESERVE_BYTES_MAX = 4 * 1024 * 1024;
+const LOG_RESERVE_BYTES_MAX = 8 * 1024 * 1024;
+/** The part of the log's reserve that each kind of entry leaves. */
+export const Leaves = { write: 1, removal: 1 / 2, metadata: 1 / 4 } as const;
+export type Leaves = (typeof Leaves)[keyof typeof Leaves];
 /** An entry of more may need a file of its own in the log, and then its place in the store. */
 const LARGE_BYTES = 1024 * 1024;
 /** So many looks a disk counts as full after a large entry did not fit: whoever has it sends it again and again. */
@@ -65,15 +69,20 @@ export class DiskRoom {
   }
 
   /** Whether the log has room for so many bytes more, and keeps some for what must not wait. */
-  takes(bytes: number): boolean {
-    if (bytes > this.entryBytesMax) {
+  takes(bytes: number, leaves: Leaves): boolean {
+    if (bytes > this.entryBytesMax && !(this.isFull && leaves === Leaves.removal)) {
       this.#refused = { bytes, look: this.#looks };
       return false;
     }
     // The empty entry with which a term begins is what the reserve is for: without it the new leader serves no reads.
     if (!this.isFull || bytes === 0) return true;
     const { roomBytes, segmentBytes } = this.#options.wal;
-    return roomBytes - bytes >= Math.min(LOG_RESERVE_BYTES_MAX, segmentBytes / 4);
+    return roomBytes - bytes >= leaves * Math.min(LOG_RESERVE_BYTES_MAX, segmentBytes / 4);
+  }
+
+  /** A large entry needs room on the disk itself. */
+  #reusableBytes(): number {
+    return this.#refused.bytes > 0 ? 0 : (this.#options.store.reusableBytes?.() ?? 0);
   }
 
   #look(): void {
@@ -102,7 +111,7 @@ export class DiskRoom {
     const error = wal.spaceError ?? store.spaceError ?? null;
     let reason = '';
     if (error !== null) reason = error.message;
-    else if (this.#free_bytes <= needed) {
+    else if (this.#free_bytes <= needed && this.#free_bytes + this.#reusableBytes() <= needed) {
       reason = `the disk is full: ${this.#free_bytes} bytes may be used, and ${needed} are needed for what waits to be stored; free some space`;
     }
     const wasFull = this.isFull;

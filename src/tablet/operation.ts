@@ -14,6 +14,8 @@ import type { ByteKey, Visitor } from '../storage/ordered-store.ts';
  * The one way to end it in the middle is `RefusedError`, thrown by `Transaction.put` or by the operation itself.
  */
 export interface TabletOperation {
+  /** It frees space, or is needed for that, so it is taken while the disks are full. Asked only then. */
+  readonly usesReserve?: boolean;
   execute(transaction: Transaction): void;
   complete(outcome: Outcome): void;
 }

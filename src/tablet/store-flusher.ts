@@ -4,10 +4,13 @@
  * Tablets take turns: those that have waited for `flushInterval_ms` and those with many changes. One tablet's keys are
  * neighbours in the store, so a tablet that is flushed rarely and with many changes copies far fewer pages for each than all
  * tablets flushed together and often. What one round takes is bounded, because it is work of the main thread between two turns.
+ *
+ * A flush that finds no room gives way to one of all tablets, in steps, removals first. That one waits for room, until something
+ * newer is applied: it may be the removal that makes some.
  */
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
-import { gaveUpWaitingForRoom } from '../storage/errors.ts';
+import { gaveUpWaitingForRoom, StoreFullError } from '../storage/errors.ts';
 import {
   type ByteKey,
   type KeyRange,
@@ -159,7 +162,7 @@ export class StoreFlusher {
     if (due.length === 0) return;
     this.#flushing = true;
     queue
-      .run(() => this.#flush(due))
+      .run(() => this.#flushOrMakeRoom(due))
       .then(
         () => {
           this.#flushing = false;
@@ -177,12 +180,20 @@ export class StoreFlusher {
     const { queue, tablets } = this.#options;
     this.#isStopped = true;
     await queue.run(async () => {
-      if (!this.#flushing) await this.#flush(tablets.values());
+      if (!this.#flushing) await this.#flush(tablets.values(), false);
     });
   }
 
-  /** Moves what is applied into the store, with each tablet's applied index in the same transaction. Run in the queue. */
-  async #flush(tablets: Iterable<Tablet>): Promise<void> {
+  async #flushOrMakeRoom(due: readonly Tablet[]): Promise<void> {
+    let isDone = await this.#flush(due, false);
+    while (!isDone && !this.#isStopped) isDone = await this.#flush(this.#options.tablets.values(), true);
+  }
+
+  /**
+   * Moves what is applied into the store, with each tablet's applied index in the same transaction. Run in the queue. False when
+   * it has given way.
+   */
+  async #flush(tablets: Iterable<Tablet>, inSteps: boolean): Promise<boolean> {
     const { wal, store, counters, whenDurable } = this.#options;
     const flushed: { tablet: Tablet; set: FlushSet | null; meta: TabletMeta }[] = [];
     const before: [ByteKey, Uint8Array][] = [];
@@ -208,14 +219,26 @@ export class StoreFlusher {
       flushed.push({ tablet, set, meta });
       trailer.push([metaKey(tablet.id), encodeTabletMeta(meta)]);
     }
-    if (flushed.length === 0) return;
+    if (flushed.length === 0) return true;
+    const applied = this.#appliedSum();
+    let gaveWay = false;
+    const givesWay = (): boolean => {
+      gaveWay = !inSteps || this.#appliedSum() !== applied;
+      return gaveWay;
+    };
     // The store must not run ahead of the log: an applied entry can be on a quorum and not yet on this disk.
     await whenDurable(wal.flush());
     trailer.push(logWitness(wal.durableBatch));
     // A large flush is more than one transaction: a crash between two leaves a mixture, which has to be known as one.
     const isOne = changes <= STORE_TRANSACTION_CHANGES_MAX && bytes < STORE_TRANSACTION_BYTES && ranges.length === 0;
-    if (!isOne) await store.write([], [], before);
-    await store.write(ranges, chained(sets), trailer);
+    if (!isOne || inSteps) await store.write([], [], before);
+    try {
+      await store.write(ranges, chained(sets), trailer, { inSteps, givesWay });
+    } catch (error) {
+      if (!(error instanceof StoreFullError) || !gaveWay) throw error;
+      for (const { tablet, set } of flushed) if (set !== null) tablet.overlay.abortFlush(set);
+      return false;
+    }
     counters.flushes += 1;
     for (const { tablet, set, meta } of flushed) {
       if (set !== null) {
@@ -227,6 +250,14 @@ export class StoreFlusher {
       wal.releaseThrough(tablet.id, meta.appliedIndex);
       this.#compact(tablet, meta.appliedIndex);
     }
+    return true;
+  }
+
+  /** Changes whenever any tablet applies an entry. */
+  #appliedSum(): number {
+    let sum = 0;
+    for (const { raft } of this.#options.tablets.values()) sum += raft.appliedIndex;
+    return sum;
   }
 
   #compact(tablet: Tablet, flushedIndex: number): void {

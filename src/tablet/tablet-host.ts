@@ -16,7 +16,7 @@ import { type DamagedError, gaveUpWaitingForRoom } from '../storage/errors.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
 import { encodeConfState, membersOf } from './conf-state-codec.ts';
 import { contradicts, hasForgotten, type LostReplica, lostReplicas } from './damage.ts';
-import { DiskRoom } from './disk-room.ts';
+import { DiskRoom, Leaves } from './disk-room.ts';
 import { LongWork } from './long-work.ts';
 import { LostReplicas } from './lost-replicas.ts';
 import type { Outcome, TabletOperation } from './operation.ts';
@@ -174,23 +174,28 @@ export class TabletHost {
    * taken over. What the cluster writes about itself is little, and it may be what brings room.
    */
   #judgeRoom(): void {
-    const { node, isWaitedFor } = this.#options;
-    const isFull = (replica: ReplicaId): boolean =>
-      nodeOf(replica) === node ? this.#room.isFull : this.#fullNodes.has(nodeOf(replica));
-    const hasMajority = (voters: readonly ReplicaId[]): boolean =>
-      voters.length === 0 || voters.filter((voter) => !isFull(voter)).length * 2 > voters.length;
-    const logHasRoom = this.#room.takes(1);
     for (const tablet of this.#tablets.values()) {
-      const { voters, votersOutgoing } = tablet.confState;
-      const isAgreed = isWaitedFor(tablet.id) || (hasMajority(voters) && hasMajority(votersOutgoing));
-      tablet.hasRoom = logHasRoom && isAgreed;
+      tablet.hasRoom = this.#options.isWaitedFor(tablet.id)
+        ? this.#room.takes(1, Leaves.metadata)
+        : this.#room.takes(1, Leaves.write) && this.#majorityHasRoom(tablet);
       tablet.entryBytesMax = this.#room.entryBytesMax;
     }
   }
 
-  #takes({ hasMemory }: Tablet, bytes: number): boolean {
-    const lacksMemory = bytes > 0 && !hasMemory && this.#flusher.isBehindLeaders;
-    return !lacksMemory && this.#room.takes(bytes);
+  #majorityHasRoom({ confState }: Tablet): boolean {
+    const isFull = (replica: ReplicaId): boolean =>
+      nodeOf(replica) === this.#options.node ? this.#room.isFull : this.#fullNodes.has(nodeOf(replica));
+    const hasMajority = (voters: readonly ReplicaId[]): boolean =>
+      voters.length === 0 || voters.filter((voter) => !isFull(voter)).length * 2 > voters.length;
+    return hasMajority(confState.voters) && hasMajority(confState.votersOutgoing);
+  }
+
+  /** Whether a follower has room for entries. While a majority is full, its leader proposes nothing but removals. */
+  #takes(tablet: Tablet, bytes: number): boolean {
+    if (this.#options.isWaitedFor(tablet.id)) return this.#room.takes(bytes, Leaves.metadata);
+    if (this.#room.isFull && !this.#majorityHasRoom(tablet)) return this.#room.takes(bytes, Leaves.removal);
+    const lacksMemory = bytes > 0 && !tablet.hasMemory && this.#flusher.isBehindLeaders;
+    return !lacksMemory && this.#room.takes(bytes, Leaves.write);
   }
 
   get(tablet: number): Tablet | undefined {
@@ -422,6 +427,7 @@ export class TabletHost {
   #add(id: number, replica: ReplicaId, state: RaftState, meta: TabletMeta): Tablet {
     assert(!this.#tablets.has(id) && !this.lost.has(id), 'a replica takes the place of no other');
     const tablet = this.#factory.tablet(id, replica, state);
+    tablet.reserveTakes = (bytes) => this.#room.takes(bytes, Leaves.removal);
     this.#tablets.set(id, tablet);
     this.#flusher.add(tablet, meta);
     return tablet;

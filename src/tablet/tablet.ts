@@ -117,6 +117,8 @@ export class Tablet {
   dirty = false;
   /** False while the disks of too many replicas are full: writes are refused. */
   hasRoom = true;
+  /** Whether the log still takes so many bytes of operations that use its reserve. Set by the host. */
+  reserveTakes: (bytes: number) => boolean = () => false;
   /** False while all tablets of this node together hold too much for the store: writes are refused. */
   hasMemory = true;
   /** The largest entry that this node's disk has room for. */
@@ -234,8 +236,9 @@ export class Tablet {
       return;
     }
     const transaction = this.#transaction;
+    const usesReserve = !this.hasRoom && operation.usesReserve === true;
     transaction.roomBytes = this.entryBytesMax;
-    transaction.begin(this.#refusal());
+    transaction.begin(this.#refusal(usesReserve));
     const { work } = this.#host;
     work.begin(this.raft);
     try {
@@ -276,10 +279,12 @@ export class Tablet {
   }
 
   /** What a write that comes now is refused with; `done` when it is not. */
-  #refusal(): Outcome {
-    if (!this.hasRoom) return Outcome.full;
+  #refusal(usesReserve: boolean): Outcome {
+    if (!this.hasRoom && !usesReserve) return Outcome.full;
     const { batch } = this.#transaction;
     const inFlightBytes = this.#inFlightBytes + (batch === null ? 0 : batch.bytes);
+    // Waiting for memory would be in vain: the store takes nothing until something is removed.
+    if (usesReserve) return this.reserveTakes(inFlightBytes + 1) ? Outcome.done : Outcome.full;
     const isOver = inFlightBytes > this.#limits.inFlightBytesMax || this.overlay.bytes > this.#limits.overlayBytesMax;
     return isOver || !this.hasMemory ? Outcome.overloaded : Outcome.done;
   }

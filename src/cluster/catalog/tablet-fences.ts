@@ -153,7 +153,7 @@ export class TabletFences {
         const wait_ms = Math.max(0, Math.ceil(granted_ms + CATALOG_LEASE_MS - clock.monotonic_ms()));
         resolve(outcome === Outcome.done && isRaised ? { tablets: [tablet.id], wait_ms } : null);
       };
-      tablet.submit({ execute, complete }, false);
+      tablet.submit({ execute, complete, usesReserve: true }, false);
     });
   }
 }

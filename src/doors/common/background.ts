@@ -19,6 +19,8 @@ const PATIENCE_MS = 60_000;
 
 /** One kind of work on one tablet. */
 export interface Sweep {
+  /** It only removes, and goes on while the disks are full. */
+  readonly freesSpace?: boolean | undefined;
   /** Does a bounded piece of work in a transaction. May run again before `settle` if the first run had no effect. */
   run(transaction: Transaction): void;
   /** The piece is durable, or with `done` false is not; with `isUnknown` it may be. True when there is more to do at once. */
@@ -144,9 +146,11 @@ class Sweeper {
     return this.#piece === piece;
   }
 
-  ended({ sweeps }: Piece, outcome: Outcome): void {
+  ended(piece: Piece, outcome: Outcome): void {
+    const { sweeps } = piece;
     this.#piece = null;
-    const more = sweeps.filter((sweep) => sweep.settle(outcome === Outcome.done, outcome === Outcome.unknown));
+    let more = sweeps.filter((sweep) => sweep.settle(outcome === Outcome.done, outcome === Outcome.unknown));
+    if (outcome === Outcome.full && !piece.usesReserve) more = sweeps.filter(({ freesSpace }) => freesSpace);
     if (more.length > 0 && this.#pieces < this.#pieces_max && !this.#isStopped) this.#submit(more);
   }
 }
@@ -158,6 +162,10 @@ class Piece implements TabletOperation {
   constructor(sweeper: Sweeper, sweeps: readonly Sweep[]) {
     this.#sweeper = sweeper;
     this.sweeps = sweeps;
+  }
+
+  get usesReserve(): boolean {
+    return this.sweeps.every(({ freesSpace }) => freesSpace);
   }
 
   execute(transaction: Transaction): void {

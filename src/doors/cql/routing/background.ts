@@ -73,7 +73,8 @@ export class RowBackground extends Background {
       new WithViews(services, tablet, new KeySweep(services, tablet)),
       new QueueSweep(services, tablet),
       new BuildSweep(services, tablet, this.#built),
-    ].map((sweep) => ({
+    ].map((sweep: Sweep) => ({
+      freesSpace: sweep.freesSpace,
       run: (transaction) => sweep.run(keys.over(transaction, tablet.slotFirst)),
       settle: (done) => sweep.settle(done),
     }));

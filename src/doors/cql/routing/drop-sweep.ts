@@ -17,6 +17,7 @@ import type { RowServices } from './row-services.ts';
 const KEYS_MAX = 1_000;
 
 export class DropSweep implements Sweep {
+  readonly freesSpace = true;
   readonly #services: RowServices;
   readonly #tablet: TabletRange;
   readonly #swept: (spaces: readonly number[], tablet: TabletRange) => void;

@@ -32,7 +32,7 @@ export interface RowOwner {
 
 const DISK_FULL =
   'The disk is full on the node that leads the partition or on a majority of its replicas, so nothing was done; ' +
-  'reads go on, and writes again when some space has been freed';
+  'reads, TRUNCATE and DROP go on, and writes when some space has been freed';
 
 const longKeys = new LongKeys();
 const NOTHING_QUEUED: readonly Queued[] = [];

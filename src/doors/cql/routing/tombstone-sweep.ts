@@ -19,6 +19,7 @@ const WALKS_PER_GRACE = 4;
 const REST_MS = 5_000;
 
 export class TombstoneSweep implements Sweep {
+  readonly freesSpace = true;
   readonly #clock: Clock;
   readonly #tables: TablesBySpace;
   readonly #head: ByteKey;

@@ -78,6 +78,7 @@ const keyspace = new Keyspace();
 
 /** Removes whole keys or fields, by the index that it is given. */
 export class ExpirySweep implements Sweep {
+  readonly freesSpace = true;
   readonly #tablet: TabletRange & { readonly id: number };
   readonly #index: MomentIndex;
   readonly #door: ExpiryContext;

@@ -49,6 +49,7 @@ import { Histogram, Timings } from '../stats/timings.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
 import { CommandContext, type RunnableCommand, type ScriptRunner } from './context.ts';
 import type { DatabaseMap } from './database-map.ts';
+import { onlyRemoves } from './removals.ts';
 import { hasKeysIn } from './routing.ts';
 import type { Topology } from './topology.ts';
 import { requireUpgraded } from './upgrade-gate.ts';
@@ -144,6 +145,10 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   get isRepeatable(): boolean {
     return !this.command.isWrite;
+  }
+
+  get usesReserve(): boolean {
+    return this.command.isWrite && onlyRemoves(this.request);
   }
 
   get isPureRead(): boolean {

@@ -19,6 +19,7 @@ import {
 export const SLICE_ELEMENTS = 500;
 
 export class ReclaimSweep implements Sweep {
+  readonly freesSpace = true;
   readonly #tablet: TabletRange;
   /**
    * How far the collection in hand has been removed, so that no slice looks again at what earlier ones removed: until the

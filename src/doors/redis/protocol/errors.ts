@@ -79,7 +79,7 @@ export const ErrorText = {
   overtaken:
     'TRYAGAIN the leader gave the command back after a later one of this connection had run; nothing was executed: send it again if the order allows',
   diskFull:
-    'MISCONF the disk is full on the node that leads the key or on a majority of its replicas, so nothing was executed; reads go on, and writes again when some space has been freed',
+    'MISCONF the disk is full on the node that leads the key or on a majority of its replicas, so nothing was executed; reads and deletions go on, and other writes when some space has been freed',
   tooLargeToWrite: 'ERR what the command writes is longer than 1 GB; nothing was executed',
   tooLargeToReply: 'ERR the reply is too long; nothing was executed, ask for less at a time',
   tooLargeToMerge: 'ERR the reply is too long: what was asked for has been executed, and cannot be shown',
