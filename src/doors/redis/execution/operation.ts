@@ -205,7 +205,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     if (messages === undefined) return;
     // A replica's read has no term, and no place among the tablet's writes.
     const tablet = transaction.term === 0 ? 0 : (topology.tabletOf(this.slot)?.id ?? 0);
-    this.#publication = pubsub.publications.reserve(messages, { tablet, term: transaction.term }, lane?.publication);
+    this.#publication = pubsub.reserve(messages, { tablet, term: transaction.term }, lane?.publication);
     if (lane !== undefined) lane.publication = this.#publication;
   }
 

@@ -84,6 +84,10 @@ export class PendingReply implements ReplyHolder {
     writer.takeInto(this);
   }
 
+  finishInDoubt(): void {
+    this.finishError(ErrorText.unknownOutcome);
+  }
+
   finishError(text: string): void {
     this.finishWith(Buffer.from(`-${oneLine(text)}\r\n`, 'latin1'));
   }

@@ -11,7 +11,13 @@ import type { Listeners } from './listeners.ts';
 import type { Neighbours } from './neighbours.ts';
 
 /** First word of what nodes send each other. */
-export const Word = { news: 'NEWS', batch: 'BATCH', messages: 'MESSAGES', messagesAndAsk: 'MESSAGES?' } as const;
+export const Word = {
+  news: 'NEWS',
+  batch: 'BATCH',
+  debts: 'DEBTS',
+  messages: 'MESSAGES',
+  messagesAndAsk: 'MESSAGES?',
+} as const;
 /** What a node answers that has to be told everything. */
 export const TELL_ALL = Buffer.from('all');
 

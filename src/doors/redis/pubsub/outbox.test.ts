@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { Service } from '../../../cluster/view.ts';
 import { startDoors } from '../door.test-support.ts';
 import { TestClock, type TestRouter } from '../single-node-router.test-support.ts';
+import { Debts } from './debts.ts';
 import { BATCH_SPAN_MS, Outbox } from './outbox.ts';
 
 test('a sender does not wait for a round trip per message of a long absence', async ({ onTestFinished }) => {
@@ -17,13 +18,15 @@ test('a sender does not wait for a round trip per message of a long absence', as
   const clock = new TestClock();
   let now_ms = 0;
   clock.monotonic_ms = () => now_ms;
-  const outbox = new Outbox(2, router, clock, 'life');
+  const outbox = new Outbox(2, router, clock, 'life', new Debts(router, clock, 'life'));
   const publish = (): void =>
     outbox.add({ kind: 'channel', channel: 'c', bytes: Buffer.from('x'), tablet: 0, term: 0, isInDoubt: false }, true);
   doors.cluster.setAlive(2, false);
   for (; now_ms < 600_000; now_ms += BATCH_SPAN_MS) publish();
   doors.cluster.setAlive(2, true);
   publish();
-  await new Promise<void>((finish) => outbox.confirm({ missing: 0, sender: { finish } }));
+  await new Promise<void>((finish, finishInDoubt) =>
+    outbox.confirm({ missing: 0, isLate: false, sender: { finish, finishInDoubt } }),
+  );
   expect(calls).toBeLessThan(1_100);
 });

@@ -10,6 +10,7 @@ import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts'
 import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
 import { encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
+import type { Debts } from './debts.ts';
 import { FLUSHED, type Message, memoryOf } from './kinds.ts';
 import { Word } from './news.ts';
 
@@ -40,11 +41,15 @@ export interface Envelope extends Message, Stamp {
 export interface Sender {
   /** Its messages are with the listeners of all nodes that answer. */
   finish(): void;
+  /** They may be lost without anybody noticing. */
+  finishInDoubt(): void;
 }
 
 /** A sender that waits for several nodes. */
 export interface Receipt {
   missing: number;
+  /** Some node does not have its messages yet. */
+  isLate: boolean;
   readonly sender: Sender;
 }
 
@@ -68,6 +73,9 @@ export class Outbox {
   readonly #router: Router;
   readonly #clock: Clock;
   readonly #life: string;
+  readonly #debts: Debts;
+  /** The last batch that is late, or has a message of a write. */
+  #lastOwed = 0;
   #batches: Batch[] = [];
   #bytes = 0;
   #lastNumber = 0;
@@ -77,11 +85,17 @@ export class Outbox {
   /** The last call has failed, or takes too long. */
   #isFailing = false;
 
-  constructor(node: NodeId, router: Router, clock: Clock, life: string) {
+  constructor(node: NodeId, router: Router, clock: Clock, life: string, debts: Debts) {
+    this.#debts = debts;
     this.#node = node;
     this.#router = router;
     this.#clock = clock;
     this.#life = life;
+  }
+
+  /** It holds messages that would be lost unnoticed with this node (debts.ts). */
+  get owes(): boolean {
+    return (this.#batches[0]?.number ?? Number.POSITIVE_INFINITY) <= this.#lastOwed;
   }
 
   /** `envelope` belongs to the outbox from here on. */
@@ -92,6 +106,7 @@ export class Outbox {
     if (batch === undefined || !this.#takesMore(batch)) batch = this.#begin(false);
     batch.isLate ||= isAway;
     batch.asks ||= !hasTold;
+    if (envelope.kind !== 'tracking' && (batch.isLate || envelope.term !== 0)) this.#owe();
     this.#put(batch, envelope);
     if (this.#bytes - batch.bytes > QUEUE_BYTES_MAX) this.#dropAll();
     if (this.#isBusy || !this.#isPresent()) return;
@@ -102,9 +117,25 @@ export class Outbox {
   /** Makes `receipt` wait for what has been added so far. */
   confirm(receipt: Receipt): void {
     const batch = this.#batches.at(-1);
-    if (batch === undefined || batch.isLate) return;
+    if (batch === undefined) return;
+    if (batch.isLate) {
+      receipt.isLate = true;
+      return;
+    }
     batch.receipts.push(receipt);
     receipt.missing += 1;
+  }
+
+  /** Messages of another node for this one are lost: it is to close its subscribers. */
+  reportLoss(): void {
+    this.#begin(true);
+    this.#owe();
+    this.retry();
+  }
+
+  #owe(): void {
+    this.#lastOwed = this.#lastNumber;
+    this.#debts.incur(this.#node);
   }
 
   /** Called now and then: the node may be back. */
@@ -121,7 +152,7 @@ export class Outbox {
     const batches = this.#batches;
     this.#batches = [];
     this.#bytes = 0;
-    for (const batch of batches) release(batch);
+    for (const batch of batches) this.#release(batch, false);
   }
 
   #takesMore({ wasSent, bytes, begun_ms }: Batch): boolean {
@@ -162,8 +193,11 @@ export class Outbox {
     this.#bytes = 0;
     const bytes = Buffer.alloc(0);
     this.#put(this.#begin(true), { kind: 'tracking', channel: FLUSHED, bytes, tablet: 0, term: 0, isInDoubt: false });
+    this.#owe();
     // Not at once: a sender that goes on may publish.
-    this.#clock.endOfTurn(() => dropped.forEach(release));
+    this.#clock.endOfTurn(() => {
+      for (const batch of dropped) this.#release(batch, true);
+    });
   }
 
   readonly #send = (): void => {
@@ -198,14 +232,23 @@ export class Outbox {
       this.#batches.shift();
       this.#bytes -= batch.bytes;
     }
-    release(batch);
+    this.#release(batch, false);
     this.#send();
   }
 
   #stopWaiting(): void {
     const batches = [...this.#batches];
     for (const batch of batches) batch.isLate = true;
-    batches.forEach(release);
+    if (batches.some(({ receipts }) => receipts.length > 0)) this.#owe();
+    for (const batch of batches) this.#release(batch, true);
+  }
+
+  #release({ receipts }: Batch, isLate: boolean): void {
+    for (const receipt of receipts.splice(0)) {
+      receipt.missing -= 1;
+      receipt.isLate ||= isLate;
+      if (receipt.missing === 0) this.#debts.answer(receipt);
+    }
   }
 
   #numbered({ number, envelopes, begun_ms, asks, followsLoss, isLate }: Batch): (string | Buffer)[] {
@@ -224,11 +267,4 @@ function unnumbered({ envelopes, asks }: Batch): (string | Buffer)[] {
   const certain = envelopes.filter(({ isInDoubt }) => !isInDoubt);
   const word = asks ? Word.messagesAndAsk : Word.messages;
   return [word, ...certain.flatMap(({ kind, channel, bytes }) => [kind, channel, bytes])];
-}
-
-function release({ receipts }: Batch): void {
-  for (const receipt of receipts.splice(0)) {
-    receipt.missing -= 1;
-    if (receipt.missing === 0) receipt.sender.finish();
-  }
 }

@@ -25,6 +25,10 @@ export class Publications {
     this.#send = send;
   }
 
+  get isEmpty(): boolean {
+    return this.#last.size === 0;
+  }
+
   /** Called during the evaluation; one of `commit`, `cancel` and `doubt` has to follow. It also leaves behind `before`. */
   reserve(messages: readonly Message[], { tablet, term }: Stamp, before?: Publication): Publication {
     const publication = { messages, tablet, term, awaited: 1, followers: [], isInDoubt: false, sender: undefined };

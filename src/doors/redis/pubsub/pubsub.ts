@@ -8,12 +8,13 @@ import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { decodeRequest } from '../execution/request-codec.ts';
 import { globMatches } from '../keys/glob.ts';
 import type { Request } from '../protocol/request.ts';
+import { Debts, Witness } from './debts.ts';
 import { Inbox } from './inbox.ts';
 import type { Kind, Message, MessageKind } from './kinds.ts';
 import { Listeners } from './listeners.ts';
 import { Neighbours } from './neighbours.ts';
 import { News, readNews, TELL_ALL, Word } from './news.ts';
-import { type Envelope, Outbox, type Receipt, type Sender } from './outbox.ts';
+import { type Envelope, Outbox, type Receipt, type Sender, type Stamp } from './outbox.ts';
 import { type Publication, Publications } from './publications.ts';
 
 const REFRESH_MS = 500;
@@ -29,6 +30,8 @@ export class PubSub {
   readonly #outboxes = new Map<NodeId, Outbox>();
   /** Those that have got messages which the next `afterDelivery` waits for. */
   readonly #unconfirmed = new Set<Outbox>();
+  readonly #debts: Debts;
+  readonly #witness: Witness;
   readonly #life: string;
   #viewVersion = -1;
   readonly #news: News;
@@ -43,6 +46,11 @@ export class PubSub {
     this.#news = new News(router, this.listeners, life, () => this.onInvalidation(undefined));
     this.#neighbours = new Neighbours((node) => router.view().nodes.some(({ id, alive }) => alive && id === node));
     this.#life = life;
+    this.#debts = new Debts(router, clock, life);
+    this.#witness = new Witness(router, (node) => {
+      if (node === router.view().self) this.listeners.closeAll();
+      else this.#outboxOf(node).reportLoss();
+    });
     this.#inbox = new Inbox(this.listeners, clock, (key, channel) => this.onInvalidation(key, channel));
     router.serve(Service.redisPubSub, (from, bytes, respond) => respond(this.#take(from, bytes)));
   }
@@ -51,6 +59,8 @@ export class PubSub {
     this.#timer = this.#clock.every(REFRESH_MS, () => {
       this.#news.refresh();
       this.#coverLostInvalidations();
+      this.#witness.refresh();
+      this.#debts.refresh(this.#isOwed);
       const members = new Set(this.#router.view().nodes.map(({ id }) => id));
       this.#neighbours.keepOnly(members);
       for (const [node, outbox] of this.#outboxes) {
@@ -65,13 +75,28 @@ export class PubSub {
 
   stop(): void {
     this.#timer?.cancel();
+    this.#debts.settle(this.#isOwed);
+  }
+
+  readonly #isOwed = (node: NodeId): boolean => !this.publications.isEmpty || this.#outboxes.get(node)?.owes === true;
+
+  /** As `Publications.reserve`. From now on this node owes the messages to the nodes that listen. */
+  reserve(messages: readonly Message[], stamp: Stamp, before?: Publication): Publication {
+    const { nodes, self } = this.#router.view();
+    for (const { id } of nodes) {
+      const isHeard = ({ kind, channel }: Message): boolean =>
+        kind !== 'tracking' && this.#neighbours.listenersAt(id, kind, channel) !== 0;
+      if (id !== self && messages.some(isHeard)) this.#debts.incur(id);
+    }
+    return this.publications.reserve(messages, stamp, before);
   }
 
   #take(from: NodeId, bytes: Buffer): Buffer {
     const request = decodeRequest(bytes)?.request;
     if (request === undefined) return DONE;
     if (request.string(0) === Word.news) return this.#takeNews(from, request);
-    if (this.#inbox.take(from, request)) this.#news.tellAll(from);
+    if (request.string(0) === Word.debts) this.#witness.take(from, request);
+    else if (this.#inbox.take(from, request)) this.#news.tellAll(from);
     return DONE;
   }
 
@@ -79,7 +104,10 @@ export class PubSub {
     const life = this.#neighbours.lifeOf(from);
     if (!readNews(request, from, this.#neighbours)) return TELL_ALL;
     // It has been restarted, and has forgotten what it was told.
-    if (life !== undefined && life !== this.#neighbours.lifeOf(from)) this.#news.tellAll(from);
+    if (life !== undefined && life !== this.#neighbours.lifeOf(from)) {
+      this.#news.tellAll(from);
+      this.#witness.restarted(from, request.string(1));
+    }
     return DONE;
   }
 
@@ -124,10 +152,10 @@ export class PubSub {
       sender.finish();
       return;
     }
-    const receipt: Receipt = { missing: 0, sender };
+    const receipt: Receipt = { missing: 0, isLate: false, sender };
     for (const outbox of this.#unconfirmed) outbox.confirm(receipt);
     this.#unconfirmed.clear();
-    if (receipt.missing === 0) sender.finish();
+    if (receipt.missing === 0) this.#debts.answer(receipt);
   }
 
   #publishCommitted({ messages, tablet, term, isInDoubt, sender }: Publication): void {
@@ -157,7 +185,7 @@ export class PubSub {
   #outboxOf(node: NodeId): Outbox {
     let outbox = this.#outboxes.get(node);
     if (outbox === undefined) {
-      outbox = new Outbox(node, this.#router, this.#clock, this.#life);
+      outbox = new Outbox(node, this.#router, this.#clock, this.#life, this.#debts);
       this.#outboxes.set(node, outbox);
     }
     return outbox;

@@ -1,0 +1,66 @@
+/** Node 1 publishes and dies, node 2 has the subscriber, node 3 looks on. */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { decode, type RawClient } from '../raw-client.test-support.ts';
+import type { TestRouter } from '../single-node-router.test-support.ts';
+
+let doors: TestDoors;
+let publisher: RawClient;
+let listener: RawClient;
+/** The nodes that node 1 does not reach. */
+let cut: Set<number>;
+
+beforeEach(async () => {
+  doors = await startDoors(3, 1, { deadline_ms: 30_000 });
+  [publisher, listener] = [await doors.single(1), await doors.single(2)];
+  await listener.line('SUBSCRIBE c');
+  cut = new Set();
+  const router = doors.cluster.routers[0] as TestRouter;
+  const call = router.call.bind(router);
+  router.call = (node, service, request, onReply) => {
+    if (cut.has(node)) setImmediate(() => onReply(null, false));
+    else call(node, service, request, onReply);
+  };
+});
+afterEach(() => doors.stop());
+
+function kill(): void {
+  cut.add(2).add(3);
+  doors.cluster.setAlive(1, false);
+}
+
+test('a subscriber is closed when a node dies with a message that it has acknowledged', {
+  timeout: 20_000,
+}, async () => {
+  cut.add(2);
+  expect(await publisher.line('PUBLISH c kept')).toBe(1);
+  kill();
+  await listener.closed;
+});
+
+test('and when it dies between a write and its message', { timeout: 20_000 }, async () => {
+  doors.cluster.setLeader(1, 1);
+  const router = doors.cluster.routers[0] as TestRouter;
+  const submit = router.submit.bind(router);
+  router.submit = (operation) => {
+    operation.complete = kill;
+    submit(operation);
+  };
+  publisher.line(`EVAL redis.call('set',KEYS[1],1);redis.call('publish','c','x') 1 k`).catch(() => undefined);
+  await listener.closed;
+});
+
+test('a node that nobody hears acknowledges no message', { timeout: 40_000 }, async () => {
+  cut.add(2).add(3);
+  expect(await publisher.raw('PUBLISH', 'c', 'alone')).toContain('the outcome is unknown');
+});
+
+test('a node that dies with all its messages delivered closes nobody', async () => {
+  await publisher.line('PUBLISH c first');
+  expect(decode(await listener.next())).toContain('first');
+  kill();
+  // Each node looks for dead ones twice a second.
+  await new Promise((resolve) => setTimeout(resolve, 1_200));
+  await (await doors.single(3)).line('PUBLISH c second');
+  expect(decode(await listener.next())).toContain('second');
+});
