@@ -144,7 +144,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'reads-without-lease',
     focus: 'leaders',
-    edits: [{ file: TABLET, find: '} else if (this.raft.hasLease()) {', replace: '} else if (this.serving) {' }],
+    edits: [{ file: TABLET, find: '} else if (this.#ranUnderLease) {', replace: '} else if (this.serving) {' }],
   },
   {
     name: 'serving-before-replay',
@@ -157,8 +157,9 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/tablet/store-flusher.ts',
-        find: 'await store.write(ranges, chained(sets), trailer);',
-        replace: 'await store.write([], [], trailer);\n    await store.write(ranges, chained(sets), []);',
+        find: 'await store.write(ranges, chained(sets), trailer, { inSteps, givesWay });',
+        replace:
+          'await store.write([], [], trailer);\n    await store.write(ranges, chained(sets), [], { inSteps, givesWay });',
       },
     ],
   },
@@ -395,7 +396,11 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'flush-not-marked-as-mixture',
     focus: 'disks',
     edits: [
-      { file: 'src/tablet/store-flusher.ts', find: 'if (!isOne) await store.write([], [], before);', replace: '' },
+      {
+        file: 'src/tablet/store-flusher.ts',
+        find: 'if (!isOne || inSteps) await store.write([], [], before);',
+        replace: '',
+      },
     ],
   },
   {
