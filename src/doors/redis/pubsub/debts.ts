@@ -12,7 +12,7 @@ import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
 import { Word } from './news.ts';
-import type { Receipt, Sender } from './outbox.ts';
+import type { Receipt, Sender } from './sender.ts';
 
 /** So long a sender waits for a majority: longer than a pause of the other nodes. */
 const WITNESS_TIMEOUT_MS = 10_000;

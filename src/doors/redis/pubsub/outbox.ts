@@ -13,6 +13,7 @@ import { Request } from '../protocol/request.ts';
 import type { Debts } from './debts.ts';
 import { FLUSHED, type Message, memoryOf } from './kinds.ts';
 import { Word } from './news.ts';
+import type { Receipt } from './sender.ts';
 
 const BATCH_BYTES_MAX = 262_144;
 /** A batch takes messages for so long, so its age says when each was published. */
@@ -36,21 +37,6 @@ export interface Stamp {
 export interface Envelope extends Message, Stamp {
   /** It stands for a message that may have been lost. */
   readonly isInDoubt: boolean;
-}
-
-export interface Sender {
-  /** Its messages are with the listeners of all nodes that answer. */
-  finish(): void;
-  /** They may be lost without anybody noticing. */
-  finishInDoubt(): void;
-}
-
-/** A sender that waits for several nodes. */
-export interface Receipt {
-  missing: number;
-  /** Some node does not have its messages yet. */
-  isLate: boolean;
-  readonly sender: Sender;
 }
 
 interface Batch {

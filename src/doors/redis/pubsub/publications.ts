@@ -5,7 +5,8 @@
  */
 import type { TabletId } from '../../../cluster/view.ts';
 import type { Message } from './kinds.ts';
-import type { Sender, Stamp } from './outbox.ts';
+import type { Stamp } from './outbox.ts';
+import type { Sender } from './sender.ts';
 
 export interface Publication extends Stamp {
   messages: readonly Message[];

@@ -14,8 +14,9 @@ import type { Kind, Message, MessageKind } from './kinds.ts';
 import { Listeners } from './listeners.ts';
 import { Neighbours } from './neighbours.ts';
 import { News, readNews, TELL_ALL, Word } from './news.ts';
-import { type Envelope, Outbox, type Receipt, type Sender, type Stamp } from './outbox.ts';
+import { type Envelope, Outbox, type Stamp } from './outbox.ts';
 import { type Publication, Publications } from './publications.ts';
+import type { Receipt, Sender } from './sender.ts';
 
 const REFRESH_MS = 500;
 const DONE = Buffer.from('ok');
