@@ -4,8 +4,8 @@ import { cruise } from 'dependency-cruiser';
 // A layer may import itself and those after it.
 const layers = [
   ['cli'],
-  ['testing'],
-  ['backup'],
+  ['testing', 'transfer'],
+  ['backup', 'clients'],
   ['node'],
   ['doors', 'admin', 'pg'],
   ['cluster'],
@@ -15,18 +15,48 @@ const layers = [
   ['base'],
 ];
 
-// The rooms of src/cluster, in the same order; cluster.ts and view-builder.ts stand above them, view.ts below.
-const clusterRooms = [
-  'replicas',
-  'health',
-  'membership',
-  'access',
-  'catalog',
-  'routing',
-  'metadata',
-  'transport',
-  'liveness',
-];
+// The rooms of two folders, in the same order; those in one list may import each other. `above` names the files of the folder itself
+// that no room may import.
+const rooms = {
+  'src/cluster': {
+    above: 'cluster\\.ts|view-builder\\.ts',
+    levels: [
+      ['replicas'],
+      ['backup'],
+      ['health'],
+      ['membership'],
+      ['access'],
+      ['catalog'],
+      ['routing'],
+      ['metadata'],
+      ['transport'],
+      ['liveness'],
+    ],
+  },
+  'src/doors/redis': {
+    above: '[^/]+\\.ts',
+    levels: [
+      ['connection'],
+      ['commands'],
+      [
+        'execution',
+        'server',
+        'table',
+        'acl',
+        'blocking',
+        'eviction',
+        'notifications',
+        'order',
+        'pubsub',
+        'restore',
+        'scripting',
+      ],
+      ['keys', 'bitmap', 'collections', 'geo', 'hyperloglog', 'rdb', 'streams'],
+      ['stats'],
+      ['protocol'],
+    ],
+  },
+};
 
 const forbidden = [
   { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
@@ -72,14 +102,22 @@ for (const [level, folders] of layers.entries()) {
     });
   }
 }
-for (const [level, room] of clusterRooms.entries()) {
-  const above = ['cluster\\.ts', 'view-builder\\.ts', ...clusterRooms.slice(0, level).map((other) => `${other}/`)];
-  forbidden.push({
-    name: `cluster-${room}-points-down`,
-    severity: 'error',
-    from: { path: `^src/cluster/${room}/`, pathNot: '\\.test' },
-    to: { path: `^src/cluster/(${above.join('|')})` },
-  });
+for (const [folder, { above, levels }] of Object.entries(rooms)) {
+  for (const [level, names] of levels.entries()) {
+    const banned = [
+      above,
+      ...levels
+        .slice(0, level)
+        .flat()
+        .map((name) => `${name}/`),
+    ];
+    forbidden.push({
+      name: `${folder}/${names[0]}-points-down`,
+      severity: 'error',
+      from: { path: `^${folder}/(${names.join('|')})/`, pathNot: '\\.test' },
+      to: { path: `^${folder}/(${banned.join('|')})` },
+    });
+  }
 }
 
 const result = await cruise(['src'], {

@@ -1,6 +1,7 @@
 /** `folkmoot demo`: a throw-away cluster under load, whose nodes are killed and stopped; then everything is read back. */
 import { AdminClient } from '../admin/admin-client.ts';
 import type { ClusterStatus } from '../admin/cluster-status.ts';
+import { count } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { flagsFor } from '../base/option-values.ts';
 import type { OptionValues } from '../base/options.ts';
@@ -14,7 +15,7 @@ import { readBack, readBackCql, readBackPostgres } from './demo/read-back.ts';
 import { CqlWriteClient, cqlSlot, PostgresWriteClient, RedisWriteClient, redisSlot } from './demo/write-clients.ts';
 import { Writers } from './demo/writers.ts';
 import { LocalFolder } from './local-folder.ts';
-import { count, left, right, table } from './table.ts';
+import { left, right, table } from './table.ts';
 
 const NODES = 3;
 const READ_ATTEMPTS = 5;

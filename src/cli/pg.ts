@@ -1,12 +1,13 @@
 /** `folkmoot pg`: the group of PostgreSQL servers, as operators see and change it. */
 import type { AdminClient } from '../admin/admin-client.ts';
 import type { ClusterStatus, PostgresStatus } from '../admin/cluster-status.ts';
+import { count } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { adminClient, findNode } from './admin-host.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { listSessions, terminateSessions } from './pg-sessions.ts';
 import { upgrade } from './pg-upgrade.ts';
-import { count, left, right, table } from './table.ts';
+import { left, right, table } from './table.ts';
 
 /** Whoever gives transactions up writes it out. */
 const CONSENT = 'lose-what-only-they-have';

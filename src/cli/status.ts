@@ -1,9 +1,10 @@
 /** `folkmoot status`: the cluster as one of its nodes sees it. */
 import type { ClusterStatus } from '../admin/cluster-status.ts';
+import { count } from '../base/count.ts';
 import { portList } from '../base/ports.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
-import { count, left, right, table } from './table.ts';
+import { left, right, table } from './table.ts';
 
 /** The fewest replicas of which a majority is left without one. */
 const SURVIVING_FACTOR = 3;

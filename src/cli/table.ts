@@ -29,8 +29,3 @@ export function left(title: string): Column {
 export function right(title: string): Column {
   return { title, align: 'right' };
 }
-
-/** 1234567 as 1,234,567. */
-export function count(value: number): string {
-  return value.toLocaleString('en-US');
-}

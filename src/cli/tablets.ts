@@ -1,9 +1,10 @@
 /** `folkmoot tablets`: who leads which slots. */
 import type { ClusterStatus } from '../admin/cluster-status.ts';
+import { count } from '../base/count.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
 import { tabletSummary } from './status.ts';
-import { count, left, right, table } from './table.ts';
+import { left, right, table } from './table.ts';
 
 export const tabletsCommand: Command = {
   name: 'tablets',

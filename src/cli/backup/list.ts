@@ -3,8 +3,9 @@ import { megabytes } from '../../backup/progress.ts';
 import { inBatches } from '../../backup/repository/target.ts';
 import type { Repository } from '../../backup/repository/types.ts';
 import { chainsOf } from '../../backup/verify.ts';
+import { count } from '../../base/count.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
-import { count, left, right, table } from '../table.ts';
+import { left, right, table } from '../table.ts';
 
 export async function listBackups({ options, print }: CommandContext, repository: Repository): Promise<ExitCode> {
   const backups = await inBatches([...(await chainsOf(repository))], async ([name, seals]) => ({

@@ -1,10 +1,10 @@
 /** `folkmoot backup status`: how much would be lost now, as the target shows it or else as the cluster has been told. */
 import type { Repository } from '../../backup/repository/types.ts';
+import { count } from '../../base/count.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { OptionValues } from '../../base/options.ts';
 import type { LastSeal } from '../../cluster/backup/records.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
-import { count } from '../table.ts';
 import { openLink } from './link.ts';
 
 export async function showStatus({ options, print }: CommandContext, repository?: Repository): Promise<ExitCode> {

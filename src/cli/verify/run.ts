@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { count } from '../../base/count.ts';
 import { folderError } from '../../base/errors.ts';
 import type { Cluster } from '../../testing/cluster.ts';
 import type { History } from '../../testing/linearizability/history.ts';
@@ -12,7 +13,7 @@ import { drawHistory } from '../../testing/linearizability/picture.ts';
 import { measureGaps } from '../../testing/torture/failover-gaps.ts';
 import { reportLines, type TortureReport } from '../../testing/torture/report.ts';
 import { type Progress, type TortureOptions, torture } from '../../testing/torture/torture.ts';
-import { count, left, right, table } from '../table.ts';
+import { left, right, table } from '../table.ts';
 
 export interface RunOptions extends Omit<TortureOptions, 'onProgress'> {
   /** Where the history goes; a temporary folder when left out. */

@@ -1,6 +1,6 @@
 /** Writes a table as a file for cqlsh's COPY FROM. */
 import { writeFile } from 'node:fs/promises';
-import { count } from '../../cli/table.ts';
+import { count } from '../../base/count.ts';
 import { Consistency } from '../../doors/cql/protocol/messages.ts';
 import type { Cell } from '../../doors/cql/types/composite.ts';
 import type { RawPage } from '../cassandra/raw-connection.ts';

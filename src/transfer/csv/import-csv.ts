@@ -1,7 +1,7 @@
 /** Loads a file as cqlsh's COPY FROM does. It is read twice, so that a file with a wrong value changes nothing. */
 import { createReadStream } from 'node:fs';
+import { count } from '../../base/count.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
-import { count } from '../../cli/table.ts';
 import { type Cell, MarshalError } from '../../doors/cql/types/composite.ts';
 import type { RawColumn, RawStatement } from '../cassandra/raw-connection.ts';
 import type { CqlServer } from '../cassandra/server.ts';

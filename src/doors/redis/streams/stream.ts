@@ -22,11 +22,17 @@ import {
   writeHead,
   writeLargeHead,
 } from '../collections/payload.ts';
-import type { CommandContext } from '../execution/context.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { expireOf, headerBytes, ValueFlag, ValueType } from '../keys/value.ts';
 import { ID_BYTES, ID_MAX, idKey, idOfKey, readId, type StreamId, writeId } from './id.ts';
 import { type Entry, type IdRange, readRange } from './id-range.ts';
+
+/** What a stream needs of the command that uses it. */
+interface StreamContext {
+  readonly keyspace: Keyspace;
+  readonly slot: number;
+  requireUpgraded(feature: string): void;
+}
 
 const ENTRIES = 'e';
 const ENTRIES_END = 'f';
@@ -55,7 +61,7 @@ export class RedisStream {
   readonly #id: string;
 
   /** Without `raw`: a new stream, which replaces whatever is at the key when it is saved. */
-  constructor(context: CommandContext, key: string, raw?: Buffer) {
+  constructor(context: StreamContext, key: string, raw?: Buffer) {
     if (raw === undefined) context.requireUpgraded('streams');
     const { keyspace, slot } = context;
     this.key = key;
@@ -179,7 +185,7 @@ export class RedisStream {
 }
 
 /** Throws WRONGTYPE when the key holds something else. */
-export function findStream(context: CommandContext, key: string): RedisStream | undefined {
+export function findStream(context: StreamContext, key: string): RedisStream | undefined {
   const raw = context.keyspace.findType(context.slot, key, ValueType.stream);
   return raw === undefined ? undefined : new RedisStream(context, key, raw);
 }
