@@ -652,7 +652,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'resignation-waits-in-a-stream',
     lasting: 'heavy packet loss',
-    edits: [{ file: 'src/cluster/replicas/vacancies.ts', find: 'if (isVacant) this.#mute();', replace: '' }],
+    edits: [{ file: 'src/cluster/replicas/vacancies.ts', find: 'this.#mute();', replace: '' }],
   },
   {
     name: 'election-timeout-is-fixed',

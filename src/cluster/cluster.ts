@@ -880,7 +880,7 @@ export class Cluster implements Router {
     this.health.step();
     this.#news.isBehind = this.#lease.isBehind;
     this.#fencing.step(this.#catalog.version);
-    this.#vacancies.step(this.#host?.all() ?? []);
+    this.#vacancies.step(this.#host?.all() ?? [], DUTIES_INTERVAL_MS);
     this.#duties.step();
     this.#balancer.step();
     this.version.step();

@@ -4,25 +4,36 @@
  */
 import type { Tablet } from '../../tablet/tablet.ts';
 
+/** A silent node is cut off, and in a pair so is its peer: without this pause each silence would cause the next. */
+const MUTE_INTERVAL_MS = 10_000;
+
 export class Vacancies {
   /** Led here, now or last. */
   readonly #led = new WeakSet<Tablet>();
   readonly #hasBadNetwork: () => boolean;
   readonly #mute: () => void;
+  #sinceMute_ms = MUTE_INTERVAL_MS;
 
   constructor(hasBadNetwork: () => boolean, mute: () => void) {
     this.#hasBadNetwork = hasBadNetwork;
     this.#mute = mute;
   }
 
-  step(tablets: Iterable<Tablet>): void {
+  step(tablets: Iterable<Tablet>, interval_ms: number): void {
+    this.#sinceMute_ms += interval_ms;
     const hasBadNetwork = this.#hasBadNetwork();
     let isVacant = false;
     for (const tablet of tablets) {
       if (tablet.raft.isLeader) this.#led.add(tablet);
       else if (tablet.raft.leader !== 0) this.#led.delete(tablet);
-      else if (hasBadNetwork && this.#led.delete(tablet)) isVacant = true;
+      else if (hasBadNetwork && this.#led.delete(tablet)) isVacant ||= othersAreMajority(tablet);
     }
-    if (isVacant) this.#mute();
+    if (!isVacant || this.#sinceMute_ms < MUTE_INTERVAL_MS) return;
+    this.#sinceMute_ms = 0;
+    this.#mute();
   }
+}
+
+function othersAreMajority({ confState }: Tablet): boolean {
+  return confState.voters.length > 2;
 }
