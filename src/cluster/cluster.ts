@@ -880,8 +880,8 @@ export class Cluster implements Router {
     this.health.step();
     this.#news.isBehind = this.#lease.isBehind;
     this.#fencing.step(this.#catalog.version);
-    this.#vacancies.step(this.#host?.all() ?? [], DUTIES_INTERVAL_MS);
     this.#duties.step();
+    this.#vacancies.step(this.#host?.all() ?? [], DUTIES_INTERVAL_MS);
     this.#balancer.step();
     this.version.step();
     this.#rebuild.step();
