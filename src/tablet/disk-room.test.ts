@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { StoreFullError } from '../storage/errors.ts';
-import { get, Outcome, put, Rig, type Station, turns } from './host-rig.test-support.ts';
+import { get, Outcome, Probe, put, Rig, type Station, turns } from './host-rig.test-support.ts';
 
 const VALUE = 'v'.repeat(800);
 
@@ -127,6 +127,23 @@ it.each(['removals', 'metadata'])(
     await rig.until(() => rig.stations.every(({ node }) => rig.appliedAt(node, 'k0') === 'changed'));
   },
 );
+
+it('refuses a removal that is larger than the reserve, and takes smaller ones after it', async () => {
+  const { rig, station } = await alone();
+  fill(station);
+  station.store.write = () => new Promise(() => undefined);
+  for (let n = 0; (await rig.run(station, put(`k${n}`, VALUE))).outcome === Outcome.done; n++) await rig.pass(250);
+  const remove = async (keys: number): Promise<Outcome | null> => {
+    const removal = new Probe((transaction) => {
+      for (let n = 0; n < keys; n++) transaction.delete(`k${n}`);
+      return undefined;
+    });
+    await rig.until(() => station.tablet.serving);
+    return (await rig.run(station, Object.assign(removal, { usesReserve: true }))).outcome;
+  };
+  expect([await remove(10_000), await remove(1)]).toEqual([Outcome.full, Outcome.done]);
+  expect([rig.appliedAt(1, 'k0'), rig.appliedAt(1, 'k1'), station.wal?.isStalled]).toEqual([undefined, VALUE, false]);
+});
 
 it('answers writes that were taken just before the log found no room', async () => {
   const { rig, station } = await alone();

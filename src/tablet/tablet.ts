@@ -243,6 +243,10 @@ export class Tablet {
     work.begin(this.raft);
     try {
       operation.execute(transaction);
+      // An entry that outgrows the log's reserve would stall the log, and with it every later removal.
+      if (usesReserve && transaction.wrote && !this.reserveTakes(this.#uncommittedBytes)) {
+        throw new RefusedError('the log has no room for the removal', Outcome.full);
+      }
     } catch (error) {
       work.end();
       transaction.end();
@@ -278,11 +282,16 @@ export class Tablet {
     return this.#host.work.hadLease || this.raft.hasLease();
   }
 
+  /** In flight, and in the open batch. */
+  get #uncommittedBytes(): number {
+    const { batch } = this.#transaction;
+    return this.#inFlightBytes + (batch === null ? 0 : batch.bytes);
+  }
+
   /** What a write that comes now is refused with; `done` when it is not. */
   #refusal(usesReserve: boolean): Outcome {
     if (!this.hasRoom && !usesReserve) return Outcome.full;
-    const { batch } = this.#transaction;
-    const inFlightBytes = this.#inFlightBytes + (batch === null ? 0 : batch.bytes);
+    const inFlightBytes = this.#uncommittedBytes;
     // Waiting for memory would be in vain: the store takes nothing until something is removed.
     if (usesReserve) return this.reserveTakes(inFlightBytes + 1) ? Outcome.done : Outcome.full;
     const isOver = inFlightBytes > this.#limits.inFlightBytesMax || this.overlay.bytes > this.#limits.overlayBytesMax;
