@@ -67,7 +67,12 @@ export class Probe {
   #send(): void {
     const question = this.#question;
     if (question === null || this.#connection.isClosed) return;
-    this.#connection.work(question.sql, (error, rows) => this.#answered(error === null ? rows : null));
+    this.#connection.work(question.sql, (error, rows) => {
+      if (this.#connection.isClosed) return;
+      // An error after BEGIN leaves a failed transaction behind. The end answers the question.
+      if (this.#connection.isQuiet) this.#answered(error === null ? rows : null);
+      else this.end();
+    });
   }
 
   #answered(rows: Rows | null): void {
