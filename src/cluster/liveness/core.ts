@@ -35,6 +35,8 @@ import { type LivenessMemory, PROMISE_MS_MAX } from './memory.ts';
 export const GENERATIONS_PER_EPOCH = 2 ** 24;
 /** A main loop that is less late is not called busy: a node that always has long work must still be heard on its connections. */
 const BUSY_AFTER_MS = 300;
+/** No work excuses a loop or a sync for longer: an endless loop may announce itself too, and a disk may hang meanwhile. */
+const BUSY_MS_MAX = 30_000;
 
 export interface LivenessCorePeer {
   readonly node: NodeId;
@@ -159,7 +161,9 @@ export class LivenessCore {
     out.epoch = this.#identity.epoch;
     out.loopAge_ms = this.#memory.loopAge_ms(now_ms);
     out.syncAge_ms = this.#memory.syncAge_ms(now_ms);
-    out.isBusy = out.loopAge_ms > BUSY_AFTER_MS && this.#memory.workAge_ms(now_ms) <= this.#options.work_age_ms_max;
+    const isAnnounced = this.#memory.workAge_ms(now_ms) <= this.#options.work_age_ms_max;
+    out.isBusy =
+      isAnnounced && out.loopAge_ms > BUSY_AFTER_MS && Math.max(out.loopAge_ms, out.syncAge_ms) <= BUSY_MS_MAX;
     for (const peer of this.#peers) {
       if (this.#blocked.has(peer.node)) continue;
       peer.sequence++;

@@ -335,6 +335,18 @@ describe('a node that is stuck', () => {
     expect([b.liveness.supportFor(1), b.liveness.isBusy(1)]).toEqual([0, false]);
   });
 
+  it.each(['disk', 'loop'])('is not excused for ever by announcements while its %s hangs', async (part) => {
+    const [a, b] = await pair();
+    wedge(a);
+    if (part === 'disk') a.liveness.syncStarted();
+    for (let second = 0; second < 35; second++) {
+      if (part === 'disk') a.liveness.mainLoopTurn();
+      a.liveness.announceWork();
+      base.advance(1_000);
+    }
+    expect(b.liveness.supportFor(1)).toBe(0);
+  });
+
   it('is not excused by work that it announced in an earlier turn', async () => {
     const [a, b] = await pair();
     a.liveness.announceWork();
