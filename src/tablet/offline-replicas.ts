@@ -96,8 +96,10 @@ export class ReplicaRewriter {
     this.#wal.appendHardState(id, { term, vote: 0, commit: index });
   }
 
+  /** The record goes first: after a crash, what is left of the keys must not pass for a sound replica. */
   async remove(id: number, ranges: readonly KeyRange[]): Promise<void> {
-    await this.#store.write(ranges, [], [[metaKey(id), null]]);
+    await this.#store.write([], [], [[metaKey(id), null]]);
+    await this.#store.write(ranges, [], []);
     this.#wal.removeGroup(id);
   }
 
