@@ -383,3 +383,24 @@ test('a node that returns is not ready before it has caught up', async () => {
   );
   expect(hasCaughtUp).toEqual([true, true, true, true]);
 });
+
+test('the last two nodes of three serve again after a short break of their link', async () => {
+  const tablets = 12;
+  const served_ms = await play(
+    (scene) => {
+      const { world, leader, follower } = scene;
+      const isServed = (): boolean =>
+        leads(leader) + leads(follower) > tablets && leader.process?.cluster.isAlive(follower.nodeId) === true;
+      world.machines.find((other) => other !== leader && other !== follower)?.crash(false);
+      world.run(world.scheduler.now_ms + 2_000);
+      expect(isServed()).toBe(true);
+      const cure = (SICKNESSES['no link to'] as (scene: Scene) => () => void)(scene);
+      world.run(world.scheduler.now_ms + 1_200);
+      cure();
+      world.run(world.scheduler.now_ms + 200);
+      return timeUntil_ms(world, isServed, 10_000);
+    },
+    { tablets },
+  );
+  expect(served_ms).toBeLessThan(3_000);
+});
