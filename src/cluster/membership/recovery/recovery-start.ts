@@ -79,7 +79,10 @@ async function findSurvivors(options: RecoveryStartOptions, recovery: Recovery):
     if (isStopped()) throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
     if (missing().length === 0 || clock.monotonic_ms() < warnAt_ms) continue;
     warnAt_ms = clock.monotonic_ms() + WARN_INTERVAL_MS;
-    logger.warn({ nodes: missing() }, 'waiting for survivors: run the same `folkmoot recover` on each, and start it');
+    logger.warn(
+      { nodes: missing() },
+      'waiting for survivors: run the same `folkmoot recover` on each, and start it with --join naming the others',
+    );
   }
   return [...found.values()];
 }
