@@ -176,3 +176,24 @@ it('stops while a flush waits for room in the store', async () => {
   await station.host.stop();
   expect(station.failures).toEqual([]);
 });
+
+it('keeps the reserve from a burst of writes between two looks at the disk', async () => {
+  const rig = new Rig(1);
+  await rig.found([1]);
+  const station = await rig.elect(1);
+  fill(station);
+  // The clock stands still, as it seems to for an event loop under load.
+  const run = async (probe: Probe): Promise<Outcome | null> => {
+    station.tablet.submit(probe);
+    for (let turn = 0; turn < 50 && probe.outcome === null; turn++) {
+      rig.clock.advance(0);
+      await turns(1);
+    }
+    return probe.outcome;
+  };
+  let outcome: Outcome | null = Outcome.done;
+  for (let n = 0; n < 500 && outcome === Outcome.done; n++) outcome = await run(put(`k${n}`, VALUE));
+  expect(outcome).toBe(Outcome.full);
+  const removal = new Probe((transaction) => void transaction.delete('k0'));
+  expect(await run(Object.assign(removal, { usesReserve: true }))).toBe(Outcome.done);
+});

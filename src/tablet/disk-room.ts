@@ -63,6 +63,11 @@ export class DiskRoom {
     return this.#options.clock.every(LOOK_INTERVAL_MS, () => this.#look());
   }
 
+  /** Under load, writes would use up the log's last segment and its reserve before the next look. */
+  appended(): void {
+    if (!this.isFull && this.#options.wal.spaceError !== null) this.#judge();
+  }
+
   /** The largest entry that the disk has room for, in the log and in the store. */
   get entryBytesMax(): number {
     return Math.max(LARGE_BYTES, this.#free_bytes / 2);

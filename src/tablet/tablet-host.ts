@@ -85,7 +85,10 @@ export class TabletHost {
     const senders = this.#senders;
     this.#outbox = new PeerOutbox(peers, (node) => this.peerDown(node));
     const outbox = this.#outbox;
-    const appended = (tablet: number, bytes: number): void => this.#flusher.appended(tablet, bytes);
+    const appended = (tablet: number, bytes: number): void => {
+      this.#flusher.appended(tablet, bytes);
+      this.#room.appended();
+    };
     this.#turns = new TurnDriver({ clock, work, wal, tablets, outbox, senders, events, counters, appended, damaged });
     const turns = this.#turns;
     this.#flusher = new StoreFlusher({
