@@ -8,7 +8,7 @@ import { rolldown } from 'rolldown';
 import { parseAst } from 'rolldown/parseAst';
 
 const MINIFY = {
-  compress: false,
+  compress: { keepNames: { function: true, class: true } },
   mangle: { toplevel: true, keepNames: true },
   codegen: { removeWhitespace: true },
 };
