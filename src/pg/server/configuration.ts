@@ -7,6 +7,7 @@
  *   required.conf     what a standby must have more of than users have set (required-settings.ts)
  *   log.conf          how much log is kept for standbys; a hint, so it need not be durable
  *   room.conf         whether transactions are read-only for lack of room; emptied when the node starts
+ *   no-room.conf      not included: what is renamed to room.conf when the disk is full
  *   following.conf    whom it follows; written at each start, so it need not be durable
  *   synchronous.conf  whom a commit waits for
  *   pg_hba.conf, pg_ident.conf
@@ -164,9 +165,15 @@ export class Configuration {
     return true;
   }
 
-  setReadOnly(isReadOnly: boolean): Promise<void> {
-    const text = isReadOnly ? settingLine('default_transaction_read_only', 'on') : '';
-    return replaceFile(this.#path('room.conf'), text, this.#user, { isDurable: false });
+  /** The file that makes transactions read-only is written beforehand: when it is needed, the disk may have no block left. */
+  async setReadOnly(isReadOnly: boolean): Promise<void> {
+    const [current, prepared] = [this.#path('room.conf'), this.#path('no-room.conf')];
+    if (isReadOnly) {
+      if (await isThere(prepared)) await rename(prepared, current);
+      return;
+    }
+    await replaceFile(prepared, settingLine('default_transaction_read_only', 'on'), this.#user, { isDurable: false });
+    await replaceFile(current, '', this.#user, { isDurable: false });
   }
 
   async users(): Promise<string> {
