@@ -1,26 +1,15 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { commandsByName } from './acl/command-access.ts';
-import { commandSpecs } from './commands/all.ts';
-import { redisDocumentation } from './documentation.ts';
-import { type Argument, parseArguments } from './table/command-arguments.ts';
-import { syntaxOf } from './table/command-syntax.ts';
-import { CommandTable } from './table/command-table.ts';
+import { commandsByName } from '../acl/command-access.ts';
+import { commandSpecs } from '../commands/all.ts';
+import { type Argument, parseArguments } from './command-arguments.ts';
+import { syntaxOf } from './command-syntax.ts';
+import { CommandTable } from './command-table.ts';
 
-const page = new URL('../../../docs/reference/redis-commands.md', import.meta.url);
 const table = new CommandTable(commandSpecs);
 
-test('docs/reference/redis-commands.md is what the table of commands says (scripts/generate-redis-docs.js writes it)', () => {
-  const text = redisDocumentation(commandSpecs);
-  if (process.env['FOLKMOOT_WRITE_DOCS'] === '1') {
-    mkdirSync(new URL('.', page), { recursive: true });
-    writeFileSync(page, text);
-  }
-  expect(readFileSync(page, 'utf8')).toBe(text);
-});
-
 test('every command of Valkey 9.1 works, or is refused with a reason', () => {
-  const lines = readFileSync(new URL('./table/valkey-commands.tsv', import.meta.url), 'utf8')
+  const lines = readFileSync(new URL('./valkey-commands.tsv', import.meta.url), 'utf8')
     .trim()
     .split('\n');
   const names = lines.slice(1).map((line) => line.split('\t')[1] as string);

@@ -1,5 +1,5 @@
 /** docs/reference/errors.md, from the table of errors. */
-import { ERRORS, type ErrorCode } from '../../base/errors.ts';
+import { ERRORS, type ErrorCode } from '../../src/base/errors.ts';
 import { code, page, paragraph, table } from './markdown.ts';
 
 /** The general cure of each code. The error itself carries the particular one. */
@@ -65,7 +65,7 @@ export function errorsPage(): string {
   ]);
   return page(
     'Errors',
-    'src/base/errors.ts and src/cli/reference/errors-page.ts',
+    'src/base/errors.ts and scripts/docs/errors-page.ts',
     paragraph(
       'These are the codes of the admin API and of `FolkmootError`. The command line prints the same errors as two lines: cause and cure. Database clients get errors of their own protocol: see [Redis](../doors/redis.md), [Cassandra](../doors/cql.md) and [PostgreSQL](../doors/postgres.md).',
     ),

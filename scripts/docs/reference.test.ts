@@ -1,24 +1,31 @@
 /** The generated parts of the manual agree with the code. `npm run docs` rewrites them. */
 import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { PrometheusMetrics } from '../../admin/prometheus.ts';
-import { completeNodeOptions, Node } from '../../index.ts';
-import { registerCertificateMetrics } from '../../node/node-metrics.ts';
-import type { CertificateFiles } from '../../node/tls/certificate-files.ts';
+import { PrometheusMetrics } from '../../src/admin/prometheus.ts';
+import { commandSpecs } from '../../src/doors/redis/commands/all.ts';
+import { completeNodeOptions, Node } from '../../src/index.ts';
+import { registerCertificateMetrics } from '../../src/node/node-metrics.ts';
+import type { CertificateFiles } from '../../src/node/tls/certificate-files.ts';
 import { adminPage } from './admin-page.ts';
 import { commandsPage } from './commands-page.ts';
+import { configurationPage } from './configuration-page.ts';
 import { errorsPage } from './errors-page.ts';
 import { limitsPage } from './limits-page.ts';
 import { type MetricDescription, metricsPage } from './metrics-page.ts';
+import { accessPage } from './permissions-page.ts';
+import { redisDocumentation } from './redis-commands-page.ts';
 
-const DOCS = '../../../docs';
+const DOCS = '../../docs';
 
 test.each([
   ['admin-api', adminPage],
   ['cli', commandsPage],
+  ['configuration', configurationPage],
   ['errors', errorsPage],
   ['limits', limitsPage],
   ['metrics', () => metricsPage(registeredMetrics())],
+  ['permissions', accessPage],
+  ['redis-commands', () => redisDocumentation(commandSpecs)],
 ])('docs/reference/%s.md is current (npm run docs)', async (name, write) => {
   await expect(write()).toMatchFileSnapshot(`${DOCS}/reference/${name}.md`);
 });

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-const root = fileURLToPath(new URL('../../..', import.meta.url));
+const root = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The paths that `pattern` captures in a page, outside of listings, and that are not in `folder`. */
 function missing(page: string, pattern: RegExp, folder: string): string[] {

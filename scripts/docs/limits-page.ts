@@ -1,13 +1,13 @@
 /** docs/reference/limits.md, from the constants that enforce the limits. */
-import { NESTING_MAX } from '../../doors/cql/language/token-stream.ts';
-import { FRAME_BYTES_MAX } from '../../doors/cql/protocol/frames.ts';
-import { KEY_VALUE_BYTES_MAX } from '../../doors/cql/rows/layout.ts';
-import { WRITE_BYTES_MAX } from '../../doors/cql/rows/write.ts';
-import { NAME_LENGTH_MAX } from '../../doors/cql/schema/ddl-keyspaces.ts';
-import { COLUMNS_MAX } from '../../doors/cql/schema/ddl-tables.ts';
-import { DEFAULT_LIMITS } from '../../doors/postgres/limits.ts';
-import { COPY_BYTES_MAX } from '../../doors/redis/collections/copy.ts';
-import { ENTRY_BYTES_MAX } from '../../tablet/tablet-transaction.ts';
+import { NESTING_MAX } from '../../src/doors/cql/language/token-stream.ts';
+import { FRAME_BYTES_MAX } from '../../src/doors/cql/protocol/frames.ts';
+import { KEY_VALUE_BYTES_MAX } from '../../src/doors/cql/rows/layout.ts';
+import { WRITE_BYTES_MAX } from '../../src/doors/cql/rows/write.ts';
+import { NAME_LENGTH_MAX } from '../../src/doors/cql/schema/ddl-keyspaces.ts';
+import { COLUMNS_MAX } from '../../src/doors/cql/schema/ddl-tables.ts';
+import { DEFAULT_LIMITS } from '../../src/doors/postgres/limits.ts';
+import { COPY_BYTES_MAX } from '../../src/doors/redis/collections/copy.ts';
+import { ENTRY_BYTES_MAX } from '../../src/tablet/tablet-transaction.ts';
 import { page, table } from './markdown.ts';
 
 const MIB = 1024 * 1024;
@@ -15,7 +15,7 @@ const MIB = 1024 * 1024;
 export function limitsPage(): string {
   return page(
     'Numeric limits',
-    'the constants that src/cli/reference/limits-page.ts imports',
+    'the constants that scripts/docs/limits-page.ts imports',
     'See also the [options](configuration.md#limits) that set limits, the further limits of [Redis](redis-commands.md#limits) and\n[CQL](cql.md#limits), and [what Folkmoot does not do](../limits.md).',
     table(
       ['what', 'limit'],

@@ -1,6 +1,6 @@
 /** docs/reference/cli.md, from the list of commands. */
-import { optionsOf } from '../../base/options.ts';
-import { COMMANDS } from '../program.ts';
+import { optionsOf } from '../../src/base/options.ts';
+import { COMMANDS } from '../../src/cli/program.ts';
 import { code, fenced, page, paragraph, table } from './markdown.ts';
 
 export function commandsPage(): string {

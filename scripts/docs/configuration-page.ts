@@ -1,8 +1,8 @@
 /** docs/reference/configuration.md, written from the option table; a test fails when the file is stale. */
-import { plain } from '../base/option-values.ts';
-import type { OptionGroup, OptionSpec } from '../base/options/option-spec.ts';
-import { type OptionName, optionList } from '../base/options.ts';
-import { code, page, table } from './reference/markdown.ts';
+import { plain } from '../../src/base/option-values.ts';
+import type { OptionGroup, OptionSpec } from '../../src/base/options/option-spec.ts';
+import { type OptionName, optionList } from '../../src/base/options.ts';
+import { code, page, table } from './markdown.ts';
 
 const GROUPS: readonly OptionGroup[] = [
   'Node',

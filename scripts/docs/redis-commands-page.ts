@@ -1,13 +1,18 @@
 /** Writes docs/reference/redis-commands.md from the table of commands, so that it cannot say what is not so. */
 
-import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from './connection/connection.ts';
-import { KEY_NAME_BYTES_MAX } from './execution/context.ts';
-import { INLINE_BYTES_MAX, MULTIBULK_LENGTH_MAX } from './protocol/resp-parser.ts';
-import { REDIS_VERSION } from './protocol/version.ts';
-import { MEMORY_BYTES_MAX } from './scripting/lua/machine.ts';
-import { SCRIPT_BYTES_MAX, SCRIPTS_BYTES_MAX, SCRIPTS_MAX, SENT_PER_MINUTE_MAX } from './scripting/script-store.ts';
-import { CLUSTER_SETTINGS, EFFECTIVE_SETTINGS } from './server/configuration.ts';
-import type { CommandSpec } from './table/command-spec.ts';
+import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from '../../src/doors/redis/connection/connection.ts';
+import { KEY_NAME_BYTES_MAX } from '../../src/doors/redis/execution/context.ts';
+import { INLINE_BYTES_MAX, MULTIBULK_LENGTH_MAX } from '../../src/doors/redis/protocol/resp-parser.ts';
+import { REDIS_VERSION } from '../../src/doors/redis/protocol/version.ts';
+import { MEMORY_BYTES_MAX } from '../../src/doors/redis/scripting/lua/machine.ts';
+import {
+  SCRIPT_BYTES_MAX,
+  SCRIPTS_BYTES_MAX,
+  SCRIPTS_MAX,
+  SENT_PER_MINUTE_MAX,
+} from '../../src/doors/redis/scripting/script-store.ts';
+import { CLUSTER_SETTINGS, EFFECTIVE_SETTINGS } from '../../src/doors/redis/server/configuration.ts';
+import type { CommandSpec } from '../../src/doors/redis/table/command-spec.ts';
 
 const GROUP_TITLES: Readonly<Record<string, string>> = {
   string: 'Strings',

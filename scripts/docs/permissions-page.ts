@@ -1,10 +1,10 @@
 /** docs/reference/permissions.md, written from the tables by which the doors decide; a test fails when the file is stale. */
-import type { RouteAccess } from '../admin/routes.ts';
-import { STATEMENT_ACCESS, type StatementAccess } from '../doors/cql/planning/statement-access.ts';
-import { PACKET_ACCESS, REFUSALS, type RequestAccess } from '../doors/postgres/request-access.ts';
-import { accessOf, type CommandAccess, commandsByName } from '../doors/redis/acl/command-access.ts';
-import { commandSpecs } from '../doors/redis/commands/all.ts';
-import { CommandTable } from '../doors/redis/table/command-table.ts';
+import type { RouteAccess } from '../../src/admin/routes.ts';
+import { STATEMENT_ACCESS, type StatementAccess } from '../../src/doors/cql/planning/statement-access.ts';
+import { PACKET_ACCESS, REFUSALS, type RequestAccess } from '../../src/doors/postgres/request-access.ts';
+import { accessOf, type CommandAccess, commandsByName } from '../../src/doors/redis/acl/command-access.ts';
+import { commandSpecs } from '../../src/doors/redis/commands/all.ts';
+import { CommandTable } from '../../src/doors/redis/table/command-table.ts';
 
 const HEAD = `# Permissions
 

@@ -1,8 +1,8 @@
 /** docs/reference/admin-api.md, from the table of routes. */
-import { ROUTES } from '../../admin/routes.ts';
-import { PORTS } from '../../base/ports.ts';
-import { WHO } from '../access-page.ts';
+import { ROUTES } from '../../src/admin/routes.ts';
+import { PORTS } from '../../src/base/ports.ts';
 import { code, page, paragraph, table } from './markdown.ts';
+import { WHO } from './permissions-page.ts';
 
 export function adminPage(): string {
   const routes = (isFault: boolean): string =>
