@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import cassandra from 'cassandra-driver';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { openCql, openRedis } from '../../../test/pre-auth/doors.test-support.ts';
+import { type TestUsers, withUsers } from '../../../test/pre-auth/users.test-support.ts';
 import { newRole } from '../../cluster/access/role.ts';
 import { CatalogUnknown } from '../../cluster/catalog/catalog.ts';
 import type { CqlDoor } from '../../doors/cql/door.ts';
 import type { RedisDoor } from '../../doors/redis/door.ts';
 import { RawClient } from '../../doors/redis/raw-client.test-support.ts';
-import { openCql, openRedis } from '../strangers/doors.test-support.ts';
-import { type TestUsers, withUsers } from '../strangers/users.test-support.ts';
 
 let users: TestUsers;
 let redisDoor: RedisDoor;

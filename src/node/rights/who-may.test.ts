@@ -7,6 +7,8 @@ import { connect } from 'node:net';
 import cassandra from 'cassandra-driver';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { openAdmin, openCql, openRedis } from '../../../test/pre-auth/doors.test-support.ts';
+import { type TestUsers, withUsers } from '../../../test/pre-auth/users.test-support.ts';
 import type { AdminServer } from '../../admin/admin-server.ts';
 import type { AdminSource } from '../../admin/admin-source.ts';
 import { ROUTES, type Route } from '../../admin/routes.ts';
@@ -27,8 +29,6 @@ import { commandSpecs } from '../../doors/redis/commands/all.ts';
 import type { RedisDoor } from '../../doors/redis/door.ts';
 import { RawClient } from '../../doors/redis/raw-client.test-support.ts';
 import { CommandTable } from '../../doors/redis/table/command-table.ts';
-import { openAdmin, openCql, openRedis } from '../strangers/doors.test-support.ts';
-import { type TestUsers, withUsers } from '../strangers/users.test-support.ts';
 import { EXAMPLES, type StatementKind } from './statements.test-support.ts';
 
 const PASSWORD = 'right';

@@ -1,14 +1,14 @@
 /** Doors over one set of users, on ports of this machine or in memory. */
 import type { Server, ServerOpts, Socket } from 'node:net';
-import { type AdminServer as Admin, AdminServer } from '../../admin/admin-server.ts';
-import type { AdminSource } from '../../admin/admin-source.ts';
-import { silentLogger } from '../../base/log.ts';
-import { OneNodeRouter } from '../../doors/cql/conformance/test-door.test-support.ts';
-import type { CqlDoor } from '../../doors/cql/door.ts';
-import { makeCqlDoor } from '../../doors/cql/make-door.ts';
-import { RedisDoor } from '../../doors/redis/door.ts';
-import { TestCluster, type TestRouter } from '../../doors/redis/single-node-router.test-support.ts';
-import { adminUsers } from '../admin-users.ts';
+import { type AdminServer as Admin, AdminServer } from '../../src/admin/admin-server.ts';
+import type { AdminSource } from '../../src/admin/admin-source.ts';
+import { silentLogger } from '../../src/base/log.ts';
+import { OneNodeRouter } from '../../src/doors/cql/conformance/test-door.test-support.ts';
+import type { CqlDoor } from '../../src/doors/cql/door.ts';
+import { makeCqlDoor } from '../../src/doors/cql/make-door.ts';
+import { RedisDoor } from '../../src/doors/redis/door.ts';
+import { TestCluster, type TestRouter } from '../../src/doors/redis/single-node-router.test-support.ts';
+import { adminUsers } from '../../src/node/admin-users.ts';
 import type { TestUsers } from './users.test-support.ts';
 
 type Listening = { readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => Server };

@@ -1,5 +1,5 @@
-import { skipReply } from '../../doors/redis/protocol/resp-reader.ts';
-import { encode } from '../../doors/redis/raw-client.test-support.ts';
+import { skipReply } from '../../src/doors/redis/protocol/resp-reader.ts';
+import { encode } from '../../src/doors/redis/raw-client.test-support.ts';
 import { openRedis } from './doors.test-support.ts';
 import { MemoryPort } from './memory-socket.test-support.ts';
 import type { Surface } from './surface.test-support.ts';

@@ -1,8 +1,8 @@
-import { ByteWriter } from '../../doors/cql/protocol/byte-writer.ts';
-import { packBody } from '../../doors/cql/protocol/compression.ts';
-import { HEADER_BYTES } from '../../doors/cql/protocol/frames.ts';
-import { Opcode } from '../../doors/cql/protocol/messages.ts';
-import { encodeSegment } from '../../doors/cql/protocol/segments.ts';
+import { ByteWriter } from '../../src/doors/cql/protocol/byte-writer.ts';
+import { packBody } from '../../src/doors/cql/protocol/compression.ts';
+import { HEADER_BYTES } from '../../src/doors/cql/protocol/frames.ts';
+import { Opcode } from '../../src/doors/cql/protocol/messages.ts';
+import { encodeSegment } from '../../src/doors/cql/protocol/segments.ts';
 import { openCql } from './doors.test-support.ts';
 import { MemoryPort } from './memory-socket.test-support.ts';
 import type { Step, Surface } from './surface.test-support.ts';

@@ -1,11 +1,11 @@
-import { LivenessCore } from '../../cluster/liveness/core.ts';
-import { DatagramType, encodeDatagram, newDatagram } from '../../cluster/liveness/datagram.ts';
-import { LivenessMemory } from '../../cluster/liveness/memory.ts';
-import { decodeRequest } from '../../cluster/membership/cluster-messages.ts';
-import { FRAME_HEADER_BYTES } from '../../cluster/transport/frame-buffer.ts';
-import { encodeHello, type Hello, HelloKind, NO_CLUSTER } from '../../cluster/transport/handshake.ts';
-import { CLUSTER, Station } from '../../cluster/transport/rig.test-support.ts';
-import { ManualClock, MemoryNetwork } from '../../cluster/transport/world.test-support.ts';
+import { LivenessCore } from '../../src/cluster/liveness/core.ts';
+import { DatagramType, encodeDatagram, newDatagram } from '../../src/cluster/liveness/datagram.ts';
+import { LivenessMemory } from '../../src/cluster/liveness/memory.ts';
+import { decodeRequest } from '../../src/cluster/membership/cluster-messages.ts';
+import { FRAME_HEADER_BYTES } from '../../src/cluster/transport/frame-buffer.ts';
+import { encodeHello, type Hello, HelloKind, NO_CLUSTER } from '../../src/cluster/transport/handshake.ts';
+import { CLUSTER, Station } from '../../src/cluster/transport/rig.test-support.ts';
+import { ManualClock, MemoryNetwork } from '../../src/cluster/transport/world.test-support.ts';
 import type { Surface, Wire } from './surface.test-support.ts';
 
 const PORT = 7_071;

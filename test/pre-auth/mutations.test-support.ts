@@ -1,5 +1,5 @@
 /** What a seed makes of the bytes of a client: some are changed, left out, doubled, or mixed with those of another message. */
-import type { Prng } from '../../base/prng.ts';
+import type { Prng } from '../../src/base/prng.ts';
 
 const BYTES = [0x00, 0x01, 0x0a, 0x0d, 0x20, 0x2a, 0x24, 0x3a, 0x7f, 0x80, 0xff];
 /** Where lengths and counts go wrong. */

@@ -4,7 +4,7 @@
  * What must hold: nothing is thrown, the connection ends when the client has ended it, what was said is in the words of the protocol and
  * tells a stranger nothing, and a few bytes take no more than a few of memory.
  */
-import { Prng } from '../../base/prng.ts';
+import { Prng } from '../../src/base/prng.ts';
 import { mutate, pieces } from './mutations.test-support.ts';
 import type { Step, Surface, Wire } from './surface.test-support.ts';
 

@@ -1,4 +1,4 @@
-import type { AdminSource } from '../../admin/admin-source.ts';
+import type { AdminSource } from '../../src/admin/admin-source.ts';
 import { openAdmin } from './doors.test-support.ts';
 import { MemoryPort } from './memory-socket.test-support.ts';
 import type { Surface } from './surface.test-support.ts';

@@ -3,10 +3,10 @@ import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectByTls } from 'node:tls';
-import { silentLogger } from '../../base/log.ts';
-import { CertificateFiles } from '../tls/certificate-files.ts';
-import { doorServerFactory } from '../tls/door-server.ts';
-import { makeCertificates } from '../tls/make-certificates.ts';
+import { silentLogger } from '../../src/base/log.ts';
+import { CertificateFiles } from '../../src/node/tls/certificate-files.ts';
+import { doorServerFactory } from '../../src/node/tls/door-server.ts';
+import { makeCertificates } from '../../src/node/tls/make-certificates.ts';
 import type { Surface, Wire } from './surface.test-support.ts';
 
 const REFUSAL = '-ERR this port takes TLS only\r\n';
