@@ -1,4 +1,4 @@
-import type { Statement } from '../../doors/cql/language/ast.ts';
+import type { Statement } from '../../src/doors/cql/language/ast.ts';
 
 export type StatementKind = Statement['kind'];
 

@@ -7,28 +7,33 @@ import { connect } from 'node:net';
 import cassandra from 'cassandra-driver';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { openAdmin, openCql, openRedis } from '../../../test/pre-auth/doors.test-support.ts';
-import { type TestUsers, withUsers } from '../../../test/pre-auth/users.test-support.ts';
-import type { AdminServer } from '../../admin/admin-server.ts';
-import type { AdminSource } from '../../admin/admin-source.ts';
-import { ROUTES, type Route } from '../../admin/routes.ts';
-import { hashOfPassword, withPasswords } from '../../cluster/access/password-hashes.ts';
-import { newRole, type Role } from '../../cluster/access/role.ts';
-import { makeVerifier } from '../../cluster/access/scram.ts';
-import type { CqlDoor } from '../../doors/cql/door.ts';
-import { type Scope, STATEMENT_ACCESS } from '../../doors/cql/planning/statement-access.ts';
-import type { PostgresDoor } from '../../doors/postgres/door.ts';
-import { PASSWORD as POSTGRES_PASSWORD, startGateway } from '../../doors/postgres/gateway.test-support.ts';
-import { StartupCode } from '../../doors/postgres/protocol/codes.ts';
-import { cancelRequest } from '../../doors/postgres/protocol/messages.ts';
-import { hasPostgres, needsPostgres, RealServer, TestServers } from '../../doors/postgres/real-servers.test-support.ts';
-import { type PACKET_ACCESS, REFUSALS } from '../../doors/postgres/request-access.ts';
-import { accessOf, commandsByName } from '../../doors/redis/acl/command-access.ts';
-import { sampleOf } from '../../doors/redis/acl/sample-command.test-support.ts';
-import { commandSpecs } from '../../doors/redis/commands/all.ts';
-import type { RedisDoor } from '../../doors/redis/door.ts';
-import { RawClient } from '../../doors/redis/raw-client.test-support.ts';
-import { CommandTable } from '../../doors/redis/table/command-table.ts';
+import type { AdminServer } from '../../src/admin/admin-server.ts';
+import type { AdminSource } from '../../src/admin/admin-source.ts';
+import { ROUTES, type Route } from '../../src/admin/routes.ts';
+import { hashOfPassword, withPasswords } from '../../src/cluster/access/password-hashes.ts';
+import { newRole, type Role } from '../../src/cluster/access/role.ts';
+import { makeVerifier } from '../../src/cluster/access/scram.ts';
+import type { CqlDoor } from '../../src/doors/cql/door.ts';
+import { type Scope, STATEMENT_ACCESS } from '../../src/doors/cql/planning/statement-access.ts';
+import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
+import { PASSWORD as POSTGRES_PASSWORD, startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
+import { StartupCode } from '../../src/doors/postgres/protocol/codes.ts';
+import { cancelRequest } from '../../src/doors/postgres/protocol/messages.ts';
+import {
+  hasPostgres,
+  needsPostgres,
+  RealServer,
+  TestServers,
+} from '../../src/doors/postgres/real-servers.test-support.ts';
+import { type PACKET_ACCESS, REFUSALS } from '../../src/doors/postgres/request-access.ts';
+import { accessOf, commandsByName } from '../../src/doors/redis/acl/command-access.ts';
+import { sampleOf } from '../../src/doors/redis/acl/sample-command.test-support.ts';
+import { commandSpecs } from '../../src/doors/redis/commands/all.ts';
+import type { RedisDoor } from '../../src/doors/redis/door.ts';
+import { RawClient } from '../../src/doors/redis/raw-client.test-support.ts';
+import { CommandTable } from '../../src/doors/redis/table/command-table.ts';
+import { openAdmin, openCql, openRedis } from '../pre-auth/doors.test-support.ts';
+import { type TestUsers, withUsers } from '../pre-auth/users.test-support.ts';
 import { EXAMPLES, type StatementKind } from './statements.test-support.ts';
 
 const PASSWORD = 'right';
