@@ -1,4 +1,4 @@
-// Checks that imports between the folders of src/ only point down and that there are no cycles (docs/internals/architecture.md, Layers).
+// Checks that imports between the folders of src/ and sim/ only point down and that there are no cycles (docs/internals/architecture.md, Layers).
 import { cruise } from 'dependency-cruiser';
 
 // A layer may import itself and those after it.
@@ -15,7 +15,7 @@ const layers = [
   ['base'],
 ];
 
-// The rooms of two folders, in the same order; those in one list may import each other. `above` names the files of the folder itself
+// The rooms of some folders, in the same order; those in one list may import each other. `above` names the files of the folder itself
 // that no room may import.
 const rooms = {
   'src/cluster': {
@@ -56,12 +56,22 @@ const rooms = {
       ['protocol'],
     ],
   },
+  sim: {
+    above: '(?!swarm|focus)[^/]+\\.ts',
+    levels: [['faults'], ['cluster', 'doors', 'load', 'oracles', 'transitions'], ['world']],
+  },
 };
 
 const forbidden = [
   { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
   {
-    name: 'doors-are-strangers',
+    name: 'the-product-stands-alone',
+    severity: 'error',
+    from: { path: '^src/', pathNot: '\\.test' },
+    to: { path: '^(sim|test|bench|scripts)/|\\.test' },
+  },
+  {
+    name: 'no-door-imports-another',
     severity: 'error',
     from: { path: '^src/doors/([^/]+)/' },
     to: { path: '^src/doors/', pathNot: '^src/doors/($1|common)/' },
@@ -120,7 +130,8 @@ for (const [folder, { above, levels }] of Object.entries(rooms)) {
   }
 }
 
-const result = await cruise(['src'], {
+const result = await cruise(['src', 'sim'], {
+  exclude: { path: '^sim/dist/' },
   ruleSet: { forbidden },
   validate: true,
   tsPreCompilationDeps: true,
@@ -128,7 +139,7 @@ const result = await cruise(['src'], {
   enhancedResolveOptions: { extensions: ['.ts', '.js'] },
 });
 const { modules, summary } = result.output;
-const own = modules.filter((module) => module.source.startsWith('src/'));
+const own = modules.filter((module) => /^(src|sim)\//.test(module.source));
 if (own.length < 10 || !own.some((module) => module.dependencies.length > 0)) {
   console.error(`layers: only ${own.length} modules seen; the checker does not see the source`);
   process.exit(1);

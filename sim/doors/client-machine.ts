@@ -7,7 +7,7 @@ import { RespConnection } from '../../src/clients/redis/resp-connection.ts';
 import { CqlSession } from '../../src/testing/torture/cql-session.ts';
 import type { Line } from '../../src/testing/torture/line.ts';
 import { type RespLine, Session } from '../../src/testing/torture/session.ts';
-import type { SimWorld } from '../cluster/sim-world.ts';
+import type { World } from '../cluster/world.ts';
 import { EventKind, Lane } from '../world/scheduler.ts';
 import { DOOR_PORTS } from './make-door.ts';
 import { socketOn } from './sim-socket.ts';
@@ -18,11 +18,11 @@ const TIMEOUT_MS = 1_500;
 const BURST_GAP_MS = 20;
 
 export class ClientMachine {
-  readonly world: SimWorld;
+  readonly world: World;
   readonly prng: Prng;
   readonly #lane = new Lane(MACHINE, null);
 
-  constructor(world: SimWorld, prng: Prng) {
+  constructor(world: World, prng: Prng) {
     this.world = world;
     this.prng = prng;
   }

@@ -10,7 +10,7 @@ import { NotDone, OutcomeOpen } from '../../src/testing/torture/outcome.ts';
 import { TOKEN_LENGTH } from '../../src/testing/torture/workload.ts';
 import { workloadNamed } from '../../src/testing/torture/workloads/all.ts';
 import { makeTables } from '../../src/testing/torture/workloads/cql-tables.ts';
-import type { SimWorld } from '../cluster/sim-world.ts';
+import type { World } from '../cluster/world.ts';
 import { Violation } from '../oracles/violation.ts';
 import { ClientMachine } from './client-machine.ts';
 import { DOOR_PORTS } from './make-door.ts';
@@ -41,14 +41,14 @@ const FINISH_MS = 120_000;
 const STEPS_MAX = 200_000;
 
 export class DoorLoad {
-  readonly #world: SimWorld;
+  readonly #world: World;
   readonly #protocol: keyof typeof PROTOCOLS;
   readonly #machine: ClientMachine;
   readonly #load: Load;
   readonly #acknowledgedKeys: string[] = [];
   #running: Promise<unknown> = Promise.resolve();
 
-  constructor(world: SimWorld, protocol: keyof typeof PROTOCOLS, prng: Prng) {
+  constructor(world: World, protocol: keyof typeof PROTOCOLS, prng: Prng) {
     this.#world = world;
     this.#protocol = protocol;
     this.#machine = new ClientMachine(world, prng);

@@ -4,13 +4,13 @@ import { ACCESS_SECTION } from '../../src/cluster/access/access-records.ts';
 import type { Door } from '../../src/doors/common/door.ts';
 import { makeCqlDoor } from '../../src/doors/cql/make-door.ts';
 import { RedisDoor } from '../../src/doors/redis/door.ts';
-import type { NodeProcess } from '../cluster/node-process.ts';
-import type { SimWorld } from '../cluster/sim-world.ts';
+import type { NodeProcess } from '../cluster/machine.ts';
+import type { World } from '../cluster/world.ts';
 import { serverOn } from './sim-socket.ts';
 
 export const DOOR_PORTS = { redis: 6379, redisSingle: 6380, cql: 9042 } as const;
 
-export function makeDoor(world: SimWorld, { cluster, machine, main }: NodeProcess): Door | null {
+export function makeDoor(world: World, { cluster, machine, main }: NodeProcess): Door | null {
   const { door, requestTimeout_ms } = world.swarm;
   if (door === null) return null;
   const { access, catalog, clock } = cluster;

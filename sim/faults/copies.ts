@@ -5,7 +5,7 @@ import { Machine } from '../cluster/machine.ts';
 import type { SimWorld } from '../cluster/sim-world.ts';
 import { mayDamage } from './damage.ts';
 import type { Fault } from './fault.ts';
-import type { Injector } from './injector.ts';
+import type { Injection } from './injection.ts';
 
 /** Numbers of machines that run copies; they are not in `SimWorld.machines`. */
 const FIRST_COPY = 100;
@@ -14,7 +14,7 @@ const CALM_MS = 2_000;
 const DOWN_MS = 50;
 
 /** Takes a snapshot now, and puts it back after `for_ms`, if the node has acknowledged something since. */
-export function rollBack(injector: Injector, machine: Machine, fault: Fault): void {
+export function rollBack(injector: Injection, machine: Machine, fault: Fault): void {
   const { world } = injector;
   const replicas = [...(machine.process?.cluster.host?.all() ?? [])];
   if (replicas.length === 0) return;
@@ -54,7 +54,7 @@ function acknowledgedAfter(
 }
 
 /** The copy has to end by itself, without having entered the cluster. */
-export function startCopy(injector: Injector, original: Machine): void {
+export function startCopy(injector: Injection, original: Machine): void {
   const { world } = injector;
   const view = original.process?.cluster.view();
   if (view === undefined || view.nodes.length < 2 || view.tablets.length === 0 || !injector.isQuiet) return;

@@ -2,10 +2,10 @@
 import { METADATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
 import type { Tablet } from '../../src/tablet/tablet.ts';
-import type { NodeProcess } from '../cluster/node-process.ts';
+import type { NodeProcess } from '../cluster/machine.ts';
 import { EventKind } from '../world/scheduler.ts';
 import type { Fault } from './fault.ts';
-import type { Injector } from './injector.ts';
+import type { Injection } from './injection.ts';
 
 /** Enough for the others to elect another leader. */
 const FORSAKEN_MS = 2_000;
@@ -21,7 +21,7 @@ function installing(process: NodeProcess): Tablet | undefined {
  * In the middle of the next snapshot its receiver stands still, and the replica that sends it is moved elsewhere. Nothing is written
  * afterwards, because what is would need another snapshot, which makes good what is missing.
  */
-export function moveSenderOnce(injector: Injector, fault: Fault): void {
+export function moveSenderOnce(injector: Injection, fault: Fault): void {
   const { world } = injector;
   let left = 1 + (fault.amount % 8);
   injector.watch((process) => {
@@ -41,7 +41,7 @@ export function moveSenderOnce(injector: Injector, fault: Fault): void {
 }
 
 /** The leader loses its power for good while a voter takes the next snapshot. */
-export function vanishWhileSending(injector: Injector, fault: Fault): void {
+export function vanishWhileSending(injector: Injection, fault: Fault): void {
   injector.world.transitionWatchers.add((transition, tablet) => {
     if (transition !== 'installBegun' || !tablet.confState.voters.includes(tablet.replica)) return false;
     const leader = injector.world.leaderOf(tablet.id);
@@ -51,7 +51,7 @@ export function vanishWhileSending(injector: Injector, fault: Fault): void {
 }
 
 /** One that has no replica of the tablet. */
-function freeNode(injector: Injector, tablet: number): number | undefined {
+function freeNode(injector: Injection, tablet: number): number | undefined {
   const metadata = injector.world.leaderOf(tablet)?.cluster.metadata;
   const holders = metadata?.tablets.get(tablet)?.replicas.map(nodeOf);
   if (metadata === undefined || holders === undefined) return undefined;
@@ -60,7 +60,7 @@ function freeNode(injector: Injector, tablet: number): number | undefined {
 }
 
 /** Moves the replica of node `from`, or that of the leader, to a node that has none. False when there is no such node. */
-export function moveReplica(injector: Injector, tablet: number, from?: number): boolean {
+export function moveReplica(injector: Injection, tablet: number, from?: number): boolean {
   const process = injector.world.leaderOf(tablet);
   const node = freeNode(injector, tablet);
   if (process === undefined || node === undefined) return false;
@@ -79,7 +79,7 @@ export function moveReplica(injector: Injector, tablet: number, from?: number): 
  * When a voter has taken the next snapshot, its streams to and from the leader hang, while datagrams pass, and the leader is cut off
  * from everybody else.
  */
-export function forsakeOnce(injector: Injector, fault: Fault): void {
+export function forsakeOnce(injector: Injection, fault: Fault): void {
   const { world } = injector;
   const begun = new Set<Tablet>();
   injector.watch((process) => {
@@ -100,7 +100,7 @@ export function forsakeOnce(injector: Injector, fault: Fault): void {
   });
 }
 
-function forsake(injector: Injector, leader: number, follower: number, for_ms: number): void {
+function forsake(injector: Injection, leader: number, follower: number, for_ms: number): void {
   const { machines } = injector.world;
   injector.clog(leader, follower, for_ms);
   injector.clog(follower, leader, for_ms);

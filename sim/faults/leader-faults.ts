@@ -2,15 +2,14 @@
 import { Outcome } from '../../src/tablet/operation.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
 import type { Tablet } from '../../src/tablet/tablet.ts';
-import type { Machine } from '../cluster/machine.ts';
-import type { NodeProcess } from '../cluster/node-process.ts';
+import type { Machine, NodeProcess } from '../cluster/machine.ts';
 import type { SimWorld } from '../cluster/sim-world.ts';
 import { ClientAttempt } from '../load/client.ts';
 import { encodeVersion, type SlotOperation, slotPrefix, versionKey } from '../load/slot-operation.ts';
 import { FRAME_BYTES_MAX } from '../swarm.ts';
 import { EventKind } from '../world/scheduler.ts';
 import type { Fault } from './fault.ts';
-import type { Injector } from './injector.ts';
+import type { Injection } from './injection.ts';
 import { moveReplica, moveSenderOnce } from './install-events.ts';
 
 /** Where logs are short, a replica that was away for so long needs a snapshot. */
@@ -38,7 +37,7 @@ const FAULTS = {
   vanishAfterChange,
 };
 
-export function strikeLeader(injector: Injector, kind: keyof typeof FAULTS, fault: Fault): void {
+export function strikeLeader(injector: Injection, kind: keyof typeof FAULTS, fault: Fault): void {
   const { slots, machines } = injector.world;
   const slot = slots[fault.amount % slots.length] as number;
   for (const { process } of machines) {
@@ -56,7 +55,7 @@ export function strikeLeader(injector: Injector, kind: keyof typeof FAULTS, faul
  * A follower's disk lags until the leader's log no longer reaches back to what it has confirmed. Then the other disks lag, too, and
  * its connection breaks: it is offered a snapshot that ends before entries which only its acknowledgement commits.
  */
-function lagAndBreak(injector: Injector, target: Target, fault: Fault): void {
+function lagAndBreak(injector: Injection, target: Target, fault: Fault): void {
   const { for_ms, amount } = fault;
   const { world } = injector;
   const [slow, ...others] = followersOf(world, target.tablet);
@@ -77,7 +76,7 @@ function lagAndBreak(injector: Injector, target: Target, fault: Fault): void {
 }
 
 /** A leader is cut off with writes in flight, leads again before its log has grown past them, and is cut off once more. */
-function deposeTwice(injector: Injector, target: Target, fault: Fault): void {
+function deposeTwice(injector: Injection, target: Target, fault: Fault): void {
   const { world } = injector;
   const { process, tablet } = target;
   const cut_ms = world.swarm.supportDuration_ms + 700 + fault.for_ms;
@@ -100,7 +99,7 @@ function deposeTwice(injector: Injector, target: Target, fault: Fault): void {
 }
 
 /** The heir is killed while the word that it is to take over is on its way. */
-function failedTransfer(injector: Injector, { process, tablet }: Target, fault: Fault): void {
+function failedTransfer(injector: Injection, { process, tablet }: Target, fault: Fault): void {
   const { world } = injector;
   const replica = tablet.confState.voters.find((voter) => voter !== tablet.replica);
   const heir = world.machines.find(({ nodeId }) => nodeId === nodeOf(replica ?? 0));
@@ -112,7 +111,7 @@ function failedTransfer(injector: Injector, { process, tablet }: Target, fault: 
 }
 
 /** The leader's lease comes to rest on one follower, which restarts out of its reach and has forgotten its promise. */
-function restartSupporter(injector: Injector, { process, tablet }: Target, fault: Fault): void {
+function restartSupporter(injector: Injection, { process, tablet }: Target, fault: Fault): void {
   const { world } = injector;
   const [supporter, ...others] = followersOf(world, tablet);
   if (supporter === undefined) return;
@@ -128,7 +127,7 @@ function restartSupporter(injector: Injector, { process, tablet }: Target, fault
 }
 
 /** A leader stands still until its successor has taken writes. The first that it hears when it goes on is a read. */
-function pauseLeader(injector: Injector, { slot, process, tablet }: Target, fault: Fault): void {
+function pauseLeader(injector: Injection, { slot, process, tablet }: Target, fault: Fault): void {
   const { world } = injector;
   const pause_ms = world.swarm.supportDuration_ms + 500 + fault.for_ms;
   injector.keepCalm(fault, pause_ms);
@@ -144,7 +143,7 @@ function pauseLeader(injector: Injector, { slot, process, tablet }: Target, faul
 }
 
 /** A follower misses writes of so many keys that its snapshot has more chunks than the network holds. */
-function leaveBehind(injector: Injector, target: Target, fault: Fault): void {
+function leaveBehind(injector: Injection, target: Target, fault: Fault): void {
   const [follower] = followersOf(injector.world, target.tablet);
   if (follower?.up !== true) return;
   injector.keepCalm(fault, LEFT_BEHIND_MS + 500);
@@ -153,13 +152,13 @@ function leaveBehind(injector: Injector, target: Target, fault: Fault): void {
   burst(injector, target, BURST_WRITES);
 }
 
-function moveSender(injector: Injector, target: Target, fault: Fault): void {
+function moveSender(injector: Injection, target: Target, fault: Fault): void {
   leaveBehind(injector, target, fault);
   moveSenderOnce(injector, fault);
 }
 
 /** Writes more than a frame between nodes takes. What it has written before that must never be seen. */
-function oversizedWrite({ world }: Injector, { slot, process, tablet }: Target): void {
+function oversizedWrite({ world }: Injection, { slot, process, tablet }: Target): void {
   world.scheduler.enter(EventKind.fault, process.main, () =>
     tablet.submit({
       execute: (transaction) => {
@@ -174,7 +173,7 @@ function oversizedWrite({ world }: Injector, { slot, process, tablet }: Target):
 }
 
 /** A follower is moved. The voters that stay do not hear that the change is complete, and soon afterwards the leader is gone. */
-function vanishAfterChange(injector: Injector, { process, tablet }: Target, fault: Fault): void {
+function vanishAfterChange(injector: Injection, { process, tablet }: Target, fault: Fault): void {
   const { world } = injector;
   const [moved] = followersOf(world, tablet);
   if (moved === undefined) return;
@@ -195,7 +194,7 @@ function followersOf({ machines }: SimWorld, { confState, replica }: Tablet): Ma
 }
 
 /** Writes of clients that do not wait for each other. */
-function burst(injector: Injector, { slot, process }: Target, keys = 1): void {
+function burst(injector: Injection, { slot, process }: Target, keys = 1): void {
   for (let i = 0; i < BURST_WRITES; i += 1) {
     injector.step(i * BURST_STEP_MS, () => send(injector.world, process.machine, slot, 'add', i % keys));
   }

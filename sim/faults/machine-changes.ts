@@ -2,13 +2,13 @@
 import type { Machine } from '../cluster/machine.ts';
 import { CLOCK_SPIKE_MS, followsSpike } from '../oracles/expiry-time.ts';
 import type { Fault } from './fault.ts';
-import type { Injector } from './injector.ts';
+import type { Injection } from './injection.ts';
 
 /** Until restarted nodes have elected leaders and serve. */
 const START_MS = 2_000;
 
 /** The first machine gets an unused address; the others unused ones, too, or each that of the one before it. */
-export function changeAddresses(injector: Injector, machines: readonly Machine[], fault: Fault): void {
+export function changeAddresses(injector: Injection, machines: readonly Machine[], fault: Fault): void {
   const { world } = injector;
   // Until a node is a member its address is all that it is known by.
   if (!world.machines.every(({ process, isRemoved }) => isRemoved || process?.cluster.isComplete)) return;
@@ -25,7 +25,7 @@ export function changeAddresses(injector: Injector, machines: readonly Machine[]
 }
 
 /** Sometimes all machines lose power with it, and one comes back late: the other two then disagree. */
-export function spikeClock(injector: Injector, machine: Machine, fault: Fault): void {
+export function spikeClock(injector: Injection, machine: Machine, fault: Fault): void {
   const { world } = injector;
   const { lives } = machine;
   machine.clock.wallError_ms += CLOCK_SPIKE_MS;

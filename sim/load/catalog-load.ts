@@ -4,8 +4,8 @@
  */
 import type { Prng } from '../../src/base/prng.ts';
 import { type CatalogRecords, CatalogRefusal, CatalogUnavailable } from '../../src/cluster/catalog/catalog.ts';
-import type { NodeProcess } from '../cluster/node-process.ts';
-import type { SimWorld } from '../cluster/sim-world.ts';
+import type { NodeProcess } from '../cluster/machine.ts';
+import type { World } from '../cluster/world.ts';
 import { Violation } from '../oracles/violation.ts';
 import { EventKind } from '../world/scheduler.ts';
 
@@ -31,7 +31,7 @@ export function serveSimulatedCatalog(process: NodeProcess): void {
 }
 
 export class CatalogLoad {
-  readonly #world: SimWorld;
+  readonly #world: World;
   readonly #prng: Prng;
   readonly #acknowledged = new Map<number, number>();
   readonly #refused = new Set<number>();
@@ -39,7 +39,7 @@ export class CatalogLoad {
   /** The highest turn that was acknowledged. */
   newestTurn = 0;
 
-  constructor(world: SimWorld, prng: Prng) {
+  constructor(world: World, prng: Prng) {
     this.#world = world;
     this.#prng = prng;
   }

@@ -6,9 +6,8 @@
 import type { Prng } from '../../src/base/prng.ts';
 import type { RoutedOperation } from '../../src/cluster/view.ts';
 import { Outcome, type Transaction } from '../../src/tablet/operation.ts';
-import type { Machine } from '../cluster/machine.ts';
-import type { NodeProcess } from '../cluster/node-process.ts';
-import type { SimWorld } from '../cluster/sim-world.ts';
+import type { Machine, NodeProcess } from '../cluster/machine.ts';
+import type { World } from '../cluster/world.ts';
 import { isSpiked } from '../oracles/expiry-time.ts';
 import type { Attempt, AttemptHistory } from '../oracles/slot-history.ts';
 import { EventKind, type SimEvent } from '../world/scheduler.ts';
@@ -30,11 +29,11 @@ export class Client {
   /** Operations ended since the world began to count. */
   done = 0;
   waiting: ClientAttempt | null = null;
-  readonly #world: SimWorld;
+  readonly #world: World;
   readonly #prng: Prng;
   #home: number;
 
-  constructor(world: SimWorld, prng: Prng) {
+  constructor(world: World, prng: Prng) {
     this.#world = world;
     this.#prng = prng;
     this.#home = 1 + prng.below(world.swarm.nodes);
@@ -97,7 +96,7 @@ export class Client {
 export class ClientAttempt implements RoutedOperation {
   readonly slot: number;
   readonly staleRead = false;
-  readonly #world: SimWorld;
+  readonly #world: World;
   readonly #history: AttemptHistory;
   readonly #record: Attempt;
   readonly #ended: (outcome: Outcome, elsewhere: number) => void;
@@ -111,7 +110,7 @@ export class ClientAttempt implements RoutedOperation {
   #completed = false;
 
   constructor(
-    world: SimWorld,
+    world: World,
     slot: number,
     operation: SlotOperation,
     machine: number,
