@@ -3,6 +3,9 @@ import { defineConfig } from 'vitest/config';
 /** They put something in the place of a module, which has to be theirs alone then. */
 const ALONE = ['src/node/open-store.test.ts', 'src/pg/server/unknown-room.test.ts', 'src/storage/lmdb-store.test.ts'];
 
+/** Too slow for every change: `npm run test:release`. */
+const RELEASE = '{src,sim,test}/**/*.release.test.ts';
+
 /** The programs of the newest PostgreSQL that comes with its clients. The gateway's tests run a second time with them. */
 const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';
 const GATEWAY = ['test/postgres-{failover,functions,pooling,session-state,sharing,statements,users}.test.ts'];
@@ -17,7 +20,7 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['src/**/*.test.ts', 'scripts/**/*.test.ts', 'test/*/*.test.ts'],
-          exclude: ALONE,
+          exclude: [...ALONE, RELEASE],
           environment: 'node',
           setupFiles: ['test/support/seeded-properties.ts'],
           testTimeout: 120_000,
@@ -27,11 +30,20 @@ export default defineConfig({
         },
       },
       { test: { name: 'unit-alone', include: ALONE, environment: 'node', testTimeout: 120_000 } },
-      { test: { name: 'sim', include: ['sim/**/*.test.ts'], environment: 'node', testTimeout: 300_000 } },
+      {
+        test: {
+          name: 'sim',
+          include: ['sim/**/*.test.ts'],
+          exclude: [RELEASE],
+          environment: 'node',
+          testTimeout: 300_000,
+        },
+      },
       {
         test: {
           name: 'end-to-end',
           include: ['test/*.test.ts'],
+          exclude: [RELEASE],
           environment: 'node',
           testTimeout: 300_000,
           hookTimeout: 120_000,
@@ -47,6 +59,7 @@ export default defineConfig({
           hookTimeout: 120_000,
         },
       },
+      { test: { name: 'release', include: [RELEASE], testTimeout: 3_600_000, hookTimeout: 600_000 } },
     ],
     coverage: { provider: 'v8', include: ['src/**/*.ts'], exclude: ['src/**/*.test.ts', 'src/**/*.test-support.ts'] },
   },
