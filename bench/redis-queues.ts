@@ -8,11 +8,11 @@ import { cpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { queuesPage, type Results, type Round, type RowResult, tableLine } from './queues/report.ts';
 import { ROWS, type Row, type Target } from './queues/rows.ts';
+import { ask, connectRedis } from './servers/ask-redis.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import type { Deployment } from './servers/deployment.ts';
 import { FolkmootCluster } from './servers/folkmoot.ts';
 import { ReplicatedRedis } from './servers/redis.ts';
-import { RespClient } from './servers/resp-client.ts';
 import { sum } from './statistics.ts';
 
 const flags = Flags.parse('Measures queues, pub/sub and scripts beside the redis-server of this machine.', {
@@ -37,9 +37,9 @@ async function targetOf(deployment: Deployment): Promise<Target> {
   const wait = waitReplicas > 0 ? [`WAIT ${waitReplicas} 0`] : [];
   const closers: Target['closers'] = [];
   const connect: Target['connect'] = () => {
-    const client = new RespClient(leader, 60_000);
+    const client = connectRedis(leader, 60_000);
     closers.push(() => client.close());
-    return (...lines) => client.askAll([...lines, ...wait].map((line) => line.split(' ')));
+    return (...lines) => Promise.all([...lines, ...wait].map((line) => ask(client, ...line.split(' '))));
   };
   return { leader, servers, connect, closers };
 }

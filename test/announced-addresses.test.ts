@@ -2,11 +2,12 @@
 import cassandra from 'cassandra-driver';
 import { Cluster } from 'ioredis';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { RespError } from '../src/clients/redis/resp-connection.ts';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
 import { until } from './support/command.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { forward, forwardDatagrams } from './support/forwarder.ts';
 import { needs, run, works } from './support/programs.ts';
-import { ErrorReply, RespClient } from './support/resp-client.ts';
 import { StartedNodes } from './support/started-nodes.ts';
 
 const PATIENCE_MS = 90_000;
@@ -62,14 +63,14 @@ test('ioredis is told of mapped addresses only, by slots and by MOVED', { timeou
     cluster.disconnect();
   }
 
-  const client = new RespClient({ host: first.host, port: first.ports.redis });
-  const replies = await Promise.all(Array.from({ length: 100 }, (_, n) => client.command('GET', `key:${n}`)));
-  const moved = new Set(replies.flatMap((reply) => (reply instanceof ErrorReply ? [reply.text.split(' ')[2]] : [])));
+  const client = connectRedis({ host: first.host, port: first.ports.redis });
+  const replies = await Promise.all(Array.from({ length: 100 }, (_, n) => client.send('GET', `key:${n}`)));
+  const moved = new Set(replies.flatMap((reply) => (reply instanceof RespError ? [reply.text.split(' ')[2]] : [])));
   expect([...moved]).toEqual([mapped[1]]);
-  const text = String(await client.command('CLUSTER', 'NODES'));
+  const text = String(await client.send('CLUSTER', 'NODES'));
   for (const address of mapped) expect(text).toContain(` ${address}@`);
   expect(text).toContain(`${mapped[1]}@${second.ports.peer} `);
-  expect(JSON.stringify(await client.command('CLUSTER', 'SHARDS'))).not.toContain(inside[0]?.host);
+  expect(JSON.stringify(await client.send('CLUSTER', 'SHARDS'))).not.toContain(inside[0]?.host);
   client.close();
 });
 

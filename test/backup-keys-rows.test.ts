@@ -7,11 +7,12 @@ import { AdminClient } from '../src/admin/admin-client.ts';
 import { ClusterLink } from '../src/backup/cluster-link.ts';
 import { openRepository } from '../src/backup/repository/repository.ts';
 import { type RestoreOptions, restore } from '../src/backup/restore.ts';
+import { RespError, type RespValue } from '../src/clients/redis/resp-connection.ts';
 import { encodeMessage } from '../src/cluster/backup/messages.ts';
 import { type Cluster, type ClusterNode, createCluster } from '../src/testing/index.ts';
 import { CqlServer } from '../src/transfer/cassandra/server.ts';
 import { folkmoot, killCommands, RunningCommand } from './support/command.ts';
-import { ErrorReply, type Reply, RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 
 const PATIENT = { timeout: 240_000 };
 const WAIT = { timeout: 90_000, interval: 100 };
@@ -31,13 +32,13 @@ const hostOf = ({ host, ports }: ClusterNode): string => `--host=${host}:${ports
 const adminOf = ({ host, ports }: Pick<ClusterNode, 'host' | 'ports'>) =>
   new AdminClient({ host, port: ports.admin }, 60_000);
 
-async function redis({ host, ports }: ClusterNode, ...commands: (string | string[])[]): Promise<Reply[]> {
-  const client = new RespClient({ host, port: ports.redisSingle }, 60_000);
+async function redis({ host, ports }: ClusterNode, ...commands: (string | string[])[]): Promise<RespValue[]> {
+  const client = connectRedis({ host, port: ports.redisSingle }, 60_000);
   onTestFinished(() => client.close());
-  const replies: Reply[] = [];
+  const replies: RespValue[] = [];
   for (const command of commands) {
-    const reply = await client.command(...(Array.isArray(command) ? command : command.split(' ')));
-    if (reply instanceof ErrorReply) throw new Error(JSON.stringify(reply));
+    const reply = await client.send(...(Array.isArray(command) ? command : command.split(' ')));
+    if (reply instanceof RespError) throw new Error(JSON.stringify(reply));
     replies.push(reply);
   }
   return replies;

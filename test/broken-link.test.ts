@@ -4,7 +4,7 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import { Redis } from 'ioredis';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { slotOfString } from '../src/doors/redis/protocol/slot.ts';
-import { RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 
 const WAIT_MS = 60_000;
 const POLL = { timeout: WAIT_MS, interval: 100 };
@@ -43,10 +43,10 @@ async function cqlAt({ host, ports }: ClusterNode): Promise<cassandra.Client> {
 }
 
 function redisAt({ host, ports }: ClusterNode): (...command: [string, ...string[]]) => Promise<string> {
-  const client = new RespClient({ host, port: ports.redisSingle }, WAIT_MS);
+  const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
   onTestFinished(() => client.close());
   return (...command) =>
-    client.command(...command).then((reply) => (reply as { text?: string } | null)?.text ?? String(reply), String);
+    client.send(...command).then((reply) => (reply as { text?: string } | null)?.text ?? String(reply), String);
 }
 
 test('after a TRUNCATE no node has the old rows, and no acknowledged row is lost', async () => {

@@ -1,7 +1,7 @@
 import { type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { until } from './support/command.ts';
-import { RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 
 const HOUR_MS = 3_600_000;
 const PATIENCE_MS = 60_000;
@@ -10,35 +10,35 @@ test('expiry goes on when a clock that was ahead for long is put right', async (
   const cluster = await createCluster({ nodes: 1, tablets: 1, options: { postgres: 'off' } });
   onTestFinished(() => cluster.close());
   const node = await cluster.leaderOf('session');
-  const client = new RespClient({ host: node.host, port: node.ports.redis }, PATIENCE_MS);
+  const client = connectRedis({ host: node.host, port: node.ports.redis }, PATIENCE_MS);
   onTestFinished(() => client.close());
-  const left_ms = async (): Promise<number> => Number(await client.command('PTTL', 'session'));
-  await client.command('SET', 'session', 'anna', 'PX', String(3 * HOUR_MS));
+  const left_ms = async (): Promise<number> => Number(await client.send('PTTL', 'session'));
+  await client.send('SET', 'session', 'anna', 'PX', String(3 * HOUR_MS));
 
   await cluster.shiftClock(node, 2 * HOUR_MS);
   await until('the only clock is followed', async () => (await left_ms()) <= HOUR_MS, PATIENCE_MS);
   await cluster.shiftClock(node, -2 * HOUR_MS);
   await until('it is followed back', async () => (await left_ms()) > 2 * HOUR_MS, PATIENCE_MS);
 
-  await client.command('SET', 'lock', 'anna', 'PX', '100');
-  await until('the lock expires', async () => (await client.command('GET', 'lock')) === null, PATIENCE_MS);
+  await client.send('SET', 'lock', 'anna', 'PX', '100');
+  await until('the lock expires', async () => (await client.send('GET', 'lock')) === null, PATIENCE_MS);
 });
 
 test('a leader whose clock is an hour ahead expires nothing early, and nothing late', async () => {
   const cluster = await createCluster({ tablets: 1, options: { postgres: 'off', 'request-timeout-ms': 30_000 } });
   onTestFinished(() => cluster.close());
   const node = await cluster.leaderOf('session');
-  const client = new RespClient({ host: node.host, port: node.ports.redisSingle }, PATIENCE_MS);
+  const client = connectRedis({ host: node.host, port: node.ports.redisSingle }, PATIENCE_MS);
   onTestFinished(() => client.close());
-  expect(await client.command('SET', 'session', 'anna', 'PX', String(HOUR_MS / 2))).toBe('OK');
+  expect(await client.send('SET', 'session', 'anna', 'PX', String(HOUR_MS / 2))).toBe('OK');
 
   await cluster.shiftClock(node, HOUR_MS);
-  expect(await client.command('GET', 'session')).toBe('anna');
-  await client.command('SET', 'lock', 'anna', 'PX', '500');
+  expect(await client.send('GET', 'session')).toBe('anna');
+  await client.send('SET', 'lock', 'anna', 'PX', '500');
   await cluster.shiftClock(node, -HOUR_MS);
 
-  await until('the lock expires', async () => (await client.command('GET', 'lock')) === null, PATIENCE_MS);
-  expect(await client.command('GET', 'session')).toBe('anna');
+  await until('the lock expires', async () => (await client.send('GET', 'lock')) === null, PATIENCE_MS);
+  expect(await client.send('GET', 'session')).toBe('anna');
 });
 
 test.each([2 * HOUR_MS, -2 * HOUR_MS])(
@@ -48,8 +48,8 @@ test.each([2 * HOUR_MS, -2 * HOUR_MS])(
     onTestFinished(() => cluster.close());
     const [right, wrong, late] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
     const onKeys = async (command: string, prefix: string, ...rest: string[]): Promise<Set<string>> => {
-      const client = new RespClient({ host: right.host, port: right.ports.redisSingle }, PATIENCE_MS);
-      const replies = Array.from({ length: 30 }, (_, key) => client.command(command, `${prefix}:${key}`, ...rest));
+      const client = connectRedis({ host: right.host, port: right.ports.redisSingle }, PATIENCE_MS);
+      const replies = Array.from({ length: 30 }, (_, key) => client.send(command, `${prefix}:${key}`, ...rest));
       return new Set((await Promise.all(replies).finally(() => client.close())).map(String));
     };
     expect(await onKeys('SET', 'before', 'there', 'EX', '3600')).toEqual(new Set(['OK']));
@@ -63,8 +63,8 @@ test.each([2 * HOUR_MS, -2 * HOUR_MS])(
     expect(await onKeys('SET', 'during', 'there', 'EX', '3600')).toEqual(new Set(['OK']));
     await cluster.start(late);
     await until('the time is confirmed', async () => {
-      const client = new RespClient({ host: wrong.host, port: wrong.ports.redisSingle }, PATIENCE_MS);
-      const [seconds] = (await client.command('TIME').finally(() => client.close())) as string[];
+      const client = connectRedis({ host: wrong.host, port: wrong.ports.redisSingle }, PATIENCE_MS);
+      const [seconds] = (await client.send('TIME').finally(() => client.close())) as string[];
       return Math.abs(Number(seconds) * 1_000 - Date.now()) < HOUR_MS;
     });
     for (const prefix of ['before', 'during']) expect(await onKeys('GET', prefix)).toEqual(new Set(['there']));

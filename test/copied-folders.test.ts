@@ -7,8 +7,8 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { AdminClient } from '../src/admin/admin-client.ts';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
 import { folkmoot } from './support/command.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { untilReplicated } from './support/load.ts';
-import { RespClient } from './support/resp-client.ts';
 import { StartedNodes } from './support/started-nodes.ts';
 
 const WAIT_MS = 60_000;
@@ -32,8 +32,8 @@ afterEach(async () => {
 });
 
 async function onEveryKey({ host, ports }: NodeAddress, command: string, ...rest: string[]): Promise<Set<string>> {
-  const client = new RespClient({ host, port: ports.redisSingle }, WAIT_MS);
-  const replies = Array.from({ length: KEYS }, (_, key) => client.command(command, `key:${key}`, ...rest));
+  const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+  const replies = Array.from({ length: KEYS }, (_, key) => client.send(command, `key:${key}`, ...rest));
   return new Set((await Promise.all(replies).finally(() => client.close())).map(String));
 }
 

@@ -2,10 +2,11 @@ import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { RespError } from '../src/clients/redis/resp-connection.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { cut, flipBit, flipIn, readBytes, sizeOf, storeOf } from './support/damage.ts';
 import { untilReplicated, type Write } from './support/load.ts';
 import { checkMajorities, count, rebuild, untilRebuilt, written } from './support/rebuild.ts';
-import { ErrorReply, RespClient } from './support/resp-client.ts';
 
 let cluster: Cluster;
 
@@ -45,10 +46,10 @@ describe('a node is rebuilt, and nothing is lost, when', () => {
     await fetch(admin, { method: 'POST', headers: { 'content-type': 'application/json' }, body });
     expect(flipIn(storeOf(second), write.value)).toBeGreaterThan(0);
     // Leadership may have moved back meanwhile: a read that does not ask for the newest is answered by the node itself.
-    const client = new RespClient({ host: second.host, port: second.ports.redis });
-    await client.command('READONLY');
-    const answer = await client.command('GET', write.key);
-    expect(answer === write.value || answer instanceof ErrorReply).toBe(true);
+    const client = connectRedis({ host: second.host, port: second.ports.redis });
+    await client.send('READONLY');
+    const answer = await client.send('GET', write.key);
+    expect(answer === write.value || answer instanceof RespError).toBe(true);
     client.close();
     await cluster.waitFor(async () => (await count(second, 'rebuilt')) === 1, { what: 'rebuilt', timeout_ms: 45_000 });
     await untilRebuilt(cluster);

@@ -1,7 +1,7 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { folkmoot, type Result } from './support/command.ts';
-import { RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 
 let cluster: Cluster;
 
@@ -17,8 +17,8 @@ function drain(node: ClusterNode, ...flags: string[]): Promise<Result> {
 
 async function expectAllServe(): Promise<void> {
   for (const { host, ports, name } of cluster.nodes) {
-    const client = new RespClient({ host, port: ports.redisSingle });
-    for (let n = 0; n < 20; n++) expect(await client.command('SET', `${name}:${n}`, 'x')).toBe('OK');
+    const client = connectRedis({ host, port: ports.redisSingle });
+    for (let n = 0; n < 20; n++) expect(await client.send('SET', `${name}:${n}`, 'x')).toBe('OK');
     client.close();
   }
 }

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
-import { RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { StartedNodes } from './support/started-nodes.ts';
 
 const PATIENCE_MS = 90_000;
@@ -21,8 +21,8 @@ test('nodes that listen at all addresses find each other at the announced ones',
   );
   await Promise.all(started.map((command) => command.ready(PATIENCE_MS)));
   const [{ host, ports }] = members as [NodeAddress];
-  const client = new RespClient({ host, port: ports.redis });
-  const text = String(await client.command('CLUSTER', 'NODES'));
+  const client = connectRedis({ host, port: ports.redis });
+  const text = String(await client.send('CLUSTER', 'NODES'));
   for (const member of members) expect(text).toContain(` ${member.host}:${member.ports.redis}@${member.ports.peer} `);
   expect(text).not.toContain('fail');
   client.close();

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { AdminClient } from '../src/admin/admin-client.ts';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
 import { folkmoot } from './support/command.ts';
-import { RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { StartedNodes } from './support/started-nodes.ts';
 
 const WAIT_MS = 60_000;
@@ -63,8 +63,8 @@ test('a cluster that began with one node reaches its replication factor, which c
       { what: `${count} replicas` },
     );
   const keys = Array.from({ length: 40 }, (_, key) => `key:${key}`);
-  const writer = new RespClient({ host: first.host, port: first.ports.redisSingle }, WAIT_MS);
-  for (const key of keys) expect(await writer.command('SET', key, key)).toBe('OK');
+  const writer = connectRedis({ host: first.host, port: first.ports.redisSingle }, WAIT_MS);
+  for (const key of keys) expect(await writer.send('SET', key, key)).toBe('OK');
   writer.close();
   await cluster.addNode();
   const third = await cluster.addNode();
@@ -78,9 +78,9 @@ test('a cluster that began with one node reaches its replication factor, which c
   await haveReplicas(3);
 
   await cluster.kill(first);
-  const reader = new RespClient({ host: third.host, port: third.ports.redisSingle }, WAIT_MS);
+  const reader = connectRedis({ host: third.host, port: third.ports.redisSingle }, WAIT_MS);
   onTestFinished(() => reader.close());
-  for (const key of keys) expect(String(await reader.command('GET', key))).toBe(key);
+  for (const key of keys) expect(String(await reader.send('GET', key))).toBe(key);
   const lowered = await folkmoot(
     'replication-factor',
     '1',

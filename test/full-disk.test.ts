@@ -9,10 +9,11 @@ import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { RespError } from '../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../src/node/launch/addresses.ts';
 import { fill, free } from './support/ballast.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { Load, print, untilReplicated, verify } from './support/load.ts';
-import { ErrorReply, RespClient } from './support/resp-client.ts';
 
 const DISK_BYTES = 160 * 1024 * 1024;
 /** In memory where there is room for them: filling a disk is much to write. */
@@ -82,9 +83,9 @@ test.runIf(canMount)(
     for (const node of running.nodes) await running.waitFor(isFull(node), { timeout_ms: 60_000, what: 'a full disk' });
     const [first] = running.nodes;
     if (first === undefined) throw new Error('three nodes');
-    const client = new RespClient({ host: first.host, port: first.ports.redisSingle }, 30_000);
-    const refusal = await client.command('SET', 'x', 'y');
-    expect(refusal instanceof ErrorReply ? refusal.text : refusal).toMatch(/^MISCONF the disk is full/);
+    const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 30_000);
+    const refusal = await client.send('SET', 'x', 'y');
+    expect(refusal instanceof RespError ? refusal.text : refusal).toMatch(/^MISCONF the disk is full/);
     expect(
       (
         await verify(
@@ -148,11 +149,11 @@ test.runIf(canMount)(
     cluster = await clusterOnSmallDisks(1);
     const running = cluster;
     const node = running.nodes[0] as ClusterNode;
-    const connect = () => new RespClient({ host: node.host, port: node.ports.redisSingle }, 60_000);
+    const connect = () => connectRedis({ host: node.host, port: node.ports.redisSingle }, 60_000);
     let client = connect();
     onTestFinished(() => client.close());
     const send = (...command: string[]): Promise<string> =>
-      client.command(...command).then((reply) => (reply instanceof ErrorReply ? reply.text : String(reply)));
+      client.send(...command).then((reply) => (reply instanceof RespError ? reply.text : String(reply)));
     const value = 'v'.repeat(20_000);
     /** Returns how many were written before the disk was full for good: a store that is only behind catches up. */
     const fillWith = async (write: (number: number) => Promise<string>): Promise<number> => {
@@ -220,11 +221,11 @@ test.runIf(canMount)(
     cluster = await clusterOnSmallDisks(3, 5_000);
     const running = cluster;
     const [first] = running.nodes as [ClusterNode];
-    const client = new RespClient({ host: first.host, port: first.ports.redisSingle }, 60_000);
+    const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
     onTestFinished(() => client.close());
     const value = 'v'.repeat(50_000);
     const set = (from: number, count: number) =>
-      Promise.all(Array.from({ length: count }, (_, at) => client.command('SET', `k${from + at}`, value)));
+      Promise.all(Array.from({ length: count }, (_, at) => client.send('SET', `k${from + at}`, value)));
     await set(0, 500);
     await running.waitFor(
       () =>
@@ -236,14 +237,13 @@ test.runIf(canMount)(
     // More than the stores' files have room for.
     await set(500, 500);
     await Promise.all(running.nodes.map(fill));
-    const refusal = () =>
-      client.command('SET', 'x', 'y').then((reply) => (reply instanceof ErrorReply ? reply.text : ''));
+    const refusal = () => client.send('SET', 'x', 'y').then((reply) => (reply instanceof RespError ? reply.text : ''));
     await expect.poll(refusal, { timeout: 60_000 }).toMatch(/^MISCONF/);
     // Longer than the flush interval, so that the flushes have begun and found no room.
     await new Promise((resolve) => setTimeout(resolve, 6_000));
-    expect(String(await client.command('FLUSHALL'))).toBe('OK');
+    expect(String(await client.send('FLUSHALL'))).toBe('OK');
     await expect.poll(refusal, { timeout: 90_000 }).toBe('');
-    expect(await client.command('DBSIZE')).toBe(1);
+    expect(await client.send('DBSIZE')).toBe(1);
     for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
   },
   300_000,

@@ -2,15 +2,16 @@ import { spawnSync } from 'node:child_process';
 import { connect } from 'node:net';
 import { type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import type { RespConnection } from '../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../src/node/launch/addresses.ts';
 import { until } from './support/command.ts';
-import { RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 
 const MIB = 1_024 * 1_024;
 const PATIENCE_MS = 60_000;
 const hasPrlimit = spawnSync('prlimit', ['--version']).status === 0;
 
-async function nodeUnder(...launcher: string[]): Promise<{ node: ClusterNode; client: RespClient }> {
+async function nodeUnder(...launcher: string[]): Promise<{ node: ClusterNode; client: RespConnection }> {
   const cluster = await createCluster({
     nodes: 1,
     addresses: (await freeAddresses(1)).map((address) => ({ ...address, launcher })),
@@ -18,9 +19,9 @@ async function nodeUnder(...launcher: string[]): Promise<{ node: ClusterNode; cl
   });
   onTestFinished(() => cluster.close());
   const [node] = cluster.nodes as [ClusterNode];
-  const client = new RespClient({ host: node.host, port: node.ports.redisSingle }, PATIENCE_MS);
+  const client = connectRedis({ host: node.host, port: node.ports.redisSingle }, PATIENCE_MS);
   onTestFinished(() => client.close());
-  await client.command('PING');
+  await client.send('PING');
   return { node, client };
 }
 
@@ -40,7 +41,7 @@ test.runIf(hasPrlimit)(
     crowd.push(open(node.ports.cql));
     await until('a refusal at another door', () => heard.includes('limit of connections'), PATIENCE_MS);
     // Each of these needs another file of the log.
-    for (let n = 0; n < 6; n++) expect(await client.command('SET', `key:${n}`, 'v'.repeat(MIB))).toBe('OK');
+    for (let n = 0; n < 6; n++) expect(await client.send('SET', `key:${n}`, 'v'.repeat(MIB))).toBe('OK');
     expect(node.logTail(50)).toContain('limit of open files');
 
     for (const socket of crowd) socket.destroy();
@@ -63,13 +64,13 @@ test('with a small heap, more keys are written than fit into it', { timeout: 3 *
     `FOLKMOOT_PROTO_MAX_BULK_LEN=${512 * MIB}`,
   );
   // A limit that was set is not lowered, even if it equals the default.
-  expect(String(await client.command('CONFIG', 'GET', 'proto-max-bulk-len'))).toContain(String(512 * MIB));
+  expect(String(await client.send('CONFIG', 'GET', 'proto-max-bulk-len'))).toContain(String(512 * MIB));
   const [rounds, keys] = [200, 1_000];
   for (let round = 0; round < rounds; round++) {
     const pairs = Array.from({ length: keys }, (_, n) => [`{${round}}${n}`.padEnd(300, '.'), 'v']);
-    expect(await client.command('MSET', ...pairs.flat())).toBe('OK');
+    expect(await client.send('MSET', ...pairs.flat())).toBe('OK');
   }
-  expect(await client.command('DBSIZE')).toBe(rounds * keys);
+  expect(await client.send('DBSIZE')).toBe(rounds * keys);
   expect(node.crashes).toEqual([]);
 });
 
@@ -92,10 +93,10 @@ test('clients that buffer the most are closed, whatever their door, and others a
   cql.write(Buffer.alloc(6 * MIB));
   await expect.poll(() => [cql.destroyed, evictions()], options).toEqual([true, 2]);
 
-  await client.command('SET', 'large', 'v'.repeat(MIB));
+  await client.send('SET', 'large', 'v'.repeat(MIB));
   // It does not read its reply.
   send(node.ports.redis, `MGET${' large'.repeat(64)}\r\n`);
   await expect.poll(evictions, options).toBe(3);
-  expect(await client.command('STRLEN', 'large')).toBe(MIB);
+  expect(await client.send('STRLEN', 'large')).toBe(MIB);
   expect(node.crashes).toEqual([]);
 });

@@ -1,7 +1,7 @@
 import { type Cluster, type ClusterNode, createCluster, type TabletStatus } from 'folkmoot/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { connectRedis } from './support/connect-redis.ts';
 import { Load, print, tagIn, untilReplicated, verify } from './support/load.ts';
-import { RespClient } from './support/resp-client.ts';
 
 let cluster: Cluster;
 
@@ -45,12 +45,12 @@ test('a tablet moves to a node that joined, under load, and outlives the nodes t
   const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const [moved] = (await cluster.status()).tablets as [TabletStatus];
   // More than the log keeps, so that the new replica needs a snapshot and not only the log.
-  const filler = new RespClient({ host: first.host, port: first.ports.redisSingle });
+  const filler = connectRedis({ host: first.host, port: first.ports.redisSingle });
   const tag = tagIn(moved);
   const value = 'v'.repeat(4_000);
   for (let from = 0; from < 4_000; from += 500) {
     const keys = Array.from({ length: 500 }, (_, n) => `{${tag}}:before:${from + n}`);
-    expect(new Set(await Promise.all(keys.map((key) => filler.command('SET', key, value))))).toEqual(new Set(['OK']));
+    expect(new Set(await Promise.all(keys.map((key) => filler.send('SET', key, value))))).toEqual(new Set(['OK']));
   }
 
   const fourth = await cluster.addNode();
@@ -90,13 +90,13 @@ test('a tablet moves to a node that joined, under load, and outlives the nodes t
 
   const [other] = kept as [ClusterNode];
   await cluster.kill(other);
-  const reader = new RespClient({ host: fourth.host, port: fourth.ports.redisSingle }, 20_000);
+  const reader = connectRedis({ host: fourth.host, port: fourth.ports.redisSingle }, 20_000);
   for (let from = 0; from < 4_000; from += 500) {
     const keys = Array.from({ length: 500 }, (_, n) => `{${tag}}:before:${from + n}`);
-    const values = await Promise.all(keys.map((key) => reader.command('GET', key)));
+    const values = await Promise.all(keys.map((key) => reader.send('GET', key)));
     expect(values.every((found) => found === value)).toBe(true);
   }
-  expect(await reader.command('SET', `{${tag}}:after`, 'x')).toBe('OK');
+  expect(await reader.send('SET', `{${tag}}:after`, 'x')).toBe('OK');
   filler.close();
   reader.close();
 });

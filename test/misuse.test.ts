@@ -1,7 +1,7 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterEach, expect, test } from 'vitest';
 import { freePorts, killCommands, RunningCommand } from './support/command.ts';
-import { RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 
 const open: Cluster[] = [];
 
@@ -33,15 +33,15 @@ function start(dataFolder: string, at: Pick<ClusterNode, 'host' | 'ports'>, ...f
 }
 
 async function set(node: ClusterNode, key: string, value: string): Promise<unknown> {
-  const client = new RespClient({ host: node.host, port: node.ports.redisSingle });
-  const reply = await client.command('SET', key, value);
+  const client = connectRedis({ host: node.host, port: node.ports.redisSingle });
+  const reply = await client.send('SET', key, value);
   client.close();
   return reply;
 }
 
 async function get(node: ClusterNode, key: string): Promise<unknown> {
-  const client = new RespClient({ host: node.host, port: node.ports.redisSingle });
-  const reply = await client.command('GET', key);
+  const client = connectRedis({ host: node.host, port: node.ports.redisSingle });
+  const reply = await client.send('GET', key);
   client.close();
   return reply;
 }

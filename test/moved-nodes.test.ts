@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { hasPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
 import { folkmoot, until } from './support/command.ts';
-import { RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { StartedNodes } from './support/started-nodes.ts';
 
 const PATIENCE_MS = 120_000;
@@ -19,9 +19,9 @@ beforeAll(async () => {
 afterAll(() => nodes?.close());
 
 async function redis(address: NodeAddress, ...commands: string[][]): Promise<unknown[]> {
-  const client = new RespClient({ host: address.host, port: address.ports.redisSingle });
+  const client = connectRedis({ host: address.host, port: address.ports.redisSingle });
   try {
-    return await Promise.all(commands.map((command) => client.command(...command)));
+    return await Promise.all(commands.map((command) => client.send(...command)));
   } finally {
     client.close();
   }

@@ -1,14 +1,16 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { ConnectionLost } from '../src/clients/connection-lost.ts';
+import { type RespConnection, RespError, type RespValue } from '../src/clients/redis/resp-connection.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { print, untilReplicated } from './support/load.ts';
-import { ErrorReply, NoReply, type Reply, RespClient } from './support/resp-client.ts';
 
 const KEY = '{register}';
 /** The time-out of a request that finds no leader; short, because here that is what is asked for. */
 const REQUEST_TIMEOUT_MS = 1_500;
 
 let cluster: Cluster;
-const clients: RespClient[] = [];
+const clients: RespConnection[] = [];
 
 beforeEach(async () => {
   cluster = await createCluster({ nodes: 3, options: { 'request-timeout-ms': REQUEST_TIMEOUT_MS } });
@@ -19,18 +21,18 @@ afterEach(async () => {
   await cluster.close();
 });
 
-function connect(node: ClusterNode, port: 'redis' | 'redisSingle'): RespClient {
-  const client = new RespClient({ host: node.host, port: node.ports[port] }, 10_000);
+function connect(node: ClusterNode, port: 'redis' | 'redisSingle'): RespConnection {
+  const client = connectRedis({ host: node.host, port: node.ports[port] }, 10_000);
   clients.push(client);
   return client;
 }
 
 /** The reply; undefined when there was none. */
-async function ask(client: RespClient, ...args: string[]): Promise<Reply | undefined> {
+async function ask(client: RespConnection, ...args: string[]): Promise<RespValue | undefined> {
   try {
-    return await client.command(...args);
+    return await client.send(...args);
   } catch (error) {
-    if (error instanceof NoReply) return undefined;
+    if (error instanceof ConnectionLost) return undefined;
     throw error;
   }
 }
@@ -48,7 +50,7 @@ class Register {
   refusals = 0;
   #next = 0;
 
-  async write(client: RespClient): Promise<boolean> {
+  async write(client: RespConnection): Promise<boolean> {
     const value = ++this.#next;
     if ((await ask(client, 'SET', KEY, String(value))) !== 'OK') return false;
     this.acknowledged = Math.max(this.acknowledged, value);
@@ -56,10 +58,10 @@ class Register {
   }
 
   /** Whatever was acknowledged before the question must be in the answer. */
-  async read(client: RespClient, where: string): Promise<Reply | undefined> {
+  async read(client: RespConnection, where: string): Promise<RespValue | undefined> {
     const floor = this.acknowledged;
     const reply = await ask(client, 'GET', KEY);
-    if (reply === undefined || reply instanceof ErrorReply) {
+    if (reply === undefined || reply instanceof RespError) {
       this.refusals++;
       return reply;
     }
@@ -69,7 +71,7 @@ class Register {
   }
 
   /** Writes at one node, one after the other, until it is stopped. */
-  writer(client: RespClient): { stop(): Promise<void> } {
+  writer(client: RespConnection): { stop(): Promise<void> } {
     let stopping = false;
     const run = async (): Promise<void> => {
       while (!stopping) await this.write(client);
@@ -98,19 +100,19 @@ test('a leader cut off from the majority takes no write and answers no stale rea
   const minoritySingle = connect(old, 'redisSingle');
 
   // Writes at the minority, while its lease may still run and after.
-  const minorityWrites: { key: string; reply: Reply | undefined }[] = [];
-  const writeThere = async (client: RespClient): Promise<void> => {
+  const minorityWrites: { key: string; reply: RespValue | undefined }[] = [];
+  const writeThere = async (client: RespConnection): Promise<void> => {
     for (let n = 0; n < 3; n++) {
       const key = `${KEY}:minority:${minorityWrites.length}:${client === minority}`;
       minorityWrites.push({ key, reply: await ask(client, 'SET', key, 'x') });
     }
   };
-  const readThere = async (client: RespClient): Promise<void> => {
+  const readThere = async (client: RespConnection): Promise<void> => {
     const end_ms = performance.now() + 3 * REQUEST_TIMEOUT_MS;
     while (performance.now() < end_ms) {
       const reply = await register.read(client, 'minority');
       if (reply === undefined) return;
-      if (reply instanceof ErrorReply) await new Promise((resolve) => setTimeout(resolve, 1));
+      if (reply instanceof RespError) await new Promise((resolve) => setTimeout(resolve, 1));
     }
   };
   await Promise.all([
@@ -129,7 +131,7 @@ test('a leader cut off from the majority takes no write and answers no stale rea
     `${during} writes at the majority; at the minority ${register.reads} reads within the lease, ${register.refusals} refused`,
   );
   print(
-    `writes at the minority: ${[...new Set(minorityWrites.map(({ reply }) => (reply instanceof ErrorReply ? reply.text : String(reply))))].join('; ')}`,
+    `writes at the minority: ${[...new Set(minorityWrites.map(({ reply }) => (reply instanceof RespError ? reply.text : String(reply))))].join('; ')}`,
   );
 
   await cluster.heal();
@@ -142,7 +144,7 @@ test('a leader cut off from the majority takes no write and answers no stale rea
   }
   // What was refused for certain was never done.
   for (const { key, reply } of minorityWrites) {
-    const refused = reply instanceof ErrorReply && /^(CLUSTERDOWN|MOVED|TRYAGAIN|LOADING)/.test(reply.text);
+    const refused = reply instanceof RespError && /^(CLUSTERDOWN|MOVED|TRYAGAIN|LOADING)/.test(reply.text);
     if (refused) expect(await ask(majority, 'EXISTS', key)).toBe(0);
   }
   expect(register.stale).toEqual([]);
@@ -166,7 +168,7 @@ test('a leader that stood still longer than its lease answers with no old value 
     const asked = early.map((client) => register.read(client, 'asked during the pause'));
     const writer = register.writer(majority);
     const resumed = cluster.resume(old);
-    const late = async (client: RespClient): Promise<void> => {
+    const late = async (client: RespConnection): Promise<void> => {
       for (let n = 0; n < 200; n++) {
         if ((await register.read(client, 'after the pause')) === undefined) return;
       }

@@ -6,8 +6,8 @@ import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { buildRelease, hasRelease, needsRelease } from './support/released-build.ts';
-import { RespClient } from './support/resp-client.ts';
 import { StartedNodes } from './support/started-nodes.ts';
 
 const WAIT_MS = 120_000;
@@ -33,8 +33,8 @@ test.skipIf(!hasRelease || !hasPostgres)(
 
     nodes.script = await buildRelease(join(folder, 'release'));
     await nodes.start(0, address, [address]).ready(WAIT_MS);
-    const redis = new RespClient({ host, port: ports.redisSingle }, WAIT_MS);
-    expect(String(await redis.command('ACL', 'SETUSER', 'app', 'on', '>secret'))).toBe('OK');
+    const redis = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+    expect(String(await redis.send('ACL', 'SETUSER', 'app', 'on', '>secret'))).toBe('OK');
     redis.close();
     await expect.poll(app, POLL).toHaveLength(1);
     await sql(`CREATE TABLE t AS SELECT 1 AS n; CREATE ROLE staff; GRANT SELECT ON t TO staff; GRANT staff TO app;

@@ -5,8 +5,8 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { connectPostgres, isWhole, runSql, untilGroup } from './support/postgres-load.ts';
-import { RespClient } from './support/resp-client.ts';
 
 const COMMAND = fileURLToPath(new URL('../bin/folkmoot.js', import.meta.url));
 const LOGIN = ['--user=postgres', '--password=postgres'];
@@ -29,11 +29,11 @@ describe.skipIf(!hasPostgres)(`users of a cluster, by SQL and by hand${needsPost
     const { host, ports } = node;
     const client = new pg.Client({ host, port: ports.postgres, user, password, database: 'postgres' });
     client.on('error', () => undefined);
-    const redis = new RespClient({ host, port: ports.redis });
+    const redis = connectRedis({ host, port: ports.redis });
     try {
       await client.connect();
       await client.query('SELECT 1');
-      return String(await redis.command('AUTH', user, password)) === 'OK';
+      return String(await redis.send('AUTH', user, password)) === 'OK';
     } catch {
       return false;
     } finally {

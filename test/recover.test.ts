@@ -6,9 +6,9 @@ import { type Cluster, type ClusterNode, type ClusterOptions, createCluster } fr
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { folkmoot } from './support/command.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { tagIn, untilKnown, untilReplicated } from './support/load.ts';
 import { isWhole, runSql, untilGroup } from './support/postgres-load.ts';
-import { RespClient } from './support/resp-client.ts';
 
 const WAIT_MS = 120_000;
 const POLL = { timeout: WAIT_MS / 2, interval: 100 };
@@ -23,8 +23,8 @@ async function clusterOf(options: ClusterOptions): Promise<[Cluster, ...Five]> {
 }
 
 async function redis({ host, ports }: ClusterNode, ...command: [string, ...string[]]): Promise<string> {
-  const client = new RespClient({ host, port: ports.redisSingle }, WAIT_MS);
-  return String(await client.command(...command).finally(() => client.close()));
+  const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+  return String(await client.send(...command).finally(() => client.close()));
 }
 
 async function set(node: ClusterNode, key: string, value: string): Promise<void> {

@@ -1,7 +1,8 @@
 /** What clients are told while a node starts: it is there before it knows the cluster. */
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ErrorReply, type Reply, RespClient } from './support/resp-client.ts';
+import { RespError, type RespValue } from '../src/clients/redis/resp-connection.ts';
+import { connectRedis } from './support/connect-redis.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -9,14 +10,14 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-const textOf = (reply: Reply | ErrorReply): string =>
-  reply instanceof ErrorReply ? `-${reply.text}` : String(reply ?? 'nothing');
+const textOf = (reply: RespValue | RespError): string =>
+  reply instanceof RespError ? `-${reply.text}` : String(reply ?? 'nothing');
 
 test('a node that starts lets nobody in without the password', async () => {
   const [first, second] = cluster.nodes as [ClusterNode, ClusterNode];
-  const admin = new RespClient({ host: first.host, port: first.ports.redisSingle });
-  expect(await admin.command('SET', 'k', 'v')).toBe('OK');
-  expect(await admin.command('ACL', 'SETUSER', 'default', '>secret')).toBe('OK');
+  const admin = connectRedis({ host: first.host, port: first.ports.redisSingle });
+  expect(await admin.send('SET', 'k', 'v')).toBe('OK');
+  expect(await admin.send('ACL', 'SETUSER', 'default', '>secret')).toBe('OK');
   await cluster.kill(second);
   const back = cluster.restart(second);
   let isBack = false;
@@ -25,19 +26,19 @@ test('a node that starts lets nobody in without the password', async () => {
   });
   const said = new Set<string>();
   while (!isBack) {
-    const stranger = new RespClient({ host: second.host, port: second.ports.redisSingle }, 1_000);
-    const user = new RespClient({ host: second.host, port: second.ports.redis }, 1_000);
-    said.add(textOf(await stranger.command('GET', 'k').catch((error: unknown) => error as ErrorReply)));
-    said.add(textOf(await user.command('AUTH', 'secret').catch((error: unknown) => error as ErrorReply)));
+    const stranger = connectRedis({ host: second.host, port: second.ports.redisSingle }, 1_000);
+    const user = connectRedis({ host: second.host, port: second.ports.redis }, 1_000);
+    said.add(textOf(await stranger.send('GET', 'k').catch((error: unknown) => error as RespError)));
+    said.add(textOf(await user.send('AUTH', 'secret').catch((error: unknown) => error as RespError)));
     stranger.close();
     user.close();
   }
   await back;
   // No value, no WRONGPASS for the right password.
   for (const text of said) expect(text).toMatch(/^(OK$|-LOADING|-NOAUTH|ConnectionLost)/);
-  const user = new RespClient({ host: second.host, port: second.ports.redis });
-  expect(await user.command('AUTH', 'secret')).toBe('OK');
-  expect(await user.command('CLUSTER', 'NODES')).toContain('myself');
+  const user = connectRedis({ host: second.host, port: second.ports.redis });
+  expect(await user.send('AUTH', 'secret')).toBe('OK');
+  expect(await user.send('CLUSTER', 'NODES')).toContain('myself');
   user.close();
   admin.close();
 });

@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { AdminClient } from '../src/admin/admin-client.ts';
 import { RespError } from '../src/clients/redis/resp-connection.ts';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { buildRelease, hasRelease, needsRelease } from './support/released-build.ts';
-import { RespClient } from './support/resp-client.ts';
 import { StartedNodes } from './support/started-nodes.ts';
 
 const WAIT_MS = 120_000;
@@ -32,8 +32,8 @@ test.skipIf(!hasRelease)(
     const { host, ports } = addresses[0] as NodeAddress;
     const status = () => new AdminClient({ host, port: ports.admin }, WAIT_MS).status();
     const redis = async (...command: [string, ...string[]]): Promise<string> => {
-      const client = new RespClient({ host, port: ports.redisSingle }, WAIT_MS);
-      const reply = await client.command(...command).catch(String);
+      const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+      const reply = await client.send(...command).catch(String);
       client.close();
       return reply instanceof RespError ? reply.text : String(reply);
     };

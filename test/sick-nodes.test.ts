@@ -3,7 +3,7 @@ import { type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { folkmoot } from './support/command.ts';
-import { RespClient } from './support/resp-client.ts';
+import { connectRedis } from './support/connect-redis.ts';
 
 const WAIT_MS = 60_000;
 const POLL = { timeout: WAIT_MS, interval: 100 };
@@ -26,10 +26,10 @@ test('with one link down, the node that reaches both ends leads, and all three s
   expect(await probe(third, '/readyz/cluster')).toMatch(/^503 node-1 is sick: no link to node-2/);
 
   for (const { host, ports, name } of cluster.nodes) {
-    const client = new RespClient({ host, port: ports.redisSingle }, WAIT_MS);
+    const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
     onTestFinished(() => client.close());
-    expect(await client.command('ACL', 'SETUSER', name)).toBe('OK');
-    for (let key = 0; key < 30; key++) expect(await client.command('SET', `key:${key}`, name)).toBe('OK');
+    expect(await client.send('ACL', 'SETUSER', name)).toBe('OK');
+    for (let key = 0; key < 30; key++) expect(await client.send('SET', `key:${key}`, name)).toBe('OK');
   }
   await cluster.heal();
   await expect.poll(async () => (await leaders()).size, POLL).toBe(3);
@@ -62,11 +62,11 @@ test.each([
     const cluster = await createCluster({ nodes: 3, tablets: 6, options: { postgres: 'off' } });
     onTestFinished(() => cluster.close());
     const [sick, healthy] = cluster.nodes as [ClusterNode, ClusterNode];
-    const client = new RespClient({ host: healthy.host, port: healthy.ports.redisSingle }, WAIT_MS);
+    const client = connectRedis({ host: healthy.host, port: healthy.ports.redisSingle }, WAIT_MS);
     onTestFinished(() => client.close());
     let key = 0;
     const look = async () => {
-      await client.command('SET', `key:${key++}`, 'value');
+      await client.send('SET', `key:${key++}`, 'value');
       const { nodes, tablets } = await cluster.status(healthy);
       const sickness = nodes.find(({ id }) => id === sick.id)?.sick ?? '';
       return { leads: tablets.some(({ leader }) => leader === sick.id), sickness };

@@ -1,8 +1,9 @@
 /** Work that keeps a node's main thread for longer than its peers wait for a stuck one. */
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { RespError, type RespValue } from '../src/clients/redis/resp-connection.ts';
+import { connectRedis } from './support/connect-redis.ts';
 import { busiest, tagIn } from './support/load.ts';
-import { ErrorReply, type Reply, RespClient } from './support/resp-client.ts';
 
 let cluster: Cluster;
 
@@ -11,9 +12,9 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-async function send({ host, ports }: ClusterNode, ...command: string[]): Promise<Reply> {
-  const client = new RespClient({ host, port: ports.redisSingle }, 60_000);
-  return await client.command(...command).finally(() => client.close());
+async function send({ host, ports }: ClusterNode, ...command: string[]): Promise<RespValue> {
+  const client = connectRedis({ host, port: ports.redisSingle }, 60_000);
+  return await client.send(...command).finally(() => client.close());
 }
 
 /** A key, and a node that has to forward commands for it. */
@@ -33,7 +34,7 @@ test('a read-only script runs on one node only, also for longer than a connectio
   await limitScripts(7_000);
   const { key, origin } = await keyLedElsewhere();
   const reply = await send(origin, 'EVAL_RO', 'while true do end', '1', key);
-  expect(reply instanceof ErrorReply ? reply.text : reply).toContain('the script was ended after 7000 ms');
+  expect(reply instanceof RespError ? reply.text : reply).toContain('the script was ended after 7000 ms');
   const logs = await Promise.all(cluster.nodes.map((node) => send(node, 'SLOWLOG', 'GET')));
   expect(logs.flat(3).filter((word) => String(word) === 'EVAL_RO')).toHaveLength(1);
 });
@@ -56,6 +57,6 @@ test('a script that publishes without end is refused, and has no effect', async 
   const script = `redis.call('set', KEYS[1], 'x') local text = string.rep('m', 100000)
     for n = 1, 4000 do redis.call('publish', 'c' .. n, text) end return 'all'`;
   const reply = await send(origin, 'EVAL', script, '1', `${key}:published`);
-  expect(reply instanceof ErrorReply ? reply.text : reply).toContain('publishes more than');
+  expect(reply instanceof RespError ? reply.text : reply).toContain('publishes more than');
   expect(await send(origin, 'EXISTS', `${key}:published`)).toBe(0);
 });

@@ -4,11 +4,13 @@
  * acknowledged. A writer's gap is the longest time between two of its acknowledgements; a round's gap is that of the
  * worst writer whose slots the killed server had served.
  */
+
+import { type RespConnection, RespError } from '#built/clients/redis/resp-connection';
 import type { Endpoint } from '../load/client.ts';
 import { pause } from '../load/run.ts';
 import { SLOT_COUNT, type SlotRange, slotOfKey } from '../load/slots.ts';
+import { connectRedis } from '../servers/ask-redis.ts';
 import { slotsOf, waitUntil } from '../servers/deployment.ts';
-import { ReplyError, RespClient } from '../servers/resp-client.ts';
 
 /** A set of servers, of either product, one of which can be killed and brought back. */
 export interface Victimizable {
@@ -88,7 +90,7 @@ export async function failoverRound(
 class Routes {
   readonly nodes: readonly Endpoint[];
   readonly #nodeOfSlot = new Int8Array(SLOT_COUNT);
-  readonly #clients: (RespClient | undefined)[] = [];
+  readonly #clients: (RespConnection | undefined)[] = [];
   #refreshing: Promise<void> | undefined;
 
   constructor(nodes: readonly Endpoint[], ranges: readonly SlotRange[]) {
@@ -101,7 +103,7 @@ class Routes {
     try {
       const client = this.#client(node);
       const replies = await Promise.all(commands.map((command) => client.send(...command)));
-      const error = replies.find((reply) => reply instanceof ReplyError);
+      const error = replies.find((reply) => reply instanceof RespError);
       if (error === undefined) return commands.length === 1 || Number(replies[1]) >= 1;
       const [, host, port] = /^MOVED \d+ (\S+):(\d+)$/.exec(error.text) ?? [];
       const moved = this.nodes.findIndex((known) => known.host === host && known.port === Number(port));
@@ -150,10 +152,10 @@ class Routes {
     for (const { first, last, node } of ranges) this.#nodeOfSlot.fill(node, first, last + 1);
   }
 
-  #client(node: number): RespClient {
+  #client(node: number): RespConnection {
     const open = this.#clients[node];
     if (open !== undefined && !open.lost) return open;
-    const client = new RespClient(this.nodes[node] ?? { host: '', port: 0 }, ATTEMPT_TIMEOUT_MS);
+    const client = connectRedis(this.nodes[node] ?? { host: '', port: 0 }, ATTEMPT_TIMEOUT_MS);
     this.#clients[node] = client;
     return client;
   }

@@ -2,10 +2,10 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../servers/addresses.ts';
+import { askOnce } from '../servers/ask-redis.ts';
 import { ServerProcess } from '../servers/child.ts';
 import { waitUntil } from '../servers/deployment.ts';
 import { RedisCluster } from '../servers/redis-cluster.ts';
-import { askOnce } from '../servers/resp-client.ts';
 
 const READY_TIMEOUT_MS = 60_000;
 const NODE_TIMEOUT_MS = 15_000;

@@ -1,8 +1,9 @@
 /** What the clients of `npm run bench:redis-queues` do. */
 import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
+import type { RespValue } from '#built/clients/redis/resp-connection';
 import type { Endpoint } from '../load/client.ts';
-import { type Reply, RespClient } from '../servers/resp-client.ts';
+import { ask, connectRedis } from '../servers/ask-redis.ts';
 
 const CLIENTS = 50;
 const VALUE = 'v'.repeat(64);
@@ -12,7 +13,7 @@ export interface Target {
   readonly leader: Endpoint;
   readonly servers: readonly Endpoint[];
   /** A new connection: sends lines in one pipeline, and resolves with their replies when they are replicated. */
-  connect(): (...lines: string[]) => Promise<Reply[]>;
+  connect(): (...lines: string[]) => Promise<RespValue[]>;
   readonly closers: (() => unknown)[];
 }
 
@@ -69,9 +70,9 @@ const publishing =
   };
 
 const scripting: Row = async (target) => {
-  const loader = new RespClient(target.leader);
+  const loader = connectRedis(target.leader);
   target.closers.push(() => loader.close());
-  return repeating(`EVALSHA ${await loader.ask('SCRIPT', 'LOAD', SCRIPT)} 1 {q}n`)(target);
+  return repeating(`EVALSHA ${await ask(loader, 'SCRIPT', 'LOAD', SCRIPT)} 1 {q}n`)(target);
 };
 
 const bullMq: Row = async ({ leader, closers }) => {

@@ -1,8 +1,10 @@
 /** What the measurements know of a set of running servers, whichever product they are. */
+
+import type { RespValue } from '#built/clients/redis/resp-connection';
 import type { Endpoint } from '../load/client.ts';
 import { pause } from '../load/run.ts';
 import { SLOT_COUNT, type SlotRange } from '../load/slots.ts';
-import { askOnce, type Reply } from './resp-client.ts';
+import { askOnce } from './ask-redis.ts';
 
 export type Side = 'folkmoot' | 'redis';
 
@@ -38,9 +40,9 @@ export async function slotsOf(endpoint: Endpoint, nodes: readonly Endpoint[]): P
   const reply = await askOnce(endpoint, 'CLUSTER', 'SLOTS');
   if (!Array.isArray(reply)) return undefined;
   const ranges: SlotRange[] = [];
-  for (const entry of reply as readonly Reply[]) {
+  for (const entry of reply as readonly RespValue[]) {
     if (!Array.isArray(entry)) return undefined;
-    const [first, last, master] = entry as readonly Reply[];
+    const [first, last, master] = entry as readonly RespValue[];
     if (!Array.isArray(master)) return undefined;
     const node = nodes.findIndex(({ host, port }) => host === master[0] && port === master[1]);
     if (node < 0) return undefined;

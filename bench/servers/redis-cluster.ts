@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import type { Endpoint } from '../load/client.ts';
 import type { SlotRange } from '../load/slots.ts';
 import { freePorts } from './addresses.ts';
+import { askOnce } from './ask-redis.ts';
 import { ServerProcess } from './child.ts';
 import { slotsOf, waitUntil } from './deployment.ts';
 import { REDIS_FLAGS, REDIS_SERVER } from './redis.ts';
-import { askOnce } from './resp-client.ts';
 
 const HOST = '127.0.0.1';
 const MASTER_COUNT = 3;

@@ -12,9 +12,9 @@ import { join } from 'node:path';
 import type { Endpoint } from '../load/client.ts';
 import type { SlotRange } from '../load/slots.ts';
 import { freePorts } from './addresses.ts';
+import { askOnce } from './ask-redis.ts';
 import { ServerProcess } from './child.ts';
 import { type Deployment, waitUntil } from './deployment.ts';
-import { askOnce } from './resp-client.ts';
 
 export const REDIS_SERVER = 'redis-server';
 const READY_TIMEOUT_MS = 60_000;

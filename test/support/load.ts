@@ -4,8 +4,11 @@
  * once; only a redirection, which says that nothing was done, is followed.
  */
 import type { Cluster, ClusterStatus } from 'folkmoot/testing';
+import { ConnectionLost } from '../../src/clients/connection-lost.ts';
+import type { Endpoint } from '../../src/clients/redis/cluster-client.ts';
+import { type RespConnection, RespError, type RespValue } from '../../src/clients/redis/resp-connection.ts';
 import { slotOfString } from '../../src/doors/redis/protocol/slot.ts';
-import { type Endpoint, ErrorReply, NoReply, type Reply, RespClient } from './resp-client.ts';
+import { connectRedis } from './connect-redis.ts';
 
 export interface Write {
   readonly key: string;
@@ -36,7 +39,7 @@ export class Load {
   readonly writes: Write[] = [];
   readonly #nodes: readonly Endpoint[];
   readonly #options: Required<LoadOptions>;
-  readonly #clients = new Map<string, RespClient>();
+  readonly #clients = new Map<string, RespConnection>();
   /** By tablet: where its next write goes. */
   readonly #targets = new Map<number, Endpoint>();
   readonly #lanes: Promise<void>[] = [];
@@ -152,11 +155,11 @@ export class Load {
   async #carryOut(write: Write): Promise<void> {
     for (let attempt = 0; ; attempt++) {
       const target = this.#targets.get(write.tablet) ?? (this.#nodes[attempt % this.#nodes.length] as Endpoint);
-      let reply: Reply;
+      let reply: RespValue;
       try {
-        reply = await this.#client(target).command('SET', write.key, write.value);
+        reply = await this.#client(target).send('SET', write.key, write.value);
       } catch (error) {
-        if (!(error instanceof NoReply)) throw error;
+        if (!(error instanceof ConnectionLost)) throw error;
         this.#avoid(write.tablet, target);
         write.reason = error.message;
         write.outcome = error.sent ? 'unknown' : 'refused';
@@ -167,7 +170,7 @@ export class Load {
         write.outcome = 'acknowledged';
         return;
       }
-      const text = reply instanceof ErrorReply ? reply.text : JSON.stringify(reply);
+      const text = reply instanceof RespError ? reply.text : JSON.stringify(reply);
       const moved = /^MOVED \d+ (.+):(\d+)$/.exec(text);
       if (moved !== null && attempt < 8) {
         this.#targets.set(write.tablet, { host: moved[1] ?? '', port: Number(moved[2]) });
@@ -189,11 +192,11 @@ export class Load {
     if (other !== undefined) this.#targets.set(tablet, other);
   }
 
-  #client(target: Endpoint): RespClient {
+  #client(target: Endpoint): RespConnection {
     const name = `${target.host}:${target.port}`;
     const open = this.#clients.get(name);
-    if (open !== undefined && !open.closed) return open;
-    const client = new RespClient(target, this.#options.timeout_ms);
+    if (open !== undefined && !open.lost) return open;
+    const client = connectRedis(target, this.#options.timeout_ms);
     this.#clients.set(name, client);
     return client;
   }
@@ -233,15 +236,15 @@ export interface Verdict {
 export async function verify(cluster: Cluster, writes: readonly Write[]): Promise<Verdict> {
   const node = cluster.nodes.find(({ running, paused }) => running && !paused);
   if (node === undefined) throw new Error('no node runs');
-  const client = new RespClient({ host: node.host, port: node.ports.redisSingle }, 30_000);
+  const client = connectRedis({ host: node.host, port: node.ports.redisSingle }, 30_000);
   const lost: string[] = [];
   const undead: string[] = [];
   for (let from = 0; from < writes.length; from += 500) {
     const batch = writes.slice(from, from + 500);
-    const values = await Promise.all(batch.map(({ key }) => client.command('GET', key)));
+    const values = await Promise.all(batch.map(({ key }) => client.send('GET', key)));
     for (const [index, write] of batch.entries()) {
       const value = values[index];
-      if (value instanceof ErrorReply) throw new Error(`cannot read ${write.key}: ${value.text}`);
+      if (value instanceof RespError) throw new Error(`cannot read ${write.key}: ${value.text}`);
       if (write.outcome === 'acknowledged' && value !== write.value)
         lost.push(`${write.key}: ${value} (${write.value})`);
       if (write.outcome === 'refused' && value !== null) undead.push(`${write.key}: ${write.reason}`);

@@ -28,6 +28,7 @@ export interface CqlConnectionOptions {
 
 export interface Answer {
   readonly opcode: number;
+  readonly warnings: readonly string[];
   readonly body: ByteReader;
 }
 
@@ -39,6 +40,7 @@ interface Waiter {
   reject(error: ConnectionLost): void;
 }
 
+const NO_WARNINGS: readonly string[] = [];
 const VERSION = 4;
 const STREAMS = 32_768;
 const WATCH_INTERVAL_MS = 50;
@@ -156,8 +158,8 @@ function writeRequest(writer: ByteWriter, stream: number, opcode: number, body: 
 
 function answerOf({ opcode, flags, body }: Frame): Answer {
   const reader = new ByteReader(body);
-  if ((flags & FrameFlag.warnings) !== 0) reader.stringList();
-  return { opcode, body: reader };
+  const warnings = (flags & FrameFlag.warnings) === 0 ? NO_WARNINGS : reader.stringList();
+  return { opcode, warnings, body: reader };
 }
 
 export function readError(body: ByteReader): CqlServerError {

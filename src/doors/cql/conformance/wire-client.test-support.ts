@@ -1,20 +1,13 @@
-/**
- * The smallest client of the native protocol, version 4: one request at a time, answers as text, so that what two servers answer can be
- * compared. It shares with the door only the reading and writing of notations and the texts of values.
- */
-import { connect, type Socket } from 'node:net';
+/** A client of the native protocol that gives answers as text, so that what two servers answer can be compared. */
+import { type Answer, FrameConnection } from '../../../clients/cql/frame-connection.ts';
 import { parseTerm } from '../language/parse.ts';
-import { ByteReader } from '../protocol/byte-reader.ts';
+import type { ByteReader } from '../protocol/byte-reader.ts';
 import { Consistency, Opcode } from '../protocol/messages.ts';
 import { typeOfClass } from '../types/class-name.ts';
 import type { Cell } from '../types/composite.ts';
 import { encodeText } from '../types/constant.ts';
 import { type DataType, listOf, mapOf, Native, type NativeName, setOf, tupleOf } from '../types/data-type.ts';
 import { literalText } from '../types/text.ts';
-
-const VERSION = 4;
-const HEADER_BYTES = 9;
-const WARNING_FLAG = 0x08;
 
 const NATIVES: ReadonlyMap<number, NativeName> = new Map([
   [0x01, 'ascii'],
@@ -39,12 +32,6 @@ const NATIVES: ReadonlyMap<number, NativeName> = new Map([
   [0x15, 'duration'],
 ]);
 
-interface Answer {
-  readonly opcode: number;
-  readonly warnings: readonly string[];
-  readonly body: ByteReader;
-}
-
 interface Column {
   readonly name: string;
   readonly type: DataType;
@@ -66,34 +53,12 @@ export interface Page {
   readonly pagingState: Cell;
 }
 
-export class WireClient {
-  readonly #socket: Socket;
-  #received = Buffer.alloc(0);
-  #waiting: ((answer: Answer) => void) | undefined;
-  #failed: ((error: Error) => void) | undefined;
-
-  private constructor(socket: Socket) {
-    this.#socket = socket;
-    socket.on('data', (chunk) => this.#receive(chunk));
-    socket.on('error', (error) => this.#failed?.(error));
-    socket.on('close', () => this.#failed?.(new Error('the server closed the connection')));
-  }
-
+export class WireClient extends FrameConnection {
   static async connect(host: string, port: number): Promise<WireClient> {
-    const socket = connect({ host, port, noDelay: true });
-    await new Promise<void>((resolve, reject) => {
-      socket.once('connect', resolve);
-      socket.once('error', reject);
-    });
-    const client = new WireClient(socket);
-    const { opcode } = await client.#ask(Opcode.startup, [short(1), string('CQL_VERSION'), string('3.0.0')]);
-    if (opcode !== Opcode.ready) throw new Error(`STARTUP is answered with opcode ${opcode}`);
+    const client = new WireClient(host, port, { user: 'cassandra', password: 'cassandra' });
+    const refusal = await client.ready;
+    if (refusal !== undefined) throw new Error(refusal.text);
     return client;
-  }
-
-  close(): void {
-    this.#failed = undefined;
-    this.#socket.destroy();
   }
 
   /** Lines that say what came back. `stamp`: of the request, as drivers send it. */
@@ -112,16 +77,7 @@ export class WireClient {
   /** All at once. Their answers in the order in which they come. */
   async queryTogether(...texts: readonly string[]): Promise<readonly (readonly string[])[]> {
     const answers: (readonly string[])[] = [];
-    const failed = new Promise<never>((_resolve, reject) => {
-      this.#failed = reject;
-    });
-    const answered = new Promise<void>((resolve) => {
-      this.#waiting = (answer) => {
-        if (answers.push(resultLines(answer).lines) === texts.length) resolve();
-      };
-    });
-    for (const text of texts) this.#send(Opcode.query, [longString(text), short(Consistency.ONE), Buffer.from([0])]);
-    await Promise.race([answered, failed]);
+    await Promise.all(texts.map(async (text) => answers.push(await this.query(text))));
     return answers;
   }
 
@@ -156,33 +112,8 @@ export class WireClient {
     return resultLines(await this.#ask(Opcode.execute, body)).lines;
   }
 
-  #send(opcode: number, parts: readonly Buffer[]): void {
-    const body = Buffer.concat(parts);
-    const header = Buffer.from([VERSION, 0, 0, 1, opcode, 0, 0, 0, 0]);
-    header.writeInt32BE(body.length, 5);
-    this.#socket.write(Buffer.concat([header, body]));
-  }
-
   #ask(opcode: number, parts: readonly Buffer[]): Promise<Answer> {
-    this.#send(opcode, parts);
-    return new Promise((resolve, reject) => {
-      this.#waiting = resolve;
-      this.#failed = reject;
-    });
-  }
-
-  #receive(chunk: Buffer): void {
-    this.#received = Buffer.concat([this.#received, chunk]);
-    if (this.#received.length < HEADER_BYTES) return;
-    const end = HEADER_BYTES + this.#received.readInt32BE(5);
-    if (this.#received.length < end) return;
-    const flags = this.#received[1] as number;
-    const opcode = this.#received[4] as number;
-    const body = new ByteReader(this.#received.subarray(HEADER_BYTES, end));
-    this.#received = this.#received.subarray(end);
-    const warnings = (flags & WARNING_FLAG) === 0 ? [] : body.stringList();
-    this.#waiting?.({ opcode, warnings, body });
-    if (this.#received.length > 0) this.#receive(Buffer.alloc(0));
+    return this.ask(opcode, true, (writer) => writer.raw(Buffer.concat(parts)));
   }
 }
 
@@ -334,11 +265,6 @@ function int(value: number): Buffer {
   const buffer = Buffer.allocUnsafe(4);
   buffer.writeInt32BE(value);
   return buffer;
-}
-
-function string(text: string): Buffer {
-  const encoded = Buffer.from(text);
-  return Buffer.concat([short(encoded.length), encoded]);
 }
 
 function longString(text: string): Buffer {
