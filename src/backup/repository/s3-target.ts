@@ -1,8 +1,8 @@
 /** A bucket of an S3 server as a target. Requests go to the given endpoint alone: redirects are not followed. */
 import { createHash } from 'node:crypto';
-import { setTimeout as pause } from 'node:timers/promises';
 import { S3mini } from 's3mini';
 import { FolkmootError } from '../../base/errors.ts';
+import { retry } from '../../base/retry.ts';
 import type { Target } from './target.ts';
 import type { S3Options } from './types.ts';
 
@@ -63,16 +63,11 @@ export class S3Target implements Target {
     await this.#request(() => this.#client.deleteObject(this.#prefix + name));
   }
 
-  async #request<Result>(send: () => Promise<Result>): Promise<Result> {
-    for (let attempt = 0; ; attempt += 1) {
-      try {
-        return await send();
-      } catch (cause) {
-        const error = this.#explained(cause as Error);
-        if (error.code !== 'BACKUP_TARGET_UNREACHABLE' || attempt === PAUSES_MS.length) throw error;
-        await pause(PAUSES_MS[attempt]);
-      }
-    }
+  #request<Result>(send: () => Promise<Result>): Promise<Result> {
+    return retry(PAUSES_MS, send, (cause, isLast) => {
+      const error = this.#explained(cause as Error);
+      if (error.code !== 'BACKUP_TARGET_UNREACHABLE' || isLast) throw error;
+    });
   }
 
   #explained(cause: Error & { status?: number; code?: string; body?: string }): FolkmootError {

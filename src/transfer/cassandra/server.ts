@@ -1,6 +1,7 @@
 /** One end of an import: a server by its URL. What fails for a passing reason is done again on a new connection. */
-import { setTimeout as pause } from 'node:timers/promises';
+
 import { FolkmootError } from '../../base/errors.ts';
+import { retry } from '../../base/retry.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import { ErrorCode } from '../../doors/cql/errors.ts';
 import { Consistency } from '../../doors/cql/protocol/messages.ts';
@@ -46,19 +47,19 @@ export class CqlServer {
 
   /** `work` must do no harm when it is done twice. Rejects with `Refusal` for what is wrong with a statement. */
   async run<Result>(work: (connection: RawConnection) => Promise<Result>): Promise<Result> {
-    for (let attempt = 0; ; attempt += 1) {
+    // Not `#connection`: concurrent work may have replaced that by the time this fails.
+    let used: RawConnection | undefined;
+    const attempt = (): Promise<Result> => {
       if (this.#connection?.lost !== false) this.#connection = this.#open();
-      const connection = this.#connection;
-      try {
-        const result = await work(connection);
-        this.#hasAnswered = true;
-        return result;
-      } catch (error) {
-        this.#throwUnlessPassing(error, attempt);
-        connection.close();
-        await pause(PAUSES_MS[attempt]);
-      }
-    }
+      used = this.#connection;
+      return work(used);
+    };
+    const result = await retry(PAUSES_MS, attempt, (error, isLast) => {
+      this.#throwUnlessPassing(error, isLast);
+      used?.close();
+    });
+    this.#hasAnswered = true;
+    return result;
   }
 
   /** All rows of `SELECT JSON`. */
@@ -83,7 +84,7 @@ export class CqlServer {
     this.#connection?.close();
   }
 
-  #throwUnlessPassing(error: unknown, attempt: number): void {
+  #throwUnlessPassing(error: unknown, isLast: boolean): void {
     if (!(error instanceof Refusal || error instanceof ConnectionLost)) throw error;
     const text = `${this.name}: ${error.message}`;
     if (error instanceof Refusal) {
@@ -99,7 +100,7 @@ export class CqlServer {
         text,
         'Check the address, and whether the port speaks CQL with TLS or without.',
       );
-    if (attempt === PAUSES_MS.length)
+    if (isLast)
       throw new FolkmootError('UNAVAILABLE', text, 'Run the same command again when it answers; it goes on from here.');
   }
 }

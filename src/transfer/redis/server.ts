@@ -1,6 +1,7 @@
 /** One end of an import, used for one batch at a time. All texts are bytes, one char each. */
-import { setTimeout as pause } from 'node:timers/promises';
+
 import { FolkmootError } from '../../base/errors.ts';
+import { retry } from '../../base/retry.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import { RespConnection, RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
 
@@ -52,21 +53,19 @@ export class RedisServer {
   }
 
   /** Repeats the commands after a passing failure, so they must be idempotent. Other error replies are returned. */
-  async batch(database: number, commands: readonly string[][]): Promise<RespValue[]> {
-    for (let attempt = 0; ; attempt += 1) {
-      try {
-        const connection = await this.#ready(database);
-        const replies = await Promise.all(commands.map((words) => connection.send(...words)));
-        this.#mayRetry = this.#onPush === undefined;
-        for (const reply of replies) this.#check(reply, false);
-        return replies;
-      } catch (error) {
-        if (!(error instanceof ConnectionLost)) throw error;
-        if (!this.#mayRetry || attempt === PAUSES_MS.length) throw this.#failure(error.message);
-        this.close();
-        await pause(PAUSES_MS[attempt]);
-      }
-    }
+  batch(database: number, commands: readonly string[][]): Promise<RespValue[]> {
+    const send = async (): Promise<RespValue[]> => {
+      const connection = await this.#ready(database);
+      const replies = await Promise.all(commands.map((words) => connection.send(...words)));
+      this.#mayRetry = this.#onPush === undefined;
+      for (const reply of replies) this.#check(reply, false);
+      return replies;
+    };
+    return retry(PAUSES_MS, send, (error, isLast) => {
+      if (!(error instanceof ConnectionLost)) throw error;
+      if (!this.#mayRetry || isLast) throw this.#failure(error.message);
+      this.close();
+    });
   }
 
   /** A command that must not fail. */
