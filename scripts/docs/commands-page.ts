@@ -1,5 +1,7 @@
 /** docs/reference/cli.md, from the list of commands. */
+
 import { optionsOf } from '../../src/base/options.ts';
+import { type Command, usageOf } from '../../src/cli/command.ts';
 import { COMMANDS } from '../../src/cli/program.ts';
 import { code, fenced, page, paragraph, table } from './markdown.ts';
 
@@ -14,15 +16,24 @@ export function commandsPage(): string {
     paragraph(
       'Exit codes: 0 success, 1 failure, 2 wrong command line, 3 no verdict (`verify`). The options are described in [Configuration](configuration.md).',
     ),
-    ...COMMANDS.flatMap(({ name, argument, details }) => {
-      const usage = `folkmoot ${name} [options]${argument === undefined ? '' : ` <${argument.name}>`}`;
+    ...COMMANDS.flatMap((command) => {
+      const { name, details } = command;
       const flags = optionsOf(name)
         .filter(([, spec]) => spec.hidden !== true)
         .map(([option]) => code(`--${option}`));
       const blocks = details
         .split('\n\n')
         .map((block) => (block.includes('\n') || block.startsWith(' ') ? fenced('text', block) : paragraph(block)));
-      return [`## ${name}`, fenced('text', usage), ...blocks, paragraph(`Options: ${flags.join(', ')}.`)];
+      return [`## ${name}`, usage(command), ...blocks, paragraph(`Options: ${flags.join(', ')}.`)];
     }),
   );
+}
+
+function usage(command: Command): string {
+  if ('subcommands' in command) {
+    const rows = command.subcommands.map((each) => [code(usageOf(command, each)), each.summary]);
+    return table(['command', 'purpose'], rows);
+  }
+  const { name, argument } = command;
+  return fenced('text', `folkmoot ${name} [options]${argument === undefined ? '' : ` <${argument.name}>`}`);
 }

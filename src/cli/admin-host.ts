@@ -1,9 +1,11 @@
 /** Which admin port `--host` and `--admin-port` mean. */
+
 import { readFileSync } from 'node:fs';
 import { AdminClient, type AdminLogin } from '../admin/admin-client.ts';
 import type { ClusterStatus, NodeStatus } from '../admin/cluster-status.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { OptionValues } from '../base/options.ts';
+import { type CommandContext, ExitCode, type Subcommand } from './command.ts';
 import { findPassword } from './password.ts';
 
 export function adminClient(options: OptionValues): AdminClient {
@@ -73,4 +75,11 @@ export function findNode(status: ClusterStatus, wanted: string): NodeStatus {
     throw new FolkmootError('BAD_REQUEST', `"${wanted}" means more than one node`, `Use one of ${names}.`);
   }
   return node;
+}
+
+/** A subcommand that works through the node on --host. */
+export function throughNode(
+  run: (client: AdminClient, words: readonly string[], context: CommandContext) => Promise<ExitCode> | Promise<void>,
+): Subcommand['run'] {
+  return async (context) => (await run(adminClient(context.options), context.words, context)) ?? ExitCode.ok;
 }

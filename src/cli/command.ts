@@ -2,18 +2,41 @@
 import type { CommandName } from '../base/options/option-spec.ts';
 import type { OptionName, OptionValues } from '../base/options.ts';
 
-export interface Command {
+export type Command = SingleCommand | CommandGroup;
+
+interface Described {
   readonly name: CommandName;
   /** One line for `folkmoot --help`. */
   readonly summary: string;
   /** What `folkmoot COMMAND --help` adds. */
   readonly details: string;
+}
+
+export interface SingleCommand extends Described {
   /** Shown and required: `<node>`. */
   readonly argument?: { readonly name: string; readonly description: string; readonly isMany?: true };
   /** The exit code when it rejects, for commands to which `failed` means something else. */
   readonly errorCode?: ExitCode;
   /** Resolves with the exit code; rejects with what went wrong. */
   run(context: CommandContext): Promise<ExitCode>;
+}
+
+/** `folkmoot pg status`, `folkmoot pg set` ...: subcommands that share their options. */
+export interface CommandGroup extends Described {
+  readonly subcommands: readonly Subcommand[];
+}
+
+export interface Subcommand {
+  /** Its name and arguments as Commander reads them: `add <NAME> [superuser]`. */
+  readonly syntax: string;
+  readonly summary: string;
+  /** The `words` of the context are its own arguments. */
+  run(context: CommandContext): Promise<ExitCode>;
+}
+
+/** As people write it: `folkmoot user add NAME [superuser]`. */
+export function usageOf(group: CommandGroup, { syntax }: Subcommand): string {
+  return `folkmoot ${group.name} ${syntax.replace(/[<>]/g, '')}`;
 }
 
 export interface CommandContext {

@@ -3,8 +3,8 @@ import type { AdminClient } from '../admin/admin-client.ts';
 import type { ClusterStatus, PostgresStatus } from '../admin/cluster-status.ts';
 import { count } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
-import { adminClient, findNode } from './admin-host.ts';
-import { type Command, type CommandContext, ExitCode } from './command.ts';
+import { findNode, throughNode } from './admin-host.ts';
+import { type CommandContext, type CommandGroup, ExitCode } from './command.ts';
 import { listSessions, terminateSessions } from './pg-sessions.ts';
 import { upgrade } from './pg-upgrade.ts';
 import { left, right, table } from './table.ts';
@@ -12,57 +12,37 @@ import { left, right, table } from './table.ts';
 /** Whoever gives transactions up writes it out. */
 const CONSENT = 'lose-what-only-they-have';
 
-interface Action {
-  /** After the name. */
-  readonly words: string;
-  readonly words_min: number;
-  readonly words_max: number;
-  run(client: AdminClient, words: readonly string[], context: CommandContext): Promise<ExitCode>;
-}
-
-const ACTIONS: Readonly<Record<string, Action>> = {
-  status: { words: '', words_min: 0, words_max: 0, run: showStatus },
-  sessions: { words: '[USER]', words_min: 0, words_max: 1, run: listSessions },
-  terminate: { words: 'user|database|pid VALUE', words_min: 2, words_max: 2, run: terminateSessions },
-  switchover: { words: '[NODE]', words_min: 0, words_max: 1, run: switchOver },
-  reinit: { words: 'NODE', words_min: 1, words_max: 1, run: reinit },
-  set: { words: 'NAME VALUE', words_min: 2, words_max: 2, run: set },
-  reset: { words: 'NAME', words_min: 1, words_max: 1, run: reset },
-  upgrade: { words: 'VERSION', words_min: 1, words_max: 1, run: upgrade },
-  override: { words: '[EPOCH WORDS]', words_min: 0, words_max: 2, run: override },
-};
-
-export const pgCommand: Command = {
+export const pgCommand: CommandGroup = {
   name: 'pg',
   summary: 'show and change the PostgreSQL servers',
-  details: `Shows and changes the group of PostgreSQL servers, through the node on --host.
-
-  folkmoot pg status                  who is primary, who follows, how far
-  folkmoot pg sessions [USER]         the clients of all nodes
-  folkmoot pg terminate user NAME     ends clients; also database NAME, or pid NUMBER
-  folkmoot pg switchover [NODE]       another primary, without an error for clients
-  folkmoot pg reinit NODE             a new copy of the data on a standby
-  folkmoot pg set NAME VALUE          a setting of PostgreSQL on all servers
-  folkmoot pg reset NAME              PostgreSQL's own value again
-  folkmoot pg upgrade VERSION         a newer major version of PostgreSQL; SQL is unavailable meanwhile
-  folkmoot pg override                go on without servers that are lost for ever: says what that means first`,
-  argument: {
-    name: 'action',
-    description: 'status, sessions, terminate, switchover, reinit, set, reset, upgrade or override',
-    isMany: true,
-  },
-  async run(context) {
-    const [name = '', ...words] = context.words;
-    const action = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;
-    if (action === undefined || words.length < action.words_min || words.length > action.words_max) {
-      const cure =
-        action === undefined
-          ? `It knows ${Object.keys(ACTIONS).join(', ')}.`
-          : `Write folkmoot pg ${name} ${action.words}.`;
-      throw new FolkmootError('OPTION_INVALID', `folkmoot pg does not understand "${context.words.join(' ')}"`, cure);
-    }
-    return action.run(adminClient(context.options), words, context);
-  },
+  details: 'Shows and changes the group of PostgreSQL servers, through the node on --host.',
+  subcommands: [
+    { syntax: 'status', summary: 'show the primary, the standbys and their lag', run: throughNode(showStatus) },
+    { syntax: 'sessions [USER]', summary: 'list the clients of all nodes', run: throughNode(listSessions) },
+    {
+      syntax: 'terminate <user|database|pid> <VALUE>',
+      summary: 'disconnect clients',
+      run: throughNode(terminateSessions),
+    },
+    {
+      syntax: 'switchover [NODE]',
+      summary: 'change the primary, without an error for clients',
+      run: throughNode(switchOver),
+    },
+    { syntax: 'reinit <NODE>', summary: 'copy the data to a standby anew', run: throughNode(reinit) },
+    { syntax: 'set <NAME> <VALUE>', summary: 'change a setting of PostgreSQL on all servers', run: throughNode(set) },
+    { syntax: 'reset <NAME>', summary: "return to PostgreSQL's default", run: throughNode(reset) },
+    {
+      syntax: 'upgrade <VERSION>',
+      summary: 'change to a newer major version; SQL is unavailable meanwhile',
+      run: throughNode(upgrade),
+    },
+    {
+      syntax: 'override [EPOCH] [WORDS]',
+      summary: 'go on without servers that are lost for ever; says first what that means',
+      run: throughNode(override),
+    },
+  ],
 };
 
 async function showStatus(client: AdminClient, _words: readonly string[], { options, print }: CommandContext) {

@@ -13,7 +13,14 @@ import { loadOptions } from '../node/options.ts';
 import { backupCommand } from './backup.ts';
 import { certCommand } from './cert.ts';
 import { cloneCommand } from './clone.ts';
-import { type Command, type CommandContext, ExitCode } from './command.ts';
+import {
+  type Command,
+  type CommandContext,
+  type CommandGroup,
+  ExitCode,
+  type SingleCommand,
+  usageOf,
+} from './command.ts';
 import { demoCommand } from './demo.ts';
 import { drainCommand } from './drain.ts';
 import { exportCommand } from './export.ts';
@@ -78,14 +85,18 @@ export async function runCommandLine(
     .addHelpText('after', '\nTry it: folkmoot demo. Options of a command: folkmoot COMMAND --help.')
     .exitOverride();
   for (const command of commands) {
-    addCommand(program, command, async (flags, words) => {
-      exitCode = await runCommand(command, flags, words, environment, output);
+    addCommand(program, command, async (chosen, flags, words) => {
+      exitCode = await runCommand(chosen, flags, words, environment, output);
     });
   }
   try {
     await program.parseAsync([...args], { from: 'user' });
     return exitCode;
   } catch (error) {
+    if (error instanceof Misunderstood) {
+      output.err(error.message);
+      return ExitCode.usage;
+    }
     if (!(error instanceof CommanderError)) throw error;
     if (error.exitCode === 0) return ExitCode.ok;
     // Commander has printed the help of a command line without a command itself.
@@ -109,7 +120,7 @@ function usageLines(message: string, help: string): string {
 function addCommand(
   program: CommanderCommand,
   command: Command,
-  action: (flags: Record<string, unknown>, words: readonly string[]) => Promise<void>,
+  action: (chosen: SingleCommand, flags: Record<string, unknown>, words: readonly string[]) => Promise<void>,
 ): void {
   const sub = program
     .command(command.name)
@@ -117,10 +128,6 @@ function addCommand(
     .description(command.details)
     .helpOption('-h, --help', 'print this help');
   sub.version(VERSION, '-V, --version', 'print the version');
-  if (command.argument !== undefined) {
-    const { name, description, isMany } = command.argument;
-    sub.argument(isMany ? `<${name}...>` : `<${name}>`, description);
-  }
   const attributes = new Map<string, OptionName>();
   for (const [name, spec] of optionsOf(command.name)) {
     const option = commanderOption(name, { ...spec, default: defaultOf(command.name, spec) } as OptionSpec);
@@ -130,14 +137,52 @@ function addCommand(
   if (optionsOf(command.name).some(([, spec]) => !spec.flagOnly)) {
     sub.addHelpText('after', '\nAn option --some-name can also be set as FOLKMOOT_SOME_NAME in the environment.');
   }
-  sub.action(async (...received: unknown[]) => {
+  const run = (chosen: SingleCommand, words: readonly string[]): Promise<void> => {
     const flags: Record<string, unknown> = {};
     for (const [attribute, value] of Object.entries(sub.opts())) {
       const name = attributes.get(attribute);
       if (name !== undefined) flags[name] = value;
     }
-    const given = command.argument === undefined ? [] : received[0];
-    await action(flags, Array.isArray(given) ? given.map(String) : [String(given)]);
+    return action(chosen, flags, words);
+  };
+  if ('subcommands' in command) {
+    addSubcommands(sub, command, run);
+    return;
+  }
+  if (command.argument !== undefined) {
+    const { name, description, isMany } = command.argument;
+    sub.argument(isMany ? `<${name}...>` : `<${name}>`, description);
+  }
+  sub.action(() => run(command, sub.args));
+}
+
+/** Words that fit no subcommand of a group. */
+class Misunderstood extends Error {
+  constructor({ name }: CommandGroup, words: readonly string[], cure: string) {
+    super(`folkmoot ${name}: folkmoot ${name} does not understand "${words.join(' ')}"\n  ${cure}\n`);
+  }
+}
+
+function addSubcommands(
+  parent: CommanderCommand,
+  group: CommandGroup,
+  run: (chosen: SingleCommand, words: readonly string[]) => Promise<void>,
+): void {
+  parent
+    .helpCommand(false)
+    .configureHelp({ showGlobalOptions: true, subcommandTerm: (each) => `${each.name()} ${each.usage()}` });
+  for (const subcommand of group.subcommands) {
+    const leaf = parent.command(subcommand.syntax).description(subcommand.summary);
+    leaf.usage(subcommand.syntax.slice(leaf.name().length + 1) || ' ');
+    leaf.action(() => run({ ...group, run: subcommand.run }, leaf.args));
+    leaf.exitOverride((error) => {
+      if (error.code !== 'commander.missingArgument' && error.code !== 'commander.excessArguments') throw error;
+      throw new Misunderstood(group, parent.args, `Write ${usageOf(group, subcommand)}.`);
+    });
+  }
+  parent.exitOverride((error) => {
+    if (error.code !== 'commander.unknownCommand') throw error;
+    throw new Misunderstood(group, parent.args, `It knows ${parent.commands.map((each) => each.name()).join(', ')}.`);
   });
 }
 
@@ -162,7 +207,7 @@ function helpText(spec: OptionSpec): string {
 }
 
 async function runCommand(
-  command: Command,
+  command: SingleCommand,
   flags: Record<string, unknown>,
   words: readonly string[],
   environment: Environment,

@@ -3,54 +3,33 @@ import type { AdminClient } from '../admin/admin-client.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { makeVerifier, verifierText } from '../cluster/access/scram.ts';
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
-import { adminClient } from './admin-host.ts';
-import { type Command, type CommandContext, ExitCode } from './command.ts';
+import { throughNode } from './admin-host.ts';
+import type { CommandContext, CommandGroup } from './command.ts';
 import { left, table } from './table.ts';
 import { readNewPassword } from './user-password.ts';
 
-interface Action {
-  /** After the name. */
-  readonly words: string;
-  readonly words_min: number;
-  readonly words_max: number;
-  run(client: AdminClient, words: readonly string[], context: CommandContext): Promise<void>;
-}
-
-const ACTIONS: Readonly<Record<string, Action>> = {
-  list: { words: '', words_min: 0, words_max: 0, run: list },
-  add: { words: 'NAME [superuser]', words_min: 1, words_max: 2, run: add },
-  passwd: { words: 'NAME', words_min: 1, words_max: 1, run: passwd },
-  remove: { words: 'NAME', words_min: 1, words_max: 1, run: remove },
-  grant: { words: 'ROLE NAME', words_min: 2, words_max: 2, run: (...given) => changeMembership('grant', ...given) },
-  revoke: { words: 'ROLE NAME', words_min: 2, words_max: 2, run: (...given) => changeMembership('revoke', ...given) },
-};
-
-export const userCommand: Command = {
+export const userCommand: CommandGroup = {
   name: 'user',
   summary: 'show and change who may log in',
   details: `Shows and changes the users of the cluster, who are the same at every door, through the node on --host.
 
-  folkmoot user list
-  folkmoot user add NAME [superuser]     asks for the password
-  folkmoot user passwd NAME              another password
-  folkmoot user remove NAME              its sessions end
-  folkmoot user grant ROLE NAME          makes NAME a member of ROLE; revoke takes that back
-
 Without a terminal the new password is the first line of the standard input. What a user may do with data is said at the doors: GRANT in SQL and CQL, ACL SETUSER in Redis.`,
-  argument: { name: 'action', description: 'list, add, passwd, remove, grant or revoke', isMany: true },
-  async run(context) {
-    const [name = '', ...words] = context.words;
-    const action = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;
-    if (action === undefined || words.length < action.words_min || words.length > action.words_max) {
-      const cure =
-        action === undefined
-          ? `It knows ${Object.keys(ACTIONS).join(', ')}.`
-          : `Write folkmoot user ${name} ${action.words}.`;
-      throw new FolkmootError('OPTION_INVALID', `folkmoot user does not understand "${context.words.join(' ')}"`, cure);
-    }
-    await action.run(adminClient(context.options), words, context);
-    return ExitCode.ok;
-  },
+  subcommands: [
+    { syntax: 'list', summary: 'list users and roles', run: throughNode(list) },
+    { syntax: 'add <NAME> [superuser]', summary: 'add a user; asks for the password', run: throughNode(add) },
+    { syntax: 'passwd <NAME>', summary: 'change a password', run: throughNode(passwd) },
+    { syntax: 'remove <NAME>', summary: 'remove a user and end its sessions', run: throughNode(remove) },
+    {
+      syntax: 'grant <ROLE> <NAME>',
+      summary: 'make NAME a member of ROLE',
+      run: throughNode((...given) => changeMembership('grant', ...given)),
+    },
+    {
+      syntax: 'revoke <ROLE> <NAME>',
+      summary: 'take NAME out of ROLE',
+      run: throughNode((...given) => changeMembership('revoke', ...given)),
+    },
+  ],
 };
 
 async function list(client: AdminClient, _words: readonly string[], { options, print }: CommandContext): Promise<void> {
