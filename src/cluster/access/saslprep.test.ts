@@ -16,6 +16,7 @@ test('a password is prepared as by PostgreSQL\u2019s clients; what cannot be is 
     ['\u0007e\u0301', '\u0007e\u0301'],
     ['\u05d0a\u2168', '\u05d0a\u2168'],
     ['\u00ad', '\u00ad'],
+    ['\u00ad\u{ffffe}', '\u00ad\u{ffffe}'],
   ] as const) {
     expect(saslprep(password), JSON.stringify(password)).toBe(prepared);
   }
