@@ -3,20 +3,19 @@ import type { Server, ServerOpts, Socket } from 'node:net';
 import { type AdminServer as Admin, AdminServer } from '../../src/admin/admin-server.ts';
 import type { AdminSource } from '../../src/admin/admin-source.ts';
 import { silentLogger } from '../../src/base/log.ts';
-import { OneNodeRouter } from '../../src/doors/cql/conformance/test-door.test-support.ts';
+import { type RigRouter, RouterRig } from '../../src/cluster/routing/router-rig.test-support.ts';
 import type { CqlDoor } from '../../src/doors/cql/door.ts';
 import { makeCqlDoor } from '../../src/doors/cql/make-door.ts';
 import { RedisDoor } from '../../src/doors/redis/door.ts';
-import { TestCluster, type TestRouter } from '../../src/doors/redis/single-node-router.test-support.ts';
 import { adminUsers } from '../../src/node/admin-users.ts';
 import type { TestUsers } from './users.test-support.ts';
 
 type Listening = { readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => Server };
 
 export async function openRedis({ clock, access, catalog }: TestUsers, listening: Listening = {}): Promise<RedisDoor> {
-  const cluster = new TestCluster({ clock, nodes: 1, tablets: 1 });
+  const cluster = await RouterRig.start({ clock, nodes: 1, tablets: 1 });
   const door = new RedisDoor({
-    router: cluster.routers[0] as TestRouter,
+    router: cluster.routers[0] as RigRouter,
     access,
     catalog,
     catchUp: () => catalog.catchUp(),
@@ -35,7 +34,7 @@ export async function openRedis({ clock, access, catalog }: TestUsers, listening
 export async function openCql({ clock, access, catalog }: TestUsers, listening: Listening = {}): Promise<CqlDoor> {
   const door = makeCqlDoor({
     catalog,
-    router: new OneNodeRouter(1, Object.assign(clock, { monotonicOffset_ms: 0, now_ms: 0 })),
+    router: (await RouterRig.start({ clock, nodes: 1, tablets: 1 })).router(1),
     access,
     clock,
     logger: silentLogger,

@@ -1,12 +1,12 @@
 /** The users of a cluster in which everybody has to say who they are, and a clock that can be moved. */
 import { silentLogger } from '../../src/base/log.ts';
+import { TestClock } from '../../src/base/test-clock.test-support.ts';
 import { AccessControl } from '../../src/cluster/access/access-control.ts';
 import { ACCESS_SECTION, exchangeRoles, putInitialAccess } from '../../src/cluster/access/access-records.ts';
 import { hashOfPassword, withPasswords } from '../../src/cluster/access/password-hashes.ts';
 import { newRole, type Role } from '../../src/cluster/access/role.ts';
 import { makeVerifier } from '../../src/cluster/access/scram.ts';
 import { MemoryCatalog } from '../../src/cluster/catalog/memory-catalog.test-support.ts';
-import { TestClock } from '../../src/doors/redis/single-node-router.test-support.ts';
 
 /** Strangers guess wrong passwords; a later time forgives them, so that the next guess is looked at again. */
 export class LeapingClock extends TestClock {

@@ -55,7 +55,7 @@ describe('three nodes', () => {
     expect(await clustered.line('DBSIZE')).toBe(0);
     expect(await single.line('FLUSHALL')).toBe('OK');
     expect(await single.line('DBSIZE')).toBe(0);
-    expect(doors.cluster.map.size).toBe(0);
+    expect(doors.cluster.entries().size).toBe(0);
   });
 
   test('what cannot be split is refused', async () => {
@@ -120,7 +120,7 @@ describe('three nodes', () => {
     for (const key of keys) await single.line(`SET ${key} 1`);
     doors.cluster.setLeader(doors.cluster.tabletOf(slotOfString(keys[1] as string)).id, 0);
     const reply = single.line(`DEL ${keys.join(' ')}`);
-    await vi.waitFor(() => expect(doors.cluster.map.size).toBeLessThan(4));
+    await vi.waitFor(() => expect(doors.cluster.entries().size).toBeLessThan(4));
     doors.cluster.endWaiting();
     expect(await reply).toMatch(/^-TIMEOUT the outcome is unknown: some of the keys/);
   });
@@ -178,8 +178,10 @@ describe('three nodes', () => {
     }
   });
 
+  const overlayOf = (key: string) => doors.cluster.storeOf(slotOfString(key)).replica.overlay;
+
   test.each([1, 2])('a defect in a command ends neither this node nor the next (leader %i)', async (node) => {
-    vi.spyOn(doors.cluster.map, 'get').mockImplementationOnce(() => {
+    vi.spyOn(overlayOf(keyOf(node)), 'getNewest').mockImplementationOnce(() => {
       throw new TypeError('a defect');
     });
     expect(await single.line(`GET ${keyOf(node)}`)).toMatch(/^-ERR 'get' failed by a defect of the server/);
@@ -188,7 +190,7 @@ describe('three nodes', () => {
 
   test('a defect in a read does not end a replica either', async () => {
     await clustered.line('READONLY');
-    vi.spyOn(doors.cluster.map, 'get').mockImplementationOnce(() => {
+    vi.spyOn(overlayOf(keyOf(2)), 'getApplied').mockImplementationOnce(() => {
       throw new TypeError('a defect');
     });
     expect(await clustered.line(`GET ${keyOf(2)}`)).toMatch(/^-ERR 'get' failed by a defect of the server/);

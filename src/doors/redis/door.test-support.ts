@@ -1,15 +1,16 @@
 /** Doors over a test cluster, each with both ports open. */
 
 import { silentLogger } from '../../base/log.ts';
+import { TestClock } from '../../base/test-clock.test-support.ts';
 import { AccessControl } from '../../cluster/access/access-control.ts';
 import { MemoryCatalog } from '../../cluster/catalog/memory-catalog.test-support.ts';
+import { type RigRouter, RouterRig } from '../../cluster/routing/router-rig.test-support.ts';
 import { RedisDoor, type RedisDoorOptions } from './door.ts';
 import { RawClient } from './raw-client.test-support.ts';
-import { TestClock, TestCluster, type TestRouter } from './single-node-router.test-support.ts';
 
 export interface TestDoors {
   readonly clock: TestClock;
-  readonly cluster: TestCluster;
+  readonly cluster: RouterRig;
   readonly doors: readonly RedisDoor[];
   /** A connection to node 1's single-endpoint port. */
   single(node?: number): Promise<RawClient>;
@@ -24,14 +25,14 @@ export async function startDoors(
   options: Partial<RedisDoorOptions> = {},
 ): Promise<TestDoors> {
   const clock = new TestClock();
-  const cluster = new TestCluster({ clock, nodes, tablets });
+  const cluster = await RouterRig.start({ clock, nodes, tablets });
   const catalog = new MemoryCatalog();
   const access = new AccessControl({ catalog, clock, logger: silentLogger });
   const doors: RedisDoor[] = [];
   const clients: RawClient[] = [];
   for (let id = 1; id <= nodes; id += 1) {
     const door = new RedisDoor({
-      router: cluster.routers[id - 1] as TestRouter,
+      router: cluster.routers[id - 1] as RigRouter,
       access,
       catalog,
       catchUp: async () => true,

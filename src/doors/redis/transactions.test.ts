@@ -121,8 +121,8 @@ describe('MULTI and WATCH', () => {
     const clustered = await doors.clustered(1);
     const key = await keyOf(2);
     await clustered.line('MULTI');
-    const route = vi.spyOn(doors.cluster, 'submit');
-    route.mockImplementation((_node, operation) => doors.cluster.run(operation));
+    const route = vi.spyOn(doors.cluster.router(1), 'submit');
+    route.mockImplementation((operation) => doors.cluster.storeOf(operation.slot).replica.submit(operation));
     const replies = [`SET ${key} 1`, `INCR ${key}`, 'EXEC'].map((line) => clustered.line(line));
     expect(await Promise.all(replies)).toEqual(['QUEUED', 'QUEUED', ['OK', 2]]);
     route.mockRestore();

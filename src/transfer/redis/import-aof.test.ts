@@ -115,5 +115,5 @@ test('nothing is written from an AOF that cannot be replayed whole', async () =>
   ] as const) {
     await expect(load(write(name, content))).rejects.toThrow(error);
   }
-  expect(doors.cluster.map.size).toBe(0);
+  expect(doors.cluster.entries().size).toBe(0);
 });

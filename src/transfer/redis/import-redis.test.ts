@@ -118,7 +118,7 @@ describe.skipIf(!hasRedis())('import from redis-server 7 (skipped where it is no
       writeFileSync(path, damaged);
       await expect(importRedisFile(path, at(target), print)).rejects.toThrow(/cut off|checksum/);
     }
-    expect(doors.cluster.map.size).toBe(0);
+    expect(doors.cluster.entries().size).toBe(0);
     writeFileSync(path, saved);
     expect(await importRedisFile(path, at(target), print)).toBe(true);
     expect(await send(target, reads)).toEqual(expected);

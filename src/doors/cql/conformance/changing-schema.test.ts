@@ -1,6 +1,7 @@
 /** Statements whose table changes between their planning and their execution: they mean what they would have meant a moment later. */
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
-import { OneNodeRouter, startDoor, type TestDoor } from './test-door.test-support.ts';
+import { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
+import { startDoor, type TestDoor } from './test-door.test-support.ts';
 import type { Page, WireClient } from './wire-client.test-support.ts';
 
 let door: TestDoor;
@@ -25,11 +26,8 @@ beforeEach(async () => {
 
 /** Holds up what a statement asks of tablets until the change is there. */
 async function during<T>(change: string, ask: () => Promise<T>): Promise<T> {
-  const { submit } = OneNodeRouter.prototype;
-  const held = vi.spyOn(OneNodeRouter.prototype, 'submit').mockImplementationOnce(function (
-    this: OneNodeRouter,
-    operation,
-  ) {
+  const { submit } = RigRouter.prototype;
+  const held = vi.spyOn(RigRouter.prototype, 'submit').mockImplementationOnce(function (this: RigRouter, operation) {
     void other.query(change).then(() => submit.call(this, operation));
   });
   const answer = await ask();

@@ -1,7 +1,7 @@
 /** What a client is told of a write whose parts end differently. */
 import { beforeEach, expect, it } from 'vitest';
 import { type CqlError, ErrorCode } from '../errors.ts';
-import { TestCluster } from '../routing/cluster.test-support.ts';
+import { keysIn, startCluster, type TestCluster } from '../routing/cluster.test-support.ts';
 import type { RowWrite } from '../rows/commands.ts';
 import { slotOfKey } from '../rows/layout.ts';
 import { TestTable } from '../rows/rows.test-support.ts';
@@ -14,11 +14,11 @@ let cluster: TestCluster;
 beforeEach(async () => {
   rig = await SchemaRig.withKeyspace();
   await rig.run('CREATE TABLE t (k int, c text, v int, PRIMARY KEY (k, c))');
-  cluster = new TestCluster(rig, 2, 8);
+  cluster = await startCluster(rig, 2, 8);
 });
 
 function writeOf(k: number, c = ''): { write: RowWrite; slot: number } {
-  const rows = new TestTable(cluster.stores[0] as never, rig.table('t'), [k]);
+  const rows = new TestTable(cluster.storeOf(0), rig.table('t'), [k]);
   const { table, partition } = rows;
   const changes = [rows.upsert(rows.clustering(c), { v: 1 }, [], {}, true)];
   return {
@@ -35,7 +35,7 @@ function answerTo(writes: { write: RowWrite; slot: number }[]): Promise<CqlError
   });
 }
 
-const rowCount = (): number => cluster.stores.reduce((sum, store) => sum + store.entries().size, 0);
+const rowCount = (): number => cluster.stores.reduce((sum, store) => sum + keysIn(store).length, 0);
 
 it('is unknown when some parts are done and others have found no leader', async () => {
   const writes = [1, 2, 3, 4, 5, 6].map((k) => writeOf(k));

@@ -9,7 +9,7 @@ import { parse } from '../language/parse.ts';
 import { planModification } from '../planning/modification.ts';
 import { PrepareContext } from '../planning/prepare-context.ts';
 import { writesOf } from '../planning/write-execution.ts';
-import { TestCluster } from '../routing/cluster.test-support.ts';
+import { startCluster, type TestCluster } from '../routing/cluster.test-support.ts';
 import { spaceBytes } from '../rows/layout.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { Space, tombstoneHead } from '../rows/tablet-keys.ts';
@@ -31,7 +31,7 @@ async function clusterAfterBatch(
   stamp: number | undefined,
   done = Number.POSITIVE_INFINITY,
 ): Promise<TestCluster> {
-  const cluster = new TestCluster(rig, 1, tablets);
+  const cluster = await startCluster(rig, 1, tablets);
   await cluster.settle();
   const parts = Array.from({ length: ROWS }, (_, k) => {
     const text = `INSERT INTO t (k, c, v, w) VALUES (${k}, '${'c'.repeat(1 + (k % 2) * 3_000)}', ${k + 50}, null) USING TTL 1000`;
@@ -67,7 +67,9 @@ function keysOf({ stores }: TestCluster): string[][] {
         (key) => key.slice(0, 6) + key.slice(12),
       );
       const tombstones = keys(tombstoneHead(store.slotFirst), tombstoneHead(store.slotFirst) + END);
-      return [...keys(spaceBytes(TABLE_SPACE_FIRST), END), ...tombstones, ...expiring].sort();
+      return [...keys(spaceBytes(TABLE_SPACE_FIRST), END), ...tombstones, ...expiring]
+        .filter((key) => store.owns(key))
+        .sort();
     }),
   );
 }
@@ -95,7 +97,7 @@ it.each([
     const schema = [...rig.catalog.section(CQL_SECTION).records];
     finishOpenWork(state, schema);
     const items = new RowItems(state, tablesIn(schema), {});
-    const target = new TestCluster(rig, 1, tablets);
+    const target = await startCluster(rig, 1, tablets);
     for (const span of target.tablets) {
       const own = [...items.rows(span), ...items.chores(span)];
       target.storeOf(span.slotFirst).run((transaction) => {

@@ -2,9 +2,8 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { TestTable } from '../rows/rows.test-support.ts';
-import { TestTablet } from '../rows/test-tablet.test-support.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
-import { TestCluster } from './cluster.test-support.ts';
+import { startCluster } from './cluster.test-support.ts';
 
 const ROWS = 30;
 const ELEMENTS = 500;
@@ -14,20 +13,19 @@ afterEach(() => vi.restoreAllMocks());
 it('an index is built a few thousand entries at a time', async () => {
   const rig = await SchemaRig.withKeyspace();
   await rig.run('CREATE TABLE t (k int, c int, s set<int>, PRIMARY KEY (k, c))');
-  const cluster = new TestCluster(rig, 1, 1);
-  const store = cluster.stores[0] as TestTablet;
+  const cluster = await startCluster(rig, 1, 1);
+  const store = cluster.storeOf(0);
   const rows = new TestTable(store, rig.table('t'));
   const s = Array.from({ length: ELEMENTS }, (_, i) => i);
   for (let c = 0; c < ROWS; c += 1) rows.insert(rows.clustering(c), { s });
   await rig.run('CREATE INDEX by_s ON t (s)');
   const puts = vi.spyOn(LeaderTransaction.prototype, 'put');
   const pieces: number[] = [];
-  const { run } = TestTablet.prototype;
-  vi.spyOn(TestTablet.prototype, 'run').mockImplementation(function (this: TestTablet, execute) {
+  const submit = store.replica.submit.bind(store.replica);
+  vi.spyOn(store.replica, 'submit').mockImplementation((operation) => {
     const before = puts.mock.calls.length;
-    const result = run.call(this, execute);
+    submit(operation);
     pieces.push(puts.mock.calls.length - before);
-    return result;
   });
   await cluster.settle(3);
   expect(rig.table('t').indexes[0]?.isReady).toBe(true);

@@ -24,7 +24,7 @@ async function start() {
     door.clock.offset_ms += ms;
     door.clock.monotonicOffset_ms += ms;
   };
-  return { router: door.router, client, batcher, pass };
+  return { rig: door.rig, router: door.router, client, batcher, pass };
 }
 
 it.each([
@@ -66,11 +66,11 @@ it.each([
 });
 
 it('records of deletions go when no late part needs them', async () => {
-  const { router, client, pass } = await start();
+  const { rig, router, client, pass } = await start();
   const count = (): number =>
     router.view().tablets.reduce((sum, { slotFirst }) => {
       const head = recentDeletionsHead(slotFirst);
-      return sum + router.tabletOf(slotFirst).entries(head, afterPrefix(head)).size;
+      return sum + rig.storeOf(slotFirst).entries(head, afterPrefix(head)).size;
     }, 0);
   await client.query(`UPDATE t SET v = 1, l = l + [1], e = e + {1} ${ROW}`);
   expect(count()).toBe(0);

@@ -7,7 +7,7 @@ import { TestTable } from '../rows/rows.test-support.ts';
 import { Space, tabletHead } from '../rows/tablet-keys.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import { SchemaRegistry } from '../schema/schema-registry.ts';
-import { TestCluster } from './cluster.test-support.ts';
+import { keysIn, startCluster, type TestCluster } from './cluster.test-support.ts';
 import { Ending } from './row-context.ts';
 
 let rig: SchemaRig;
@@ -18,8 +18,7 @@ beforeEach(async () => {
 });
 
 const rowsOf = (k: number): TestTable => new TestTable(cluster.storeOf(slotOf(k)), rig.table('t'), [k]);
-const slotOf = (k: number): number =>
-  slotOfKey(new TestTable(cluster.stores[0] as never, rig.table('t'), [k]).partition);
+const slotOf = (k: number): number => slotOfKey(new TestTable(cluster.storeOf(0), rig.table('t'), [k]).partition);
 const write = (...mutations: RowMutation[]): RowWrite => ({ kind: 'write', mutations, conditions: null });
 
 function mutation(k: number, values: Readonly<Record<string, number>>): RowMutation {
@@ -33,7 +32,7 @@ function mutation(k: number, values: Readonly<Record<string, number>>): RowMutat
 
 const inSpace = (space: number): number =>
   cluster.stores
-    .flatMap((store) => [...store.entries().keys()])
+    .flatMap((store) => keysIn(store))
     .filter((key) => Buffer.from(key.slice(0, 4), 'latin1').readUInt32BE(0) === space).length;
 
 /** One key of each tablet. */
@@ -49,7 +48,7 @@ describe('a write that was planned before an index was made', () => {
   it('waits on a leader that lags, and keeps the index', async () => {
     const stale = rig.schema;
     let isStale = true;
-    cluster = new TestCluster(rig, 2, 2, (node) => {
+    cluster = await startCluster(rig, 2, 2, (node) => {
       if (node === 1) return rig.registry;
       return {
         get schema() {
@@ -73,7 +72,7 @@ describe('a write that was planned before an index was made', () => {
   });
 
   it('as part of a logged batch keeps the index', async () => {
-    cluster = new TestCluster(rig, 1, 8);
+    cluster = await startCluster(rig, 1, 8);
     const batch = parts({ v: 7 });
     const done = cluster.node(1).execute({ kind: 'batch', parts: batch }, batch[0]?.slot as number);
     // The first part is done with the log's record; the others follow when that is durable.
@@ -87,7 +86,7 @@ describe('a write that was planned before an index was made', () => {
 });
 
 it('a tablet asks for the schema of its index although the first piece of building it was refused', async () => {
-  cluster = new TestCluster(rig, 1, 1);
+  cluster = await startCluster(rig, 1, 1);
   const { services } = cluster.node(1);
   const store = cluster.stores[0] as never as { run: (execute: (transaction: never) => void) => void };
   const asked: unknown[] = [];
@@ -100,13 +99,13 @@ it('a tablet asks for the schema of its index although the first piece of buildi
 describe('a logged batch whose node is gone', () => {
   /** Logs it on node 2, which is gone before it has sent the other parts. */
   async function interrupted(values: Readonly<Record<string, number>>): Promise<void> {
-    cluster = new TestCluster(rig, 3, 8);
+    cluster = await startCluster(rig, 3, 8);
     const batch = parts(values);
     const slot = batch[0]?.slot as number;
     const log = cluster.tabletOf(slot);
     for (const { id } of cluster.tablets) cluster.setLeader(id, id === log.id ? 2 : 3);
     const lost = cluster.node(1).execute({ kind: 'batch', parts: batch }, slot);
-    while (!cluster.storeOf(slot).wrote) await turn();
+    while (keysIn(cluster.storeOf(slot)).length === 0) await turn();
     cluster.stop(2);
     expect((await lost).ending).toBe(Ending.unknown);
     cluster.clock.now_ms += 1_000;
@@ -148,7 +147,7 @@ describe('a logged batch whose node is gone', () => {
   });
 
   it('of an earlier version, whose record has no time, is carried on', async () => {
-    cluster = new TestCluster(rig, 1, 8);
+    cluster = await startCluster(rig, 1, 8);
     const [, ...others] = parts({ v: 1 });
     const { slotFirst } = cluster.storeOf(others[0]?.slot as number);
     // As 6207b17 wrote it.
@@ -171,7 +170,7 @@ describe('a logged batch whose node is gone', () => {
 });
 
 it('a part that was held up, and left something newer as it is, makes the outcome unknown', async () => {
-  cluster = new TestCluster(rig, 3, 8);
+  cluster = await startCluster(rig, 3, 8);
   const batch = parts({ v: 1 });
   const slot = batch[0]?.slot as number;
   const k = keys()[3] as number;
@@ -180,8 +179,8 @@ it('a part that was held up, and left something newer as it is, makes the outcom
   const waiting = cluster.node(1).execute({ kind: 'batch', parts: batch }, slot);
   const start_ms = cluster.clock.now_ms;
   while (cluster.clock.now_ms < start_ms + 500) await turn();
-  cluster.storeOf(slotOf(k)).run(() => undefined);
   rowsOf(k).insert(rowsOf(k).clustering(0), { v: 2 });
+  await cluster.host.flush();
   cluster.setLeader(held, 3);
   expect((await waiting).ending).toBe(Ending.unknown);
   expect(rowsOf(k).select({ columns: ['v'] })).toEqual([[2]]);
@@ -194,7 +193,7 @@ it('a node that has started while a dropped table was swept asks for no schema t
   rig.registry.follow();
   await rig.change({ type: 'swept', spaces: [space], slots: [[0, 0]] });
   const restarted = new SchemaRegistry(rig.catalog, []);
-  cluster = new TestCluster(rig, 2, 1, (node) => (node === 1 ? restarted : rig.registry));
+  cluster = await startCluster(rig, 2, 1, (node) => (node === 1 ? restarted : rig.registry));
   await cluster.settle(3);
   cluster.setLeader(1, 2);
   expect((await cluster.node(2).execute(write(mutation(1, { v: 1 })), slotOf(1))).error).toBeNull();
@@ -207,7 +206,7 @@ it('progress of a sweep does not shut out a node of the first release, whose ver
   const { space } = rig.table('gone');
   await rig.run('DROP TABLE gone');
   const old = { schema: rig.schema, sweeps: [] };
-  cluster = new TestCluster(rig, 2, 1, (node) => (node === 1 ? rig.registry : old));
+  cluster = await startCluster(rig, 2, 1, (node) => (node === 1 ? rig.registry : old));
   await cluster.node(1).execute(write(mutation(1, { v: 1 })), slotOf(1));
   await rig.change({ type: 'swept', spaces: [space], slots: [[0, 0]] });
   await cluster.settle(3);

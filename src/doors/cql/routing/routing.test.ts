@@ -10,7 +10,7 @@ import { Space } from '../rows/tablet-keys.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import { Native } from '../types/data-type.ts';
 import { doPart } from './batch-log.ts';
-import { TestCluster } from './cluster.test-support.ts';
+import { keysIn, startCluster, type TestCluster } from './cluster.test-support.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import type { PagePosition } from './paged-read.ts';
 import { Ending } from './row-context.ts';
@@ -21,11 +21,11 @@ let cluster: TestCluster;
 beforeEach(async () => {
   rig = await SchemaRig.withKeyspace();
   await rig.run('CREATE TABLE t (k int, c int, v int, l list<int>, PRIMARY KEY (k, c))');
-  cluster = new TestCluster(rig, 3, 8);
+  cluster = await startCluster(rig, 3, 8);
 });
 
 /** Makes commands: reading and writing goes through the cluster. */
-const rowsOf = (k: number): TestTable => new TestTable(cluster.stores[0] as never, rig.table('t'), [k]);
+const rowsOf = (k: number): TestTable => new TestTable(cluster.storeOf(0), rig.table('t'), [k]);
 
 function mutation(k: number, c: number, v: number): RowMutation {
   const rows = rowsOf(k);
@@ -84,7 +84,7 @@ async function all(reads: readonly RowRead[], limit: number): Promise<{ rows: (n
 
 const batchesLeft = (): number =>
   cluster.stores.reduce((sum, store) => {
-    const keys = [...store.entries().keys()];
+    const keys = keysIn(store);
     return (
       sum + keys.filter((key) => key.charCodeAt(SPACE_BYTES - 1) === Space.batchLog && key.startsWith('\0\0\0')).length
     );
@@ -143,7 +143,7 @@ describe('a row operation', () => {
     const store = cluster.storeOf(slotOf(k));
     cluster.setLeader(cluster.tabletOf(slotOf(k)).id, 2);
     let attempts = 0;
-    vi.spyOn(store.store, 'scan').mockImplementation(() => {
+    vi.spyOn(store.replica.overlay, 'scan').mockImplementation(() => {
       attempts += 1;
       throw new RangeError('a defect');
     });
@@ -156,14 +156,14 @@ describe('a row operation', () => {
     const bad = { ...other, changes: [{ ...other.changes[0], clustering: null, collections: [{ kind: 'remove' }] }] };
     const half = await cluster.node(2).execute(write(one, bad as never), slotOf(k));
     expect(half.error?.code).toBe(ErrorCode.serverError);
-    expect(store.entries().size).toBe(0);
+    expect(keysIn(store).length).toBe(0);
     expect((await cluster.node(1).execute(write(mutation(k, 0, 1)), slotOf(k))).ending).toBe(Ending.done);
   });
 
   it('is evaluated only by a leader that has the schema which its tablet asks for', async () => {
     const stale = { schema: rig.schema, sweeps: [] };
     let isStale = true;
-    cluster = new TestCluster(rig, 2, 2, (node) =>
+    cluster = await startCluster(rig, 2, 2, (node) =>
       node === 2
         ? {
             get schema() {
@@ -181,8 +181,7 @@ describe('a row operation', () => {
     await cluster.settle(3);
     const store = cluster.storeOf(slotOf(1));
     const ofSpace = (space: number): number =>
-      [...store.entries().keys()].filter((key) => Buffer.from(key.slice(0, 4), 'latin1').readUInt32BE(0) === space)
-        .length;
+      keysIn(store).filter((key) => Buffer.from(key.slice(0, 4), 'latin1').readUInt32BE(0) === space).length;
     expect(ofSpace(rig.table('t').space)).toBe(0);
     isStale = false;
     expect((await waiting).ending).toBe(Ending.done);
@@ -339,7 +338,7 @@ describe('a logged batch', () => {
   it('happens once or not at all, whatever is lost, refused or stopped', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.integer({ min: 0, max: 99 }), { minLength: 200, maxLength: 400 }), async (luck) => {
-        cluster = new TestCluster(rig, 3, 8);
+        cluster = await startCluster(rig, 3, 8);
         let at = 0;
         const next = (): number => luck[at++ % luck.length] as number;
         cluster.isLost = () => next() < 10;
@@ -392,9 +391,7 @@ describe('a logged batch', () => {
     };
     for (let n = 1; n <= 100; n += 1) expect(send(n, 1)).toBe(true);
     expect(send(101, 101)).toBe(true);
-    const notes = [...store.entries().keys()].filter((key) =>
-      key.startsWith(`\0\0\0${String.fromCharCode(Space.appliedBatches)}`),
-    );
+    const notes = keysIn(store).filter((key) => key.startsWith(`\0\0\0${String.fromCharCode(Space.appliedBatches)}`));
     // Notes of the last part, and of what is not open any more.
     expect(notes.length).toBe(2);
     for (const n of [1, 50, 100, 101]) expect(send(n, 1)).toBe(false);
@@ -407,9 +404,7 @@ describe('a logged batch', () => {
     await cluster.settle(2);
     for (const list of lists()) expect(list.length).toBe(200);
     for (const store of cluster.stores) {
-      const notes = [...store.entries().keys()].filter((key) =>
-        key.startsWith(`\0\0\0${String.fromCharCode(Space.appliedBatches)}`),
-      );
+      const notes = keysIn(store).filter((key) => key.startsWith(`\0\0\0${String.fromCharCode(Space.appliedBatches)}`));
       expect(notes.length).toBeLessThan(70);
     }
   });
@@ -454,8 +449,7 @@ describe('the background', () => {
     await cluster.node(1).execute(write(mutation(1, 3, 3)), slotOf(1));
     const indexSpace = rig.table('t').indexes[0]?.space as number;
     const entries = (): number =>
-      [...store.entries().keys()].filter((key) => Buffer.from(key.slice(0, 4), 'latin1').readUInt32BE(0) === indexSpace)
-        .length;
+      keysIn(store).filter((key) => Buffer.from(key.slice(0, 4), 'latin1').readUInt32BE(0) === indexSpace).length;
     expect(entries()).toBeGreaterThan(5_000);
     await cluster.settle(10);
     expect(entries()).toBe(1);
@@ -493,7 +487,7 @@ describe('the background', () => {
     await rig.run('DROP TABLE t');
     await cluster.settle(5);
     for (const store of cluster.stores) {
-      for (const key of store.entries().keys()) expect(key.charCodeAt(SPACE_BYTES - 1)).toBe(Space.records);
+      for (const key of keysIn(store)) expect(key.charCodeAt(SPACE_BYTES - 1)).toBe(Space.records);
     }
   });
 });

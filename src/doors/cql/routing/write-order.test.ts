@@ -15,7 +15,7 @@ const EARLIER_RELEASE: StoredData = { records: [], keys: [] };
 async function start(stored?: StoredData) {
   const door = await startDoor(4, stored);
   onTestFinished(() => door.stop());
-  const { router, clock } = door;
+  const { rig, router, clock } = door;
   const connect = async () => {
     const client = await door.connect();
     await client.query(
@@ -28,13 +28,14 @@ async function start(stored?: StoredData) {
   await client.query('CREATE TABLE t (k int, c int, v int, e set<int>, PRIMARY KEY (k, c))');
   const keysIn = (head: (slot: number) => string): number =>
     router.view().tablets.reduce((sum, { slotFirst }) => {
-      const keys = router.tabletOf(slotFirst).entries(head(slotFirst), `${head(slotFirst)}\xff`);
+      const keys = rig.storeOf(slotFirst).entries(head(slotFirst), `${head(slotFirst)}\xff`);
       return sum + keys.size;
     }, 0);
   const submit = router.submit.bind(router);
   return {
     door: door.door,
     clock,
+    rig,
     router,
     client,
     connect,
@@ -172,21 +173,18 @@ describe('tombstones', () => {
   });
 
   it('cost reads nothing, and a write no more than a few keys', async () => {
-    const { client, router, rows } = await start();
+    const { client, rig, rows } = await start();
     for (let c = 0; c < 900; c += 3) {
       await client.batch(
         [`DELETE FROM t WHERE k = 1 AND c = ${c}`, `DELETE FROM t WHERE k = 1 AND c > ${c} AND c < ${c + 2}`],
         200,
       );
     }
-    const tablets = router.view().tablets.map(({ slotFirst }) => router.tabletOf(slotFirst));
-    for (const tablet of tablets) {
-      tablet.flush();
-      tablet.store.scanned = 0;
-    }
+    await rig.host.flush();
+    rig.host.store.scanned = 0;
     await client.query('UPDATE t SET v = 1 WHERE k = 1 AND c IN (450, 451, 452)', 100);
     expect(await rows('SELECT c FROM t')).toEqual(['= 452']);
-    expect(tablets.reduce((sum, { store }) => sum + store.scanned, 0)).toBeLessThan(50);
+    expect(rig.host.store.scanned).toBeLessThan(50);
   });
 
   it('of a long range leave the rows in it that are newer', async () => {
@@ -211,34 +209,35 @@ describe('a large partition', () => {
 
   async function filled() {
     const started = await start();
-    const { client, router, now_us, pass } = started;
+    const { client, rig, now_us, pass } = started;
     await client.query(
       `UPDATE t SET v = 1 WHERE k = 1 AND c IN (${Array.from({ length: ROWS }, (_, c) => c)})`,
       now_us(),
     );
     await client.query('DELETE FROM t WHERE k = 1 AND c < 0');
     pass(HOUR_MS);
-    const tablets = router.view().tablets.map(({ slotFirst }) => router.tabletOf(slotFirst));
-    for (const tablet of tablets) {
-      tablet.flush();
-      tablet.store.scanned = 0;
-    }
-    return { ...started, tablets };
+    const elect = (): Promise<void> => {
+      for (const { id } of rig.tablets) rig.setLeader(id, 1);
+      return rig.elected();
+    };
+    await rig.host.flush();
+    rig.host.store.scanned = 0;
+    return { ...started, elect };
   }
 
   it.each(['with', 'without'])('is deleted without being read, %s a stamp', async (kind) => {
-    const { client, rows, tablets, now_us } = await filled();
+    const { client, rows, rig, now_us } = await filled();
     await client.query('DELETE FROM t WHERE k = 1', kind === 'with' ? now_us() - 5_000 : undefined);
-    expect(tablets.reduce((sum, { store }) => sum + store.scanned, 0)).toBeLessThan(ROWS);
+    expect(rig.host.store.scanned).toBeLessThan(ROWS);
     expect(await rows()).toEqual([]);
   });
 
   it('is read once by a deletion without a stamp when its leader is new', async () => {
-    const { client, rows, tablets, now_us } = await filled();
+    const { client, rows, rig, elect, now_us } = await filled();
     await client.query(`UPDATE t SET v = 2 WHERE k = 1 AND c = ${ROWS - 1}`, now_us() + 50_000_000);
-    for (const tablet of tablets) tablet.beginTerm(2);
+    await elect();
     await client.query('DELETE FROM t WHERE k = 1');
-    expect(tablets.reduce((sum, { store }) => sum + store.scanned, 0)).toBeLessThan(1.5 * ROWS);
+    expect(rig.host.store.scanned).toBeLessThan(1.5 * ROWS);
     expect(await rows()).toEqual([]);
   });
 
@@ -251,11 +250,11 @@ describe('a large partition', () => {
   it.each(['recent', 'of an earlier leader', 'far ahead'])(
     'keeps a row that is newer than its deletion: %s',
     async (how) => {
-      const { client, rows, tablets, now_us, pass } = await filled();
+      const { client, rows, elect, now_us, pass } = await filled();
       const last = `WHERE k = 1 AND c = ${ROWS - 1}`;
       if (how === 'far ahead') await client.query(`UPDATE t USING TIMESTAMP ${now_us() * 2} SET v = 2 ${last}`);
       else await client.query(`UPDATE t SET v = 2 ${last}`, now_us() + 50_000_000);
-      if (how === 'of an earlier leader') for (const tablet of tablets) tablet.beginTerm(2);
+      if (how === 'of an earlier leader') await elect();
       pass(1_000);
       await client.query('DELETE FROM t WHERE k = 1', now_us());
       expect(await rows('SELECT v FROM t')).toEqual(['= 2']);

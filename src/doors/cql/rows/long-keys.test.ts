@@ -1,8 +1,10 @@
 /** Long keys beside a plain map, and through the door. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { runStep } from '../conformance/script.test-support.ts';
 import { startDoor } from '../conformance/test-door.test-support.ts';
+import { keysIn } from '../routing/cluster.test-support.ts';
 import { LongKeys, STEM_BYTES } from './long-keys.ts';
 import { tabletHead } from './tablet-keys.ts';
 import { TestTablet } from './test-tablet.test-support.ts';
@@ -66,8 +68,7 @@ it('keys of 64 KB are written, ordered, indexed, put into views, expired and swe
     'error 2200 Key length of 65536 is longer than maximum of 65535',
   ]);
   const stored = (): number =>
-    [0, 16_383].flatMap((slot) => [...door.router.tabletOf(slot).entries().keys()]).filter(({ length }) => length > 20)
-      .length;
+    [0, 16_383].flatMap((slot) => keysIn(door.rig.storeOf(slot))).filter(({ length }) => length > 20).length;
   const before = stored();
   door.clock.offset_ms += 1_500_000;
   await expect.poll(stored, patient).toBeLessThan(before - 50);

@@ -26,7 +26,7 @@ async function swept(): Promise<void> {
     () => {
       for (const { slotFirst } of door.router.view().tablets) {
         const head = `${tabletHead(Space.records, slotFirst)}k`;
-        expect(door.router.tabletOf(slotFirst).entries(head, `${head}\xff`).size).toBe(4);
+        expect(door.rig.storeOf(slotFirst).entries(head, `${head}\xff`).size).toBe(4);
       }
     },
     { timeout: 20_000 },

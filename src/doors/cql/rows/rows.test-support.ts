@@ -138,11 +138,11 @@ export interface SelectOptions {
 }
 
 export class TestTable {
-  readonly tablet: TestTablet;
+  readonly tablet: Pick<TestTablet, 'run' | 'slotFirst'>;
   readonly table: Table;
   readonly #key: readonly Value[] | undefined;
 
-  constructor(tablet: TestTablet, table: Table, key?: readonly Value[]) {
+  constructor(tablet: Pick<TestTablet, 'run' | 'slotFirst'>, table: Table, key?: readonly Value[]) {
     this.tablet = tablet;
     this.table = table;
     this.#key = key;

@@ -28,7 +28,7 @@ test('they are found when the sweep has been there', async () => {
   const index = '\x00\x00\x01\x01';
   const entries = door.router
     .view()
-    .tablets.flatMap(({ slotFirst }) => [...door.router.tabletOf(slotFirst).entries(index, `${index}\xff`).keys()]);
+    .tablets.flatMap(({ slotFirst }) => [...door.rig.storeOf(slotFirst).entries(index, `${index}\xff`).keys()]);
   expect(entries.length).toBe(5);
   expect(entries.filter((key) => key.endsWith('\x00'))).toEqual([]);
   await client.query('DELETE s FROM t WHERE p = 3 AND q = 7');

@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../../base/clock.ts';
 import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
 import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../../../storage/ordered-store.ts';
 import { Overlay } from '../../../storage/overlay.ts';
-import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../../tablet/operation.ts';
+import { RefusedError, type Transaction } from '../../../tablet/operation.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 
 import { recentDeletionsHead } from './tablet-keys.ts';
@@ -93,23 +93,6 @@ export class TestTablet {
         this.overlay.commit(batch, this.#index);
       }
     }
-  }
-
-  /** As a tablet does it: false when the operation was refused, and is told so. */
-  evaluates(operation: TabletOperation): boolean {
-    try {
-      this.run((transaction) => operation.execute(transaction));
-      return true;
-    } catch (error) {
-      if (!(error instanceof RefusedError)) throw error;
-      operation.complete(Outcome.refused);
-      return false;
-    }
-  }
-
-  /** Whether the operation that ran last has written. */
-  get wrote(): boolean {
-    return this.#transaction.wrote;
   }
 
   /** Moves everything down to the store. */

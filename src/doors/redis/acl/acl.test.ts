@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { silentLogger } from '../../../base/log.ts';
+import { TestClock } from '../../../base/test-clock.test-support.ts';
 import { AccessControl } from '../../../cluster/access/access-control.ts';
 import { ACCESS_SECTION, putInitialAccess } from '../../../cluster/access/access-records.ts';
 import { newRole } from '../../../cluster/access/role.ts';
@@ -9,7 +10,6 @@ import type { CatalogRecords } from '../../../cluster/catalog/catalog-store.ts';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
-import { TestClock } from '../single-node-router.test-support.ts';
 
 let doors: TestDoors;
 let access: AccessControl;

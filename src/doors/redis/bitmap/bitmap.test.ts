@@ -26,9 +26,8 @@ describe('bitmaps', () => {
   });
 
   test('that a bit does not change are not written', async () => {
-    const { map } = doors.cluster;
     // The stamp in a value's header is another one after every write.
-    const values = (): (string | undefined)[] => [...map.keys()].map((key) => map.get(key)?.toString('hex'));
+    const values = (): string[] => [...doors.cluster.entries().values()].map((value) => value.toString('hex'));
     await client.line('SETBIT a 7 1');
     const before = values();
     expect(await client.line('SETBIT a 7 1')).toBe(1);

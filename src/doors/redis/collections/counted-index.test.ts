@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { TestClock, TestCluster } from '../single-node-router.test-support.ts';
+import { openTransaction } from '../../../tablet/transactions.test-support.ts';
 import { CountedIndex, FAN_MAX, LEAF_MAX } from './counted-index.ts';
 import { ElementSpace } from './element-space.ts';
 import { IndexTree } from './index-cache.ts';
@@ -18,7 +18,7 @@ class Pair {
   moves = 0;
 
   constructor() {
-    const transaction = new TestCluster({ clock: new TestClock(), nodes: 1, tablets: 1 }).transaction();
+    const transaction = openTransaction();
     const counting: Transaction = {
       now_ms: 0,
       term: 1,

@@ -309,7 +309,7 @@ describe('a list', () => {
     const found: string[] = [];
     list.visit(0, false, (buffer, start, end) => found.push(textOf(buffer, start, end)) > 0);
     expect(found).toEqual(model);
-    const longest = Math.max(...rig.cluster.map.keys().map((key) => key.length));
+    const longest = Math.max(...rig.keys().map((key) => key.length));
     expect(longest).toBeLessThan(700);
   });
 });

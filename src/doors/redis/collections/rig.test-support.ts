@@ -1,6 +1,6 @@
-/** Collections over an in-memory map, without a door: each step is a transaction of its own. */
+/** Collections over a tablet's overlay, without a door: each step is a transaction of its own. */
+import { openTransaction } from '../../../tablet/transactions.test-support.ts';
 import { Keyspace } from '../keys/keyspace.ts';
-import { TestClock, TestCluster } from '../single-node-router.test-support.ts';
 import type { CollectionContext } from './collection.ts';
 import type { CollectionLimits } from './limits.ts';
 
@@ -23,8 +23,7 @@ export const PACKED_LIMITS = [
 ] as const;
 
 export class CollectionRig implements CollectionContext {
-  readonly clock = new TestClock();
-  readonly cluster = new TestCluster({ clock: this.clock, nodes: 1, tablets: 1 });
+  readonly #transaction = openTransaction();
   readonly keyspace = new Keyspace();
   readonly limits: CollectionLimits;
   now_ms = 1_000_000;
@@ -36,25 +35,19 @@ export class CollectionRig implements CollectionContext {
 
   /** Begins a transaction. */
   begin(): this {
-    const transaction = this.cluster.transaction();
     this.#sequence += 1;
-    this.keyspace.bind({
-      now_ms: this.now_ms,
-      term: 1,
-      sequence: this.#sequence,
-      get: (key) => transaction.get(key),
-      put: (key, value) => transaction.put(key, value),
-      delete: (key) => transaction.delete(key),
-      deleteRange: (lo, hi) => transaction.deleteRange(lo, hi),
-      scan: (lo, hi, reverse, visit) => transaction.scan(lo, hi, reverse, visit),
-      count: (lo, hi) => transaction.count(lo, hi),
-      keyAt: (lo, hi, index) => transaction.keyAt(lo, hi, index),
-    });
+    this.keyspace.bind({ ...this.#transaction, now_ms: this.now_ms, sequence: this.#sequence });
     return this;
   }
 
-  /** Keys of the map that are elements. */
+  keys(): string[] {
+    const keys: string[] = [];
+    this.#transaction.scan('', '\xff', false, (key) => keys.push(key) > 0);
+    return keys;
+  }
+
+  /** Keys of the tablet that are elements. */
   elementCount(): number {
-    return this.cluster.map.keys().filter((key) => key.charCodeAt(3) === 0 && key[6] === 'e').length;
+    return this.keys().filter((key) => key.charCodeAt(3) === 0 && key[6] === 'e').length;
   }
 }

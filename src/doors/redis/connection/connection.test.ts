@@ -47,9 +47,9 @@ describe('a connection', () => {
     });
     const perTurn = new Map<number, number>();
     const run = doors.cluster.run.bind(doors.cluster);
-    vi.spyOn(doors.cluster, 'run').mockImplementation((operation) => {
+    vi.spyOn(doors.cluster, 'run').mockImplementation((router, replica, operation) => {
       if (operation instanceof CommandOperation) perTurn.set(turn, (perTurn.get(turn) ?? 0) + 1);
-      run(operation);
+      run(router, replica, operation);
     });
     const clients = [client, await doors.single()];
     const rounds = 4;

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
+import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { Ending, encodeAnswer } from '../../common/leader-operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { Keyspace } from '../keys/keyspace.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
-import type { TestRouter } from '../single-node-router.test-support.ts';
 import { EMPTY_BYTES } from './memory-meter.ts';
 import { Segment, Usage } from './segment.ts';
 
@@ -83,7 +83,7 @@ test('evictions are announced and counted, and leave no element behind', async (
   await shrinkTo(2_000);
   expect(String(await listener.next())).toMatch(/:evicted\s+\$5\s+large/);
   expect(doors.doors.reduce((sum, door) => sum + door.statistics.evictedKeys, 0)).toBe(1);
-  await expect.poll(() => doors.cluster.map.size, PATIENCE).toBe(0);
+  await expect.poll(() => doors.cluster.entries().size, PATIENCE).toBe(0);
 });
 
 test('writers that outrun the evictor make room themselves', async () => {
@@ -140,11 +140,14 @@ test('OBJECT FREQ and IDLETIME count uses, and not inspections', async () => {
 });
 
 test('a recount follows the changes on both sides of its cursor', async () => {
+  await doors.stop();
+  doors = await startDoors(1, 1);
+  client = await doors.single();
   await client.line('DEBUG POPULATE 1000');
   const segment = new Segment({ first: 0, last: 16_383 }, new Usage());
   const keyspace = new Keyspace();
   keyspace.observer = segment;
-  keyspace.bind(doors.cluster.transaction());
+  keyspace.bind(doors.cluster.storeOf(0).transaction());
   const names = await keys('*');
   while (segment.recount(keyspace)) {
     for (const key of names.filter((_, index) => index % 7 === 0)) keyspace.remove(slotOfString(key), key);
@@ -163,7 +166,7 @@ test('an excess is evicted once although reports of sizes fail', async () => {
   await client.last('CONFIG SET maxmemory-policy allkeys-lru|SELECT 3|DEBUG POPULATE 500 k 900');
   client = await doors.single(1);
   await expect.poll(used, PATIENCE).toBe(await trueSize());
-  const router = doors.cluster.routers[0] as TestRouter;
+  const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);
   let failed = 0;
   vi.spyOn(router, 'call').mockImplementation((node, service, request, onReply) => {

@@ -30,7 +30,7 @@ test('databases are apart, and only FLUSHALL empties all', async () => {
   expect(await last('RESET|GET k')).toBe('0');
   expect(String(await last('FLUSHDB|INFO keyspace')).match(/db\d+:keys=1,/g)).toHaveLength(14);
   await last('SELECT 3|FLUSHALL');
-  expect(doors.cluster.map.size).toBe(0);
+  expect(doors.cluster.entries().size).toBe(0);
 });
 
 test('keys of a database above 0 go together without hash tags', async () => {
@@ -85,7 +85,7 @@ test.each([0, 5])('long keys are listed, renamed and expired in database %i, and
   expect(((await last('KEYS *')) as string[]).sort()).toEqual(keys.sort());
   expect(await last(`XRANGE ${long}a - +`)).toEqual([['2-0', ['f', 'v']]]);
   doors.clock.offset_ms = 2_000_000;
-  await expect.poll(() => doors.cluster.map.size, { timeout: 15_000 }).toBe(0);
+  await expect.poll(() => doors.cluster.entries().size, { timeout: 15_000 }).toBe(0);
 });
 
 test('a key above the limit is refused', async () => {
@@ -154,7 +154,7 @@ test('a node that has missed a SWAPDB cannot write', async () => {
   const stale = encodeRequest(Request.of('SET', 'k', 'v'), slotOfDatabase(1), false);
   const reply = await new Promise((resolve) => doors.cluster.routers[1]?.call(1, Service.redisCommand, stale, resolve));
   expect(String(reply)).toContain('TRYAGAIN databases were swapped');
-  expect(doors.cluster.map.size).toBe(0);
+  expect(doors.cluster.entries().size).toBe(0);
 });
 
 test('what a node of 0.1 would misread waits for the upgrade', async () => {
@@ -162,7 +162,7 @@ test('what a node of 0.1 would misread waits for the upgrade', async () => {
   doors.cluster.version += 1;
   const lines = `SELECT 1|MOVE a 1|COPY a b DB 1|SWAPDB 0 1|SET ${'k'.repeat(2_000)} v|XADD s * f v|XGROUP CREATE s g 0 MKSTREAM|CONFIG SET maxmemory 1gb|CLIENT TRACKING ON`;
   for (const line of lines.split('|')) expect(await last(line), line).toMatch(/^-ERR .* cannot be used until .* n3$/);
-  expect(doors.cluster.map.size).toBe(0);
+  expect(doors.cluster.entries().size).toBe(0);
   expect(await last('CONFIG SET maxmemory 0')).toBe('OK');
   expect(await last('SET a 1|INFO keyspace')).toContain('db0:keys=1,');
 });
@@ -173,14 +173,16 @@ test('after SWAPDB no master scans the former database 0', async () => {
 });
 
 test('a blocked client that wakes as its node learns of a SWAPDB stays out of its former database', async () => {
+  // On its own node, so that it runs again in the turn of the swap.
+  doors.cluster.setLeader(doors.cluster.tabletOf(slotOfString('l')).id, 1);
+  await doors.cluster.elected();
   const popped = last('BLPOP l 0');
   const connection = () => doors.doors[0]?.clients.all()[0] as Connection;
   await expect.poll(() => connection()?.blocked?.isWaiting, { timeout: 15_000 }).toBe(true);
   const { door } = connection();
   await door.executor.databases.swap(0, 2);
-  doors.cluster.setLeader(doors.cluster.tabletOf(slotOfString('l')).id, 1);
   const pushed = askLeader(door, slotOfString('l'), 'RPUSH', 'l', 'x');
-  connection().blocked?.checkLeader();
+  connection().blocked?.wake();
   await pushed;
   expect(await popped).toMatch(/^-TRYAGAIN/);
   expect(await last('SELECT 2|LLEN l')).toBe(1);

@@ -30,7 +30,7 @@ function checkInvariants(): void {
   /** Collections that have elements, and those that metadata or the reclaim queue names. */
   const owned = new Set<string>();
   const owners = new Set<string>();
-  const { map } = doors.cluster;
+  const map = doors.cluster.entries();
   for (const key of map.keys()) {
     if (key.charCodeAt(3) !== 0) continue;
     const slot = slotOfKey(key);
@@ -95,7 +95,7 @@ describe('the keyspace', () => {
           checkInvariants();
         }
         await client.call('FLUSHALL');
-        expect(doors.cluster.map.size).toBe(0);
+        expect(doors.cluster.entries().size).toBe(0);
       }),
       { numRuns: 40 },
     );

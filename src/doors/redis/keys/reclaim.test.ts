@@ -28,7 +28,7 @@ async function fill(name: string, key: string, count: number): Promise<void> {
 }
 
 function stored(): { elements: number; reclaim: number; all: number } {
-  const keys = doors.cluster.map.keys();
+  const keys = [...doors.cluster.entries().keys()];
   return {
     elements: keys.filter((key) => key.charCodeAt(3) === 0 && key[6] === 'e').length,
     reclaim: keys.filter((key) => key >= reclaimRangeStart(0) && key < reclaimRangeEnd(16_383)).length,
@@ -42,9 +42,9 @@ function sweep(): { slices: number; largest: number } {
   let slices = 0;
   let largest = 0;
   for (let more = true; more; slices += 1) {
-    const before = doors.cluster.map.size;
-    reclaim.run(doors.cluster.transaction());
-    largest = Math.max(largest, before - doors.cluster.map.size);
+    const before = doors.cluster.entries().size;
+    reclaim.run(doors.cluster.storeOf(0).transaction());
+    largest = Math.max(largest, before - doors.cluster.entries().size);
     more = reclaim.settle(true);
   }
   return { slices, largest };
@@ -54,18 +54,17 @@ describe('a large collection that is gone', () => {
   test.each(['SADD', 'HSET', 'ZADD', 'RPUSH'])('leaves one entry, and its elements go in slices: %s', async (name) => {
     await fill(name, 'k', 3_000);
     expect(stored().elements).toBeGreaterThan(3_000);
-    const { map } = doors.cluster;
-    const before = map.size;
+    const before = stored().all;
     expect(await client.line('DEL k')).toBe(1);
     // Metadata and count are gone, the reclaim entry is new: nothing else was touched.
-    expect(before - map.size).toBe(1);
+    expect(before - stored().all).toBe(1);
     expect(await client.line('EXISTS k')).toBe(0);
     expect(await client.line('DBSIZE')).toBe(0);
     expect(await client.line('SCAN 0')).toEqual(['0', []]);
     const { slices, largest } = sweep();
     expect(slices).toBeGreaterThan(6);
     expect(largest).toBeLessThanOrEqual(SLICE_ELEMENTS + 1);
-    expect(map.size).toBe(0);
+    expect(stored().all).toBe(0);
   });
 
   test('is not seen by the key that is made again meanwhile', async () => {
@@ -114,25 +113,25 @@ describe('a large collection that is gone', () => {
     await fill('SADD', 'j', 500);
     await client.line('DEL j');
     await client.line('FLUSHALL');
-    expect(doors.cluster.map.size).toBe(0);
+    expect(doors.cluster.entries().size).toBe(0);
   });
 
   test('is looked at from its start after a slice whose outcome is not known', async () => {
     await fill('SADD', 'k', 2_000);
     await client.line('DEL k');
     const reclaim = new ReclaimSweep({ slotFirst: 0, slotLast: 16_383 });
-    reclaim.run(doors.cluster.transaction());
+    reclaim.run(doors.cluster.storeOf(0).transaction());
     expect(reclaim.settle(true)).toBe(true);
     reclaim.run({
       ...silent(),
-      scan: (lo, hi, reverse, visit) => doors.cluster.transaction().scan(lo, hi, reverse, visit),
+      scan: (lo, hi, reverse, visit) => doors.cluster.storeOf(0).transaction().scan(lo, hi, reverse, visit),
     });
     expect(reclaim.settle(false)).toBe(false);
     while (true) {
-      reclaim.run(doors.cluster.transaction());
+      reclaim.run(doors.cluster.storeOf(0).transaction());
       if (!reclaim.settle(true)) break;
     }
-    expect(doors.cluster.map.size).toBe(0);
+    expect(doors.cluster.entries().size).toBe(0);
   });
 });
 
@@ -169,7 +168,7 @@ test('the background removes the elements of what is gone, and fields and keys t
   expect(await connection.line('HLEN small')).toBe(1);
   expect(await connection.line('HGETALL small')).toEqual(['stays', '1']);
   // metadata and count of `small`.
-  await expect.poll(() => others.cluster.map.size, { timeout: 10_000 }).toBe(2);
+  await expect.poll(() => others.cluster.entries().size, { timeout: 10_000 }).toBe(2);
   expect(await connection.line('DBSIZE')).toBe(1);
   await others.stop();
 });

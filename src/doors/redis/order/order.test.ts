@@ -1,11 +1,11 @@
 /** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis-order.test.ts. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { slotOf } from '../protocol/slot.ts';
+import { slotOf, slotOfString } from '../protocol/slot.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
-import type { TestRouter } from '../single-node-router.test-support.ts';
 
 let doors: TestDoors;
 beforeEach(async () => {
@@ -69,7 +69,7 @@ test('commands behind one that finds no leader fail with it, instead of waiting 
 
 test.each(['GET a', 'MGET a a'])('who sees a later write of a window waits for the earlier one: %s', async (read) => {
   const [writer, reader] = [await doors.single(1), await doors.single(2)];
-  const router = doors.cluster.routers[0] as TestRouter;
+  const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);
   const delayed: (() => void)[] = [];
   router.call = (node, service, request, onReply) => {
@@ -88,12 +88,13 @@ test.each(['GET a', 'MGET a a'])('who sees a later write of a window waits for t
 async function intercept(client: RawClient, lines: string) {
   await client.line('SET b 0');
   await client.line('READONLY');
-  const router = doors.cluster.routers[0] as TestRouter;
+  const router = doors.cluster.routers[0] as RigRouter;
   const submit = router.submit.bind(router);
   const operations: RoutedOperation[] = [];
   router.submit = (operation) => {
     operations.push(operation);
-    if (!operation.staleRead) operation.execute(doors.cluster.transaction());
+    if (!operation.staleRead)
+      doors.cluster.storeOf(operation.slot).run((transaction) => operation.execute(transaction));
   };
   const replies = pipeline(client, lines);
   await expect.poll(() => operations.length).toBe(lines.split('|').length);
@@ -110,7 +111,7 @@ test('a read of a replica that has waited in the router is repeated behind a wri
 
 test('a read that finds its replica damaged is tried again', async () => {
   const { operations, replies } = await intercept(await doors.single(), 'GET a');
-  operations[0]?.execute(doors.cluster.transaction());
+  doors.cluster.storeOf(slotOfString('a')).run((transaction) => operations[0]?.execute(transaction));
   operations[0]?.elsewhere(2);
   expect(await replies).toEqual([null]);
 });

@@ -1,8 +1,8 @@
 /** Node 1 publishes and dies, node 2 has the subscriber, node 3 looks on. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, type RawClient } from '../raw-client.test-support.ts';
-import type { TestRouter } from '../single-node-router.test-support.ts';
 
 let doors: TestDoors;
 let publisher: RawClient;
@@ -15,7 +15,7 @@ beforeEach(async () => {
   [publisher, listener] = [await doors.single(1), await doors.single(2)];
   await listener.line('SUBSCRIBE c');
   cut = new Set();
-  const router = doors.cluster.routers[0] as TestRouter;
+  const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);
   router.call = (node, service, request, onReply) => {
     if (cut.has(node)) setImmediate(() => onReply(null, false));
@@ -40,7 +40,7 @@ test('a subscriber is closed when a node dies with a message that it has acknowl
 
 test('and when it dies between a write and its message', { timeout: 20_000 }, async () => {
   doors.cluster.setLeader(1, 1);
-  const router = doors.cluster.routers[0] as TestRouter;
+  const router = doors.cluster.routers[0] as RigRouter;
   const submit = router.submit.bind(router);
   router.submit = (operation) => {
     operation.complete = kill;

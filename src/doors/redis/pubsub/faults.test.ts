@@ -1,8 +1,9 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { TestClock } from '../../../base/test-clock.test-support.ts';
+import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
-import { TestClock, type TestRouter } from '../single-node-router.test-support.ts';
 import { Heard } from './listeners.ts';
 import { BATCH_SPAN_MS } from './outbox.ts';
 import { PubSub } from './pubsub.ts';
@@ -29,7 +30,7 @@ test('nor are those that a node had before it was restarted', async ({ onTestFin
   await doors.doors[1]?.stop();
   await listener.closed;
   doors.cluster.unreachable.clear();
-  const restarted = new PubSub(doors.cluster.routers[1] as TestRouter, doors.clock, 'next life');
+  const restarted = new PubSub(doors.cluster.routers[1] as RigRouter, doors.clock, 'next life');
   restarted.start();
   onTestFinished(() => restarted.stop());
   await expect.poll(() => publisher.line('PUBSUB NUMSUB c'), PATIENCE).toEqual(['c', 0]);
@@ -60,7 +61,7 @@ test('a message does not overtake the write that was sent before it', async () =
 });
 
 test('a batch whose answer was lost is delivered once', async () => {
-  const router = doors.cluster.routers[0] as TestRouter;
+  const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);
   router.call = (node, service, request, onReply) => {
     router.call = call;
@@ -90,7 +91,7 @@ test('and when a message that was kept for its node would come behind a later on
 });
 
 test('and when a message was under way for so long that a later one has passed it', async () => {
-  const router = doors.cluster.routers[0] as TestRouter;
+  const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);
   let arrive = () => {};
   router.call = (node, service, request, onReply) => {
@@ -113,7 +114,7 @@ test('a node that was restarted passes over what was kept for its last run', asy
   // Its subscribers come when the stale batch is complete.
   const kept_ms = clock.monotonic_ms();
   await expect.poll(() => clock.monotonic_ms() - kept_ms, PATIENCE).toBeGreaterThan(2 * BATCH_SPAN_MS);
-  const restarted = new PubSub(doors.cluster.routers[1] as TestRouter, clock, 'next life');
+  const restarted = new PubSub(doors.cluster.routers[1] as RigRouter, clock, 'next life');
   onTestFinished(() => restarted.stop());
   const heard: string[] = [];
   restarted.listeners.add('channel', 'c', {

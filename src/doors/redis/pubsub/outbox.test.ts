@@ -1,14 +1,15 @@
 import { expect, test } from 'vitest';
+import { TestClock } from '../../../base/test-clock.test-support.ts';
+import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { Service } from '../../../cluster/view.ts';
 import { startDoors } from '../door.test-support.ts';
-import { TestClock, type TestRouter } from '../single-node-router.test-support.ts';
 import { Debts } from './debts.ts';
 import { BATCH_SPAN_MS, Outbox } from './outbox.ts';
 
 test('a sender does not wait for a round trip per message of a long absence', async ({ onTestFinished }) => {
   const doors = await startDoors(2, 1);
   onTestFinished(() => doors.stop());
-  const router = doors.cluster.routers[0] as TestRouter;
+  const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);
   let calls = 0;
   router.call = (node, service, request, onReply) => {

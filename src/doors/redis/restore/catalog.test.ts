@@ -42,7 +42,7 @@ test('eviction waits for the end of a restore', async () => {
   await replace(BACKUP_SECTION, { [RESTORE_KEY]: { plan: { isWhole: true } } });
   await replace(SETTINGS_SECTION, { maxmemory: '1', 'maxmemory-policy': 'allkeys-lru' });
   for (let round = 0; round < 5; round += 1) await new Promise<void>((resolve) => doors.clock.after(100, resolve));
-  expect(doors.cluster.map.size).toBeGreaterThan(0);
+  expect(doors.cluster.entries().size).toBeGreaterThan(0);
   await replace(BACKUP_SECTION, {});
-  await expect.poll(() => doors.cluster.map.size, { timeout: 25_000 }).toBe(0);
+  await expect.poll(() => doors.cluster.entries().size, { timeout: 25_000 }).toBe(0);
 });

@@ -11,11 +11,11 @@ test.each([
   const client = await single();
   await client.line(`SADD set ${Array.from({ length: 1_000 }, (_, n) => `member-${n}`).join(' ')}`);
   const tablet = cluster.tabletOf(0);
-  const items = [...keyItems(cluster.transaction(), tablet, '*', 'salt')];
+  const items = [...keyItems(cluster.storeOf(0).transaction(), tablet, '*', 'salt')];
   await client.line('DEL set');
-  doors[0]?.loader.load(cluster.transaction(), items.slice(0, 500), tablet, false);
+  doors[0]?.loader.load(cluster.storeOf(0).transaction(), items.slice(0, 500), tablet, false);
   await client.line(between);
-  doors[0]?.loader.load(cluster.transaction(), items.slice(500), tablet, false);
+  doors[0]?.loader.load(cluster.storeOf(0).transaction(), items.slice(500), tablet, false);
   expect(await client.line('SCARD set')).toBe(size);
   expect(await client.line('SMEMBERS set')).toHaveLength(size);
 });

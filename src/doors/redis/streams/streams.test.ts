@@ -25,7 +25,7 @@ test('trimming goes in steps with ~, exactly without, and leaves nothing behind'
   expect(await client.line('XRANGE s - + COUNT 1')).toEqual([['1767-0', ['f', '1766']]]);
   expect(await client.line('XTRIM s MINID 9999')).toBe(1_234);
   // The stream's metadata, and the count of its slot.
-  expect(doors.cluster.map.size).toBe(2);
+  expect(doors.cluster.entries().size).toBe(2);
 });
 
 test('ids go up when the clock goes back', async () => {

@@ -19,7 +19,7 @@ import type { View } from '../../schema/model.ts';
 import { SchemaRig } from '../../schema/schema.test-support.ts';
 import type { ViewBacklog } from '../../schema/system/context.ts';
 import type { Evaluation } from '../../types/value.ts';
-import { TestCluster } from '../cluster.test-support.ts';
+import { startCluster, type TestCluster } from '../cluster.test-support.ts';
 import type { RowOperation } from '../row-operation.ts';
 
 const KEYS = 'k IS NOT NULL AND c IS NOT NULL';
@@ -32,7 +32,7 @@ let cluster: TestCluster;
 beforeEach(async () => {
   rig = await SchemaRig.withKeyspace();
   await rig.run('CREATE TABLE t (k int, c int, v text, w int, s set<int>, PRIMARY KEY (k, c))');
-  cluster = new TestCluster(rig, 3, 4);
+  cluster = await startCluster(rig, 3, 4);
 });
 
 const context = (): PrepareContext => new PrepareContext(rig.schema, 'ks', []);
@@ -167,7 +167,7 @@ it('a delivery that comes again after a newer one does nothing', async () => {
   for (const { id } of cluster.tablets) cluster.setLeader(id, id === cluster.tabletOf(slot).id ? 2 : 1);
   await write("INSERT INTO t (k, c, v) VALUES (0, 0, 'a')");
   await write('DELETE FROM t WHERE k = 0');
-  await new Promise((resolve) => cluster.node(1).call(2, 0, requests[0] as Buffer, resolve));
+  await new Promise((resolve) => cluster.router(1).call(2, 0, requests[0] as Buffer, resolve));
   expect(await select('k FROM by_v')).toEqual([]);
 });
 
