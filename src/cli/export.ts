@@ -1,5 +1,6 @@
 /** `folkmoot export FILE`: writes data of a running cluster in the format of the database that its door stands for. */
 
+import { FolkmootError } from '../base/errors.ts';
 import { CqlServer } from '../transfer/cassandra/server.ts';
 import { exportCsv } from '../transfer/csv/export-csv.ts';
 import { exportDump, isPostgresUrl } from '../transfer/postgres/dump-files.ts';
@@ -22,7 +23,18 @@ From the Cassandra door it writes one table as CSV for cqlsh's COPY FROM. From t
     const { from: url = 'redis://127.0.0.1', 'source-password': password } = options;
     if (isPostgresUrl(url)) await exportDump({ url, password }, argument, print);
     else if (url.startsWith('cassandra')) await exportCsv(new CqlServer(url, password), argument, print);
-    else if (!(await exportRdbFile(parseRedisUrl(url, 6380, password), argument, print))) return ExitCode.failed;
+    else if (!(await exportRdbFile(parseRedisUrl(url, 6380, password), argument, print, dialectOf(url))))
+      return ExitCode.failed;
     return ExitCode.ok;
   },
 };
+
+function dialectOf(url: string): 'redis' | 'valkey' {
+  const dialect = new URL(url).searchParams.get('for') ?? 'redis';
+  if (dialect === 'redis' || dialect === 'valkey') return dialect;
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    `No RDB file can be written for "${dialect}".`,
+    'Write ?for=redis or ?for=valkey.',
+  );
+}

@@ -110,6 +110,7 @@ export class RedisDoor implements Door {
       table,
       logger,
       clock,
+      door: () => this.#services,
       announceWork: () => router.announceWork?.(),
       runTime_ms: () => configuration.scriptTime_ms,
       denied: (username, denial) => acl.log.add({ ...denial, context: 'lua', username, client: '' }),
@@ -138,7 +139,7 @@ export class RedisDoor implements Door {
     forwarder.serve(executor);
     this.loader = new KeyLoader(executor);
     options.catalog.watch(BACKUP_SECTION, () => this.#admitAll());
-    this.clients = new ClientRegistry<ClientConnection>(clock);
+    this.clients = new ClientRegistry<ClientConnection>(clock, () => options.router.view());
     const { clients } = this;
     options.catalog.lease.watch(() => {
       for (const connection of this.#connections) connection.leaseChanged();

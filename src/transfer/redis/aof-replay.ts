@@ -3,17 +3,26 @@
  * span slots, cannot be repeated after an unknown outcome, and would delete keys that are the target's own.
  */
 
+import { randomUUID } from 'node:crypto';
 import { OfflineExecutor, type OrderedMap } from '../../doors/redis/offline-executor.ts';
 import { ReplyError, replyError } from '../../doors/redis/protocol/errors.ts';
 import { Request } from '../../doors/redis/protocol/request.ts';
+import { TRAILER_BYTES } from '../../doors/redis/rdb/dump-writer.ts';
 import { readFunctions } from '../../doors/redis/rdb/functions.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
 import { readLibraryHead } from '../../doors/redis/scripting/library-loader.ts';
 import type { Tally } from './key-copier.ts';
-import { loadCommand, restoreCommand } from './rdb-commands.ts';
+import { LEFT_OUT, loadCommand, restoreCommand, unsupportedType } from './rdb-commands.ts';
 import { ScratchMap } from './scratch-map.ts';
 
-const WITHOUT_DATA = new Set(['PING', 'PUBLISH', 'SPUBLISH', 'SCRIPT']);
+const WITHOUT_DATA = new Set(['PING', 'PUBLISH', 'SPUBLISH', 'SCRIPT', 'XCFGSET', 'XIDMPRECORD']);
+/** They write the array or vector set at their first argument. */
+const FOREIGN_WRITES = new Map([
+  ...'ARSET ARMSET ARINSERT ARRING ARSEEK ARDEL ARDELRANGE'.split(' ').map((name) => [name, 'array'] as const),
+  ...'VADD VREM VSETATTR'.split(' ').map((name) => [name, 'vectorset'] as const),
+]);
+/** Arguments that an option of XADD takes up. What follows the options is none of these words. */
+const XADD_WIDTHS = new Map(Object.entries({ NOMKSTREAM: 1, KEEPREF: 1, DELREF: 1, ACKED: 1, IDMPAUTO: 2, IDMP: 3 }));
 
 export class AofReplay {
   readonly #scratch = new ScratchMap();
@@ -21,6 +30,11 @@ export class AofReplay {
   readonly #databases = new Map<number, OrderedMap>();
   /** Code by name. */
   readonly #libraries = new Map<string, string>();
+  /**
+   * A key of a type that the door lacks is replayed as a string, this mark and the reason, so that it is renamed, replaced and
+   * deleted like any other.
+   */
+  readonly #foreignMark = randomUUID();
   #selected = 0;
   #parts = 0;
 
@@ -52,7 +66,9 @@ export class AofReplay {
       for (const key of this.#executor.keys(map)) {
         try {
           const value = this.#executor.dump(map, key);
-          if (value !== undefined) yield restoreCommand(key, value.expire_ms, value.dump);
+          if (value === undefined) continue;
+          const [, reason] = value.dump.slice(0, -TRAILER_BYTES).split(this.#foreignMark);
+          yield reason === undefined ? restoreCommand(key, value.expire_ms, value.dump) : [LEFT_OUT, key, reason];
         } catch (error) {
           if (!(error instanceof ReplyError)) throw error;
           tally.fail(key, { text: error.message });
@@ -74,7 +90,15 @@ export class AofReplay {
     else if (name === 'MOVE') this.#move(request);
     else if (name === 'COPY') this.#copy(request);
     else if (name === 'FUNCTION') this.#changeLibraries(request);
+    else if (name === 'XADD') this.#run(withoutProducer(request));
+    else if (name === LEFT_OUT) this.#leaveOut(request.string(1), request.string(2));
+    else if (FOREIGN_WRITES.has(name))
+      this.#leaveOut(request.string(1), unsupportedType(FOREIGN_WRITES.get(name) as string));
     else if (!WITHOUT_DATA.has(name)) this.#run(request);
+  }
+
+  #leaveOut(key: string, reason: string): void {
+    this.#run(Request.of('SET', key, this.#foreignMark + reason));
   }
 
   #run(request: Request, database = this.#selected): void {
@@ -118,6 +142,18 @@ export class AofReplay {
     if (action === 'LOAD') add(request.bytes(last));
     if (action === 'RESTORE') for (const code of readFunctions(request.bytes(2))) add(code);
   }
+}
+
+/** Redis has logged only the first of an entry's repeats, so IDMP has nothing left to decide. */
+function withoutProducer(request: Request): Request {
+  for (let at = 2; at < request.count; ) {
+    const word = request.word(at);
+    if (word.startsWith('IDMP')) return Request.from(request.rest(0).toSpliced(at, XADD_WIDTHS.get(word) ?? 0));
+    if (word === 'MAXLEN' || word === 'MINID')
+      at += at + 1 < request.count && /^[=~]$/.test(request.string(at + 1)) ? 3 : 2;
+    else at += word === 'LIMIT' ? 2 : (XADD_WIDTHS.get(word) ?? request.count);
+  }
+  return request;
 }
 
 function databaseAt(request: Request, index: number): number {

@@ -1,5 +1,5 @@
-/** The way back: writes the keys and functions of a running cluster as an RDB file that Redis 7.0 and newer load. */
-import { open, rename, rm, writeFile } from 'node:fs/promises';
+/** The way back: writes the keys and functions of a running cluster as an RDB file. */
+import { type FileHandle, open, rename, rm, writeFile } from 'node:fs/promises';
 import { FolkmootError } from '../../base/errors.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
 import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
@@ -8,28 +8,41 @@ import { DumpWriter, TRAILER_BYTES } from '../../doors/redis/rdb/dump-writer.ts'
 import {
   CHECKSUM_BYTES,
   FILE_END,
-  FILE_HEADER,
   FILE_VERSION,
+  fileHeader,
   writeDatabase,
   writeKey,
 } from '../../doors/redis/rdb/file.ts';
-import { readKeys, Tally } from './key-copier.ts';
+import { type Dialect, readDump, writeDump } from '../../doors/redis/rdb/value.ts';
+import { readKeys, Tally, versionOf } from './key-copier.ts';
 import type { RedisAddress } from './server.ts';
 import { Primary, requireSingleEndpoint } from './source.ts';
 
-const TOO_NEW = new RespError('Redis 7.0 has no hashes with fields that expire');
+const NEEDS = { redis: 'Redis 7.4 or newer; for Valkey, add ?for=valkey to the URL', valkey: 'Valkey 9 or newer' };
 
-async function recordsOf({ server }: Primary, number: number, keys: readonly string[], tally: Tally): Promise<Buffer> {
+interface Export {
+  readonly source: Primary;
+  readonly dialect: Dialect;
+  readonly tally: Tally;
+  /** The oldest that has all forms written so far. */
+  version: number;
+}
+
+async function recordsOf(job: Export, number: number, keys: readonly string[]): Promise<Buffer> {
+  const {
+    source: { server },
+    tally,
+  } = job;
   const writer = new DumpWriter();
   writeDatabase(writer, number);
   for (const [index, state] of (await readKeys({ server, number }, keys)).entries()) {
     const key = keys[index] as string;
     if (state instanceof RespError) tally.fail(key, state);
     if (state instanceof RespError || state === null) continue;
-    const dump = Buffer.from(state.dump, 'latin1');
-    if (dump.readUInt16LE(dump.length - TRAILER_BYTES) > FILE_VERSION) {
-      tally.fail(key, TOO_NEW);
-      continue;
+    let dump: Buffer = Buffer.from(state.dump, 'latin1');
+    if (versionOf(state.dump) > FILE_VERSION) {
+      dump = writeDump(readDump(dump), job.dialect);
+      job.version = Math.max(job.version, dump.readUInt16LE(dump.length - TRAILER_BYTES));
     }
     writeKey(writer, key, dump, state.ttl_ms > 0 ? Date.now() + state.ttl_ms : 0);
     tally.written += 1;
@@ -38,38 +51,49 @@ async function recordsOf({ server }: Primary, number: number, keys: readonly str
 }
 
 /** The door's SCAN returns no key twice, which an RDB file must not have. */
-async function* contentOf(source: Primary, tally: Tally): AsyncGenerator<Buffer> {
-  yield FILE_HEADER;
+async function* contentOf(job: Export): AsyncGenerator<Buffer> {
+  const { source } = job;
+  yield fileHeader(job.version);
   yield Buffer.from(String(await source.server.ask(0, 'FUNCTION', 'DUMP')), 'latin1').subarray(0, -TRAILER_BYTES);
   const { database } = source.server.address;
   // Not those that INFO names: it leaves out what it cannot count while a leader is missing.
   for (const number of database === undefined ? Array(DATABASE_COUNT).keys() : [database]) {
-    for await (const keys of source.keys(number)) if (keys.length > 0) yield recordsOf(source, number, keys, tally);
+    for await (const keys of source.keys(number)) if (keys.length > 0) yield recordsOf(job, number, keys);
   }
   yield FILE_END;
 }
 
-async function* withChecksum(parts: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let checksum = 0n;
-  for await (const part of parts) {
-    checksum = crc64(part, checksum);
-    yield part;
+/** The version is known only at the end, and the checksum covers it. */
+async function finish(file: FileHandle, version: number): Promise<void> {
+  await file.write(fileHeader(version), 0, undefined, 0);
+  let [checksum, size] = [0n, 0];
+  const buffer = Buffer.allocUnsafe(1_048_576);
+  for (let bytesRead = -1; bytesRead !== 0; size += bytesRead) {
+    ({ bytesRead } = await file.read(buffer, 0, buffer.length, size));
+    checksum = crc64(buffer.subarray(0, bytesRead), checksum);
   }
   const trailer = Buffer.alloc(CHECKSUM_BYTES);
   trailer.writeBigUInt64LE(checksum);
-  yield trailer;
+  await file.appendFile(trailer);
 }
 
 /** Resolves with false when something was left out. The file appears only when it is complete. */
-export async function exportRdbFile(from: RedisAddress, path: string, print: (line: string) => void): Promise<boolean> {
+export async function exportRdbFile(
+  from: RedisAddress,
+  path: string,
+  print: (line: string) => void,
+  dialect: Dialect = 'redis',
+): Promise<boolean> {
   const source = new Primary(from);
   const tally = new Tally();
+  const job: Export = { source, dialect, tally, version: FILE_VERSION };
   const partial = `${path}.${process.pid}.partial`;
   try {
     await requireSingleEndpoint(source.server);
-    const file = await open(partial, 'wx', 0o600);
+    const file = await open(partial, 'wx+', 0o600);
     try {
-      await writeFile(file, withChecksum(contentOf(source, tally)));
+      await writeFile(file, contentOf(job));
+      await finish(file, job.version);
       await file.sync();
       await rename(partial, path);
     } finally {
@@ -87,6 +111,7 @@ export async function exportRdbFile(from: RedisAddress, path: string, print: (li
     source.close();
   }
   for (const failure of tally.failures) print(`left out: ${failure}`);
+  if (job.version > FILE_VERSION) print(`Some hash fields expire, so the file needs ${NEEDS[dialect]}.`);
   print(`${tally.written} keys written to ${path}, ${tally.failed} left out`);
   return tally.failed === 0;
 }

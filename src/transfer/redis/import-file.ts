@@ -10,12 +10,12 @@ import { AofReader } from './aof-reader.ts';
 import { AofReplay } from './aof-replay.ts';
 import { FileWindow } from './file-window.ts';
 import { BATCH_KEYS, PROGRESS_MS, Tally } from './key-copier.ts';
-import { rdbCommands } from './rdb-commands.ts';
+import { LEFT_OUT, rdbCommands } from './rdb-commands.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 import { requireSingleEndpoint } from './source.ts';
 
 const BATCH_BYTES = 1_048_576;
-const RDB_CURE = 'Give a complete RDB file without data of modules.';
+const RDB_CURE = 'Give a complete RDB file, or import from the running server.';
 const AOF_CURE =
   'Give a whole AOF: its folder, since Redis 7.0. redis-check-aof repairs one, and BGREWRITEAOF rids it of commands that cannot be replayed.';
 
@@ -119,6 +119,7 @@ class FileImporter {
         bytes = 0;
       }
       if (words[0] === 'SELECT') database = Number(words[1]);
+      else if (words[0] === LEFT_OUT) this.tally.fail(words[1] as string, { text: words[2] as string });
       else if (!isExpiredKey(words)) batch.push(words);
       for (const word of words) bytes += word.length;
     }

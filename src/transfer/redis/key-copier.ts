@@ -1,9 +1,12 @@
 /** Makes keys of the target what they are in the source. Copying, resuming, following and checking are all this. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
+import { TRAILER_BYTES } from '../../doors/redis/rdb/dump-writer.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
-import { readDump } from '../../doors/redis/rdb/value.ts';
+import { isKnownForm, readDump } from '../../doors/redis/rdb/value.ts';
 import type { CopiedKeys } from './copied-keys.ts';
+import { readPlainly } from './plain-read.ts';
 import type { RedisServer } from './server.ts';
 
 export const BATCH_KEYS = 250;
@@ -41,19 +44,32 @@ export async function readKeys({ server, number }: Database, keys: readonly stri
       ['PTTL', key],
     ]),
   );
-  return keys.map((_, index) => {
-    const [dump, ttl_ms] = replies.slice(2 * index, 2 * index + 2) as [RespValue, RespValue];
-    if (dump instanceof RespError) return dump;
-    if (ttl_ms instanceof RespError) return ttl_ms;
-    const isThere = dump !== null && (ttl_ms === PERSISTENT || Number(ttl_ms) > 0);
-    return isThere ? { dump: String(dump), ttl_ms: Number(ttl_ms) } : null;
-  });
+  const states: KeyState[] = [];
+  for (const [index, key] of keys.entries()) {
+    const [given, ttl_ms] = replies.slice(2 * index, 2 * index + 2) as [RespValue, RespValue];
+    const dump = needsPlainRead(given) ? await readPlainly(server, number, key) : given;
+    if (dump instanceof RespError) states.push(dump);
+    else if (ttl_ms instanceof RespError) states.push(ttl_ms);
+    else if (dump === null || (ttl_ms !== PERSISTENT && Number(ttl_ms) <= 0)) states.push(null);
+    else states.push({ dump: String(dump), ttl_ms: Number(ttl_ms) });
+  }
+  return states;
+}
+
+export const versionOf = (dump: string): number => Buffer.from(dump.slice(-TRAILER_BYTES), 'latin1').readUInt16LE();
+
+function needsPlainRead(dump: RespValue): boolean {
+  if (dump instanceof RespError) return /unknown command|to run the 'dump'/i.test(dump.text);
+  return typeof dump === 'string' && !isKnownForm(dump.charCodeAt(0), versionOf(dump));
 }
 
 /** Without what depends on the server that made the dump, or changes when a consumer merely polls. */
-function contentOf(dump: string): unknown {
+function contentOf(dump: string, now_ms: number): unknown {
   const value = readDump(Buffer.from(dump, 'latin1'));
   if (value.type === 'sortedSet') return new Map(value.entries.map(({ member, score }) => [member, String(score)]));
+  // A server may dump fields that have expired.
+  if (value.type === 'hash')
+    return new Map([...value.fields].filter(([, { expire_ms }]) => expire_ms === 0 || expire_ms > now_ms));
   if (value.type !== 'stream') return value;
   const groups = value.groups.map((group) => ({
     ...group,
@@ -67,7 +83,8 @@ function isSame(wanted: Exclude<KeyState, RespError>, found: KeyState): boolean 
   if ((wanted.ttl_ms === PERSISTENT) !== (found.ttl_ms === PERSISTENT)) return false;
   if (Math.abs(wanted.ttl_ms - found.ttl_ms) > TTL_TOLERANCE_MS) return false;
   try {
-    return isDeepStrictEqual(contentOf(wanted.dump), contentOf(found.dump));
+    const now_ms = Date.now();
+    return isDeepStrictEqual(contentOf(wanted.dump, now_ms), contentOf(found.dump, now_ms));
   } catch (error) {
     if (error instanceof RdbError) return false;
     throw error;

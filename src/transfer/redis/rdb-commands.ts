@@ -2,8 +2,9 @@
 import { crc64 } from '../../doors/redis/rdb/crc64.ts';
 import {
   CHECKSUM_BYTES,
-  FILE_HEADER,
+  FIRST_VERSION_WITH_CHECKSUM,
   type FileRecord,
+  HEADER_BYTES,
   readFileVersion,
   readRecord,
 } from '../../doors/redis/rdb/file.ts';
@@ -15,6 +16,11 @@ export function restoreCommand(key: string, expire_ms: number, dump: string): st
   return ['RESTORE', key, String(expire_ms), dump, 'REPLACE', 'ABSTTL'];
 }
 
+/** In the place of a command: `[LEFT_OUT, key, reason]`. */
+export const LEFT_OUT = '@LEFT-OUT';
+
+export const unsupportedType = (name: string): string => `its type, ${name}, is not supported`;
+
 export const loadCommand = (code: string): string[] => ['FUNCTION', 'LOAD', 'REPLACE', code];
 
 /** SELECT, and commands that may be repeated. Throws `RdbError`, for a wrong checksum only at the end. */
@@ -24,16 +30,17 @@ export async function* rdbCommands(window: FileWindow): AsyncGenerator<string[]>
     if (record.type === 'database') yield ['SELECT', String(record.number)];
     else if (record.type === 'expiry') expire_ms = Math.max(1, Math.min(record.moment_ms, Number.MAX_SAFE_INTEGER));
     else if (record.type === 'library') yield loadCommand(record.code);
-    else if (record.type === 'key') {
-      yield restoreCommand(record.key, expire_ms, record.dump.latin1Slice());
+    else if (record.type === 'key' || record.type === 'foreign') {
+      if (record.type === 'key') yield restoreCommand(record.key, expire_ms, record.dump.latin1Slice());
+      else yield [LEFT_OUT, record.key, unsupportedType(record.typeName)];
       expire_ms = 0;
     }
   }
 }
 
 async function* recordsOf(window: FileWindow): AsyncGenerator<FileRecord> {
-  await need(window, FILE_HEADER.length);
-  const header = window.take(FILE_HEADER.length);
+  await need(window, HEADER_BYTES);
+  const header = window.take(HEADER_BYTES);
   const version = readFileVersion(header);
   let checksum = crc64(header);
   for (;;) {
@@ -47,6 +54,7 @@ async function* recordsOf(window: FileWindow): AsyncGenerator<FileRecord> {
       await need(window, window.bytes.length + 1);
     }
   }
+  if (version < FIRST_VERSION_WITH_CHECKSUM) return;
   await need(window, CHECKSUM_BYTES);
   const stated = window.take(CHECKSUM_BYTES).readBigUInt64LE();
   // 0: written with `rdbchecksum no`.

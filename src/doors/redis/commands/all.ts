@@ -49,11 +49,13 @@ import * as zPop from './sorted-set-pop.ts';
 import * as zRanges from './sorted-set-ranges.ts';
 import * as zReading from './sorted-set-read.ts';
 import * as zWriting from './sorted-set-write.ts';
+import * as streamDelete from './stream-delete.ts';
 import * as streamGroup from './stream-group.ts';
 import * as streamInfo from './stream-info.ts';
 import * as streamPending from './stream-pending.ts';
 import * as streamRead from './stream-read.ts';
 import * as streamWrite from './stream-write.ts';
+import * as comparing from './string-compare.ts';
 import * as reading from './string-get.ts';
 import * as lcs from './string-lcs.ts';
 import * as msetex from './string-msetex.ts';
@@ -64,6 +66,7 @@ import * as transactions from './transactions.ts';
 const families: readonly Readonly<Record<string, unknown>>[] = [
   reading,
   writing,
+  comparing,
   numbers,
   msetex,
   lcs,
@@ -100,6 +103,7 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   collectionScan,
   blocking,
   streamWrite,
+  streamDelete,
   streamRead,
   streamGroup,
   streamPending,

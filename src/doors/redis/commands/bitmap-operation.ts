@@ -1,4 +1,4 @@
-/** BITOP: AND, OR, XOR and NOT over whole strings. */
+/** BITOP: logical operations over whole strings. */
 
 import type { CommandContext } from '../execution/context.ts';
 import { headerBytes, ValueFlag, ValueType } from '../keys/value.ts';
@@ -20,11 +20,43 @@ const operations: Readonly<Record<string, (target: Buffer, source: Buffer) => vo
   },
 };
 
+const or = operations['OR'] as (target: Buffer, source: Buffer) => void;
+
+/** Of a byte of the first source, and that byte of all others joined by OR. */
+const AGAINST_OTHERS: Readonly<Record<string, (first: number, others: number) => number>> = {
+  DIFF: (first, others) => first & ~others,
+  DIFF1: (first, others) => ~first & others,
+  ANDOR: (first, others) => first & others,
+};
+
+/** `target` holds the first source. */
+function combine(name: string, target: Buffer, others: readonly Buffer[]): void {
+  const against = AGAINST_OTHERS[name];
+  if (against !== undefined) {
+    const joined = Buffer.alloc(target.length);
+    for (const other of others) or(joined, other);
+    for (let at = 0; at < target.length; at += 1) target[at] = against(target[at] as number, joined[at] as number);
+  } else if (name === 'ONE') keepSingleBits(target, others);
+  else if (name === 'NOT') for (let at = 0; at < target.length; at += 1) target[at] = ~(target[at] as number);
+  else for (const other of others) operations[name]?.(target, other);
+}
+
+function keepSingleBits(target: Buffer, others: readonly Buffer[]): void {
+  const seen = Buffer.from(target);
+  for (const other of others) {
+    for (let at = 0; at < other.length; at += 1) {
+      const byte = other[at] as number;
+      target[at] = ((target[at] as number) & ~byte) | (byte & ~(seen[at] as number));
+    }
+    or(seen, other);
+  }
+}
+
 export const bitop = {
   name: 'BITOP',
   group: 'bitmap',
   since: '2.6.0',
-  summary: 'Combines strings bit by bit (AND, OR, XOR, NOT) and stores the result at a key.',
+  summary: 'Combines strings bit by bit and stores the result at a key.',
   complexity: 'O(N), N bytes of all strings',
   arity: -4,
   flags: ['write', 'denyoom'],
@@ -33,8 +65,10 @@ export const bitop = {
   run(context: CommandContext): void {
     const { keyspace, reply, request, slot } = context;
     const name = request.word(1);
-    const operation = operations[name];
-    if (operation === undefined && name !== 'NOT') context.syntaxError();
+    if (!(name in operations || name in AGAINST_OTHERS || name === 'NOT' || name === 'ONE')) context.syntaxError();
+    if (name in AGAINST_OTHERS && request.count < 5) {
+      throw replyError(`ERR BITOP ${name} must be called with at least two source keys.`);
+    }
     if (name === 'NOT' && request.count !== 4) {
       throw replyError('ERR BITOP NOT must be called with a single source key.');
     }
@@ -49,8 +83,7 @@ export const bitop = {
       const [first, ...others] = sources as [Buffer, ...Buffer[]];
       payload.set(first);
       payload.fill(0, first.length);
-      for (const other of others) operation?.(payload, other);
-      if (name === 'NOT') for (let at = 0; at < length; at += 1) payload[at] = ~(payload[at] as number);
+      combine(name, payload, others);
       keyspace.put(slot, target, value, 0);
     }
     reply.integer(length);

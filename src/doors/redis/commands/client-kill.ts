@@ -14,6 +14,7 @@ function filterOf(connection: ClientConnection, option: string, request: Request
     case 'ID': {
       const id = request.integer(index);
       if (id === undefined || id < 1n) throw replyError('ERR client-id should be greater than 0');
+      connection.door.clients.requireLocal(Number(id));
       return (client) => BigInt(client.id) === id;
     }
     case 'ADDR':

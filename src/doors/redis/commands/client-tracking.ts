@@ -2,7 +2,7 @@
 
 import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import type { TrackingOptions } from '../notifications/tracking.ts';
-import { ErrorText, replyError } from '../protocol/errors.ts';
+import { ErrorText, oneLine, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { writeTree } from '../protocol/reply-tree.ts';
 import { Constant } from '../protocol/reply-writer.ts';
@@ -16,6 +16,7 @@ const MODES = ['bcast', 'optin', 'optout'] as const;
 function redirectAt({ door }: ClientConnection, request: Request, index: number): number {
   const id = request.integer(index);
   if (id === undefined) throw replyError(ErrorText.notInteger);
+  door.clients.requireLocal(Number(id));
   if (door.clients.get(Number(id)) === undefined)
     throw replyError('ERR The client ID you want redirect to does not exist');
   return Number(id);
@@ -31,7 +32,7 @@ function parseOptions(connection: ClientConnection, request: Request): TrackingO
     if ([...MODES, 'noloop'].includes(word)) continue;
     index += 1;
     if (index === request.count || !['prefix', 'redirect'].includes(word)) throw replyError(ErrorText.syntax);
-    if (word === 'prefix') prefixes.add(request.string(index));
+    if (word === 'prefix') addPrefix(prefixes, request.string(index));
     else redirect = redirectAt(connection, request, index);
   }
   const mode = modeOf(words, connection.tracked?.options);
@@ -39,11 +40,22 @@ function parseOptions(connection: ClientConnection, request: Request): TrackingO
   return { mode, prefixes: [...prefixes], redirect, noLoop: words.has('noloop') };
 }
 
+function addPrefix(prefixes: Set<string>, prefix: string): void {
+  const other = [...prefixes].find((each) => each !== prefix && (each.startsWith(prefix) || prefix.startsWith(each)));
+  if (other !== undefined) {
+    throw replyError(
+      oneLine(`ERR Prefix '${prefix}' overlaps with prefix '${other}'. Prefixes for a single client must not overlap.`),
+    );
+  }
+  prefixes.add(prefix);
+}
+
 function modeOf(words: ReadonlySet<string>, before: TrackingOptions | undefined): TrackingOptions['mode'] {
   const [mode = 'default', second] = MODES.filter((each) => words.has(each));
   if (words.has('prefix') && mode !== 'bcast') throw replyError('ERR PREFIX option requires BCAST mode to be enabled');
   if (second !== undefined) throw replyError('ERR BCAST, OPTIN and OPTOUT exclude each other');
-  if (before !== undefined && before.mode !== mode)
+  const modes = [before?.mode ?? mode, mode];
+  if (modes[0] !== mode && (modes.includes('bcast') || !modes.includes('default')))
     throw replyError('ERR switch tracking off before you change its mode');
   return mode;
 }

@@ -116,6 +116,7 @@ const unblock: Answer = (connection, request, reply) => {
   const id = request.integer(2);
   if (id === undefined) throw replyError(ErrorText.notInteger);
   const { clients } = connection.door;
+  clients.requireLocal(Number(id));
   const blocked = clients.get(Number(id))?.blocked;
   reply.integer(blocked === undefined ? 0 : 1);
   const isError = request.count === 4 && request.word(3) === 'ERROR';

@@ -31,17 +31,18 @@ function parseCursor(context: CommandContext): number {
   return cursor < BigInt(HASH_RANGE) ? Number(cursor) : HASH_RANGE - 1;
 }
 
-function parseOptions(context: CommandContext, noValuesAllowed: boolean): ScanOptions {
+function parseOptions(context: CommandContext, noValuesWord?: string): ScanOptions {
   const { request } = context;
   let count = COUNT_DEFAULT;
   let pattern: string | undefined;
   let noValues = false;
   for (let index = 3; index < request.count; index += 2) {
     const word = request.word(index);
-    if (word === 'NOVALUES' && noValuesAllowed) {
+    if (word === noValuesWord) {
       noValues = true;
       index -= 1;
-    } else if (word === 'COUNT' && index + 1 < request.count) {
+    } else if (word === 'NOVALUES') throw replyError('ERR NOVALUES option can only be used in HSCAN');
+    else if (word === 'COUNT' && index + 1 < request.count) {
       const value = context.integer(index + 1);
       if (value < 1n) context.syntaxError();
       count = Number(value > BigInt(COUNT_MAX) ? COUNT_MAX : value);
@@ -83,7 +84,7 @@ export const hscan = {
     const cursor = parseCursor(context);
     const hash = findHash(context, context.slot, context.key(1));
     // Options of a key that is not there are not looked at, as in Redis.
-    const options = hash === undefined ? NO_OPTIONS : parseOptions(context, true);
+    const options = hash === undefined ? NO_OPTIONS : parseOptions(context, 'NOVALUES');
     const found: string[] = [];
     let next = 0;
     if (hash !== undefined) {
@@ -115,7 +116,7 @@ export const sscan = {
     const cursor = parseCursor(context);
     const set = findSet(context, context.slot, context.key(1));
     // Options of a key that is not there are not looked at, as in Redis.
-    const options = set === undefined ? NO_OPTIONS : parseOptions(context, false);
+    const options = set === undefined ? NO_OPTIONS : parseOptions(context);
     const found: string[] = [];
     let next = 0;
     if (set !== undefined) {
@@ -140,13 +141,14 @@ export const zscan = {
     const cursor = parseCursor(context);
     const set = findSortedSet(context, context.slot, context.key(1));
     // Options of a key that is not there are not looked at, as in Redis.
-    const options = set === undefined ? NO_OPTIONS : parseOptions(context, false);
+    const options = set === undefined ? NO_OPTIONS : parseOptions(context, 'NOSCORES');
     const found: string[] = [];
     let next = 0;
     if (set !== undefined) {
       const take = (member: string, score: number): boolean => {
         if (options.pattern === undefined || globMatches(options.pattern, member)) {
-          found.push(member, formatDouble(score));
+          found.push(member);
+          if (!options.noValues) found.push(formatDouble(score));
         }
         return true;
       };

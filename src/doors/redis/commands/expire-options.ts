@@ -14,8 +14,8 @@ export function isExpireOption(word: string): boolean {
 }
 
 /** The moment that option `word` with its number at `index` means. */
-export function expireOption(context: CommandContext, word: string, index: number): number {
+export function expireOption(context: CommandContext, word: string, index: number, takesZero = false): number {
   const unit = UNITS[word];
   if (unit === undefined || index >= context.request.count) context.syntaxError();
-  return context.expireMoment(index, unit.unit_ms, unit.relative, true);
+  return context.expireMoment(index, unit.unit_ms, unit.relative, !takesZero || context.integer(index) < 0n);
 }

@@ -51,15 +51,15 @@ function change(
   };
 }
 
-async function load({ door }: ClientConnection, request: Request): Promise<Buffer> {
+async function load({ door, kind }: ClientConnection, request: Request): Promise<Buffer> {
   const isReplace = request.count === 4 && request.word(2) === 'REPLACE';
   if (request.count > 3 && !isReplace) throw replyError(`ERR Unknown option given: ${request.string(2)}`);
   const library = door.scripts.checkLibrary(Buffer.from(request.bytes(request.count - 1)));
-  await door.scripts.functions.load([library], isReplace ? 'REPLACE' : 'NEW');
+  await door.scripts.functions.load([library], isReplace ? 'REPLACE' : 'NEW', kind === 'cluster');
   return Buffer.from(`$${library.name.length}\r\n${library.name}\r\n`, 'latin1');
 }
 
-async function restore({ door }: ClientConnection, request: Request): Promise<Buffer> {
+async function restore({ door, kind }: ClientConnection, request: Request): Promise<Buffer> {
   const word = request.count === 3 ? 'APPEND' : request.word(3);
   const policy = (['FLUSH', 'APPEND', 'REPLACE'] as const).find((each) => each === word);
   if (request.count > 4 || policy === undefined) {
@@ -68,7 +68,7 @@ async function restore({ door }: ClientConnection, request: Request): Promise<Bu
   const bytes = request.bytes(2);
   if (!isDump(bytes)) throw replyError('ERR DUMP payload version or checksum are wrong');
   const libraries = readOrRefuse(bytes).map((code) => door.scripts.checkLibrary(code));
-  await door.scripts.functions.load(libraries, policy);
+  await door.scripts.functions.load(libraries, policy, kind === 'cluster');
   return Constant.ok;
 }
 
@@ -133,8 +133,8 @@ export const functions = {
   arity: -2,
   flags: [],
   subcommands: [
-    change('DELETE', 3, 'Removes a library.', ['write', 'noscript'], async ({ door }, request) => {
-      await door.scripts.functions.delete(request.string(2));
+    change('DELETE', 3, 'Removes a library.', ['write', 'noscript'], async ({ door, kind }, request) => {
+      await door.scripts.functions.delete(request.string(2), kind === 'cluster');
       return Constant.ok;
     }),
     {

@@ -165,7 +165,7 @@ export const restore = {
   flags: ['write', 'denyoom'],
   categories: ['keyspace', 'dangerous'],
   keys: [oneKey(1, 'OW', 'update')],
-  note: 'Takes strings, lists, sets, sorted sets, hashes and streams of Redis up to 7.2.',
+  note: 'Takes strings, lists, sets, sorted sets, hashes and streams of Redis up to 8.8 and of Valkey.',
   run(context: CommandContext): void {
     const { keyspace, slot } = context;
     const options = parseOptions(context);

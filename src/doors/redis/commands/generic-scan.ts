@@ -2,6 +2,7 @@
 
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
+import type { CommandContext } from '../execution/context.ts';
 import { rangesInScope, runOnRanges, runStep } from '../execution/fan-out.ts';
 import { formatCursor, parseCursor, type ScanPlace } from '../execution/scan.ts';
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
@@ -16,6 +17,7 @@ import { slotOfString } from '../protocol/slot.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import type { KeyCounts } from '../server/info.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
+import { flushSlots, keyNear, listKeys, scanOwnDatabase } from './internal.ts';
 
 const merging = new ReplyWriter();
 const COUNT_DEFAULT = 10;
@@ -128,6 +130,11 @@ export const scan = {
   categories: ['keyspace'],
   tips: ['nondeterministic_output', 'request_policy:special'],
   note: 'Returns whole slots, so a call may return more keys than COUNT says.',
+  runInDatabase(context: CommandContext): void {
+    const cursor = context.request.string(1);
+    if (parseCursor(cursor) === undefined) throw replyError(ErrorText.invalidCursor);
+    scanOwnDatabase(context, Number(cursor), parseScanOptions(context.request));
+  },
   start(connection: ClientConnection, request: Request, reply: PendingReply): void {
     const place = parseCursor(request.string(1));
     if (place === undefined) throw replyError(ErrorText.invalidCursor);
@@ -164,6 +171,8 @@ export const keys = {
   flags: ['readonly'],
   categories: ['keyspace', 'dangerous'],
   tips: ['request_policy:all_shards', 'nondeterministic_output_order'],
+  runInDatabase: (context: CommandContext): void =>
+    listKeys(context, [context.slot], context.request.string(1), KEYS_MAX),
   start(connection: ClientConnection, request: Request, reply: PendingReply): void {
     const pattern = request.string(1);
     // A pattern with nothing special in it is one key, and one with a fixed hash tag one slot's keys.
@@ -209,6 +218,7 @@ export const dbsize = {
   flags: ['readonly', 'fast'],
   categories: ['keyspace'],
   tips: ['request_policy:all_shards', 'response_policy:agg_sum'],
+  runInDatabase: ({ keyspace, reply, slot }: CommandContext): void => reply.integer(keyspace.count(slot)),
   start(connection: ClientConnection, _request: Request, reply: PendingReply): void {
     countKeys(connection, connection.physicalDatabase, (count, error) => {
       if (error !== undefined) {
@@ -267,6 +277,11 @@ export const randomkey = {
   flags: ['readonly'],
   categories: ['keyspace'],
   tips: ['request_policy:all_shards', 'nondeterministic_output'],
+  runInDatabase(context: CommandContext): void {
+    const key = keyNear(context, context.prng.uint32());
+    if (key === undefined) context.reply.null();
+    else context.reply.text(key);
+  },
   start(connection: ClientConnection, _request: Request, reply: PendingReply): void {
     const { prng } = connection.door;
     const draw = String(prng.uint32());
@@ -307,10 +322,14 @@ function drawKey(replies: readonly Buffer[], below: (total: number) => number): 
   return candidates[0]?.key;
 }
 
-function startFlush(connection: ClientConnection, request: Request, reply: PendingReply): void {
+function checkFlush(request: Request): void {
   if (request.count > 2 || (request.count === 2 && !['SYNC', 'ASYNC'].includes(request.word(1)))) {
     throw replyError(ErrorText.syntax);
   }
+}
+
+function startFlush(connection: ClientConnection, request: Request, reply: PendingReply): void {
+  checkFlush(request);
   const isAll = request.word(0) === 'FLUSHALL';
   runOnRanges(
     connection.door,
@@ -347,4 +366,9 @@ export const flushdb = {
   ...flushShared,
   name: 'FLUSHDB',
   summary: 'Removes all keys of the current database.',
+  runInDatabase(context: CommandContext): void {
+    checkFlush(context.request);
+    flushSlots(context, context.slot, context.slot);
+    context.reply.ok();
+  },
 } as const satisfies CommandSpec;

@@ -7,12 +7,12 @@
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
-import type { ClientConnection } from '../server/connection-view.ts';
+import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 
 /** Replicas, besides the leader, that certainly have an acknowledged write, whichever tablet it is in. */
-function certainReplicas(connection: ClientConnection): number {
-  const { tablets } = connection.door.topology.view();
+function certainReplicas(door: DoorServices): number {
+  const { tablets } = door.topology.view();
   let certain = Number.POSITIVE_INFINITY;
   for (const tablet of tablets) certain = Math.min(certain, Math.floor(tablet.replicas.length / 2));
   return Number.isFinite(certain) ? certain : 0;
@@ -29,6 +29,11 @@ function checkNumbers(request: Request): void {
   if (timeout < 0n) throw replyError('ERR timeout is negative');
 }
 
+function answerWait(door: DoorServices, request: Request, reply: ReplyWriter): void {
+  checkNumbers(request);
+  reply.integer(certainReplicas(door));
+}
+
 export const wait = {
   name: 'WAIT',
   group: 'generic',
@@ -36,14 +41,12 @@ export const wait = {
   summary: "Returns how many replicas certainly have this connection's writes.",
   complexity: 'O(1)',
   arity: 3,
-  flags: ['noscript'],
+  flags: [],
   categories: ['connection'],
   tips: ['request_policy:all_shards', 'response_policy:agg_min'],
   note: 'Answers at once: acknowledged writes are on a majority already, 1 replica beside the leader of 3, 2 of 5.',
-  answer(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
-    checkNumbers(request);
-    reply.integer(certainReplicas(connection));
-  },
+  answer: ({ door }: ClientConnection, request: Request, reply: ReplyWriter): void => answerWait(door, request, reply),
+  answerInScript: answerWait,
 } as const satisfies CommandSpec;
 
 export const waitaof = {
@@ -63,6 +66,6 @@ export const waitaof = {
     if (local > 1n) throw replyError('ERR value is out of range, value must between 0 and 1');
     reply.array(2);
     reply.integer(1);
-    reply.integer(certainReplicas(connection));
+    reply.integer(certainReplicas(connection.door));
   },
 } as const satisfies CommandSpec;

@@ -49,6 +49,7 @@ function expireFields(context: CommandContext, unit_ms: number, relative: boolea
     }
   }
   if (changed) hash.save();
+  if (moment_ms <= context.now_ms) context.effects.nameEvent('hexpired');
 }
 
 /** The time until fields expire, or with `fromNow` false the moment. */

@@ -45,7 +45,7 @@ export const hgetex = {
     const word = context.request.word(2);
     const timed = isExpireOption(word);
     const persist = word === 'PERSIST';
-    const expire_ms = timed ? expireOption(context, word, 3) : 0;
+    const expire_ms = timed ? expireOption(context, word, 3, true) : 0;
     const fields = fieldArguments(context, timed ? 4 : persist ? 3 : 2, 1);
     const hash = findHash(context, context.slot, context.key(1));
     context.reply.array(fields.length);
@@ -53,12 +53,14 @@ export const hgetex = {
     for (const field of fields) {
       const found = hash?.find(field);
       replySlice(context, found?.value);
-      if (hash === undefined || found === undefined || found.expire_ms === expire_ms || !(timed || persist)) continue;
+      if (hash === undefined || found === undefined || !(timed || (persist && found.expire_ms !== 0))) continue;
       changed = true;
       if (timed && expire_ms <= context.now_ms) hash.delete(field);
       else hash.set(field, found.value.buffer.latin1Slice(found.value.start, found.value.end), expire_ms);
     }
     if (changed) hash?.save();
+    if (persist) context.effects.nameEvent('hpersist');
+    else if (timed && expire_ms <= context.now_ms) context.effects.nameEvent('hexpired');
   },
 } as const satisfies CommandSpec;
 
@@ -90,7 +92,7 @@ function parseSetOptions(context: CommandContext): SetOptions {
     else if (isExpireOption(word) && !options.timed && !options.keep) {
       options.timed = true;
       options.fieldsAt += 1;
-      options.expire_ms = expireOption(context, word, options.fieldsAt);
+      options.expire_ms = expireOption(context, word, options.fieldsAt, true);
     } else context.syntaxError();
   }
   return options;

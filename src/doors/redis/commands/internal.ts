@@ -145,8 +145,9 @@ export const databasesStep = {
   },
 } as const satisfies CommandSpec;
 
-function flushSlots({ keyspace, effects }: CommandContext, first: number, last: number): void {
+export function flushSlots({ keyspace, effects }: CommandContext, first: number, last: number): void {
   for (const { lo, hi } of slotRanges(first, last)) keyspace.transaction.deleteRange(lo, hi);
+  keyspace.forgetReads();
   effects.slotsFlushed(first, last);
 }
 
@@ -175,21 +176,28 @@ export const keysStep = {
   flags: ['readonly'],
   run(context: CommandContext): void {
     const { first, last } = slotArguments(context);
-    const pattern = context.request.string(3);
-    const limit = Number(context.request.string(4));
-    const all = pattern === '*';
-    const found: string[] = [];
-    for (const slot of slotsWithKeys(context, first, last)) {
-      context.keyspace.scanSlot(slot, (key) => {
-        if (all || globMatches(pattern, key)) found.push(key);
-        return found.length < limit;
-      });
-      if (found.length >= limit) break;
-    }
-    context.reply.array(found.length);
-    for (const key of found) context.reply.text(key);
+    listKeys(
+      context,
+      slotsWithKeys(context, first, last),
+      context.request.string(3),
+      Number(context.request.string(4)),
+    );
   },
 } as const satisfies CommandSpec;
+
+export function listKeys(context: CommandContext, slots: Iterable<number>, pattern: string, limit: number): void {
+  const all = pattern === '*';
+  const found: string[] = [];
+  for (const slot of slots) {
+    context.keyspace.scanSlot(slot, (key) => {
+      if (all || globMatches(pattern, key)) found.push(key);
+      return found.length < limit;
+    });
+    if (found.length >= limit) break;
+  }
+  context.reply.array(found.length);
+  for (const key of found) context.reply.text(key);
+}
 
 /** @RANDOM first last draw: number of keys, and the key at that part (0 to 2^32) of the range; null when there is none. */
 export const randomStep = {
@@ -219,7 +227,7 @@ export const randomStep = {
 } as const satisfies CommandSpec;
 
 /** A database above 0 is too large to count through: the first key from a drawn hash on. */
-function keyNear(context: CommandContext, draw: number): string | undefined {
+export function keyNear(context: CommandContext, draw: number): string | undefined {
   const from = (position: number) =>
     scanDatabase(context, position, 1, { pattern: undefined, type: undefined }).keys[0];
   return from(draw * 2 ** (POSITION_BITS - 32)) ?? from(0);
@@ -282,12 +290,21 @@ export const scanDatabaseStep = {
   name: '@SCANDB',
   arity: 5,
   run(context: CommandContext): void {
-    const [cursor, count, pattern, type] = context.elements(1);
-    const filter = { pattern: pattern || undefined, type: type || undefined };
-    const { keys, next } = scanDatabase(context, Number(cursor), Number(count), filter);
-    writeTree(context.reply, [String(next), keys]);
+    const [cursor, count, pattern = '', type = ''] = context.elements(1);
+    scanOwnDatabase(context, Number(cursor), { count: Number(count), pattern, type });
   },
 } as const satisfies CommandSpec;
+
+/** An empty pattern or type takes all keys. */
+export function scanOwnDatabase(
+  context: CommandContext,
+  cursor: number,
+  options: { count: number; pattern: string; type: string },
+): void {
+  const filter = { pattern: options.pattern || undefined, type: options.type || undefined };
+  const { keys, next } = scanDatabase(context, cursor, options.count, filter);
+  writeTree(context.reply, [String(next), keys]);
+}
 
 /** @SLOTKEYS first last limit: keys of a slot. */
 export const slotKeysStep = {

@@ -1,4 +1,6 @@
 /** A folkmoot, seen from above: those who meet stand in a ring around the stone. */
+import { REDIS_VERSION } from '../protocol/version.ts';
+
 const WIDTH = 33;
 const HEIGHT = 13;
 
@@ -21,5 +23,5 @@ export function drawing(nodes: number): string {
   }
   put(centerX, centerY, '#');
   const rows = grid.map((row) => row.join('').trimEnd());
-  return `${rows.join('\n')}\n\nA folkmoot of ${nodes}. Redis ver. 7.2.4\n`;
+  return `${rows.join('\n')}\n\nA folkmoot of ${nodes}. Redis ver. ${REDIS_VERSION}\n`;
 }

@@ -24,7 +24,8 @@ const join =
   (kind: Kind) =>
   (connection: ClientConnection, request: Request, pending: PendingReply): void => {
     const channels = names(request, 1);
-    if (kind === 'shard' && !areOfOneSlot(request)) throw replyError(ErrorText.crossSlot);
+    if (kind === 'shard' && connection.kind === 'cluster' && !areOfOneSlot(request))
+      throw replyError(ErrorText.crossSlot);
     connection.subscriptions.join(kind, channels, pending);
   };
 
@@ -56,6 +57,7 @@ export const unsubscribe = {
   complexity: 'O(N), N channels',
   arity: -1,
   flags,
+  startsInTransaction: 'after',
   start: leave('channel'),
 } as const satisfies CommandSpec;
 
@@ -77,6 +79,7 @@ export const punsubscribe = {
   complexity: 'O(N), N patterns',
   arity: -1,
   flags,
+  startsInTransaction: 'after',
   start: leave('pattern'),
 } as const satisfies CommandSpec;
 
@@ -149,15 +152,17 @@ const publishStep = (name: string, kind: 'channel' | 'shard'): CommandSpec => ({
 export const publishInTransaction = publishStep('@PUBLISH', 'channel');
 export const spublishInTransaction = publishStep('@SPUBLISH', 'shard');
 
+type Asker = Pick<ClientConnection, 'door' | 'kind'>;
+
 /** Clients of the cluster port ask every node and add up. */
-const isAboutAll = (connection: ClientConnection): boolean => connection.kind === 'single';
+const isAboutAll = (connection: Asker): boolean => connection.kind === 'single';
 
 function sub(
   name: string,
   since: string,
   arity: number,
   summary: string,
-  answer: (connection: ClientConnection, request: Request, reply: ReplyWriter) => void,
+  answer: (connection: Asker, request: Request, reply: ReplyWriter) => void,
 ): CommandSpec {
   return {
     group: 'pubsub',
@@ -168,12 +173,13 @@ function sub(
     arity,
     flags: ['pubsub', 'loading', 'stale'],
     answer,
+    answerInScript: (door, request, reply) => answer({ door, kind: 'single' }, request, reply),
   };
 }
 
 const listNames =
   (kind: Kind) =>
-  (connection: ClientConnection, request: Request, reply: ReplyWriter): void => {
+  (connection: Asker, request: Request, reply: ReplyWriter): void => {
     if (request.count > 3) {
       const word = request.string(1);
       throw replyError(`ERR unknown subcommand or wrong number of arguments for '${word}'. Try PUBSUB HELP.`);
@@ -188,7 +194,7 @@ const listNames =
 
 const countListeners =
   (kind: Kind) =>
-  (connection: ClientConnection, request: Request, reply: ReplyWriter): void => {
+  (connection: Asker, request: Request, reply: ReplyWriter): void => {
     const asked = names(request, 2);
     reply.array(asked.length * 2);
     for (const name of asked) {

@@ -165,6 +165,7 @@ export const script = {
       arity: 3,
       flags: ['noscript', 'stale'],
       tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+      startsInTransaction: 'before',
       start(connection: ClientConnection, request: Request, pending: PendingReply): void {
         const loaded = connection.door.scripts.load(request.bytes(2));
         changesAll(

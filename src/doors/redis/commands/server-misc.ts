@@ -29,6 +29,8 @@ export const time = {
 
 const merging = new ReplyWriter();
 
+const sectionsOf = (request: Request): string[] => request.rest(1).map((bytes) => bytes.latin1Slice().toLowerCase());
+
 export const info = {
   name: 'INFO',
   group: 'server',
@@ -39,8 +41,13 @@ export const info = {
   flags: ['loading', 'stale'],
   categories: ['dangerous'],
   tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
+  note: 'In a script it counts no keys.',
+  startsInTransaction: 'after',
+  answerInScript(door: ClientConnection['door'], request: Request, reply: ReplyWriter): void {
+    reply.verbatim(infoText({ door, kind: 'single', isLoading: false }, sectionsOf(request), []));
+  },
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
-    const sections = request.rest(1).map((bytes) => bytes.latin1Slice().toLowerCase());
+    const sections = sectionsOf(request);
     const finish = (keys: KeyCounts): void => {
       merging.begin(connection.resp3);
       merging.verbatim(infoText(connection, sections, keys));

@@ -79,6 +79,7 @@ function parse(context: CommandContext, index: number, name: Name, form: 'answer
     return { sources, aggregate: sum, withScores: false, limit: cardinalityLimit(context, end) };
   }
   let aggregate = sum;
+  let counts = false;
   let withScores = false;
   for (let at = end; at < request.count; at += 1) {
     const word = request.word(at);
@@ -88,11 +89,21 @@ function parse(context: CommandContext, index: number, name: Name, form: 'answer
       at += sources.length;
     } else if (name !== 'difference' && word === 'AGGREGATE' && rest >= 2) {
       at += 1;
-      aggregate = AGGREGATES[request.word(at)] ?? context.syntaxError();
+      counts = request.word(at) === 'COUNT';
+      aggregate = counts ? sum : (AGGREGATES[request.word(at)] ?? context.syntaxError());
     } else if (form === 'answer' && word === 'WITHSCORES') withScores = true;
     else context.syntaxError();
   }
-  return { sources, aggregate, withScores, limit: Number.POSITIVE_INFINITY };
+  return { sources: counts ? sources.map(unscored) : sources, aggregate, withScores, limit: Number.POSITIVE_INFINITY };
+}
+
+/** With the score 1 for every member. */
+function unscored(source: Source): Source {
+  return {
+    ...source,
+    score: (member) => (source.score(member) === undefined ? undefined : 1),
+    visit: (visit) => source.visit((member) => visit(member, 1)),
+  };
 }
 
 const sum = AGGREGATES['SUM'] as Aggregate;

@@ -128,6 +128,10 @@ function positionIn(stream: RedisStream | undefined, text: string): StreamId {
       'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
     );
   }
+  if (text === '+') {
+    const last = stream?.lastEntry();
+    return last === undefined ? (stream?.lastId ?? 0n) : last.id - 1n;
+  }
   return text === '$' ? (stream?.lastId ?? 0n) : parseId(text);
 }
 
@@ -187,9 +191,9 @@ function deliverAgain(context: CommandContext, group: ConsumerGroup, read: Read,
 
 /** As in Redis, the greatest id stands for `>`. */
 function groupPosition(text: string): StreamId {
-  if (text === '$') {
+  if (text === '$' || text === '+') {
     throw replyError(
-      'ERR The $ ID is meaningless in the context of XREADGROUP: use > for new entries, or an ID for pending ones',
+      `ERR The ${text} ID is meaningless in the context of XREADGROUP: use > for new entries, or an ID for pending ones`,
     );
   }
   return text === '>' ? ID_MAX : parseId(text);

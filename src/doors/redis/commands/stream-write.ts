@@ -3,18 +3,21 @@
 import type { CommandContext } from '../execution/context.ts';
 import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
 import { formatId, ID_MAX, makeId, parseId, type StreamId, timeOf } from '../streams/id.ts';
+import { isReferenceRule, type ReferenceRule, References } from '../streams/references.ts';
 import { findStream, RedisStream } from '../streams/stream.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { streamCommand } from './stream-shared.ts';
 
-/** `~` trims in steps of this many entries, as Redis does with its default size of nodes. */
+/** `~` trims in steps of this many entries or bytes, whichever is less, as Redis does with its default size of nodes. */
 const TRIM_STEP = 100;
+const TRIM_STEP_BYTES = 4_096;
 const TRIM_LIMIT_DEFAULT = 100 * TRIM_STEP;
 
 interface Options {
   maxLength?: number;
   minId?: StreamId;
   limit?: number;
+  rule?: ReferenceRule;
   isApproximate: boolean;
   creates: boolean;
   /** The first argument that is no option. */
@@ -51,6 +54,7 @@ function parseOptions(context: CommandContext, isAdd: boolean): Options {
       options.end += 1;
       options.limit = notNegative(context, options.end, word);
     } else if (word === 'NOMKSTREAM' && isAdd) options.creates = false;
+    else if (isReferenceRule(word) && options.rule === undefined) options.rule = word;
     else break;
   }
   return options;
@@ -68,13 +72,34 @@ function checkOptions(options: Options, isAdd: boolean): void {
 }
 
 /** Returns how many entries it has removed. */
-function trim(stream: RedisStream, { maxLength, minId, isApproximate, limit = TRIM_LIMIT_DEFAULT }: Options): number {
+function trim(stream: RedisStream, options: Options): number {
+  const { maxLength, minId, isApproximate, limit = TRIM_LIMIT_DEFAULT, rule = 'KEEPREF' } = options;
   const most = isApproximate && limit > 0 ? limit : stream.length;
   let count = minId === undefined ? 0 : stream.countBelow(minId, most);
   if (maxLength !== undefined) count = Math.min(Math.max(0, stream.length - maxLength), most);
-  if (isApproximate && count < stream.length) count -= count % TRIM_STEP;
-  if (count > 0) stream.trim(count);
+  const step = Math.max(1, Math.min(TRIM_STEP, Math.floor(TRIM_STEP_BYTES / stream.meanEntryBytes)));
+  if (isApproximate && count < stream.length) count -= count % step;
+  if (count === 0) return 0;
+  if (rule !== 'KEEPREF') return trimReleased(stream, new References(stream, rule), count, minId);
+  stream.trim(count);
   return count;
+}
+
+/** Removes up to `count` of the oldest entries, passing over those that have to stay. */
+function trimReleased(stream: RedisStream, references: References, count: number, minId: StreamId | undefined): number {
+  const { length } = stream;
+  let end = references.bound ?? ID_MAX;
+  if (minId !== undefined && minId <= end) end = minId - 1n;
+  for (let start = 0n; length - stream.length < count; ) {
+    const page = stream.range({ start, end, count: Math.min(TRIM_STEP, count - (length - stream.length)) });
+    if (page.length === 0) break;
+    for (const { id } of page) {
+      if (references.release(id)) stream.drop(id);
+      start = id + 1n;
+    }
+  }
+  references.save();
+  return length - stream.length;
 }
 
 /** The least id that the client accepts, and the part of it that may be raised. */
@@ -140,7 +165,7 @@ export const xtrim = {
   flags: ['write'],
   tips: ['nondeterministic_output'],
   keys: [oneKey(1, 'RW', 'delete')],
-  note: `With \`~\` it removes a multiple of ${TRIM_STEP} entries, or all.`,
+  note: `With \`~\` it removes entries in steps of ${TRIM_STEP} or of ${TRIM_STEP_BYTES} bytes, or all.`,
   run(context: CommandContext): void {
     const options = parseOptions(context, false);
     if (options.end < context.request.count) context.syntaxError();
@@ -199,6 +224,7 @@ export const xsetid = {
     const { added, deleted } = parseCounters(context, id);
     const stream = findStream(context, context.key(1));
     if (stream === undefined) throw replyError(ErrorText.noSuchKey);
+    if (id < stream.maxDeletedId) throw idTooSmall('current max_deleted_entry_id');
     if (id < (stream.lastEntry()?.id ?? 0n)) throw idTooSmall('the target stream top item');
     if (added !== undefined && added < stream.length) {
       throw replyError('ERR The entries_added specified in XSETID is smaller than the target stream length');

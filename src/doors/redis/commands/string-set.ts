@@ -6,6 +6,7 @@ import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { expireOption, isExpireOption } from './expire-options.ts';
+import { holds, isComparison } from './string-compare.ts';
 
 /** Stores argument `index` at the key. */
 export function putArgument(
@@ -20,7 +21,8 @@ export function putArgument(
 }
 
 interface SetOptions {
-  condition: '' | 'NX' | 'XX' | 'IFEQ';
+  /** NX, XX, a comparison, or empty. */
+  condition: string;
   comparedIndex: number;
   get: boolean;
   keepExpire: boolean;
@@ -41,10 +43,10 @@ function parseSetOptions(context: CommandContext): SetOptions {
   for (let index = 3; index < request.count; index += 1) {
     const word = request.word(index);
     const hasNext = index + 1 < request.count;
-    if (word === 'NX' || word === 'XX' || (word === 'IFEQ' && hasNext)) {
-      if (options.condition !== '' && (options.condition !== word || word === 'IFEQ')) context.syntaxError();
+    if (word === 'NX' || word === 'XX' || (hasNext && isComparison(word))) {
+      if (options.condition !== '' && options.condition !== word) context.syntaxError();
       options.condition = word;
-      if (word !== 'IFEQ') continue;
+      if (!isComparison(word)) continue;
       index += 1;
       options.comparedIndex = index;
     } else if (word === 'GET') options.get = true;
@@ -72,7 +74,7 @@ function setWithOptions(context: CommandContext, key: string): void {
   const { keyspace, reply, slot } = context;
   const options = parseSetOptions(context);
   let expire_ms = options.expireOption === '' ? 0 : expireOption(context, options.expireOption, options.expireIndex);
-  const mustBeString = options.get || options.condition === 'IFEQ';
+  const mustBeString = options.get || options.comparedIndex > 0;
   const value = mustBeString ? keyspace.findString(slot, key) : keyspace.find(slot, key);
   const met = conditionMet(context, options, value);
   if (options.get) {
@@ -89,15 +91,7 @@ function setWithOptions(context: CommandContext, key: string): void {
 function conditionMet(context: CommandContext, options: SetOptions, value: Buffer | undefined): boolean {
   if (options.condition === 'NX') return value === undefined;
   if (options.condition === 'XX') return value !== undefined;
-  if (options.condition === 'IFEQ') return value !== undefined && payloadEquals(context, value, options.comparedIndex);
-  return true;
-}
-
-/** True when the string is the same bytes as argument `index`. */
-function payloadEquals(context: CommandContext, value: Buffer, index: number): boolean {
-  const { request } = context;
-  const from = payloadStart(value);
-  return value.compare(request.buffer, request.start(index), request.end(index), from) === 0;
+  return options.comparedIndex === 0 || holds(context, options.condition, value, options.comparedIndex);
 }
 
 export const set = {
@@ -183,25 +177,6 @@ export const getset = {
     if (value === undefined) context.reply.null();
     else context.reply.bulkSlice(value, payloadStart(value), value.length);
     putArgument(context, context.slot, key, 2, 0);
-  },
-} as const satisfies CommandSpec;
-
-export const delifeq = {
-  name: 'DELIFEQ',
-  group: 'string',
-  since: '9.0.0',
-  summary: 'Removes a key when its string is the one given.',
-  complexity: 'O(1)',
-  arity: 3,
-  flags: ['write', 'fast'],
-  categories: ['string'],
-  keys: [oneKey(1, 'RW', 'delete')],
-  run(context: CommandContext): void {
-    const key = context.key(1);
-    const value = context.keyspace.findString(context.slot, key);
-    const equal = value !== undefined && payloadEquals(context, value, 2);
-    if (equal) context.keyspace.remove(context.slot, key);
-    context.reply.constant(equal ? Constant.one : Constant.zero);
   },
 } as const satisfies CommandSpec;
 

@@ -164,6 +164,10 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     return this.door.executor.databases.physicalOf(this.database);
   }
 
+  get hearsOwnKeysOnly(): boolean {
+    return this.kind === 'cluster';
+  }
+
   get noLoopId(): number {
     return this.tracked?.options.noLoop ? this.id : 0;
   }
@@ -369,7 +373,8 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     }
     if (this.tracked === undefined) return;
     // An invalidation that overtook the value would leave it in the client's cache for good.
-    if (command.isReadOnly && this.blocked === undefined) this.#replies.pushesBehind = this.#replies.tail;
+    if ((command.isReadOnly || command.isScript) && this.blocked === undefined)
+      this.#replies.pushesBehind = this.#replies.tail;
     tracking.note(this.tracked, command, request);
   }
 
@@ -487,6 +492,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   #answer(command: ConnectionCommand, request: Request): void {
     const writer = this.#host.writer;
     const reply = this.newReply(0);
+    if (command.isPublish && this.isListening) this.pushBehind(reply);
     writer.begin(this.resp3);
     this.answerInto(command, request, writer);
     // Decided before the command may have changed it: CLIENT REPLY OFF is silent, ON is not.
@@ -513,6 +519,12 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
 
   #start(command: ConnectionCommand, request: Request): void {
     const reply = this.newReply(request.weight());
+    // Confirmations of subscriptions are messages, which CLIENT REPLY does not silence.
+    if (command.spec.group === 'pubsub') reply.silent = false;
+    this.startInto(command, request, reply);
+  }
+
+  startInto(command: ConnectionCommand, request: Request, reply: PendingReply): void {
     try {
       command.spec.start?.(this, request, reply);
     } catch (error) {

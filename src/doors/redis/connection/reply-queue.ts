@@ -40,7 +40,8 @@ export class ReplyQueue {
     while (reply?.done === true) {
       this.count -= 1;
       this.bytes -= reply.weight;
-      if (reply.replyForm === ReplyForm.bytes && reply.replyBuffer[0] === MINUS) statistics.errorReplies += 1;
+      if (reply.replyForm === ReplyForm.bytes && reply.replyBuffer[0] === MINUS)
+        statistics.noteError(reply.replyBuffer);
       if (!reply.silent) output.add(reply);
       if (reply === this.pushesBehind) this.pushesBehind = undefined;
       reply = reply.next;

@@ -16,6 +16,8 @@ const asked = fc.oneof(
 export const aclFamily: Family = {
   name: 'acl',
   mixed: false,
+  // The door words its refusals as Redis 7.0 does.
+  normalize: (_step, reply) => reply.replace(/^\$\d+\r\n(This user|User u) has/, ''),
   prelude: [['ACL', 'SETUSER', 'u', 'reset']],
   steps: mix(
     [1, step(command('ACL', 'SETUSER', 'u', some(fc.constantFrom(...RULES.split(/\s/), ...hashes), 1, 3)))],

@@ -10,10 +10,11 @@ import { geoFamily } from './geo.test-support.ts';
 import { hashFamily } from './hash.test-support.ts';
 import { hyperloglogFamily } from './hyperloglog.test-support.ts';
 import { listFamily } from './list.test-support.ts';
+import { fieldExpiryFamily, redis8Family } from './redis-8.test-support.ts';
 import { luaFamily, scriptFamily } from './script.test-support.ts';
 import { setFamily } from './set.test-support.ts';
 import { sortedSetFamily } from './sorted-set.test-support.ts';
-import { streamFamily } from './stream.test-support.ts';
+import { streamFamily, streamReferencesFamily } from './stream.test-support.ts';
 import { stringFamily } from './string.test-support.ts';
 
 const onKeys: readonly Family[] = [
@@ -30,4 +31,13 @@ const onKeys: readonly Family[] = [
   blockingFamily,
 ];
 
-export const families: readonly Family[] = [...onKeys, scriptFamily(onKeys), luaFamily, databaseFamily, aclFamily];
+export const families: readonly Family[] = [
+  ...onKeys,
+  scriptFamily(onKeys),
+  luaFamily,
+  databaseFamily,
+  aclFamily,
+  redis8Family,
+  fieldExpiryFamily,
+  streamReferencesFamily,
+];

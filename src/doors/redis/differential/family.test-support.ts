@@ -45,6 +45,8 @@ export interface Family {
   readonly prelude?: readonly (readonly string[])[];
   /** False: not mixed with commands on other types (`disturbed`), which would bring about what the family avoids. */
   readonly mixed?: boolean;
+  /** It has commands that Valkey lacks. */
+  readonly isOnlyInRedis?: boolean;
   /** Replies that differ on purpose are made equal here; RESP as latin1 text. */
   readonly normalize?: (step: Step, reply: string) => string;
 }

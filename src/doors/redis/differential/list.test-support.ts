@@ -13,6 +13,9 @@ import {
   word,
 } from './family.test-support.ts';
 
+/** The references cut the index of LSET down to 32 bits. */
+const smallIndex = integer.filter((text) => text.length < 10);
+
 export const listFamily: Family = {
   name: 'list',
   steps: mix(
@@ -23,7 +26,7 @@ export const listFamily: Family = {
     [3, step(command('LINDEX', key, integer))],
     [5, step(command('LRANGE', key, integer, integer))],
     [4, step(command('LRANGE', key, '0', '-1'))],
-    [3, step(command('LSET', key, integer, value))],
+    [3, step(command('LSET', key, smallIndex, value))],
     [4, step(command('LINSERT', key, word('BEFORE', 'AFTER'), value, value))],
     [3, step(command('LREM', key, integer, value))],
     [2, step(command('LTRIM', key, integer, integer))],

@@ -1,9 +1,8 @@
 /**
- * The door against a real Redis, with random commands of every family, over small limits and over the usual ones, in RESP2
+ * The door against current Redis and Valkey, with random commands of every family, over small limits and over the usual ones, in RESP2
  * and RESP3. Environment: DIFFERENTIAL_COMMANDS is the number of commands in all (200,000 in CI), and
  * DIFFERENTIAL_SEED draws other commands.
  */
-import type { ChildProcess } from 'node:child_process';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
@@ -11,7 +10,7 @@ import { encode, type RawClient } from '../raw-client.test-support.ts';
 import { comparable, isNear } from './equality.test-support.ts';
 import { families } from './families.test-support.ts';
 import { Compare, disturbed, type Family, type Step } from './family.test-support.ts';
-import { hasRedis, startRedis } from './redis-server.test-support.ts';
+import { CURRENT, hasCurrent, type StartedRedis, startServer } from './redis-server.test-support.ts';
 
 const COMMANDS = Number(process.env['DIFFERENTIAL_COMMANDS'] ?? '20000');
 const SEED = Number(process.env['DIFFERENTIAL_SEED'] ?? '1');
@@ -19,63 +18,94 @@ const STEPS_MAX = 120;
 /** What fast-check draws of up to STEPS_MAX, on average. */
 const STEPS_MEAN = STEPS_MAX / 2;
 
+/** The door still takes what Redis 7.0 took: the empty text as 0 in SORT, and the least integer as a count. */
+const NEWLY_REFUSED = /scores can't be converted|must between -9223372036854775807/;
+
 /** Both ways of storing, by the settings that decide between them. */
 const storages = [
   { storage: 'collections stored as usual', settings: {} },
   { storage: 'collections that are large at once', settings: { 'packed-max-entries': '2', 'packed-max-bytes': '60' } },
 ] as const;
 
-describe.skipIf(!hasRedis())('random commands against redis-server 7 (skipped where it is not installed)', () => {
-  let server: ChildProcess;
-  let theirs: RawClient;
-
-  beforeAll(async () => {
-    ({ server, client: theirs } = await startRedis());
-  });
-
-  afterAll(() => {
-    theirs.close();
-    server.kill('SIGKILL');
-  });
-
-  describe.each(storages)('$storage', ({ settings }) => {
-    let doors: TestDoors;
-    let ours: RawClient;
+describe.skipIf(!hasCurrent)(
+  'random commands against Redis and Valkey (skipped without REDIS_8_BIN and VALKEY_9_BIN)',
+  () => {
+    let references: StartedRedis[];
 
     beforeAll(async () => {
-      doors = await startDoors(1, 1, { configuration: settings });
-      ours = await doors.single();
+      references = [await startServer(CURRENT.redis), await startServer(CURRENT.valkey)];
     });
-    afterAll(() => doors.stop());
 
-    test.each(families)(
-      'are answered alike: $name',
-      async (family) => {
-        const numRuns = Math.ceil(COMMANDS / families.length / storages.length / STEPS_MEAN);
-        const drawn = family.mixed === false ? family.steps : disturbed(family.steps);
-        const sequence = fc.array(drawn, { minLength: 1, maxLength: STEPS_MAX, size: 'max' });
-        await fc.assert(
-          fc.asyncProperty(fc.constantFrom('2', '3'), sequence, async (version, steps) => {
-            const prelude = [['FLUSHALL'], ['SELECT', '0'], ['HELLO', version], ...(family.prelude ?? [])];
-            const all: Step[] = [...prelude.map((words) => fixed(...words)), ...steps.flat()];
-            const [expected, actual] = await Promise.all([replies(theirs, all), replies(ours, all)]);
-            for (const [index, each] of all.entries()) {
-              // The reference is no cluster: what it did with keys of several slots is not known from here on.
-              if (actual[index]?.startsWith('-CROSSSLOT') === true) break;
-              if (isSame(family, each, expected[index] as string, actual[index] as string)) continue;
-              expect({ words: each.words.map(String), reply: actual[index] }).toEqual({
-                words: each.words.map(String),
-                reply: expected[index],
-              });
-            }
-          }),
-          { numRuns, seed: SEED, endOnFailure: false },
-        );
-      },
-      120_000,
-    );
-  });
-});
+    afterAll(() => {
+      for (const { client, server } of references) {
+        client.close();
+        server.kill('SIGKILL');
+      }
+    });
+
+    describe.each(storages)('$storage', ({ settings }) => {
+      let doors: TestDoors;
+      let ours: RawClient;
+
+      beforeAll(async () => {
+        doors = await startDoors(1, 1, { configuration: settings });
+        ours = await doors.single();
+      });
+      afterAll(() => doors.stop());
+
+      test.each(families)(
+        'are answered alike: $name',
+        async (family) => {
+          const numRuns = Math.ceil(COMMANDS / families.length / storages.length / STEPS_MEAN);
+          const drawn = family.mixed === false ? family.steps : disturbed(family.steps);
+          const sequence = fc.array(drawn, { minLength: 1, maxLength: STEPS_MAX, size: 'max' });
+          await fc.assert(
+            fc.asyncProperty(fc.constantFrom('2', '3'), sequence, async (version, steps) => {
+              const prelude = [['FLUSHALL'], ['SELECT', '0'], ['HELLO', version], ...(family.prelude ?? [])];
+              const all: Step[] = [...prelude.map((words) => fixed(...words)), ...steps.flat()];
+              const asked = references.slice(0, family.isOnlyInRedis ? 1 : 2).map(({ client }) => client);
+              const [actual = [], ...expected] = await Promise.all(
+                [ours, ...asked].map((client) => replies(client, all)),
+              );
+              expectAlike(family, all, actual, expected);
+            }),
+            { numRuns, seed: SEED, endOnFailure: false },
+          );
+        },
+        120_000,
+      );
+    });
+  },
+);
+
+/** Where the references differ, either answer is right, and the sequence goes on with the one that gave it. */
+function expectAlike(family: Family, steps: readonly Step[], actual: string[], references: string[][]): void {
+  let agreeing = references;
+  for (const [index, each] of steps.entries()) {
+    const reply = actual[index] as string;
+    // The references are no clusters: what they did with keys of several slots is not known from here on.
+    if (reply.startsWith('-CROSSSLOT')) return;
+    const expected = agreeing.map((theirs) => theirs[index] as string);
+    if (expected.some((text) => text !== reply && NEWLY_REFUSED.test(text))) return;
+    // Both refuse it, in their own words, and nothing has changed.
+    const areRefusals = [reply, ...expected].every((text) => text.startsWith('-'));
+    if (areRefusals && new Set(references.map((theirs) => theirs[index])).size > 1) continue;
+    const next = agreeing.filter((_, at) => isSame(family, each, expected[at] as string, reply));
+    // Only the reference that has gone another way may know this answer.
+    if (
+      next.length === 0 &&
+      references.length > 1 &&
+      references[0]?.[index] !== references[1]?.[index] &&
+      agreeing.length === 1
+    )
+      return;
+    if (next.length === 0) {
+      const words = each.words.map(String);
+      expect({ words, reply }).toEqual({ words, reply: expected[0] });
+    }
+    agreeing = next;
+  }
+}
 
 function fixed(...words: readonly string[]): Step {
   return { words, compare: Compare.nothing };
@@ -105,7 +135,7 @@ function isEncoding(each: Step): boolean {
 }
 
 /**
- * Redis 7.0 has other encodings than 7.2, which the door names, and its SORT makes a skiplist of a sorted set: here a
+ * The references have other limits for their encodings, and their SORT makes a skiplist of a sorted set: here a
  * command that reads changes nothing.
  */
 function encodingClass(reply: string): string {

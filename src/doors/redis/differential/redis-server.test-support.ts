@@ -21,10 +21,21 @@ function freePort(): Promise<number> {
   });
 }
 
-export async function startRedis(...flags: string[]): Promise<{ server: ChildProcess; client: RawClient }> {
+/** The programs of current releases, where the environment names them. */
+export const CURRENT = { redis: process.env['REDIS_8_BIN'] ?? '', valkey: process.env['VALKEY_9_BIN'] ?? '' };
+export const hasCurrent = CURRENT.redis !== '' && CURRENT.valkey !== '';
+
+export interface StartedRedis {
+  readonly server: ChildProcess;
+  readonly client: RawClient;
+}
+
+export const startRedis = (...flags: string[]): Promise<StartedRedis> => startServer('redis-server', ...flags);
+
+export async function startServer(program: string, ...flags: string[]): Promise<StartedRedis> {
   const port = await freePort();
   const settings = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no'];
-  const server = spawn('redis-server', [...settings, ...flags], { stdio: 'ignore' });
+  const server = spawn(program, [...settings, ...flags], { stdio: 'ignore' });
   for (let attempt = 0; ; attempt += 1) {
     try {
       const client = await RawClient.connect(port);

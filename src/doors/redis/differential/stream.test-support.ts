@@ -57,11 +57,14 @@ const claimOptions = command(
   maybe('LASTID', id),
 );
 
-/** Leaves out times, the radix tree, and the fields that Redis 7.2 has added. */
+/** Leaves out times, the radix tree, and what Redis counts of IDMP and XNACK. */
 export function comparableInfo(reply: string): string {
   return reply
-    .replaceAll(/\$\d+\r\n(radix-tree-\w+|idle|inactive|seen-time|active-time)\r\n:-?\d+\r\n/g, '')
-    .replaceAll(/[*%]\d+\r\n(?=\$4\r\nname)/g, '')
+    .replaceAll(
+      /\$\d+\r\n(radix-tree-\w+|idle|inactive|seen-time|active-time|idmp-\w+|[ip]ids-\w+|nacked-count)\r\n:-?\d+\r\n/g,
+      '',
+    )
+    .replaceAll(/[*%]\d+\r\n(?=\$4\r\nname|\$6\r\nlength)/g, '')
     .replaceAll(/:\d{13}\r/g, ':time\r');
 }
 
@@ -75,7 +78,12 @@ export const streamFamily: Family = {
     [1, step(command('XSETID', key, id, maybe('ENTRIESADDED', fc.nat(20).map(String)), maybe('MAXDELETEDID', id)))],
     [2, step(command('XRANGE', key, bound('-'), bound('+'), maybe('COUNT', count)))],
     [2, step(command('XREVRANGE', key, bound('+'), bound('-'), maybe('COUNT', count)))],
-    [2, step(command('XREAD', maybe('COUNT', count), 'STREAMS', key, key, position, position))],
+    [
+      2,
+      step(
+        command('XREAD', maybe('COUNT', count), 'STREAMS', key, key, position, fc.oneof(position, fc.constant('+'))),
+      ),
+    ],
     [6, step(command('XGROUP', 'CREATE', key, group, position, maybe('MKSTREAM')))],
     [1, step(command('XGROUP', 'SETID', key, group, position, maybe('ENTRIESREAD', fc.nat(3).map(String))))],
     [1, step(command('XGROUP', 'DESTROY', key, group))],
@@ -101,9 +109,29 @@ export const streamFamily: Family = {
     [1, step(command('XINFO', 'CONSUMERS', key, group))],
   ),
   normalize: ({ words }, reply) => {
-    // Reworded in Redis 7.2.
     if (reply.startsWith('-ERR Unbalanced')) return 'unbalanced';
     if (words[0] === 'XPENDING') return reply.replaceAll(/:\d+\r\n(?=:)/g, ':idle\r\n');
     return words[0] === 'XINFO' ? comparableInfo(reply) : reply;
   },
+};
+
+const rule = maybe(word('KEEPREF', 'DELREF', 'ACKED'));
+const countedIds = some(id, 1, 3).map((ids): Word[] => ['IDS', String(ids.length), ...ids]);
+
+export const streamReferencesFamily: Family = {
+  ...streamFamily,
+  name: 'stream entries and their references',
+  isOnlyInRedis: true,
+  mixed: false,
+  steps: mix(
+    [4, step(command('XADD', key, '1-*', 'f', 'v'))],
+    [1, step(command('XADD', key, rule, 'MAXLEN', fc.nat(4).map(String), '1-*', 'f', 'v'))],
+    [1, step(command('XTRIM', key, threshold, rule))],
+    [2, step(command('XDELEX', key, rule, countedIds))],
+    [2, step(command('XACKDEL', key, group, rule, countedIds))],
+    [2, step(command('XGROUP', 'CREATE', key, group, '0'))],
+    [3, step(command('XREADGROUP', 'GROUP', group, consumer, 'COUNT', '2', 'STREAMS', key, '>'))],
+    [1, step(command('XACK', key, group, id))],
+    [3, step(command('XINFO', 'STREAM', key, 'FULL'))],
+  ),
 };

@@ -541,7 +541,7 @@ export class Executor implements LeaderAccess, OrderContext {
 
 function runnable(table: CommandTable, request: Request): RunnableCommand | undefined {
   const command = table.resolve(request);
-  const run = command?.spec.run;
+  const run = command?.spec.run ?? command?.spec.runInDatabase;
   if (command === undefined || run === undefined) return undefined;
   const hasKeys =
     command.spec.name === '@ASUSER'

@@ -3,7 +3,7 @@ import type { Request } from '../protocol/request.ts';
 
 const REMOVALS: ReadonlySet<string> = new Set([
   ...['DEL', 'UNLINK', 'GETDEL', 'DELEX', 'DELIFEQ', '@FLUSH', '@EVICT'],
-  ...['HDEL', 'HGETDEL', 'SREM', 'SPOP', 'XDEL', 'XDELEX', 'XTRIM'],
+  ...['HDEL', 'HGETDEL', 'SREM', 'SPOP', 'XDEL', 'XDELEX', 'XACKDEL', 'XTRIM'],
   ...['LPOP', 'RPOP', 'LMPOP', 'BLPOP', 'BRPOP', 'BLMPOP', 'LREM', 'LTRIM'],
   ...['ZREM', 'ZREMRANGEBYLEX', 'ZREMRANGEBYRANK', 'ZREMRANGEBYSCORE'],
   ...['ZPOPMIN', 'ZPOPMAX', 'ZMPOP', 'BZPOPMIN', 'BZPOPMAX', 'BZMPOP'],

@@ -6,14 +6,14 @@
  * EXEC brings the stamps along, so both work whichever node leads by then.
  *
  * Its messages are published by that leader, in the order of the writes. Other commands that touch no key (PING, TIME ...) are
- * answered by the connection's own node when the rest is done.
+ * answered by the connection's own node when the rest is done; SCRIPT LOAD is done before it.
  */
 
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { DATABASE_COUNT, databaseOf, slotOfDatabase } from '../keys/databases.ts';
 import { Effect } from '../order/command-order.ts';
 import { ErrorText } from '../protocol/errors.ts';
-import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
+import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { Constant, ReplyWriter, replyBytes } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
 import { arrayElements, bulkPayload } from '../protocol/resp-reader.ts';
@@ -31,6 +31,7 @@ export interface TransactionContext extends ClientConnection {
   replyError(text: string): void;
   newReply(weight: number): PendingReply;
   answerInto(command: ConnectionCommand, request: Request, writer: ReplyWriter): void;
+  startInto(command: ConnectionCommand, request: Request, reply: PendingReply): void;
   /** Why the user may not do that; undefined when it may. */
   refusalOf(command: ConnectionCommand, request: Request): string | undefined;
   /** As it is sent to the node that runs it. */
@@ -46,9 +47,12 @@ interface Queued {
   refusal?: string | undefined;
   /** Set by EXEC: the tablet's leader runs it. */
   isSent?: boolean;
+  /** Set by EXEC for a command that answers later. */
+  result?: Buffer;
 }
 
-const isRun = ({ command, refusal }: Queued): boolean => command.kind === CommandKind.keyed && refusal === undefined;
+const isRun = ({ command, refusal }: Queued): boolean =>
+  (command.kind === CommandKind.keyed || command.spec.runInDatabase !== undefined) && refusal === undefined;
 
 /** A script without keys goes wherever the rest goes. */
 const isFree = ({ command, request }: Queued): boolean => command.isScript && !hasKeysIn(command, request);
@@ -190,7 +194,7 @@ export class TransactionState {
   }
 
   #queueRefusal(command: ConnectionCommand, request: Request): string | undefined {
-    if (command.noMulti) return ErrorText.notInMulti;
+    if (command.noMulti && !this.#runsInDatabase(command)) return ErrorText.notInMulti;
     if (this.#queue.length >= QUEUED_MAX || this.#queueBytes >= QUEUED_BYTES_MAX) {
       return 'ERR too many commands or bytes in one transaction';
     }
@@ -200,6 +204,13 @@ export class TransactionState {
       return 'ERR a transaction stays in one database: send SELECT before MULTI';
     if (!command.hasKeys) return undefined;
     return commonSlot(command, request, physicalDatabase) === CROSS_SLOT ? ErrorText.crossSlot : undefined;
+  }
+
+  #runsInDatabase({ spec }: ConnectionCommand): boolean {
+    const { physicalDatabase, door } = this.#connection;
+    return (
+      spec.runInDatabase !== undefined && physicalDatabase !== 0 && hasVersion(door.router.view(), ClusterVersion.v0_3)
+    );
   }
 
   #seemsElsewhere(command: ConnectionCommand, request: Request): boolean {
@@ -299,7 +310,9 @@ export class TransactionState {
     }
     const { databases } = connection.door.executor;
     const isSwapped = watched.some(({ database, slot }) => databases.physicalOf(database) !== databaseOf(slot));
+    const hasLostDatabase = connection.physicalDatabase === 0 && queue.some(({ command }) => command.noMulti);
     if (isSwapped) connection.replyBytes(connection.resp3 ? Constant.null3 : Constant.nullArray2);
+    else if (hasLostDatabase) connection.replyError(ErrorText.swapped);
     else this.#run(queue, watched, effect);
   }
 
@@ -315,7 +328,7 @@ export class TransactionState {
     const reply = connection.newReply(weight);
     for (const entry of queue) if (entry.refusal === undefined) connection.observe(entry.command, entry.request);
     if (slot === NO_SLOT) {
-      this.#assemble(queue, [], reply);
+      this.#startEach(queue, 'before', () => this.#finish(queue, [], reply));
       return;
     }
     for (const entry of queue) {
@@ -326,11 +339,34 @@ export class TransactionState {
       const parts = arrayElements(result);
       // Not an array: a watched key was changed (null), or an error.
       if (parts === undefined || result[1] === MINUS) reply.finishWith(result);
-      else this.#assemble(queue, parts, reply);
+      else this.#finish(queue, parts, reply);
     });
     step.mayPublish = queue.some(({ command }) => command.isScript || command.isPublish);
     if (effect === Effect.tablet) connection.order.submit(step);
-    else step.submit();
+    else this.#startEach(queue, 'before', () => step.submit());
+  }
+
+  /** Runs the commands that answer later and belong `when`. */
+  #startEach(queue: readonly Queued[], when: 'before' | 'after', done: () => void): void {
+    let missing = 1;
+    const settle = (): void => {
+      missing -= 1;
+      if (missing === 0) done();
+    };
+    for (const entry of queue) {
+      if (entry.command.spec.startsInTransaction !== when || entry.refusal !== undefined) continue;
+      missing += 1;
+      const replyReady = (reply: PendingReply): void => {
+        entry.result = Buffer.from(replyBytes(reply));
+        settle();
+      };
+      this.#connection.startInto(entry.command, entry.request, new PendingReply({ replyReady }));
+    }
+    settle();
+  }
+
+  #finish(queue: readonly Queued[], parts: readonly Buffer[], reply: PendingReply): void {
+    this.#startEach(queue, 'after', () => this.#assemble(queue, parts, reply));
   }
 
   /** The transaction's reply: the tablet's replies in their places, and the rest answered now. */
@@ -344,7 +380,8 @@ export class TransactionState {
         else if (entry.isSent) {
           assembly.append(bulkPayload(parts[part] as Buffer) as Buffer);
           part += 1;
-        } else if (command.kind === CommandKind.here) this.#connection.answerInto(command, request, assembly);
+        } else if (entry.result !== undefined) assembly.append(entry.result);
+        else if (command.kind === CommandKind.here) this.#connection.answerInto(command, request, assembly);
         else if (command.kind === CommandKind.refused) assembly.error(command.spec.refusal as string);
         else assembly.ok();
       }

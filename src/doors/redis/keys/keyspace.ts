@@ -87,6 +87,11 @@ export class Keyspace {
     this.misses = 0;
   }
 
+  /** After keys were removed past this object. */
+  forgetReads(): void {
+    this.#cachedSlot = -1;
+  }
+
   /** When a lifetime that is given now begins: later than `now_ms` while the cluster's time is in doubt. */
   get lifeBegins_ms(): number {
     return this.#transaction.now_ms + (this.#transaction.doubt_ms ?? 0);

@@ -35,6 +35,7 @@ export class Effects implements KeyObserver {
   author: Requester | undefined;
   /** Those of the command that runs. */
   #changes: KeyChange[] | undefined;
+  #eventName: string | undefined;
   #now_ms = 0;
 
   constructor(audience: Audience) {
@@ -46,7 +47,13 @@ export class Effects implements KeyObserver {
     this.messageBytes = 0;
     this.author = undefined;
     this.#changes = undefined;
+    this.#eventName = undefined;
     this.#now_ms = now_ms;
+  }
+
+  /** For a command whose event does not follow from its name and arguments. */
+  nameEvent(name: string): void {
+    this.#eventName = name;
   }
 
   publish(kind: MessageKind, channel: string, bytes: Buffer): void {
@@ -90,9 +97,11 @@ export class Effects implements KeyObserver {
   /** The changes since the last call were made by this command. */
   commandDone(command: string, request: Request): void {
     const changes = this.#changes;
+    const named = this.#eventName ?? command;
+    this.#eventName = undefined;
     if (changes === undefined) return;
     this.#changes = undefined;
-    nameEvents(command, request, changes, ({ slot, key }, [letter, name]) => this.notify(letter, name, slot, key));
+    nameEvents(named, request, changes, ({ slot, key }, [letter, name]) => this.notify(letter, name, slot, key));
   }
 
   /** `letter`: the class of the event. */

@@ -5,6 +5,7 @@
  */
 
 import type { Request } from '../protocol/request.ts';
+import { READ_BY_SCRIPT } from '../pubsub/kinds.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { Command } from '../table/command-table.ts';
 
@@ -38,6 +39,8 @@ export class Tracking {
   readonly #limits: { readonly trackedKeys_max: number };
   readonly #clients = new Set<TrackedClient>();
   readonly #broadcast = new Set<TrackedClient>();
+  /** Those that have run a script. Which of them has read a key that a script does not declare is not known: all track it. */
+  readonly #scripted = new Set<TrackedClient>();
   /** The oldest first. */
   readonly #readers = new Map<string, Set<TrackedClient>>();
 
@@ -49,8 +52,11 @@ export class Tracking {
     this.#pubsub = pubsub;
     this.#connections = connections;
     this.#limits = limits;
-    pubsub.onInvalidation = (key, channel) =>
-      key === undefined ? this.invalidateAll() : this.#invalidate(key, channel);
+    pubsub.onInvalidation = (key, channel) => {
+      if (key === undefined) this.invalidateAll();
+      else if (channel === READ_BY_SCRIPT) for (const client of this.#scripted) this.#remember(client, key);
+      else this.#invalidate(key, channel);
+    };
   }
 
   get clientCount(): number {
@@ -70,18 +76,21 @@ export class Tracking {
     for (const key of client.keys) this.#forget(client, key);
     this.#clients.delete(client);
     this.#broadcast.delete(client);
+    this.#scripted.delete(client);
     if (this.#clients.size === 0) this.#pubsub.track(false);
   }
 
   /** The client's command is on its way. */
   note(client: TrackedClient, command: Command, request: Request): void {
     const { mode, noLoop } = client.options;
-    const isCached = command.isReadOnly && mode !== 'bcast' && (mode === 'optin') === client.isException;
+    const isCached =
+      (command.isReadOnly || command.isScript) && mode !== 'bcast' && (mode === 'optin') === client.isException;
+    if (isCached && command.isScript) this.#scripted.add(client);
     for (const { index } of command.keyIndexes(request) ?? []) {
       const key = request.string(index);
-      if (isCached) this.#remember(client, key);
       // The leader's report may come after the reply, and a client must read its own writes.
-      else if (command.isWrite && !noLoop && client.keys.has(key)) this.#drop(client, key);
+      if (command.isWrite && !noLoop && client.keys.has(key)) this.#drop(client, key);
+      if (isCached) this.#remember(client, key);
     }
   }
 
@@ -121,7 +130,8 @@ export class Tracking {
   invalidateAll(): void {
     this.#readers.clear();
     for (const client of this.#clients) {
-      if (client.keys.size > 0 || this.#broadcast.has(client)) this.#tell(client, undefined);
+      if (client.keys.size > 0 || this.#broadcast.has(client) || this.#scripted.has(client))
+        this.#tell(client, undefined);
       client.keys.clear();
     }
   }

@@ -75,7 +75,12 @@ export class Inbox {
   }
 
   /** `made_ms`: of a message whose sender has not waited for it. Returns to how many it went. */
-  deliver(from: NodeId, { kind, channel, bytes, tablet, term, isInDoubt }: Envelope, made_ms?: number): number {
+  deliver(
+    from: NodeId,
+    { kind, channel, bytes, tablet, term, isInDoubt }: Envelope,
+    made_ms?: number,
+    isOwn = false,
+  ): number {
     if (kind === 'tracking') {
       this.#invalidate(channel === FLUSHED ? undefined : bytes.latin1Slice(), channel);
       return 0;
@@ -87,7 +92,7 @@ export class Inbox {
       return 0;
     }
     if (made_ms !== undefined) this.#closeOvertaken(from, kind, channel, made_ms);
-    return this.#listeners.deliver(kind, channel, bytes, from, this.#clock.monotonic_ms());
+    return this.#listeners.deliver(kind, channel, bytes, from, this.#clock.monotonic_ms(), isOwn);
   }
 }
 

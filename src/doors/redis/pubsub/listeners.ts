@@ -26,6 +26,8 @@ export class Heard {
 export interface Listener {
   readonly heard: Heard;
   readonly resp3: boolean;
+  /** A cluster client subscribes to keyspace events on every master, and expects each event once. */
+  readonly hearsOwnKeysOnly?: boolean;
   /** Sends bytes that are no answer, in their order. */
   push(bytes: Buffer): void;
   /** What is pushed from now on goes out after this answer. */
@@ -33,6 +35,8 @@ export interface Listener {
   /** It has missed a message: it listens no more, and is closed when it has been sent what it has got. */
   missedMessage(): void;
 }
+
+const KEY_EVENT = /^__key(space|event)@/;
 
 export class Listeners {
   readonly #byKind: Readonly<Record<Kind, Map<string, Set<Listener>>>> = {
@@ -68,11 +72,20 @@ export class Listeners {
   }
 
   /** Returns to how many it went. */
-  deliver(kind: 'channel' | 'shard', channel: string, message: Buffer, from: NodeId, now_ms: number): number {
+  deliver(
+    kind: 'channel' | 'shard',
+    channel: string,
+    message: Buffer,
+    from: NodeId,
+    now_ms: number,
+    isOwn: boolean,
+  ): number {
+    const isForeignEvent = !isOwn && KEY_EVENT.test(channel);
     let count = 0;
     for (const [listeners, pattern] of this.#audience(kind, channel)) {
       const frames = new MessageFrames(pattern === undefined ? kind : 'pattern', channel, message, pattern);
       for (const listener of listeners) {
+        if (isForeignEvent && listener.hearsOwnKeysOnly) continue;
         listener.push(frames.of(listener.resp3));
         listener.heard.note(from, now_ms);
       }

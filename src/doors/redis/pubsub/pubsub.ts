@@ -167,7 +167,7 @@ export class PubSub {
 
   #post(envelope: Envelope): number {
     const { nodes, self } = this.#router.view();
-    let count = this.#inbox.deliver(self, envelope);
+    let count = this.#inbox.deliver(self, envelope, undefined, true);
     let copy: Envelope | undefined;
     for (const { id, alive, connected } of nodes) {
       if (id === self) continue;

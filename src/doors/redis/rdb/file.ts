@@ -2,24 +2,30 @@
  * An RDB file: `REDIS` and four digits of version, records, an end mark, CRC-64. A key's record is its dump without the
  * trailer, with the key between type and value.
  */
+
 import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
+import { skipForeignValue, skipModuleData } from './foreign-value.ts';
 import { FUNCTION_MARK } from './functions.ts';
 import { RdbError } from './rdb-error.ts';
 import { RdbReader } from './rdb-reader.ts';
-import { readValue } from './value.ts';
+import { isKnownForm, RDB_VERSION_VALKEY, readValue } from './value.ts';
 
 /** Redis 7.0's. */
 export const FILE_VERSION = 10;
-export const FILE_HEADER = Buffer.from('REDIS0010');
+export const HEADER_BYTES = 9;
 export const CHECKSUM_BYTES = 8;
+/** Older files end with their mark. */
+export const FIRST_VERSION_WITH_CHECKSUM = 5;
 
 const Mark = {
   slotInfo: 244,
+  moduleData: 247,
   idle: 248,
   frequency: 249,
   auxiliary: 250,
   sizes: 251,
   expiry: 252,
+  expirySeconds: 253,
   database: 254,
   end: 255,
 } as const;
@@ -33,11 +39,17 @@ const HINT_LENGTHS = new Map<number, number>([
 
 export type FileRecord =
   | { readonly type: 'key'; readonly key: string; readonly dump: Buffer }
+  /** A key whose type the door lacks. */
+  | { readonly type: 'foreign'; readonly key: string; readonly typeName: string }
   /** Applies to the next key. */
   | { readonly type: 'expiry'; readonly moment_ms: number }
   | { readonly type: 'database'; readonly number: number }
   | { readonly type: 'library'; readonly code: string }
   | { readonly type: 'hint' | 'end' };
+
+export function fileHeader(version: number): Buffer {
+  return Buffer.from((version < RDB_VERSION_VALKEY ? 'REDIS0' : 'VALKEY') + String(version).padStart(3, '0'));
+}
 
 export function readFileVersion(header: Buffer): number {
   const digits = /^(?:REDIS0|VALKEY)(\d{3})$/.exec(header.latin1Slice())?.[1];
@@ -52,6 +64,13 @@ export function readRecord(bytes: Buffer, version: number): { record: FileRecord
   const record = readMarked(reader, mark);
   if (record !== undefined) return { record, size: reader.position };
   const key = reader.string();
+  const typeName = skipForeignValue(reader, mark, version);
+  if (typeName !== undefined) return { record: { type: 'foreign', key, typeName }, size: reader.position };
+  if (!isKnownForm(mark, version)) {
+    throw new RdbError(
+      `key ${JSON.stringify(key.slice(0, 200))} has type ${mark} of RDB version ${version}, which is not supported`,
+    );
+  }
   const start = reader.position;
   readValue(reader, mark, version);
   const writer = new DumpWriter();
@@ -66,6 +85,11 @@ function readMarked(reader: RdbReader, mark: number): FileRecord | undefined {
       return { type: 'end' };
     case Mark.expiry:
       return { type: 'expiry', moment_ms: reader.moment() };
+    case Mark.expirySeconds:
+      return { type: 'expiry', moment_ms: reader.bytes(4).readInt32LE() * 1_000 };
+    case Mark.moduleData:
+      skipModuleData(reader);
+      break;
     case Mark.database:
       return { type: 'database', number: reader.length() };
     case FUNCTION_MARK:

@@ -1,6 +1,7 @@
 /**
  * A stream in the RDB format: nodes of entries, counters, consumer groups. Revision 1 is that of Redis 5 and 6,
- * 2 (Redis 7.0) adds the counters behind a group's lag, 3 (7.2) the time at which a consumer was last active.
+ * 2 (Redis 7.0) adds the counters behind a group's lag, 3 (7.2) the time at which a consumer was last active,
+ * 4 (8.6) the ids by which XADD recognises repeats, which are dropped, 5 (8.8) the entries that XNACK has released.
  * Revision 2 is written.
  *
  * A node is a base id and a listpack:
@@ -61,7 +62,7 @@ const readList = <T>(reader: RdbReader, read: () => T): T[] => Array.from({ leng
 const areDistinct = (all: readonly { name: string }[]): boolean =>
   new Set(all.map(({ name }) => name)).size === all.length;
 
-export function readStream(reader: RdbReader, revision: 1 | 2 | 3): RdbStream {
+export function readStream(reader: RdbReader, revision: number): RdbStream {
   const entries = readList(reader, () => readNode(reader.blob(), readListpack(reader.blob()))).flat();
   check(reader.length() === entries.length);
   const lastId = readParts(reader);
@@ -71,8 +72,16 @@ export function readStream(reader: RdbReader, revision: 1 | 2 | 3): RdbStream {
   const maxDeletedId = revision > 1 ? readParts(reader) : 0n;
   const entriesAdded = revision > 1 ? reader.bigLength() : BigInt(entries.length);
   const groups = readList(reader, () => readGroup(reader, revision));
+  if (revision > 3) skipProducers(reader);
   check(areDistinct(groups) && entriesAdded < 2n ** 63n);
   return { type: 'stream', entries, lastId, maxDeletedId, entriesAdded, groups };
+}
+
+/** duration | size | (producer | (its id | entry id)*)* | added | repeated */
+function skipProducers(reader: RdbReader): void {
+  readParts(reader);
+  readList(reader, () => [reader.blob(), readList(reader, () => [reader.blob(), readParts(reader)])]);
+  readParts(reader);
 }
 
 function readNode(baseBytes: Buffer, items: readonly string[]): RdbEntry[] {
@@ -120,10 +129,18 @@ function readGroup(reader: RdbReader, revision: number): RdbGroup {
     unowned.delete(key);
     return entry;
   };
-  const consumers = readList(reader, () => {
+  const consumers: RdbConsumer[] = readList(reader, () => {
     const head = { name: reader.string(), seen_ms: readMoment(reader) };
     return { ...head, active_ms: revision > 2 ? readMoment(reader) : head.seen_ms, pending: readList(reader, own) };
   });
+  // Here every pending entry has an owner. The empty name is what XPENDING shows for these in Redis.
+  const released = revision > 4 ? readList(reader, own) : [];
+  if (released.length > 0) {
+    const at = consumers.findIndex((consumer) => consumer.name === '');
+    const [named] = at < 0 ? [] : consumers.splice(at, 1);
+    const pending = [...(named?.pending ?? []), ...released].sort((a, b) => (a.id < b.id ? -1 : 1));
+    consumers.unshift({ name: '', seen_ms: 0, active_ms: -1, ...named, pending });
+  }
   check(unowned.size === 0 && areDistinct(consumers));
   return { name, lastId, entriesRead, consumers };
 }

@@ -3,7 +3,7 @@
  *
  * Written are the plainest forms, which every Redis since 4.0 reads: 0 string, 1 list, 2 set, 4 hash, 5 sorted set. A
  * stream gets Redis 7.0's form 19, a hash with fields that expire Valkey 9's form 22. Read are these, all that Redis
- * 7.0 and 7.2 write, and ziplists of older ones.
+ * up to 8.8 writes for the same types, and ziplists of older ones. The form decides, not the version.
  */
 
 import { crc64 } from './crc64.ts';
@@ -16,10 +16,10 @@ import { type RdbStream, readStream, writeStream } from './stream.ts';
 const RDB_VERSION = 9;
 /** Redis 7.0's, for streams. */
 const RDB_VERSION_STREAMS = 10;
-/** Valkey 9's, for hashes with fields that expire. */
-const RDB_VERSION_FIELDS = 80;
-/** Redis 7.4's numbers end here; Valkey's begin at 80. */
-const READABLE_VERSIONS_MAX = 12;
+/** Valkey 9's, for hashes with fields that expire. From here on, forms above 21 are not those of Redis. */
+export const RDB_VERSION_VALKEY = 80;
+/** Redis 7.4's, for the same. */
+export const RDB_VERSION_FIELDS = 12;
 const NEVER = -1n;
 
 export type RdbValue =
@@ -49,17 +49,23 @@ const Form = {
   stream2: 19,
   setListpack: 20,
   stream3: 21,
-  hashWithExpiry: 22,
+  valkeyHashWithExpiry: 22,
+  hashWithExpiry: 24,
+  hashListpackWithExpiry: 25,
+  stream4: 26,
+  stream5: 27,
 } as const;
+const FORMS: ReadonlySet<number> = new Set(Object.values(Form));
+const STREAM_FORMS: readonly number[] = [Form.stream, Form.stream2, Form.stream3, Form.stream4, Form.stream5];
+
+export type Dialect = 'redis' | 'valkey';
 
 // ---- reading
 
-/** True when version and checksum are right. */
+/** True when the checksum is right. */
 export function isDump(bytes: Buffer): boolean {
   if (bytes.length < TRAILER_BYTES) return false;
   const end = bytes.length - 8;
-  const version = bytes.readUInt16LE(end - 2);
-  if (version > READABLE_VERSIONS_MAX && version !== RDB_VERSION_FIELDS) return false;
   return bytes.readBigUInt64LE(end) === crc64(bytes.subarray(0, end));
 }
 
@@ -72,7 +78,13 @@ export function readDump(bytes: Buffer): RdbValue {
   return value;
 }
 
+export function isKnownForm(form: number, version: number): boolean {
+  const isValkey = version >= RDB_VERSION_VALKEY;
+  return FORMS.has(form) && (form <= Form.stream3 || isValkey === (form === Form.valkeyHashWithExpiry));
+}
+
 export function readValue(reader: RdbReader, form: number, version: number): RdbValue {
+  if (!isKnownForm(form, version)) throw new RdbError(`type ${form} of RDB version ${version} is not supported`);
   if (form === Form.string) return { type: 'string', value: reader.blob() };
   if (form === Form.list) return list(strings(reader, reader.count()));
   if (form === Form.listZiplist) return list(readZiplist(reader.blob()));
@@ -84,19 +96,14 @@ export function readValue(reader: RdbReader, form: number, version: number): Rdb
   if (form === Form.hash) return hash(strings(reader, reader.count() * 2));
   if (form === Form.hashZiplist) return hash(readZiplist(reader.blob()));
   if (form === Form.hashListpack) return hash(readListpack(reader.blob()));
-  if (form === Form.hashWithExpiry && version >= RDB_VERSION_FIELDS) return hashWithExpiry(reader);
+  if (form === Form.valkeyHashWithExpiry) return timedHash(valkeyFields(reader));
+  if (form === Form.hashWithExpiry) return timedHash(redisFields(reader));
+  if (form === Form.hashListpackWithExpiry) return timedHash(packedFields(reader));
   if (form === Form.sortedSet) return sortedSet(scored(reader, () => reader.double()));
   if (form === Form.sortedSetText) return sortedSet(scored(reader, () => reader.doubleText()));
   if (form === Form.sortedSetZiplist) return sortedSet(paired(readZiplist(reader.blob())));
   if (form === Form.sortedSetListpack) return sortedSet(paired(readListpack(reader.blob())));
-  return readStream(reader, streamRevision(form));
-}
-
-function streamRevision(form: number): 1 | 2 | 3 {
-  if (form === Form.stream) return 1;
-  if (form === Form.stream2) return 2;
-  if (form === Form.stream3) return 3;
-  throw new RdbError('a type that is not supported');
+  return readStream(reader, STREAM_FORMS.indexOf(form) + 1);
 }
 
 function repeat<T>(count: number, read: () => T): T[] {
@@ -137,15 +144,39 @@ function hash(words: readonly string[]): RdbValue {
   return { type: 'hash', fields };
 }
 
-function hashWithExpiry(reader: RdbReader): RdbValue {
-  const fields = new Map<string, { value: string; expire_ms: number }>();
-  const count = reader.count();
-  for (let index = 0; index < count; index += 1) {
-    const field = reader.string();
-    const value = reader.string();
-    fields.set(field, { value, expire_ms: Math.max(0, reader.moment()) });
+type TimedField = readonly [field: string, value: string, expire_ms: number];
+
+function valkeyFields(reader: RdbReader): TimedField[] {
+  return repeat(reader.count(), () => [reader.string(), reader.string(), Math.max(0, reader.moment())]);
+}
+
+/** earliest expiry | count | (0 for never, or 1 + the time after the earliest | field | value)* */
+function redisFields(reader: RdbReader): TimedField[] {
+  const earliest_ms = reader.moment();
+  return repeat(reader.count(), () => {
+    const after_ms = reader.length();
+    return [reader.string(), reader.string(), after_ms === 0 ? 0 : earliest_ms + after_ms - 1];
+  });
+}
+
+/** earliest expiry | listpack of (field | value | expiry, or 0)* */
+function packedFields(reader: RdbReader): TimedField[] {
+  reader.moment();
+  const words = readListpack(reader.blob());
+  const fields: TimedField[] = [];
+  for (let at = 0; at < words.length; at += 3) {
+    fields.push([words[at] as string, words[at + 1] as string, Number(words[at + 2])]);
   }
-  if (fields.size < count || count === 0) throw new RdbError('a field is there twice, or none is');
+  return fields;
+}
+
+function timedHash(list: readonly TimedField[]): RdbValue {
+  const fields = new Map<string, { value: string; expire_ms: number }>();
+  for (const [field, value, expire_ms] of notEmpty(list)) {
+    if (!Number.isInteger(expire_ms) || expire_ms < 0) throw new RdbError('a field has no valid expiry time');
+    fields.set(field, { value, expire_ms: Math.min(expire_ms, Number.MAX_SAFE_INTEGER) });
+  }
+  if (fields.size < list.length) throw new RdbError('a field is there twice');
   return { type: 'hash', fields };
 }
 
@@ -183,7 +214,8 @@ function notEmpty<T>(elements: readonly T[]): readonly T[] {
 
 // ---- writing
 
-export function writeDump(value: RdbValue): Buffer {
+/** `dialect` matters only for a hash with fields that expire: neither server reads the form of the other. */
+export function writeDump(value: RdbValue, dialect: Dialect = 'valkey'): Buffer {
   const writer = new DumpWriter();
   if (value.type === 'string') {
     writer.byte(Form.string);
@@ -207,18 +239,38 @@ export function writeDump(value: RdbValue): Buffer {
     writer.byte(Form.stream2);
     writeStream(writer, value);
     return writer.finish(RDB_VERSION_STREAMS);
-  } else return writeHash(writer, value.fields);
+  } else return writeHash(writer, value.fields, dialect);
   return writer.finish(RDB_VERSION);
 }
 
-function writeHash(writer: DumpWriter, fields: ReadonlyMap<string, { value: string; expire_ms: number }>): Buffer {
+type Fields = ReadonlyMap<string, { value: string; expire_ms: number }>;
+
+/** The latest expiry that Redis takes for a field. */
+const REDIS_FIELD_MS_MAX = 2 ** 46 - 1;
+
+function writeRedisHash(writer: DumpWriter, fields: Fields): Buffer {
+  let earliest_ms = REDIS_FIELD_MS_MAX;
+  for (const { expire_ms } of fields.values()) if (expire_ms !== 0) earliest_ms = Math.min(earliest_ms, expire_ms);
+  writer.byte(Form.hashWithExpiry);
+  writer.moment(BigInt(earliest_ms));
+  writer.length(fields.size);
+  for (const [field, { value, expire_ms }] of fields) {
+    writer.bigLength(expire_ms === 0 ? 0n : BigInt(Math.min(expire_ms, REDIS_FIELD_MS_MAX) - earliest_ms + 1));
+    writer.text(field);
+    writer.text(value);
+  }
+  return writer.finish(RDB_VERSION_FIELDS);
+}
+
+function writeHash(writer: DumpWriter, fields: Fields, dialect: Dialect): Buffer {
   const timed = [...fields.values()].some(({ expire_ms }) => expire_ms !== 0);
-  writer.byte(timed ? Form.hashWithExpiry : Form.hash);
+  if (timed && dialect === 'redis') return writeRedisHash(writer, fields);
+  writer.byte(timed ? Form.valkeyHashWithExpiry : Form.hash);
   writer.length(fields.size);
   for (const [field, { value, expire_ms }] of fields) {
     writer.text(field);
     writer.text(value);
     if (timed) writer.moment(expire_ms === 0 ? NEVER : BigInt(expire_ms));
   }
-  return writer.finish(timed ? RDB_VERSION_FIELDS : RDB_VERSION);
+  return writer.finish(timed ? RDB_VERSION_VALKEY : RDB_VERSION);
 }

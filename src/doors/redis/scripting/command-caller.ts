@@ -13,6 +13,7 @@ import { ErrorText, ReplyError } from '../protocol/errors.ts';
 import { formatDouble } from '../protocol/number-format.ts';
 import { Constant, ReplyForm, type ReplyHolder, ReplyWriter } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
+import { READ_BY_SCRIPT } from '../pubsub/kinds.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
 import { runForScript } from './connection-commands.ts';
 import { LuaType } from './lua/exports.ts';
@@ -40,6 +41,8 @@ const CALLS_BETWEEN_CHECKS = 32;
 
 export interface CallerContext {
   readonly table: CommandTable;
+  /** For `answerInScript` of the table's commands. */
+  readonly door?: () => unknown;
   /** For ACL LOG. */
   readonly denied?: (user: string, denial: Denial) => void;
 }
@@ -52,6 +55,7 @@ export class CommandCaller implements ReplyHolder {
   readonly #machine: LuaMachine;
   readonly #table: CommandTable;
   readonly #denied: CallerContext['denied'];
+  readonly #door: CallerContext['door'];
   readonly #reply = new ReplyWriter();
   readonly #checkTime: () => void;
   #calls = 0;
@@ -61,10 +65,11 @@ export class CommandCaller implements ReplyHolder {
   #isReadOnly = false;
   resp3 = false;
 
-  constructor(machine: LuaMachine, { table, denied }: CallerContext, checkTime: () => void) {
+  constructor(machine: LuaMachine, { table, denied, door }: CallerContext, checkTime: () => void) {
     this.#machine = machine;
     this.#table = table;
     this.#denied = denied;
+    this.#door = door;
     this.#checkTime = checkTime;
   }
 
@@ -115,7 +120,8 @@ export class CommandCaller implements ReplyHolder {
     let text: string | undefined;
     try {
       if (command.spec.run !== undefined) command.spec.run(context);
-      else if (!runForScript(command, context)) text = Refusal.notAllowed;
+      else if (!runForScript(command, context, this.#door?.())) text = Refusal.notAllowed;
+      if (command.isReadOnly && context.effects.audience.pubsub.isTracked) reportReads(context, command, outer.request);
       context.effects.commandDone(command.fullName, request);
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error;
@@ -183,7 +189,7 @@ export class CommandCaller implements ReplyHolder {
     if (command === undefined || command.spec.internal === true) return Refusal.unknown;
     if (!command.arityFits(request.count)) return Refusal.arity;
     if (command.spec.flags.includes('noscript')) return Refusal.notAllowed;
-    if ((command.isWrite || command.spec.group === 'pubsub') && this.#isReadOnly) return Refusal.readOnly;
+    if ((command.isWrite || command.isPublish) && this.#isReadOnly) return Refusal.readOnly;
     const refusal = this.#denialOf(context, command, request) ?? memoryRefusal(context, command);
     if (refusal !== undefined) return refusal;
     const hasSlot = command.hasKeys && command.spec.group !== 'pubsub' && hasKeysIn(command, request);
@@ -221,6 +227,15 @@ export class CommandCaller implements ReplyHolder {
   #raise(state: number, text: string): never {
     this.#fail(state, text);
     return this.#machine.raiseTop(state);
+  }
+}
+
+/** The node of a client that tracks keys knows only those that the script declares. */
+function reportReads({ request, effects }: CommandContext, command: Command, script: Request): void {
+  const declared = script.rest(3).slice(0, Number(script.integer(2)));
+  for (const { index } of command.keyIndexes(request) ?? []) {
+    const key = request.bytes(index);
+    if (!declared.some((each) => each.equals(key))) effects.publish('tracking', READ_BY_SCRIPT, Buffer.from(key));
   }
 }
 

@@ -1,18 +1,24 @@
 /** Commands that a connection's node answers itself, as scripts have them: a script may run on another node. */
 
 import type { CommandContext } from '../execution/context.ts';
-import { AbandonedError } from '../protocol/errors.ts';
+import { databaseOf, isDatabaseSlot } from '../keys/databases.ts';
+import { AbandonedError, replyError } from '../protocol/errors.ts';
+import type { Command } from '../table/command-table.ts';
 
 /** Messages are kept until the commit, outside Lua and its memory limit. */
 const PUBLISHED_MB_MAX = 256;
-
-import type { Command } from '../table/command-table.ts';
 
 const COMMANDS: Readonly<Record<string, (context: CommandContext) => void>> = {
   ping: ({ request, reply }) => (request.count > 1 ? reply.bulk(request.bytes(1)) : reply.status('PONG')),
   echo: ({ request, reply }) => reply.bulk(request.bytes(1)),
   publish: (context) => publishForScript(context, 'channel'),
   spublish: (context) => publishForScript(context, 'shard'),
+  select: ({ request, reply, slot, effects }) => {
+    if (Number(request.integer(1)) !== effects.audience.databases.numberOf(databaseOf(slot))) {
+      throw replyError('ERR a script stays in one database: send SELECT before it');
+    }
+    reply.ok();
+  },
   /** It stands still while a script runs. */
   time: ({ now_ms, reply }) => {
     reply.array(2);
@@ -38,8 +44,9 @@ export function publishAtCommit(context: CommandContext, kind: 'channel' | 'shar
 }
 
 /** False when scripts cannot have it. */
-export function runForScript(command: Command, context: CommandContext): boolean {
-  const run = COMMANDS[command.fullName];
-  run?.(context);
-  return run !== undefined;
+export function runForScript({ spec, fullName }: Command, context: CommandContext, door: unknown): boolean {
+  const run = COMMANDS[fullName] ?? (isDatabaseSlot(context.slot) ? spec.runInDatabase : undefined);
+  if (run !== undefined) run(context);
+  else spec.answerInScript?.(door, context.request, context.reply);
+  return run !== undefined || spec.answerInScript !== undefined;
 }

@@ -86,6 +86,12 @@ export class ScriptEngine {
     for (const [name, library] of Object.entries({
       redis,
       math: this.#random.library(machine),
+      os: {
+        clock: (caller: number) => {
+          lua.lua_pushnumber(caller, host.clock.monotonic_ms() / 1_000);
+          return 1;
+        },
+      },
       bit: bitLibrary(machine),
       struct: structLibrary(machine),
       cmsgpack: messagePackLibrary(machine),

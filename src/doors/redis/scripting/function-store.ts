@@ -1,6 +1,6 @@
 /**
  * Libraries of functions: records of the catalog by name, so that all nodes have them. Functions have names of their own, which no two
- * libraries share.
+ * libraries share, in whichever case.
  */
 import { type Catalog, type CatalogRecords, CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
 
@@ -23,16 +23,22 @@ export interface LibraryRecord {
 /** NEW: FUNCTION LOAD of a new one. The others are those of FUNCTION RESTORE; REPLACE is of both. */
 export type LoadPolicy = 'NEW' | 'APPEND' | 'REPLACE' | 'FLUSH';
 
+/** `mayBeDone`: a cluster client sends the request to every master, and the first has done it for all. */
 type StoreRequest =
-  | { readonly type: 'load'; readonly libraries: readonly LibraryRecord[]; readonly policy: LoadPolicy }
-  | { readonly type: 'delete'; readonly name: string }
+  | {
+      readonly type: 'load';
+      readonly libraries: readonly LibraryRecord[];
+      readonly policy: LoadPolicy;
+      readonly mayBeDone?: boolean;
+    }
+  | { readonly type: 'delete'; readonly name: string; readonly mayBeDone?: boolean }
   | { readonly type: 'flush' };
 
 /** On the leader of the metadata group. */
 function changeLibraries(request: unknown, records: CatalogRecords): null {
   const asked = request as StoreRequest;
   if (asked.type === 'delete') {
-    if (records.get(asked.name) === undefined) throw new CatalogRefusal('ERR Library not found');
+    if (records.get(asked.name) === undefined && !asked.mayBeDone) throw new CatalogRefusal('ERR Library not found');
     records.delete(asked.name);
     return null;
   }
@@ -44,13 +50,16 @@ function changeLibraries(request: unknown, records: CatalogRecords): null {
   if (asked.type === 'flush') return null;
   for (const library of asked.libraries) {
     const { name } = library;
+    if (asked.mayBeDone && libraries.get(name)?.code === library.code) continue;
     if (libraries.has(name) && asked.policy !== 'REPLACE') {
       const shown = asked.policy === 'NEW' ? `'${name}'` : name;
       throw new CatalogRefusal(`ERR Library ${shown} already exists`);
     }
     libraries.delete(name);
-    const taken = new Set([...libraries.values()].flatMap((other) => other.functions.map((each) => each.name)));
-    const double = library.functions.find((each) => taken.has(each.name));
+    const taken = new Set(
+      [...libraries.values()].flatMap((other) => other.functions.map((each) => each.name.toLowerCase())),
+    );
+    const double = library.functions.find((each) => taken.has(each.name.toLowerCase()));
     if (double !== undefined) throw new CatalogRefusal(`ERR Function ${double.name} already exists`);
     libraries.set(name, library);
     records.put(name, library);
@@ -82,19 +91,19 @@ export class FunctionStore {
     const { records } = this.#catalog.section(FUNCTION_SECTION);
     if (records !== this.#records) {
       this.#records = records;
-      this.#byFunction = new Map(
-        this.libraries().flatMap((library) => library.functions.map((each) => [each.name, library])),
-      );
+      const all = this.libraries().flatMap((library) => library.functions.map((each) => [each.name, library] as const));
+      // Libraries of 0.2 may have names that differ only in case: the exact one comes first.
+      this.#byFunction = new Map([...all.map(([each, library]) => [each.toLowerCase(), library] as const), ...all]);
     }
-    return this.#byFunction.get(name);
+    return this.#byFunction.get(name) ?? this.#byFunction.get(name.toLowerCase());
   }
 
-  async load(libraries: readonly LibraryRecord[], policy: LoadPolicy): Promise<void> {
-    await this.#change({ type: 'load', libraries, policy });
+  async load(libraries: readonly LibraryRecord[], policy: LoadPolicy, mayBeDone = false): Promise<void> {
+    await this.#change({ type: 'load', libraries, policy, mayBeDone });
   }
 
-  async delete(name: string): Promise<void> {
-    await this.#change({ type: 'delete', name });
+  async delete(name: string, mayBeDone = false): Promise<void> {
+    await this.#change({ type: 'delete', name, mayBeDone });
   }
 
   async flush(): Promise<void> {

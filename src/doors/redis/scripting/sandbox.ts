@@ -61,6 +61,20 @@ function behind.load(read, name)
   return behind.loadstring(concat(parts), name or '=(load)')
 end
 
+local cjson = libraries.cjson
+local enter, leave = cjson.enter, cjson.leave
+cjson.enter, cjson.leave = nil, nil
+function cjson.new()
+  local own, settings = {}, ''
+  local function keep(...) settings = leave() return ... end
+  for name, value in next, cjson do
+    if type(value) == 'function' and name ~= 'new' then
+      own[name] = function(...) enter(settings) return keep(value(...)) end
+    else own[name] = value end
+  end
+  return own
+end
+
 math.random, math.randomseed = libraries.math.random, libraries.math.randomseed
 libraries.math = nil
 for name, library in next, libraries do behind[name] = protect(library) end

@@ -117,7 +117,6 @@ const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
     'KEYS[1] = 5 return KEYS',
     'return tostring(KEYS.foo) .. tostring(string.foo)',
     'return redis.foo',
-    'return os',
     'return io',
     'return require("x")',
     'return setfenv',

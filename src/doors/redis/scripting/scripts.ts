@@ -88,7 +88,9 @@ export class Scripts implements ScriptRunner {
     const record = this.functions.libraryOf(name);
     if (record === undefined) throw replyError('ERR Function not found');
     const engine = this.#ready();
-    const known = this.#libraryFunctions(engine, record).find((each) => each.name === name);
+    const all = this.#libraryFunctions(engine, record);
+    const known =
+      all.find((each) => each.name === name) ?? all.find((each) => each.name.toLowerCase() === name.toLowerCase());
     if (known === undefined) throw replyError('ERR Function not found');
     const saysReadOnly = admit(context, known.flags, isReadOnly);
     engine.run(context, {
@@ -119,6 +121,9 @@ export class Scripts implements ScriptRunner {
     const functions = engine.loadLibrary(code.subarray(end));
     for (const { reference } of functions) engine.machine.forget(reference);
     if (functions.length === 0) throw replyError('ERR No functions registered');
+    if (new Set(functions.map((each) => each.name.toLowerCase())).size < functions.length) {
+      throw replyError('ERR Error registering functions: ERR Function already exists in the library');
+    }
     return {
       name,
       code: code.latin1Slice(),

@@ -1,5 +1,11 @@
 /** The open connections of this node, for CLIENT LIST, KILL, PAUSE and the limits. */
+
 import type { Clock, Timer } from '../../../base/clock.ts';
+import type { ClusterView } from '../../../cluster/view.ts';
+import { replyError } from '../protocol/errors.ts';
+
+/** An id is its node's times this, plus a count: behind a load balancer, clients take all nodes for one server. */
+const IDS_PER_NODE = 10 ** 11;
 
 export type PauseMode = 'none' | 'write' | 'all';
 
@@ -12,18 +18,28 @@ export interface RegisteredClient {
 export class ClientRegistry<Client extends RegisteredClient> {
   readonly #clock: Clock;
   readonly #connections = new Map<number, Client>();
+  readonly #view: () => ClusterView;
   #lastId = 0;
   #pauseMode: PauseMode = 'none';
   #pauseEnd_ms = 0;
   #pauseTimer: Timer | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, view: () => ClusterView) {
+    this.#view = view;
     this.#clock = clock;
   }
 
   nextId(): number {
     this.#lastId += 1;
-    return this.#lastId;
+    return this.#view().self * IDS_PER_NODE + this.#lastId;
+  }
+
+  /** Throws for the id of another node's client, which this node can neither reach nor call absent. */
+  requireLocal(id: number): void {
+    const { self, nodes } = this.#view();
+    const owner = Math.floor(id / IDS_PER_NODE);
+    if (owner === self || !nodes.some((node) => node.id === owner)) return;
+    throw replyError(`ERR client ${id} belongs to node ${owner}: send this command to that node`);
   }
 
   add(connection: Client): void {

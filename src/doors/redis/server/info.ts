@@ -24,7 +24,9 @@ function human(bytes: number): string {
   return `${(bytes / 1024 ** 3).toFixed(2)}G`;
 }
 
-function server(connection: ClientConnection): Fields {
+type Asker = Pick<ClientConnection, 'door' | 'kind' | 'isLoading'>;
+
+function server(connection: Asker): Fields {
   const { clock, startedWall_ms, topology } = connection.door;
   const now_ms = clock.wall_ms();
   const uptime_s = Math.max(0, Math.floor((now_ms - startedWall_ms) / 1000));
@@ -58,7 +60,7 @@ function server(connection: ClientConnection): Fields {
   ];
 }
 
-function clients(connection: ClientConnection): Fields {
+function clients(connection: Asker): Fields {
   const { door } = connection;
   return [
     ['connected_clients', door.clients.size],
@@ -76,7 +78,7 @@ function clients(connection: ClientConnection): Fields {
   ];
 }
 
-function memory(connection: ClientConnection): Fields {
+function memory(connection: Asker): Fields {
   const now = memoryNow();
   // Tools compare it with `maxmemory`.
   const used = connection.door.executor.meter?.usedBytes ?? now.used;
@@ -107,7 +109,7 @@ function memory(connection: ClientConnection): Fields {
   ];
 }
 
-function persistence(connection: ClientConnection): Fields {
+function persistence(connection: Asker): Fields {
   const now_s = Math.floor(connection.door.clock.wall_ms() / 1000);
   return [
     ['loading', connection.isLoading ? 1 : 0],
@@ -128,7 +130,7 @@ function persistence(connection: ClientConnection): Fields {
   ];
 }
 
-function stats(connection: ClientConnection): Fields {
+function stats(connection: Asker): Fields {
   const { statistics } = connection.door;
   return [
     ['total_connections_received', statistics.connectionsReceived],
@@ -167,7 +169,7 @@ function stats(connection: ClientConnection): Fields {
   ];
 }
 
-function replication(connection: ClientConnection): Fields {
+function replication(connection: Asker): Fields {
   const { topology } = connection.door;
   const id = topology.node(topology.view().self)?.redisId ?? '0'.repeat(40);
   return [
@@ -195,7 +197,7 @@ function cpu(): Fields {
   ];
 }
 
-function commandStats({ door }: ClientConnection): Fields {
+function commandStats({ door }: Asker): Fields {
   return [...commandsByName(door.table.all())]
     .filter(([, { calls }]) => calls > 0)
     .map(([name, { calls, times }]) => {
@@ -205,7 +207,7 @@ function commandStats({ door }: ClientConnection): Fields {
     });
 }
 
-function latencyStats({ door }: ClientConnection): Fields {
+function latencyStats({ door }: Asker): Fields {
   return [...commandsByName(door.table.all())].flatMap(([name, { times }]): Fields => {
     if (times === undefined) return [];
     const values = [50, 99, 99.9].map((percent) => `p${percent}=${times.percentile_us(percent).toFixed(3)}`);
@@ -217,7 +219,7 @@ interface Section {
   readonly title: string;
   /** Shown without being asked for. */
   readonly usual: boolean;
-  readonly fields: (connection: ClientConnection, keys: KeyCounts) => Fields;
+  readonly fields: (connection: Asker, keys: KeyCounts) => Fields;
 }
 
 const SECTIONS: readonly Section[] = [
@@ -233,10 +235,8 @@ const SECTIONS: readonly Section[] = [
   {
     title: 'Errorstats',
     usual: true,
-    fields: (connection) => {
-      const count = connection.door.statistics.errorReplies;
-      return count === 0 ? [] : [['errorstat_ERR', `count=${count}`]];
-    },
+    fields: ({ door }) =>
+      [...door.statistics.errors].map(([prefix, count]) => [`errorstat_${prefix}`, `count=${count}`]),
   },
   { title: 'Latencystats', usual: false, fields: latencyStats },
   {
@@ -255,7 +255,7 @@ const SECTIONS: readonly Section[] = [
   },
 ];
 
-export function infoText(connection: ClientConnection, wanted: readonly string[], keys: KeyCounts): string {
+export function infoText(connection: Asker, wanted: readonly string[], keys: KeyCounts): string {
   const all = wanted.includes('all') || wanted.includes('everything');
   const usual = wanted.length === 0 || wanted.includes('default');
   const chosen = SECTIONS.filter(

@@ -1,3 +1,6 @@
+/** Scripts can make up prefixes. */
+const PREFIXES_MAX = 128;
+
 /** Counters of one node's door, for INFO and the metrics. */
 export class DoorStatistics {
   connectionsReceived = 0;
@@ -18,9 +21,18 @@ export class DoorStatistics {
   movedReplies = 0;
   outputLimitDisconnections = 0;
   unknownOutcomes = 0;
+  /** `errorReplies` by their first word. */
+  readonly errors = new Map<string, number>();
+
+  noteError(reply: Buffer): void {
+    this.errorReplies += 1;
+    const word = /^-(\w+)\s/.exec(reply.latin1Slice(0, Math.min(reply.length, 40)))?.[1] ?? 'ERR';
+    const prefix = this.errors.size < PREFIXES_MAX || this.errors.has(word) ? word : 'ERR';
+    this.errors.set(prefix, (this.errors.get(prefix) ?? 0) + 1);
+  }
 
   /** CONFIG RESETSTAT. */
   reset(): void {
-    for (const key of Object.keys(this)) (this as unknown as Record<string, number>)[key] = 0;
+    Object.assign(this, new DoorStatistics());
   }
 }

@@ -105,14 +105,17 @@ export class ConsumerGroup {
   /** Entries that have not been delivered yet; undefined when the counters do not tell. */
   get lag(): bigint | undefined {
     const { stream, lastId } = this;
-    if (stream.entriesAdded === 0n) return 0n;
+    if (stream.entriesAdded === 0n || stream.length === 0) return 0n;
+    if (lastId < stream.firstId && stream.maxDeletedId < stream.firstId) return BigInt(stream.length);
     const read = this.#countsFrom(lastId) ? this.entriesRead : stream.addedUpTo(lastId);
     return read === UNKNOWN ? undefined : stream.entriesAdded - read;
   }
 
   /** The next entry is delivered. */
   advance(id: StreamId): void {
-    this.entriesRead = this.#countsFrom(id) ? this.entriesRead + 1n : this.stream.addedUpTo(id);
+    // Entries may have been trimmed that the group has never read.
+    const isNext = this.lastId >= this.stream.firstId && this.#countsFrom(this.lastId);
+    this.entriesRead = isNext ? this.entriesRead + 1n : this.stream.addedUpTo(id);
     this.lastId = id;
   }
 

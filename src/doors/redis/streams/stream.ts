@@ -138,11 +138,21 @@ export class RedisStream {
     return limit < this.length && this.space.keyAt(lo, hi, limit) !== undefined ? limit : this.space.count(lo, hi);
   }
 
+  get meanEntryBytes(): number {
+    return Math.max(1, this.#bytes) / Math.max(1, this.length);
+  }
+
   delete(id: StreamId): boolean {
+    if (!this.drop(id)) return false;
+    if (id > this.maxDeletedId) this.maxDeletedId = id;
+    return true;
+  }
+
+  /** Removes an entry as trimming does, without noting a gap. */
+  drop(id: StreamId): boolean {
     const value = this.get(id);
     if (value === undefined) return false;
     this.#remove({ id, value });
-    if (id > this.maxDeletedId) this.maxDeletedId = id;
     if (id === this.firstId) this.firstId = this.after(id, 1)[0]?.id ?? 0n;
     return true;
   }

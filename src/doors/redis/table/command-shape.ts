@@ -126,8 +126,18 @@ export interface CommandShape<Connection> {
   readonly visitsSlots?: boolean;
   readonly subcommands?: readonly CommandShape<Connection>[];
   readonly run?: (context: CommandContext) => void;
+  /** In the place of `start`, inside a script or transaction in a database above 0, which is all on one tablet. */
+  readonly runInDatabase?: (context: CommandContext) => void;
+  /** `start` is taken inside a transaction, and is done before or after the part on the tablet. */
+  readonly startsInTransaction?: 'before' | 'after';
   // Methods, since a table of commands for one kind of connection has to pass for a table of commands for any.
   answer?(connection: Connection, request: Request, reply: ReplyWriter): void;
+  /** Inside a script, on the node that runs it. */
+  answerInScript?(
+    door: Connection extends { door: infer Door } ? Door : unknown,
+    request: Request,
+    reply: ReplyWriter,
+  ): void;
   start?(connection: Connection, request: Request, pending: PendingReply): void;
   /** For a command with `run` and `start`: whether this request needs `start`. */
   startsIf?(connection: Connection, request: Request): boolean;

@@ -9,7 +9,7 @@ const SCAN = 'cursor [MATCH pattern] [COUNT count]';
 const LIMIT = '[LIMIT offset count]';
 const SIDE = '(LEFT|RIGHT)';
 const KEYS = 'numkeys key...';
-const COMBINE = `${KEYS} [WEIGHTS weight...] [AGGREGATE (SUM|MIN|MAX)]`;
+const COMBINE = `${KEYS} [WEIGHTS weight...] [AGGREGATE (SUM|MIN|MAX|COUNT)]`;
 const SORT = `key [BY pattern] ${LIMIT} [GET pattern]... [ASC|DESC] [ALPHA]`;
 const UNIT = '(M|KM|FT|MI)';
 const NEAREST = '[ASC|DESC] [COUNT count [ANY]]';
@@ -17,14 +17,17 @@ const WITH = '[WITHCOORD] [WITHDIST] [WITHHASH]';
 const RADIUS = `radius ${UNIT} ${NEAREST} ${WITH}`;
 const AREA = `(FROMMEMBER member|FROMLONLAT longitude latitude) (BYRADIUS radius ${UNIT}|BYBOX width height ${UNIT}) ${NEAREST}`;
 const TRIM = '(MAXLEN|MINID) [=|~] threshold [LIMIT count]';
+const COMPARISON = 'IFEQ expected|IFNE expected|IFDEQ digest|IFDNE digest';
+const REFERENCES = '[KEEPREF|DELREF|ACKED]';
 const CALL = 'numkeys [key...] [argument...]';
 
 const TABLE = `
-get getdel strlen incr decr type dump ttl pttl expiretime pexpiretime persist hgetall hkeys hvals hlen llen scard: key
+get getdel digest strlen incr decr type dump ttl pttl expiretime pexpiretime persist hgetall hkeys hvals hlen llen scard: key
 smembers zcard xlen xinfo|groups object|encoding object|freq object|idletime object|refcount debug|object: key
 del unlink exists touch mget watch sinter sunion sdiff pfcount: key...
 append getset setnx delifeq: key value
-set: key value [NX|XX|IFEQ expected] [GET] [${EXPIRY}|KEEPTTL]
+set: key value [NX|XX|${COMPARISON}] [GET] [${EXPIRY}|KEEPTTL]
+delex: key [${COMPARISON}]
 getex: key [${EXPIRY}|PERSIST]
 setex: key seconds value
 psetex: key milliseconds value
@@ -39,7 +42,7 @@ getbit: key offset
 setbit: key offset bit
 bitcount: key [start stop [BYTE|BIT]]
 bitpos: key bit [start [stop [BYTE|BIT]]]
-bitop: (AND|OR|XOR|NOT) destination key...
+bitop: (AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destination key...
 bitfield: key [GET type offset|SET type offset value|INCRBY type offset amount|OVERFLOW (WRAP|SAT|FAIL)]...
 bitfield_ro: key [GET type offset]...
 pfadd: key [element...]
@@ -94,7 +97,8 @@ sismember zscore: key member
 smove: source destination member
 sinterstore sunionstore sdiffstore: destination key...
 sintercard zintercard: ${KEYS} [LIMIT count]
-sscan zscan: key ${SCAN}
+sscan: key ${SCAN}
+zscan: key ${SCAN} [NOSCORES]
 zadd: key [NX|XX] [GT|LT] [CH] [INCR] (score member)...
 zincrby: key increment member
 zcount zlexcount zremrangebyscore zremrangebylex: key min max
@@ -122,8 +126,10 @@ georadiusbymember: key member ${RADIUS} [STORE destination|STOREDIST destination
 georadiusbymember_ro: key member ${RADIUS}
 geosearch: key ${AREA} ${WITH}
 geosearchstore: destination source ${AREA} [STOREDIST]
-xadd: key [NOMKSTREAM] [${TRIM}] (*|id) (field value)...
-xtrim: key ${TRIM}
+xadd: key [NOMKSTREAM] ${REFERENCES} [${TRIM}] (*|id) (field value)...
+xtrim: key ${TRIM} ${REFERENCES}
+xdelex: key ${REFERENCES} IDS numids id...
+xackdel: key group ${REFERENCES} IDS numids id...
 xdel: key id...
 xsetid: key id [ENTRIESADDED count] [MAXDELETEDID id]
 xrange xrevrange: key from to [COUNT count]

@@ -68,7 +68,7 @@ export class Command<Connection = unknown> {
     this.isPublish = spec.channels === 'first';
     this.needsAuth = !spec.flags.includes('no_auth');
     // What answers later works on several tablets: it cannot be part of a transaction on one.
-    const isLater = this.kind === CommandKind.later;
+    const isLater = this.kind === CommandKind.later && spec.startsInTransaction === undefined;
     this.noMulti = spec.flags.includes('no_multi') || (isLater && (spec.keys === undefined || spec.group === 'pubsub'));
     const keys = spec.keys ?? [];
     this.hasKeys = keys.length > 0;

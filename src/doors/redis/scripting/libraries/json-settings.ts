@@ -3,6 +3,8 @@ export interface JsonSettings {
   encodeDepth_max: number;
   decodeDepth_max: number;
   decodeInvalidNumbers: boolean;
+  /** Has no effect. */
+  keepsBuffer: boolean;
   sparseConvert: boolean;
   sparseRatio: number;
   sparseSafe: number;
@@ -15,6 +17,7 @@ export function newJsonSettings(): JsonSettings {
     encodeDepth_max: DEPTH_DEFAULT,
     decodeDepth_max: DEPTH_DEFAULT,
     decodeInvalidNumbers: true,
+    keepsBuffer: true,
     sparseConvert: false,
     sparseRatio: 2,
     sparseSafe: 10,

@@ -4,13 +4,42 @@ import type { LuaMachine } from '../lua/machine.ts';
 import { argumentError, bytesArgument, numberArgument } from './arguments.ts';
 import { JsonDecoder } from './json-decode.ts';
 import { JsonEncoder } from './json-encode.ts';
-import type { JsonSettings } from './json-settings.ts';
+import { type JsonSettings, newJsonSettings } from './json-settings.ts';
 
 /** More does not fit onto the stack of this program. */
 const DEPTH_MAX = 2_000;
 
-/** `settings` is asked for each time. */
-export function jsonLibrary(machine: LuaMachine, settings: () => JsonSettings): Record<string, LuaFunction | string> {
+/**
+ * `shared` is asked for each time. The settings of a table from `cjson.new` are kept in Lua, as a text (sandbox.ts): `enter`
+ * takes them for the next call, and `leave` returns them.
+ */
+export function jsonLibrary(machine: LuaMachine, shared: () => JsonSettings): Record<string, LuaFunction | string> {
+  let entered: JsonSettings | undefined;
+  let current = shared();
+  const library = jsonFunctions(machine, () => current);
+  for (const [name, run] of Object.entries(library)) {
+    if (typeof run === 'string') continue;
+    library[name] = (state) => {
+      current = entered ?? shared();
+      entered = undefined;
+      return run(state);
+    };
+  }
+  return {
+    ...library,
+    enter: (state) => {
+      const text = machine.text(state, 1);
+      entered = text === '' ? newJsonSettings() : JSON.parse(text);
+      return 0;
+    },
+    leave: (state) => {
+      machine.pushText(state, JSON.stringify(current));
+      return 1;
+    },
+  };
+}
+
+function jsonFunctions(machine: LuaMachine, settings: () => JsonSettings): Record<string, LuaFunction | string> {
   const { lua } = machine;
   const oneArgument = (state: number, name: string): void => {
     if (lua.lua_gettop(state) !== 1) argumentError(machine, state, 1, name, 'expected 1 argument');
@@ -27,6 +56,13 @@ export function jsonLibrary(machine: LuaMachine, settings: () => JsonSettings): 
         settings()[key] = Math.min(value, DEPTH_MAX);
       }
       lua.lua_pushnumber(state, settings()[key]);
+      return 1;
+    };
+  const flag =
+    (key: 'decodeInvalidNumbers' | 'keepsBuffer'): LuaFunction =>
+    (state) => {
+      if (lua.lua_gettop(state) > 0) settings()[key] = lua.lua_toboolean(state, 1) !== 0;
+      lua.lua_pushboolean(state, settings()[key] ? 1 : 0);
       return 1;
     };
   return {
@@ -57,10 +93,7 @@ export function jsonLibrary(machine: LuaMachine, settings: () => JsonSettings): 
       lua.lua_pushnumber(state, now.sparseSafe);
       return 3;
     },
-    decode_invalid_numbers: (state) => {
-      if (lua.lua_gettop(state) > 0) settings().decodeInvalidNumbers = lua.lua_toboolean(state, 1) !== 0;
-      lua.lua_pushboolean(state, settings().decodeInvalidNumbers ? 1 : 0);
-      return 1;
-    },
+    decode_invalid_numbers: flag('decodeInvalidNumbers'),
+    encode_keep_buffer: flag('keepsBuffer'),
   };
 }
