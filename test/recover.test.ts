@@ -1,4 +1,5 @@
 /** `folkmoot recover`: a cluster that has lost its majority for good goes on with the folders that are left. */
+import { existsSync } from 'node:fs';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
@@ -133,6 +134,7 @@ test('one survivor of two loses nothing, also when its first start is cut short'
   await set(second, 'key', 'after');
   await cluster.stop(second);
   expect((await recover(second, second.name, '--yes')).stdout).toContain('nothing to recover');
+  expect((await recover(second, second.name, '--force', '--dry-run')).stdout).toContain('2 of 2 tablets keep every');
   await cluster.start(second);
   expect(await redis(second, 'GET', 'key')).toBe('after');
   expect((await cluster.status(second)).recoveries).toHaveLength(1);
@@ -180,4 +182,34 @@ test('a majority that was only cut off ends when it meets the recovered cluster'
   await cluster.start(third);
   for (const old of [first, second]) await expect.poll(() => old.logTail(50), POLL).toContain('recovered without node');
   await set(third, 'key', 'after');
+});
+
+test('a survivor that is lost during the recovery costs only what it alone had', LONG, async () => {
+  const [cluster, first, second, third] = await clusterOf({ nodes: 3, tablets: 4 });
+  await untilReplicated(cluster);
+  const tags = (await cluster.status()).tablets.map((tablet) => `{${tagIn(tablet)}}`);
+  const keys = tags.flatMap((tag) => [1, 2, 3].map((number) => `${tag}${number}`));
+  const value = 'v'.repeat(1_200_000);
+  // From here on nothing is acknowledged without the first, and the second has the later terms.
+  await cluster.kill(third);
+  for (const key of keys) await set(first, key, value);
+  await cluster.kill(first);
+  await cluster.start(third, { ready: false });
+  for (const tag of tags) await set(second, tag, 'only on the second and third');
+  await Promise.all([cluster.kill(second), cluster.kill(third)]);
+  for (const node of [first, second]) expect((await recover(node, first.name, second.name, '--yes')).code).toBe(0);
+
+  // The second tells its inventory while it looks for the first in vain, so it is lost before it has sent a replica.
+  const identityOf = async (node: ClusterNode) => JSON.parse(await readFile(identityFile(node), 'utf8'));
+  const { checksum: _checksum, ...identity } = await identityOf(second);
+  const recovery = { ...identity.recovery, survivors: [...identity.recovery.survivors, 9] };
+  await writeFile(identityFile(second), JSON.stringify({ ...identity, recovery }));
+  const starts = [first, second].map((node) => cluster.start(node).catch(() => undefined));
+  await expect.poll(async () => (await identityOf(first)).recovery.isDone, POLL).toBe(true);
+  await Promise.all([cluster.kill(first), cluster.kill(second), ...starts]);
+
+  expect((await recover(first, first.name, '--yes')).stdout).not.toContain('NO surviving replica');
+  await cluster.start(first);
+  for (const key of keys) expect((await redis(first, 'GET', key)).length, key).toBe(value.length);
+  await expect.poll(() => existsSync(join(first.dataFolder, 'store.spare')), POLL).toBe(false);
 });

@@ -36,13 +36,15 @@ async function recover(folder: string, { options, words, print }: CommandContext
     );
   }
   const next = survivors.length > 1 ? 'run the same on the other survivors, then start them all' : 'start the node';
-  const pending = identity.recovery?.isDone === false ? identity.recovery.survivors : undefined;
-  if (pending?.join() === survivors.join()) {
+  const pending = identity.recovery?.isDone === false ? identity.recovery : undefined;
+  const members = [...metadata.nodes.keys()];
+  if (!options.force && pending && isSame(pending.survivors, survivors) && isSame(pending.inventory, inventory)) {
     print(`${folder} is prepared for these survivors already: ${next}`);
     return ExitCode.ok;
   }
-  if (pending === undefined && [...metadata.nodes.keys()].every((node) => survivors.includes(node))) {
-    print('these are all nodes of the cluster, so there is nothing to recover: start them');
+  if (!options.force && pending === undefined && members.every((node) => survivors.includes(node))) {
+    print('these are all nodes that this folder knows, so there is nothing to recover: start them');
+    print('if nodes that joined later are lost, or a survivor has asked for it, give --force');
     return ExitCode.ok;
   }
   for (const line of recoveryReport(survey, survivors)) print(line);
@@ -54,9 +56,19 @@ async function recover(folder: string, { options, words, print }: CommandContext
       'Start the other nodes instead if that is possible at all. If not, answer "yes" or give --yes.',
     );
   }
-  const { clusterId } = await markSurvivor(disk, folder, identity, { survivors, inventory, at_ms: Date.now() });
+  const { clusterId } = await markSurvivor(
+    disk,
+    folder,
+    identity,
+    { survivors, inventory, at_ms: Date.now() },
+    members,
+  );
   print(`${folder} is now node ${identity.node} of cluster ${clusterId}: ${next}`);
   return ExitCode.ok;
+}
+
+function isSame(stored: unknown, current: unknown): boolean {
+  return JSON.stringify(stored) === JSON.stringify(current);
 }
 
 /** An id is taken as it is, since the node may have joined after this folder last heard of the others. */

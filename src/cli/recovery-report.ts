@@ -34,11 +34,6 @@ export function recoveryReport(
     ...lost.map(({ id, slotFirst, slotLast }) => `    tablet ${id}, slots ${slotFirst}-${slotLast}`),
     '  The last changes of users, CQL schemas and settings may be undone.',
     ...(postgres?.hasServed ? [`  ${postgresLine(postgres, survivors)}`] : []),
-    ...(survivors.length > 1
-      ? [
-          'Copy each surviving folder first: at the next start only one replica of each tablet is kept, and copied from there.',
-        ]
-      : []),
   ];
 }
 

@@ -40,6 +40,7 @@ import { IdentityKeeper } from './membership/identity-keeper.ts';
 import { Joining, type Membership } from './membership/joining.ts';
 import { MemberSearch } from './membership/member-search.ts';
 import { finishRecovery } from './membership/recovery/recovery-start.ts';
+import { SpareKeeper } from './membership/recovery/spare-keeper.ts';
 import { RemovalWatch } from './membership/removal-watch.ts';
 import { SecretWatch } from './membership/secret-watch.ts';
 import { VersionWatch } from './membership/version-watch.ts';
@@ -126,6 +127,7 @@ export class Cluster implements Router {
   readonly #search: MemberSearch;
   readonly #secrets: SecretWatch;
   readonly #copies: CopyGuard;
+  readonly #spares: SpareKeeper;
   #self: Self = { token: '', redisId: '', name: '', host: '', zone: '', ports: NO_PORTS };
   /** Behind a port mapping it is not the peer port of `#self`. */
   #listenPort = 0;
@@ -293,6 +295,7 @@ export class Cluster implements Router {
       },
       isDeaf: (node) => this.#calls.peerSilent(node),
     });
+    this.#spares = new SpareKeeper(options.spares, logger);
     this.#removal = new RemovalWatch({ identity: this.#identity, ask, removed: options.removed });
     this.#search = new MemberSearch({
       clusterId: () => this.#identity.current.clusterId,
@@ -885,6 +888,7 @@ export class Cluster implements Router {
     this.#balancer.step();
     this.version.step();
     this.#rebuild.step();
+    this.#spares.step(this.#identity.current, this.metadata);
     if (this.#identity.current.cloning !== undefined && this.#host?.needsAllVotes === false)
       this.#identity.finishCloning();
   }

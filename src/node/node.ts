@@ -46,7 +46,7 @@ import { LossyNetwork } from './lossy-network.ts';
 import { clientBuffer_bytes_max, clientFiles_max } from './machine-limits.ts';
 import type { NodeApi, NodeOptions } from './node-api.ts';
 import { registerCertificateMetrics, registerNodeMetrics, registerPostgresMetrics } from './node-metrics.ts';
-import { openStore } from './open-store.ts';
+import { openStore, sparesIn } from './open-store.ts';
 import { type LocalPostgres, openPostgres, postgresStatus } from './postgres.ts';
 import { closeToOthers } from './private-folder.ts';
 import { RealClock } from './real-clock.ts';
@@ -140,6 +140,7 @@ export class Node implements NodeApi, AdminSource {
       liveness: this.#liveness,
       openStorage: (canRebuild) => this.#openStorage(prng.fork(), canRebuild),
       recoverSections,
+      spares: sparesIn(options.dataFolder, logger),
       folder: options.dataFolder,
       listenHost: options.host,
       bornAt_ms: this.#startedAt_ms,

@@ -5,12 +5,23 @@
 
 import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
+import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
 import { LmdbStore } from '../storage/lmdb-store.ts';
+
+export function sparesIn(dataFolder: string, logger: Logger): Spares {
+  const folder = join(dataFolder, 'store.spare');
+  return {
+    open: async (mayCreate) =>
+      mayCreate || existsSync(folder) ? (await openStore(folder, false, logger)).store : null,
+    discard: () => rm(folder, { recursive: true, force: true }),
+  };
+}
 
 export async function openStore(
   folder: string,

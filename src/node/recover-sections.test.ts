@@ -40,7 +40,7 @@ test('metadata that is older than the data goes past its catalog version, key sp
   onTestFinished(() => store.close().then(() => rm(folder, { recursive: true })));
   const replica = new OfflineReplica(store);
   const inventory = { ...inventoryOf(4, [1, 2, 9]), fence: 7, lastSpace: 300 };
-  const recovery = { at_ms: 0, origin: 'old', survivors: [1, 4], inventory, isDone: false };
+  const recovery = { at_ms: 0, origin: 'old', base: 'old', survivors: [1, 4], inventory, isDone: false };
   replica.change(0, (transaction) => {
     const counts = { initialNodes: 3, replicationFactor: 3, tabletCount: 3, nextNode: 4, nextTablet: 5 };
     putCluster(transaction, { clusterId: 'old', initialMembers: [], ...counts });

@@ -3,7 +3,13 @@
  * of a new group. For a cluster that has lost its majority (docs/internals/copies.md).
  */
 import { EntryType, type ReplicaId } from '../raft/types.ts';
-import type { KeyRange, OrderedStore } from '../storage/ordered-store.ts';
+import {
+  type KeyRange,
+  type OrderedStore,
+  STORE_TRANSACTION_BYTES,
+  type StoreChange,
+  storeChange,
+} from '../storage/ordered-store.ts';
 import { Overlay } from '../storage/overlay.ts';
 import type { Wal } from '../storage/wal.ts';
 import type { WalRecovery } from '../storage/wal-types.ts';
@@ -22,6 +28,7 @@ export interface OfflineStorage {
 }
 
 export class OfflineReplica {
+  readonly store: OrderedStore;
   readonly overlay: Overlay;
   /** Of the last entry of the log. */
   readonly term: number;
@@ -50,6 +57,7 @@ export class OfflineReplica {
   }
 
   constructor(store: OrderedStore, index = 0, term = 0) {
+    this.store = store;
     this.overlay = new Overlay(store, index);
     this.term = term;
   }
@@ -67,6 +75,30 @@ export class OfflineReplica {
     if (transaction.batch === null) return;
     transaction.batch.seal();
     this.overlay.commit(transaction.batch, this.overlay.appliedIndex + 1);
+  }
+}
+
+/** Writes what `source` has in these ranges into another store. */
+export async function copyState(
+  source: OfflineReplica,
+  ranges: readonly KeyRange[],
+  target: OrderedStore,
+): Promise<void> {
+  const { state } = source;
+  for (const { lo, hi } of ranges) {
+    for (let next: string | undefined = lo; next !== undefined; ) {
+      const from: string = next;
+      const piece: StoreChange[] = [];
+      let bytes = 0;
+      next = undefined;
+      state.scan(from, hi, false, (key, value) => {
+        if (bytes >= STORE_TRANSACTION_BYTES) next = key;
+        else piece.push(storeChange(key, value));
+        bytes += key.length + value.length;
+        return next === undefined;
+      });
+      if (piece.length > 0) await target.write([], piece, []);
+    }
   }
 }
 

@@ -141,6 +141,16 @@ export const COMMAND_OPTIONS = {
     reloadable: false,
     flagOnly: true,
   },
+  force: {
+    group: 'Command',
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: 'Recover although the folder knows of no node that is lost.',
+    commands: ['recover'],
+    reloadable: false,
+    flagOnly: true,
+  },
   json: {
     group: 'Command',
     type: 'boolean',

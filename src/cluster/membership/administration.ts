@@ -253,7 +253,7 @@ export class Administration {
     if (clusterId === '') return reply({ again: true });
     if (request.type === 'hello') return this.#hello(request);
     if (request.type === 'inventory')
-      return reply({ clusterId, node, ...(recovery && { inventory: recovery.inventory }) });
+      return reply({ clusterId, node, ...(recovery && { inventory: recovery.inventory, plan: recovery.plan }) });
     if (request.type === 'identify') return await this.#options.identify(request);
     if (request.type === 'rebuildNode' && request.clusterId !== clusterId) {
       return reply({ error: `this node belongs to cluster ${clusterId}` });

@@ -170,6 +170,8 @@ export interface ClusterReply {
   /** identify. */
   readonly remembered?: PeerLineages;
   readonly inventory?: Inventory;
+  /** inventory: as `Recovery.plan`. */
+  readonly plan?: string | undefined;
 }
 
 export function reply(fields: Partial<ClusterReply>): ClusterReply {
@@ -280,6 +282,7 @@ export function decodeReply(bytes: Buffer): ClusterReply | null {
   if (!Number.isSafeInteger(value['node']) || !Array.isArray(value['seeds'])) return null;
   if (value['seen'] !== undefined && !seen(value['seen'])) return null;
   if (value['remembered'] !== undefined && !peerLineages(value['remembered'])) return null;
+  if (value['plan'] !== undefined && !isText(value, ['plan'])) return null;
   if (value['inventory'] !== undefined && !inventory(value['inventory'])) return null;
   return reply(value as Partial<ClusterReply>);
 }

@@ -1,4 +1,5 @@
 /** What a Cluster is made with. */
+
 import type { Clock } from '../../base/clock.ts';
 import type { Disk } from '../../base/disk.ts';
 import type { Logger } from '../../base/log.ts';
@@ -11,6 +12,7 @@ import type { Liveness } from '../liveness/liveness.ts';
 import type { ClusterSecret } from '../transport/cluster-secret.ts';
 import type { JoinRequest } from './cluster-messages.ts';
 import type { RecoverSections } from './recovery/recovered-metadata.ts';
+import type { Spares } from './recovery/spare-keeper.ts';
 import type { SecretSource } from './secret-watch.ts';
 
 export interface ClusterOptions {
@@ -26,6 +28,7 @@ export interface ClusterOptions {
   /** `canRebuild`: a store that is unusable may be put aside for an empty one, since other nodes are known. */
   readonly openStorage: (canRebuild: boolean) => Promise<OpenedStorage>;
   readonly recoverSections?: RecoverSections;
+  readonly spares?: Spares;
   readonly folder: string;
   /** Where the peer port is opened, when that is no address under which others find the node, such as 0.0.0.0. */
   readonly listenHost?: string | undefined;

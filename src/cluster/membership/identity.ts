@@ -17,6 +17,10 @@ export interface Recovery extends Omit<RecoveryRecord, 'emptied'> {
   readonly inventory: Inventory;
   /** The storage has been rewritten. Other survivors may still ask for the inventory. */
   readonly isDone: boolean;
+  /** The digest of the plan by which it was done. */
+  readonly plan?: string;
+  /** The cluster id from which the new one is derived. */
+  readonly base: string;
 }
 
 export interface Identity {

@@ -1,7 +1,9 @@
-/** What a surviving folder holds. It is taken once, by `folkmoot recover`, so that every survivor plans by the same facts. */
+/** What a surviving folder holds. It is taken by `folkmoot recover` and stored, so that every survivor plans by the same facts. */
 import { FolkmootError } from '../../../base/errors.ts';
 import { count, listOf, recordOf, type TypeOf, text } from '../../../base/shape.ts';
+import type { KeyFinder, KeyRange, OrderedStore } from '../../../storage/ordered-store.ts';
 import { OfflineReplica, type OfflineStorage } from '../../../tablet/offline-replicas.ts';
+import { readSpares } from '../../../tablet/spare-replicas.ts';
 import { readFence } from '../../catalog/tablet-fences.ts';
 import { METADATA_RANGE, METADATA_TABLET, type Metadata, readMetadata } from '../../metadata/metadata.ts';
 import { lastSpaceIn, slotRanges } from '../../routing/key-spaces.ts';
@@ -20,19 +22,37 @@ export const inventory = recordOf({
 });
 export type Inventory = TypeOf<typeof inventory>;
 
+export interface Slots {
+  readonly slotFirst: number;
+  readonly slotLast: number;
+}
+
 export interface Survey {
   readonly metadata: Metadata;
   readonly metadataReplica: OfflineReplica;
   readonly inventory: Inventory;
 }
 
+/** The keys of a tablet, or without `slots` those of the metadata group, as far as `content` has any. */
+export function rangesOf(slots: Slots | undefined, content: KeyFinder): KeyRange[] {
+  return slots === undefined ? [METADATA_RANGE] : slotRanges(slots.slotFirst, slots.slotLast, content);
+}
+
+/** Finds a folder's sound replica of a tablet: the one in use, or else the one that an earlier recovery has put aside. */
+export function replicaFinder(storage: OfflineStorage, spareStore: OrderedStore | null) {
+  const inUse = OfflineReplica.readAll(storage);
+  const spares = spareStore === null ? undefined : readSpares(spareStore);
+  return (tablet: number, slots?: Slots): OfflineReplica | undefined => {
+    const isSound = ({ store }: OfflineReplica): boolean =>
+      !rangesOf(slots, store).some(({ lo, hi }) => store.damagedKeys.some((key) => lo <= key && key < hi));
+    return [inUse.get(tablet), spares?.get(tablet)].find((each) => each && isSound(each)) ?? undefined;
+  };
+}
+
 /** Changes nothing. Throws UNRECOVERABLE when the folder has no metadata to go by. */
-export function surveyStorage(storage: OfflineStorage, self: NodeId): Survey {
-  const { store } = storage;
-  const found = OfflineReplica.readAll(storage);
-  const isDamaged = ({ lo, hi }: typeof METADATA_RANGE): boolean =>
-    store.damagedKeys.some((key) => lo <= key && key < hi);
-  const metadataReplica = isDamaged(METADATA_RANGE) ? null : found.get(METADATA_TABLET);
+export function surveyStorage(storage: OfflineStorage, spareStore: OrderedStore | null, self: NodeId): Survey {
+  const find = replicaFinder(storage, spareStore);
+  const metadataReplica = find(METADATA_TABLET);
   const metadata = metadataReplica && readMetadata(metadataReplica.state);
   const node = metadata?.nodes.get(self);
   if (!metadataReplica || !metadata || node === undefined || metadata.tablets.size === 0) {
@@ -46,8 +66,8 @@ export function surveyStorage(storage: OfflineStorage, self: NodeId): Survey {
   let fence = 0;
   let lastSpace = 0;
   const slots = [...metadata.tablets.values()].map(({ id, slotFirst, slotLast }) => {
-    const replica = found.get(id);
-    if (replica && !slotRanges(slotFirst, slotLast, store).some(isDamaged)) {
+    const replica = find(id, { slotFirst, slotLast });
+    if (replica) {
       replicas.push(lastEntryOf(id, replica));
       fence = Math.max(fence, readFence(replica.state, slotFirst));
       lastSpace = Math.max(lastSpace, lastSpaceIn(replica.overlay));

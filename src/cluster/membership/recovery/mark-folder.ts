@@ -2,17 +2,34 @@
 import type { Disk } from '../../../base/disk.ts';
 import type { NodeId } from '../../view.ts';
 import { derivedClusterId, leaveCluster } from '../clone.ts';
-import type { Identity } from '../identity.ts';
+import type { Identity, Recovery } from '../identity.ts';
 import type { Inventory } from './inventory.ts';
 
-/** Folders of one cluster that are given the same `survivors`, ascending, get the same new cluster id. */
+/**
+ * Folders of one cluster that are given the same `survivors`, ascending, get the same new cluster id, however far each
+ * has got with an earlier recovery that named more of them.
+ */
 export function markSurvivor(
   disk: Disk,
   folder: string,
   identity: Identity,
   marks: { readonly survivors: readonly NodeId[]; readonly inventory: Inventory; readonly at_ms: number },
+  /** The nodes that the folder's metadata lists. */
+  members: readonly NodeId[],
 ): Promise<Identity> {
-  const origin = identity.recovery?.isDone === false ? identity.recovery.origin : identity.clusterId;
-  const clusterId = derivedClusterId(origin, `survivors ${marks.survivors.join(' ')}`);
-  return leaveCluster(disk, folder, { ...identity, recovery: { ...marks, origin, isDone: false } }, clusterId);
+  const { recovery: last } = identity;
+  const base = last !== undefined && continues(last, marks.survivors, members) ? last.base : identity.clusterId;
+  const clusterId = derivedClusterId(base, `survivors ${marks.survivors.join(' ')}`);
+  const staysInLast = last !== undefined && (!last.isDone || clusterId === identity.clusterId);
+  const origin = staysInLast ? last.origin : identity.clusterId;
+  return leaveCluster(disk, folder, { ...identity, recovery: { ...marks, origin, base, isDone: false } }, clusterId);
+}
+
+/** Whether another of the survivors may not have carried out the `last` recovery yet. */
+function continues(last: Recovery, survivors: readonly NodeId[], members: readonly NodeId[]): boolean {
+  if (!last.isDone) return true;
+  const areOfLast = (nodes: readonly NodeId[]): boolean => nodes.every((node) => last.survivors.includes(node));
+  if (survivors.length < 2 || !areOfLast(survivors)) return false;
+  // The same survivors keep their cluster's id, which would not keep out nodes that have joined since.
+  return survivors.length < last.survivors.length || areOfLast(members);
 }

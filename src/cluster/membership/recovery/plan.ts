@@ -1,4 +1,5 @@
 /** Which survivor each tablet begins anew from: a pure function of all inventories, so every survivor finds the same. */
+import { createHash } from 'node:crypto';
 import { assert } from '../../../base/assert.ts';
 import { METADATA_TABLET } from '../../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../../view.ts';
@@ -14,6 +15,8 @@ export interface RecoveryPlan {
   /** Tablets of which no survivor has a sound replica. */
   readonly emptied: readonly TabletId[];
   readonly term: number;
+  /** The same for all survivors that go by the same inventories. */
+  readonly digest: string;
 }
 
 export function planRecovery(given: readonly Inventory[]): RecoveryPlan {
@@ -34,5 +37,6 @@ export function planRecovery(given: readonly Inventory[]): RecoveryPlan {
     sources.set(tablet, (best ?? (order[0] as Inventory)).node.id);
     term = Math.max(term, best?.term ?? 0);
   }
-  return { inventories, sources, emptied, term: term + TERMS_SKIPPED };
+  const digest = createHash('sha256').update(JSON.stringify(inventories)).digest('hex');
+  return { inventories, sources, emptied, term: term + TERMS_SKIPPED, digest };
 }

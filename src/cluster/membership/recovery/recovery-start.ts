@@ -1,22 +1,22 @@
 /**
  * The first start of a folder that `folkmoot recover` has marked (docs/internals/copies.md): the survivors exchange their
  * inventories, and each rewrites its storage by the same plan. Nothing is changed before all have answered. A crash is
- * followed by the same steps, since inventories stay in `node.json`.
+ * followed by the same steps, since inventories stay in `node.json` and no replica is removed before it is a spare.
  */
 import { FolkmootError } from '../../../base/errors.ts';
-import { OfflineReplica, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
+import type { KeyFinder, OrderedStore } from '../../../storage/ordered-store.ts';
+import { copyState, OfflineReplica, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
 import { replicaId } from '../../../tablet/replica-id.ts';
+import { saveSpare } from '../../../tablet/spare-replicas.ts';
 import { delay } from '../../metadata/group.ts';
-import { unrecoverable } from '../../metadata/membership-changes.ts';
-import { METADATA_RANGE, METADATA_TABLET } from '../../metadata/metadata.ts';
-import { slotRanges } from '../../routing/key-spaces.ts';
+import { METADATA_TABLET } from '../../metadata/metadata.ts';
 import type { HostPort } from '../../transport/peer-addresses.ts';
 import type { NodeId } from '../../view.ts';
 import type { ClusterReply, ClusterRequest, Seed } from '../cluster-messages.ts';
 import type { ClusterOptions, OpenedStorage } from '../cluster-options.ts';
 import type { Recovery } from '../identity.ts';
 import type { IdentityKeeper } from '../identity-keeper.ts';
-import type { Inventory } from './inventory.ts';
+import { type Inventory, rangesOf, replicaFinder } from './inventory.ts';
 import { planRecovery, type RecoveryPlan } from './plan.ts';
 import { recoverMetadata } from './recovered-metadata.ts';
 
@@ -24,7 +24,7 @@ const POLL_MS = 200;
 const WARN_INTERVAL_MS = 5_000;
 
 export interface RecoveryStartOptions
-  extends Pick<ClusterOptions, 'clock' | 'logger' | 'openStorage' | 'recoverSections'> {
+  extends Pick<ClusterOptions, 'clock' | 'logger' | 'openStorage' | 'recoverSections' | 'spares'> {
   readonly identity: IdentityKeeper;
   readonly place: HostPort;
   /** Where other members may be. */
@@ -36,6 +36,8 @@ export interface RecoveryStartOptions
 interface Survivor {
   readonly seed: Seed;
   readonly inventory: Inventory;
+  /** The digest of the plan that it has carried out already. */
+  readonly plan?: string | undefined;
 }
 
 /** Does nothing unless a recovery is due. Before the storage is opened for a TabletHost. */
@@ -45,16 +47,22 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
   if (recovery === undefined || recovery.isDone) return;
   const survivors = await findSurvivors(options, recovery);
   const plan = planRecovery(survivors.map(({ inventory }) => inventory));
+  if (survivors.some((survivor) => (survivor.plan ?? plan.digest) !== plan.digest)) {
+    throw outdated('another survivor has gone on from other replicas than the folders hold now', recovery);
+  }
   const storage = await openStorage(false);
+  let spareStore: OrderedStore | null = null;
   try {
-    await rewriteStorage(options, recovery, plan, storage);
+    spareStore = (await options.spares?.open(survivors.length > 1)) ?? null;
+    await rewriteStorage(options, recovery, plan, storage, spareStore);
     await durable(storage);
   } finally {
+    await spareStore?.close();
     await storage.wal.close();
     await storage.store.close();
   }
   await identity.change({
-    recovery: { ...recovery, isDone: true },
+    recovery: { ...recovery, isDone: true, plan: plan.digest },
     seeds: survivors.map(({ seed }) => seed),
     voters: [plan.sources.get(METADATA_TABLET) as NodeId],
   });
@@ -72,7 +80,7 @@ async function findSurvivors(options: RecoveryStartOptions, recovery: Recovery):
   const askOne = async ({ host, port }: HostPort): Promise<void> => {
     const answer = await ask({ host, port }, { type: 'inventory' });
     if (answer?.clusterId !== clusterId || answer.inventory === undefined || !missing().includes(answer.node)) return;
-    found.set(answer.node, { seed: { node: answer.node, host, port }, inventory: answer.inventory });
+    found.set(answer.node, { seed: { node: answer.node, host, port }, inventory: answer.inventory, plan: answer.plan });
   };
   for (let warnAt_ms = 0; missing().length > 0; await delay(clock, POLL_MS)) {
     await Promise.all(others.map(askOne));
@@ -81,7 +89,7 @@ async function findSurvivors(options: RecoveryStartOptions, recovery: Recovery):
     warnAt_ms = clock.monotonic_ms() + WARN_INTERVAL_MS;
     logger.warn(
       { nodes: missing() },
-      'waiting for survivors: run the same `folkmoot recover` on each, and start it with --join naming the others',
+      'waiting for survivors: run the same `folkmoot recover` on each, and start it with --join naming the others; if one is lost, run it again on the rest without that one',
     );
   }
   return [...found.values()];
@@ -92,31 +100,47 @@ async function rewriteStorage(
   recovery: Recovery,
   plan: RecoveryPlan,
   storage: OpenedStorage,
+  spareStore: OrderedStore | null,
 ): Promise<void> {
   const { clusterId, node } = identity.current;
   const { store, wal } = storage;
-  const replica = replicaId(node, 1);
-  const found = OfflineReplica.readAll({ ...storage, lastBatch: wal.durableBatch });
-  const kept = new Map<number, OfflineReplica>();
-  for (const [tablet, source] of plan.sources) {
-    if (source !== node || plan.emptied.includes(tablet)) continue;
-    const whole = found.get(tablet);
-    if (!whole) throw unrecoverable(`the replica of tablet ${tablet} was damaged after "folkmoot recover" had read it`);
-    kept.set(tablet, whole);
-  }
-  kept.get(METADATA_TABLET)?.change(clock.wall_ms(), (transaction) => {
-    recoverMetadata(transaction, { clusterId, recovery }, plan, recoverSections);
+  const find = replicaFinder({ ...storage, lastBatch: wal.durableBatch }, spareStore);
+  const tablets = [undefined, ...recovery.inventory.slots].map((slots) => {
+    const id = slots?.tablet ?? METADATA_TABLET;
+    const isSource = plan.sources.get(id) === node;
+    const own = find(id, slots);
+    if (isSource && own === undefined && !plan.emptied.includes(id)) {
+      throw outdated(`the replica of tablet ${id} was damaged after "folkmoot recover" had read it`, recovery);
+    }
+    return { id, isSource, own, rangesIn: (content: KeyFinder) => rangesOf(slots, content) };
   });
   const rewriter = new ReplicaRewriter(storage);
-  for (const [tablet, source] of kept) await rewriter.found(tablet, replica, source, plan.term);
-  for (const { tablet, slotFirst, slotLast } of recovery.inventory.slots) {
-    if (kept.has(tablet)) continue;
-    await rewriter.remove(tablet, slotRanges(slotFirst, slotLast, store));
-    if (plan.sources.get(tablet) === node) await rewriter.found(tablet, replica, new OfflineReplica(store), plan.term);
+  const replica = replicaId(node, 1);
+  for (const { id, isSource, own, rangesIn } of tablets) {
+    const isInUse = own?.store === store;
+    if (isInUse && !isSource && spareStore !== null) await saveSpare(spareStore, id, own, rangesIn);
+    if (!isInUse || !isSource) await rewriter.remove(id, rangesIn(store));
+    if (!isSource) {
+      if (id === METADATA_TABLET) await rewriter.addEmpty(id, replica);
+      continue;
+    }
+    if (own !== undefined && !isInUse) await copyState(own, rangesIn(own.overlay), store);
+    const source = isInUse ? own : new OfflineReplica(store, own?.overlay.appliedIndex);
+    if (id === METADATA_TABLET) {
+      source.change(clock.wall_ms(), (transaction) => {
+        recoverMetadata(transaction, { clusterId, recovery }, plan, recoverSections);
+      });
+    }
+    await rewriter.found(id, replica, source, plan.term);
   }
-  if (kept.has(METADATA_TABLET)) return;
-  await rewriter.remove(METADATA_TABLET, [METADATA_RANGE]);
-  await rewriter.addEmpty(METADATA_TABLET, replica);
+}
+
+function outdated(why: string, { survivors }: Recovery): FolkmootError {
+  return new FolkmootError(
+    'UNRECOVERABLE',
+    why,
+    `Nothing was removed. Stop all survivors, run "folkmoot recover ${survivors.join(' ')} --force" on each, and start them.`,
+  );
 }
 
 /** Closing alone would pass over a write that fails or finds no room. */
