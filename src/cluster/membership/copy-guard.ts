@@ -42,6 +42,7 @@ export class CopyGuard {
     this.lineage = new LineageWatch({
       ...options,
       generation: () => this.#generation,
+      isMember: (node) => options.identity.current.seeds.some((seed) => seed.node === node),
       rolledBack: (epoch) => this.rolledBack(epoch),
       diverged: (peer) => options.failed(diverged(`node ${peer}`)),
     });

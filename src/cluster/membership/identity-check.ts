@@ -23,10 +23,7 @@ import type { Identity } from './identity.ts';
 import type { LineageWatch } from './lineage-watch.ts';
 import { oldMemberError } from './recovery/old-members.ts';
 
-/**
- * Only a member that is paused or unreachable takes so long. Its link makes the same checks later, but by then this node
- * may follow a leader that has gone on without its writes.
- */
+/** Only a member that is paused or unreachable takes so long. Its link makes the same checks later. */
 const ANSWER_TIMEOUT_MS = 2_000;
 
 export interface IdentityCheckOptions {

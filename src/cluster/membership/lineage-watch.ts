@@ -4,9 +4,10 @@
  *  1. The first frame on a link is the lineage. Raft frames are taken only from a peer whose lineage is sound.
  *  2. The number of the durable batch goes ahead of the Raft frames that rest on it, so a peer that has an
  *     acknowledgement also has its batch. What is remembered reaches the disk within a second.
+ *  3. What a node remembers of others follows its lineage, so a witness hears of a divergence before it takes an entry.
  *
  * Frame: kind u8 | 1: a lineage, JSON | 2: durable batch f64 | 3: "you are rolled back", the remembered lineage, JSON
- *              | 4: the current incarnation has served.
+ *              | 4: the current incarnation has served | 5: what the sender remembers of its peers, JSON.
  */
 import type { Disk } from '../../base/disk.ts';
 import type { Logger } from '../../base/log.ts';
@@ -15,10 +16,18 @@ import { ClusterVersion } from '../cluster-version.ts';
 import type { Transport } from '../transport/transport.ts';
 import { Channel } from '../transport/types.ts';
 import type { NodeId } from '../view.ts';
-import { compareLineage, type Finding, type Incarnation, type Lineage, lineage, type PeerLineages } from './lineage.ts';
+import {
+  compareLineage,
+  type Finding,
+  type Incarnation,
+  type Lineage,
+  lineage,
+  type PeerLineages,
+  peerLineages,
+} from './lineage.ts';
 import { readLineage, saveLineage } from './lineage-file.ts';
 
-const Kind = { lineage: 1, batch: 2, rolledBack: 3, served: 4 } as const;
+const Kind = { lineage: 1, batch: 2, rolledBack: 3, served: 4, remembered: 5 } as const;
 const BATCH_FRAME_BYTES = 9;
 const INCARNATIONS_MAX = 16;
 
@@ -32,6 +41,8 @@ export interface LineageWatchOptions {
   readonly generation: () => number;
   /** A peer has shown that this node is rolled back, and has seen it at this epoch. */
   readonly rolledBack: (epoch: number) => void;
+  /** As last heard. */
+  readonly isMember: (node: NodeId) => boolean;
   readonly diverged: (peer: NodeId) => void;
 }
 
@@ -109,8 +120,9 @@ export class LineageWatch {
     return compareLineage(this.#peers.get(node), told, last?.id === this.#options.transport.process && last.hasServed);
   }
 
-  /** By what a third node remembers, which may be from before a rebuild that this one has seen. */
+  /** By what a third node remembers, which may be from before a rebuild or a removal that this one has seen. */
   hasDiverged({ node, lineage }: PeerLineages[number]): boolean {
+    if (!this.#options.isMember(node)) return false;
     return lineage.generation === this.#peers.get(node)?.generation && this.judge(node, lineage) === 'diverged';
   }
 
@@ -119,7 +131,9 @@ export class LineageWatch {
   }
 
   peerUp(node: NodeId): void {
-    if (this.#options.transport.versionOf(node) >= ClusterVersion.v0_3) this.#tell(node);
+    if (this.#options.transport.versionOf(node) < ClusterVersion.v0_3) return;
+    this.#tell(node);
+    this.#send(node, Kind.remembered, this.remembered);
   }
 
   peerDown(node: NodeId): void {
@@ -164,7 +178,8 @@ export class LineageWatch {
       return;
     }
     const told = parseJson(bytes.subarray(1));
-    if (!lineage(told)) this.#options.logger.warn({ from }, 'a malformed lineage was dropped');
+    if (bytes[0] === Kind.remembered && peerLineages(told)) this.#checkRemembered(from, told);
+    else if (!lineage(told)) this.#options.logger.warn({ from }, 'a malformed lineage was dropped');
     else if (bytes[0] === Kind.lineage) this.#check(from, told);
     // The verdict may be about replicas that have been given up since.
     else if (compareLineage(told, this.own, true) !== 'sound') {
@@ -204,13 +219,20 @@ export class LineageWatch {
     }
   }
 
+  #checkRemembered(from: NodeId, remembered: PeerLineages): void {
+    const reported = remembered.find((each) => this.hasDiverged(each));
+    if (reported === undefined) return;
+    this.#distrusted.add(from);
+    this.#options.diverged(reported.node);
+  }
+
   #tell(node: NodeId): void {
     const { own } = this;
     this.#told.set(node, own.batch);
     this.#send(node, Kind.lineage, own);
   }
 
-  #send(node: NodeId, kind: number, value: Lineage | undefined): void {
+  #send(node: NodeId, kind: number, value: Lineage | PeerLineages | undefined): void {
     const bytes = Buffer.concat([Buffer.of(kind), Buffer.from(JSON.stringify(value), 'utf8')]);
     this.#options.transport.sendUrgent(node, Channel.lineage, bytes);
   }

@@ -38,6 +38,8 @@ test('a witness that has served itself has a node rebuilt, whatever that has don
 
 /** Takes the frames of a peer, and says whether it is trusted after each lineage. */
 function witness(disk = new MemoryDisk()) {
+  const members = new Set([PEER, 3]);
+  const diverged: number[] = [];
   const watch = new LineageWatch({
     disk,
     folder: '/data',
@@ -46,10 +48,13 @@ function witness(disk = new MemoryDisk()) {
     durableBatch: () => 0,
     generation: () => 1,
     rolledBack: () => undefined,
-    diverged: () => undefined,
+    isMember: (node) => members.has(node),
+    diverged: (node) => diverged.push(node),
   });
   return {
     watch,
+    members,
+    diverged,
     trusts(told: Lineage): boolean {
       watch.frame(PEER, Buffer.concat([Buffer.of(1), Buffer.from(JSON.stringify(told))]));
       return watch.isTrusted(PEER);
@@ -102,4 +107,20 @@ test('what a third node remembers from before a rebuild accuses nobody', () => {
   const lost = folder(70, run(1, 0), run(5, 50, { hasServed: true }));
   expect(watch.hasDiverged({ node: PEER, lineage: lost })).toBe(false);
   expect(watch.hasDiverged({ node: PEER, lineage: { ...lost, generation: 2 } })).toBe(true);
+});
+
+const WENT_ON = { node: PEER, lineage: folder(99, run(1, 0), run(2, 20), run(3, 30, { hasServed: true })) };
+
+test('nor does what it remembers of a node that was removed', () => {
+  const { watch, trusts, members } = witness();
+  trusts(REMEMBERED);
+  members.delete(PEER);
+  expect(watch.hasDiverged(WENT_ON)).toBe(false);
+});
+
+test('a witness that nobody answered at its start hears of a divergence from the first peer that links', () => {
+  const { watch, trusts, diverged } = witness();
+  trusts(REMEMBERED);
+  watch.frame(3, Buffer.concat([Buffer.of(5), Buffer.from(JSON.stringify([WENT_ON]))]));
+  expect([diverged, watch.isTrusted(3)]).toEqual([[PEER], false]);
 });
