@@ -53,8 +53,10 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
     await client.query('COMMIT');
     await client.query("DO 'BEGIN ALTER SUBSCRIPTION made SET (binary = true); COMMIT; DROP SUBSCRIPTION made; END'");
     await client.query(`CREATE FUNCTION weaken() RETURNS void LANGUAGE plpgsql AS '${weaken}'; SELECT weaken()`);
-    await expect.poll(mode, WAIT).toBe('on');
-    await client.query('DROP SUBSCRIPTION idle');
+    await client.query('BEGIN; SELECT weaken()');
+    expect(await mode()).toBe('on');
+    await client.query('COMMIT');
+    await client.query('DROP SUBSCRIPTION idle; DROP FUNCTION weaken');
     await client.end();
   });
 

@@ -76,6 +76,33 @@ describe.skipIf(!hasPostgres)(`users of a cluster, by SQL and by hand${needsPost
   );
 
   test(
+    'a right that was revoked at another door is not used while a lock keeps PostgreSQL from following',
+    async () => {
+      const [first, , third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+      await runSql(first, "CREATE ROLE readers; CREATE ROLE ben LOGIN PASSWORD 'ben' IN ROLE readers");
+      await runSql(first, 'CREATE TABLE secrets (); GRANT SELECT ON secrets TO readers');
+      const { host, ports } = third;
+      const ben = new pg.Client({ host, port: ports.postgres, user: 'ben', password: 'ben', database: 'postgres' });
+      ben.on('error', () => undefined);
+      await ben.connect();
+      await ben.query('SELECT FROM secrets');
+      const locker = await connectPostgres(first);
+      await locker.query('BEGIN; LOCK pg_auth_members IN SHARE MODE');
+      expect(await folkmootUser('', 'revoke', 'readers', 'ben')).toMatchObject({ code: 0 });
+      const outcome = ben.query('SELECT FROM secrets').then(
+        () => 'read',
+        ({ code }) => code,
+      );
+      await runSql(third, 'SELECT 1');
+      await locker.query('COMMIT');
+      // On a slow machine the session has waited too long.
+      expect(['42501', '57P01']).toContain(await outcome);
+      await Promise.all([locker.end(), ben.end()]);
+    },
+    SETTLE_MS,
+  );
+
+  test(
     'folkmoot user makes, changes and removes users, whose sessions end',
     async () => {
       const [first, , third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];

@@ -31,6 +31,7 @@ import type { ServerConnection } from './pool/server-connection.ts';
 import { ServerRoom } from './pool/server-room.ts';
 import { checkTablespace } from './pool/tablespace-check.ts';
 import { errorResponse } from './protocol/messages.ts';
+import { Revocations } from './roles/revocations.ts';
 import { RoleKeeper } from './roles/role-keeper.ts';
 import { superusersOf } from './roles/role-state.ts';
 import { RoleWatch } from './roles/role-watch.ts';
@@ -99,6 +100,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly causalReads: CausalReads;
   readonly listeners: Listeners;
   readonly roles: RoleKeeper;
+  readonly revocations: Revocations;
   readonly admissions: Admissions;
   readonly sessionList: SessionList;
   now_ms: number;
@@ -136,6 +138,13 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.causalReads = new CausalReads(this, clock);
     this.listeners = new Listeners(this);
     this.roles = new RoleKeeper(this, router);
+    this.revocations = new Revocations(
+      this,
+      () => this.access.roles,
+      () => {
+        for (const session of [...this.#sessions.values()]) session.resume();
+      },
+    );
     this.#users = new RoleWatch(options.access);
     this.admissions = new Admissions(this);
     this.sessionList = new SessionList(this.#sessions, router);
@@ -190,6 +199,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     await this.#ports.listen('postgres', port, (socket) => this.#accept(socket, 'primary'));
     await this.#ports.listen('postgresRead', readPort, (socket) => this.#accept(socket, 'read'));
     const unwatchServers = servers.watch(() => this.#routesChanged());
+    this.revocations.rolesChanged();
     const unwatchUsers = this.access.watch(() => this.#usersChanged());
     this.access.untilEnforced = () => this.roles.untilEnforced();
     this.#unwatch = () => {
@@ -222,6 +232,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.causalReads.end();
     this.listeners.end();
     this.roles.end();
+    this.revocations.end();
     this.admissions.end();
     this.#databaseUse.end();
     this.#subscriptions.end();
@@ -520,12 +531,14 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.causalReads.sweep();
     this.listeners.sweep();
     this.roles.sweep();
+    this.revocations.sweep();
     this.admissions.sweep();
     this.#subscriptions.sweep();
     this.transactionEnded();
   }
 
   #usersChanged(): void {
+    this.revocations.rolesChanged();
     for (const { user, isRemoved } of this.#users.takeChanges()) {
       for (const session of isRemoved ? [...this.#sessions.values()] : [])
         if (session.pool.user === user) session.terminate(roleRemoved(user));
@@ -551,6 +564,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.causalReads.sweep();
     this.listeners.sweep();
     this.roles.sweep();
+    this.revocations.sweep();
     this.admissions.sweep();
     this.#databaseUse.sweep();
     this.#subscriptions.sweep();

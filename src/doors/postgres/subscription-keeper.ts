@@ -1,20 +1,41 @@
 /**
  * The workers of a subscription write without passing a gateway. By default they tell their publisher that rows are safe
- * which only the primary has, and a failover then loses those. Statements that the gateway sees are rewritten
- * (sql/subscriptions.ts); this corrects the others: those of functions, and those that earlier versions let pass.
+ * which only the primary has, and a failover then loses those. No setting of the server overrides theirs, so each database
+ * gets an event trigger that corrects a subscription in the transaction that makes or alters it, whatever code runs the
+ * statement. New databases inherit it from their template. For one made from template0, until it has its trigger, statements
+ * are rewritten (sql/subscriptions.ts); and what earlier versions let pass is corrected at each look.
  */
 import type { NodeId } from '../../cluster/view.ts';
 import type { PoolContext } from './pool/pool-context.ts';
 import { Probe } from './pool/probe.ts';
 
 /** ALTER SUBSCRIPTION would need a connection to each database. Workers notice this just as well. */
-const CORRECT = "UPDATE pg_subscription SET subsynccommit = 'on' WHERE subsynccommit NOT IN ('on', 'remote_apply')";
+const CORRECT = `UPDATE pg_catalog.pg_subscription SET subsynccommit = 'on'
+  WHERE subsynccommit OPERATOR(pg_catalog.<>) ALL ('{on,remote_apply}'::pg_catalog.text[])`;
+/** -2 marks a database whose DROP was interrupted. */
+const LOOK = `${CORRECT}; SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2`;
+const GUARD = 'folkmoot_synchronous_subscriptions';
+/** As members of a built-in extension they are in no dump. The role `replica` keeps users' event triggers from firing. */
+const INSTALL = `SET session_replication_role = replica; SET lock_timeout = '200ms'; DO $install$ BEGIN
+  IF EXISTS (SELECT FROM pg_event_trigger WHERE evtname = '${GUARD}') THEN RETURN; END IF;
+  CREATE OR REPLACE FUNCTION pg_catalog.${GUARD}() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER
+    AS $body$ BEGIN ${CORRECT}; END $body$;
+  CREATE EVENT TRIGGER ${GUARD} ON ddl_command_end WHEN TAG IN ('CREATE SUBSCRIPTION', 'ALTER SUBSCRIPTION')
+    EXECUTE FUNCTION pg_catalog.${GUARD}();
+  ALTER EVENT TRIGGER ${GUARD} ENABLE ALWAYS;
+  ALTER EXTENSION plpgsql ADD FUNCTION pg_catalog.${GUARD}();
+  ALTER EXTENSION plpgsql ADD EVENT TRIGGER ${GUARD};
+END $install$`;
 const EVERY_MS = 500;
+const RETRY_MS = 10_000;
 
 export class SubscriptionKeeper {
   readonly #host: PoolContext;
   readonly #self: () => NodeId;
   #probe: Probe | null = null;
+  #installing: Probe | null = null;
+  /** When the trigger is to be installed, by the database's oid; never, where it is known to be. */
+  #installAt_ms = new Map<string, number>();
   #isAsking = false;
   #due_ms = 0;
 
@@ -32,14 +53,35 @@ export class SubscriptionKeeper {
     if (this.#probe === null || this.#probe.isClosed) this.#probe = new Probe(this.#host, routes.primary);
     this.#isAsking = true;
     this.#due_ms = now_ms + EVERY_MS;
-    this.#probe.ask(CORRECT, () => {
+    this.#probe.ask(LOOK, (rows) => {
       this.#isAsking = false;
+      if (rows === null) return;
+      const databases = rows.map(([oid, name]) => ({ oid: oid ?? '', name: name ?? '' }));
+      this.#installAt_ms = new Map(databases.map(({ oid }) => [oid, this.#installAt_ms.get(oid) ?? 0]));
+      this.#installNext(databases);
     });
   }
 
   end(): void {
+    this.#installAt_ms.clear();
+    this.#installing?.end();
     this.#probe?.end();
     this.#probe = null;
     this.#due_ms = 0;
+  }
+
+  #installNext(databases: readonly { readonly oid: string; readonly name: string }[]): void {
+    const { now_ms } = this.#host;
+    const due = databases.find(({ oid }) => (this.#installAt_ms.get(oid) ?? Number.POSITIVE_INFINITY) <= now_ms);
+    if (due === undefined || this.#installing !== null) return;
+    const probe = new Probe(this.#host, this.#self(), due.name);
+    this.#installing = probe;
+    probe.ask(INSTALL, (rows) => {
+      probe.end();
+      this.#installing = null;
+      if (!this.#installAt_ms.has(due.oid)) return;
+      this.#installAt_ms.set(due.oid, rows === null ? this.#host.now_ms + RETRY_MS : Number.POSITIVE_INFINITY);
+      this.#installNext(databases);
+    });
   }
 }

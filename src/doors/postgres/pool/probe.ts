@@ -30,10 +30,10 @@ export class Probe {
   #isOpen = false;
   #question: { readonly sql: string; readonly done: (rows: Rows | null) => void } | null = null;
 
-  constructor(host: PoolContext, node: NodeId) {
+  constructor(host: PoolContext, node: NodeId, database = USER) {
     this.node = node;
     this.epoch = host.routes.epoch;
-    const place = { node, epoch: this.epoch, user: USER, database: USER, atStart: ownSession(host.routes) };
+    const place = { node, epoch: this.epoch, user: USER, database, atStart: ownSession(host.routes) };
     const ended = (): void => this.#answered(null);
     this.#connection = new ServerConnection(
       {

@@ -69,6 +69,23 @@ function readAgreed(agreed: string | null, cluster: string): AgreedState | null 
   return with_ === cluster ? state : null;
 }
 
+/** To be a member of `group`, or without one a superuser. */
+export interface Right {
+  readonly member: string;
+  readonly group: string | null;
+}
+
+/** Selects the places in the list of those that PostgreSQL grants. */
+export function grantsAny(rights: readonly Right[]): string {
+  const rows = rights.map(
+    ({ member, group }, at) => `(${at}, ${text(member)}, ${group === null ? 'NULL' : text(group)})`,
+  );
+  return `SELECT v.at FROM (VALUES ${rows.join(', ')}) v(at, member, of_group) JOIN pg_catalog.pg_authid r ON r.rolname = v.member
+    WHERE CASE WHEN v.of_group IS NULL THEN r.rolsuper ELSE EXISTS (
+      SELECT FROM pg_catalog.pg_auth_members m JOIN pg_catalog.pg_authid g ON g.oid = m.roleid
+        WHERE m.member = r.oid AND g.rolname = v.of_group AND NOT pg_catalog.to_jsonb(m) @> '${WITHOUT_SET}') END`;
+}
+
 /** What PostgreSQL refuses is told to `refused` and left. Resolves with the oids of roles that were made. */
 export async function carryOut(
   query: Query,

@@ -177,9 +177,15 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   /** Behind a DISCARD ALL messages are taken only when it has ended, since it ends what came before it, not after it. */
   get takesMessages(): boolean {
     if (this.#state !== 'resting' && this.#state !== 'attached') return false;
+    if (this.#host.revocations.holds(this.pool.user)) return false;
     // The cancel of a statement that has ended meanwhile must not hit the next one.
     if (this.#cancellation.isUnderWay && this.#connection?.isBusy === false) return false;
     return !this.#settling.discards || this.#connection?.isUnsynced === true;
+  }
+
+  /** Its role's messages are taken again. */
+  resume(): void {
+    if (this.#input.isWaiting) this.#input.resume();
   }
 
   connectionToSend(): ServerConnection | null {
@@ -499,6 +505,10 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     const { limits, now_ms } = this.#host;
     const connection = this.#connection;
     if (this.#state === 'closed') return;
+    if (this.#host.revocations.isOverdue(this.pool.user) && this.#input.isWaiting) {
+      this.terminate(connectionEnded('Rights of the role were revoked, and PostgreSQL has not confirmed that yet.'));
+      return;
+    }
     if (connection !== null && this.#state === 'waiting') this.#sweepHeld();
     if (connection !== null) this.#lookForRest(connection);
     if (this.#state === 'waiting' || this.#state === 'following' || connection?.isBusy) this.#busyAt_ms = now_ms;

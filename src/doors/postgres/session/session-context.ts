@@ -4,6 +4,7 @@ import type { ClientMemory } from '../../common/client-memory.ts';
 import type { CausalReads } from '../pool/causal-reads.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
+import type { Revocations } from '../roles/revocations.ts';
 import type { RoleKeeper } from '../roles/role-keeper.ts';
 import type { Signal } from '../sql/statement-effects.ts';
 import type { Listeners } from './listeners.ts';
@@ -16,6 +17,7 @@ export interface SessionContext extends PoolContext {
   readonly causalReads: CausalReads;
   readonly listeners: Listeners;
   readonly roles: RoleKeeper;
+  readonly revocations: Revocations;
   /** No new transaction begins: the node stops. */
   readonly isDraining: boolean;
   /**
