@@ -59,8 +59,16 @@ test('a node that dies with all its messages delivered closes nobody', async () 
   await publisher.line('PUBLISH c first');
   expect(decode(await listener.next())).toContain('first');
   kill();
-  // Each node looks for dead ones twice a second.
-  await new Promise((resolve) => setTimeout(resolve, 1_200));
   await (await doors.single(3)).line('PUBLISH c second');
   expect(decode(await listener.next())).toContain('second');
+});
+
+test('no later message reaches a subscriber that has a gap', { timeout: 20_000 }, async () => {
+  const other = await doors.single(3);
+  cut.add(2);
+  expect(await publisher.line('PUBLISH c kept')).toBe(1);
+  kill();
+  const next = Promise.race([listener.closed.then(() => 'closed'), listener.next().then(decode, () => 'closed')]);
+  await other.line('PUBLISH c later');
+  expect(await next).toBe('closed');
 });

@@ -110,6 +110,7 @@ export class Witness {
   readonly #router: Router;
   readonly #lost: (creditor: NodeId) => void;
   readonly #told = new Map<NodeId, { readonly life: string; readonly creditors: readonly NodeId[] }>();
+  #viewVersion = -1;
 
   /** `lost`: the subscribers of a node, maybe this one, may have missed messages for good. */
   constructor(router: Router, lost: (creditor: NodeId) => void) {
@@ -119,6 +120,7 @@ export class Witness {
 
   take(from: NodeId, request: Request): void {
     const life = request.string(1);
+    this.#viewVersion = -1;
     if (this.#told.get(from)?.life !== life) this.#hasDied(from);
     this.#told.set(from, { life, creditors: request.rest(2).map((node) => Number(node.toString())) });
   }
@@ -130,9 +132,11 @@ export class Witness {
     if (nodes.length <= 2) this.#lost(self);
   }
 
-  /** Called now and then. */
+  /** Called now and then, and before a message is passed on: none may overtake the news of a gap. */
   refresh(): void {
-    const { nodes } = this.#router.view();
+    const { nodes, version } = this.#router.view();
+    if (version === this.#viewVersion) return;
+    this.#viewVersion = version;
     for (const node of this.#told.keys()) if (!nodes.some(({ id, alive }) => alive && id === node)) this.#hasDied(node);
   }
 

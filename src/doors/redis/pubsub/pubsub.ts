@@ -97,7 +97,10 @@ export class PubSub {
     if (request === undefined) return DONE;
     if (request.string(0) === Word.news) return this.#takeNews(from, request);
     if (request.string(0) === Word.debts) this.#witness.take(from, request);
-    else if (this.#inbox.take(from, request)) this.#news.tellAll(from);
+    else {
+      this.#witness.refresh();
+      if (this.#inbox.take(from, request)) this.#news.tellAll(from);
+    }
     return DONE;
   }
 
@@ -166,6 +169,7 @@ export class PubSub {
   }
 
   #post(envelope: Envelope): number {
+    this.#witness.refresh();
     const { nodes, self } = this.#router.view();
     let count = this.#inbox.deliver(self, envelope, undefined, true);
     let copy: Envelope | undefined;
