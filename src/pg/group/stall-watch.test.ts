@@ -71,3 +71,16 @@ describe.skipIf(binaries === null)(`a server${needsPostgres}`, PATIENCE, () => {
     },
   );
 });
+
+test('a primary that answers nothing counts as stalled sooner than one whose log is slow', async () => {
+  const stalledAfter_ms = async (makesProgress: () => Promise<boolean>): Promise<number> => {
+    const watch = new StallWatch({ state: 'primary', makesProgress, fence: () => Promise.resolve() }, silentLogger);
+    for (let now_ms = 0; ; now_ms += 100) {
+      watch.look(now_ms);
+      if (watch.isStalled) return now_ms;
+      await Promise.resolve();
+    }
+  };
+  expect(await stalledAfter_ms(() => new Promise(() => undefined))).toBeLessThan(3_000);
+  expect(await stalledAfter_ms(() => Promise.resolve(false))).toBe(STALL_MS);
+});

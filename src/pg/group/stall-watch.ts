@@ -8,6 +8,8 @@ import { RunningTime } from './running-time.ts';
 
 /** Far more than one sync takes on a busy disk; and with the failover less than clients wait for a primary by default. */
 export const STALL_MS = 8_000;
+/** For a primary that answers nothing at all. That takes no disk, and no more of the processor than this node has had. */
+export const SILENCE_MS = 2_500;
 const ASK_EVERY_MS = 500;
 
 type WatchedServer = Pick<LocalServer, 'state' | 'makesProgress' | 'fence'>;
@@ -16,6 +18,7 @@ export class StallWatch {
   readonly #server: WatchedServer;
   readonly #log: Logger;
   readonly #withoutProgress = new RunningTime();
+  readonly #unanswered = new RunningTime();
   #askedAt_ms = Number.NEGATIVE_INFINITY;
   #isAsking = false;
   #isStalled = false;
@@ -35,11 +38,14 @@ export class StallWatch {
     // A stop has timeouts of its own. Processes on a hung volume outlast even SIGKILL: then the server stays stalled.
     if (state === 'stopping') {
       this.#withoutProgress.reset();
+      this.#unanswered.reset();
       return;
     }
     if (!this.#isAsking && now_ms - this.#askedAt_ms >= ASK_EVERY_MS) void this.#ask(now_ms);
-    if (this.#withoutProgress.advance(now_ms) < STALL_MS) return;
-    if (!this.#isStalled) this.#log.warn({ state }, `PostgreSQL has made no progress for ${STALL_MS / 1_000} s`);
+    const isSilent = this.#unanswered.advance(now_ms) >= SILENCE_MS && state === 'primary';
+    if (state !== 'primary') this.#unanswered.reset();
+    if (this.#withoutProgress.advance(now_ms) < STALL_MS && !isSilent) return;
+    if (!this.#isStalled) this.#log.warn({ state, isSilent }, 'PostgreSQL has stopped making progress');
     this.#isStalled = true;
     if (state === 'primary') return;
     this.#withoutProgress.reset();
@@ -49,8 +55,10 @@ export class StallWatch {
   async #ask(now_ms: number): Promise<void> {
     this.#askedAt_ms = now_ms;
     this.#isAsking = true;
+    this.#unanswered.reset();
     const makesProgress = await this.#server.makesProgress();
     this.#isAsking = false;
+    this.#unanswered.reset();
     if (!makesProgress || this.#server.state === 'stopping') return;
     this.#withoutProgress.reset();
     this.#isStalled = false;

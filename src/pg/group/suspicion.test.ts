@@ -102,3 +102,12 @@ test('a dead primary is suspected at once, and a dead successor of it', () => {
     ),
   ).toMatchObject({ epoch: 3, node: 3, successor: 2 });
 });
+
+test('an opening is timed from when its standbys have caught up, though they go on replaying', () => {
+  const record = inPhase('opening');
+  const chain = record.chain.map((start) => ({ ...start, fork: '1000' }));
+  let replayed = 0;
+  const report = () => ({ role: 'standby' as const, replayed: String(Math.floor(replayed++ / 10)), note: '' });
+  const after_ms = timeToSuspect_ms(new Suspicion(), { ...record, chain }, { isPresent: () => true, report });
+  expect(after_ms ?? 0).toBeGreaterThan(100_000);
+});

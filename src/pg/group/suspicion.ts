@@ -66,7 +66,10 @@ export class Suspicion {
   }
 }
 
-function positionsOfStandbys({ voters, primary }: GroupRecord, { report }: Observations): string[] {
+/** Beyond the promotion a standby has caught up: what it replays there is no progress of the opening. */
+function positionsOfStandbys({ voters, primary, chain }: GroupRecord, { report }: Observations): string[] {
   const reports = voters.filter(({ node }) => node !== primary).map(({ node }) => report(node));
-  return reports.flatMap((each) => (each?.role === 'standby' ? [each.replayed] : []));
+  const fork = BigInt(chain.at(-1)?.fork ?? 0);
+  const position = ({ replayed }: MemberReport): string => (BigInt(replayed) < fork ? replayed : 'caught up');
+  return reports.flatMap((each) => (each?.role === 'standby' ? [position(each)] : []));
 }

@@ -2,7 +2,9 @@
  * Tells a server that makes progress, however slowly, from one that stands still. Users must not be able to make it look
  * stalled: every answer counts, also an error, and nothing here waits for a lock.
  */
+
 import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isSuspended } from './processes.ts';
 import type { Sessions } from './sessions.ts';
 
@@ -15,6 +17,8 @@ const LOG_STATE = `SELECT
 
 /** A new backend answers this before it reads any catalog. */
 const SSL_REQUEST = Buffer.from([0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f]);
+
+const SUSPENDED_POLL_MS = 100;
 
 export class Pulse {
   readonly #socketPath: string;
@@ -30,7 +34,8 @@ export class Pulse {
 
   /** As `LocalServer.makesProgress`. */
   async beats(takesSessions: boolean): Promise<boolean> {
-    if (isSuspended(this.#postmasterPid)) return false;
+    // Backends that run may still answer, but no client gets a new one.
+    while (isSuspended(this.#postmasterPid)) await sleep(SUSPENDED_POLL_MS, undefined, { ref: false });
     const session = takesSessions ? this.#sessions.probing() : null;
     if (session === null) return this.#knock();
     const [[position, isWriting] = []] = await session.query(LOG_STATE).catch(() => []);
