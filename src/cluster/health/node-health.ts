@@ -98,6 +98,8 @@ export class NodeHealth {
     const sync_ms = Math.ceil(liveness.recentSync_ms());
     const fresh = new Map([...this.#reports].filter(([, { at_ms }]) => now_ms - at_ms < REPORT_VALID_MS));
     const own = { unreachable, lossy, sync_ms: this.#disk.look(sync_ms, now_ms) };
+    // The only member has nobody to hand its tablets to.
+    if (peers().length === 0) this.#sickness = '';
     // Without a report to compare with, a sick node shows no symptom; that is no recovery.
     if (fresh.size === 0 && this.#sickness !== '') this.#symptomAt_ms = now_ms;
     else this.#judge(diagnose(self(), own, fresh, nameOf), now_ms);

@@ -1,0 +1,41 @@
+import { expect, test } from 'vitest';
+import { silentLogger } from '../../base/log.ts';
+import type { Rpc } from '../transport/rpc.ts';
+import { ManualClock } from '../transport/world.test-support.ts';
+import { NodeHealth, type NodeHealthOptions } from './node-health.ts';
+
+test('a sick node is well once it is the only member', () => {
+  let now_ms = 0;
+  let peers = [2];
+  let hear: (report: object, from: number) => void = () => undefined;
+  const serve = (_procedure: unknown, handler: typeof hear): void => {
+    hear = handler;
+  };
+  const liveness = {
+    stats: () => ({ peers: [] }),
+    supportFor: () => 1,
+    supportFrom: () => 1,
+    recentSync_ms: () => 900,
+  };
+  const health = new NodeHealth({
+    clock: Object.assign(new ManualClock(), { monotonic_ms: () => now_ms }),
+    logger: silentLogger,
+    rpc: { serve, call: () => undefined } as unknown as Rpc,
+    liveness: liveness as unknown as NodeHealthOptions['liveness'],
+    self: () => 1,
+    peers: () => peers,
+    nameOf: String,
+    isConnected: () => true,
+    probe: () => Promise.resolve(true),
+    isDeaf: () => undefined,
+  });
+  for (; now_ms < 20_000; now_ms += 250) {
+    hear({ unreachable: [], lossy: [], sync_ms: 1, sickness: '' }, 2);
+    health.step();
+  }
+  expect(health.sicknessOf(1)).toBe('slow disk');
+  peers = [];
+  now_ms += 5_000;
+  health.step();
+  expect(health.sicknessOf(1)).toBe('');
+});
