@@ -3,8 +3,8 @@ import type { WriteClient } from './write-clients.ts';
 
 /** Commands that one writer has under way at a time. */
 const LANES = 4;
-/** What the demo can read back in reasonable time, through each door. */
-const WRITES_MAX = 30_000;
+/** For each door. More would saturate a small machine, and the gaps would show its queues instead of the failover. */
+const WRITES_MAX = 6_000;
 
 export interface WriteLog {
   /** Key to value; every key is written once. */
