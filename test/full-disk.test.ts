@@ -173,6 +173,9 @@ test.runIf(canMount)(
     const count = await fillWithKeys();
     expect(await send('DEL', 'k0')).toBe('1');
     expect(await send('HDEL', 'hash', 'a')).toBe('1');
+    expect(await send('EVAL', "return redis.call('del', KEYS[1])", '1', 'k3')).toBe('1');
+    const moving = "redis.call('del', KEYS[1]); redis.pcall('set', KEYS[1], 'x')";
+    expect(await send('EVAL', moving, '1', 'k1')).toMatch(/^MISCONF/);
     await send('MULTI');
     await send('HDEL', 'hash', 'b');
     expect(await send('EXEC')).toBe('1');
@@ -207,6 +210,7 @@ test.runIf(canMount)(
         .then(() => 'OK', String);
     for (const statement of ['TRUNCATE ks.t', 'DROP TABLE ks.t']) {
       expect(await fillWith(insert)).toBeGreaterThan(100);
+      await driver.execute('DELETE FROM ks.t WHERE k = 1');
       await driver.execute(statement);
       await untilWritable();
     }
@@ -239,8 +243,10 @@ test.runIf(canMount)(
     await Promise.all(running.nodes.map(fill));
     const refusal = () => client.send('SET', 'x', 'y').then((reply) => (reply instanceof RespError ? reply.text : ''));
     await expect.poll(refusal, { timeout: 60_000 }).toMatch(/^MISCONF/);
-    // Longer than the flush interval, so that the flushes have begun and found no room.
-    await new Promise((resolve) => setTimeout(resolve, 6_000));
+    for (const { host, ports } of running.nodes) {
+      const metrics = async () => (await fetch(`http://${host}:${ports.admin}/metrics`)).text();
+      await expect.poll(metrics, { timeout: 60_000 }).toMatch(/^folkmoot_store_flushes_aborted_total\S* [1-9]/m);
+    }
     expect(String(await client.send('FLUSHALL'))).toBe('OK');
     await expect.poll(refusal, { timeout: 90_000 }).toBe('');
     expect(await client.send('DBSIZE')).toBe(1);

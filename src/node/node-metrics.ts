@@ -138,6 +138,11 @@ function registerStorage(metrics: Metrics, cluster: Cluster): void {
   );
   metrics.counter('folkmoot_store_flushes_total', 'Flushes into the store', () => cluster.host?.counters.flushes ?? 0);
   metrics.counter(
+    'folkmoot_store_flushes_aborted_total',
+    'Flushes that found no room in the store',
+    () => cluster.host?.counters.flushesAborted ?? 0,
+  );
+  metrics.counter(
     'folkmoot_store_flushed_changes_total',
     'Changes flushed into the store',
     () => cluster.host?.counters.flushedChanges ?? 0,

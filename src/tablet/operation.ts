@@ -58,6 +58,8 @@ export interface Transaction {
    * this, so that it does not end early when the time is confirmed.
    */
   readonly doubt_ms?: number;
+  /** The disks are full, and this operation was taken for its `usesReserve`. */
+  readonly isOnReserve?: boolean;
   /** The term and a counter within it: the pair is different for every call of `execute` on this tablet, for ever. */
   readonly term: number;
   readonly sequence: number;

@@ -237,6 +237,7 @@ export class StoreFlusher {
     } catch (error) {
       if (!(error instanceof StoreFullError) || !gaveWay) throw error;
       for (const { tablet, set } of flushed) if (set !== null) tablet.overlay.abortFlush(set);
+      counters.flushesAborted += 1;
       return false;
     }
     counters.flushes += 1;

@@ -84,6 +84,8 @@ export interface HostCounters {
   turns: number;
   proposals: number;
   flushes: number;
+  /** Given up for want of room, for a flush in steps or one with newer removals. */
+  flushesAborted: number;
   flushedChanges: number;
   snapshotsSent: number;
   snapshotsInstalled: number;

@@ -44,6 +44,7 @@ export class TabletHost {
     turns: 0,
     proposals: 0,
     flushes: 0,
+    flushesAborted: 0,
     flushedChanges: 0,
     snapshotsSent: 0,
     snapshotsInstalled: 0,

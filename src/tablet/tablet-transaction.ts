@@ -37,6 +37,7 @@ export class LeaderTransaction implements Transaction {
   #refusal: Outcome = Outcome.done;
   /** An entry of more has no room on the disk. */
   roomBytes = Number.POSITIVE_INFINITY;
+  isOnReserve = false;
   /** Set by the tablet. */
   deferHandover: () => (() => void) | undefined = () => undefined;
 

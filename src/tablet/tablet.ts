@@ -237,6 +237,7 @@ export class Tablet {
     }
     const transaction = this.#transaction;
     const usesReserve = !this.hasRoom && operation.usesReserve === true;
+    transaction.isOnReserve = usesReserve;
     transaction.roomBytes = this.entryBytesMax;
     transaction.begin(this.#refusal(usesReserve));
     const { work } = this.#host;

@@ -32,7 +32,7 @@ export interface RowOwner {
 
 const DISK_FULL =
   'The disk is full on the node that leads the partition or on a majority of its replicas, so nothing was done; ' +
-  'reads, TRUNCATE and DROP go on, and writes when some space has been freed';
+  'reads, DELETE of rows, TRUNCATE and DROP go on, and writes when some space has been freed';
 
 const longKeys = new LongKeys();
 const NOTHING_QUEUED: readonly Queued[] = [];
@@ -81,6 +81,15 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   get isRepeatable(): boolean {
     const { kind } = this.command;
     return kind === 'read' || kind === 'stamp' || kind === 'views' || kind === 'part' || kind === 'batchEnd';
+  }
+
+  /** A DELETE of rows or partitions. */
+  get usesReserve(): boolean {
+    const { command } = this;
+    return (
+      command.kind === 'write' &&
+      command.mutations.every(({ changes }) => changes.every(({ kind }) => kind !== 'upsert'))
+    );
   }
 
   submit(): void {

@@ -82,6 +82,8 @@ export class CommandContext {
   hasWaited = false;
   /** `maxmemory` was exhausted when the operation began. */
   isOutOfMemory = false;
+  /** Only removals may write. */
+  isDiskFull = false;
   /** CLIENT NO-TOUCH. */
   noTouch = false;
 

@@ -148,7 +148,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   get usesReserve(): boolean {
-    return this.command.isWrite && onlyRemoves(this.request);
+    // A script is refused when it calls anything but a removal.
+    return this.command.isScript || (this.command.isWrite && onlyRemoves(this.request));
   }
 
   get isPureRead(): boolean {
@@ -498,6 +499,7 @@ export class Executor implements LeaderAccess, OrderContext {
   #admit({ command, keySlot, mapEpoch, owner, staleRead }: CommandOperation, transaction: Transaction): void {
     const context = this.#context;
     const { meter } = this;
+    context.isDiskFull = transaction.isOnReserve === true;
     meter?.begin(keySlot, transaction);
     if (mapEpoch < this.databases.current.epoch_min) throw replyError(ErrorText.swapped);
     if (meter !== undefined) {

@@ -5,8 +5,10 @@
  */
 
 import { copyBytes } from '../../../base/copy-bytes.ts';
+import { Outcome, RefusedError } from '../../../tablet/operation.ts';
 import type { Denial, Permissions } from '../acl/permissions.ts';
 import type { CommandContext } from '../execution/context.ts';
+import { onlyRemoves } from '../execution/removals.ts';
 import { CROSS_SLOT, commonSlot, hasKeysIn } from '../execution/routing.ts';
 import { databaseOf } from '../keys/databases.ts';
 import { ErrorText, ReplyError } from '../protocol/errors.ts';
@@ -109,6 +111,9 @@ export class CommandCaller implements ReplyHolder {
     const refusal = context === undefined ? Refusal.notAllowed : this.#refusalOf(context, command, request);
     if (refusal !== undefined || context === undefined || command === undefined) {
       return this.#fail(state, refusal ?? Refusal.unknown);
+    }
+    if (context.isDiskFull && command.isWrite && !onlyRemoves(request)) {
+      throw new RefusedError('the disk has no room for what the script writes', Outcome.full);
     }
     this.#calls += 1;
     if (this.#calls % CALLS_BETWEEN_CHECKS === 0) this.#checkTime();
