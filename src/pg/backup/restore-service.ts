@@ -22,7 +22,7 @@ export interface RestoreServiceOptions {
 const MADE_BY_USERS = `SELECT to_json(name) FROM (
   SELECT oid, 'database ' || datname FROM pg_database
   UNION ALL SELECT oid, 'relation ' || relname FROM pg_class WHERE relpersistence <> 't'
-  UNION ALL SELECT oid, 'function ' || proname FROM pg_proc
+  UNION ALL SELECT oid, 'function ' || proname FROM pg_proc WHERE pronamespace <> 'pg_catalog'::regnamespace
   UNION ALL SELECT oid, 'large object ' || oid FROM pg_largeobject_metadata) made (oid, name)
   WHERE oid >= 16384 ORDER BY oid LIMIT 1`;
 const ABANDONED_MS = 3_600_000;
