@@ -1,4 +1,5 @@
 /** Clients in front of a port mapping: unmodified drivers that know one mapped address find all nodes by theirs. */
+
 import cassandra from 'cassandra-driver';
 import { Cluster } from 'ioredis';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -7,7 +8,8 @@ import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts
 import { until } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
 import { forward, forwardDatagrams } from './support/forwarder.ts';
-import { needs, run, works } from './support/programs.ts';
+import { pythonWith } from './support/probes.ts';
+import { needs, run } from './support/programs.ts';
 import { StartedNodes } from './support/started-nodes.ts';
 
 const PATIENCE_MS = 90_000;
@@ -74,8 +76,8 @@ test('ioredis is told of mapped addresses only, by slots and by MOVED', { timeou
   client.close();
 });
 
-const PYTHON = '/usr/bin/python3';
-const hasPython = works(PYTHON, '-c', 'import redis, cassandra');
+const PYTHON = pythonWith('redis, cassandra') ?? '';
+const hasPython = PYTHON !== '';
 const PROGRAM = `
 import sys, redis, cassandra.cluster
 host, redis_port, cql_port = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])

@@ -8,14 +8,17 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../src/admin/cluster-status.ts';
 import type { NodePorts } from '../src/cluster/view.ts';
 import { hasPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
-import { folkmoot, freePorts, isAlive, killCommands, portFlags, RunningCommand, until } from './support/command.ts';
+import { folkmoot, isAlive, killCommands, portFlags, RunningCommand, until } from './support/command.ts';
+import { freePorts } from './support/ports.ts';
+import { hasPrlimit } from './support/probes.ts';
+import { needs } from './support/programs.ts';
 
 let folder = '';
 let ports: NodePorts = { redis: 0, redisSingle: 0, cql: 0, postgres: 0, postgresRead: 0, admin: 0, peer: 0 };
 
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'folkmoot-cli-'));
-  ports = await freePorts(3);
+  ports = await freePorts();
 });
 
 afterEach(async () => {
@@ -176,14 +179,17 @@ describe('folkmoot start', () => {
   ];
   const start = (n: number, ...flags: string[]): RunningCommand => new RunningCommand(startArguments(n, ...flags));
 
-  test.runIf(process.platform === 'linux')('serves with 512 GiB of addresses, as small ARM machines have', async () => {
-    const limited = ['prlimit', `--as=${512 * 1024 ** 3}`, process.execPath] as const;
-    const node = new RunningCommand(startArguments(1, '--postgres=off'), {}, limited);
-    await node.ready();
-    await withRedis(async (redis) => expect(await redis.set('small', 'machine')).toBe('OK'));
-    node.signal('SIGTERM');
-    expect(await node.ended).toMatchObject({ code: 0, signal: null });
-  });
+  test.skipIf(!hasPrlimit())(
+    `serves with 512 GiB of addresses, as small ARM machines have${needs(hasPrlimit(), 'prlimit')}`,
+    async () => {
+      const limited = ['prlimit', `--as=${512 * 1024 ** 3}`, process.execPath] as const;
+      const node = new RunningCommand(startArguments(1, '--postgres=off'), {}, limited);
+      await node.ready();
+      await withRedis(async (redis) => expect(await redis.set('small', 'machine')).toBe('OK'));
+      node.signal('SIGTERM');
+      expect(await node.ended).toMatchObject({ code: 0, signal: null });
+    },
+  );
 
   test('one node alone is ready by itself and keeps its data', async () => {
     for (const round of [1, 2]) {

@@ -4,39 +4,37 @@
  * A shop reads ticket numbers from its input. It claims each with a condition, books it with a logged batch, and prints
  * `sold N` or `taken N`; after an error it tries again. At the end it pages through its orders and prints their `total`.
  */
-import { existsSync } from 'node:fs';
+
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
 import { CqlServer } from '../src/transfer/cassandra/server.ts';
-import { needs, Program, works } from './support/programs.ts';
+import { GO_PACKAGES, goWith, jarsOf, pythonWith, RUST_SHOP } from './support/probes.ts';
+import { needs, Program } from './support/programs.ts';
 
-const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
-const SHOP = pathOf('support/shop');
-// Where .ci/run puts them.
-const JARS = pathOf('../examples/java/target/dependency');
-const RUST = pathOf('../node_modules/.cargo-target/debug/shop');
-const GO_PACKAGES = '/usr/share/gocode';
-const go = ['/usr/bin/go', 'go'].find((path) => works(path, 'version'));
+const SHOP = fileURLToPath(new URL('support/shop', import.meta.url));
+const JARS = jarsOf('examples/java');
+const python = pythonWith('cassandra');
+const go = goWith('gocql/gocql');
 
 const SELLERS = [
   { name: 'node', isHere: true, command: [process.execPath, `${SHOP}/shop.js`] },
   {
     name: 'python',
-    isHere: works('/usr/bin/python3', '-c', 'import cassandra'),
-    command: ['/usr/bin/python3', `${SHOP}/shop.py`],
+    isHere: python !== undefined,
+    command: [python ?? '', `${SHOP}/shop.py`],
   },
   {
     name: 'java',
-    isHere: existsSync(JARS),
+    isHere: JARS !== undefined,
     command: ['java', '-XX:TieredStopAtLevel=1', '-cp', `${JARS}/*`, `${SHOP}/Shop.java`],
   },
   {
     name: 'go',
-    isHere: go !== undefined && existsSync(`${GO_PACKAGES}/src/github.com/gocql/gocql`),
+    isHere: go !== undefined,
     command: ['GO111MODULE=off', `GOPATH=${GO_PACKAGES}`, 'GOFLAGS=', go ?? '', 'run', `${SHOP}/shop.go`],
   },
-  { name: 'rust', isHere: existsSync(RUST), command: [RUST] },
+  { name: 'rust', isHere: RUST_SHOP !== undefined, command: [RUST_SHOP ?? ''] },
 ];
 const ROUNDS = 60;
 const PATIENCE_MS = 180_000;

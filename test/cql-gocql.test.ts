@@ -1,19 +1,18 @@
 /** gocql, the Cassandra driver for Go, unmodified, on three real nodes. Debian's knows the versions 3 and 4 of the protocol. */
+
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
-import { needs, run, works } from './support/programs.ts';
+import { GO_PACKAGES, goWith } from './support/probes.ts';
+import { needs, run } from './support/programs.ts';
 
-const PACKAGES = '/usr/share/gocode';
 const SOURCE = fileURLToPath(new URL('support/gocql-program.go', import.meta.url));
-/** Debian's first: it has its library compiled, so that a build takes a fraction of the time. */
-const go = ['/usr/bin/go', 'go'].find((path) => works(path, 'version'));
-const hasGocql = go !== undefined && existsSync(`${PACKAGES}/src/github.com/gocql/gocql`);
+const go = goWith('gocql/gocql');
+const hasGocql = go !== undefined;
 
 describe.skipIf(!hasGocql)(`gocql${needs(hasGocql, 'golang-go and golang-github-gocql-gocql-dev')}`, () => {
   let cluster: Cluster;
@@ -24,7 +23,7 @@ describe.skipIf(!hasGocql)(`gocql${needs(hasGocql, 'golang-go and golang-github-
     folder = await mkdtemp(join(tmpdir(), 'folkmoot-gocql-'));
     program = join(folder, 'program');
     // As Debian's packages are used: without modules, and without asking the network.
-    const env = { ...process.env, GO111MODULE: 'off', GOPATH: PACKAGES, GOFLAGS: '', GOTOOLCHAIN: 'local' };
+    const env = { ...process.env, GO111MODULE: 'off', GOPATH: GO_PACKAGES, GOFLAGS: '', GOTOOLCHAIN: 'local' };
     const built = spawnSync(go ?? '', ['build', '-o', program, SOURCE], { env, encoding: 'utf8' });
     expect(built.stderr).toBe('');
     cluster = await createCluster({ nodes: 3 });

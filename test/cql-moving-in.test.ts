@@ -1,5 +1,6 @@
 /** An application moves into three real nodes: by `folkmoot import` and by cqlsh, with a view that stays right when a node is killed. */
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,11 +9,11 @@ import { startDoor } from '../src/doors/cql/conformance/test-door.test-support.t
 import { type Cluster, createCluster } from '../src/testing/index.ts';
 import { CqlServer } from '../src/transfer/cassandra/server.ts';
 import { exportCsv } from '../src/transfer/csv/export-csv.ts';
+import { CQLSH } from './support/probes.ts';
 import { needs, run } from './support/programs.ts';
 
 const FOLKMOOT = fileURLToPath(new URL('../bin/folkmoot.js', import.meta.url));
 /** Where .ci/run puts it. */
-const CQLSH = fileURLToPath(new URL('../node_modules/.cqlsh', import.meta.url));
 const REPLICATION = "WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}";
 const PATIENT = { timeout: 240_000 };
 
@@ -33,7 +34,7 @@ async function cqlsh(folder: string, expected: RegExp, script: readonly string[]
     const { stdout, stderr } = await run('env', [
       `PYTHONPATH=${CQLSH}`,
       `HOME=${folder}`,
-      join(CQLSH, 'bin/cqlsh'),
+      join(CQLSH ?? '', 'bin/cqlsh'),
       ...options,
       '-e',
       script.join(';\n'),
@@ -44,8 +45,8 @@ async function cqlsh(folder: string, expected: RegExp, script: readonly string[]
   }, 120_000);
 }
 
-test.skipIf(!existsSync(CQLSH))(
-  `cqlsh: SOURCE, COPY FROM, COPY TO, DESCRIBE${needs(existsSync(CQLSH), 'cqlsh')}`,
+test.skipIf(CQLSH === undefined)(
+  `cqlsh: SOURCE, COPY FROM, COPY TO, DESCRIBE${needs(CQLSH !== undefined, 'cqlsh')}`,
   PATIENT,
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'folkmoot-cqlsh-'));
@@ -67,8 +68,8 @@ test.skipIf(!existsSync(CQLSH))(
   },
 );
 
-test.skipIf(!existsSync(CQLSH))(
-  `cqlsh and folkmoot read each other's CSV${needs(existsSync(CQLSH), 'cqlsh')}`,
+test.skipIf(CQLSH === undefined)(
+  `cqlsh and folkmoot read each other's CSV${needs(CQLSH !== undefined, 'cqlsh')}`,
   PATIENT,
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'folkmoot-cqlsh-'));

@@ -1,12 +1,12 @@
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
-import { needs, Program, works } from './support/programs.ts';
+import { pythonWith } from './support/probes.ts';
+import { needs, Program } from './support/programs.ts';
 
 const PROGRAM = fileURLToPath(new URL('support/cassandra-program.py', import.meta.url));
 
-/** The system's own first: a Python of a version manager seldom has Debian's packages. */
-const python = ['/usr/bin/python3', 'python3'].find((path) => works(path, '-c', 'import cassandra'));
+const python = pythonWith('cassandra');
 
 let cluster: Cluster;
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { completeNodeOptions, Node, type NodePorts } from 'folkmoot';
 import { Redis } from 'ioredis';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { freePorts } from './support/command.ts';
+import { freePorts } from './support/ports.ts';
 
 const ANY_PORTS: NodePorts = { redis: 0, redisSingle: 0, cql: 0, postgres: 0, postgresRead: 0, admin: 0, peer: 0 };
 
@@ -38,7 +38,7 @@ async function withRedis<T>(port: number, work: (redis: Redis) => Promise<T>): P
 }
 
 test('a stop without a drain loses nothing, a second stop does nothing, and a drained node is not ready', async () => {
-  const ports = await freePorts(1);
+  const ports = await freePorts();
   const first = await start(ports);
   const { clusterId, tablets } = first.status();
   expect(tablets).toHaveLength(4);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { expect, test } from 'vitest';
-import { freePorts } from './support/command.ts';
+import { freePorts } from './support/ports.ts';
 
 // What is published, since a node starts a worker thread from its compiled files.
 const built = new URL('../dist/index.js', import.meta.url).href;
@@ -11,7 +11,7 @@ const { completeNodeOptions, FolkmootError, Node } = (await import(built)) as ty
 
 test('a program runs a node in its own process, and again on the same data', async () => {
   const dataFolder = join(await mkdtemp(join(tmpdir(), 'folkmoot-embedded-')), 'data');
-  const ports = await freePorts(1);
+  const ports = await freePorts();
   const options = completeNodeOptions({ dataFolder, ports, name: 'embedded' });
   for (const round of [1, 2]) {
     const node = new Node(options);

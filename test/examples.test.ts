@@ -1,12 +1,12 @@
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Cluster, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { PortName } from '../src/base/ports.ts';
 import { hasPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
-import { needs, works } from './support/programs.ts';
+import { GO_PACKAGES, goWith, jarsOf, pythonWith } from './support/probes.ts';
+import { needs } from './support/programs.ts';
 
 const EXAMPLES = fileURLToPath(new URL('../examples', import.meta.url));
 
@@ -65,22 +65,18 @@ test('the rate limiter counts each visitor for itself', async () => {
 });
 
 describe('getting started', () => {
-  const GO_PACKAGES = '/usr/share/gocode';
-  const JARS = 'java/target/dependency';
+  const JARS = jarsOf('examples/java');
   // Debian's Go and its packages, without modules: that needs no network, and its standard library comes compiled.
   const env = { ...process.env, GO111MODULE: 'off', GOPATH: GO_PACKAGES, GOFLAGS: '' };
 
   /** The command that runs a source file, or null where language or driver is missing. */
   type Runner = readonly [string, ...string[]] | null;
   const node: Runner = [process.execPath];
-  const java: Runner = existsSync(`${EXAMPLES}/${JARS}`)
-    ? ['java', '-XX:TieredStopAtLevel=1', '-cp', `${JARS}/*`]
-    : null;
-  const python = (driver: string): Runner =>
-    works('/usr/bin/python3', '-c', `import ${driver}`) ? ['/usr/bin/python3'] : null;
-  const goProgram = ['/usr/bin/go', 'go'].find((path) => works(path, 'version'));
-  const go = (driver: string): Runner =>
-    goProgram !== undefined && existsSync(`${GO_PACKAGES}/src/github.com/${driver}`) ? [goProgram, 'run'] : null;
+  const java: Runner = JARS !== undefined ? ['java', '-XX:TieredStopAtLevel=1', '-cp', `${JARS}/*`] : null;
+  const runnerOf = (program: string | undefined, ...args: string[]): Runner =>
+    program === undefined ? null : [program, ...args];
+  const python = (driver: string): Runner => runnerOf(pythonWith(driver));
+  const go = (driver: string): Runner => runnerOf(goWith(driver), 'run');
 
   const programs: readonly (readonly [string, PortName, Runner])[] = [
     ['node/redis.js', 'redis', node],

@@ -1,15 +1,18 @@
 /** Containers that share a volume, as the system makes them: each has its own process ids and its own host name. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { freePorts, portFlags, until } from './support/command.ts';
+import { portFlags, until } from './support/command.ts';
+import { freePorts } from './support/ports.ts';
+import { works } from './support/probes.ts';
 
 const COMMAND = fileURLToPath(new URL('../bin/folkmoot.js', import.meta.url));
 const NAMESPACES = ['--pid', '--fork', '--kill-child', '--mount-proc', '--uts'];
-const canContain = spawnSync('unshare', [...NAMESPACES, 'hostname', 'container']).status === 0;
+const canContain = works('unshare', ...NAMESPACES, 'hostname', 'container');
 
 let folder = '';
 const containers: Container[] = [];
@@ -47,7 +50,7 @@ class Container {
   }
 
   static async start(host: string): Promise<Container> {
-    const ports = portFlags(await freePorts(1));
+    const ports = portFlags(await freePorts());
     return new Container(host, ['start', `--data=${folder}`, '--listen=127.0.0.1', '--postgres=off', ...ports]);
   }
 

@@ -2,6 +2,7 @@
  * Each node has an ext4 of its own, in a file that is mounted in a namespace of the node's process and goes with it. Needs root on
  * Linux.
  */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,6 +15,7 @@ import { freeAddresses } from '../src/node/launch/addresses.ts';
 import { fill, free } from './support/ballast.ts';
 import { connectRedis } from './support/connect-redis.ts';
 import { Load, print, untilReplicated, verify } from './support/load.ts';
+import { works } from './support/probes.ts';
 
 const DISK_BYTES = 160 * 1024 * 1024;
 /** In memory where there is room for them: filling a disk is much to write. */
@@ -25,7 +27,7 @@ const canMount = ((): boolean => {
   const image = join(folder, 'image');
   try {
     makeDisk(image);
-    return spawnSync('unshare', ['-m', 'sh', '-c', MOUNT, image, join(folder, 'at'), 'true']).status === 0;
+    return works('unshare', '-m', 'sh', '-c', MOUNT, image, join(folder, 'at'), 'true');
   } catch {
     return false;
   } finally {

@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { connect } from 'node:net';
 import { type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
@@ -6,10 +5,10 @@ import type { RespConnection } from '../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../src/node/launch/addresses.ts';
 import { until } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
+import { hasPrlimit } from './support/probes.ts';
 
 const MIB = 1_024 * 1_024;
 const PATIENCE_MS = 60_000;
-const hasPrlimit = spawnSync('prlimit', ['--version']).status === 0;
 
 async function nodeUnder(...launcher: string[]): Promise<{ node: ClusterNode; client: RespConnection }> {
   const cluster = await createCluster({
@@ -25,7 +24,7 @@ async function nodeUnder(...launcher: string[]): Promise<{ node: ClusterNode; cl
   return { node, client };
 }
 
-test.runIf(hasPrlimit)(
+test.runIf(hasPrlimit())(
   'with few files and 512 GiB of addresses, clients are refused before the log lacks a file',
   async () => {
     const { node, client } = await nodeUnder('prlimit', '--nofile=256', `--as=${2 ** 39}`);

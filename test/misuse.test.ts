@@ -1,7 +1,8 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterEach, expect, test } from 'vitest';
-import { freePorts, killCommands, RunningCommand } from './support/command.ts';
+import { killCommands, RunningCommand } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
+import { freePorts } from './support/ports.ts';
 
 const open: Cluster[] = [];
 
@@ -94,7 +95,7 @@ test('a new node with the name or the address of a member is not taken in, is to
   const join = `--join=${first.host}:${first.ports.peer}`;
   const namesake = start(
     `${second.dataFolder}-new`,
-    { host: '127.0.0.1', ports: await freePorts(1) },
+    { host: '127.0.0.1', ports: await freePorts() },
     join,
     `--name=${second.name}`,
   );

@@ -1,10 +1,12 @@
 /** Nodes without certificates that others can reach: who joins, and how a cluster that is older than its secret gets one. */
+
 import { copyFile, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
+import type { NodeAddress } from '../src/node/launch/addresses.ts';
 import { folkmoot, killCommands, portFlags, RunningCommand } from './support/command.ts';
+import { addressWithOwnPorts } from './support/ports.ts';
 
 const PATIENCE_MS = 120_000;
 const OPEN_TO_OTHERS = '0.0.0.0';
@@ -16,7 +18,7 @@ beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'folkmoot-secret-'));
   // Ports of their own, since they share the machine.
   members = [];
-  for (let node = 0; node < 4; node += 1) members.push(...(await freeAddresses(1)));
+  for (let node = 0; node < 4; node += 1) members.push(await addressWithOwnPorts());
 });
 
 afterEach(async () => {

@@ -1,5 +1,5 @@
 /** Each node has a small file system in memory, mounted in a namespace of its process. Needs root on Linux. */
-import { spawnSync } from 'node:child_process';
+
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,10 +10,11 @@ import { hasPostgres } from '../src/doors/postgres/real-servers.test-support.ts'
 import { freeAddresses } from '../src/node/launch/addresses.ts';
 import { fill, free } from './support/ballast.ts';
 import { until } from './support/command.ts';
+import { works } from './support/probes.ts';
 
 const PATIENCE_MS = 90_000;
 const ON_SMALL_DISK = ['-m', 'sh', '-c', 'mkdir -p "$0" && mount -t tmpfs -o size=300m small "$0" && exec "$@"'];
-const canMount = spawnSync('unshare', [...ON_SMALL_DISK, tmpdir(), 'true']).status === 0;
+const canMount = works('unshare', ...ON_SMALL_DISK, tmpdir(), 'true');
 
 /** The first value of the answer, `done` when there is none, or the SQLSTATE. */
 async function ask({ host, ports }: ClusterNode, text: string): Promise<string> {

@@ -5,10 +5,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, postgresProgram } from '../src/doors/postgres/real-servers.test-support.ts';
 import { folkmoot } from './support/command.ts';
 import { isWhole, runSql, untilGroup } from './support/postgres-load.ts';
+import { NEWEST_POSTGRES_BIN } from './support/probes.ts';
 
 const SETTLE_MS = 280_000;
-const NEWEST = process.env['NEWEST_POSTGRES_BIN'];
-const canRun = hasPostgres && NEWEST !== undefined;
+const canRun = hasPostgres && NEWEST_POSTGRES_BIN !== '';
 const needs = canRun ? '' : ' (skipped: needs PostgreSQL 18 in NEWEST_POSTGRES_BIN, beside an older one)';
 
 describe.skipIf(!canRun)(`a major upgrade of PostgreSQL${needs}`, { timeout: SETTLE_MS }, () => {
@@ -16,7 +16,7 @@ describe.skipIf(!canRun)(`a major upgrade of PostgreSQL${needs}`, { timeout: SET
   let node: ClusterNode;
 
   beforeAll(async () => {
-    const both = [dirname(postgresProgram('postgres')), NEWEST].join(delimiter);
+    const both = [dirname(postgresProgram('postgres')), NEWEST_POSTGRES_BIN].join(delimiter);
     cluster = await createCluster({
       nodes: 3,
       options: { postgres: 'on', 'postgres-bin': both },

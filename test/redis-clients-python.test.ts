@@ -2,14 +2,12 @@ import { fileURLToPath } from 'node:url';
 import { type Cluster, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { untilBalanced } from './support/load.ts';
-import { needs, Program, works } from './support/programs.ts';
+import { pythonWith } from './support/probes.ts';
+import { needs, Program } from './support/programs.ts';
 
 const PROGRAM = fileURLToPath(new URL('support/redis-py-program.py', import.meta.url));
 
-/** The system's own first: a Python of a version manager seldom has Debian's packages. */
-const python = ['/usr/bin/python3', 'python3'].find((path) =>
-  works(path, '-c', 'from redis.cluster import RedisCluster'),
-);
+const python = pythonWith('redis.cluster');
 
 let cluster: Cluster;
 

@@ -1,11 +1,14 @@
 /** `folkmoot import` and `export` as commands: from real Redis servers into a cluster with TLS, and back. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
-import { hasRedis, startRedis } from '../src/doors/redis/differential/redis-server.test-support.ts';
-import { freePorts, killCommands, RunningCommand } from './support/command.ts';
+import { startRedis } from '../src/doors/redis/differential/redis-server.test-support.ts';
+import { killCommands, RunningCommand } from './support/command.ts';
+import { freePorts } from './support/ports.ts';
+import { hasRedisSource } from './support/probes.ts';
 import { needs } from './support/programs.ts';
 
 const PATIENCE = { timeout: 60_000 };
@@ -24,14 +27,14 @@ async function redisIn(folder: string, ...flags: string[]) {
 }
 
 async function primaryOf(slots: string) {
-  const { peer } = await freePorts(1);
+  const { peer } = await freePorts();
   const redis = await redisIn(newFolder(), '--cluster-enabled', 'yes', '--cluster-port', String(peer));
   await redis.send(`CLUSTER ADDSLOTSRANGE ${slots}`);
   return { ...redis, peer };
 }
 
-test.skipIf(!hasRedis())(
-  `a server, a cluster, an RDB file and an AOF move in, and all moves out${needs(hasRedis(), 'redis-server')}`,
+test.skipIf(!hasRedisSource())(
+  `a server, a cluster, an RDB file and an AOF move in, and all moves out${needs(hasRedisSource(), 'redis-server')}`,
   async () => {
     const [low, high] = [await primaryOf('0 8191'), await primaryOf('8192 16383')];
     await low.send(`CLUSTER MEET 127.0.0.1 ${high.port} ${high.peer}`);

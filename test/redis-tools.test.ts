@@ -1,6 +1,7 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Ended, needs, run, works } from './support/programs.ts';
+import { works } from './support/probes.ts';
+import { type Ended, needs, run } from './support/programs.ts';
 
 const hasCli = works('redis-cli', '--version');
 const hasBenchmark = works('redis-benchmark', '--version');

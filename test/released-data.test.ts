@@ -1,4 +1,5 @@
 /** A data folder that an earlier release wrote, partly in its store and partly only in its log, opens with this build. */
+
 import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +9,8 @@ import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import type { NodePorts } from '../src/cluster/view.ts';
 import { hasPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
-import { freePorts, killCommands, portFlags, RunningCommand } from './support/command.ts';
+import { killCommands, portFlags, RunningCommand } from './support/command.ts';
+import { freePorts } from './support/ports.ts';
 import { buildRelease, hasRelease, needsRelease } from './support/released-build.ts';
 
 const HOST = '127.0.0.1';
@@ -36,7 +38,7 @@ test.skipIf(!hasRelease).each(['0.1', '0.2'] as const)(
     // PostgreSQL may run under another account.
     await chmod(folder, 0o755);
     const release = await buildRelease(join(folder, 'release'), version);
-    const ports = await freePorts(1);
+    const ports = await freePorts();
 
     let node = await start(folder, ports, release);
     await withClients(ports, 'admin', async (clients) => {

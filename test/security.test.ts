@@ -1,4 +1,5 @@
 /** Users and TLS, with real processes and real clients. */
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -6,7 +7,8 @@ import { dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
-import { folkmoot, freePorts, killCommands, portFlags, RunningCommand, until } from './support/command.ts';
+import { folkmoot, killCommands, portFlags, RunningCommand, until } from './support/command.ts';
+import { freePorts } from './support/ports.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -65,7 +67,7 @@ describe('a cluster with certificates', () => {
     const certificates = join(folder, 'certs');
     expect((await folkmoot('cert', `--dir=${certificates}`, '--hosts=127.0.0.1')).code).toBe(0);
     for (const flags of [[], [`--tls-dir=${join(certificates, '127.0.0.1')}`]]) {
-      const ports = await freePorts(1);
+      const ports = await freePorts();
       const data = `--data=${join(folder, `data-${flags.length}`)}`;
       const name = `--name=stranger-${flags.length}`;
       const stranger = new RunningCommand([
@@ -105,7 +107,7 @@ describe('a cluster with certificates', () => {
 
 describe('a cluster with users', () => {
   test('init names the first one, who makes others; nobody else gets in', { timeout: 60_000 }, async () => {
-    const ports = await freePorts(1);
+    const ports = await freePorts();
     const secret = join(folder, 'password');
     writeFileSync(secret, 'the first secret\n');
     const flags = [
@@ -150,7 +152,7 @@ describe('a cluster with users', () => {
       'start',
       `--data=${folder}`,
       '--listen=0.0.0.0',
-      ...portFlags(await freePorts(1)),
+      ...portFlags(await freePorts()),
     );
     expect(code).toBe(2);
     expect(stderr).toContain('without users, whoever can reach 0.0.0.0 could do everything');

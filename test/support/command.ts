@@ -1,9 +1,7 @@
 /** Runs the real `folkmoot` command for end-to-end tests, and waits for what it prints without sleeping. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import type { NodePorts } from '../../src/cluster/view.ts';
-import { checkAddresses, standardAddresses } from '../../src/node/launch/addresses.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/folkmoot.js', import.meta.url));
 
@@ -98,28 +96,6 @@ export async function killCommands(): Promise<void> {
 /** Runs a command to its end. */
 export function folkmoot(...args: readonly string[]): Promise<Result> {
   return new RunningCommand(args).ended;
-}
-
-/** Ports that are free on 127.0.0.1 to 127.0.0.`count`. */
-export async function freePorts(count: number): Promise<NodePorts> {
-  for (;;) {
-    const first = randomInt(10_000, 30_000);
-    const ports = {
-      redis: first,
-      redisSingle: first + 1,
-      cql: first + 4,
-      postgres: first + 5,
-      postgresRead: first + 6,
-      admin: first + 2,
-      peer: first + 3,
-    };
-    try {
-      await checkAddresses(standardAddresses(count, ports));
-      return ports;
-    } catch {
-      // Others are free.
-    }
-  }
 }
 
 export function portFlags(ports: NodePorts): string[] {

@@ -1,11 +1,13 @@
 /** Unmodified clients that increment a new counter with every call: a counter above 1 is a write that was repeated. */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import cassandra from 'cassandra-driver';
 import type { Cluster } from 'folkmoot/testing';
 import { Cluster as RedisCluster } from 'ioredis';
 import { createCluster as createRedisCluster } from 'redis';
-import { Program, works } from './programs.ts';
+import { pythonWith } from './probes.ts';
+import { Program } from './programs.ts';
 
 export interface Load {
   /** The numbers of the calls that were answered with success so far. */
@@ -27,9 +29,7 @@ const PROGRAM = fileURLToPath(new URL('incrementing-program.py', import.meta.url
 const CALLS_AT_ONCE = 8;
 const AFTER_FAILURE_MS = 50;
 
-export const python = ['/usr/bin/python3', 'python3'].find((path) =>
-  works(path, '-c', 'import cassandra, redis.cluster'),
-);
+export const python = pythonWith('cassandra, redis.cluster');
 
 export const CLIENTS: readonly IncrementingClient[] = [
   { name: 'ioredis', repeatsAfterLostConnection: true, start: ioredis({}) },

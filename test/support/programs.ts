@@ -1,15 +1,10 @@
-/** Other people's programs: whether they are here, and how to run them to their end. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+/** Other people's programs: how to run them to their end. */
+import { type ChildProcess, spawn } from 'node:child_process';
 
 export interface Ended {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
-}
-
-/** Whether a program can be run with these arguments. */
-export function works(program: string, ...args: readonly string[]): boolean {
-  return spawnSync(program, args, { stdio: 'ignore' }).status === 0;
 }
 
 /** For the name of a test, so that a skipped one says why. */

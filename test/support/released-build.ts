@@ -1,18 +1,18 @@
 /** Earlier releases, built from this repository's history with the packages that are installed now. */
-import { execFile, spawnSync } from 'node:child_process';
+
+import { execFile } from 'node:child_process';
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { hasCommit } from './probes.ts';
 
 export const RELEASES = { '0.1': '6207b17', '0.2': '4986816' } as const;
 export type Release = keyof typeof RELEASES;
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const run = promisify(execFile);
 
-export const hasRelease = Object.values(RELEASES).every(
-  (commit) => spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0,
-);
+export const hasRelease = Object.values(RELEASES).every(hasCommit);
 export const needsRelease = hasRelease ? '' : ' (skipped: git does not have the commits of the releases)';
 
 /** Builds it in a new folder; resolves with the path of its `folkmoot` command. */

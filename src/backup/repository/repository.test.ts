@@ -7,12 +7,12 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { hasS3, RCLONE } from '../../../test/support/probes.ts';
+import { needs } from '../../../test/support/programs.ts';
 import { objectsOf, openRepository } from './repository.ts';
 import { keptChains, parseRetention } from './retention.ts';
 import type { RepositoryOptions, S3Options, Seal } from './types.ts';
 
-const RCLONE = process.env['RCLONE_BIN'] ?? 'rclone';
-const hasS3 = String(spawnSync(RCLONE, ['serve', 's3', '--help']).stdout).includes('--auth-key');
 const KEYS = { region: 'us-east-1', accessKey: 'tester', secretKey: 'only-for-this-test' };
 const root = mkdtempSync(join(tmpdir(), 'folkmoot-repository-'));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -157,7 +157,7 @@ describe('a folder', () => {
   });
 });
 
-describe.skipIf(!hasS3)(`a bucket${hasS3 ? '' : ' (skipped: needs rclone 1.65 or newer)'}`, () => {
+describe.skipIf(!hasS3())(`a bucket${needs(hasS3(), 'rclone 1.65 or newer')}`, () => {
   const folder = newFolder();
   let s3: S3Options;
   beforeAll(async () => {

@@ -2,27 +2,20 @@
  * Real PostgreSQL servers for tests of the gateway: a primary and, where it is asked for, standbys that stream from it. They run as an
  * unprivileged user, listen on unix sockets only, and end with `stop`.
  */
+
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
-import { chmodSync, chownSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
+import { GATEWAY_POSTGRES_BIN } from '../../../test/support/probes.ts';
 import type { Availability, PostgresServers, PostgresView, ServerView } from './servers.ts';
 
-/** The oldest version that is installed, unless the test project names another (vitest.config.ts). */
-const BIN =
-  process.env['TEST_POSTGRES_BIN'] ??
-  [15, 16, 17, 18]
-    .map((version) => `/usr/lib/postgresql/${version}/bin`)
-    .find((folder) => existsSync(join(folder, 'postgres')) && existsSync(join(folder, 'pg_basebackup')));
-
-export const hasPostgres = BIN !== undefined;
-/** For the name of a test, so that a skipped one says why. */
-export const needsPostgres = hasPostgres ? '' : ' (skipped: needs PostgreSQL 15 or newer, Debian: postgresql)';
+export { hasPostgres, needsPostgres } from '../../../test/support/probes.ts';
 
 export function postgresProgram(name: string): string {
-  return join(BIN ?? '', name);
+  return join(GATEWAY_POSTGRES_BIN, name);
 }
 
 const SETTINGS = `

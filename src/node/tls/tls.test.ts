@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TLSSocket, connect as tlsConnect } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { hasOpenssl } from '../../../test/support/probes.ts';
+import { needs } from '../../../test/support/programs.ts';
 import { silentLogger } from '../../base/log.ts';
 import { ManualClock } from '../../cluster/transport/world.test-support.ts';
 import { CertificateFiles, readCertificates } from './certificate-files.ts';
@@ -62,16 +64,19 @@ function tls(port: number, options: object = {}): TLSSocket {
 }
 
 describe('certificates', () => {
-  test('OpenSSL takes them for a chain of the right purposes', () => {
-    for (const [purpose, file] of [
-      ['sslserver', join(node, 'node.crt')],
-      ['sslclient', join(node, 'node.crt')],
-      ['sslclient', join(folder, 'client', 'client.crt')],
-    ] as const) {
-      const said = execFileSync('openssl', ['verify', '-CAfile', join(folder, 'ca.crt'), '-purpose', purpose, file]);
-      expect(said.toString()).toContain('OK');
-    }
-  });
+  test.skipIf(!hasOpenssl())(
+    `OpenSSL takes them for a chain of the right purposes${needs(hasOpenssl(), 'openssl')}`,
+    () => {
+      for (const [purpose, file] of [
+        ['sslserver', join(node, 'node.crt')],
+        ['sslclient', join(node, 'node.crt')],
+        ['sslclient', join(folder, 'client', 'client.crt')],
+      ] as const) {
+        const said = execFileSync('openssl', ['verify', '-CAfile', join(folder, 'ca.crt'), '-purpose', purpose, file]);
+        expect(said.toString()).toContain('OK');
+      }
+    },
+  );
 
   test('a second call keeps the authority and its secret, and adds nodes', async () => {
     const before = readCertificates(node);

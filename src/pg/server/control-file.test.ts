@@ -1,12 +1,13 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { PACKAGED_POSTGRES } from '../../../test/support/probes.ts';
+import { needs } from '../../../test/support/programs.ts';
 import { readOrderedValues, readReplayed } from './control-file.ts';
-import { binaries, embedded, oneValue, PATIENCE, until, useServers } from './postgres.test-support.ts';
+import { binaries, oneValue, PATIENCE, until, useServers } from './postgres.test-support.ts';
 
-for (const [origin, programs] of Object.entries({ 'the system': binaries, npm: embedded })) {
-  const name = `the control file of PostgreSQL from ${origin} (${programs?.version ?? 'skipped: it is not installed'})`;
-  describe.skipIf(programs === null)(name, PATIENCE, () => {
+for (const { name, programs } of [{ name: 'the PostgreSQL of the system', programs: binaries }, ...PACKAGED_POSTGRES]) {
+  describe.skipIf(programs === null)(`the control file of ${name}${needs(programs !== null, 'it')}`, PATIENCE, () => {
     const rig = useServers(programs);
 
     test('says what the server has said, and is refused when its layout is unknown', async () => {

@@ -3,13 +3,14 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'rolldown';
 import { describe, expect, test } from 'vitest';
+import { works } from '../../../test/support/probes.ts';
 import { silentLogger } from '../../base/log.ts';
 import { binaries, isAlive, needsPostgres, PATIENCE, systemUser, until, useServers } from './postgres.test-support.ts';
 import { PostgresServer } from './postgres-server.ts';
 
 /** As root in a container with Docker's default capabilities. */
 const NO_PTRACE = ['--bounding-set=-sys_ptrace', '--inh-caps=-sys_ptrace'];
-const canDropRights = systemUser !== null && spawnSync('setpriv', [...NO_PTRACE, 'true']).status === 0;
+const canDropRights = systemUser !== null && works('setpriv', ...NO_PTRACE, 'true');
 
 describe.skipIf(binaries === null)(`fencing a real PostgreSQL server${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();

@@ -2,10 +2,8 @@ import { chmod, mkdir, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { systemUser } from '../../../test/support/probes.ts';
 import { isComplete, prepareFolders, removeData, replaceData } from './folders.ts';
-import { findSystemUser } from './system-user.ts';
-
-const systemUser = await findSystemUser();
 
 let folder = '';
 beforeEach(async () => {

@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
+import { hasGnuTar } from '../../../test/support/probes.ts';
+import { needs } from '../../../test/support/programs.ts';
 import { TarReader } from './tar-reader.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'fm-tar-'));
@@ -40,10 +42,8 @@ async function read(pieces: readonly Buffer[]): Promise<string[]> {
   return seen;
 }
 
-const isThere = spawnSync('tar', ['--version']).stdout?.toString().includes('GNU') === true;
-
-describe.skipIf(!isThere)(`archives made by tar${isThere ? '' : ' (skipped: needs GNU tar)'}`, () => {
-  const bytes = isThere ? archive() : Buffer.alloc(0);
+describe.skipIf(!hasGnuTar())(`archives made by tar${needs(hasGnuTar(), 'GNU tar')}`, () => {
+  const bytes = hasGnuTar() ? archive() : Buffer.alloc(0);
 
   test('entries come out wherever the bytes were cut', async () => {
     await fc.assert(

@@ -2,8 +2,9 @@ import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFi
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { hasRedisSource } from '../../../test/support/probes.ts';
 import { encode } from '../../clients/redis/resp-connection.ts';
-import { hasRedis, startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
+import { startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../../doors/redis/door.test-support.ts';
 import type { RawClient } from '../../doors/redis/raw-client.test-support.ts';
 import { Outcome } from '../../tablet/operation.ts';
@@ -40,46 +41,51 @@ function write(name: string, content: string | Buffer): string {
   return join(folder, name);
 }
 
-test.skipIf(!hasRedis()).each(['yes', 'no'])('the AOF of redis-server gives its data; RDB base: %s', async (rdb) => {
-  const { server, client: source } = await startRedis(
-    ...['--dir', folder, '--appendonly', 'yes', '--appendfsync', 'always', '--appendfilename', 'mön log.aof'],
-    ...['--aof-use-rdb-preamble', rdb, '--aof-timestamp-enabled', 'yes'],
-  );
-  onTestFinished(() => void server.kill('SIGKILL'));
-  const many = Array.from({ length: 4_000 }, (_, index) => index).join(' ');
-  const long = '\xff'.repeat(3_000);
-  await source.call('FUNCTION', 'LOAD', library('old'));
-  await send(source, `RPUSH l ${many}|ZADD z ${many} 7 ${long}|SADD s ${many}|HSET h ${many}|SET n 1 EX 9000`);
-  await send(source, 'XADD x 1 f v|XADD x 2 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c COUNT 1 STREAMS x >');
-  await send(source, 'SELECT 5|SET five 5|SELECT 0|BGREWRITEAOF');
-  await expect.poll(() => source.line('INFO persistence'), { timeout: 60_000 }).toContain('aof_rewrite_in_progress:0');
-  await source.call('FUNCTION', 'LOAD', library('new'));
-  await send(source, `FUNCTION DELETE old|SET ${long} ${'v'.repeat(1_500_000)}|MULTI|INCR n|MSET a 1 b 2|EXEC`);
-  await send(source, 'BRPOPLPUSH l m 0|LTRIM l 700 -700|ZPOPMAX z 3|ZREMRANGEBYRANK z 300 900|SPOP s 5|HDEL h 2');
-  await send(source, "EVAL redis.call('rename','a','c') 0|XREADGROUP GROUP g d STREAMS x >|XACK x g 1|XADD x * f v");
-  await send(source, 'MOVE b 5|COPY n copy DB 5|SWAPDB 5 6|SELECT 7|SET gone 1|FLUSHDB');
-  const reads = [
-    `SELECT 0|DBSIZE|MGET a b c n|STRLEN ${long}|LRANGE l 0 -1|LRANGE m 0 -1|ZRANGE z 0 -1|SORT s|HLEN h|XRANGE x - +`,
-    'XPENDING x g|XPENDING x g IDLE 3600000 - + 9|FCALL new 0|FCALL old 0',
-    'SELECT 5|DBSIZE|SELECT 6|MGET five b copy|PEXPIRETIME copy|SELECT 7|DBSIZE',
-  ].join('|');
-  const expected = await send(source, reads);
+test.skipIf(!hasRedisSource()).each(['yes', 'no'])(
+  'the AOF of redis-server gives its data; RDB base: %s',
+  async (rdb) => {
+    const { server, client: source } = await startRedis(
+      ...['--dir', folder, '--appendonly', 'yes', '--appendfsync', 'always', '--appendfilename', 'mön log.aof'],
+      ...['--aof-use-rdb-preamble', rdb, '--aof-timestamp-enabled', 'yes'],
+    );
+    onTestFinished(() => void server.kill('SIGKILL'));
+    const many = Array.from({ length: 4_000 }, (_, index) => index).join(' ');
+    const long = '\xff'.repeat(3_000);
+    await source.call('FUNCTION', 'LOAD', library('old'));
+    await send(source, `RPUSH l ${many}|ZADD z ${many} 7 ${long}|SADD s ${many}|HSET h ${many}|SET n 1 EX 9000`);
+    await send(source, 'XADD x 1 f v|XADD x 2 f v|XGROUP CREATE x g 0|XREADGROUP GROUP g c COUNT 1 STREAMS x >');
+    await send(source, 'SELECT 5|SET five 5|SELECT 0|BGREWRITEAOF');
+    await expect
+      .poll(() => source.line('INFO persistence'), { timeout: 60_000 })
+      .toContain('aof_rewrite_in_progress:0');
+    await source.call('FUNCTION', 'LOAD', library('new'));
+    await send(source, `FUNCTION DELETE old|SET ${long} ${'v'.repeat(1_500_000)}|MULTI|INCR n|MSET a 1 b 2|EXEC`);
+    await send(source, 'BRPOPLPUSH l m 0|LTRIM l 700 -700|ZPOPMAX z 3|ZREMRANGEBYRANK z 300 900|SPOP s 5|HDEL h 2');
+    await send(source, "EVAL redis.call('rename','a','c') 0|XREADGROUP GROUP g d STREAMS x >|XACK x g 1|XADD x * f v");
+    await send(source, 'MOVE b 5|COPY n copy DB 5|SWAPDB 5 6|SELECT 7|SET gone 1|FLUSHDB');
+    const reads = [
+      `SELECT 0|DBSIZE|MGET a b c n|STRLEN ${long}|LRANGE l 0 -1|LRANGE m 0 -1|ZRANGE z 0 -1|SORT s|HLEN h|XRANGE x - +`,
+      'XPENDING x g|XPENDING x g IDLE 3600000 - + 9|FCALL new 0|FCALL old 0',
+      'SELECT 5|DBSIZE|SELECT 6|MGET five b copy|PEXPIRETIME copy|SELECT 7|DBSIZE',
+    ].join('|');
+    const expected = await send(source, reads);
 
-  const parts = join(folder, 'appendonlydir');
-  const files = readdirSync(parts)
-    .filter((name) => name.includes('.2.'))
-    .sort()
-    .map((name) => join(parts, name));
-  appendFileSync(files[1] as string, logOf('MULTI|SET half 1'));
-  // Before 7.0 Redis kept the same in one file.
-  const single = write('single.aof', Buffer.concat(files.map((file) => readFileSync(file))));
-  for (const path of [parts, single]) {
-    await send(target, 'FLUSHALL|FUNCTION FLUSH');
-    doors.cluster.nextOutcome = Outcome.unknown;
-    expect(await load(path)).toBe(true);
-    expect(await send(target, reads)).toEqual(expected);
-  }
-});
+    const parts = join(folder, 'appendonlydir');
+    const files = readdirSync(parts)
+      .filter((name) => name.includes('.2.'))
+      .sort()
+      .map((name) => join(parts, name));
+    appendFileSync(files[1] as string, logOf('MULTI|SET half 1'));
+    // Before 7.0 Redis kept the same in one file.
+    const single = write('single.aof', Buffer.concat(files.map((file) => readFileSync(file))));
+    for (const path of [parts, single]) {
+      await send(target, 'FLUSHALL|FUNCTION FLUSH');
+      doors.cluster.nextOutcome = Outcome.unknown;
+      expect(await load(path)).toBe(true);
+      expect(await send(target, reads)).toEqual(expected);
+    }
+  },
+);
 
 test("keys expire only after the replay, and the target's own are not deleted", async () => {
   const past = Date.UTC(2020, 0);

@@ -2,7 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { hasRedis, startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
+import { hasRedisSource } from '../../../test/support/probes.ts';
+import { startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../../doors/redis/door.test-support.ts';
 import type { RawClient } from '../../doors/redis/raw-client.test-support.ts';
 import { Outcome } from '../../tablet/operation.ts';
@@ -16,7 +17,7 @@ const at = ({ socket }: RawClient, path = '', login = '') =>
 const send = (client: RawClient, lines: string) => Promise.all(lines.split('|').map((line) => client.line(line)));
 const PATIENCE = { timeout: 20_000 };
 
-describe.skipIf(!hasRedis())('import from redis-server 7 (skipped where it is not installed)', () => {
+describe.skipIf(!hasRedisSource())('import from redis-server (skipped where it is not installed)', () => {
   let doors: TestDoors;
   let redis: Awaited<ReturnType<typeof startRedis>>;
   let source: RawClient;

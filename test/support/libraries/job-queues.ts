@@ -1,15 +1,15 @@
 /** Job queues in four languages. */
-import { existsSync } from 'node:fs';
+
 import { fileURLToPath } from 'node:url';
 import { Queue, QueueEvents, Worker } from 'bullmq';
 import { expect, vi } from 'vitest';
-import { works } from '../programs.ts';
+import { jarsOf, pythonWith, rubyWith } from '../probes.ts';
 import { PATIENCE, type Scenario } from './scenario.ts';
 
 const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
-const PYTHON = '/usr/bin/python3';
-const RUBY = '/usr/bin/ruby';
-const JARS = here('target/dependency');
+const PYTHON = pythonWith('celery, rq') ?? '';
+const RUBY = rubyWith('sidekiq') ?? '';
+const JARS = jarsOf('test/support/libraries');
 const JOBS = 12;
 
 export const bullMq: Scenario = {
@@ -72,14 +72,14 @@ function poppingQueue(name: string, isInstalled: boolean, ...command: [string, .
   };
 }
 
-const hasPython = works(PYTHON, '-c', 'import celery, rq');
+const hasPython = PYTHON !== '';
 export const celery = poppingQueue('Celery', hasPython, PYTHON, here('jobs.py'), 'Celery');
 export const rq = poppingQueue('RQ', hasPython, PYTHON, here('jobs.py'), 'RQ');
-export const sidekiq = poppingQueue('Sidekiq', works(RUBY, '-e', 'require "sidekiq"'), RUBY, here('jobs.rb'));
+export const sidekiq = poppingQueue('Sidekiq', RUBY !== '', RUBY, here('jobs.rb'));
 
 export const lettuce: Scenario = {
   name: "Lettuce's cluster client finds the new leader, and its consumer group gets every entry",
-  isMissing: !existsSync(JARS),
+  isMissing: JARS === undefined,
   async begin(site) {
     const [{ host, ports }] = site.survivors;
     const java = ['-XX:TieredStopAtLevel=1', '-cp', `${JARS}/*`, here('StreamJobs.java')];
