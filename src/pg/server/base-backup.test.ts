@@ -50,11 +50,13 @@ describe.skipIf(binaries === null)(`copies of a real PostgreSQL server${needsPos
 
   test('a copy outlives a node or a disk that stands still for some seconds', async () => {
     const primary = await rig.primary('a');
+    await primary.query('CREATE TABLE t AS SELECT generate_series(1, 1000) AS n');
     const standby = await rig.server('b');
     // Longer than the primary waits for a standby.
     const pause = once(() => new Promise((resolve) => setTimeout(resolve, 5_000)));
     await standby.clone(() => slowed(connect(primary.socketPath), pause, 'START_REPLICATION', 0), 'b');
     await standby.startStandby({ applicationName: 'b', socketFolder: primary.socketFolder });
+    expect(await oneValue(standby, 'SELECT sum(n) FROM t')).toBe('500500');
   });
 
   test('a folder may have a comma, a quote and a space in its path', async () => {
