@@ -1,7 +1,11 @@
 import { defineConfig } from 'vitest/config';
 
 /** They put something in the place of a module, which has to be theirs alone then. */
-const ALONE = ['src/node/open-store.test.ts', 'src/pg/server/unknown-room.test.ts', 'src/storage/lmdb-store.test.ts'];
+const ALONE = [
+  'src/node/open-store.test.ts',
+  'src/pg/server/unknown-room.pg.test.ts',
+  'src/storage/lmdb-store.test.ts',
+];
 
 /** Too slow for every change: `npm run test:release`. */
 const RELEASE = '{src,sim,test}/**/*.release.test.ts';

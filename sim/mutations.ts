@@ -58,7 +58,7 @@ async function firstFailingTest(edits: readonly Edit[], testNamePattern: string)
   const options = { config: false, root: ROOT, watch: false, testTimeout: 300_000 } as const;
   const vitest = await createVitest(
     'test',
-    { ...options, reporters: [{}], include: ['sim/lasting-faults.test.ts'], testNamePattern },
+    { ...options, reporters: [{}], include: ['sim/lasting-faults.slow.test.ts'], testNamePattern },
     { plugins: [pluginOf(edits)] },
   );
   const { exitCode } = process;

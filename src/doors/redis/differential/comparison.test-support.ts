@@ -1,4 +1,4 @@
-/** A redis-server and a door side by side, for command sequences that are written out; random ones: random-commands.test.ts. */
+/** A redis-server and a door side by side, for command sequences that are written out; random ones: random-commands.redis.test.ts. */
 import type { ChildProcess } from 'node:child_process';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { encode, type RawClient } from '../raw-client.test-support.ts';

@@ -1,4 +1,4 @@
-/** What differs from redis-server 7.0, or cannot be seen from outside; geo-differential.test.ts has the rest. */
+/** What differs from redis-server 7.0, or cannot be seen from outside; geo-differential.redis.test.ts has the rest. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RawClient } from '../raw-client.test-support.ts';

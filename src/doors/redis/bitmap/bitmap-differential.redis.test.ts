@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Comparison, scriptCommands } from '../differential/comparison.test-support.ts';
 import { hasRedis } from '../differential/redis-server.test-support.ts';
 
-/** Edge cases by name; random-commands.test.ts finds the rest. */
+/** Edge cases by name; random-commands.redis.test.ts finds the rest. */
 const SCRIPT = `
 SETBIT a 7 1|SETBIT a 7 0|GET a|SETBIT a 100 0|STRLEN a|SETBIT a 0 1|OBJECT ENCODING a|GETBIT a 4294967295|GETBIT a 4294967296
 GETBIT none 1|SETBIT b 4294967296 1|SETBIT b -1 1|SETBIT b 1 2|SETBIT b x 1|SETBIT b 1 x|EXISTS b
