@@ -10,7 +10,7 @@ const ALONE = [
 /** Too slow for every change: `npm run test:release`. */
 const RELEASE = '{src,sim,test}/**/*.release.test.ts';
 
-/** The programs of the newest PostgreSQL that comes with its clients. The gateway's tests run a second time with them. */
+/** The programs of the newest PostgreSQL that comes with its clients. The gateway's tests run a second time with them, or are skipped. */
 const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';
 const GATEWAY = ['test/postgres-{failover,functions,pooling,session-state,sharing,statements,users}.test.ts'];
 
@@ -56,7 +56,7 @@ export default defineConfig({
       {
         test: {
           name: 'newest-postgres',
-          include: NEWEST_POSTGRES === '' ? [] : GATEWAY,
+          include: GATEWAY,
           env: { TEST_POSTGRES_BIN: NEWEST_POSTGRES },
           environment: 'node',
           testTimeout: 300_000,
