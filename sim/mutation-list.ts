@@ -26,6 +26,23 @@ const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
   {
+    name: 'backlog-wrong-previous-term',
+    focus: 'snapshots',
+    edits: [
+      { file: 'src/tablet/backlog.ts', find: 'entries[start - 1]?.term ?? previousTerm', replace: 'previousTerm' },
+    ],
+  },
+  {
+    name: 'backlog-outlives-snapshot',
+    focus: 'snapshots',
+    edits: [{ file: 'src/tablet/snapshot-traffic.ts', find: 'flusher.replacing(tablet);', replace: '' }],
+  },
+  {
+    name: 'backlog-keeps-overtaken-chunk',
+    focus: 'snapshots',
+    edits: [{ file: 'src/tablet/log-retention.ts', find: ' && raft.firstIndex === first;', replace: ';' }],
+  },
+  {
     name: 'commands-retry-by-themselves',
     focus: 'redis',
     edits: [
@@ -149,7 +166,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'serving-before-replay',
     focus: 'disks',
-    edits: [{ file: RECOVERED, find: 'entries, applied: index };', replace: 'entries, applied: hardState.commit };' }],
+    edits: [{ file: RECOVERED, find: 'entries, applied: index,', replace: 'entries, applied: hardState.commit,' }],
   },
   {
     name: 'applied-index-not-with-the-data',
@@ -416,7 +433,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'snapshot-keeps-old-keys',
     focus: 'snapshots',
-    edits: [{ file: 'src/tablet/snapshot-installer.ts', find: 'await store.write(wiped, [], []);', replace: '' }],
+    edits: [{ file: 'src/tablet/snapshot-installer.ts', find: 'return wiped;', replace: 'return [];' }],
   },
   {
     name: 'install-forgotten-at-a-restart',

@@ -35,5 +35,8 @@ function usage(command: Command): string {
     return table(['command', 'purpose'], rows);
   }
   const { name, argument } = command;
-  return fenced('text', `folkmoot ${name} [options]${argument === undefined ? '' : ` <${argument.name}>`}`);
+  return fenced(
+    'text',
+    `folkmoot ${name} [options]${argument === undefined ? '' : argument.isOptional ? ` [${argument.name}]` : ` <${argument.name}>`}`,
+  );
 }

@@ -89,7 +89,7 @@ export class SimDisk {
         }),
       remove: (path) =>
         this.#change(lane, () => {
-          this.files.delete(path);
+          for (const name of [...this.files.keys()]) if (`${name}/`.startsWith(`${path}/`)) this.files.delete(name);
         }),
     };
   }

@@ -117,9 +117,15 @@ export class SimStore {
         room.whenFull = whenFull;
         return this.#write(lane, room, ranges, [...entries], trailer);
       },
+      estimateBytes: (ranges) => Promise.resolve(this.#bytesIn(ranges)),
       sizeBytes: () => 0,
       close: () => Promise.resolve(),
     };
+  }
+
+  #bytesIn(ranges: readonly KeyRange[]): number {
+    const keys = ranges.flatMap(({ lo, hi }) => this.#visible.range(lo, hi, Number.MAX_SAFE_INTEGER));
+    return keys.reduce((sum, key) => sum + key.length + (this.#visible.get(key)?.length ?? 0), 0);
   }
 
   crash(): void {

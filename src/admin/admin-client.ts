@@ -5,7 +5,7 @@ import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 import { isIP } from 'node:net';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
-import type { FirstAccess } from './admin-source.ts';
+import type { FirstAccess, StoreStatus } from './admin-source.ts';
 import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
 import type { ClusterStatus } from './cluster-status.ts';
 import { BINARY_TYPE } from './route.ts';
@@ -71,6 +71,15 @@ export class AdminClient {
 
   async drain(undo = false): Promise<{ node: number; leads: number }> {
     return (await this.call('POST', '/api/drain', { undo })) as { node: number; leads: number };
+  }
+
+  async store(): Promise<StoreStatus> {
+    return (await this.call('GET', '/api/store')) as StoreStatus;
+  }
+
+  /** Resolves when the compaction has begun. */
+  async compactStore(): Promise<StoreStatus> {
+    return (await this.call('POST', '/api/store/compact', {})) as StoreStatus;
   }
 
   async block(nodes: readonly number[], deafTo: readonly number[] = []): Promise<void> {

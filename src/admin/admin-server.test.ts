@@ -43,6 +43,7 @@ let health = { ok: true, reasons: [] as string[] };
 let status: ClusterStatus = STATUS;
 
 const source: AdminSource = {
+  store: { status: () => ({ size_bytes: 0, free_bytes: 0, compaction: 'none' }), compact: () => undefined },
   status: () => status,
   ready: () => ready,
   healthy: () => health,

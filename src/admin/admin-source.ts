@@ -1,4 +1,5 @@
 /** The node as the admin port sees it; `node/` implements it. */
+import type { ErrorCode } from '../base/errors.ts';
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, HealthReport } from './cluster-status.ts';
@@ -13,7 +14,24 @@ export interface FirstAccess {
   readonly local: boolean;
 }
 
+export interface StoreStatus {
+  /** On disk. */
+  readonly size_bytes: number;
+  /** The part of it that a compaction would give back. */
+  readonly free_bytes: number;
+  /** Of the last one since the node started. */
+  readonly compaction: 'none' | 'running' | 'done' | 'failed';
+  readonly failure?: { readonly code: ErrorCode; readonly text: string; readonly cure: string };
+}
+
+export interface StoreAdmin {
+  status(): StoreStatus;
+  /** Returns at once. */
+  compact(): void;
+}
+
 export interface AdminSource {
+  readonly store: StoreAdmin;
   status(): ClusterStatus;
   /** True when every door serves. */
   ready(): boolean;

@@ -8,6 +8,7 @@ import type { ClusterStatus } from './cluster-status.ts';
 import { FAULT_ROUTES } from './fault-routes.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
 import { isId, json, type Route, type RouteAccess, type RouteRequest } from './route.ts';
+import { STORE_ROUTES } from './store-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
 
 export type { Route, RouteAccess, RouteReply, RouteRequest } from './route.ts';
@@ -170,6 +171,7 @@ export const ROUTES: readonly Route[] = [
       return json(202, { replicationFactor: factor });
     },
   },
+  ...STORE_ROUTES,
   ...USER_ROUTES,
   ...BACKUP_ROUTES,
   {

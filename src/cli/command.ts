@@ -14,7 +14,12 @@ interface Described {
 
 export interface SingleCommand extends Described {
   /** Shown and required: `<node>`. */
-  readonly argument?: { readonly name: string; readonly description: string; readonly isMany?: true };
+  readonly argument?: {
+    readonly name: string;
+    readonly description: string;
+    readonly isMany?: true;
+    readonly isOptional?: true;
+  };
   /** The exit code when it rejects, for commands to which `failed` means something else. */
   readonly errorCode?: ExitCode;
   /** Resolves with the exit code; rejects with what went wrong. */

@@ -21,6 +21,7 @@ import {
   type SingleCommand,
   usageOf,
 } from './command.ts';
+import { compactCommand } from './compact.ts';
 import { demoCommand } from './demo.ts';
 import { drainCommand } from './drain.ts';
 import { exportCommand } from './export.ts';
@@ -47,6 +48,7 @@ export const COMMANDS: readonly Command[] = [
   statusCommand,
   tabletsCommand,
   drainCommand,
+  compactCommand,
   removeCommand,
   replicationFactorCommand,
   cloneCommand,
@@ -150,8 +152,9 @@ function addCommand(
     return;
   }
   if (command.argument !== undefined) {
-    const { name, description, isMany } = command.argument;
-    sub.argument(isMany ? `<${name}...>` : `<${name}>`, description);
+    const { name, description, isMany, isOptional } = command.argument;
+    const words = isMany ? `${name}...` : name;
+    sub.argument(isOptional ? `[${words}]` : `<${words}>`, description);
   }
   sub.action(() => run(command, sub.args));
 }

@@ -67,7 +67,7 @@ import { PeerCalls } from './transport/calls.ts';
 import type { HostPort } from './transport/peer-addresses.ts';
 import { Rpc } from './transport/rpc.ts';
 import { Transport } from './transport/transport.ts';
-import { Channel } from './transport/types.ts';
+import { Channel, defaultTransportOptions } from './transport/types.ts';
 import type { ClusterView, NodeId, RoutedOperation, Router, Slot, TabletId } from './view.ts';
 import { buildView } from './view-builder.ts';
 
@@ -165,7 +165,10 @@ export class Cluster implements Router {
         onTunnel: (from, header) => this.#acceptTunnel(from, header),
         onBulk: (from, header) => receiveSnapshot(this.#host?.receiveSnapshot(from, header) ?? null),
       },
-      { reconnect_ms_max: RECONNECT_MS_MAX },
+      {
+        reconnect_ms_max: RECONNECT_MS_MAX,
+        bulk_bytes_per_second: options.snapshotBytesPerSecond ?? defaultTransportOptions.bulk_bytes_per_second,
+      },
     );
     this.#calls = new PeerCalls(this.#transport, logger);
     const peers = (): NodeId[] => this.#transport.peers().map(({ node }) => node);

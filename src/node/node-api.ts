@@ -84,6 +84,8 @@ export interface NodeOptions {
   readonly unflushed_bytes_max?: number;
   /** How long all nodes have to be up before replicas and leaders are spread evenly; 0 for never, 30 s when left out. */
   readonly balanceAfter_ms?: number;
+  /** What the snapshots that this node sends may take together; 64 MB when left out. */
+  readonly snapshot_bytes_per_second?: number;
 }
 
 /** The life of a node: `start`, later `drain`, at the end `stop`. A stopped node is not started again; make a new one. */

@@ -136,6 +136,24 @@ function registerStorage(metrics: Metrics, cluster: Cluster): void {
   metrics.gauge('folkmoot_disk_full', '1 while the disk of this node is full and it accepts no writes', () =>
     (cluster.host?.fullReason ?? '') === '' ? 0 : 1,
   );
+  metrics.gauge(
+    'folkmoot_store_free_bytes',
+    'Free space inside the store, which folkmoot compact gives back to the disk',
+    () => cluster.storage?.store.reusableBytes?.() ?? 0,
+  );
+  metrics.gauges('folkmoot_raft_retained_bytes', 'Log kept for lagging replicas', ['place'], () => [
+    { labels: { place: 'memory' }, value: cluster.host?.retainedLog.memoryBytes ?? 0 },
+    { labels: { place: 'disk' }, value: cluster.host?.retainedLog.diskBytes ?? 0 },
+  ]);
+  for (const [name, help, counter] of [
+    ['raft_entries_read_back', 'Log entries sent to lagging replicas from the disk', 'entriesReadBack'],
+    ['snapshot_sent_bytes', 'Bytes sent in snapshots', 'snapshotBytesSent'],
+    ['store_scrubs', 'Complete background checks of the store', 'scrubs'],
+    ['store_scrubbed_bytes', 'Bytes of the store checked in the background', 'scrubbedBytes'],
+    ['store_damaged_values', 'Damaged values found in the background', 'damagedValues'],
+  ] as const) {
+    metrics.counter(`folkmoot_${name}_total`, help, () => cluster.host?.counters[counter] ?? 0);
+  }
   metrics.counter('folkmoot_store_flushes_total', 'Flushes into the store', () => cluster.host?.counters.flushes ?? 0);
   metrics.counter(
     'folkmoot_store_flushes_aborted_total',

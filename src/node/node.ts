@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { AdminServer } from '../admin/admin-server.ts';
-import type { AdminSource, FirstAccess } from '../admin/admin-source.ts';
+import type { AdminSource, FirstAccess, StoreAdmin } from '../admin/admin-source.ts';
 import { AdminToken } from '../admin/admin-token.ts';
 import type { ClusterStatus, HealthReport } from '../admin/cluster-status.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
@@ -54,6 +54,7 @@ import { RealDisk } from './real-disk.ts';
 import { RealNetwork } from './real-network.ts';
 import { recoverSections } from './recover-sections.ts';
 import { watchSickPrimary } from './sick-primary.ts';
+import { storeAdmin } from './store-admin.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
 import { doorServerFactory } from './tls/door-server.ts';
 import { TlsNetwork } from './tls/peer-network.ts';
@@ -93,6 +94,7 @@ export class Node implements NodeApi, AdminSource {
   #listening: Promise<void> | null = null;
   #isLearningUsers = true;
   #stopped = false;
+  readonly store: StoreAdmin;
   #draining = false;
   #hasIdentity = false;
   #knowsUsers = false;
@@ -154,6 +156,7 @@ export class Node implements NodeApi, AdminSource {
       requestTimeout_ms: options.requestTimeout_ms,
       inFlightBytesMax: options.inflight_bytes_max,
       overlayBytesMax: options.unflushed_bytes_max,
+      snapshotBytesPerSecond: options.snapshot_bytes_per_second,
       balanceAfter_ms: options.balanceAfter_ms,
       readCacheBytes: options.readCache_bytes,
       failed: (error) => this.#fail(error),
@@ -188,6 +191,7 @@ export class Node implements NodeApi, AdminSource {
     this.#stopSqlBackups = serveSqlBackups(this.#cluster.backup, this.#group, () => this.#local?.server ?? null);
     this.#group.gateway = this.#postgres;
     this.#cluster.administration.guardRemoval(GROUP_SECTION, groupRemovalGuard);
+    this.store = storeAdmin(() => this.#cluster.storage?.store, logger);
     this.#admin = new AdminServer({
       host: options.host,
       port: options.ports.admin,

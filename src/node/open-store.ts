@@ -12,7 +12,7 @@ import type { Logger } from '../base/log.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
-import { LmdbStore } from '../storage/lmdb-store.ts';
+import { NodeStore } from '../storage/node-store.ts';
 
 export function sparesIn(dataFolder: string, logger: Logger): Spares {
   const folder = join(dataFolder, 'store.spare');
@@ -33,7 +33,7 @@ export async function openStore(
   const discardDamaged = (): Promise<void> => rm(aside, { recursive: true, force: true });
   await mkdir(folder, { recursive: true, mode: 0o700 });
   try {
-    return { store: LmdbStore.open(options), discardDamaged };
+    return { store: new NodeStore(options), discardDamaged };
   } catch (error) {
     if (!(error instanceof StoreOpenError && error.cause instanceof DamagedError)) throw error;
     const what = `the store ${error.path} is damaged: ${error.cause.message}`;
@@ -50,6 +50,6 @@ export async function openStore(
     if (existsSync(aside)) await rm(folder, { recursive: true, force: true });
     else await rename(folder, aside);
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    return { store: LmdbStore.open(options), discardDamaged };
+    return { store: new NodeStore(options), discardDamaged };
   }
 }

@@ -87,6 +87,7 @@ export function nodeOptionsFrom(
     walSegment_bytes: values['wal-segment-bytes'],
     requestTimeout_ms: values['request-timeout-ms'],
     drainTimeout_ms: values['drain-timeout-ms'],
+    snapshot_bytes_per_second: values['snapshot-bytes-per-second'],
     balanceAfter_ms: values['balance-after-ms'],
     clients_max: values['max-clients'],
     bulkLength_bytes_max: values['proto-max-bulk-len'],

@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
-import type { Entry, HardState, LogIndex, ReplicaId, SnapshotMeta, SupportOracle } from './types.ts';
+import type { Entry, HardState, LogIndex, OlderEntries, ReplicaId, SnapshotMeta, SupportOracle } from './types.ts';
 
 export interface RaftConfig {
   readonly id: ReplicaId;
@@ -33,6 +33,8 @@ export interface RaftConfig {
    * messages of a busy group. False when left out: it is sent in the next Ready.
    */
   readonly lazyCommit?: boolean;
+  /** When left out, a follower that needs compacted entries gets a snapshot. */
+  readonly olderEntries?: OlderEntries;
   /** Most payload bytes in one append message; a single larger entry still travels, alone. */
   readonly maxMessageBytes: number;
   /** Most append messages on the way to one follower that has not answered them. */

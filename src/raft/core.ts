@@ -72,6 +72,9 @@ export class RaftCore {
   /** Leader: some follower may lack entries or a commit index; `flush` sends them, once per Ready. */
   broadcastDue = false;
 
+  /** Follower: `Raft.neededAfter` as a leader said it last. */
+  neededAfter: LogIndex = 0;
+
   /** Leader: who leadership goes to; 0 while none is under way. */
   transferee: ReplicaId = 0;
   /** Leader: TimeoutNow has left in this term. From then on another may win without the followers' leave. */

@@ -71,6 +71,7 @@ function isWellFormed(message: Message): boolean {
 
 export function handleHeartbeat(core: RaftCore, message: Message): void {
   core.log.commitTo(message.commit);
+  core.neededAfter = message.index;
   const response = core.message(MessageType.heartbeatResponse, message.from);
   response.context = message.context;
   core.send(response);

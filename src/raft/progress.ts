@@ -27,6 +27,8 @@ export class Progress {
   paused = false;
   /** In `snapshot`: where the snapshot ends. */
   pendingSnapshot: LogIndex = 0;
+  /** It lacks entries that are gone, so that later ones are of no use to it before it gets a snapshot. */
+  isBeyondLog = false;
   /** Heard from since the last CheckQuorum. */
   recentActive = false;
   isLearner = false;
@@ -54,6 +56,7 @@ export class Progress {
     this.match = 0;
     this.next = lastIndex + 1;
     this.recentActive = false;
+    this.isBeyondLog = false;
     this.sentCommit = 0;
     this.readRound = 0;
     this.fortified = 0;
@@ -77,6 +80,7 @@ export class Progress {
     assert(index > this.match, 'raft: a snapshot brings entries that the follower lacks');
     this.#enter(ProgressState.snapshot);
     this.pendingSnapshot = index;
+    this.isBeyondLog = false;
     this.next = index + 1;
     this.sentCommit = index;
   }
@@ -106,6 +110,7 @@ export class Progress {
     if (index >= this.next) this.next = index + 1;
     if (index <= this.match) return false;
     this.match = index;
+    this.isBeyondLog = false;
     this.paused = false;
     this.stalledTicks = 0;
     return true;

@@ -40,7 +40,7 @@ import { propose } from './proposals.ts';
 import { flushReadRound, readIndex, tickReads } from './reads.ts';
 import type { AppendTicket, Ready } from './ready.ts';
 import { noteOwnStable, reportSnapshot, reportUnreachable, tickHeartbeats } from './replication.ts';
-import { flushAppends, lowestSentCommit } from './sending.ts';
+import { flushAppends, lowestNeeded, lowestSentCommit } from './sending.ts';
 import { type RaftStatus, statusOf } from './status.ts';
 import { stepMessage } from './step.ts';
 import { hasLease, questionLeader, standsByLeader, tickFormerLeader, tickLeaderSupport } from './support.ts';
@@ -328,6 +328,24 @@ export class Raft {
   compact(index: LogIndex): void {
     this.#core.log.compact(index);
     this.#core.invariants();
+  }
+
+  /** Some member still needs the entries after this index; 0 when that is not known. A follower hears it with heartbeats. */
+  get neededAfter(): LogIndex {
+    return this.#core.isLeader ? lowestNeeded(this.#core) : this.#core.neededAfter;
+  }
+
+  /** The host keeps nothing before `firstIndex` any more: members that lack more do not count for `neededAfter`. */
+  forgetOlderEntries(): void {
+    const { tracker, log } = this.#core;
+    for (const progress of tracker.others) {
+      progress.isBeyondLog = Math.max(progress.match, progress.pendingSnapshot) < log.baseIndex;
+    }
+  }
+
+  /** What `olderEntries` called pending can be asked for again. */
+  resumeSending(): void {
+    if (this.#core.isLeader) this.#core.broadcastDue = true;
   }
 
   /** Messages to `id` have been lost. */

@@ -92,7 +92,9 @@ export function reportUnreachable(core: RaftCore, id: ReplicaId): void {
 /** What became of the snapshot for `id`. Either way the next answer of the follower starts replication again. */
 export function reportSnapshot(core: RaftCore, id: ReplicaId, ok: boolean): void {
   const progress = core.tracker.get(id);
-  if (!core.isLeader || progress === undefined || progress.state !== ProgressState.snapshot) return;
+  if (!core.isLeader || progress === undefined) return;
+  if (ok) progress.isBeyondLog = false;
+  if (progress.state !== ProgressState.snapshot) return;
   if (!ok) progress.pendingSnapshot = 0;
   progress.becomeProbe();
   progress.paused = true;

@@ -1,9 +1,10 @@
 /** What a leader sends: appends, heartbeats, and the word that a snapshot is needed. */
 import { assert } from '../base/assert.ts';
 import type { RaftCore } from './core.ts';
+import { noEntries } from './messages.ts';
 import { type Progress, ProgressState } from './progress.ts';
 import { entriesBytes, unknownTerm } from './raft-log.ts';
-import { MessageType } from './types.ts';
+import { type LogIndex, MessageType } from './types.ts';
 
 /**
  * Sends what everyone lacks. Runs once per Ready, so that what came in during one turn of the event loop travels in one
@@ -25,6 +26,15 @@ export function lowestSentCommit(core: RaftCore): number {
   return lowest;
 }
 
+/** The index after which some follower still needs the log; 0 while one has not answered in this term. */
+export function lowestNeeded(core: RaftCore): LogIndex {
+  let lowest = core.log.committed;
+  for (const progress of core.tracker.others) {
+    if (!progress.isBeyondLog) lowest = Math.min(lowest, Math.max(progress.match, progress.pendingSnapshot));
+  }
+  return lowest;
+}
+
 /** Sends all that the limits allow. With `evenIfEmpty` at least one message, for its commit index or as a probe. */
 export function sendAppends(core: RaftCore, progress: Progress, evenIfEmpty: boolean): void {
   if (!sendAppend(core, progress, evenIfEmpty)) return;
@@ -37,11 +47,20 @@ function sendAppend(core: RaftCore, progress: Progress, evenIfEmpty: boolean): b
   if (progress.isPaused) return false;
   const { log, config } = core;
   const previous = progress.next - 1;
-  const previousTerm = log.termAt(previous);
-  if (previousTerm === unknownTerm) return sendSnapshot(core, progress);
   const full = progress.state === ProgressState.replicate && progress.inflights.full;
   const maxBytes = full ? 0 : config.maxMessageBytes;
-  const entries = full ? [] : log.slice(progress.next, maxBytes);
+  let previousTerm = log.termAt(previous);
+  let entries = noEntries;
+  if (previousTerm === unknownTerm) {
+    // Reading the disk and sending a snapshot are dear; one that has not been heard from would take neither.
+    if (!progress.recentActive) return false;
+    const older = config.olderEntries?.(progress.next, maxBytes) ?? 'gone';
+    if (older === 'pending') return false;
+    if (older === 'gone') return sendSnapshot(core, progress);
+    assert(older.entries[0]?.index === progress.next, 'raft: older entries begin where they were asked for');
+    previousTerm = older.previousTerm;
+    if (!full) entries = older.entries;
+  } else if (!full) entries = log.slice(progress.next, maxBytes);
   if (entries.length === 0 && !evenIfEmpty) return false;
   const message = core.message(MessageType.append, progress.id);
   message.index = previous;
@@ -56,8 +75,6 @@ function sendAppend(core: RaftCore, progress: Progress, evenIfEmpty: boolean): b
 
 /** The follower lacks entries that are gone here: it needs what the state machine has made of them (thesis chapter 5). */
 function sendSnapshot(core: RaftCore, progress: Progress): boolean {
-  // A snapshot is dear; one that has not been heard from would not take it.
-  if (!progress.recentActive) return false;
   const { log } = core;
   const index = log.applied;
   const term = log.termAt(index);
@@ -77,6 +94,7 @@ export function sendHeartbeat(core: RaftCore, progress: Progress, round: number)
   // Not past what the follower is known to have: a heartbeat carries no entries that could be checked.
   message.commit = Math.min(progress.match, core.log.committed);
   message.context = round;
+  message.index = lowestNeeded(core);
   core.send(message);
 }
 

@@ -74,7 +74,7 @@ export interface Message {
   term: Term;
   /** append: term of the entry before the first one sent. vote, preVote: last log term of the candidate. appendResponse with reject: term hint. voteResponse, preVoteResponse with reject: term of the entry at `commit`. */
   logTerm: Term;
-  /** append: index of the entry before the first. vote: last log index. appendResponse: last matching (or the rejected) index. readIndexResponse: the read index. */
+  /** append: index of the entry before the first. vote: last log index. appendResponse: last matching (or the rejected) index. readIndexResponse: the read index. heartbeat: `Raft.neededAfter`. */
   index: LogIndex;
   /** append, heartbeat, snapshot: the leader's commit index. voteResponse, preVoteResponse with reject: the voter's. */
   commit: LogIndex;
@@ -122,3 +122,15 @@ export interface SupportOracle {
   /** The generation of the support that the node of `replica` gives to this node now, 0 for none or expired. */
   supportFrom(replica: ReplicaId): number;
 }
+
+/** Entries that follow each other, and the term of the one before them. */
+export interface LogPart {
+  readonly previousTerm: Term;
+  readonly entries: readonly Entry[];
+}
+
+/**
+ * Entries from `from` on that have been compacted out of memory: at least one, and no more once they pass `maxBytes`. `pending`: they
+ * are being read, and the host calls `Raft.resumeSending` afterwards. `gone`: only a snapshot helps.
+ */
+export type OlderEntries = (from: LogIndex, maxBytes: number) => LogPart | 'pending' | 'gone';

@@ -8,7 +8,7 @@ import { type Cell, OrderedCells } from './ordered-cells.ts';
 import type { ByteKey } from './ordered-store.ts';
 
 /** A Map entry, a Cell, a place in a list and a key string, measured on heaps of a million cells. */
-const CELL_BYTES = 240;
+export const CELL_BYTES = 240;
 const SPACE_BYTES = 4;
 
 export class CellMap {

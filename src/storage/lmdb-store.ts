@@ -1,6 +1,6 @@
 /**
  * The node's ordered store on LMDB (lmdb-js). LMDB has no checksums: values carry a CRC-32 of key and value in front, which is
- * checked at every read, and the whole file is read when it is opened (lmdb-store-check.ts).
+ * checked at every read, and the file's pages are checked when it is opened, or later in parts (lmdb-store-check.ts).
  *
  * It is not the point of durability: with `overlappingSync` and `safeRestore` it opens, after any crash, at a transaction
  * that was flushed whole, possibly an earlier one than the last that was visible. The WAL replays from there.
@@ -20,13 +20,16 @@ import { AssertionError, assert } from '../base/assert.ts';
 import { combineCrc32 } from '../base/crc32-combine.ts';
 import { DamagedError, StoreDamagedError, StoreFullError, StoreOpenError, StoreWriteError } from './errors.ts';
 import { freeSpace, isPretendedFull } from './free-space.ts';
-import { checkStoreFile, DAMAGED_KEYS_MAX, type StoreCheck } from './lmdb-store-check.ts';
+import { type Reading, readInBackground } from './lmdb-pages.ts';
+import { checkPart, checkStoreFile, DAMAGED_KEYS_MAX, type StoreCheck } from './lmdb-store-check.ts';
 import { bytesToLeave, RESERVE_BYTES, StoreRoom } from './lmdb-store-room.ts';
+import { estimateRanges } from './lmdb-store-size.ts';
 import {
   type ByteKey,
   KEY_BYTES_MAX,
   type KeyRange,
   type OrderedStore,
+  type ScrubbedPart,
   STORE_TRANSACTION_BYTES,
   type StoreChange,
   storeChange,
@@ -45,6 +48,10 @@ export interface LmdbStoreOptions {
   readonly nextTurn?: () => Promise<void>;
   /** A monotonic clock, to tell a slow disk. Default: every disk counts as fast. */
   readonly now_ms?: () => number;
+  /** A larger file is not checked when it is opened. Default: every one is. */
+  readonly checkedBytesMax?: number;
+  /** Called whenever a read, a write or a check has met what may be damage. */
+  readonly suspectDamage?: () => void;
 }
 
 /** Reserved addresses, not memory. How much a store may ever hold. */
@@ -58,7 +65,7 @@ const LOWEST_KEY: ByteKey = '\0';
 const CRC_BYTES = 4;
 /** A transaction with more than this is put together in slices of it. New memory is slow: 1 to 2 ms for each. */
 const SLICE_BYTES = 2 * 1024 * 1024;
-const FILE_NAME = 'data.mdb';
+export const FILE_NAME = 'data.mdb';
 /** A change copies the pages from the root to its leaf, and may split two of them; the list of free pages takes some, too. */
 const PAGES_SPLIT = 2;
 const PAGES_BESIDE = 64;
@@ -132,30 +139,37 @@ function openMapped(path: string, settings: RootDatabaseOptions): RootDatabase<B
 }
 
 export class LmdbStore implements OrderedStore {
-  readonly #path: string;
+  #path: string;
   readonly #database: RootDatabase<Buffer, ByteKey> & Database<Buffer, ByteKey>;
   readonly #nextTurn: () => Promise<void>;
   readonly damagedKeys: readonly ByteKey[];
-  readonly #room: StoreRoom;
+  readonly isUnchecked: boolean;
+  #room: StoreRoom;
+  readonly #suspectDamage: () => void;
+  /** Readings of the file's pages that are under way. */
+  readonly #readings = new Set<Promise<unknown>>();
   readonly #now_ms: () => number;
   readonly #size = new TransactionSize();
   #spaceError: StoreFullError | null = null;
-  #waitsForRoom = true;
+  /** False: a write that finds no room rejects. */
+  waitsForRoom = true;
   #tryAgain: () => void = () => undefined;
   #writing = false;
   #closed = false;
 
   private constructor(
-    { path, nextTurn = () => Promise.resolve(), now_ms = () => 0 }: LmdbStoreOptions,
+    { path, nextTurn = () => Promise.resolve(), now_ms = () => 0, suspectDamage = () => undefined }: LmdbStoreOptions,
     database: RootDatabase<Buffer, ByteKey>,
-    check: StoreCheck | null,
+    check: Pick<StoreCheck, 'damagedKeys'> | null,
   ) {
     this.#path = path;
     this.#database = database;
     this.#nextTurn = nextTurn;
     this.#now_ms = now_ms;
     this.#room = new StoreRoom(`${path}/${FILE_NAME}`);
+    this.#suspectDamage = suspectDamage;
     this.damagedKeys = check?.damagedKeys ?? [];
+    this.isUnchecked = check === null;
   }
 
   /** Throws `StoreOpenError`; its cause is a `DamagedError` when the file is not what was written. */
@@ -166,8 +180,10 @@ export class LmdbStore implements OrderedStore {
       mapSize: options.mapBytes ?? MAP_BYTES,
       overlappingSync: true,
       safeRestore: true,
-      maxFreeSpaceToLoad: 2_000,
-      maxFreeSpaceToRetain: 4_000,
+      // A large value needs adjacent free pages, and the search for them ends here. Under overwrites of 90 MB with values up to
+      // 520 KB the file levels off at 165 MB; with 2,000 it grows without end, and with 50,000 small commits cost a third more.
+      maxFreeSpaceToLoad: 16_000,
+      maxFreeSpaceToRetain: 32_000,
       // Data of other keys in unused parts of a page is no secret from those who may read the file.
       noMemInit: true,
       noSubdir: false,
@@ -180,12 +196,15 @@ export class LmdbStore implements OrderedStore {
     try {
       mkdirSync(options.path, { recursive: true, mode: 0o700 });
       const file = `${options.path}/${FILE_NAME}`;
-      const isNew = !checkFile(file);
+      const bytes = checkFile(file);
+      const isNew = bytes === 0;
       const database = openMapped(options.path, settings);
       // LMDB makes them readable for everybody.
       if (isNew) for (const name of [FILE_NAME, 'lock.mdb']) chmodSync(`${options.path}/${name}`, 0o600);
       Object.assign(database, SHARED_VALUES);
-      if (isNew) return new LmdbStore(options, database, null);
+      if (isNew) return new LmdbStore(options, database, { damagedKeys: [] });
+      const { checkedBytesMax = Number.POSITIVE_INFINITY } = options;
+      if (bytes > checkedBytesMax) return new LmdbStore(options, database, null);
       try {
         const check = checkStoreFile(file);
         if (check.damagedKeys.length >= DAMAGED_KEYS_MAX) throw new DamagedError('more than 1,000 values are damaged');
@@ -279,6 +298,7 @@ export class LmdbStore implements OrderedStore {
   }
 
   #damaged(key: ByteKey, detail: string, options?: ErrorOptions): StoreDamagedError {
+    this.#suspectDamage();
     const hex = Buffer.from(key, 'latin1').toString('hex');
     return new StoreDamagedError(this.#path, hex, `${hex}00`, detail, options);
   }
@@ -309,6 +329,7 @@ export class LmdbStore implements OrderedStore {
       await this.#database.flushed;
     } catch (error) {
       if (error instanceof AssertionError || error instanceof StoreFullError) throw error;
+      this.#suspectDamage();
       throw new StoreWriteError(this.#path, await causeOf(error));
     } finally {
       this.#writing = false;
@@ -365,7 +386,7 @@ export class LmdbStore implements OrderedStore {
         await this.#commit(changes.slice(0, half), [], true, whenFull);
         return await this.#commit(changes.slice(half), trailer, true, whenFull);
       }
-      if (!this.#waitsForRoom || whenFull?.givesWay()) throw error;
+      if (!this.waitsForRoom || whenFull?.givesWay()) throw error;
       this.#spaceError = error;
       await new Promise<void>((resolve) => {
         this.#tryAgain = resolve;
@@ -423,7 +444,7 @@ export class LmdbStore implements OrderedStore {
   }
 
   waitNoMore(): void {
-    this.#waitsForRoom = false;
+    this.waitsForRoom = false;
     this.#tryAgain();
   }
 
@@ -467,6 +488,41 @@ export class LmdbStore implements OrderedStore {
     }
   }
 
+  async scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
+    try {
+      return await this.#readPages(checkPart(from, bytes));
+    } catch (error) {
+      if (!(error instanceof DamagedError) && !isUnreadable(error)) throw error;
+      this.#suspectDamage();
+      throw asDamage(error);
+    }
+  }
+
+  estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
+    // Damage is for reads and the scrub to deal with.
+    return this.#readPages(estimateRanges(ranges)).catch(() => this.sizeBytes());
+  }
+
+  async #readPages<T>(job: Reading<T>): Promise<T> {
+    if (this.#closed) throw new Error('the store is closed');
+    const transaction = this.#database.useReadTransaction();
+    const reading = readInBackground(`${this.#path}/${FILE_NAME}`, job).finally(() => transaction.done());
+    this.#readings.add(reading);
+    return await reading.finally(() => this.#readings.delete(reading));
+  }
+
+  /** The part of the file that holds data. */
+  get usedBytes(): number {
+    const stats = this.#stats();
+    return (stats.lastPageNumber + 1) * stats.pageSize - freePageBytes(stats);
+  }
+
+  /** The open file has been renamed into this folder. */
+  movedTo(path: string): void {
+    this.#path = path;
+    this.#room = new StoreRoom(`${path}/${FILE_NAME}`);
+  }
+
   sizeBytes(): number {
     try {
       // Blocks, not length: the file is sparse.
@@ -479,6 +535,7 @@ export class LmdbStore implements OrderedStore {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    await Promise.allSettled(this.#readings);
     await this.#database.close();
   }
 }
@@ -571,12 +628,12 @@ async function causeOf(error: unknown): Promise<unknown> {
 
 /**
  * lmdb-js ends the process with a segmentation fault when the two meta pages are not what LMDB expects, or the file is
- * shorter than they say. That much can be looked at before. False when there is nothing in it yet.
+ * shorter than they say. That much can be looked at before. Returns the bytes that LMDB has used of it, 0 when there is nothing in it yet.
  */
-function checkFile(path: string): boolean {
+function checkFile(path: string): number {
   const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   // None, or one whose creation was cut off: LMDB makes it anew.
-  if (size === 0) return false;
+  if (size === 0) return 0;
   const file = openSync(path, 'r');
   const head = Buffer.alloc(2 * META_PAGE_BYTES_MAX);
   try {
@@ -594,5 +651,5 @@ function checkFile(path: string): boolean {
     pages = Math.min(pages, Number(head.readBigUInt64LE(at + META_LAST_PAGE_AT)) + 1);
   }
   if (pages * pageBytes > size) throw new DamagedError('the file is too short');
-  return true;
+  return pages * pageBytes;
 }

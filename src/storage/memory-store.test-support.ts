@@ -72,6 +72,11 @@ export class MemoryStore implements OrderedStore {
     this.apply(ranges, entries, trailer);
   }
 
+  async estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
+    const keys = ranges.flatMap(({ lo, hi }) => this.#keys(lo, hi));
+    return keys.reduce((sum, key) => sum + key.length + (this.entries.get(key) as Buffer).length, 0);
+  }
+
   sizeBytes(): number {
     return 0;
   }

@@ -73,9 +73,25 @@ export interface OrderedStore extends KeyFinder {
   freeBytes?(): Promise<number>;
   /** Room within the store that removals have left, and that the disk does not count as free. */
   reusableBytes?(): number;
+  /** Set when the store was not checked as it was opened. */
+  readonly isUnchecked?: boolean;
+  /** Checks about `bytes` of the store from key `from` on; '' begins. Rejects with `DamagedError` when its structure is damaged. */
+  scrub?(from: ByteKey, bytes: number): Promise<ScrubbedPart>;
+  /** Gives free room in the store back to the disk, while it is in use. Resolves when that is done. */
+  compact?(): Promise<void>;
+  /** About the bytes of the keys and values in `ranges`, from a sample of bounded size. Never rejects. */
+  estimateBytes(ranges: readonly KeyRange[]): Promise<number>;
   /** Bytes on disk, for metrics. */
   sizeBytes(): number;
   close(): Promise<void>;
+}
+
+export interface ScrubbedPart {
+  /** Where the next part begins; null after the last one. */
+  readonly next: ByteKey | null;
+  readonly bytes: number;
+  /** Keys whose checksum is wrong. */
+  readonly damagedKeys: readonly ByteKey[];
 }
 
 /** What a `write` does that finds no room. Without it, it waits. */

@@ -20,9 +20,11 @@
  *
  * Used by one tablet; nothing here is asynchronous.
  */
+
 import { assert } from '../base/assert.ts';
+import { Slab } from '../base/slab.ts';
 import { CellGenerations } from './cell-generations.ts';
-import type { CellMap } from './cell-map.ts';
+import { CELL_BYTES, type CellMap } from './cell-map.ts';
 import { CountedKeys } from './counted-keys.ts';
 import { type CellRange, MergedCells } from './merged-cells.ts';
 import { appliedOf, type Cell, OrderedCells } from './ordered-cells.ts';
@@ -34,6 +36,9 @@ import { ScanMerge } from './scan-merge.ts';
 import { decodeWriteBatch, type WriteBatchVisitor } from './write-batch.ts';
 
 export { PendingBatch } from './pending-batch.ts';
+
+/** A log entry beside its data: the object, its Buffer and its place in the log. */
+export const LOG_ENTRY_BYTES = 200;
 
 const noCells = new MergedCells({ dependsOn: 0 }, new OrderedCells(), null, {
   lo: '',
@@ -47,6 +52,8 @@ export class Overlay {
   dependsOn = 0;
   /** The replica has left this node: the store below may have lost any of its keys. */
   isClosed = false;
+  /** For the data of this tablet's log entries. */
+  readonly slab = new Slab();
   readonly #store: OrderedStore;
   readonly #cells: CellGenerations;
   readonly #cache: ReadCache;
@@ -60,6 +67,8 @@ export class Overlay {
   #appliedIndex: number;
   #flushedIndex: number;
   #inFlightBytes = 0;
+  /** Memory of the entries applied since the last `beginFlush`. */
+  #logBytes = 0;
   readonly #applier: Applier;
   readonly #onFirstRange = (batch: PendingBatch): void => {
     this.#inFlightRanges.push(batch);
@@ -89,12 +98,20 @@ export class Overlay {
     return this.#cells.size;
   }
 
-  /** Approximate memory, for back-pressure and for the decision to flush. */
+  /** What the store has yet to take, rather more than less. */
   get bytes(): number {
-    let bytes = this.#cells.bytes + this.#inFlightBytes;
+    return this.#cells.bytes + this.#uncommittedBytes;
+  }
+
+  /** Memory that a flush would free, or will. The log keeps every value that a key has had since the last one. */
+  get heldBytes(): number {
+    const logBytes = this.#logBytes + (this.#flushing?.logBytes ?? 0);
+    return this.#cells.size * CELL_BYTES + logBytes + this.#uncommittedBytes;
+  }
+
+  get #uncommittedBytes(): number {
     const last = this.#inFlight[this.#inFlight.length - 1];
-    if (last?.isOpen) bytes += last.bytes;
-    return bytes;
+    return this.#inFlightBytes + (last?.isOpen ? last.bytes : 0);
   }
 
   // ---- reads
@@ -244,7 +261,7 @@ export class Overlay {
     assert(last === undefined || (last.isSealed && last.sequence < sequence), 'batches are opened one after the other');
     assert(sequence > 0, 'sequences begin at 1');
     if (last !== undefined) this.#inFlightBytes += last.bytes;
-    const batch = new PendingBatch(sequence, this.#cells, this.#onFirstRange);
+    const batch = new PendingBatch(sequence, this.#cells, this.slab, this.#onFirstRange);
     this.#inFlight.push(batch);
     return batch;
   }
@@ -254,7 +271,7 @@ export class Overlay {
     assert(this.#inFlight[0] === batch && batch.isSealed, 'batches are committed in order, after they were sealed');
     this.#inFlight.shift();
     if (this.#inFlight.length > 0) this.#inFlightBytes -= batch.bytes;
-    this.#advance(index);
+    this.#advance(index, batch.data.length);
     batch.end();
     if (batch.ranges !== null) {
       this.#inFlightRanges.shift();
@@ -299,7 +316,7 @@ export class Overlay {
    */
   applyEncoded(data: Uint8Array, index: number): void {
     assert(this.#inFlight.length === 0, 'a replica with writes in flight applies its own batches');
-    this.#advance(index);
+    this.#advance(index, data.length);
     this.#applier.ranges = null;
     decodeWriteBatch(data, this.#applier);
     if (this.#applier.ranges !== null) {
@@ -310,12 +327,13 @@ export class Overlay {
 
   /** Entry `index` carried no writes (a new leader's empty entry, a configuration change). */
   applyNothing(index: number): void {
-    this.#advance(index);
+    this.#advance(index, 0);
   }
 
-  #advance(index: number): void {
+  #advance(index: number, dataBytes: number): void {
     assert(index > this.#appliedIndex, 'entries are applied in order and once');
     this.#appliedIndex = index;
+    this.#logBytes += dataBytes + LOG_ENTRY_BYTES;
   }
 
   // ---- flush
@@ -329,7 +347,8 @@ export class Overlay {
     assert(this.#flushing === null, 'one flush at a time');
     if (this.#appliedIndex === this.#flushedIndex) return null;
     const frozen = this.#cells.freeze(this.#inFlight.map((batch) => batch.cells));
-    this.#flushing = new FlushSet(this.#appliedIndex, this.#appliedRanges, frozen);
+    this.#flushing = new FlushSet(this.#appliedIndex, this.#appliedRanges, frozen, this.#logBytes);
+    this.#logBytes = 0;
     this.#appliedRanges = null;
     return this.#flushing;
   }
@@ -353,6 +372,7 @@ export class Overlay {
       this.#appliedRanges ??= new RangeSet();
       this.#appliedRanges.addAll(set.rangeSet);
     }
+    this.#logBytes += set.logBytes;
     this.#cells.thaw();
   }
 
@@ -367,6 +387,7 @@ export class Overlay {
     this.discardPending();
     this.#cells.clear();
     this.#cache.clear();
+    this.#logBytes = 0;
     this.#appliedRanges = null;
     this.#flushing = null;
     this.#appliedIndex = appliedIndex;
@@ -379,9 +400,12 @@ export class FlushSet {
   /** The store corresponds to this log index when the flush has ended. */
   readonly throughIndex: number;
   readonly rangeSet: RangeSet | null;
+  /** Memory of the log entries that it comes from. */
+  readonly logBytes: number;
   readonly #cells: CellMap;
 
-  constructor(throughIndex: number, rangeSet: RangeSet | null, cells: CellMap) {
+  constructor(throughIndex: number, rangeSet: RangeSet | null, cells: CellMap, logBytes: number) {
+    this.logBytes = logBytes;
     this.throughIndex = throughIndex;
     this.rangeSet = rangeSet;
     this.#cells = cells;

@@ -4,7 +4,9 @@
  *
  * Life: open (put, delete, deleteRange) -> sealed (encoded, proposed) -> committed or discarded, in the order of sequence.
  */
+
 import { assert } from '../base/assert.ts';
+import type { Slab } from '../base/slab.ts';
 import type { CellGenerations } from './cell-generations.ts';
 import type { Cell } from './ordered-cells.ts';
 import { type ByteKey, KEY_BYTES_MAX } from './ordered-store.ts';
@@ -31,11 +33,13 @@ export class PendingBatch {
   bytes = 0;
   readonly #cells: CellGenerations;
   readonly #onRange: (batch: PendingBatch) => void;
+  readonly #slab: Slab;
   #state: number = State.open;
 
-  constructor(sequence: number, cells: CellGenerations, onFirstRange: (batch: PendingBatch) => void) {
+  constructor(sequence: number, cells: CellGenerations, slab: Slab, onFirstRange: (batch: PendingBatch) => void) {
     this.sequence = sequence;
     this.#cells = cells;
+    this.#slab = slab;
     this.#onRange = onFirstRange;
   }
 
@@ -84,12 +88,12 @@ export class PendingBatch {
 
   #encode(): Buffer {
     const ranges = this.ranges;
-    if (ranges === null) return encodeWriteBatch([], this.cells, this.values, this.starts);
+    if (ranges === null) return encodeWriteBatch([], this.cells, this.values, this.starts, this.#slab);
     // A key that was only removed by a range of this batch needs no entry of its own: the range says it all.
     const values = this.values.map((value, i) =>
       value === null && ranges.has((this.cells[i] as Cell).key) ? undefined : value,
     );
-    return encodeWriteBatch(ranges.toArray(), this.cells, values, this.starts);
+    return encodeWriteBatch(ranges.toArray(), this.cells, values, this.starts, this.#slab);
   }
 
   /** The overlay says that it was committed or discarded. */

@@ -12,7 +12,7 @@ describe('a read cache', () => {
     cache.add('hot', value);
     for (let i = 0; i < 1_000; i++) {
       cache.add(`cold${i}`, value);
-      expect(cache.get('hot')).toBe(value);
+      expect(cache.get('hot')).toEqual(value);
     }
     expect(cache.get('cold0')).toBeUndefined();
     // 10,000 bytes hold about 50 entries of 200 bytes.
@@ -23,12 +23,12 @@ describe('a read cache', () => {
   it('takes a key at its first reading while there is room, and at its second when something was forgotten for it', () => {
     const cache = new ReadCachePool(10_000).open();
     cache.add('first', value);
-    expect(cache.get('first')).toBe(value);
+    expect(cache.get('first')).toEqual(value);
     for (let i = 0; i < 200; i++) cache.add(`cold${i}`, value);
     cache.add('late', value);
     expect(cache.get('late')).toBeUndefined();
     cache.add('late', value);
-    expect(cache.get('late')).toBe(value);
+    expect(cache.get('late')).toEqual(value);
     // What was seen long ago counts as new.
     cache.add('once', value);
     for (let i = 0; i < 80_000; i++) cache.add(`scan${i}`, value);
@@ -52,7 +52,7 @@ describe('a read cache', () => {
     expect(read.size).toBeGreaterThan(20);
     expect(read.size).toBeLessThan(60);
     idle.clear();
-    expect(read.get('b199')).toBe(value);
+    expect(read.get('b199')).toEqual(value);
   });
 
   it('forgets keys and ranges that the store changes, in both generations', () => {
@@ -75,7 +75,7 @@ describe('a read cache', () => {
     some.add('large', Buffer.alloc(20_000));
     some.add('small', value);
     expect(some.get('large')).toBeUndefined();
-    expect(some.get('small')).toBe(value);
+    expect(some.get('small')).toEqual(value);
   });
 });
 
@@ -171,9 +171,9 @@ describe('runs of entries', () => {
       read(cache, store, 'aa', 'ab', false, 10);
       cache.flushed();
     }
-    expect(other.get('kept')).toBe(value);
+    expect(other.get('kept')).toEqual(value);
     expect(cache.size).toBe(0);
     cache.add('late', value);
-    expect(cache.get('late')).toBe(value);
+    expect(cache.get('late')).toEqual(value);
   });
 });

@@ -14,6 +14,7 @@
  *
  * A cache has what the store has: whoever changes the store says so here (`delete`, `deleteRanges`, `flushed`, `clear`).
  */
+import { Slab } from '../base/slab.ts';
 import type { ByteKey, OrderedStore, Visitor } from './ordered-store.ts';
 import type { RangeSet } from './range-set.ts';
 import { RunCache, type RunMemory } from './run-cache.ts';
@@ -30,6 +31,8 @@ export class ReadCache {
   readonly #pool: ReadCachePool;
   #young = new Map<ByteKey, Buffer>();
   #old = new Map<ByteKey, Buffer>();
+  /** Values are copied into their generation, so that it holds nothing else. */
+  #slab = new Slab();
   readonly #ascending: RunCache;
   readonly #descending: RunCache;
 
@@ -103,12 +106,13 @@ export class ReadCache {
   turn(): boolean {
     const forgotten = [this.#old.size > 0, this.#ascending.turn(), this.#descending.turn()];
     this.#old = this.#young;
+    this.#slab = new Slab();
     this.#young = new Map();
     return forgotten.includes(true);
   }
 
   #add(key: ByteKey, value: Buffer): void {
-    if (this.#pool.claim(ENTRY_BYTES + key.length + value.length)) this.#young.set(key, value);
+    if (this.#pool.claim(ENTRY_BYTES + key.length + value.length)) this.#young.set(key, this.#slab.copyOf(value));
   }
 }
 

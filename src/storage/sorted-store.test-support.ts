@@ -98,6 +98,17 @@ export class SortedStore implements OrderedStore {
     }
   }
 
+  async estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
+    let bytes = 0;
+    for (const { lo, hi } of ranges) {
+      this.#scan(lo, hi, false, (key, value) => {
+        bytes += key.length + value.length;
+        return true;
+      });
+    }
+    return bytes;
+  }
+
   sizeBytes(): number {
     return 0;
   }

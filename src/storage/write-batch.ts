@@ -13,8 +13,10 @@
  *
  * Version log: 1 = first.
  */
+
 import { copyBytes } from '../base/copy-bytes.ts';
 import { claimRoom, ROOM_DATA_BYTES_MIN } from '../base/room-before.ts';
+import type { Slab } from '../base/slab.ts';
 import { DamagedError } from './errors.ts';
 import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from './ordered-store.ts';
 import { type ByteCursor, getVarint, putVarint, sizeOfVarint } from './varint.ts';
@@ -37,6 +39,7 @@ export function encodeWriteBatch(
   entries: readonly { readonly key: ByteKey }[],
   values: readonly (Uint8Array | null | undefined)[],
   starts: number[] = [],
+  slab?: Slab,
 ): Buffer {
   let size = 1;
   let count = 0;
@@ -53,7 +56,7 @@ export function encodeWriteBatch(
 
   const last = size < ROOM_DATA_BYTES_MIN ? -1 : values.findIndex(isLarge);
   const inPlace = last < 0 ? null : claimRoom(values[last] as Uint8Array, size - (values[last] as Uint8Array).length);
-  const out = inPlace ?? Buffer.allocUnsafe(size);
+  const out = inPlace ?? slab?.allocate(size) ?? Buffer.allocUnsafe(size);
   out[0] = WRITE_BATCH_VERSION;
   let at = putVarint(out, 1, ranges.length);
   at = putVarint(out, at, count);

@@ -59,6 +59,11 @@ export class DiskRoom {
     return this.reason !== '';
   }
 
+  /** What others than log and store may use. */
+  get spareBytes(): number {
+    return this.isFull ? 0 : Math.max(0, this.#free_bytes - this.#needed_bytes);
+  }
+
   start(): Timer {
     return this.#options.clock.every(LOOK_INTERVAL_MS, () => this.#look());
   }

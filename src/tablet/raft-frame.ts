@@ -14,6 +14,7 @@
 
 import { growBuffer } from '../base/grow-buffer.ts';
 import { INSERTION_BYTES_MIN, type Insertion } from '../base/insertions.ts';
+import { Slab } from '../base/slab.ts';
 import type { Entry, EntryType, Message, MessageType, SnapshotMeta } from '../raft/types.ts';
 import { decodeConfState, encodeConfState } from './conf-state-codec.ts';
 
@@ -115,7 +116,11 @@ export class RaftFrameWriter {
  * Decodes a frame and hands every message to `visit`. Entry data is copied, because it lives on in the log and would keep all of the
  * frame; where it is most of the frame it stays where it is. The frame belongs to the messages from here on. Returns false when the frame is malformed; messages before the fault have been visited.
  */
-export function readRaftFrame(frame: Buffer, visit: (group: number, message: Message) => void): boolean {
+export function readRaftFrame(
+  frame: Buffer,
+  visit: (group: number, message: Message) => void,
+  slabOf?: (group: number) => Slab | undefined,
+): boolean {
   const end = frame.length;
   if (end === 0 || frame[0] !== RAFT_FRAME_VERSION) return false;
   let at = 1;
@@ -145,6 +150,7 @@ export function readRaftFrame(frame: Buffer, visit: (group: number, message: Mes
     if (count > 0) {
       if (count > (end - at) / ENTRY_HEADER_BYTES) return false;
       const entries: Entry[] = [];
+      const slab = slabOf?.(group) ?? new Slab();
       for (let i = 0; i < count; i++) {
         if (at + ENTRY_HEADER_BYTES > end) return false;
         const term = frame.readDoubleLE(at);
@@ -152,7 +158,12 @@ export function readRaftFrame(frame: Buffer, visit: (group: number, message: Mes
         const length = frame.readUInt32LE(at + 9);
         at += ENTRY_HEADER_BYTES;
         if (at + length > end || !isCount(term) || entryType > 1) return false;
-        entries.push({ term, index: message.index + 1 + i, type: entryType, data: dataOf(frame, at, at + length) });
+        entries.push({
+          term,
+          index: message.index + 1 + i,
+          type: entryType,
+          data: dataOf(frame, at, at + length, slab),
+        });
         at += length;
       }
       message.entries = entries;
@@ -175,12 +186,10 @@ export function readRaftFrame(frame: Buffer, visit: (group: number, message: Mes
   return true;
 }
 
-function dataOf(frame: Buffer, from: number, to: number): Buffer {
+function dataOf(frame: Buffer, from: number, to: number, slab: Slab): Buffer {
   const length = to - from;
   if (length >= INSERTION_BYTES_MIN && length * 2 >= frame.length) return frame.subarray(from, to);
-  const data = Buffer.allocUnsafe(length);
-  frame.copy(data, 0, from, to);
-  return data;
+  return slab.copyOf(frame, from, to);
 }
 
 function numbersAreValid(message: Message): boolean {

@@ -10,6 +10,7 @@ export interface RaftState {
   readonly snapshot: SnapshotMeta;
   readonly entries: readonly Entry[];
   readonly applied: number;
+  readonly appliedTerm: number;
 }
 
 /** The state of a replica that has never been: one of the founders, or one that waits for a snapshot. */
@@ -22,6 +23,7 @@ export function newState(founders: readonly ReplicaId[] | null): RaftState {
     snapshot: { index: base, term: base, confState },
     entries: [],
     applied: base,
+    appliedTerm: base,
   };
 }
 
@@ -55,7 +57,17 @@ export function recoveredState(meta: TabletMeta, group: RecoveredGroup | undefin
     vote: stored.term >= lastTerm ? stored.vote : 0,
     commit: Math.min(Math.max(stored.commit, index), last?.index ?? index),
   };
-  return { hardState, snapshot: { index, term, confState }, entries, applied: index };
+  return { hardState, snapshot: { index, term, confState }, entries, applied: index, appliedTerm: term };
+}
+
+/** With the applied entries that the WAL still has: after a restart of all nodes, a follower may lack some of them. */
+export function withAppliedEntries(state: RaftState, group: RecoveredGroup | undefined): RaftState {
+  const [base, ...applied] = (group?.entries ?? []).filter(({ index }) => index <= state.applied);
+  const last = applied.at(-1);
+  // Only a log that has the last applied entry is of this history (log matching, thesis 3.5).
+  if (base === undefined || last?.index !== state.applied || last.term !== state.appliedTerm) return state;
+  const snapshot = { ...state.snapshot, index: base.index, term: base.term };
+  return { ...state, snapshot, entries: [...applied, ...state.entries] };
 }
 
 /**

@@ -1,9 +1,11 @@
 /** Makes the replicas of a node: the Raft of each, with the node's support as its oracle, and the overlay over the store. */
+
 import { raftDefaults } from '../raft/config.ts';
 import { Raft } from '../raft/raft.ts';
 import type { ReplicaId, SupportOracle } from '../raft/types.ts';
 import { Overlay } from '../storage/overlay.ts';
 import { ReadCachePool } from '../storage/read-cache.ts';
+import type { LogRetention } from './log-retention.ts';
 import type { RaftState } from './recovered-state.ts';
 import { nodeOf } from './replica-id.ts';
 import { Tablet, type TabletHostLink } from './tablet.ts';
@@ -15,13 +17,15 @@ const INFLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 export class ReplicaFactory {
   readonly #options: TabletHostOptions;
   readonly #link: TabletHostLink;
+  readonly #retention: LogRetention;
   readonly #oracle: SupportOracle;
   readonly #caches: ReadCachePool;
 
-  constructor(options: TabletHostOptions, link: TabletHostLink) {
+  constructor(options: TabletHostOptions, link: TabletHostLink, retention: LogRetention) {
     const { support } = options;
     this.#options = options;
     this.#link = link;
+    this.#retention = retention;
     this.#caches = new ReadCachePool(options.readCacheBytes);
     this.#oracle = {
       supportFor: (other) => support.supportFor(nodeOf(other)),
@@ -37,7 +41,7 @@ export class ReplicaFactory {
       raft: this.raft(id, replica, state),
       overlay: new Overlay(store, state.applied, this.#caches.open()),
       ranges: (content) => rangesOf(id, content),
-      appliedTerm: state.snapshot.term,
+      appliedTerm: state.appliedTerm,
       confState: state.snapshot.confState,
       host: this.#link,
       limits,
@@ -57,6 +61,7 @@ export class ReplicaFactory {
       preVote: true,
       support: this.#oracle,
       random: (bound) => prng.below(bound),
+      olderEntries: this.#retention.olderEntries(tablet),
       priorityTicks: 1,
       lazyCommit: !isWaitedFor(tablet),
       maxUncommittedBytes: 2 * limits.inFlightBytesMax,

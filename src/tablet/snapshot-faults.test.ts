@@ -345,7 +345,7 @@ it('a node that is short of memory does not spin on a replica that waits for a s
   expect(host.receiveSnapshot(1, Buffer.from(header.bytes()))).not.toBeNull();
   await rig.pass(100);
 
-  Object.defineProperty(host.get(TABLET + 1)?.overlay, 'bytes', { value: 2 ** 30 });
+  Object.defineProperty(host.get(TABLET + 1)?.overlay, 'heldBytes', { value: 2 ** 30 });
   // A chain of promises starves all timers, that of this test included, so it is cut off.
   const JOBS_MAX = 100;
   let jobs = 0;

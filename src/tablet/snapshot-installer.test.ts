@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { silentLogger } from '../base/log.ts';
 import { MemoryStore } from '../storage/memory-store.test-support.ts';
 import { type KeyRange, storeChange } from '../storage/ordered-store.ts';
@@ -66,6 +66,7 @@ test('a replica is known not to be whole before the first of its keys is gone', 
   await store.write([], [storeChange('a', Buffer.from('old'))], [['meta', Buffer.from('applied 14')]]);
   const queue = new StoreQueue();
   installer(store, queue);
+  await vi.waitUntil(() => store.beforeWipe.length > 0);
   await queue.idle();
   expect(store.beforeWipe).toEqual(['installing']);
   expect(store.get('a')).toBeUndefined();

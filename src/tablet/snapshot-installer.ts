@@ -2,15 +2,17 @@
  * Replaces a replica's state by the content of a snapshot. Steps, each durable before the next, so that a crash in between
  * leaves a replica that knows that it is not whole:
  *   1. mark the replica as installing;
- *   2. wipe its ranges, which the store does in any number of transactions;
+ *   2. wipe its ranges, in any number of transactions;
  *   3. write the chunks;
  *   4. write the new applied index and members, without the mark.
  */
+
 import type { Logger } from '../base/log.ts';
 import { type ByteKey, type KeyRange, type OrderedStore, storeChange } from '../storage/ordered-store.ts';
 import { SnapshotReceiver } from '../storage/snapshot.ts';
 import type { SnapshotSink } from './peer-link.ts';
 import type { StoreQueue } from './store-queue.ts';
+import { wipe } from './wipe.ts';
 
 export interface SnapshotInstallerOptions {
   readonly store: OrderedStore;
@@ -38,14 +40,16 @@ export class SnapshotInstaller implements SnapshotSink {
   constructor(options: SnapshotInstallerOptions) {
     this.#options = options;
     const { queue, store, ranges, metaKey, metaWhileInstalling } = options;
-    this.#started = queue.run(async () => {
+    const marked = queue.run(async () => {
       options.clearState();
       await store.write([], [], [[metaKey, metaWhileInstalling]]);
       const wiped = ranges();
       // The metadata may have gone back since; the leader tries again.
       if (wiped === null) throw new Error('the metadata does not know the tablet');
-      await store.write(wiped, [], []);
+      return wiped;
     });
+    // What is over removes nothing of its successor's state.
+    this.#started = marked.then((wiped) => wipe(store, queue, wiped, () => this.#over));
     this.#started.catch((error: unknown) => this.#fail(error));
   }
 

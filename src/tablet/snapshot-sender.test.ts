@@ -15,7 +15,15 @@ it('two snapshots travel at a time, not counting those to silent nodes', async (
   const nothing = () => undefined;
   const peers = { openSnapshot: (node: number) => opened.push(node) && { write: nothing } } as unknown as PeerLink;
   const support = { supportFor: () => 1, supportFrom: (node: number) => Number(!silent.has(node)) };
-  const sender = new SnapshotSender(peers, support, silentLogger, nothing, nothing);
+  const sender = new SnapshotSender({
+    clock: rig.clock,
+    peers,
+    support,
+    logger: silentLogger,
+    counters: rig.leader().host.counters,
+    report: nothing,
+    damaged: nothing,
+  });
   const snapshot = { index: 1, term: 1, confState: tablet.confState };
   const unused = { logTerm: 0, index: 0, commit: 0, reject: false, rejectHint: 0, context: 0, entries: [] };
   const message = { ...unused, type: MessageType.snapshot, from: tablet.replica, term: 2, snapshot };

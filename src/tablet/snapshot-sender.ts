@@ -4,7 +4,9 @@
  * from that index over it gives the right state, because log entries say what keys become, not how they change. So nothing
  * is held back or pinned meanwhile, except the log from the snapshot's index on (`lowestIndex`).
  */
+
 import { assert } from '../base/assert.ts';
+import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { Message } from '../raft/types.ts';
 import { DamagedError } from '../storage/errors.ts';
@@ -13,38 +15,39 @@ import type { PeerLink, SnapshotStream, SupportSource } from './peer-link.ts';
 import { RaftFrameWriter } from './raft-frame.ts';
 import { nodeOf } from './replica-id.ts';
 import type { Tablet } from './tablet.ts';
+import type { HostCounters } from './tablet-host-options.ts';
 
 /** Snapshots on their way from this node at the same time; more wait, because they share one disk and one network. */
 const CONCURRENT_MAX = 2;
+/** A stream that has taken nothing for so long ends: its receiver's disk may be full, or hang. */
+const STALLED_MS = 60_000;
 
 interface Transfer {
   readonly tablet: Tablet;
   readonly message: Message;
   readonly index: number;
   stream: SnapshotStream | null;
+  /** Since when the stream has been waited for. */
+  waitsSince_ms: number;
+}
+
+export interface SnapshotSenderOptions {
+  readonly clock: Clock;
+  readonly peers: PeerLink;
+  readonly support: SupportSource;
+  readonly logger: Logger;
+  readonly counters: HostCounters;
+  readonly report: (tablet: Tablet, replica: number, complete: boolean) => void;
+  readonly damaged: (tablet: Tablet, error: DamagedError) => void;
 }
 
 export class SnapshotSender {
-  readonly #peers: PeerLink;
-  readonly #support: SupportSource;
-  readonly #log: Logger;
-  readonly #report: (tablet: Tablet, replica: number, complete: boolean) => void;
-  readonly #damaged: (tablet: Tablet, error: DamagedError) => void;
+  readonly #options: SnapshotSenderOptions;
   #running: Transfer[] = [];
   #queue: Transfer[] = [];
 
-  constructor(
-    peers: PeerLink,
-    support: SupportSource,
-    logger: Logger,
-    report: (tablet: Tablet, replica: number, complete: boolean) => void,
-    damaged: (tablet: Tablet, error: DamagedError) => void,
-  ) {
-    this.#damaged = damaged;
-    this.#peers = peers;
-    this.#support = support;
-    this.#log = logger;
-    this.#report = report;
+  constructor(options: SnapshotSenderOptions) {
+    this.#options = options;
   }
 
   /** Takes a snapshot message from Raft. Reports once, when the other side has installed the content or it failed. */
@@ -53,13 +56,13 @@ export class SnapshotSender {
     if (message.snapshot === null || tablet.installing) return;
     const known = (transfer: Transfer): boolean => transfer.tablet === tablet && transfer.message.to === message.to;
     if (this.#running.some(known) || this.#queue.some(known)) return;
-    this.#queue.push({ tablet, message, index: message.snapshot.index, stream: null });
+    this.#queue.push({ tablet, message, index: message.snapshot.index, stream: null, waitsSince_ms: 0 });
     this.#next();
   }
 
   /** The log of this tablet must be kept after this index. */
   lowestIndex(tablet: number): number {
-    let lowest = Number.MAX_SAFE_INTEGER;
+    let lowest = Number.POSITIVE_INFINITY;
     for (const transfer of [...this.#running, ...this.#queue]) {
       if (transfer.tablet.id === tablet) lowest = Math.min(lowest, transfer.index);
     }
@@ -83,13 +86,31 @@ export class SnapshotSender {
     for (const transfer of this.#running) transfer.stream?.abort();
   }
 
+  tick(): void {
+    this.#endStalled();
+    this.#overtakeSilent();
+  }
+
+  #endStalled(): void {
+    const { clock, logger } = this.#options;
+    for (const transfer of this.#running) {
+      if (clock.monotonic_ms() - transfer.waitsSince_ms < STALLED_MS) continue;
+      logger.warn(
+        { tablet: transfer.tablet.id, to: nodeOf(transfer.message.to) },
+        'a snapshot makes no progress and is ended',
+      );
+      transfer.stream?.abort();
+      this.#closed(transfer, false);
+    }
+  }
+
   /**
    * The stream to a node that has fallen silent stays open for many seconds and carries nothing. Snapshots for the living
    * do not wait behind it: without that node a tablet may need just them for its majority.
    */
-  tick(): void {
+  #overtakeSilent(): void {
     if (this.#queue.length === 0) return;
-    const isHeard = ({ message }: Transfer): boolean => this.#support.supportFrom(nodeOf(message.to)) !== 0;
+    const isHeard = ({ message }: Transfer): boolean => this.#options.support.supportFrom(nodeOf(message.to)) !== 0;
     const transfer = this.#queue.find(isHeard);
     if (transfer === undefined || this.#running.filter(isHeard).length >= CONCURRENT_MAX) return;
     this.#queue.splice(this.#queue.indexOf(transfer), 1);
@@ -107,7 +128,7 @@ export class SnapshotSender {
   #closed(transfer: Transfer, complete: boolean): void {
     if (!this.#running.includes(transfer)) return;
     this.#running = this.#running.filter((other) => other !== transfer);
-    this.#report(transfer.tablet, transfer.message.to, complete);
+    this.#options.report(transfer.tablet, transfer.message.to, complete);
     this.#next();
   }
 
@@ -116,12 +137,15 @@ export class SnapshotSender {
     const header = new RaftFrameWriter();
     header.add(tablet.id, message);
     const ranges = tablet.ranges(tablet.overlay);
-    const stream = ranges === null ? null : this.#peers.openSnapshot(nodeOf(message.to), header.bytes());
+    const stream = ranges === null ? null : this.#options.peers.openSnapshot(nodeOf(message.to), header.bytes());
     if (ranges === null || stream === null) {
-      this.#report(tablet, message.to, false);
+      this.#options.report(tablet, message.to, false);
       return;
     }
-    this.#log.info({ tablet: tablet.id, to: nodeOf(message.to), index: transfer.index }, 'sending a snapshot');
+    this.#options.logger.info(
+      { tablet: tablet.id, to: nodeOf(message.to), index: transfer.index },
+      'sending a snapshot',
+    );
     transfer.stream = stream;
     this.#running.push(transfer);
     assert(transfer.index <= tablet.overlay.appliedIndex, 'a snapshot has all that its index says');
@@ -130,6 +154,7 @@ export class SnapshotSender {
     const pump = (): void => {
       assert(this.#running.includes(transfer), 'nothing is read for a stream that has closed');
       assert(!tablet.installing, 'a snapshot is read from a replica that is whole');
+      transfer.waitsSince_ms = this.#options.clock.monotonic_ms();
       if (reader.done) {
         stream.end();
         return;
@@ -139,10 +164,11 @@ export class SnapshotSender {
         chunk = reader.next(tablet.consistentIndex);
       } catch (error) {
         if (!(error instanceof DamagedError)) throw error;
-        this.#damaged(tablet, error);
+        this.#options.damaged(tablet, error);
         stream.abort();
         return;
       }
+      this.#options.counters.snapshotBytesSent += chunk.length;
       stream.write(chunk, pump);
     };
     pump();

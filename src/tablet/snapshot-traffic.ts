@@ -128,6 +128,7 @@ export class SnapshotTraffic {
     const { index, term, confState } = snapshot;
     assert(tablet.overlay.appliedIndex === index, 'nothing is applied while a snapshot is installed');
     // The same Raft goes on: it knows the term, the vote, whom it stands by, and what of the log was acknowledged.
+    flusher.replacing(tablet);
     if (tablet.raft.replaceState(snapshot)) {
       wal.appendSnapshotBase(tablet.id, index, term, encodeConfState(confState));
       wal.flush();

@@ -21,7 +21,7 @@ import {
 } from '../storage/ordered-store.ts';
 import type { FlushSet } from '../storage/overlay.ts';
 import type { Wal } from '../storage/wal.ts';
-import { LogRetention } from './log-retention.ts';
+import type { LogRetention } from './log-retention.ts';
 import type { StoreQueue } from './store-queue.ts';
 import type { Tablet, TabletLimits } from './tablet.ts';
 import type { HostCounters } from './tablet-host-options.ts';
@@ -35,7 +35,6 @@ const ROUND_MS_MIN = 50;
 /** A tablet with so much of its limit is flushed: a few large values are many bytes and few changes. Below what slows writers down. */
 const LARGE_PART = 1 / 8;
 const PACE_INTERVAL_MS = 100;
-const RETAINED_BYTES_MIN = 512 * 1024;
 
 export interface StoreFlusherOptions {
   readonly clock: Clock;
@@ -46,19 +45,16 @@ export interface StoreFlusherOptions {
   readonly counters: HostCounters;
   readonly flushInterval_ms: number;
   readonly flushChangesMax: number;
-  readonly retainedLogBytes: number;
+  readonly retention: LogRetention;
   readonly limits: Pick<TabletLimits, 'overlayBytesMax'>;
   /** True for the tablet that has the metadata, which is small and must go on. */
   readonly isWaitedFor: (tablet: number) => boolean;
   readonly whenDurable: (walBatch: number) => Promise<void>;
-  /** The log of the tablet must be kept after this index. */
-  readonly neededFrom: (tablet: number) => number;
   readonly failed: (error: Error) => void;
 }
 
 export class StoreFlusher {
   readonly #options: StoreFlusherOptions;
-  readonly #retention = new Map<number, LogRetention>();
   /** What the store holds of each replica. */
   readonly #flushedMeta = new Map<number, TabletMeta>();
   readonly #flushedAt_ms = new Map<number, number>();
@@ -66,8 +62,10 @@ export class StoreFlusher {
   /** Stays true when a flush has failed. */
   #flushing = false;
   #isStopped = false;
-  /** What the tablets hold in memory because the store does not have it yet, as of the last look. */
+  /** What the store has yet to take, as of the last look. */
   waitingBytes = 0;
+  /** The memory that the tablets hold for it. */
+  heldBytes = 0;
   /** Followers take no entries. Only their own memory counts: that of leaders may wait for the followers of other nodes. */
   isBehindLeaders = false;
 
@@ -95,12 +93,15 @@ export class StoreFlusher {
     let followed = 0;
     let all = 0;
     let most = 0;
+    this.waitingBytes = 0;
     for (const { overlay, raft } of tablets.values()) {
-      if (!raft.isLeader) followed += overlay.bytes;
-      all += overlay.bytes;
-      most = Math.max(most, overlay.bytes);
+      const { heldBytes } = overlay;
+      if (!raft.isLeader) followed += heldBytes;
+      all += heldBytes;
+      most = Math.max(most, heldBytes);
+      this.waitingBytes += overlay.bytes;
     }
-    this.waitingBytes = all;
+    this.heldBytes = all;
     this.#pace.note(all, most);
     this.isBehindLeaders = followed > nodeBytesMax;
     for (const tablet of tablets.values()) {
@@ -111,10 +112,8 @@ export class StoreFlusher {
 
   /** A replica is there from now on; the store says `meta` of it. */
   add(tablet: Tablet, meta: TabletMeta): void {
-    const { clock, flushInterval_ms, retainedLogBytes, tablets } = this.#options;
-    const least = Math.min(RETAINED_BYTES_MIN, retainedLogBytes / 16);
-    const share = retainedLogBytes / Math.max(tablets.size, 16);
-    this.#retention.set(tablet.id, new LogRetention(Math.floor(Math.max(least, share))));
+    const { clock, flushInterval_ms, retention } = this.#options;
+    retention.flushed(tablet, tablet.raft.appliedIndex);
     // Spread over the interval, so that the tablets take their turns.
     const age_ms = ((tablet.id % FLUSH_ROUNDS) / FLUSH_ROUNDS) * flushInterval_ms;
     this.#flushedAt_ms.set(tablet.id, clock.monotonic_ms() - age_ms);
@@ -122,19 +121,19 @@ export class StoreFlusher {
   }
 
   remove(tablet: number): void {
-    this.#retention.delete(tablet);
+    this.#options.retention.forget(tablet);
     this.#flushedMeta.delete(tablet);
     this.#flushedAt_ms.delete(tablet);
   }
 
-  /** A snapshot has replaced the replica's state; its log begins anew. */
-  replaced(tablet: Tablet): void {
-    this.#retention.get(tablet.id)?.reset();
-    this.#flushedMeta.set(tablet.id, metaOf(tablet, false));
+  /** A snapshot has replaced the replica's state, and is about to move its log. */
+  replacing(tablet: Tablet): void {
+    this.#options.retention.forget(tablet.id);
   }
 
-  appended(tablet: number, bytes: number): void {
-    this.#retention.get(tablet)?.appended(bytes);
+  replaced(tablet: Tablet): void {
+    this.#options.retention.flushed(tablet, tablet.raft.appliedIndex);
+    this.#flushedMeta.set(tablet.id, metaOf(tablet, false));
   }
 
   #flushInBackground(): void {
@@ -144,15 +143,15 @@ export class StoreFlusher {
     const due: Tablet[] = [];
     let changes = 0;
     // Many tablets with a little each fill the memory, too.
-    const isPressed = this.waitingBytes >= limits.overlayBytesMax;
+    const isPressed = this.heldBytes >= limits.overlayBytesMax;
     // Those with the most first: under a load that never ends the others would not get their turn.
-    const bySize = [...tablets.values()].sort((a, b) => b.overlay.bytes - a.overlay.bytes);
+    const bySize = [...tablets.values()].sort((a, b) => b.overlay.heldBytes - a.overlay.heldBytes);
     for (const tablet of bySize) {
       // A flush passes it over, so it would be due again at once, and for ever.
       if (tablet.installing) continue;
       const count = tablet.overlay.cellCount;
       const since_ms = this.#flushedAt_ms.get(tablet.id) ?? 0;
-      const isLarge = count >= flushChangesMax || tablet.overlay.bytes >= limits.overlayBytesMax * LARGE_PART;
+      const isLarge = count >= flushChangesMax || tablet.overlay.heldBytes >= limits.overlayBytesMax * LARGE_PART;
       if (now_ms - since_ms < flushInterval_ms && !isLarge && !isPressed) continue;
       if (due.length > 0 && changes + count > flushChangesMax) continue;
       changes += count;
@@ -249,7 +248,7 @@ export class StoreFlusher {
       if (this.#options.tablets.get(tablet.id) !== tablet) continue;
       this.#flushedMeta.set(tablet.id, meta);
       wal.releaseThrough(tablet.id, meta.appliedIndex);
-      this.#compact(tablet, meta.appliedIndex);
+      if (!tablet.installing) this.#options.retention.flushed(tablet, meta.appliedIndex);
     }
     return true;
   }
@@ -259,13 +258,6 @@ export class StoreFlusher {
     let sum = 0;
     for (const { raft } of this.#options.tablets.values()) sum += raft.appliedIndex;
     return sum;
-  }
-
-  #compact(tablet: Tablet, flushedIndex: number): void {
-    const through = this.#retention.get(tablet.id)?.flushed(flushedIndex) ?? 0;
-    const index = Math.min(through, this.#options.neededFrom(tablet.id));
-    assert(index <= flushedIndex, 'the log keeps what the store does not have');
-    if (index >= tablet.raft.firstIndex) tablet.raft.compact(index);
   }
 
   /** What the store says until a flush that begins now has ended. */

@@ -1,5 +1,7 @@
 /** What a TabletHost is made with, and what it tells. */
+
 import type { Clock } from '../base/clock.ts';
+import type { Disk } from '../base/disk.ts';
 import type { Logger } from '../base/log.ts';
 import type { Prng } from '../base/prng.ts';
 import type { ReplicaId } from '../raft/types.ts';
@@ -41,10 +43,20 @@ export interface TabletHostOptions {
   readonly flushChangesMax: number;
   /** Memory for log entries that the store already holds, for the whole node. */
   readonly retainedLogBytes: number;
+  /** Left out: a replica that lacks more than the memory holds gets a snapshot. */
+  readonly backlog?: BacklogOptions | undefined;
   /** Memory for values read from the store, for the whole node. */
   readonly readCacheBytes: number;
   readonly limits: TabletLimits;
   readonly events: TabletHostEvents;
+}
+
+/** Where log entries go that lagging replicas need and memory does not hold. */
+export interface BacklogOptions {
+  readonly disk: Disk;
+  /** Holds nothing else. */
+  readonly folder: string;
+  readonly bytesMax: number;
 }
 
 export interface TabletHostEvents {
@@ -87,8 +99,15 @@ export interface HostCounters {
   /** Given up for want of room, for a flush in steps or one with newer removals. */
   flushesAborted: number;
   flushedChanges: number;
+  /** Log entries sent to followers from the disk. */
+  entriesReadBack: number;
+  snapshotBytesSent: number;
   snapshotsSent: number;
   snapshotsInstalled: number;
+  /** Complete passes over the store, and what they have read and found. */
+  scrubs: number;
+  scrubbedBytes: number;
+  damagedValues: number;
   /** Replicas given up because of damage, and new ones that took their place and are whole. */
   replicasLost: number;
   replicasRebuilt: number;

@@ -4,12 +4,15 @@
  *
  *   turn-driver       a turn: seal, Ready, WAL write, frames, outcomes
  *   store-flusher     from the overlays into the store, tablet by tablet
+ *   log-retention     the log that lagging replicas need, in memory and on disk
  *   snapshot-traffic  whole states, in and out
  *   replica-factory, recovered-state   what a replica begins with
  */
+
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
+import type { Slab } from '../base/slab.ts';
 import { newMessage } from '../raft/messages.ts';
 import { type Message, MessageType, type ReplicaId, Role } from '../raft/types.ts';
 import { type DamagedError, gaveUpWaitingForRoom } from '../storage/errors.ts';
@@ -17,23 +20,26 @@ import type { ByteKey } from '../storage/ordered-store.ts';
 import { encodeConfState, membersOf } from './conf-state-codec.ts';
 import { contradicts, hasForgotten, type LostReplica, lostReplicas } from './damage.ts';
 import { DiskRoom, Leaves } from './disk-room.ts';
+import { LogRetention } from './log-retention.ts';
 import { LongWork } from './long-work.ts';
 import { LostReplicas } from './lost-replicas.ts';
 import type { Outcome, TabletOperation } from './operation.ts';
 import type { SnapshotSink } from './peer-link.ts';
 import { PeerOutbox } from './peer-outbox.ts';
 import { readRaftFrame } from './raft-frame.ts';
-import { isInLog, newState, type RaftState, recoveredState } from './recovered-state.ts';
+import { isInLog, newState, type RaftState, recoveredState, withAppliedEntries } from './recovered-state.ts';
 import { ReplicaFactory } from './replica-factory.ts';
 import { nodeOf } from './replica-id.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { SNAPSHOT_WANTED, SnapshotTraffic } from './snapshot-traffic.ts';
 import { StoreFlusher } from './store-flusher.ts';
 import { StoreQueue } from './store-queue.ts';
+import { StoreScrubber } from './store-scrubber.ts';
 import type { Tablet } from './tablet.ts';
 import type { HostCounters, NewReplica, TabletHostOptions } from './tablet-host-options.ts';
 import { encodeTabletMeta, logWitness, metaKey, readMetas, SOUND, type TabletMeta } from './tablet-meta.ts';
 import { TurnDriver } from './turn-driver.ts';
+import { wipe } from './wipe.ts';
 
 export type { NewReplica, TabletHostEvents, TabletHostOptions } from './tablet-host-options.ts';
 
@@ -46,8 +52,13 @@ export class TabletHost {
     flushes: 0,
     flushesAborted: 0,
     flushedChanges: 0,
+    entriesReadBack: 0,
+    snapshotBytesSent: 0,
     snapshotsSent: 0,
     snapshotsInstalled: 0,
+    scrubs: 0,
+    scrubbedBytes: 0,
+    damagedValues: 0,
     replicasLost: 0,
     replicasRebuilt: 0,
   };
@@ -58,6 +69,8 @@ export class TabletHost {
   readonly #senders: SnapshotSender;
   readonly #turns: TurnDriver;
   readonly #flusher: StoreFlusher;
+  readonly #retention: LogRetention;
+  readonly #scrubber: StoreScrubber;
   readonly #factory: ReplicaFactory;
   readonly #snapshots: SnapshotTraffic;
   readonly #lost: LostReplicas;
@@ -65,6 +78,7 @@ export class TabletHost {
   readonly #room: DiskRoom;
   #fullNodes: ReadonlySet<number> = new Set();
   #timers: Timer[] = [];
+  readonly #slabOf = (tablet: number): Slab | undefined => this.#tablets.get(tablet)?.overlay.slab;
 
   constructor(options: TabletHostOptions) {
     const { clock, wal, store, peers, logger, events } = options;
@@ -82,28 +96,32 @@ export class TabletHost {
       tablet.raft.reportSnapshot(replica, complete);
       this.markDirty(tablet);
     };
-    this.#senders = new SnapshotSender(peers, options.support, logger, reportSnapshot, damaged);
+    this.#senders = new SnapshotSender({ ...options, counters, report: reportSnapshot, damaged });
     const senders = this.#senders;
     this.#outbox = new PeerOutbox(peers, (node) => this.peerDown(node));
     const outbox = this.#outbox;
-    const appended = (tablet: number, bytes: number): void => {
-      this.#flusher.appended(tablet, bytes);
-      this.#room.appended();
-    };
+    const appended = (): void => this.#room.appended();
     this.#turns = new TurnDriver({ clock, work, wal, tablets, outbox, senders, events, counters, appended, damaged });
     const turns = this.#turns;
+    this.#retention = new LogRetention({
+      ...options,
+      counters,
+      freeBytes: () => this.#room.spareBytes,
+      snapshotIndex: (tablet) => senders.lowestIndex(tablet),
+      markDirty: (tablet) => turns.markDirty(tablet),
+    });
     this.#flusher = new StoreFlusher({
       ...options,
+      retention: this.#retention,
       queue,
       tablets,
       counters,
       whenDurable: (batch) => turns.whenDurable(batch),
-      neededFrom: (tablet) =>
-        Math.min(senders.lowestIndex(tablet), tablets.get(tablet)?.keepLogAfter ?? Number.POSITIVE_INFINITY),
       failed: (error) => events.failed(error),
     });
     const flusher = this.#flusher;
-    this.#factory = new ReplicaFactory(options, turns);
+    this.#scrubber = new StoreScrubber({ ...options, tablets, counters, damaged });
+    this.#factory = new ReplicaFactory(options, turns, this.#retention);
     this.#snapshots = new SnapshotTraffic({
       tablets,
       wal,
@@ -139,7 +157,7 @@ export class TabletHost {
 
   start(): void {
     this.#timers.push(this.clock.every(this.#options.tick_ms, () => this.#tick()));
-    this.#timers.push(this.#flusher.start());
+    this.#timers.push(this.#flusher.start(), this.#retention.start(), this.#scrubber.start());
     for (const tablet of this.#tablets.values()) this.markDirty(tablet);
   }
 
@@ -151,6 +169,7 @@ export class TabletHost {
     this.#turns.runCompletions();
     this.#senders.abortAll();
     this.waitNoMore();
+    await this.#retention.stop();
     await this.#flusher.flushAll().catch((error: unknown) => {
       if (!gaveUpWaitingForRoom(error)) throw error;
     });
@@ -160,6 +179,11 @@ export class TabletHost {
   waitNoMore(): void {
     this.#options.store.waitNoMore?.();
     this.#turns.waitNoMore();
+  }
+
+  /** Log entries that the store has and that are kept for lagging replicas. */
+  get retainedLog(): { readonly memoryBytes: number; readonly diskBytes: number } {
+    return this.#retention;
   }
 
   /** Why this node takes no writes: its disk is full. Empty while it is not. */
@@ -248,11 +272,10 @@ export class TabletHost {
     // The log first: what a crash in between leaves is a replica that the log does not know, and that is removed again.
     wal.removeGroup(id);
     await this.#turns.whenDurable(wal.flush());
-    await this.#storeQueue.run(() => {
-      const ranges = rangesOf(id, store);
-      assert(ranges !== null, 'a replica is removed because the metadata says so');
-      return store.write(ranges, [], [[metaKey(id), null]]);
-    });
+    const ranges = await this.#storeQueue.run(async () => rangesOf(id, store));
+    assert(ranges !== null, 'a replica is removed because the metadata says so');
+    await wipe(store, this.#storeQueue, ranges);
+    await this.#storeQueue.run(() => store.write([], [], [[metaKey(id), null]]));
     this.#lost.removed(id);
     if (isLost) this.#snapshots.expectRebuild(id);
   }
@@ -298,36 +321,38 @@ export class TabletHost {
 
   /** A frame of Raft messages from another node. */
   receive(from: number, frame: Buffer): void {
-    const valid = readRaftFrame(frame, (group, message) => {
-      if (nodeOf(message.from) !== from) return;
-      const tablet = this.#tablets.get(group);
-      if (tablet === undefined || message.to !== tablet.replica) {
-        this.#answerForTheGone(group, message);
-        return;
-      }
-      if (tablet.installing && !isAboutElections(message)) {
-        this.#snapshots.whileInstalling(tablet, message);
-        return;
-      }
-      if (message.type === MessageType.appendResponse && message.reject && message.context === SNAPSHOT_WANTED) {
-        this.#snapshots.sendWholeState(tablet, message);
-        return;
-      }
-      if (hasForgotten(tablet, message)) {
-        this.#options.events.rolledBack?.();
-        return;
-      }
-      if (contradicts(tablet, message)) {
-        this.#options.events.diverged?.();
-        return;
-      }
-      if (message.type === MessageType.append) tablet.leaderCommit = message.commit;
-      // Sent again with the next heartbeats, and written when there is room.
-      if (message.type === MessageType.append && !this.#takes(tablet, bytesOf(message))) return;
-      tablet.raft.step(message);
-      this.markDirty(tablet);
-    });
+    const valid = readRaftFrame(frame, (group, message) => this.#receive(from, group, message), this.#slabOf);
     if (!valid) this.#log.warn({ from }, 'a malformed frame of Raft messages was dropped');
+  }
+
+  #receive(from: number, group: number, message: Message): void {
+    if (nodeOf(message.from) !== from) return;
+    const tablet = this.#tablets.get(group);
+    if (tablet === undefined || message.to !== tablet.replica) {
+      this.#answerForTheGone(group, message);
+      return;
+    }
+    if (tablet.installing && !isAboutElections(message)) {
+      this.#snapshots.whileInstalling(tablet, message);
+      return;
+    }
+    if (message.type === MessageType.appendResponse && message.reject && message.context === SNAPSHOT_WANTED) {
+      this.#snapshots.sendWholeState(tablet, message);
+      return;
+    }
+    if (hasForgotten(tablet, message)) {
+      this.#options.events.rolledBack?.();
+      return;
+    }
+    if (contradicts(tablet, message)) {
+      this.#options.events.diverged?.();
+      return;
+    }
+    if (message.type === MessageType.append) tablet.leaderCommit = message.commit;
+    // Sent again with the next heartbeats, and written when there is room.
+    if (message.type === MessageType.append && !this.#takes(tablet, bytesOf(message))) return;
+    tablet.raft.step(message);
+    this.markDirty(tablet);
   }
 
   /**
@@ -416,7 +441,7 @@ export class TabletHost {
         wal.appendSnapshotBase(id, index, term, encodeConfState(confState));
         wal.appendHardState(id, state.hardState);
       }
-      const tablet = this.#add(id, meta.replica, state, meta);
+      const tablet = this.#add(id, meta.replica, meta.installing ? state : withAppliedEntries(state, group), meta);
       tablet.installing = meta.installing;
       tablet.consistentIndex = meta.consistentIndex;
       tablet.earlierLog = {

@@ -295,7 +295,8 @@ export class Tablet {
     const inFlightBytes = this.#uncommittedBytes;
     // Waiting for memory would be in vain: the store takes nothing until something is removed.
     if (usesReserve) return this.reserveTakes(inFlightBytes + 1) ? Outcome.done : Outcome.full;
-    const isOver = inFlightBytes > this.#limits.inFlightBytesMax || this.overlay.bytes > this.#limits.overlayBytesMax;
+    const isOver =
+      inFlightBytes > this.#limits.inFlightBytesMax || this.overlay.heldBytes > this.#limits.overlayBytesMax;
     return isOver || !this.hasMemory ? Outcome.overloaded : Outcome.done;
   }
 

@@ -39,8 +39,8 @@ export interface TurnDriverOptions {
   readonly senders: SnapshotSender;
   readonly events: TabletHostEvents;
   readonly counters: HostCounters;
-  /** Entries of so many bytes were appended to the tablet's log. */
-  readonly appended: (tablet: number, bytes: number) => void;
+  /** Entries were appended to the log. */
+  readonly appended: () => void;
   readonly damaged: (tablet: Tablet, error: DamagedError) => void;
 }
 
@@ -53,7 +53,7 @@ export class TurnDriver implements TabletHostLink {
   readonly #senders: SnapshotSender;
   readonly #events: TabletHostEvents;
   readonly #counters: HostCounters;
-  readonly #appended: (tablet: number, bytes: number) => void;
+  readonly #appended: () => void;
   readonly #commitNews: CommitNews;
   readonly #damaged: (tablet: Tablet, error: DamagedError) => void;
   #dirty: Tablet[] = [];
@@ -223,12 +223,8 @@ export class TurnDriver implements TabletHostLink {
     assert(ready.mustSync || ready.messagesAfterAppend.length === 0, 'a message that waits has a write to wait for');
     if (ready.hardState !== null) wal.appendHardState(tablet.id, ready.hardState);
     if (ready.entries.length > 0) {
-      let bytes = 0;
-      for (const entry of ready.entries) {
-        wal.appendEntry(tablet.id, entry);
-        bytes += entry.data.length + 64;
-      }
-      this.#appended(tablet.id, bytes);
+      for (const entry of ready.entries) wal.appendEntry(tablet.id, entry);
+      this.#appended();
       this.#counters.proposals += ready.entries.length;
     }
     for (const message of ready.messages) this.send(tablet, message);

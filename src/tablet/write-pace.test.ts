@@ -124,7 +124,7 @@ it('a follower whose memory is full takes no entries until its store has caught 
   await rig.found([1, 2, 3]);
   const leader = await rig.elect(1);
   let bytes = 2 ** 40;
-  Object.defineProperty(rig.station(3).tablet.overlay, 'bytes', { get: () => bytes });
+  Object.defineProperty(rig.station(3).tablet.overlay, 'heldBytes', { get: () => bytes });
   await rig.pass(200);
   expect((await rig.run(leader, put('k', 'v'))).outcome).toBe(Outcome.done);
   await rig.pass(1_000);

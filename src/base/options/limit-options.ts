@@ -49,6 +49,17 @@ export const LIMIT_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  'snapshot-bytes-per-second': {
+    group: 'Limits',
+    type: 'bytes',
+    default: 64 * MIB,
+    min: MIB,
+    max: 16 * 1_024 * MIB,
+    placeholder: 'BYTES',
+    description: 'Rate limit for the replicas that this node copies to others, for repairs and rebalancing.',
+    commands: LOCAL,
+    reloadable: false,
+  },
   'read-cache-bytes': {
     group: 'Limits',
     type: 'bytes',

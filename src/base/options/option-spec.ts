@@ -9,6 +9,7 @@ export type CommandName =
   | 'status'
   | 'tablets'
   | 'drain'
+  | 'compact'
   | 'remove'
   | 'replication-factor'
   | 'clone'
@@ -61,6 +62,7 @@ export const CLIENT: readonly CommandName[] = [
   'status',
   'tablets',
   'drain',
+  'compact',
   'remove',
   'replication-factor',
   'pg',

@@ -46,8 +46,12 @@ export interface ClusterOptions {
   readonly requestTimeout_ms: number;
   readonly inFlightBytesMax: number;
   readonly readCacheBytes: number;
-  /** Memory for log entries that the store already holds; a follower that needs older ones gets a snapshot. */
+  /** Memory for log entries that the store already holds and that some replica lacks. */
   readonly retainedLogBytes?: number;
+  /** Disk space for more of them. Left out: as the tablets' sizes and the free space allow. */
+  readonly backlogBytesMax?: number;
+  /** What all snapshots from this node may take together. */
+  readonly snapshotBytesPerSecond?: number | undefined;
   /** Memory for one tablet's changes that the store does not have yet; all tablets together get four times as much. */
   readonly overlayBytesMax?: number | undefined;
   /** How long the cluster has to be calm before replicas and leaders are spread evenly; 0 for never. */

@@ -71,7 +71,12 @@ export function makeHost(from: {
     isWaitedFor: (tablet) => tablet === METADATA_TABLET,
     flushInterval_ms: options.flushInterval_ms,
     flushChangesMax: FLUSH_CHANGES_MAX,
-    retainedLogBytes: options.retainedLogBytes ?? overlayBytesMax / 2,
+    retainedLogBytes: options.retainedLogBytes ?? overlayBytesMax / 4,
+    backlog: {
+      disk: options.disk,
+      folder: `${options.folder}/backlog`,
+      bytesMax: options.backlogBytesMax ?? Number.POSITIVE_INFINITY,
+    },
     readCacheBytes: options.readCacheBytes,
     limits: {
       batchBytesMax: BATCH_BYTES_MAX,

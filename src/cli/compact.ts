@@ -1,0 +1,44 @@
+/** `folkmoot compact [NODE]`: gives the free pages of the stores back to the disks. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { AdminClient } from '../admin/admin-client.ts';
+import { bytesText } from '../base/count.ts';
+import { FolkmootError } from '../base/errors.ts';
+import { adminClient, adminClientOf, findNode } from './admin-host.ts';
+import { type Command, ExitCode } from './command.ts';
+
+const POLL_MS = 200;
+
+export const compactCommand: Command = {
+  name: 'compact',
+  summary: 'give free space in the stores back to the disks',
+  details: `Rewrites the store of NODE, or of all nodes one after the other, while they serve. Space that deletions have freed is used again without this, but the file never shrinks by itself. Needs free disk space for a copy of the node's data. Waits until it is done; if you interrupt it, the node at work goes on.
+
+  folkmoot compact
+  folkmoot compact node-2`,
+  argument: { name: 'node', description: 'id, name or host of the node', isOptional: true },
+  async run({ options, argument, print }) {
+    const client = adminClient(options);
+    const status = await client.status();
+    const nodes = argument === '' ? status.nodes : [findNode(status, argument)];
+    for (const node of nodes) {
+      const target = node.id === status.self ? client : adminClientOf(options, node);
+      print(`${node.name}: ${node.alive ? await compact(target, node.name) : 'skipped, as it is down'}`);
+    }
+    return nodes.every(({ alive }) => alive) ? ExitCode.ok : ExitCode.failed;
+  },
+};
+
+async function compact(client: AdminClient, name: string): Promise<string> {
+  const before = await client.compactStore();
+  let now = before;
+  while (now.compaction === 'running') {
+    await sleep(POLL_MS);
+    now = await client.store();
+  }
+  if (now.failure !== undefined)
+    throw new FolkmootError(now.failure.code, `${name}: ${now.failure.text}`, now.failure.cure);
+  if (now.compaction === 'none')
+    throw new FolkmootError('UNAVAILABLE', `${name} was restarted meanwhile`, 'Run this again.');
+  return `${bytesText(before.size_bytes)} -> ${bytesText(now.size_bytes)}`;
+}
