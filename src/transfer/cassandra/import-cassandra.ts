@@ -87,9 +87,24 @@ class Importer {
       );
     }
     for (const keyspace of keyspaces) await this.#copyKeyspace(keyspace);
+    if (this.#source.path.length < 2) for (const keyspace of keyspaces) await this.#nameRoutines(keyspace);
     for (const keyspace of keyspaces)
       await this.#target.change(`DROP TABLE IF EXISTS ${quoteName(keyspace)}.${PROGRESS_TABLE}`);
     return this.#isWhole;
+  }
+
+  /** Bodies in Java do not run here, and those in the JavaScript of older releases may call it. */
+  async #nameRoutines(keyspace: string): Promise<void> {
+    for (const kind of ['function', 'aggregate']) {
+      const rows = await this.#source.json<{ name: string; argument_types: string[] | null }>(
+        `${kind}_name AS name, argument_types FROM system_schema.${kind}s WHERE keyspace_name = ${quoteString(keyspace)}`,
+      );
+      for (const { name, argument_types } of rows) {
+        this.#isWhole = false;
+        const signature = `${quoteName(keyspace)}.${quoteName(name)}(${argument_types?.join(', ') ?? ''})`;
+        this.#print(`left out: ${kind} ${signature}\n  Create it again; functions need LANGUAGE javascript.`);
+      }
+    }
   }
 
   async #keyspaces(): Promise<string[]> {

@@ -30,11 +30,15 @@ afterAll(async () => {
 
 test('records are read as they were written, wherever the text is cut', () => {
   const field = fc.option(fc.string({ unit: fc.constantFrom(...'a,"\\\r\n ') }));
-  const property = fc.property(fc.array(fc.array(field, { minLength: 2 })), fc.nat(60), (records, cut) => {
-    const text = records.map(recordText).join('');
-    const reader = new RecordReader();
-    expect([...reader.read(text.slice(0, cut)), ...reader.read(text.slice(cut)), ...reader.end()]).toEqual(records);
-  });
+  const property = fc.property(
+    fc.array(fc.array(field, { minLength: 2 }).filter((fields) => fields.some((each) => each !== null))),
+    fc.nat(60),
+    (records, cut) => {
+      const text = records.map(recordText).join('');
+      const reader = new RecordReader();
+      expect([...reader.read(text.slice(0, cut)), ...reader.read(text.slice(cut)), ...reader.end()]).toEqual(records);
+    },
+  );
   fc.assert(property);
 });
 
@@ -71,4 +75,20 @@ test('a wrong file changes nothing, and that of a spreadsheet is read', async ()
     await importCsv(file, at('t?header=true'), quiet);
     expect(await server.json('* FROM csv.t')).toEqual([{ k: 1, a: `"${encoding}"` }]);
   }
+});
+
+test.each([
+  ['', 'ID;Day;path\r\n1;2026-03-04;a,b\r\n;;\r\n', 'a,b'],
+  ['', 'sep=|\n1|2026-03-04|a;b', 'a;b'],
+  ['?header=true', 'id\tpath\tday\n1\t"a\tb"\t2026-03-04', 'a\tb'],
+  ['?escape=none&days=spreadsheet', '1,46085,"C:\\temp\\"', 'C:\\temp\\'],
+  ['', '1,2026-03-04,C:\\temp', /record 1: .*escape=none/],
+  ['', '1,2026-03-04,a\n1,46085,a', /record 2: .*days=spreadsheet/],
+])('a file of a spreadsheet gives its rows, or names the cause: %s %j', async (options, text, expected) => {
+  await server.change('CREATE TABLE IF NOT EXISTS csv.sheet (id int PRIMARY KEY, day date, path text)');
+  writeFileSync(file, text);
+  const done = importCsv(file, at(`sheet${options}`), quiet);
+  if (expected instanceof RegExp) return expect(done).rejects.toThrow(expected);
+  await done;
+  expect(await server.json('* FROM csv.sheet')).toEqual([{ id: 1, day: '2026-03-04', path: expected }]);
 });

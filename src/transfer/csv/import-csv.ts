@@ -1,4 +1,5 @@
 /** Loads a file as cqlsh's COPY FROM does. It is read twice, so that a file with a wrong value changes nothing. */
+
 import { createReadStream } from 'node:fs';
 import { count } from '../../base/count.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
@@ -8,6 +9,7 @@ import type { CqlServer } from '../cassandra/server.ts';
 import { fileError } from '../whole-file.ts';
 import { type CsvTable, identifier, withTable } from './csv-table.ts';
 import { cellOf } from './fields.ts';
+import { delimiterOf, type ImportOptions, importOptions, withoutDayNumber } from './import-options.ts';
 import { type Field, RecordReader } from './records.ts';
 
 const ROWS_IN_FLIGHT = 128;
@@ -19,9 +21,10 @@ type Kinds = ReadonlyMap<string, string>;
 
 export function importCsv(path: string, server: CqlServer, print: (line: string) => void): Promise<void> {
   return withTable(server, async (table) => {
+    const options = importOptions(server.parameters);
     const kinds = await kindsOf(server);
     let rows = 0;
-    for await (const _ of rowsOf(path, table, kinds)) rows += 1;
+    for await (const _ of rowsOf(path, table, kinds, options)) rows += 1;
     const isCounting = table.columns.some(({ type }) => type.kind === 'native' && type.name === 'counter');
     const group = new Map<string, RawStatement>();
     const flush = async (): Promise<void> => {
@@ -29,7 +32,7 @@ export function importCsv(path: string, server: CqlServer, print: (line: string)
       for (const result of results) if (result.status === 'rejected') throw result.reason;
       group.clear();
     };
-    for await (const row of rowsOf(path, table, kinds)) {
+    for await (const row of rowsOf(path, table, kinds, options)) {
       const key = [...row].map(([name, cell]) => (isKey(kinds, name) ? cell?.toString('hex') : '')).join();
       // Of two rows with one key the later one counts.
       if (group.has(key) || group.size === ROWS_IN_FLIGHT) await flush();
@@ -79,13 +82,13 @@ function increment({ name }: CsvTable, row: Row, kinds: Kinds): RawStatement {
   };
 }
 
-async function* rowsOf(path: string, table: CsvTable, kinds: Kinds): AsyncGenerator<Row> {
+async function* rowsOf(path: string, table: CsvTable, kinds: Kinds, options: ImportOptions): AsyncGenerator<Row> {
   let { columns } = table;
   let number = 1;
   try {
-    for await (const record of recordsOf(path)) {
-      if (number === 1 && table.hasHeader) columns = record.map((name) => columnNamed(table, name));
-      else yield rowOf(record, columns, kinds);
+    for await (const record of recordsOf(path, options, columns.length)) {
+      if (number === 1 && (options.hasHeader ?? isHeader(record, table, kinds))) columns = headerOf(record, table);
+      else yield rowOf(record, columns, kinds, options);
       number += 1;
     }
   } catch (cause) {
@@ -98,9 +101,11 @@ async function* rowsOf(path: string, table: CsvTable, kinds: Kinds): AsyncGenera
   }
 }
 
-function rowOf(record: readonly Field[], columns: readonly RawColumn[], kinds: Kinds): Row {
+function rowOf(record: readonly Field[], columns: readonly RawColumn[], kinds: Kinds, options: ImportOptions): Row {
   if (record.length !== columns.length) throw new SyntaxError(`${record.length} fields for ${columns.length} columns`);
-  const cells = columns.map(({ name, type }, at) => [name, cellOf(type, record[at] ?? null)] as const);
+  const cells = columns.map(
+    ({ name, type }, at) => [name, cellOf(type, withoutDayNumber(type, record[at] ?? null, options))] as const,
+  );
   // A partition without rows still has its static columns.
   const ofPartition = (name: string): boolean => ['partition_key', 'static'].includes(kinds.get(name) ?? '');
   const isStatic =
@@ -112,19 +117,51 @@ function rowOf(record: readonly Field[], columns: readonly RawColumn[], kinds: K
   return row;
 }
 
-function columnNamed({ columns }: CsvTable, name: Field): RawColumn {
-  const column = columns.find((candidate) => candidate.name === name?.trim());
-  if (column === undefined) throw new SyntaxError(`the table has no column ${name}`);
-  return column;
+/** As in CQL, a name that is not there as it is written is taken in small letters. */
+function columnNamed({ columns }: CsvTable, field: Field): RawColumn | undefined {
+  const name = field?.trim();
+  return (
+    columns.find((column) => column.name === name) ?? columns.find((column) => column.name === name?.toLowerCase())
+  );
 }
 
-async function* recordsOf(path: string): AsyncGenerator<Field[]> {
-  const reader = new RecordReader();
+/** Without `?header=`: a line of nothing but names of columns, more than one, with all of the key. */
+function isHeader(record: readonly Field[], table: CsvTable, kinds: Kinds): boolean {
+  const names = record.map((field) => columnNamed(table, field)?.name);
+  return (
+    names.length > 1 &&
+    !names.includes(undefined) &&
+    [...kinds.keys()].every((name) => !isKey(kinds, name) || names.includes(name))
+  );
+}
+
+function headerOf(record: readonly Field[], table: CsvTable): RawColumn[] {
+  const columns = record.map((field) => columnNamed(table, field));
+  for (const [at, column] of columns.entries()) {
+    if (column === undefined) throw new SyntaxError(`the table has no column ${record[at] ?? 'without a name'}`);
+    if (columns.indexOf(column) < at) throw new SyntaxError(`the column ${column.name} is named twice`);
+  }
+  return columns as RawColumn[];
+}
+
+async function* recordsOf(path: string, options: ImportOptions, columnCount: number): AsyncGenerator<Field[]> {
+  let reader: RecordReader | undefined;
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   for await (const chunk of createReadStream(path) as AsyncIterable<Buffer>) {
     decoder ??= new TextDecoder(ENCODING_BY_MARK[chunk.toString('hex', 0, 2)] ?? 'utf-8', { fatal: true });
-    yield* reader.read(decoder.decode(chunk, { stream: true }));
+    let text = decoder.decode(chunk, { stream: true });
+    if (reader === undefined) {
+      // Excel's way to name the delimiter.
+      const [line = '', named] = /^sep=([,;|\t])\r?\n/.exec(text) ?? [];
+      text = text.slice(line.length);
+      reader = new RecordReader({
+        delimiter: options.delimiter ?? named ?? delimiterOf(text, columnCount),
+        escape: options.escape,
+      });
+    }
+    yield* reader.read(text);
   }
+  if (reader === undefined) return;
   yield* reader.read(decoder?.decode() ?? '');
   yield* reader.end();
 }

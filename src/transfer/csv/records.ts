@@ -1,6 +1,6 @@
 /**
  * CSV in the dialect of cqlsh's COPY. A backslash escapes the next character, in quotes and outside them; the CSV libraries
- * of npm know it only inside. Doubled quotes, as spreadsheets write them, are read too.
+ * of npm know it only inside. Doubled quotes, as spreadsheets write them, are read too, and so are other delimiters.
  */
 
 /** An empty field is null, and `""` is an empty text. */
@@ -11,40 +11,58 @@ export function recordText(fields: readonly Field[]): string {
   return `${fields.map((field) => (field !== null && /^$|[",\\\r\n\ufeff]/.test(field) ? quoted(field) : field)).join(',')}\r\n`;
 }
 
+export interface Dialect {
+  readonly delimiter: string;
+  /** Undefined: as `backslash`, but one before an ordinary character, where cqlsh writes none, is refused. */
+  readonly escape: 'backslash' | 'none' | undefined;
+}
+
 export class RecordReader {
+  readonly #dialect: Dialect;
   #fields: Field[] = [];
   #field: Field = null;
   #place: 'outside' | 'quoted' | 'after-quote' = 'outside';
   #isEscaped = false;
 
-  /** The records that end in this piece of text. Empty lines are skipped. */
-  read(text: string): Field[][] {
-    const records: Field[][] = [];
-    for (const [token] of text.matchAll(/[^",\\\r\n]+|./gs)) {
+  constructor(dialect: Dialect = { delimiter: ',', escape: undefined }) {
+    this.#dialect = dialect;
+  }
+
+  /** The records that end in this piece of text. Empty lines, and those of delimiters only, are skipped. */
+  *read(text: string): Generator<Field[]> {
+    for (const [token] of text.matchAll(/[^",;|\t\\\r\n]+|./gs)) {
       if (!this.#endsField(token)) continue;
       this.#fields.push(this.#field);
       this.#field = null;
-      if (token === ',') continue;
-      if (this.#fields.length > 1 || this.#fields[0] !== null) records.push(this.#fields);
+      if (token === this.#dialect.delimiter) continue;
+      if (this.#fields.some((field) => field !== null)) yield this.#fields;
       this.#fields = [];
     }
-    return records;
   }
 
   /** The last record, if it has no line end. */
-  end(): Field[][] {
+  end(): Generator<Field[]> {
     if (this.#place === 'quoted' || this.#isEscaped) throw new SyntaxError('the file ends within a field');
     return this.read('\n');
+  }
+
+  #takeEscaped(token: string): void {
+    this.#isEscaped = false;
+    const { delimiter, escape: rule } = this.#dialect;
+    if (rule !== undefined || ['"', '\\', '\r', '\n', delimiter].includes(token)) return;
+    throw new SyntaxError(
+      `the backslash in \\${token.slice(0, 20)} would be dropped; add ?escape=none to the URL to keep backslashes, or ?escape=backslash`,
+    );
   }
 
   #endsField(token: string): boolean {
     const place = this.#place;
     if (place === 'after-quote') this.#place = 'outside';
     let text = token;
-    if (this.#isEscaped) this.#isEscaped = false;
-    else if (token === '\\') [this.#isEscaped, text] = [true, ''];
+    if (this.#isEscaped) this.#takeEscaped(token);
+    else if (token === '\\' && this.#dialect.escape !== 'none') [this.#isEscaped, text] = [true, ''];
     else if (token !== '"') {
-      if (place !== 'quoted' && ',\r\n'.includes(token)) return true;
+      if (place !== 'quoted' && (token === this.#dialect.delimiter || token === '\r' || token === '\n')) return true;
     } else if (place === 'quoted') [this.#place, text] = ['after-quote', ''];
     else if (place === 'after-quote') this.#place = 'quoted';
     else if (this.#field === null) [this.#place, text] = ['quoted', ''];

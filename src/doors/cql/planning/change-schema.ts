@@ -2,10 +2,12 @@
  * Statements on the schema. The leader of the metadata group carries them out; they are answered when every live node can use what they have
  * made. An index or a view over rows that were there before is built in the background: that is waited for too, within reason.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { Statement as Syntax } from '../language/ast.ts';
@@ -74,7 +76,8 @@ async function carryOut(
   }
   if (syntax.kind === 'createFunction') await checkBody(syntax);
   const recordsWriteOrder = syntax.kind === 'createKeyspace' && isFormedForTimestamps(options.router.view());
-  const request: DdlRequest = { type: 'statement', text, keyspace, uuid: randomUUID(), recordsWriteOrder };
+  const keysByValue = hasVersion(options.router.view(), ClusterVersion.v0_3);
+  const request: DdlRequest = { type: 'statement', text, keyspace, uuid: randomUUID(), recordsWriteOrder, keysByValue };
   const change = (await options.catalog.change(CQL_SECTION, request)) as DdlReply;
   if (change === null) return null;
   // The schema is changed by now: what goes wrong here must not look as if it were not.

@@ -1,10 +1,12 @@
 /** Statements from text to result: the part of the door that connections talk to. */
+
 import { randomBytes, randomUUID } from 'node:crypto';
 import { AssertionError } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { defectError } from '../defect.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
@@ -224,7 +226,14 @@ export class Engine implements StatementEngine {
       source,
       plan,
       at,
-      { pageSize, pagingState, key, clock, callsFunctions },
+      {
+        pageSize,
+        pagingState,
+        key,
+        clock,
+        callsFunctions,
+        leadersSearch: hasVersion(router.view(), ClusterVersion.v0_3),
+      },
       sink,
     );
     if (isEstimateTable(plan.table)) this.#withEstimates(plan.reads(at), execution, sink);

@@ -1,4 +1,5 @@
 /** INSERT, UPDATE and DELETE, planned once: at each execution the mutations of the partitions that they name. */
+
 import { invalidRequest } from '../errors.ts';
 import type { Delete, Insert, InsertJson, Modification, Update, Using } from '../language/ast.ts';
 import type { Conditions, RowChange, RowMutation, Slice, Upsert } from '../rows/commands.ts';
@@ -21,6 +22,7 @@ import { keyValue, stampOf, ttlOf } from './column-values.ts';
 import { ConditionPlan } from './conditions.ts';
 import { insertJsonPlan } from './insert-json.ts';
 import type { PrepareContext } from './prepare-context.ts';
+import { withSpelling } from './row-spelling.ts';
 import { Where } from './where/where.ts';
 import { checkWrittenRows } from './where/where-values.ts';
 
@@ -201,20 +203,16 @@ class InsertPlan extends ModificationPlan {
       table,
       this.#partition.map((value, i) => keyValue(table.partitionKey[i] as Column, value, at)),
     );
-    const clustering =
-      this.#clustering === null
-        ? null
-        : clusteringKey(
-            table,
-            this.#clustering.map((value, i) => keyValue(table.clustering[i] as Column, value, at)),
-          ) + this.#leftOut;
+    const values = this.#clustering?.map((value, i) => keyValue(table.clustering[i] as Column, value, at));
+    const clustering = values === undefined ? null : clusteringKey(table, values) + this.#leftOut;
     const changes = this.#changes.upserts(
       clustering,
       at,
       ttlOf(this.ttl, table.defaultTtl_s, at),
       stampOf(this.stamp, at),
     );
-    return [this.planned(place, changes, clustering, at)];
+    const spelled = table.spelling === undefined ? changes : withSpelling(table, values ?? [], changes);
+    return [this.planned(place, spelled, clustering, at)];
   }
 }
 
@@ -325,8 +323,12 @@ class UpdatePlan extends WherePlan {
     const rows = this.#isStatic ? [null] : this.where.rowKeys(at, this.#leftOut);
     const ttl_s = ttlOf(this.ttl, table.defaultTtl_s, at);
     const stamp = stampOf(this.stamp, at);
+    const spelled = table.spelling === undefined ? undefined : this.where.rowValues(at, this.#leftOut);
     return this.places(at).places.map((place) => {
-      const changes = rows.flatMap((clustering) => this.#changes.upserts(clustering, at, ttl_s, stamp));
+      const changes = rows.flatMap((clustering) => {
+        const upserts = this.#changes.upserts(clustering, at, ttl_s, stamp);
+        return spelled === undefined ? upserts : withSpelling(table, spelled.get(clustering ?? '') ?? [], upserts);
+      });
       return this.planned(place, changes, rows[0] ?? null, at);
     });
   }

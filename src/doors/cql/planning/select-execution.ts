@@ -1,8 +1,10 @@
 /** One execution of a SELECT: pages of rows, made into the rows of the result. */
+
 import type { Clock } from '../../../base/clock.ts';
 import { CqlError } from '../errors.ts';
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { RowPage, RowRead } from '../rows/commands.ts';
+import { NearestRows } from '../rows/nearest-rows.ts';
 import type { ResultSink } from '../session/engine.ts';
 import { compareValues } from '../types/compare.ts';
 import type { Cell } from '../types/composite.ts';
@@ -31,6 +33,8 @@ export interface SelectOptions {
   readonly clock: Pick<Clock, 'endOfTurn' | 'monotonic_ms'>;
   /** The statement calls functions of users. */
   readonly callsFunctions: boolean;
+  /** All nodes know `RowRead.nearest`. Otherwise all rows of a vector search are read. */
+  readonly leadersSearch?: boolean;
 }
 
 /** What one page of the reads has given. */
@@ -66,6 +70,7 @@ export class SelectExecution {
   #gathered = 0;
   // Keys and values of rows that are put in order.
   readonly #sorted: { readonly keys: readonly Cell[]; readonly values: readonly Cell[] }[] = [];
+  readonly #nearest: NearestRows | undefined;
   #plain: Buffer[] = [];
   #plainRows = 0;
 
@@ -77,7 +82,10 @@ export class SelectExecution {
     this.#options = options;
     this.#sink = sink;
     this.#left = plan.limit(at);
-    this.#reads = plan.reads(at);
+    const nearest = plan.search?.nearest(at, this.#left);
+    this.#nearest = nearest && new NearestRows(nearest);
+    const reads = plan.reads(at);
+    this.#reads = nearest !== undefined && options.leadersSearch ? reads.map((read) => ({ ...read, nearest })) : reads;
   }
 
   start(): void {
@@ -98,7 +106,11 @@ export class SelectExecution {
   /** One page: rows that are put in order, aggregates of all rows, and groups whose position cannot be told. */
   get #isWhole(): boolean {
     const { order, isGathered, groupBy, table } = this.#plan;
-    return order.length > 0 || (isGathered && (groupBy.length === 0 || !hasDerivableKeys(table)));
+    return (
+      order.length > 0 ||
+      this.#nearest !== undefined ||
+      (isGathered && (groupBy.length === 0 || !hasDerivableKeys(table)))
+    );
   }
 
   /** The most rows that this page of the result may have. */
@@ -161,6 +173,8 @@ export class SelectExecution {
   #rowVisitor(): () => void {
     const { isGathered, selection } = this.#plan;
     const at = this.#at;
+    const nearest = this.#nearest;
+    if (nearest !== undefined) return () => this.#addIfNear(nearest);
     if (!isGathered) {
       if (this.#isWhole) return () => this.#addToSorted(selection.values(at), at.cells);
       return () => this.#writer.row(selection.values(at));
@@ -227,6 +241,14 @@ export class SelectExecution {
     const { order, selection } = this.#plan;
     const keys = order.map(({ column }) => copy(cells[selection.placeOf(column)] ?? null));
     this.#sorted.push({ keys, values: values.map(copy) });
+  }
+
+  #addIfNear(nearest: NearestRows): void {
+    const { selection } = this.#plan;
+    const place = nearest.admit(this.#at.cells[selection.placeOf(nearest.column)] ?? null);
+    if (place === undefined) return;
+    this.#sorted.splice(place, 0, { keys: [], values: selection.values(this.#at).map(copy) });
+    if (this.#sorted.length > this.#left) this.#sorted.pop();
   }
 
   #finish(next: PagePosition | null): void {

@@ -1,4 +1,5 @@
 /** SELECT, planned once: at each execution the row reads whose rows, in their order, make the result. */
+
 import { invalidRequest } from '../errors.ts';
 import type { Ordering, Select } from '../language/ast.ts';
 import type { RowRead } from '../rows/commands.ts';
@@ -12,6 +13,7 @@ import type { Evaluable, Evaluation } from '../types/value.ts';
 import { limitOf } from './column-values.ts';
 import type { PrepareContext } from './prepare-context.ts';
 import { Selection } from './selection.ts';
+import { VectorSearch } from './vector-search.ts';
 import { Where } from './where/where.ts';
 import { isWithin } from './where/where-values.ts';
 
@@ -27,6 +29,8 @@ export class SelectPlan {
   readonly groupBy: readonly Column[];
   /** Rows of several partitions are put in order here. */
   readonly order: readonly { readonly column: Column; readonly isDescending: boolean }[];
+  readonly search: VectorSearch | undefined;
+  readonly #allowsFiltering: boolean;
   readonly #limit: Evaluable | null;
   readonly #partitionLimit: Evaluable | null;
   readonly #reversed: boolean;
@@ -40,14 +44,20 @@ export class SelectPlan {
       allowFiltering: statement.allowFiltering,
     });
     this.groupBy = groupColumns(statement, table, this.where);
-    const { reversed, order } = this.#ordering(statement.orderBy);
+    this.search = VectorSearch.of(statement, table, context);
+    this.#allowsFiltering = statement.allowFiltering;
+    const { reversed, order } = this.#ordering(this.search === undefined ? statement.orderBy : []);
     this.#reversed = reversed;
     this.order = order;
     this.#distinct = statement.isDistinct;
 
     // A page of groups ends behind a row, which its key names.
     const key = this.groupBy.length === 0 ? [] : [...table.partitionKey, ...table.clustering];
-    const extra = [...key, ...order.map(({ column }) => column)];
+    const extra = [
+      ...key,
+      ...order.map(({ column }) => column),
+      ...(this.search === undefined ? [] : [this.search.column]),
+    ];
     this.selection = new Selection(table, statement.selectors, statement.isJson, extra, context);
     if (this.#distinct) checkDistinct(this.selection.selected, table, this.where, this.groupBy);
     this.#limit =
@@ -60,6 +70,8 @@ export class SelectPlan {
       throw invalidRequest('PER PARTITION LIMIT is not allowed with SELECT DISTINCT queries');
     if (this.#partitionLimit !== null && this.selection.isAggregate && this.groupBy.length === 0)
       throw invalidRequest('PER PARTITION LIMIT is not allowed with aggregate queries.');
+    if (this.search !== undefined && (this.isGathered || this.#distinct || this.#partitionLimit !== null))
+      throw invalidRequest('ANN ordering is not supported with aggregates, GROUP BY, DISTINCT or PER PARTITION LIMIT');
   }
 
   /** Each row of the result is made of a group of rows, or of all. */
@@ -70,6 +82,8 @@ export class SelectPlan {
   /** Clients are told of reads that grow with the table. */
   get warning(): string | undefined {
     if ((this.table.view?.unbuilt.length ?? 0) > 0) return 'The view is still being built, and may lack rows';
+    if (this.where.filtersAllRows && !this.#allowsFiltering && this.search === undefined)
+      return 'The query reads the whole table: an index finds rows only by =, CONTAINS and CONTAINS KEY';
     if (!this.isGathered) return undefined;
     if (!this.where.looksAtPartitionKey) return 'Aggregation query used without partition key';
     if (this.where.hasPartitionIn) return 'Aggregation query used on multiple partition keys (IN restriction)';
@@ -127,7 +141,6 @@ export class SelectPlan {
   #ordering(orderings: readonly Ordering[]): { reversed: boolean; order: SelectPlan['order'] } {
     const { table, where } = this;
     if (orderings.length === 0) return { reversed: false, order: [] };
-    if (orderings.some(({ annOf }) => annOf !== undefined)) throw invalidRequest('ANN ordering is not supported');
     if (where.index !== null)
       throw invalidRequest('ORDER BY with 2ndary indexes is not supported, except for ANN queries.');
     if (!where.hasPartition)

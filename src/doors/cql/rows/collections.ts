@@ -1,13 +1,17 @@
 /** Changes of collections and user types that are not frozen: each element has a key and a write time of its own. */
+
 import { assert } from '../../../base/assert.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Column } from '../schema/model.ts';
+import type { DataType } from '../types/data-type.ts';
+import { plainSpelling } from '../types/decimal-scales.ts';
 import { encodeKeyPart } from '../types/key-format.ts';
 import type { CollectionChange, PutElements, Stamp } from './commands.ts';
 import { boundedPart, elementPrefix } from './layout.ts';
 import { findValues, freePlace, type ListPlaces, placeKey } from './list-places.ts';
 import { elementEnd_ms, elementStamp, elementValue, encodeElement, isElementExplicit } from './row-value.ts';
+import { storedSpellings } from './stored-spellings.ts';
 import type { WriteTime } from './write-rules.ts';
 
 export class CollectionWriter {
@@ -39,7 +43,7 @@ export class CollectionWriter {
         this.#putAll(column, change);
         return;
       case 'remove':
-        for (const key of change.keys) this.#remove(this.#elementKey(column, key));
+        for (const part of change.keys) for (const key of this.#elementKeys(column, part)) this.#remove(key);
         return;
       case 'append':
       case 'prepend':
@@ -65,19 +69,16 @@ export class CollectionWriter {
     }
     for (let i = 0; i < keys.length; i += 1) {
       const part = keys[i] as Buffer;
-      const key = this.#elementKey(column, part);
-      if (kind === 'set') {
-        this.#put(key, [part]);
-        continue;
+      const value = kind === 'set' ? part : (values[i] ?? null);
+      for (const key of this.#elementKeys(column, part)) {
+        if (value !== null) this.#put(key, kind === 'map' ? [part, value] : [value]);
+        else if (!replace) this.#remove(key);
       }
-      const value = values[i] ?? null;
-      if (value !== null) this.#put(key, kind === 'map' ? [part, value] : [value]);
-      else if (!replace) this.#remove(key);
     }
   }
 
-  #elementKey(column: Column, part: Buffer): ByteKey {
-    return this.#row + elementName(column, part);
+  #elementKeys(column: Column, part: Buffer): ByteKey[] {
+    return elementKeys(this.#open(), this.#row, column, part);
   }
 
   #add(column: Column, values: readonly Buffer[], atEnd: boolean): void {
@@ -141,10 +142,21 @@ export class CollectionWriter {
   }
 }
 
-/** The key of an element of a set or a map, or of a field, within its row. */
-export function elementName({ id, type }: Column, part: Buffer): ByteKey {
+/** What tombstones call an element of a set or a map, or a field, within its row: the same for equal values. */
+export function elementName(column: Column, part: Buffer): ByteKey {
   // The position of a field is its key as it is.
-  if (type.kind === 'udt') return elementPrefix(id) + part.latin1Slice();
+  if (column.type.kind === 'udt') return elementPrefix(column.id) + part.latin1Slice();
+  const type = keyType(column);
+  return elementPrefix(column.id) + boundedPart(encodeKeyPart(type, plainSpelling(type, part)));
+}
+
+/** Where it is stored, or is to be. Several only where a release before 0.3 has stored equal decimals twice. */
+export function elementKeys(transaction: Transaction, row: ByteKey, column: Column, part: Buffer): ByteKey[] {
+  if (column.type.kind === 'udt') return [row + elementName(column, part)];
+  return storedSpellings(transaction, row + elementPrefix(column.id), keyType(column), part);
+}
+
+function keyType({ type }: Column): DataType {
   assert(type.kind === 'map' || type.kind === 'set', 'elements with keys are those of maps and sets');
-  return elementPrefix(id) + boundedPart(encodeKeyPart(type.kind === 'map' ? type.key : type.element, part));
+  return type.kind === 'map' ? type.key : type.element;
 }

@@ -9,7 +9,9 @@
  *
  * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`.
  */
+
 import type { Column, Index, Table } from '../schema/model.ts';
+import { SIMILARITIES } from '../types/similarity.ts';
 import { CodecError, CommandReader, CommandWriter } from './byte-codec.ts';
 import type {
   BatchName,
@@ -17,6 +19,7 @@ import type {
   CollectionChange,
   Conditions,
   IndexSource,
+  Nearest,
   Operator,
   Parcel,
   PartitionSource,
@@ -183,11 +186,26 @@ function putRead(read: RowRead): void {
   if (read.slices !== null) putAll(read.slices, putSlice);
   putAll(read.filter, putPredicate);
   putProjection(read.projection);
-  writer.u8((read.reversed ? 1 : 0) | (read.staticOnly ? 2 : 0));
+  writer.u8((read.reversed ? 1 : 0) | (read.staticOnly ? 2 : 0) | (read.nearest === undefined ? 0 : 4));
   writer.u32(Math.min(read.limit, LIMIT_MAX));
   writer.u32(Math.min(read.perPartitionLimit, LIMIT_MAX));
   writer.bool(read.after !== null);
   if (read.after !== null) putPosition(read.after);
+  if (read.nearest !== undefined) putNearest(read.nearest);
+}
+
+/** From cluster version 3 on. */
+function putNearest({ column, vector, similarity, count }: Nearest): void {
+  putColumn(column);
+  writer.cell(vector);
+  writer.u8(SIMILARITIES.indexOf(similarity));
+  writer.u32(count);
+}
+
+function takeNearest(reader: CommandReader, table: Table): Nearest {
+  const [column, vector, similarity] = [takeColumn(reader, table), reader.value(), SIMILARITIES[reader.u8()]];
+  if (vector === null || similarity === undefined) throw new CodecError('a vector search is incomplete');
+  return { column, vector, similarity, count: reader.u32() };
 }
 
 function takeRead(reader: CommandReader, tables: TableSource): RowRead {
@@ -209,6 +227,7 @@ function takeRead(reader: CommandReader, tables: TableSource): RowRead {
     limit: reader.u32(),
     perPartitionLimit: reader.u32(),
     after: reader.bool() ? takePosition(reader) : null,
+    ...((flags & 4) === 0 ? {} : { nearest: takeNearest(reader, table) }),
   };
 }
 
@@ -506,7 +525,7 @@ function takeColumn(reader: CommandReader, table: Table): Column {
   let column: Column | undefined;
   if (number >= CLUSTERING) column = table.clustering[number - CLUSTERING];
   else if (number >= PARTITION_KEY) column = table.partitionKey[number - PARTITION_KEY];
-  else column = table.byId.get(number);
+  else column = number === table.spelling?.id ? table.spelling : table.byId.get(number);
   if (column === undefined) throw new CodecError('a column is gone');
   return column;
 }

@@ -5,9 +5,11 @@
  * A plan makes what is the same for every execution once (tables, columns, projections) and only the rest anew.
  * On their way to another node commands are bytes (`command-codec.ts`): a table is its space there and a column its id.
  */
+
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Column, Index, Table } from '../schema/model.ts';
 import type { Cell } from '../types/composite.ts';
+import type { Similarity } from '../types/similarity.ts';
 import type { Projection } from './projection.ts';
 
 /** A write time in microseconds; a bigint only where a number would not be exact. JavaScript compares the two exactly. */
@@ -38,6 +40,16 @@ export interface RowRead {
   readonly perPartitionLimit: number;
   /** Goes on after this row; null from the beginning. */
   readonly after: Position | null;
+  /** Rows may be left out that are not among the nearest. Those that are given stay in the order of their keys. */
+  readonly nearest?: Nearest;
+}
+
+/** The `count` rows whose vectors in `column` are most similar to `vector`. */
+export interface Nearest {
+  readonly column: Column;
+  readonly vector: Buffer;
+  readonly similarity: Similarity;
+  readonly count: number;
 }
 
 export interface PartitionSource {

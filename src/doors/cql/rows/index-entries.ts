@@ -9,7 +9,9 @@
  * In an index on a column of the partition key, a partition with static columns has one more entry, since it may have no rows: that of a row
  * without clustering, which is not there. The first version, which does not write it, passes it over.
  */
+
 import type { ByteKey } from '../../../storage/ordered-store.ts';
+import type { Transaction } from '../../../tablet/operation.ts';
 import { indexedType } from '../schema/index-kinds.ts';
 import type { Column, Index, Table } from '../schema/model.ts';
 import { packFields, splitCollection } from '../types/composite.ts';
@@ -19,6 +21,7 @@ import { foldText } from '../types/text-folding.ts';
 import type { Predicate } from './commands.ts';
 import { boundedPart, ROW_AREA, rowKey, SPACE_BYTES, STATIC_AREA, spaceBytes } from './layout.ts';
 import type { RowView } from './row-view.ts';
+import { storedSpellings } from './stored-spellings.ts';
 import { tabletHead } from './tablet-keys.ts';
 
 /** Entries by key. */
@@ -29,7 +32,7 @@ export function addEntries(view: RowView, key: ByteKey | null, slotFirst: number
   const { table } = view;
   for (const index of table.indexes) {
     const column = table.byName.get(index.column);
-    if (column === undefined || !isIndexed(view, column, key === null)) continue;
+    if (column === undefined || view.skipped.has(column.id) || !isIndexed(view, column, key === null)) continue;
     const row = key ?? (column.kind === 'static' ? rowKey(view.partition, null) : view.partition + ROW_AREA);
     for (const part of indexedParts(view, index, column)) {
       const head = tabletHead(index.space, slotFirst) + part;
@@ -45,11 +48,16 @@ function isIndexed(view: RowView, { kind }: Column, isStatic: boolean): boolean 
 }
 
 /** What is before the rows' keys in the entries that `predicate` asks for. */
-export function entriesHead(index: Index, predicate: Predicate, slotFirst: number): ByteKey {
+export function entriesHeads(
+  transaction: Transaction,
+  index: Index,
+  predicate: Predicate,
+  slotFirst: number,
+): ByteKey[] {
   const { column, element } = predicate;
   const value = foldText(predicate.values[0] as Buffer, index.folding);
   const indexed = element === null ? value : packFields([element, value]);
-  return tabletHead(index.space, slotFirst) + boundedPart(encodeKeyPart(indexedType(column.type, index), indexed));
+  return storedSpellings(transaction, tabletHead(index.space, slotFirst), indexedType(column.type, index), indexed);
 }
 
 /** What the keys of the entry's row begin with. */

@@ -7,13 +7,15 @@
  * and behind either: 10 the row's own value | 20 column u16 element: an element of a collection, or a field of a user type that is
  * not frozen. Parts of keys end by themselves (types/key-format.ts), so all keys of a row stand together, its own value first.
  */
+
 import { createHash } from 'node:crypto';
 import { unreachable } from '../../../base/assert.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { invalidRequest } from '../errors.ts';
 import type { Column, Table } from '../schema/model.ts';
-import type { Cell } from '../types/composite.ts';
+import { type Cell, packFields } from '../types/composite.ts';
 import type { DataType } from '../types/data-type.ts';
+import { plainSpelling } from '../types/decimal-scales.ts';
 import { encodeKeyPart, invert, KeyReader } from '../types/key-format.ts';
 import { olderForms } from '../types/older-types.ts';
 import { slotOfToken, type Token, tokenFromBigInt, tokenOf } from '../types/token.ts';
@@ -121,7 +123,7 @@ const GIVEN = '\x01';
 /** The part of a key for the value of a clustering column. */
 export function clusteringPart(column: Column, value: Cell): string {
   if (value === null) return LEFT_OUT;
-  const part = encodeKeyPart(column.type, value);
+  const part = encodeKeyPart(column.type, column.isKeyedByValue ? plainSpelling(column.type, value) : value);
   const ordered = column.isDescending ? invert(part) : part;
   return column.isOptional ? GIVEN + ordered : ordered;
 }
@@ -131,6 +133,13 @@ export function clusteringKey(table: Table, values: readonly Cell[]): ByteKey {
   let key = '';
   for (let i = 0; i < values.length; i += 1) key += clusteringPart(table.clustering[i] as Column, values[i] as Cell);
   return key;
+}
+
+/** The cell `Table.spelling` of a row with this clustering; undefined when its key says it all. */
+export function spellingOf({ spelling, clustering }: Table, values: readonly Buffer[]): Buffer | undefined {
+  const isPlain = (value: Buffer, at: number): boolean =>
+    plainSpelling((clustering[at] as Column).type, value).equals(value);
+  return spelling === undefined || values.every(isPlain) ? undefined : packFields(values);
 }
 
 /** What a row's keys begin with. */

@@ -5,7 +5,7 @@
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { elementName } from './collections.ts';
+import { elementKeys } from './collections.ts';
 import type { CollectionChange, RowWrite, Stamp, Upsert } from './commands.ts';
 import { deletedKeys } from './delete.ts';
 import { elementPrefix, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
@@ -65,8 +65,8 @@ function newestElement(transaction: Transaction, row: ByteKey, change: Collectio
   if (change.kind !== 'remove' && (change.kind !== 'put' || change.replace))
     return newestWithin(transaction, row + elementPrefix(column.id), row + elementPrefix(column.id + 1));
   let newest: Stamp = NO_STAMP;
-  for (const key of change.keys) {
-    const element = transaction.get(row + elementName(column, key));
+  for (const key of change.keys.flatMap((part) => elementKeys(transaction, row, column, part))) {
+    const element = transaction.get(key);
     if (element !== undefined) newest = later(newest, elementStamp(element));
   }
   return newest;

@@ -4,12 +4,13 @@
  *
  * Whether there are more rows is known by meeting the next one, not by having given out as many as were asked for.
  */
+
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { IndexSource, PartitionSource, Position, RowPage, RowRead, Slice, TokenSource } from './commands.ts';
-import { entriesHead, rowOfEntry } from './index-entries.ts';
+import { entriesHeads, rowOfEntry } from './index-entries.ts';
 import {
   compareRows,
   headOfToken,
@@ -23,6 +24,7 @@ import {
   spaceBytes,
 } from './layout.ts';
 import { loadRow, loadStatics } from './load-row.ts';
+import { NearestRows } from './nearest-rows.ts';
 import { PageWriter } from './page-writer.ts';
 import { matches, passes } from './predicates.ts';
 import { collectionsAmong } from './projection.ts';
@@ -93,6 +95,7 @@ class RowReader {
   readonly #read: RowRead;
   readonly #slotFirst: number;
   readonly #needsStatics: boolean;
+  readonly #nearest: NearestRows | undefined;
   #looked = 0;
   #more = false;
   /** The row that was looked at last. */
@@ -115,6 +118,7 @@ class RowReader {
     this.#read = read;
     this.#slotFirst = slotFirst;
     this.#needsStatics = needsStatics(read);
+    this.#nearest = read.nearest && new NearestRows(read.nearest);
   }
 
   run(): RowPage {
@@ -300,12 +304,18 @@ class RowReader {
     this.#isOpen = false;
     if (view.exists) {
       this.#hasRows = true;
-      if (this.#isInSlices() && passes(view, this.#read.filter)) {
+      if (this.#isInSlices() && passes(view, this.#read.filter) && this.#isNearEnough()) {
         view.write(this.#read.projection, page);
         this.#partitionRows += 1;
       }
     }
     this.#noteLast(view.key);
+  }
+
+  #isNearEnough(): boolean {
+    if (this.#nearest === undefined) return true;
+    this.#looked += this.#nearest.costInKeys;
+    return this.#nearest.admit(view.value(this.#nearest.column)) !== undefined;
   }
 
   #noteLast(key: ByteKey): void {
@@ -342,10 +352,10 @@ class RowReader {
   #readIndex(source: IndexSource, afterKey: ByteKey | null): void {
     const { table } = this.#read;
     const isStatic = source.predicate.column.kind === 'static';
-    const head = entriesHead(source.index, source.predicate, this.#slotFirst);
+    const heads = entriesHeads(this.#transaction, source.index, source.predicate, this.#slotFirst);
     const { partition } = source;
-    let lo = head + (partition ?? headOfToken(table.space, source.first)).slice(SPACE_BYTES);
-    const hi = head + afterPrefix(partition ?? headOfToken(table.space, source.last)).slice(SPACE_BYTES);
+    let lo = (partition ?? headOfToken(table.space, source.first)).slice(SPACE_BYTES);
+    const hi = afterPrefix(partition ?? headOfToken(table.space, source.last)).slice(SPACE_BYTES);
     if (afterKey !== null) {
       const begun = afterKey.slice(0, partitionEnd(table, afterKey));
       this.#enterPartition(begun, true);
@@ -354,17 +364,11 @@ class RowReader {
         this.#readIndexed(source, rowKey(begun, null), afterKey);
         if (this.#more) return;
       }
-      const resumed = `${head}${(isStatic ? rowKey(begun, null) : afterKey).slice(SPACE_BYTES)}\x00`;
+      const resumed = `${(isStatic ? rowKey(begun, null) : afterKey).slice(SPACE_BYTES)}\x00`;
       if (resumed > lo) lo = resumed;
     }
     while (lo < hi) {
-      const rows: ByteKey[] = [];
-      let lastEntry = '';
-      this.#transaction.scan(lo, hi, false, (entry, value) => {
-        rows.push(rowOfEntry(table, entry, value));
-        lastEntry = entry;
-        return rows.length < ENTRIES_AT_A_TIME;
-      });
+      const rows = this.#indexedRows(heads, lo, hi);
       for (const row of rows) {
         if (this.#mustStop()) return;
         this.#readIndexed(source, row, null);
@@ -374,8 +378,23 @@ class RowReader {
         this.#endPartition();
         return;
       }
-      lo = `${lastEntry}\x00`;
+      lo = `${(rows.at(-1) as ByteKey).slice(SPACE_BYTES)}\x00`;
     }
+  }
+
+  /** The next rows that have an entry behind one of `heads`, in their order. */
+  #indexedRows(heads: readonly ByteKey[], lo: ByteKey, hi: ByteKey): ByteKey[] {
+    const rows: ByteKey[] = [];
+    for (const head of heads) {
+      const enough = rows.length + ENTRIES_AT_A_TIME;
+      this.#transaction.scan(
+        head + lo,
+        head + hi,
+        false,
+        (entry, value) => rows.push(rowOfEntry(this.#read.table, entry, value)) < enough,
+      );
+    }
+    return heads.length === 1 ? rows : [...new Set(rows)].sort().slice(0, ENTRIES_AT_A_TIME);
   }
 
   #readIndexed({ predicate }: IndexSource, row: ByteKey, afterKey: ByteKey | null): void {

@@ -2,15 +2,25 @@
  * One row while it is looked at: its key, its value and elements, and the static row of its partition. Reads, conditions and indexes see
  * rows through it. Used again and again: what it gives are views, good until it moves on.
  */
+
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Column, Table } from '../schema/model.ts';
-import type { Cell } from '../types/composite.ts';
+import { compareValues } from '../types/compare.ts';
+import { type Cell, splitFields } from '../types/composite.ts';
 import { isMultiCell, type UserDataType } from '../types/data-type.ts';
+import { hasDecimals } from '../types/decimal-scales.ts';
 import type { Stamp } from './commands.ts';
-import { clusteringValues, partitionValues } from './layout.ts';
+import { clusteringValues, PART_BYTES_MAX, partitionValues } from './layout.ts';
 import { PageWriter } from './page-writer.ts';
 import { type Item, ItemKind, type Projection } from './projection.ts';
-import { ELEMENT_HEADER_BYTES, elementEnd_ms, elementStamp, isElementLive, StoredRow } from './row-value.ts';
+import {
+  ELEMENT_HEADER_BYTES,
+  elementEnd_ms,
+  elementMapKey,
+  elementStamp,
+  isElementLive,
+  StoredRow,
+} from './row-value.ts';
 
 /** The elements of a row's collections, in the order of keys. */
 export class ElementList {
@@ -48,6 +58,7 @@ export class ElementList {
   }
 }
 
+export const NO_COLUMNS: ReadonlySet<number> = new Set();
 const NO_ELEMENTS = new ElementList();
 
 function swap<T>(list: T[], a: number, b: number): void {
@@ -72,8 +83,11 @@ export class RowView {
   readonly #assembled = new PageWriter();
   /** Ids of the columns whose elements are looked at. */
   collections: readonly number[] = [];
+  /** Ids of collections that are left out of entries for indexes and views. */
+  skipped = NO_COLUMNS;
 
-  begin(table: Table, now_ms: number, collections: readonly number[]): void {
+  begin(table: Table, now_ms: number, collections: readonly number[], skipped = NO_COLUMNS): void {
+    this.skipped = skipped;
     this.#table = table;
     this.collections = collections;
     this.#now_ms = now_ms;
@@ -153,8 +167,15 @@ export class RowView {
   }
 
   get clusteringValues(): readonly Cell[] {
-    this.#clusteringValues ??= clusteringValues(this.table, this.#key, this.#partition.length + 1);
+    this.#clusteringValues ??=
+      this.#spelledClustering() ?? clusteringValues(this.table, this.#key, this.#partition.length + 1);
     return this.#clusteringValues;
+  }
+
+  #spelledClustering(): Cell[] | undefined {
+    const { spelling, clustering } = this.table;
+    const cell = spelling === undefined ? -1 : this.row.find(spelling.id);
+    return cell < 0 ? undefined : splitFields(this.row.value(cell), clustering.length);
   }
 
   #valueIn(row: StoredRow, elements: ElementList, column: Column): Cell {
@@ -232,7 +253,7 @@ export function isSeen(column: Column | undefined, stamp: Stamp): boolean {
 
 /** Anything but a marker. Cells of columns that were dropped do not count. */
 function hasLive(table: Table, row: StoredRow, elements: ElementList, now_ms: number): boolean {
-  if (table.dropped.length === 0) {
+  if (table.dropped.length === 0 && table.spelling === undefined) {
     if (row.hasLiveCell(now_ms)) return true;
   } else {
     for (let i = 0; i < row.cellCount; i += 1) {
@@ -283,15 +304,29 @@ function writeElements(
   const { id } = column;
   const start = page.size;
   const countPlace = page.reserveInt();
-  let count = 0;
+  const live: Buffer[] = [];
+  let hasHashedKeys = false;
   for (let i = elements.first(id); i < elements.count && elements.columns[i] === id; i += 1) {
     const value = elements.values[i] as Buffer;
     if (!isElementLive(value, now_ms) || !isSeen(column, elementStamp(value))) continue;
-    count += 1;
-    writeElement(page, value, what, now_ms);
+    hasHashedKeys ||= (elements.keys[i] as string).length >= PART_BYTES_MAX;
+    live.push(value);
   }
-  if (count === 0) page.size = start;
-  else page.setInt(countPlace, count);
+  const ordered = inOrderOfValues(column, live, hasHashedKeys);
+  for (const value of ordered) writeElement(page, value, what, now_ms);
+  if (ordered.length === 0) page.size = start;
+  else page.setInt(countPlace, ordered.length);
+}
+
+/** Keys that end in a hash, or hold the scale of a decimal, are in another order. Of equal elements the later write counts. */
+function inOrderOfValues({ type }: Column, elements: Buffer[], hasHashedKeys: boolean): Buffer[] {
+  const keyType = type.kind === 'map' ? type.key : type.kind === 'set' ? type.element : undefined;
+  if (keyType === undefined || !(hasHashedKeys || hasDecimals(keyType))) return elements;
+  // The element of a set stands where the key of a map does.
+  const compare = (a: Buffer, b: Buffer): number => compareValues(keyType, elementMapKey(a), elementMapKey(b));
+  return elements
+    .sort((a, b) => compare(a, b) || (elementStamp(a) > elementStamp(b) ? -1 : 1))
+    .filter((element, at) => at === 0 || compare(elements[at - 1] as Buffer, element) !== 0);
 }
 
 function writeFields(

@@ -18,6 +18,7 @@ import {
   placeOfValues,
   ROW_VALUE,
   rowKey,
+  spellingOf,
 } from './layout.ts';
 import { compares } from './predicates.ts';
 import { elementEnd_ms, elementStamp, RowEncoder } from './row-value.ts';
@@ -27,11 +28,13 @@ const encoder = new RowEncoder();
 
 /** Adds what `row`, with all of its elements, is in the view: first the value, then the elements. */
 export function addViewRow(row: RowView, table: View, into: Entries): void {
-  const key =
-    row.exists && table.view.filter.every((restriction) => isMet(row, restriction)) ? keyIn(table, row) : null;
-  if (key === null) return;
+  const place =
+    row.exists && table.view.filter.every((restriction) => isMet(row, restriction)) ? placeIn(table, row) : null;
+  if (place === null) return;
+  const { key, spelling } = place;
   // With all columns also those that this node has not heard of yet.
-  const isKept = (id: number): boolean => table.byId.has(id) || (table.view.hasAllColumns && !row.table.byId.has(id));
+  const isKept = (id: number): boolean =>
+    table.byId.has(id) || (table.view.hasAllColumns && !row.table.byId.has(id) && id !== row.table.spelling?.id);
   const { row: stored, elements } = row;
   encoder.begin();
   encoder.marker = encoder.time(0, false, endOf(row, table));
@@ -40,10 +43,12 @@ export function addViewRow(row: RowView, table: View, into: Entries): void {
     const at = stored.times[i] as number;
     encoder.copy(stored, i, encoder.time(stored.stamps[at] as Stamp, false, stored.ends_ms[at] as number));
   }
+  if (spelling !== undefined) encoder.cell((table.spelling as Column).id, encoder.time(0, false, 0), spelling);
   into.set(key + ROW_VALUE, encoder.finish(stored.mayHaveElements, 0));
   for (let i = 0; i < elements.count; i += 1) {
     const id = elements.columns[i] as number;
-    if (isKept(id)) into.set(key + elementPrefix(id) + elements.keys[i], elements.values[i] as Buffer);
+    if (isKept(id) && !row.skipped.has(id))
+      into.set(key + elementPrefix(id) + elements.keys[i], elements.values[i] as Buffer);
   }
 }
 
@@ -57,17 +62,29 @@ export function checkViewKeys(base: Table, { columns, values }: Upsert): void {
 }
 
 /** The column that is in the view's key and not in that of the base. */
-function addedToKey(base: Table, view: View): Column | undefined {
+export function addedToKey(base: Table, view: View): Column | undefined {
   return base.regulars.find(({ name }) => view.byName.get(name)?.id === -1);
 }
 
 /** Null when a part of it is null, or when it is too long, which only values from before the view can be. */
-function keyIn(view: View, row: RowView): ByteKey | null {
+function placeIn(view: View, row: RowView): { key: ByteKey; spelling: Buffer | undefined } | null {
   const values = [...view.partitionKey, ...view.clustering].map(({ name }) => row.value(columnOf(row.table, name)));
   if (!values.every((value) => value !== null)) return null;
   if (values.some(({ length }) => length > CLUSTERING_BYTES_MAX)) return null;
   const clustering = values.splice(view.partitionKey.length);
-  return rowKey(placeOfValues(view, values).prefix, clusteringKey(view, clustering));
+  const key = rowKey(placeOfValues(view, values).prefix, clusteringKey(view, clustering));
+  return { key, spelling: spellingOf(view, clustering) };
+}
+
+/** Whether elements may decide when the row leaves a view: nothing else of it lives for ever. */
+export function mayEndWithElements({ row, table }: RowView): boolean {
+  if (!row.mayHaveElements || (row.marker >= 0 && row.ends_ms[row.marker] === 0)) return false;
+  for (let i = 0; i < row.cellCount; i += 1) {
+    const at = row.times[i] as number;
+    if (row.ends_ms[at] === 0 && isSeen(table.byId.get(row.columns[i] as number), row.stamps[at] as Stamp))
+      return false;
+  }
+  return table.views.some((view) => addedToKey(table, view) === undefined);
 }
 
 /** When the row leaves the view; 0: never. */

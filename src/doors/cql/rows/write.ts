@@ -16,7 +16,7 @@ import {
 } from './commands.ts';
 import { unmetConditions } from './conditions.ts';
 import { deleteRows } from './delete.ts';
-import { hasEntries, IndexKeeper } from './index-keeper.ts';
+import { hasEntries, IndexKeeper, unchangedCollections } from './index-keeper.ts';
 import { CLUSTERING_BYTES_MAX, keyTooLong, rowKey } from './layout.ts';
 import { leaderStamp } from './leader-stamp.ts';
 import { hasListEdits, listEditsFirst } from './list-edits.ts';
@@ -185,7 +185,12 @@ function change(
     return;
   }
   place.key = rowKey(partition, each.clustering);
-  const before = hasEntries(place.table) ? keeper.entriesOf(transaction, place, partition) : null;
+  if (!hasEntries(place.table)) {
+    upsertRow(transaction, place, each, places);
+    return;
+  }
+  const skipped = unchangedCollections(transaction, place, each);
+  const before = keeper.entriesOf(transaction, place, partition, skipped);
   upsertRow(transaction, place, each, places);
-  if (before !== null) keeper.replace(transaction, place, partition, before);
+  keeper.replace(transaction, place, partition, before, skipped);
 }

@@ -6,7 +6,7 @@ import { type DataType, isCollection, isMultiCell, quotedName } from '../types/d
 import { checkCompactIndex } from './compact-storage.ts';
 import { keyspaceNameOf, keyspaceOfName, sweepSpace } from './ddl-keyspaces.ts';
 import { newSpace } from './ddl-tables.ts';
-import { foldingOf, indexedType, isAttachedClass, isSasiClass, sasiFolding } from './index-kinds.ts';
+import { foldingOf, indexedType, isAttachedClass, isSasiClass, sasiFolding, similarityOf } from './index-kinds.ts';
 import type { Index, SlotRange } from './model.ts';
 import {
   type ColumnRecord,
@@ -95,6 +95,7 @@ function foldingOfClass(
   kind: Index['kind'],
 ): Index['folding'] {
   if (isSasiClass(name)) return sasiFolding(options, type);
+  if (isAttachedClass(name) && type.kind === 'vector') similarityOf(options);
   return isAttachedClass(name) ? foldingOf(options, indexedType(type, { kind })) : undefined;
 }
 

@@ -10,6 +10,7 @@ import type { ColumnKind } from './model.ts';
 import { hasTtl, tableOptions } from './options.ts';
 import {
   type ColumnRecord,
+  keyedByValue,
   putTable,
   RECORD_FORMAT,
   storedType,
@@ -41,7 +42,8 @@ export function createTable(statement: CreateTable, context: DdlContext): DdlRep
     throw invalidRequest(`Cannot create table ${keyspace}.${name}: there is a table with id ${given}`);
   }
   const record = newTable(statement, keyspace, given ?? context.uuid, typesIn(records));
-  records.put(tableKey(keyspace, name), { ...record, space: newSpace(records), version: records.nextVersion });
+  const columns = context.keysByValue ? keyedByValue(record.columns, keyspace, typesIn(records)) : record.columns;
+  records.put(tableKey(keyspace, name), { ...record, columns, space: newSpace(records), version: records.nextVersion });
   return { change: 'CREATED', target: 'TABLE', keyspace, name };
 }
 
@@ -176,7 +178,8 @@ export const STATIC_WITHOUT_CLUSTERING =
   'Static columns are only useful (and thus allowed) if the table has at least one clustering column';
 /** Column ids are u16, and dropped columns keep theirs. */
 export const COLUMNS_MAX = 32_768;
-export const COLUMN_ID_MAX = 65_535;
+/** Above it are `Table.spelling`, and the numbers that row commands give to columns of the key. */
+export const COLUMN_ID_MAX = 0xfdfe;
 
 export function checkKeyColumn(name: string, type: DataType, isStatic: boolean): void {
   if (isMultiCell(type)) {

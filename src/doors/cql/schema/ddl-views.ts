@@ -4,6 +4,7 @@ import type { CatalogRecords } from '../../../cluster/catalog/catalog-store.ts';
 import { invalidRequest } from '../errors.ts';
 import type { AlterView, CreateView, DropView } from '../language/ast.ts';
 import { printNames, printSelectable, printWhere } from '../language/print-expression.ts';
+import { hasDecimals } from '../types/decimal-scales.ts';
 import { columnOf } from './column-of.ts';
 import { keyspaceNameOf, keyspaceOfName, sweepTable } from './ddl-keyspaces.ts';
 import { checkKeyColumn, checkTableName, newSpace, tableExists } from './ddl-tables.ts';
@@ -11,6 +12,7 @@ import type { Column, SlotRange, Table } from './model.ts';
 import { hasTtl, tableOptions } from './options.ts';
 import {
   type ColumnRecord,
+  keyedByValue,
   putTable,
   RECORD_FORMAT,
   storedType,
@@ -58,7 +60,7 @@ export function createView(statement: CreateView, context: DdlContext): DdlReply
     name,
     id: context.uuid,
     space: newSpace(records),
-    columns: [...key, ...others],
+    columns: [...(context.keysByValue && mayBeKeyedByValue(base) ? keyedByValue(key, keyspace, find) : key), ...others],
     nextColumnId: record.nextColumnId,
     counter: false,
     dropped: [],
@@ -201,4 +203,9 @@ export function markViewBuilt(records: CatalogRecords, space: number, slots: rea
     if (table.space !== space || table.view === undefined) continue;
     putTable(records, { ...table, view: { ...table.view, unbuilt: withoutSlots(table.view.unbuilt, slots) } });
   }
+}
+
+/** Rows of a base that differ only as 1.5 and 1.50 do, as partitions may, have to stay two rows in the view. */
+function mayBeKeyedByValue({ partitionKey, clustering }: Table): boolean {
+  return [...partitionKey, ...clustering].every(({ type, isKeyedByValue }) => isKeyedByValue || !hasDecimals(type));
 }

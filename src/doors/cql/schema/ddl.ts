@@ -28,6 +28,7 @@ export type DdlRequest =
       readonly keyspace: string | null;
       readonly uuid: string /** It makes a keyspace in a cluster whose default is the order of stamps. */;
       readonly recordsWriteOrder?: boolean;
+      readonly keysByValue?: boolean;
     }
   | { readonly type: 'writeOrder'; readonly order: WriteOrder }
   /** Rows in these slots that were there before the indexes or views (named by their spaces) are in them now. */
@@ -52,6 +53,7 @@ export function serveSchema(request: unknown, records: CatalogRecords): DdlReply
       return carryOut(asked.text, {
         records,
         keyspace: asked.keyspace ?? undefined,
+        keysByValue: asked.keysByValue === true,
         uuid: asked.uuid.replaceAll('-', '').toLowerCase(),
       });
     case 'indexesBuilt':

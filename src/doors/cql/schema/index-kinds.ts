@@ -2,6 +2,7 @@
 
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import { type DataType, isMultiCell, tupleOf, typeText } from '../types/data-type.ts';
+import { SIMILARITIES, type Similarity } from '../types/similarity.ts';
 import type { TextFolding } from '../types/text-folding.ts';
 import type { Column, Index, Table } from './model.ts';
 
@@ -76,6 +77,13 @@ export function foldingOf(options: Readonly<Record<string, string>>, type: DataT
   if (!Object.values(folding).includes(true)) return undefined;
   if (!isText(type)) throw invalidRequest(`CQL type ${typeText(type)} cannot be analyzed.`);
   return folding;
+}
+
+/** Of a storage-attached index on vectors. */
+export function similarityOf({ similarity_function: name = 'cosine' }: Index['options']): Similarity {
+  const similarity = SIMILARITIES.find((each) => each === name.toLowerCase());
+  if (similarity !== undefined) return similarity;
+  throw invalidRequest(`Similarity function ${name} was not recognized. Valid values are: ${SIMILARITIES.join(', ')}`);
 }
 
 function isText(type: DataType): boolean {

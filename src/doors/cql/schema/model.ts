@@ -2,7 +2,7 @@
  * The schema in memory, made anew from the catalog's records when they change (`schema-registry.ts`); what has not changed stays the
  * same object. Planning reads it without looking anything up twice.
  */
-import { type DataType, isMultiCell } from '../types/data-type.ts';
+import { type DataType, isMultiCell, Native } from '../types/data-type.ts';
 import { mayBeShorter } from '../types/older-types.ts';
 import type { TextFolding } from '../types/text-folding.ts';
 
@@ -76,6 +76,8 @@ export interface Column {
   readonly isDescending: boolean;
   /** A clustering column that rows may leave out, as COMPACT STORAGE allows for all but the first. */
   readonly isOptional?: true;
+  /** A clustering column whose decimals are in keys without their zeros at the end. Not so in tables from before 0.3. */
+  readonly isKeyedByValue?: true;
   /** The column was dropped as of this time of writing and has come back: what is older is not seen. */
   readonly newerThan_us?: number;
 }
@@ -166,19 +168,40 @@ export interface Table {
   readonly gcGrace_s: number;
   /** Its rows may have keys that were made before a user type had all its fields. */
   readonly hasOlderKeys: boolean;
+  /** With a column that `isKeyedByValue`: a hidden cell for the clustering as it was written. It keeps no row alive. */
+  readonly spelling: Column | undefined;
   /** Version of the schema in which this table was changed last. */
   readonly version: number;
 }
 
 export type TableParts = Omit<
   Table,
-  'columns' | 'byName' | 'byId' | 'isSystem' | 'statics' | 'regulars' | 'defaultTtl_s' | 'gcGrace_s' | 'hasOlderKeys'
+  | 'columns'
+  | 'byName'
+  | 'byId'
+  | 'isSystem'
+  | 'statics'
+  | 'regulars'
+  | 'defaultTtl_s'
+  | 'gcGrace_s'
+  | 'hasOlderKeys'
+  | 'spelling'
 > & {
   readonly others: readonly Column[];
 };
 
 /** The default of `gc_grace_seconds`: ten days. */
 export const GC_GRACE_S = 864_000;
+
+/** Its id is above those of all other columns. */
+const SPELLING: Column = {
+  id: 0xfdff,
+  name: '',
+  type: Native.blob,
+  kind: 'regular',
+  position: -1,
+  isDescending: false,
+};
 
 export function makeTable({ others, ...parts }: TableParts): Table {
   const statics = others.filter(({ kind }) => kind === 'static').sort(inOrder);
@@ -196,6 +219,7 @@ export function makeTable({ others, ...parts }: TableParts): Table {
     columns,
     byName: new Map(columns.map((column) => [column.name, column])),
     byId: new Map(others.map((column) => [column.id, column])),
+    spelling: parts.clustering.some(({ isKeyedByValue }) => isKeyedByValue) ? SPELLING : undefined,
     isSystem: parts.space === 0,
     hasOlderKeys: columns.some(({ type }) => mayBeShorter(type)),
     defaultTtl_s: Number(parts.options['default_time_to_live'] ?? 0),

@@ -4,11 +4,13 @@
  *
  * Format 1: the first. Fields with `?` came later, and records without them mean what they meant.
  */
+
 import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
 import { invalidRequest } from '../errors.ts';
 import { parseType } from '../language/parse.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { type DataType, typeText } from '../types/data-type.ts';
+import { hasDecimals } from '../types/decimal-scales.ts';
 import type { TextFolding } from '../types/text-folding.ts';
 import {
   type Column,
@@ -56,6 +58,8 @@ export interface ColumnRecord {
   readonly kind: ColumnKind;
   readonly descending?: boolean;
   readonly optional?: true;
+  /** `Column.isKeyedByValue`; from cluster version 3 on. */
+  readonly byValue?: true;
   /** As in `Column`. */
   readonly newerThan_us?: number;
 }
@@ -145,6 +149,15 @@ export function putTable(records: CatalogRecords, table: TableRecord): void {
   if (table.view !== undefined) putTable(records, tableRecord(records, table.keyspace, table.view.base) as TableRecord);
 }
 
+/** For a table or view that is made now. */
+export function keyedByValue(columns: readonly ColumnRecord[], keyspace: string, find: FindsType): ColumnRecord[] {
+  return columns.map((column) =>
+    column.kind === 'clustering' && hasDecimals(parseStoredType(column.type, keyspace, find))
+      ? { ...column, byValue: true }
+      : column,
+  );
+}
+
 function viewOf(view: ViewDefinition<string>): ViewDefinition {
   const filter = view.filter.map((restriction) => ({
     ...restriction,
@@ -164,6 +177,7 @@ export function tableOf(record: TableRecord, find: FindsType, views: readonly Vi
     position,
     isDescending: entry.descending === true,
     ...(entry.optional ? { isOptional: true } : {}),
+    ...(entry.byValue ? { isKeyedByValue: true } : {}),
     ...(entry.newerThan_us === undefined ? {} : { newerThan_us: entry.newerThan_us }),
   });
   const ofKind = (kind: ColumnKind): Column[] =>

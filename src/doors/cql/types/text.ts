@@ -121,31 +121,31 @@ function inetText(value: Buffer): string {
 export const JSON_IN_JSON_MAX = 6;
 
 /** As JSON text. `keyDepth`: in how many keys of maps the value lies. */
-export function jsonText(type: DataType, value: Cell, keyDepth = 0): string {
+export function jsonText(type: DataType, value: Cell, keyDepth = 0, native = nativeJson): string {
   if (value === null) return 'null';
   switch (type.kind) {
     case 'native':
-      return nativeJson(type.name, value);
+      return native(type.name, value);
     case 'list':
     case 'set':
       return `[${splitCollection(value)
-        .map((part) => jsonText(type.element, part, keyDepth))
+        .map((part) => jsonText(type.element, part, keyDepth, native))
         .join(', ')}]`;
     case 'map':
       return `{${pairs(splitCollection(value, 2))
-        .map(([key, item]) => `${jsonKey(type.key, key, keyDepth)}: ${jsonText(type.value, item, keyDepth)}`)
+        .map(([key, item]) => `${jsonKey(type.key, key, keyDepth)}: ${jsonText(type.value, item, keyDepth, native)}`)
         .join(', ')}}`;
     case 'tuple':
       return `[${fieldsOf(type, value)
-        .map(([, field, item]) => jsonText(field, item, keyDepth))
+        .map(([, field, item]) => jsonText(field, item, keyDepth, native))
         .join(', ')}]`;
     case 'udt':
       return `{${fieldsOf(type, value)
-        .map(([name, field, item]) => `${quotedJson(jsonName(name))}: ${jsonText(field, item, keyDepth)}`)
+        .map(([name, field, item]) => `${quotedJson(jsonName(name))}: ${jsonText(field, item, keyDepth, native)}`)
         .join(', ')}}`;
     case 'vector':
       return `[${splitVector(value, type)
-        .map((part) => jsonText(type.element, part, keyDepth))
+        .map((part) => jsonText(type.element, part, keyDepth, native))
         .join(', ')}]`;
     default:
       return unreachable('a type has a kind');
@@ -178,7 +178,7 @@ const BARE_JSON: ReadonlySet<NativeName> = new Set([
   'varint',
 ]);
 
-function nativeJson(name: NativeName, value: Buffer): string {
+export function nativeJson(name: NativeName, value: Buffer): string {
   if (name === 'blob') return `"0x${value.toString('hex')}"`;
   if (value.length === 0) return '""';
   const text = plainText(name, value);

@@ -11,6 +11,7 @@ import type { ScalarFunction } from '../../types/function.ts';
 import { parseJson } from '../../types/json.ts';
 import { jsonText } from '../../types/text.ts';
 import type { Accumulator, Aggregate } from '../aggregates.ts';
+import { argumentJson, checkExact } from './exact-numbers.ts';
 import { type KeptValue, ScriptError, sandbox } from './sandbox.ts';
 
 export function scalarOf(definition: UserFunction): ScalarFunction {
@@ -27,11 +28,13 @@ function callFunction(definition: UserFunction, args: readonly Cell[]): Cell {
 }
 
 function argumentsText({ argumentTypes }: UserFunction, args: readonly Cell[]): string {
-  return `[${argumentTypes.map((type, at) => jsonText(type, args[at] ?? null)).join()}]`;
+  return `[${argumentTypes.map((type, at) => jsonText(type, args[at] ?? null, 0, argumentJson)).join()}]`;
 }
 
 function resultOf({ returnType }: UserFunction, text: string): Cell {
-  return encodeJson(returnType, parseJson(text));
+  const value = parseJson(text);
+  checkExact(returnType, value);
+  return encodeJson(returnType, value);
 }
 
 function failureOf({ keyspace, name, argumentTypes }: UserFunction, error: unknown): unknown {

@@ -30,6 +30,9 @@ const MEMORY = { initial: 256, maximum: 1_024 };
 const STACK_BYTES_MAX = 128 * 1024;
 const COMPILED_MAX = 64;
 
+/** In arguments, `{ [MARK]: kind, text }` stands for a number that JSON has no form for (exact-numbers.ts). */
+export const MARK = '\0number';
+
 /** A body is one expression; or a script, whose value is that of its last statement; or it has `return`. */
 const COMPILE = `({ argumentNames, body }) => {
   const make = (text) => Function(...argumentNames, text);
@@ -47,7 +50,15 @@ const COMPILE = `({ argumentNames, body }) => {
     : value instanceof Set ? [...value]
     : value instanceof Map ? Object.fromEntries(value)
     : value;
-  const exact = (_, value) => (value?.['\\0bigint'] === undefined ? value : BigInt(value['\\0bigint']));
+  const decimal = (text) => ({
+    __proto__: {
+      toJSON: () => text,
+      toString: () => text,
+      valueOf() { throw new RangeError('the decimal ' + text + ' has more digits than a number: compute with its String()'); },
+    },
+  });
+  const kinds = { bigint: BigInt, number: Number, decimal };
+  const exact = (_, value) => kinds[value?.[${JSON.stringify(MARK)}]]?.(value.text) ?? value;
   const { isArray } = Array;
   const { getPrototypeOf, prototype } = Object;
   const isPlain = (value) => isArray(value) || (value != null && getPrototypeOf(value) === prototype);
@@ -236,9 +247,7 @@ function invoke(compiled: Compiled, args: string, keeps: boolean, state?: KeptVa
   const { context, run } = compiled;
   const rest =
     keeps || state !== undefined ? [keeps ? context.true : context.false, state?.handle ?? context.undefined] : [];
-  const result = context
-    .newString(withExactIntegers(args))
-    .consume((text) => context.callFunction(run, context.undefined, text, ...rest));
+  const result = context.newString(args).consume((text) => context.callFunction(run, context.undefined, text, ...rest));
   const handle = unwrapped(context, result);
   if (!keeps || context.typeof(handle) !== 'object') return handle.consume((text) => context.getString(text));
   compiled.users += 1;
@@ -250,12 +259,4 @@ function unwrapped(context: QuickJSContext, result: ReturnType<QuickJSContext['e
   const text = result.error.consume((error) => context.getString(error));
   // Without memory there is no error either.
   throw new ScriptError(text === '' || text === 'null' ? 'out of memory' : text.slice(0, 1_000));
-}
-
-/** Marks the integers that a number cannot hold, which become BigInt. */
-function withExactIntegers(json: string): string {
-  if (!/\d{16}/.test(json)) return json;
-  return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, (token) =>
-    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `{"\\u0000bigint":"${token}"}` : token,
-  );
 }

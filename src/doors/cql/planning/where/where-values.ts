@@ -162,3 +162,13 @@ function max(a: bigint, b: bigint): bigint {
 function min(a: bigint, b: bigint): bigint {
   return a < b ? a : b;
 }
+
+/** The values of the rows that `namedRows` gives the keys of. */
+export function namedValues(restrictions: readonly Restriction[], at: Evaluation): Buffer[][] {
+  let rows: Buffer[][] = [[]];
+  for (const restriction of restrictions) {
+    const tuples = alternativesOf(restriction, at);
+    rows = rows.flatMap((row) => tuples.map((tuple) => [...row, ...tuple]));
+  }
+  return rows;
+}

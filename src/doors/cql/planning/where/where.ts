@@ -2,16 +2,26 @@
  * WHERE: which partitions, which rows of them, and what is left to be looked at row by row. Planned once by the rules that `rules.ts` has;
  * `evaluate` gives the bound values their places.
  */
+
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import type { Relation } from '../../language/ast.ts';
 import type { Predicate, Slice } from '../../rows/commands.ts';
+import { clusteringKey } from '../../rows/layout.ts';
 import type { Column, Index, Table } from '../../schema/model.ts';
 import type { Evaluable, Evaluation } from '../../types/value.ts';
 import type { PrepareContext } from '../prepare-context.ts';
 import { restrictionsOf } from './relations.ts';
 import type { WhereUse } from './restriction.ts';
 import { applyRules, isExact, type WhereRules } from './rules.ts';
-import { namedPartitions, namedRows, namedSlices, predicateOf, type TokenRange, tokenRange } from './where-values.ts';
+import {
+  namedPartitions,
+  namedRows,
+  namedSlices,
+  namedValues,
+  predicateOf,
+  type TokenRange,
+  tokenRange,
+} from './where-values.ts';
 
 /** What WHERE says at one execution. */
 export interface WhereValues {
@@ -108,6 +118,17 @@ export class Where {
   /** The predicate of an index lookup. */
   indexPredicate(at: Evaluation): Predicate | null {
     return this.#rules.indexed === null ? null : predicateOf(this.#rules.indexed, at);
+  }
+
+  /** The values of the clustering, by the keys of `rowKeys`. */
+  rowValues(at: Evaluation, rest: string): Map<ByteKey, readonly Buffer[]> {
+    const rows = namedValues(this.#rules.clustering, at);
+    return new Map(rows.map((values) => [clusteringKey(this.table, values) + rest, values]));
+  }
+
+  /** Rows are looked at one by one, in the whole table. */
+  get filtersAllRows(): boolean {
+    return !this.hasPartition && this.index === null && this.#rules.filters.length > 0;
   }
 
   /** The clustering of each row, as part of a key; for those who name rows. `rest`: of columns that are left out. */

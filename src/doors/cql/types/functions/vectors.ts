@@ -1,7 +1,9 @@
 /** How similar two vectors are, from 0 to 1 (the dot product only of vectors of length 1). */
+
 import { invalidRequest } from '../../errors.ts';
 import { type DataType, Native, sameType } from '../data-type.ts';
 import type { FunctionFamily, FunctionParameter } from '../function.ts';
+import { isAllZeros, SIMILARITIES, type Similarity, similarityTo } from '../similarity.ts';
 import { makeFunction } from './native.ts';
 
 const FLOAT_VECTOR: FunctionParameter = {
@@ -15,36 +17,11 @@ const FLOAT_VECTOR: FunctionParameter = {
 };
 
 export function vectorFunctions(): FunctionFamily[] {
-  return [
-    family('similarity_cosine', (a, b) => {
-      let product = 0;
-      let lengthA = 0;
-      let lengthB = 0;
-      for (let i = 0; i < a.length; i += 1) {
-        const [x, y] = [a[i] as number, b[i] as number];
-        product += x * y;
-        lengthA += x * x;
-        lengthB += y * y;
-      }
-      if (lengthA === 0 || lengthB === 0) {
-        throw invalidRequest("Function system.similarity_cosine doesn't support all-zero vectors.");
-      }
-      return (1 + product / Math.sqrt(lengthA * lengthB)) / 2;
-    }),
-    family('similarity_euclidean', (a, b) => {
-      let distance = 0;
-      for (let i = 0; i < a.length; i += 1) distance += ((a[i] as number) - (b[i] as number)) ** 2;
-      return 1 / (1 + distance);
-    }),
-    family('similarity_dot_product', (a, b) => {
-      let product = 0;
-      for (let i = 0; i < a.length; i += 1) product += (a[i] as number) * (b[i] as number);
-      return (1 + product) / 2;
-    }),
-  ];
+  return SIMILARITIES.map(family);
 }
 
-function family(name: string, similarity: (a: readonly number[], b: readonly number[]) => number): FunctionFamily {
+function family(similarity: Similarity): FunctionFamily {
+  const name = `similarity_${similarity}`;
   return {
     keyspace: 'system',
     name,
@@ -54,14 +31,13 @@ function family(name: string, similarity: (a: readonly number[], b: readonly num
       if (!sameType(left, right)) throw invalidRequest('All arguments must have the same vector dimensions');
       return makeFunction(name, types, Native.float, ([a = null, b = null]) => {
         if (a === null || b === null) return null;
+        if (similarity === 'cosine' && (isAllZeros(a) || isAllZeros(b))) {
+          throw invalidRequest("Function system.similarity_cosine doesn't support all-zero vectors.");
+        }
         const bytes = Buffer.allocUnsafe(4);
-        bytes.writeFloatBE(similarity(floatsOf(a), floatsOf(b)), 0);
+        bytes.writeFloatBE(similarityTo(similarity, a)(b), 0);
         return bytes;
       });
     },
   };
-}
-
-function floatsOf(bytes: Buffer): number[] {
-  return Array.from({ length: bytes.length / 4 }, (_, i) => bytes.readFloatBE(4 * i));
 }
