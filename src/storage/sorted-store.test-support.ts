@@ -1,6 +1,6 @@
 /** An OrderedStore in memory for tests with many keys: values in a Map, keys in order in chunks of a few hundred. */
 import { assert } from '../base/assert.ts';
-import { type ByteKey, KEY_BYTES_MAX, type OrderedStore, type Visitor } from './ordered-store.ts';
+import { type ByteKey, KEY_BYTES_MAX, type KeyRange, type OrderedStore, type Visitor } from './ordered-store.ts';
 
 const CHUNK_KEYS_MAX = 256;
 
