@@ -47,9 +47,10 @@ export function writeScript(text: string, answers: readonly (readonly string[])[
   return lines.join('\n');
 }
 
-/** What the server says to it. */
+/** What the server says to it, without the warning about a search that no index serves, which Cassandra has no reason for. */
 export async function runStep(client: WireClient, command: string): Promise<readonly string[]> {
-  return (await answerTo(client, command)).map((line) => line.replaceAll('\n', '\\n'));
+  const lines = (await answerTo(client, command)).filter((line) => !line.includes('reads the whole table'));
+  return lines.map((line) => line.replaceAll('\n', '\\n'));
 }
 
 async function answerTo(client: WireClient, command: string): Promise<readonly string[]> {
