@@ -17,7 +17,7 @@ export function metricsPage(metrics: readonly MetricDescription[]): string {
     'Metrics',
     'the metrics that a node registers',
     paragraph(
-      '`GET /metrics` on the admin port returns these, and the usual `process_*` and `nodejs_*` metrics, in the Prometheus text format. Every sample has the label `node`. [Operations](../operations/cluster.md#monitoring) suggests alerts.',
+      '`GET /metrics` on the admin port returns these, and the usual `process_*` and `nodejs_*` metrics, in the Prometheus text format. Every sample has the label `node`. [Operations](../operations/monitoring.md) suggests alerts.',
     ),
     table(['name', 'type', 'labels', 'meaning'], rows),
   );

@@ -37,19 +37,19 @@ export interface AdminPolicy {
   readonly token?: AdminToken;
 }
 
-/** Rejects with FORBIDDEN, UNAUTHORIZED or NOT_READY unless the request may be answered. */
-export async function admit(request: IncomingMessage, path: string, policy: AdminPolicy): Promise<void> {
+/** Rejects with FORBIDDEN, UNAUTHORIZED or NOT_READY unless the request may be answered. Resolves with the user, if one logged in. */
+export async function admit(request: IncomingMessage, path: string, policy: AdminPolicy): Promise<string> {
   const { headers, method = '', socket } = request;
   const { users, names, token, trust = 'loopback' } = policy;
   if (method === 'POST') refuseOtherOrigins(headers);
   const access = accessTo(method, path);
-  if (access === 'everybody') return;
+  if (access === 'everybody') return '';
   const isNamed = isOwnName(headers, names);
-  if (access === 'scraper' && (isNamed || !isBrowser(headers))) return;
+  if (access === 'scraper' && (isNamed || !isBrowser(headers))) return '';
   if (isWithinMachine(socket)) {
     const bearer = /^bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1];
-    if (bearer !== undefined && token?.matches(bearer)) return;
-    if (isNamed && (await isTrusted(socket, access, trust))) return;
+    if (bearer !== undefined && token?.matches(bearer)) return '';
+    if (isNamed && (await isTrusted(socket, access, trust))) return '';
   }
   const isRequired = users.isRequired();
   if (isRequired === null) {
@@ -59,14 +59,15 @@ export async function admit(request: IncomingMessage, path: string, policy: Admi
       'Try again in a moment, or run the command on the machine of the node with --data.',
     );
   }
-  if (isRequired) await logIn(request, users, access);
-  else if (!isNamed) {
+  if (isRequired) return await logIn(request, users, access);
+  if (!isNamed) {
     throw new FolkmootError(
       'FORBIDDEN',
       `"${request.headers.host ?? ''}" is not a name of this node`,
       'Use its address, or name it with --admin-names.',
     );
   }
+  return '';
 }
 
 /** Finding an owner reads the list of all sockets of the machine. */
@@ -84,7 +85,7 @@ async function isTrusted(socket: Socket, access: RouteAccess, trust: AdminTrust)
   return account === 0 || account === process.getuid?.();
 }
 
-async function logIn(request: IncomingMessage, users: AdminUsers, access: RouteAccess): Promise<void> {
+async function logIn(request: IncomingMessage, users: AdminUsers, access: RouteAccess): Promise<string> {
   const given = credentialsOf(request.headers.authorization);
   if (given === null) throw unauthorized('this port asks who you are');
   const login = await users.login(given.name, given.password, plainAddress(request.socket.remoteAddress));
@@ -93,6 +94,7 @@ async function logIn(request: IncomingMessage, users: AdminUsers, access: RouteA
   if ((access === 'superuser' || access === 'owner') && login !== 'superuser') {
     throw new FolkmootError('FORBIDDEN', `"${given.name}" is no superuser`, 'Changes are for superusers.');
   }
+  return given.name;
 }
 
 function unauthorized(text: string): FolkmootError {

@@ -7,7 +7,7 @@ import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.t
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
 import type { FirstAccess, StoreStatus } from './admin-source.ts';
 import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
-import type { ClusterStatus } from './cluster-status.ts';
+import type { ClusterStatus, HealthReport } from './cluster-status.ts';
 import { BINARY_TYPE } from './route.ts';
 import { isWithinMachine, plainAddress } from './socket-owner.ts';
 
@@ -63,6 +63,12 @@ export class AdminClient {
     } catch {
       return false;
     }
+  }
+
+  /** What `/readyz/cluster` tells everybody. */
+  async clusterProblems(): Promise<readonly string[]> {
+    const reply = await this.#exchange('GET', '/readyz/cluster', undefined);
+    return (this.#parse({ ...reply, status: 200 }, 'GET /readyz/cluster') as Partial<HealthReport>).reasons ?? [];
   }
 
   async init(access: Partial<FirstAccess> = {}): Promise<{ clusterId: string; next?: string }> {

@@ -44,6 +44,7 @@ let status: ClusterStatus = STATUS;
 
 const source: AdminSource = {
   store: { status: () => ({ size_bytes: 0, free_bytes: 0, compaction: 'none' }), compact: () => undefined },
+  checkup: () => Promise.resolve({ now_ms: 0, status: source.status(), vitals: [], lastSeal_ms: null }),
   status: () => status,
   ready: () => ready,
   healthy: () => health,

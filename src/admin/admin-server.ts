@@ -8,15 +8,17 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, ServerOpts, Socket, Server as SocketServer } from 'node:net';
+import type { Audit } from '../base/audit.ts';
 import { describeError, FolkmootError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { type AdminPolicy, admit } from './admin-access.ts';
 import { AdminConnections } from './admin-connections.ts';
 import type { AdminSource } from './admin-source.ts';
 import { TOKEN_FILE_HEADER } from './admin-token.ts';
+import { auditedArguments, isAudited } from './audited-request.ts';
 import { isOwnName } from './browsers.ts';
-import { findRoute, type Route } from './routes.ts';
-import { isWithinMachine } from './socket-owner.ts';
+import { findRoute, type Route, type RouteRequest } from './routes.ts';
+import { isWithinMachine, plainAddress } from './socket-owner.ts';
 
 export interface AdminServerOptions extends AdminPolicy {
   readonly host: string;
@@ -27,6 +29,7 @@ export interface AdminServerOptions extends AdminPolicy {
   readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => SocketServer;
   readonly source: AdminSource;
   readonly logger: Logger;
+  readonly audit?: Audit | null;
 }
 
 const BODY_BYTES_MAX = 64 * 1_024;
@@ -90,14 +93,15 @@ export class AdminServer {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    let isAdmitted = false;
+    const path = (request.url ?? '/').split('?', 1)[0] ?? '/';
+    const from = plainAddress(request.socket.remoteAddress);
+    let user: string | undefined;
+    let body: RouteRequest['body'] = {};
     try {
-      const path = (request.url ?? '/').split('?', 1)[0] ?? '/';
-      await admit(request, path, this.#options);
-      isAdmitted = true;
+      user = await admit(request, path, this.#options);
       const { route, parameters } = this.#route(request, path);
       const { binary_bytes_max: limit } = route;
-      const body = request.method === 'POST' && limit === undefined ? await readBody(request) : {};
+      if (request.method === 'POST' && limit === undefined) body = await readBody(request);
       const reply = await this.#connections.keepDuring(request.socket, async () =>
         route.answer(this.#options.source, {
           parameters,
@@ -113,11 +117,26 @@ export class AdminServer {
       const status = known ? error.kind.http : 500;
       const retriable = known && error.kind.retriable;
       if (status === 401) response.setHeader('WWW-Authenticate', 'Basic realm="folkmoot", charset="UTF-8"');
-      if (!isAdmitted) this.#nameTokenFile(request, response);
+      if (user === undefined) this.#nameTokenFile(request, response);
       if (status === 413) response.setHeader('Connection', 'close');
-      const body = JSON.stringify({ error: { code, cause: text, cure, retriable } });
-      send(request, response, status, 'application/json', `${body}\n`);
+      send(
+        request,
+        response,
+        status,
+        'application/json',
+        `${JSON.stringify({ error: { code, cause: text, cure, retriable } })}\n`,
+      );
     }
+    if (user === undefined || !isAudited(request.method, path)) return;
+    this.#options.audit?.record({
+      event: 'request',
+      door: 'admin',
+      user,
+      from,
+      path,
+      arguments: auditedArguments(body),
+      status: response.statusCode,
+    });
   }
 
   #nameTokenFile({ socket, headers }: IncomingMessage, response: ServerResponse): void {

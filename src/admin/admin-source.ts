@@ -1,8 +1,11 @@
 /** The node as the admin port sees it; `node/` implements it. */
+
 import type { ErrorCode } from '../base/errors.ts';
+
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, HealthReport } from './cluster-status.ts';
+import type { Checkup } from './doctor/checkup.ts';
 
 /** Whom a cluster begins with. */
 export interface FirstAccess {
@@ -33,6 +36,7 @@ export interface StoreAdmin {
 export interface AdminSource {
   readonly store: StoreAdmin;
   status(): ClusterStatus;
+  checkup(): Promise<Checkup>;
   /** True when every door serves. */
   ready(): boolean;
   /** What keeps this node itself from serving; empty when nothing does. */

@@ -16,6 +16,7 @@ export class PrometheusMetrics implements Metrics {
   readonly #registry = new Registry();
   /** By name: histograms that differ in their labels are one metric to Prometheus. */
   readonly #histograms = new Map<string, { labels: Readonly<Record<string, string>>; histogram: Histogram }[]>();
+  readonly #counters = new Map<string, (() => Iterable<Sample>)[]>();
 
   /** `labels` are added to every line. Process, heap, GC and event-loop delay metrics come by themselves. */
   constructor(labels: Readonly<Record<string, string>> = {}) {
@@ -33,7 +34,10 @@ export class PrometheusMetrics implements Metrics {
   }
 
   counters(name: string, help: string, labels: readonly string[], read: () => Iterable<Sample>): void {
-    this.#register('counter', name, help, () => checkedSamples(labels, read()));
+    const readers = this.#counters.get(name) ?? [];
+    this.#counters.set(name, readers);
+    if (readers.push(read) > 1) return;
+    this.#register('counter', name, help, () => readers.flatMap((each) => checkedSamples(labels, each())));
   }
 
   gauge(name: string, help: string, read: () => number): void {

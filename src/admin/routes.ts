@@ -5,6 +5,7 @@ import { isReplicationFactor } from '../cluster/metadata/replication-factor.ts';
 import type { AdminSource, FirstAccess } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';
+import { findingsOf } from './doctor/findings.ts';
 import { FAULT_ROUTES } from './fault-routes.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
 import { isId, json, type Route, type RouteAccess, type RouteRequest } from './route.ts';
@@ -56,6 +57,13 @@ export const ROUTES: readonly Route[] = [
     path: '/api/status',
     summary: 'The cluster as this node sees it.',
     answer: (source) => json(200, source.status()),
+  },
+  {
+    method: 'GET',
+    access: 'user',
+    path: '/api/doctor',
+    summary: 'The findings of `folkmoot doctor`: each has a code, a severity, the problem, its effect and the cure.',
+    answer: async (source) => json(200, { findings: findingsOf(await source.checkup()) }),
   },
   {
     method: 'GET',

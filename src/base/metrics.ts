@@ -9,7 +9,7 @@ import { assert } from './assert.ts';
 export interface Metrics {
   /** `read` is called at every scrape and returns the total since the start. */
   counter(name: string, help: string, read: () => number): void;
-  /** As `counter`, one number for each set of labels. */
+  /** As `counter`, one number for each set of labels. Several callers may add theirs under one name. */
   counters(name: string, help: string, labels: readonly string[], read: () => Iterable<Sample>): void;
   /** `read` is called at every scrape. */
   gauge(name: string, help: string, read: () => number): void;

@@ -23,6 +23,7 @@ import {
 } from './command.ts';
 import { compactCommand } from './compact.ts';
 import { demoCommand } from './demo.ts';
+import { doctorCommand } from './doctor.ts';
 import { drainCommand } from './drain.ts';
 import { exportCommand } from './export.ts';
 import { importCommand } from './import.ts';
@@ -46,6 +47,7 @@ export const COMMANDS: readonly Command[] = [
   startCommand,
   initCommand,
   statusCommand,
+  doctorCommand,
   tabletsCommand,
   drainCommand,
   compactCommand,

@@ -60,6 +60,7 @@ import { Vacancies } from './replicas/vacancies.ts';
 import { LeaderTable } from './routing/leader-table.ts';
 import { LeadershipNews } from './routing/leadership-news.ts';
 import { PeerWatch } from './routing/peer-watch.ts';
+import { LOAD_WINDOW_MS } from './routing/slot-load.ts';
 import { SlotRouter } from './routing/slot-router.ts';
 import { rangesOf, SlotTable } from './routing/slot-table.ts';
 import { StreamWatch } from './routing/stream-watch.ts';
@@ -715,6 +716,7 @@ export class Cluster implements Router {
         this.#direct();
       }),
       clock.every(DUTIES_INTERVAL_MS, () => this.#doDuties()),
+      clock.every(LOAD_WINDOW_MS, () => this.#slots.load.nextWindow()),
       clock.every(ANNOUNCE_INTERVAL_MS, () => this.#news.announce()),
       clock.every(LINEAGE_INTERVAL_MS, () => this.#copies.lineage.saveIfChanged()),
       clock.every(SEARCH_INTERVAL_MS, () => this.#search.tick(this.#transport.isComplete)),

@@ -21,7 +21,7 @@ export function adminUsers(access: AccessControl, knowledge: () => Knowledge): A
       return isCurrent ? access.isRequired : null;
     },
     login: async (name, password, from) => {
-      const result = await access.authenticate(name, password, from);
+      const result = await access.authenticate(name, password, from, 'admin');
       if (result === 'wrong' || result === 'throttled') return result;
       return access.isSuperuser(result.name) ? 'superuser' : 'user';
     },

@@ -85,6 +85,7 @@ function cqlDoor({ options, budget, memory, cluster, clock, certificates }: Door
     memory,
     host: options.host,
     port: options.ports.cql,
+    slowQuery_ms: options.slowCql_ms,
     clients_max: options.clients_max,
     deadline_ms: options.requestTimeout_ms,
   });

@@ -32,6 +32,10 @@ export interface NodeOptions {
   /** Port 0 asks the system for a free one. */
   readonly ports: NodePorts;
   readonly logger: Logger;
+  /** CQL statements that take so long are logged; 0 for none. */
+  readonly slowCql_ms?: number | undefined;
+  /** A file for logins and changes of users, schemas and the cluster. */
+  readonly auditLog?: string | undefined;
   /** Form the cluster without waiting for `folkmoot init`, as soon as all of `join` can be reached. */
   readonly autoInit: boolean;
   /** Whom the cluster begins with, when this node forms it without being told to by `init`. */

@@ -1,10 +1,12 @@
 /** What `/metrics` says about a node beside the process itself: every number is read when somebody scrapes. */
+
 import type { Metrics, Sample } from '../base/metrics.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Liveness } from '../cluster/liveness/liveness.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { clusterStatus } from './cluster-status-of.ts';
+import type { DiskUsage } from './disk-usage.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
 
 export function registerNodeMetrics(
@@ -17,6 +19,7 @@ export function registerNodeMetrics(
     doors.map(({ name, state }) => ({ labels: { door: name }, value: state === 'serving' ? 1 : 0 })),
   );
   for (const door of doors) door.registerMetrics(metrics);
+  registerMembers(metrics, cluster);
   registerTablets(metrics, cluster);
   registerStorage(metrics, cluster);
   registerBackup(metrics, cluster);
@@ -28,6 +31,31 @@ export function registerCertificateMetrics(metrics: Metrics, certificates: Certi
     'folkmoot_certificate_expires_seconds',
     'Expiry time of the TLS certificate of this node, in Unix seconds',
     () => certificates.current.expires.getTime() / 1_000,
+  );
+}
+
+export function registerDiskMetrics(metrics: Metrics, disk: DiskUsage): void {
+  const gauge = (name: 'free_bytes' | 'size_bytes', help: string): void =>
+    metrics.gauges(`folkmoot_disk_${name}`, help, [], () =>
+      disk.space ? [{ labels: {}, value: disk.space[name] }] : [],
+    );
+  gauge('free_bytes', 'Free space on the file system of the data folder');
+  gauge('size_bytes', 'Size of the file system of the data folder');
+}
+
+function registerMembers(metrics: Metrics, cluster: Cluster): void {
+  metrics.gauge(
+    'folkmoot_nodes_dead',
+    'Members that this node does not hear',
+    () => cluster.view().nodes.filter(({ alive }) => !alive).length,
+  );
+  metrics.gauge('folkmoot_node_sick', '1 while this node leads nothing because of a bad link or a slow disk', () =>
+    cluster.health.sicknessOf(cluster.identity.node) === '' ? 0 : 1,
+  );
+  metrics.gauge(
+    'folkmoot_tablets_leaderless',
+    'Tablets of the cluster without a live leader, as this node sees it',
+    () => clusterStatus(cluster, 0).tablets.filter(({ leader }) => leader === 0).length,
   );
 }
 

@@ -10,6 +10,7 @@ import { AdminServer } from '../admin/admin-server.ts';
 import type { AdminSource, FirstAccess, StoreAdmin } from '../admin/admin-source.ts';
 import { AdminToken } from '../admin/admin-token.ts';
 import type { ClusterStatus, HealthReport } from '../admin/cluster-status.ts';
+import type { Checkup } from '../admin/doctor/checkup.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
 import type { Timer } from '../base/clock.ts';
 import { describeError, FolkmootError, folderError, listenError } from '../base/errors.ts';
@@ -38,14 +39,22 @@ import { groupRemovalGuard } from '../pg/group/removal.ts';
 import { pretendFull } from '../storage/free-space.ts';
 import { Wal } from '../storage/wal.ts';
 import { adminUsers } from './admin-users.ts';
+import { AuditFile } from './audit-file.ts';
+import { gatherCheckup, serveVitals } from './checkups.ts';
 import { clusterStatus } from './cluster-status-of.ts';
+import { DiskUsage } from './disk-usage.ts';
 import { makeDoors } from './doors.ts';
 import { decideAccess } from './first-access.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
 import { LossyNetwork } from './lossy-network.ts';
 import { clientBuffer_bytes_max, clientFiles_max } from './machine-limits.ts';
 import type { NodeApi, NodeOptions } from './node-api.ts';
-import { registerCertificateMetrics, registerNodeMetrics, registerPostgresMetrics } from './node-metrics.ts';
+import {
+  registerCertificateMetrics,
+  registerDiskMetrics,
+  registerNodeMetrics,
+  registerPostgresMetrics,
+} from './node-metrics.ts';
 import { openStore, sparesIn } from './open-store.ts';
 import { type LocalPostgres, openPostgres, postgresStatus } from './postgres.ts';
 import { closeToOthers } from './private-folder.ts';
@@ -70,6 +79,8 @@ const GRACE_MS = 150;
 /** How long a start waits for the group of PostgreSQL servers. */
 const POSTGRES_PATIENCE_MS = 20_000;
 
+const DISK_USAGE_INTERVAL_MS = 2_000;
+
 export class Node implements NodeApi, AdminSource {
   readonly #options: NodeOptions;
   readonly #log: Logger;
@@ -86,6 +97,9 @@ export class Node implements NodeApi, AdminSource {
   readonly #stopSqlBackups: () => Promise<void>;
   /** Only with fault injection. */
   readonly #lossyNetwork: LossyNetwork | null;
+  readonly #diskUsage: DiskUsage;
+  #diskUsageTimer: Timer | undefined;
+  readonly #audit: AuditFile | null;
   #diskDelay_ms = 0;
   #sickPrimary: Timer | undefined;
   #local: LocalPostgres | null = null;
@@ -162,6 +176,10 @@ export class Node implements NodeApi, AdminSource {
       failed: (error) => this.#fail(error),
       removed: (error) => this.#noteRemoved(error),
     });
+    this.#diskUsage = new DiskUsage(options.dataFolder);
+    serveVitals(this.#cluster, this.#diskUsage, certificates);
+    this.#audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
+    this.#cluster.access.audit = this.#audit;
     this.#group = new PostgresGroup({
       cluster: this.#cluster,
       clock,
@@ -198,6 +216,7 @@ export class Node implements NodeApi, AdminSource {
       faultInjection: options.faultInjection,
       createServer: doorServerFactory(certificates, !options.plainClients),
       source: this,
+      audit: this.#audit,
       trust: options.adminTrust,
       token: new AdminToken(options.dataFolder),
       users: adminUsers(this.#cluster.access, () => ({
@@ -217,6 +236,7 @@ export class Node implements NodeApi, AdminSource {
       logger,
     });
     registerNodeMetrics(this.#metrics, this.#cluster, doors, this.#liveness);
+    registerDiskMetrics(this.#metrics, this.#diskUsage);
     registerPostgresMetrics(this.#metrics, this.#group);
     if (certificates !== null) registerCertificateMetrics(this.#metrics, certificates);
   }
@@ -311,6 +331,8 @@ export class Node implements NodeApi, AdminSource {
     await this.#cluster.stop();
     await this.#admin.stop();
     this.#certificates?.stop();
+    this.#diskUsageTimer?.cancel();
+    await this.#audit?.flush();
     await this.#lock?.release();
   }
 
@@ -322,6 +344,10 @@ export class Node implements NodeApi, AdminSource {
     const postgres = postgresStatus(this.#group);
     const status = clusterStatus(this.#cluster, (this.#clock.monotonic_ms() - this.#startedAt_ms) / 1_000);
     return postgres === null ? status : { ...status, postgres };
+  }
+
+  checkup(): Promise<Checkup> {
+    return gatherCheckup(this.#cluster, this.status());
   }
 
   ready(): boolean {
@@ -440,6 +466,9 @@ export class Node implements NodeApi, AdminSource {
     this.#lock = await lockFolder(dataFolder);
     try {
       await closeToOthers(dataFolder, this.#log);
+      await this.#audit?.open();
+      this.#diskUsage.refresh();
+      this.#diskUsageTimer = this.#clock.every(DISK_USAGE_INTERVAL_MS, () => this.#diskUsage.refresh());
       for (const door of this.#doors) await door.start();
       await this.#admin.start();
       void this.#learnUsers();

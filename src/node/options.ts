@@ -66,6 +66,8 @@ export function nodeOptionsFrom(
     join: values.join,
     ports: portsFrom(values),
     logger,
+    slowCql_ms: values['slow-cql-ms'],
+    auditLog: values['audit-log'],
     autoInit: values['auto-init'],
     access,
     postgres: values.postgres,

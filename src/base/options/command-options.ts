@@ -157,7 +157,7 @@ export const COMMAND_OPTIONS = {
     default: false,
     placeholder: '',
     description: 'Print JSON, for scripts.',
-    commands: ['status', 'tablets', 'pg', 'user', 'backup'],
+    commands: ['status', 'doctor', 'tablets', 'pg', 'user', 'backup'],
     reloadable: false,
     flagOnly: true,
   },

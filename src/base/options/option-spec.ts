@@ -7,6 +7,7 @@ export type CommandName =
   | 'start'
   | 'init'
   | 'status'
+  | 'doctor'
   | 'tablets'
   | 'drain'
   | 'compact'
@@ -60,6 +61,7 @@ export const LOCAL: readonly CommandName[] = ['up', 'start'];
 export const CLIENT: readonly CommandName[] = [
   'init',
   'status',
+  'doctor',
   'tablets',
   'drain',
   'compact',

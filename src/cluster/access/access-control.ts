@@ -4,6 +4,7 @@
  */
 
 import { createHmac, randomBytes } from 'node:crypto';
+import type { Audit, AuditDoor, AuditEntry } from '../../base/audit.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -31,6 +32,8 @@ export class AccessControl {
   readonly decoySecret: DecoySecret;
   /** Resolves when PostgreSQL, which checks the rights of its sessions itself, has the roles as they are now. */
   untilEnforced: (() => Promise<void>) | null = null;
+  /** Also for the doors; null when no audit log is kept. */
+  audit: Audit | null = null;
   readonly #options: AccessOptions;
   readonly #throttle: LoginThrottle;
   #roles: ReadonlyMap<string, Role> = new Map();
@@ -71,16 +74,23 @@ export class AccessControl {
   }
 
   /** `from`: the client's address without its port. The password is never kept nor logged. */
-  async authenticate(name: string, password: string, from: string): Promise<LoginResult> {
+  async authenticate(name: string, password: string, from: string, door?: AuditDoor): Promise<LoginResult> {
+    const result = await this.#authenticate(name, password, from, door);
+    // Each request to the admin port is a log-in.
+    if (typeof result === 'object' && door !== 'admin') this.audit?.record({ event: 'login', door, user: name, from });
+    return result;
+  }
+
+  async #authenticate(name: string, password: string, from: string, door?: AuditDoor): Promise<LoginResult> {
     const guess = this.#guessOf(name, password, from);
     if (this.#throttle.isKnownWrong(guess)) {
-      this.#warn(name, from, 'a log-in was refused, with the same password as before');
+      this.#warn(name, from, door, 'a log-in was refused, with the same password as before');
       return 'wrong';
     }
     const running = this.#checks.get(guess);
     if (running !== undefined) return await running;
     if (!this.#throttle.isOpen(name, from)) {
-      this.#warn(name, from, 'a log-in was not looked at: too many failed from there');
+      this.#warn(name, from, door, 'a log-in was not looked at: too many failed from there');
       return 'throttled';
     }
     this.#throttle.count(name, from);
@@ -89,7 +99,7 @@ export class AccessControl {
     const result = await check;
     if (result === 'wrong') {
       this.#throttle.rememberWrong(guess);
-      this.#warn(name, from, 'a log-in was refused');
+      this.#warn(name, from, door, 'a log-in was refused');
     } else {
       this.#throttle.takeBack(name, from);
       this.#throttle.succeeded(name, from);
@@ -120,8 +130,10 @@ export class AccessControl {
     return role === undefined || role.id !== id;
   }
 
-  #warn(name: string, from: string, text: string): void {
-    if (this.#throttle.takeLogLine(from)) this.#options.logger.warn({ user: shownName(name), from }, text);
+  #warn(name: string, from: string, door: AuditDoor | undefined, text: string): void {
+    if (!this.#throttle.takeLogLine(from)) return;
+    this.#options.logger.warn({ user: shownName(name), from }, text);
+    this.audit?.record({ event: 'login-failed', door, user: shownName(name), from });
   }
 
   /** Stands for a password of a user from an address, as long as no role has changed; tells nobody else anything about it. */
@@ -141,9 +153,9 @@ export class AccessControl {
   }
 
   /** For a door that checks passwords itself: somebody was refused. */
-  noteFailure(name: string, from: string): void {
+  noteFailure(name: string, from: string, door?: AuditDoor): void {
     this.#throttle.count(name, from);
-    this.#warn(name, from, 'a log-in was refused');
+    this.#warn(name, from, door, 'a log-in was refused');
   }
 
   /** The role itself and all that it is a member of, directly or not. Empty when there is no such role. */
@@ -197,7 +209,10 @@ export class AccessControl {
     for (;;) {
       const { version } = catalog.section(ACCESS_SECTION);
       const exchanges = withConsequences(edit(this.roles), this.roles);
-      if (exchanges.length === 0 || (await catalog.change(ACCESS_SECTION, exchanges)) === true) return exchanges;
+      if (exchanges.length === 0 || (await catalog.change(ACCESS_SECTION, exchanges)) === true) {
+        for (const exchange of exchanges) this.audit?.record(auditEntryOf(exchange));
+        return exchanges;
+      }
       // Somebody else was faster, and this node will hear of it soon if it has not yet.
       if (catalog.section(ACCESS_SECTION).version === version) {
         await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
@@ -224,6 +239,13 @@ export class AccessControl {
     this.#decoy ??= await makeVerifier('');
     return this.#decoy;
   }
+}
+
+function auditEntryOf({ name: role, before, after }: AccessExchange): AuditEntry {
+  if (before === null || after === null) return { event: before === null ? 'role-created' : 'role-removed', role };
+  const names = Object.keys({ ...before, ...after }) as (keyof Role)[];
+  const fields = names.filter((name) => JSON.stringify(before[name]) !== JSON.stringify(after[name]));
+  return { event: 'role-changed', role, fields };
 }
 
 const RETRY_MS = 10;

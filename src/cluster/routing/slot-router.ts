@@ -2,11 +2,13 @@
  * Finds the tablet of a slot and brings an operation to its leader: evaluates it here, says where else it belongs, or keeps it
  * waiting while there is no leader.
  */
+
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Outcome } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { NodeId, RoutedOperation, TabletId } from '../view.ts';
 import type { LeaderTable } from './leader-table.ts';
+import { SlotLoad } from './slot-load.ts';
 
 export interface Place {
   readonly tablet: TabletId;
@@ -24,6 +26,7 @@ const WAITING_MAX = 100_000;
 const EXPIRE_INTERVAL_MS = 20;
 
 export class SlotRouter {
+  readonly load = new SlotLoad();
   readonly #clock: Clock;
   readonly #self: () => NodeId;
   readonly #leaders: LeaderTable;
@@ -80,6 +83,7 @@ export class SlotRouter {
     if (this.#servesHere(place) && replica !== undefined) {
       // A leader serves again without an event when a transfer fails: what has waited for it comes first.
       if (this.#waitingCount > 0) this.leaderChanged(place.tablet);
+      this.load.count(operation.slot);
       replica.submit(operation);
       return;
     }

@@ -14,6 +14,7 @@ import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { FlushQueue } from '../common/flush-queue.ts';
+import { RequestMonitor } from '../common/request-monitor.ts';
 import { CqlError, ErrorCode } from './errors.ts';
 import { registerCqlMetrics } from './metrics.ts';
 import { sandbox } from './planning/routines/sandbox.ts';
@@ -27,6 +28,7 @@ import type { ConnectionContext, DoorStatistics } from './session/connection-con
 import type { StatementEngine } from './session/engine.ts';
 import { NodeEvents } from './session/node-events.ts';
 import { writeError } from './session/responses.ts';
+import { SlowQueryLog } from './session/slow-query-log.ts';
 import { PreparedStatements } from './session/statements.ts';
 
 export interface CqlDoorOptions extends ListenOptions {
@@ -43,6 +45,8 @@ export interface CqlDoorOptions extends ListenOptions {
   /** 0 takes any free one. */
   readonly port: number;
   readonly clients_max: number;
+  /** Statements that take so long are logged; none when it is 0 or left out. */
+  readonly slowQuery_ms?: number | undefined;
 }
 
 const SUPPORTED = {
@@ -58,6 +62,7 @@ const CATCH_UP_RETRY_MS = 20;
 export class CqlDoor implements Door {
   readonly name = 'cql';
   readonly statistics: DoorStatistics = {
+    monitor: new RequestMonitor(),
     connectionsReceived: 0,
     connectionsRejected: 0,
     requests: 0,
@@ -95,6 +100,7 @@ export class CqlDoor implements Door {
       engine,
       statements: new PreparedStatements(engine),
       statistics: this.statistics,
+      slowQueries: new SlowQueryLog(options.logger, options.slowQuery_ms ?? 0),
       lobby: new Lobby(),
       memory: this.#ports.memory,
       supported: SUPPORTED,

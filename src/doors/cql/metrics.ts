@@ -10,6 +10,7 @@ interface Measured {
 
 export function registerCqlMetrics(metrics: Metrics, door: Measured): void {
   const of = door.statistics;
+  of.monitor.register(metrics, 'cql');
   metrics.counter('folkmoot_cql_requests_total', 'CQL requests received', () => of.requests);
   metrics.counter('folkmoot_cql_prepared_total', 'Statements prepared', () => of.prepared);
   metrics.counter('folkmoot_cql_errors_total', 'Requests answered with an error', () => of.errors);

@@ -11,6 +11,7 @@ interface Measured {
 
 export function registerGatewayMetrics(metrics: Metrics, door: Measured): void {
   const of = door.statistics;
+  of.monitor.register(metrics, 'postgres');
   const counter = (name: string, help: string, read: () => number): void =>
     metrics.counter(`folkmoot_postgres_gateway_${name}_total`, help, read);
   counter('clients', 'PostgreSQL clients accepted', () => of.clientsReceived);

@@ -1,7 +1,9 @@
 /** Counters of a gateway; they only go up. */
+import { RequestMonitor } from '../common/request-monitor.ts';
 import type { PinReason } from './sql/statement-effects.ts';
 
 export interface GatewayStatistics {
+  readonly monitor: RequestMonitor;
   clientsReceived: number;
   clientsRejected: number;
   loginsFailed: number;
@@ -32,6 +34,7 @@ export interface GatewayStatistics {
 
 export function newStatistics(): GatewayStatistics {
   return {
+    monitor: new RequestMonitor(),
     clientsReceived: 0,
     clientsRejected: 0,
     loginsFailed: 0,

@@ -23,6 +23,7 @@ import type { SystemContext } from '../schema/system/context.ts';
 import { isEstimateTable } from '../schema/system/estimate-tables.ts';
 import { writeOrderOf } from '../schema/write-order.ts';
 import type { ColumnSpec, Requester, ResultSink, Statement, StatementEngine } from '../session/engine.ts';
+import { withoutValues } from '../session/slow-query-log.ts';
 import { statementId } from '../session/statements.ts';
 import type { FunctionEnvironment } from '../types/function.ts';
 import { timeUuidOf } from '../types/time-uuid.ts';
@@ -302,9 +303,13 @@ export class Engine implements StatementEngine {
         throw invalidRequest(`Keyspace '${syntax.keyspace}' does not exist`);
       sink.keyspace(syntax.keyspace);
     } else if (syntax.kind === 'describe') this.#describe(syntax, requester, keyspace, sink);
-    else if (isRoleStatement(syntax))
-      executeRoleStatement(syntax, this.#options.access, this.#options.schema.schema, requester, keyspace, sink);
-    else changeSchema(this.#options, { syntax, text, keyspace }, requester.user, sink);
+    else {
+      const { access, schema } = this.#options;
+      const { user, remote: from } = requester;
+      access.audit?.record({ event: 'statement', door: 'cql', user, from, text: withoutValues(text) });
+      if (isRoleStatement(syntax)) executeRoleStatement(syntax, access, schema.schema, requester, keyspace, sink);
+      else changeSchema(this.#options, { syntax, text, keyspace }, user, sink);
+    }
   }
 
   #describe(syntax: Describe, requester: Requester, keyspace: string | null, sink: ResultSink): void {

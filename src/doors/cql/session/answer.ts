@@ -12,6 +12,8 @@ export interface AnswerOwner {
   readonly version: number;
   readonly keyspace: string | null;
   useKeyspace(name: string): void;
+  /** A request has ended. `statement`: null for a batch. */
+  timed(statement: Statement | null, start_ms: number): void;
   answered(
     stream: number,
     warnings: readonly string[] | null,
@@ -46,6 +48,7 @@ export class Answer implements ResultSink, Request {
   /** Version 5: the id of the columns that the client knows. */
   readonly #known: Buffer | null;
   #warnings: string[] | null = null;
+  start_ms = 0;
 
   constructor(
     connection: AnswerOwner,
@@ -74,7 +77,7 @@ export class Answer implements ResultSink, Request {
   }
 
   done(): void {
-    this.#connection.answered(this.stream, this.#warnings, Opcode.result, writeVoid);
+    this.#result(writeVoid);
   }
 
   rows(columns: readonly ColumnSpec[], rowCount: number, rows: Buffer, pagingState: Buffer | null): void {
@@ -83,25 +86,29 @@ export class Answer implements ResultSink, Request {
     const changedMetadataId = id !== null && this.#known !== null && !id.equals(this.#known) ? id : null;
     // Columns that PREPARE did not tell cannot be left out.
     const skipMetadata = this.#skipMetadata && this.#statement?.result === columns;
-    this.#connection.answered(this.stream, this.#warnings, Opcode.result, (writer) =>
+    this.#result((writer) =>
       writeRows(writer, columns, rowCount, rows, { version, skipMetadata, pagingState, changedMetadataId }),
     );
   }
 
   keyspace(name: string): void {
     this.#connection.useKeyspace(name);
-    this.#connection.answered(this.stream, this.#warnings, Opcode.result, (writer) => writeSetKeyspace(writer, name));
+    this.#result((writer) => writeSetKeyspace(writer, name));
   }
 
   schemaChange(change: SchemaChange): void {
-    this.#connection.answered(this.stream, this.#warnings, Opcode.result, (writer) =>
-      writeSchemaResult(writer, change),
-    );
+    this.#result((writer) => writeSchemaResult(writer, change));
   }
 
   error(error: CqlError): void {
     // It had no effect, and means something else now, or nothing any more.
     if (isChangedMeanwhile(error) && this.#connection.repeat(this)) return;
+    this.#connection.timed(this.#statement, this.start_ms);
     this.#connection.answeredError(this.stream, error);
+  }
+
+  #result(body: (writer: ByteWriter) => void): void {
+    this.#connection.timed(this.#statement, this.start_ms);
+    this.#connection.answered(this.stream, this.#warnings, Opcode.result, body);
   }
 }

@@ -26,6 +26,7 @@ import type { ClientView } from '../schema/system/context.ts';
 import { Answer, type AnswerOwner, type Request } from './answer.ts';
 import type { ConnectionContext } from './connection-context.ts';
 import type { Requester, Statement } from './engine.ts';
+import { errorClassOf } from './error-class.ts';
 import { metadataId } from './metadata-id.ts';
 import { writeError, writePrepared, writeSchemaChange } from './responses.ts';
 
@@ -303,7 +304,7 @@ export class Connection implements Requester, AnswerOwner {
       throw new CqlError(ErrorCode.badCredentials, 'Provided username and/or password are incorrect');
     }
     this.#requests += 1;
-    this.#host.access.authenticate(user, password, this.remote).then(
+    this.#host.access.authenticate(user, password, this.remote, 'cql').then(
       (result) => {
         this.#requests -= 1;
         if (typeof result === 'object') {
@@ -395,7 +396,16 @@ export class Connection implements Requester, AnswerOwner {
     known: Buffer | null,
   ): Answer {
     this.#requests += 1;
-    return new Answer(this, stream, opcode, body, this.#attempts, statement, skipMetadata, known);
+    const answer = new Answer(this, stream, opcode, body, this.#attempts, statement, skipMetadata, known);
+    answer.start_ms = this.#host.clock.monotonic_ms();
+    return answer;
+  }
+
+  timed(statement: Statement | null, start_ms: number): void {
+    const { clock, statistics, slowQueries } = this.#host;
+    const now_ms = clock.monotonic_ms();
+    statistics.monitor.took(now_ms - start_ms);
+    slowQueries.note(statement, this, now_ms - start_ms, now_ms);
   }
 
   // --- output
@@ -416,6 +426,7 @@ export class Connection implements Requester, AnswerOwner {
   answeredError(stream: number, error: CqlError): void {
     const { statistics } = this.#host;
     statistics.errors += 1;
+    statistics.monitor.failed(errorClassOf(error.code));
     if (error.code === ErrorCode.writeTimeout || error.code === ErrorCode.casWriteUnknown)
       statistics.unknownOutcomes += 1;
     this.answered(stream, null, Opcode.error, (writer) => writeError(writer, error, this.version));
@@ -442,6 +453,7 @@ export class Connection implements Requester, AnswerOwner {
 
   #respondError(stream: number, error: CqlError): void {
     this.#host.statistics.errors += 1;
+    this.#host.statistics.monitor.failed(errorClassOf(error.code));
     this.#respond(stream, Opcode.error, (writer) => writeError(writer, error, this.version));
   }
 

@@ -107,7 +107,7 @@ export interface Served {
   /** PostgreSQL has committed, but not where it must be. */
   committedAlone(connection: ServerConnection): void;
   /** An error has been passed on. */
-  errorPassed(): void;
+  errorPassed(sqlState: string): void;
   /** A named statement could not be prepared. */
   parseFailed(name: string, prepared: Prepared): void;
   /**
@@ -506,7 +506,7 @@ export class ServerConnection {
       this.isForgetting = false;
       this.isSpoiled = true;
     }
-    session.errorPassed();
+    session.errorPassed(fieldOf(chunk, start, end, 'C') ?? '');
     if (fieldOf(chunk, start, end, 'V') !== 'ERROR') this.#lastWords = true;
     this.#dropRest = false;
     const words = fieldOf(chunk, start, end, 'M') ?? '';

@@ -15,6 +15,7 @@
  * 2. What a client is told comes in the order of its requests.
  * 3. Bytes in memory are bounded: reading stops on either side while the other one does not take them.
  */
+
 import type { Socket } from 'node:net';
 import {
   cancelled,
@@ -36,6 +37,7 @@ import { Cancellation } from './cancellation.ts';
 import { ClientInput, type SendingSession } from './client-input.ts';
 import { ClientOutput } from './client-output.ts';
 import { ConnectionWait, type WaitingSession } from './connection-wait.ts';
+import { errorClassOf } from './error-class.ts';
 import { idleFailure, idleInTransactionFailure } from './idle-limits.ts';
 import { Notices } from './notices.ts';
 import type { Prepared } from './prepared-statements.ts';
@@ -76,6 +78,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   readonly #notices: Notices;
   /** When it was last seen to wait for an answer. */
   #busyAt_ms = 0;
+  /** When the request that runs was first taken; 0 while there is none. */
+  #requestAt_ms = 0;
   readonly #identity: ClientIdentity;
   #connection: ServerConnection | null = null;
   #state: 'resting' | 'waiting' | 'attached' | 'following' | 'settling' | 'closed' = 'resting';
@@ -189,6 +193,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   }
 
   connectionToSend(): ServerConnection | null {
+    this.#requestAt_ms ||= this.#host.clock.monotonic_ms();
     const connection = this.#connection;
     if (connection === null) {
       this.#state = 'waiting';
@@ -225,6 +230,16 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   /** What a statement does beside its transaction. */
   note(effects: Effects, connection: ServerConnection): void {
+    for (const text of effects.definitions) {
+      this.#host.access.audit?.record({
+        event: 'statement',
+        door: 'postgres',
+        user: this.pool.user,
+        from: this.address,
+        database: this.database,
+        text,
+      });
+    }
     if (effects.mayCommit) connection.mayHaveCommitted = true;
     // Within a transaction it has its connection anyway.
     const isKept = effects.pin === 'sequence' && connection.status !== Status.idle;
@@ -292,7 +307,14 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   }
 
   requestsEnd(): void {
+    this.#endRequest();
     this.#notices.requestsEnd(this.settings);
+  }
+
+  #endRequest(): void {
+    if (this.#requestAt_ms !== 0)
+      this.#host.statistics.monitor.took(this.#host.clock.monotonic_ms() - this.#requestAt_ms);
+    this.#requestAt_ms = 0;
   }
 
   get needsCurrentUser(): boolean {
@@ -319,7 +341,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#input.writable();
   }
 
-  errorPassed(): void {
+  errorPassed(sqlState: string): void {
+    this.#host.statistics.monitor.failed(errorClassOf(sqlState));
     this.#cancellation.errorTold();
     this.#notices.noteError();
     if (this.#settling.discards) this.#resumesAfterBurst = true;
@@ -456,6 +479,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   /** The statement that has begun is answered with an error; nothing of it was sent. The session goes on. */
   #refuse(failure: Failure): void {
     this.#host.statistics.refused += 1;
+    this.#host.statistics.monitor.failed(errorClassOf(failure.code));
+    this.#endRequest();
     this.#output.add(errorResponse(failure));
     if (this.#input.passOver()) this.#output.add(READY_IDLE);
     this.#flush();
@@ -464,6 +489,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   /** Says why and ends. */
   fail(failure: Failure): void {
+    // The end of an idle session, as when the node stops, fails no request.
+    if (this.#requestAt_ms !== 0) this.#host.statistics.monitor.failed(errorClassOf(failure.code));
     this.#end(errorResponse(failure));
   }
 

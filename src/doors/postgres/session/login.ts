@@ -321,7 +321,8 @@ export class Login {
       return;
     }
     statistics.loginsFailed += 1;
-    access.noteFailure(user, this.#from);
+    statistics.monitor.failed('denied');
+    access.noteFailure(user, this.#from, 'postgres');
     this.#refuse(passwordFailed(user));
   }
 
@@ -336,6 +337,13 @@ export class Login {
     }
     this.#state = 'starting';
     this.#host.lobby.leave(this);
+    this.#host.access.audit?.record({
+      event: 'login',
+      door: 'postgres',
+      user,
+      from: this.#from,
+      database: options.database,
+    });
     const role = this.#host.access.roles.get(user);
     const goOn = (): void => this.#checkLimit(role, words, options);
     if (role === undefined || role.postgres !== undefined) this.#host.roles.whenCurrent(goOn);

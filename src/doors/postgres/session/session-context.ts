@@ -1,5 +1,6 @@
 /** What all sessions of a gateway share. */
 
+import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { ClientMemory } from '../../common/client-memory.ts';
 import type { CausalReads } from '../pool/causal-reads.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
@@ -11,6 +12,7 @@ import type { Listeners } from './listeners.ts';
 import type { PreparedStatements } from './prepared-statements.ts';
 
 export interface SessionContext extends PoolContext {
+  readonly access: AccessControl;
   readonly memory: ClientMemory;
   readonly prepared: PreparedStatements;
   readonly managed: ReadonlySet<string>;

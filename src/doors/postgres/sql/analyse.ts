@@ -22,6 +22,9 @@ const ROLE_SETTINGS = new Set(['role', 'session', 'session_authorization']);
 /** Bounds the cost of nested calls. */
 const ARGUMENT_TOKENS_MAX = 64;
 
+const DEFINES = new Set(['create', 'alter', 'drop', 'grant', 'revoke']);
+const DEFINITION_TOKENS_MAX = 40;
+
 /** Null when it is nothing after all. */
 export function analyse(sql: string, managed: ReadonlySet<string>): Effects | null {
   const effects = noEffects();
@@ -34,6 +37,8 @@ export function analyse(sql: string, managed: ReadonlySet<string>): Effects | nu
 
 function analyseStatement(tokens: readonly Token[], effects: MutableEffects, managed: ReadonlySet<string>): void {
   lookAnywhere(tokens, effects);
+  if (DEFINES.has(wordAt(tokens, 0)) && !wordAt(tokens, 1).startsWith('temp'))
+    effects.definitions.push(beginningOf(tokens));
   if (isOfSubscription(tokens)) effects.subscribes = true;
   if (DEFINES_FUNCTIONS.test([0, 1, 2, 3].map((at) => wordAt(tokens, at)).join(' '))) effects.functions = true;
   const second = tokens[1];
@@ -259,4 +264,12 @@ function settingAt(tokens: readonly Token[], start: number): { readonly name: st
 /** The name of a setting: names are not told apart by their case. */
 function nameAt(tokens: readonly Token[], index: number): string {
   return tokens[index]?.value.toLowerCase() ?? '';
+}
+
+/** Passwords and connection strings are texts in quotes. */
+function beginningOf(tokens: readonly Token[]): string {
+  const words = tokens
+    .slice(0, DEFINITION_TOKENS_MAX)
+    .map(({ kind, value }, at) => (kind === 'text' || wordAt(tokens, at - 1) === 'password' ? '?' : value));
+  return words.join(' ') + (tokens.length > DEFINITION_TOKENS_MAX ? ' ...' : '');
 }

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { analyse } from './analyse.ts';
 import { effectsOf } from './effects.ts';
 import type { Effects } from './statement-effects.ts';
+import { noEffects } from './statement-effects.ts';
 
 const MANAGED = new Set(['fsync', 'synchronous_commit']);
 
@@ -28,12 +29,13 @@ describe('what a statement does beside its transaction', () => {
       'SET CONSTRAINTS ALL DEFERRED',
       'SELECT pg_advisory_xact_lock(1)',
       'CREATE TEMP TABLE t (a int) ON COMMIT DROP',
-      'CREATE TABLE temperatures (temp int)',
       'DECLARE c CURSOR FOR SELECT 1',
       'EXPLAIN SELECT * FROM pg_settings',
     ]) {
       expect(effects(sql), sql).toBeNull();
     }
+    const definitions = ['create table temperatures ( temp int )'];
+    expect(effects('CREATE TABLE temperatures (temp int)')).toEqual({ ...noEffects(), definitions });
   });
 
   test('is seen for each kind, in any case, after comments and other statements', () => {

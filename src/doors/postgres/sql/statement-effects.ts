@@ -55,6 +55,8 @@ export interface Effects {
   readonly leaves: string | null;
   /** The folder of a tablespace that is made; null for none. */
   readonly tablespace: string | null;
+  /** For the audit log: how its statements on schemas, roles and rights begin, without their texts in quotes. */
+  readonly definitions: readonly string[];
   readonly listen: readonly string[];
   /** '*' for all. */
   readonly unlisten: readonly string[];
@@ -85,6 +87,7 @@ export function noEffects(): MutableEffects {
     subscribes: false,
     leaves: null,
     tablespace: null,
+    definitions: [],
     listen: [],
     unlisten: [],
   };

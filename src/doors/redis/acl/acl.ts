@@ -81,8 +81,11 @@ export class Acl<Connection> {
 
   /** Resolves with whether the user may come in. `from`: the client's address. */
   async authenticate(name: string, password: string, from: string): Promise<boolean> {
-    if (this.needsNoPassword(name)) return true;
-    const result = await this.access.authenticate(name, password, from);
+    if (this.needsNoPassword(name)) {
+      this.access.audit?.record({ event: 'login', door: 'redis', user: name, from });
+      return true;
+    }
+    const result = await this.access.authenticate(name, password, from, 'redis');
     return typeof result === 'object';
   }
 
@@ -100,6 +103,7 @@ export class Acl<Connection> {
 
   /** ACL SETUSER by the user `by`. Rejects with a ReplyError, or as the catalog does. */
   async setUser(by: string, name: string, rules: readonly string[]): Promise<void> {
+    this.access.audit?.record({ event: 'statement', door: 'redis', user: by, text: `ACL SETUSER ${name}` });
     const steps = rules.map((rule) => ({ rule, step: inWords(rule, () => parseRule(rule, this.knows)) }));
     const given = new Map<string, GivenPassword>();
     for (const { step } of steps) {
@@ -127,6 +131,7 @@ export class Acl<Connection> {
 
   /** ACL DELUSER by the user `by`: how many there were. */
   async deleteUsers(by: string, names: readonly string[]): Promise<number> {
+    this.access.audit?.record({ event: 'statement', door: 'redis', user: by, text: `ACL DELUSER ${names.join(' ')}` });
     let count = 0;
     await this.access.change((roles) => {
       const found = [...new Set(names)].flatMap((name) => roles.get(name) ?? []);

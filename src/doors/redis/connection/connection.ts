@@ -445,6 +445,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       this.kind === 'cluster' ? WhenElsewhere.redirect : WhenElsewhere.forward,
     );
     operation.weight = request.weight();
+    operation.isTimed = this.door.statistics.monitor.beginSample(operation, this.door.executor.clock);
     this.#append(operation);
     if (effect === Effect.tablet) this.order.submit(operation);
     else operation.submit();

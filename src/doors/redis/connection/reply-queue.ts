@@ -1,4 +1,5 @@
 /** The replies of one connection in the order of their requests, whatever order they are finished in, and what is pushed between them. */
+
 import type { OutputAssembler } from '../protocol/output.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { ReplyForm } from '../protocol/reply-writer.ts';
@@ -42,6 +43,7 @@ export class ReplyQueue {
       this.bytes -= reply.weight;
       if (reply.replyForm === ReplyForm.bytes && reply.replyBuffer[0] === MINUS)
         statistics.noteError(reply.replyBuffer);
+      if (reply.isTimed) statistics.monitor.endSample(reply);
       if (!reply.silent) output.add(reply);
       if (reply === this.pushesBehind) this.pushesBehind = undefined;
       reply = reply.next;

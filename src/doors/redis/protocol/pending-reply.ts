@@ -34,6 +34,8 @@ export class PendingReply implements ReplyHolder {
   done = false;
   /** CLIENT REPLY OFF or SKIP: takes its place, but sends nothing. */
   silent = false;
+  /** Its latency is being sampled. */
+  isTimed = false;
   /** What it counts against the connection's bytes in flight. */
   weight = 0;
   readonly owner: ReplyOwner;

@@ -9,6 +9,7 @@ interface Measured {
 
 export function registerRedisMetrics(metrics: Metrics, door: Measured): void {
   const of = door.statistics;
+  of.monitor.register(metrics, 'redis');
   metrics.counter('folkmoot_redis_commands_total', 'Redis commands processed', () => of.commandsProcessed);
   metrics.counter('folkmoot_redis_connections_total', 'Redis connections accepted', () => of.connectionsReceived);
   metrics.counter(

@@ -1,8 +1,12 @@
 /** Scripts can make up prefixes. */
 const PREFIXES_MAX = 128;
 
+import { RequestMonitor } from '../../common/request-monitor.ts';
+import { errorClassOf } from './error-class.ts';
+
 /** Counters of one node's door, for INFO and the metrics. */
 export class DoorStatistics {
+  readonly monitor = new RequestMonitor();
   connectionsReceived = 0;
   connectionsRejected = 0;
   commandsProcessed = 0;
@@ -29,10 +33,12 @@ export class DoorStatistics {
     const word = /^-(\w+)\s/.exec(reply.latin1Slice(0, Math.min(reply.length, 40)))?.[1] ?? 'ERR';
     const prefix = this.errors.size < PREFIXES_MAX || this.errors.has(word) ? word : 'ERR';
     this.errors.set(prefix, (this.errors.get(prefix) ?? 0) + 1);
+    const errorClass = errorClassOf(word);
+    if (errorClass !== null) this.monitor.failed(errorClass);
   }
 
   /** CONFIG RESETSTAT. */
   reset(): void {
-    Object.assign(this, new DoorStatistics());
+    Object.assign(this, new DoorStatistics(), { monitor: this.monitor });
   }
 }

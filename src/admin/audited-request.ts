@@ -1,0 +1,31 @@
+/** What the audit log says of a request to the admin port. */
+import type { RouteRequest } from './route.ts';
+
+/** Only what is named here: a body may hold a password or its verifier, and a setting's value a secret. */
+const SHOWN = [
+  'do',
+  'name',
+  'role',
+  'node',
+  'add',
+  'remove',
+  'factor',
+  'undo',
+  'version',
+  'epoch',
+  'user',
+  'database',
+  'pid',
+  'giveUpPostgres',
+];
+
+export function auditedArguments(body: RouteRequest['body']): object {
+  return Object.fromEntries(
+    SHOWN.filter((name) => name in body && typeof body[name] !== 'object').map((name) => [name, body[name]]),
+  );
+}
+
+/** A backup sends many messages a second, and changes nothing; a restore begins with one of its own. */
+export function isAudited(method: string | undefined, path: string): boolean {
+  return method === 'POST' && (!path.startsWith('/api/backup/') || path === '/api/backup/restore-begin');
+}

@@ -1,0 +1,75 @@
+/** What `folkmoot doctor` goes by, and what it finds. The JSON of `/api/doctor`: fields may be added, none is renamed or removed. */
+import type { NodeId, Slot } from '../../cluster/view.ts';
+import type { ClusterStatus } from '../cluster-status.ts';
+
+/** The cluster as one node has gathered it. That needs no quorum. */
+export interface Checkup {
+  /** The cluster's time. */
+  readonly now_ms: number;
+  readonly status: ClusterStatus;
+  /** Of the nodes that have answered. */
+  readonly vitals: readonly NodeVitals[];
+  /** The newest restore point of a backup; null before the first. */
+  readonly lastSeal_ms: number | null;
+}
+
+/** What only a node itself knows. */
+export interface NodeVitals {
+  readonly node: NodeId;
+  /** Of its software. */
+  readonly version: string;
+  /** Of its data folder; null where the file system does not say. */
+  readonly disk: { readonly free_bytes: number; readonly size_bytes: number } | null;
+  /** How far its machine's clock is ahead of the cluster's time; negative when behind. */
+  readonly clockAhead_ms: number;
+  /** Null without TLS. */
+  readonly certificateExpires_ms: number | null;
+  /** Redis and CQL requests that it has executed as a leader lately, and the slot that had most of them. */
+  readonly load: { readonly requests: number; readonly topSlot: Slot; readonly topRequests: number };
+}
+
+/** `error`: clients are affected, or will be at the next failure. `warning`: soon. `advice`: a risk that may be meant. */
+export type Severity = 'error' | 'warning' | 'advice';
+
+export type FindingCode =
+  | 'not-formed'
+  | 'node-dead'
+  | 'node-sick'
+  | 'node-drained'
+  | 'catalog-behind'
+  | 'no-majority'
+  | 'no-leader'
+  | 'under-replicated'
+  | 'replica-lag'
+  | 'no-redundancy'
+  | 'zone-majority'
+  | 'disk-full'
+  | 'disk-low'
+  | 'clock-skew'
+  | 'certificate-expiry'
+  | 'mixed-versions'
+  | 'postgres-unavailable'
+  | 'postgres-standby'
+  | 'restore-incomplete'
+  | 'no-backup'
+  | 'backup-stale'
+  | 'hot-slot'
+  | 'login-unavailable';
+
+export interface Finding {
+  readonly code: FindingCode;
+  readonly severity: Severity;
+  /** The node that it is about, if it is about one. */
+  readonly node?: NodeId;
+  /** What is wrong. */
+  readonly problem: string;
+  /** Why that matters. */
+  readonly effect: string;
+  /** What to do, with the command where there is one. */
+  readonly cure: string;
+}
+
+export interface DoctorReport {
+  /** The most severe first. */
+  readonly findings: readonly Finding[];
+}

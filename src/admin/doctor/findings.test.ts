@@ -1,0 +1,80 @@
+import { expect, test } from 'vitest';
+import { NO_PORTS } from '../../base/ports.ts';
+import type { ClusterStatus, PostgresStatus, TabletStatus } from '../cluster-status.ts';
+import type { Checkup, NodeVitals } from './checkup.ts';
+import { findingsOf } from './findings.ts';
+
+const DAY_MS = 86_400_000;
+const NOW_MS = 100 * DAY_MS;
+const TABLET: TabletStatus = { id: 2, slots: [0, 16_383], leader: 1, replicas: [1, 2, 3], lag: 0 };
+const POSTGRES: PostgresStatus = {
+  availability: 'serving',
+  reason: '',
+  epoch: 1,
+  primary: 1,
+  servers: [],
+  settings: {},
+  overrides: [],
+};
+const STANDBY = {
+  node: 2,
+  name: 'db-2',
+  role: 'standby',
+  alive: true,
+  replayed: '0/0',
+  lag_bytes: 0,
+  note: '',
+} as const;
+
+const nodesIn = (...zones: string[]) =>
+  zones.map((zone, at) => ({ id: at + 1, name: `db-${at + 1}`, host: '', alive: true, ports: NO_PORTS, zone }));
+
+/** A healthy cluster, but for these changes. `vitals` are those of its first node. */
+function checkup(status: Partial<ClusterStatus>, vitals: Partial<NodeVitals> = {}, lastSeal_ms = NOW_MS): Checkup {
+  const healthy = {
+    version: '0.3.0',
+    disk: { free_bytes: 5e9, size_bytes: 10e9 },
+    clockAhead_ms: 300,
+    certificateExpires_ms: NOW_MS + 60 * DAY_MS,
+    load: { requests: 90_000, topSlot: 7, topRequests: 60_000 },
+  };
+  const nodes = nodesIn('a', 'b', 'c');
+  const whole = { clusterId: 'c', self: 1, nodes, tablets: [TABLET], underReplicated: 0, replicationFactor: 3 };
+  return {
+    now_ms: NOW_MS,
+    lastSeal_ms,
+    status: { ...whole, postgres: POSTGRES, version: '0.3.0', viewVersion: 1, ...status },
+    vitals: nodes.map(({ id: node }) => ({ node, ...healthy, ...(node === 1 && vitals) })),
+  };
+}
+
+test.each<[string, Checkup]>([
+  ['', checkup({})],
+  ['', checkup({ nodes: nodesIn('a', 'a', 'a') }, { disk: { free_bytes: 90e9, size_bytes: 1e12 } })],
+  ['error not-formed', checkup({ tablets: [] })],
+  ['error no-leader', checkup({ tablets: [{ ...TABLET, leader: 0 }] })],
+  ['warning replica-lag', checkup({ tablets: [{ ...TABLET, lag: 50_000 }] })],
+  ['warning no-redundancy', checkup({ replicationFactor: 1 })],
+  ['advice no-redundancy', checkup({ nodes: nodesIn('a', 'b') })],
+  ['warning zone-majority', checkup({ nodes: nodesIn('a', 'a', 'b') })],
+  [
+    'error catalog-behind',
+    checkup({ nodes: nodesIn('a', 'b', 'c').map((node) => ({ ...node, catalogBehind: node.id === 2 })) }),
+  ],
+  ['warning disk-low', checkup({}, { disk: { free_bytes: 1e9, size_bytes: 10e9 } })],
+  ['warning clock-skew', checkup({}, { clockAhead_ms: -5_000 })],
+  ['warning certificate-expiry', checkup({}, { certificateExpires_ms: NOW_MS + 20 * DAY_MS })],
+  ['error certificate-expiry', checkup({}, { certificateExpires_ms: NOW_MS - 1 })],
+  ['warning mixed-versions', checkup({}, { version: '0.3.1' })],
+  ['warning mixed-versions', checkup({ upgradeWaitsFor: ['db-2'] })],
+  ['warning postgres-standby', checkup({ postgres: { ...POSTGRES, servers: [{ ...STANDBY, lag_bytes: 1e9 }] } })],
+  ['warning postgres-standby', checkup({ postgres: { ...POSTGRES, servers: [{ ...STANDBY, role: 'down' }] } })],
+  ['warning backup-stale', checkup({}, {}, NOW_MS - 2 * DAY_MS)],
+  ['error restore-incomplete,warning clock-skew', checkup({ restoring: 'everything' }, { clockAhead_ms: 5_000 })],
+])('finds "%s"', (found, given) => {
+  expect(
+    findingsOf(given)
+      .map(({ severity, code }) => `${severity} ${code}`)
+      .join(),
+  ).toBe(found);
+});

@@ -1,0 +1,32 @@
+/** What is wrong with a cluster or soon will be, as a pure function of a checkup. */
+
+import type { Checkup, Finding, Severity } from './checkup.ts';
+import { backupFindings, postgresFindings } from './data-findings.ts';
+import { machineFindings, memberFindings, versionFindings } from './node-findings.ts';
+import { hotSlotFindings, placementFindings, tabletFindings } from './tablet-findings.ts';
+
+const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
+  tabletFindings,
+  memberFindings,
+  postgresFindings,
+  machineFindings,
+  versionFindings,
+  placementFindings,
+  hotSlotFindings,
+  backupFindings,
+];
+const ORDER: readonly Severity[] = ['error', 'warning', 'advice'];
+
+const NOT_FORMED: Finding = {
+  code: 'not-formed',
+  severity: 'error',
+  problem: 'this node belongs to no formed cluster',
+  effect: 'It serves no clients.',
+  cure: 'Start all nodes that --join names; for a new cluster, run "folkmoot init" once.',
+};
+
+export function findingsOf(checkup: Checkup): Finding[] {
+  if (checkup.status.tablets.length === 0) return [NOT_FORMED];
+  const findings = CHECKS.flatMap((check) => [...check(checkup)]);
+  return findings.sort((a, b) => ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity));
+}

@@ -1,0 +1,119 @@
+/** Findings about single nodes and their machines. */
+import type { Checkup, Finding } from './checkup.ts';
+
+const DAY_MS = 86_400_000;
+const DISK_FREE_SHARE_MIN = 0.15;
+/** So much is enough on a disk of any size. */
+const DISK_FREE_BYTES_AMPLE = 50e9;
+const CLOCK_SKEW_MS_MAX = 1_000;
+const CERTIFICATE_DAYS = { warning: 30, error: 7 };
+
+export function* memberFindings({ status }: Checkup): Iterable<Finding> {
+  for (const { id: node, name, alive, sick, drained, leaving, diskFull, catalogBehind } of status.nodes) {
+    if (!alive) {
+      yield {
+        code: 'node-dead',
+        severity: 'error',
+        node,
+        problem: `${name} is dead, or its peer port cannot be reached over both TCP and UDP`,
+        effect: 'Its replicas are missing, so another failure may stop the cluster.',
+        cure: `Start it. If it is lost for good, add a machine and run "folkmoot remove ${name}".`,
+      };
+      continue;
+    }
+    if (diskFull) {
+      yield {
+        code: 'disk-full',
+        severity: 'error',
+        node,
+        problem: `the disk of ${name} is full`,
+        effect: 'It takes no writes; they stop where a majority of replicas is full.',
+        cure: 'Enlarge the volume, or delete data: DEL, FLUSHALL, TRUNCATE and DROP still work.',
+      };
+    }
+    if (catalogBehind) {
+      yield {
+        code: 'catalog-behind',
+        severity: 'error',
+        node,
+        problem: `${name} cannot confirm its users and schemas with the other nodes`,
+        effect: 'It refuses clients.',
+        cure: 'Repair its links, or start the nodes that are dead.',
+      };
+    }
+    if (sick !== undefined) {
+      yield {
+        code: 'node-sick',
+        severity: 'warning',
+        node,
+        problem: `${name} is sick: ${sick}`,
+        effect: 'It leads nothing, so the other nodes do its work.',
+        cure: 'Repair its network or disk; it then takes its share again by itself.',
+      };
+    }
+    if (drained && !leaving) {
+      yield {
+        code: 'node-drained',
+        severity: 'warning',
+        node,
+        problem: `${name} is drained`,
+        effect: 'It leads nothing, and replicas are not balanced meanwhile.',
+        cure: `Run "folkmoot drain ${name} --undo".`,
+      };
+    }
+  }
+}
+
+export function* machineFindings({ status, vitals, now_ms }: Checkup): Iterable<Finding> {
+  for (const { node, disk, clockAhead_ms, certificateExpires_ms } of vitals) {
+    const { name = `node ${node}`, diskFull } = status.nodes.find(({ id }) => id === node) ?? {};
+    if (disk && !diskFull && disk.free_bytes < Math.min(disk.size_bytes * DISK_FREE_SHARE_MIN, DISK_FREE_BYTES_AMPLE)) {
+      const used = Math.floor(100 * (1 - disk.free_bytes / disk.size_bytes));
+      yield {
+        code: 'disk-low',
+        severity: 'warning',
+        node,
+        problem: `the disk of ${name} is ${used} % full, with ${Math.floor(disk.free_bytes / 1e6)} MB left`,
+        effect: 'Writes stop when it is full.',
+        cure: 'Enlarge the volume, delete data, or add a machine.',
+      };
+    }
+    if (Math.abs(clockAhead_ms) > CLOCK_SKEW_MS_MAX) {
+      yield {
+        code: 'clock-skew',
+        severity: 'warning',
+        node,
+        problem: `the clock of ${name} is ${(Math.abs(clockAhead_ms) / 1_000).toFixed(1)} s ${clockAhead_ms > 0 ? 'ahead of' : 'behind'} the majority`,
+        effect: "Expiry follows the majority, but PostgreSQL and the node's log use the wrong time.",
+        cure: 'Synchronize it: "timedatectl set-ntp true".',
+      };
+    }
+    const days = Math.floor(((certificateExpires_ms ?? Number.POSITIVE_INFINITY) - now_ms) / DAY_MS);
+    if (days < CERTIFICATE_DAYS.warning) {
+      yield {
+        code: 'certificate-expiry',
+        severity: days < CERTIFICATE_DAYS.error ? 'error' : 'warning',
+        node,
+        problem: `the certificate of ${name} ${days < 0 ? 'has expired' : `expires within ${days + 1} days`}`,
+        effect: 'Without a valid one, neither clients nor other nodes can connect.',
+        cure: 'Run "folkmoot cert" again in its folder and copy the new files to the node, which reloads them.',
+      };
+    }
+  }
+}
+
+export function* versionFindings({ status, vitals }: Checkup): Iterable<Finding> {
+  const versions = [...new Set(vitals.map(({ version }) => version))].sort();
+  const waitsFor = status.upgradeWaitsFor ?? [];
+  if (versions.length < 2 && waitsFor.length === 0) return;
+  yield {
+    code: 'mixed-versions',
+    severity: 'warning',
+    problem:
+      waitsFor.length > 0
+        ? `the upgrade waits for ${waitsFor.join(', ')}`
+        : `the nodes run Folkmoot ${versions.join(' and ')}`,
+    effect: 'New features stay off until all nodes run the same version.',
+    cure: 'Upgrade and restart the remaining nodes, one at a time.',
+  };
+}

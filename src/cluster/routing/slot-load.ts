@@ -1,0 +1,27 @@
+/** How many operations each slot has had lately on this node: in the current window and the one before. */
+import { SLOT_COUNT, type Slot } from '../view.ts';
+
+export const LOAD_WINDOW_MS = 15_000;
+
+export class SlotLoad {
+  #current = new Uint32Array(SLOT_COUNT);
+  #previous = new Uint32Array(SLOT_COUNT);
+
+  count(slot: Slot): void {
+    (this.#current[slot] as number)++;
+  }
+
+  nextWindow(): void {
+    [this.#current, this.#previous] = [this.#previous.fill(0), this.#current];
+  }
+
+  summary(): { requests: number; topSlot: Slot; topRequests: number } {
+    const summary = { requests: 0, topSlot: 0, topRequests: 0 };
+    for (const [slot, current] of this.#current.entries()) {
+      const requests = current + (this.#previous[slot] as number);
+      summary.requests += requests;
+      if (requests > summary.topRequests) Object.assign(summary, { topSlot: slot, topRequests: requests });
+    }
+    return summary;
+  }
+}

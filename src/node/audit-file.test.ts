@@ -1,0 +1,26 @@
+import { mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { silentLogger } from '../base/log.ts';
+import { AuditFile } from './audit-file.ts';
+
+test('the audit log is rotated by renaming, and keeps what could not be written for later', async () => {
+  const root = await mkdtemp(join(tmpdir(), 'folkmoot-audit-'));
+  onTestFinished(() => rm(root, { recursive: true }));
+  const folder = join(root, 'logs');
+  const audit = new AuditFile(join(folder, 'audit.log'), 'db-1', silentLogger);
+  const record = (role: string): Promise<void> => {
+    audit.record({ event: 'role-created', role });
+    return audit.flush();
+  };
+  const rolesIn = async (path: string) => (await readFile(join(path, 'audit.log'), 'utf8')).match(/(?<="role":")\w+/g);
+  await expect(audit.open()).rejects.toMatchObject({ code: 'OPTION_INVALID' });
+  await mkdir(folder);
+  await record('first');
+  await rename(folder, `${folder}.1`);
+  await record('second');
+  await mkdir(folder);
+  await record('third');
+  expect([await rolesIn(`${folder}.1`), await rolesIn(folder)]).toEqual([['first'], ['second', 'third']]);
+});

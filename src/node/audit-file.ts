@@ -1,0 +1,69 @@
+/** The audit log: one JSON object a line. The file is opened for each write, so it can be rotated by renaming it. */
+import { appendFile } from 'node:fs/promises';
+import type { Audit, AuditEntry } from '../base/audit.ts';
+import { FolkmootError } from '../base/errors.ts';
+import type { Logger } from '../base/log.ts';
+
+/** Clients never wait for the file. Beyond this, entries are counted instead of kept. */
+const PENDING_CHARS_MAX = 8_000_000;
+
+export class AuditFile implements Audit {
+  readonly #path: string;
+  readonly #node: string;
+  readonly #log: Logger;
+  #pending = '';
+  #dropped = 0;
+  #writing: Promise<void> | null = null;
+  #isFailing = false;
+
+  constructor(path: string, node: string, logger: Logger) {
+    this.#path = path;
+    this.#node = node;
+    this.#log = logger;
+  }
+
+  /** Rejects with OPTION_INVALID unless the file can be written. */
+  async open(): Promise<void> {
+    await this.#append('').catch((cause: Error) => {
+      const cure = "Give --audit-log a file in a folder that the node's user may write.";
+      throw new FolkmootError('OPTION_INVALID', `cannot write the audit log: ${cause.message}`, cure, { cause });
+    });
+  }
+
+  record(entry: AuditEntry): void {
+    if (this.#pending.length > PENDING_CHARS_MAX) this.#dropped += 1;
+    else this.#pending += this.#line(entry);
+    void this.flush();
+  }
+
+  /** Resolves when all entries are written, or could not be; those are tried again with the next one. */
+  flush(): Promise<void> {
+    if (this.#pending !== '') this.#writing ??= this.#writeAll();
+    return this.#writing ?? Promise.resolve();
+  }
+
+  async #writeAll(): Promise<void> {
+    try {
+      while (this.#pending !== '') {
+        const lines = this.#pending;
+        await this.#append(lines);
+        this.#pending = this.#pending.slice(lines.length);
+        if (this.#dropped > 0) this.#pending += this.#line({ event: 'entries-dropped', count: this.#dropped });
+        this.#dropped = 0;
+      }
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing) this.#log.error({ error: String(error) }, 'the audit log cannot be written');
+      this.#isFailing = true;
+    }
+    this.#writing = null;
+  }
+
+  #line(entry: object): string {
+    return `${JSON.stringify({ time: new Date().toISOString(), node: this.#node, ...entry })}\n`;
+  }
+
+  #append(lines: string): Promise<void> {
+    return appendFile(this.#path, lines, { mode: 0o600 });
+  }
+}

@@ -1,0 +1,45 @@
+/** Gathers what `folkmoot doctor` goes by: this node's picture of the cluster, and the vitals of all nodes that answer. */
+import type { ClusterStatus } from '../admin/cluster-status.ts';
+import type { Checkup, NodeVitals } from '../admin/doctor/checkup.ts';
+import { VERSION } from '../base/package.ts';
+import { count, flag, orNull, recordOf, type Shape, text } from '../base/shape.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { ClusterVersion } from '../cluster/cluster-version.ts';
+import type { Procedure } from '../cluster/transport/rpc.ts';
+import type { DiskUsage } from './disk-usage.ts';
+import type { CertificateFiles } from './tls/certificate-files.ts';
+
+const finite: Shape<number> = (value): value is number => Number.isFinite(value);
+const VITALS: Procedure<boolean, NodeVitals> = {
+  name: 'doctor.vitals',
+  since: ClusterVersion.v0_3,
+  argument: flag,
+  result: recordOf({
+    node: count,
+    version: text,
+    disk: orNull(recordOf({ free_bytes: finite, size_bytes: finite })),
+    clockAhead_ms: finite,
+    certificateExpires_ms: orNull(finite),
+    load: recordOf({ requests: count, topSlot: count, topRequests: count }),
+  }),
+};
+const TIMEOUT_MS = 3_000;
+
+export function serveVitals(cluster: Cluster, disk: DiskUsage, certificates: CertificateFiles | null): void {
+  cluster.rpc.serve(VITALS, () => ({
+    node: cluster.identity.node,
+    version: VERSION,
+    disk: disk.space,
+    clockAhead_ms: cluster.clock.machineAhead_ms,
+    certificateExpires_ms: certificates?.current.expires.getTime() ?? null,
+    load: cluster.slots.load.summary(),
+  }));
+}
+
+export async function gatherCheckup(cluster: Cluster, status: ClusterStatus): Promise<Checkup> {
+  const asked = status.nodes
+    .filter(({ alive }) => alive)
+    .map(({ id }) => cluster.rpc.call(id, VITALS, true, TIMEOUT_MS));
+  const vitals = (await Promise.all(asked)).filter((answer) => answer !== null);
+  return { now_ms: cluster.clock.wall_ms(), status, vitals, lastSeal_ms: cluster.backup.lastSeal?.time_ms ?? null };
+}
