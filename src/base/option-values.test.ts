@@ -147,3 +147,15 @@ test('the nearest name is offered when it is near', () => {
   expect(nearest('redis-prot', ['redis-port', 'admin-port'])).toBe('redis-port');
   expect(nearest('colour', ['redis-port', 'admin-port'])).toBeUndefined();
 });
+
+test('the variables by which Kubernetes describes a Service are no options', () => {
+  const environment = {
+    FOLKMOOT_REDIS_PORT: 'tcp://10.96.0.7:6380',
+    FOLKMOOT_REDIS_PORT_6380_TCP_PORT: '6380',
+    FOLKMOOT_REDIS_SERVICE_HOST: '10.96.0.7',
+    FOLKMOOT_REDIS_SERVICE_PORT: '6380',
+    FOLKMOOT_CQL_PORT: '19042',
+  };
+  const { values, warnings } = resolveOptions('start', { flags: {}, environment });
+  expect([values['redis-port'], values['cql-port'], warnings]).toEqual([6_379, 19_042, []]);
+});

@@ -72,7 +72,8 @@ function findRaw(
   if (spec.flagOnly) return undefined;
   const variable = environmentName(name);
   const fromEnvironment = sources.environment[variable];
-  if (fromEnvironment !== undefined && fromEnvironment !== '') return { raw: fromEnvironment, source: variable };
+  if (fromEnvironment !== undefined && fromEnvironment !== '' && !isServiceLink(variable, sources.environment))
+    return { raw: fromEnvironment, source: variable };
   const fromFile = fileValues[name];
   if (fromFile !== undefined)
     return { raw: fromFile, source: `"${name}" in ${sources.file?.path ?? 'the config file'}` };
@@ -209,12 +210,20 @@ function checkTogether(command: CommandName, values: OptionValues): void {
   }
 }
 
+/** Kubernetes describes a Service `folkmoot-redis` to all pods by FOLKMOOT_REDIS_PORT=tcp://..., FOLKMOOT_REDIS_SERVICE_HOST and more. */
+function isServiceLink(variable: string, environment: OptionSources['environment']): boolean {
+  const service = /^(\w+?)_(?:SERVICE_(?:HOST|PORT\w*)|PORT(?:_\d+_\w+)?)$/.exec(variable)?.[1];
+  return service !== undefined && /^(?:tcp|udp|sctp):\/\//.test(environment[`${service}_PORT`] ?? '');
+}
+
 /** A misspelt variable would otherwise be ignored without a word. */
 function unknownVariables(environment: OptionSources['environment']): string[] {
   const known = new Set(optionList.map(([name]) => environmentName(name)));
   const names = [...known];
   return Object.keys(environment)
-    .filter((variable) => variable.startsWith('FOLKMOOT_') && !known.has(variable))
+    .filter(
+      (variable) => variable.startsWith('FOLKMOOT_') && !known.has(variable) && !isServiceLink(variable, environment),
+    )
     .map((variable) => {
       const near = nearest(variable, names);
       return `environment variable ${variable} is not an option${near === undefined ? '' : `; did you mean ${near}?`}`;

@@ -68,7 +68,10 @@ async function serve(node: NodeApi, context: CommandContext, logger: RootLogger)
     async () => {
       await report({ type: 'listening' });
       if (options.join.length > 0 && !options['auto-init'] && node.status().clusterId === '') {
-        logger.info({ admin: `${options.listen}:${options['admin-port']}` }, 'waiting for `folkmoot init`');
+        logger.info(
+          { admin: `${options.listen}:${options['admin-port']}` },
+          'waiting for `folkmoot init`, or to join if the cluster is formed already',
+        );
       }
     },
     // `start` rejects with the same error.

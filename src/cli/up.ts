@@ -17,7 +17,7 @@ import { listenForStop, type StopSignals } from './stop-signals.ts';
 export const upCommand: Command = {
   name: 'up',
   summary: 'run a local cluster until Ctrl-C',
-  details: `Runs a cluster on this machine until Ctrl-C or SIGTERM: node N on 127.0.0.N, one process each. Prints one line that begins with "ready" when every door serves. With --data the data stays, and the next "up" on the folder serves it again.
+  details: `Runs a cluster on this machine until Ctrl-C or SIGTERM: node N on 127.0.0.N, one process each. Where only 127.0.0.1 exists, as on macOS, each further node has ports that are 100 higher. Prints one line that begins with "ready" when every door serves. With --data the data stays, and the next "up" on the folder serves it again.
 
   folkmoot up --data=./cluster
   redis-cli -c -h 127.0.0.1 -p 6379`,
@@ -33,14 +33,11 @@ async function runUp(given: CommandContext): Promise<ExitCode> {
     colour: process.stderr.isTTY === true && process.env['NO_COLOR'] === undefined,
   });
   for (const warning of context.warnings) logger.warn({}, warning);
-  const addresses = standardAddresses(options.nodes, portsFrom(options));
+  const addresses = await standardAddresses(options.nodes, portsFrom(options));
   const stop = listenForStop(['SIGINT', 'SIGTERM', 'SIGHUP']);
   const folder = await LocalFolder.open(options.data, options.nodes, () => checkAddresses(addresses));
   const certificates = options.tls
-    ? await localCertificates(
-        folder.path,
-        addresses.map(({ host }) => host),
-      )
+    ? await localCertificates(folder.path, [...new Set(addresses.map(({ host }) => host))])
     : null;
   const nodes = localNodes({ addresses, folder: folder.path, flags: nodeFlags(context), log: 'inherit', certificates });
   try {

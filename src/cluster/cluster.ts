@@ -766,8 +766,12 @@ export class Cluster implements Router {
   }
 
   #tellLiveness(): void {
-    const { liveness, secret } = this.#options;
-    const seal = secret === undefined ? undefined : { key: secret.sealKey, isRequired: secret.isStrict };
+    const { liveness, secret, otherSealKeys: earlierKeys = [] } = this.#options;
+    const earlierKeysFor = this.#transport.peers().map(({ node }) => node);
+    const seal =
+      secret === undefined
+        ? undefined
+        : { key: secret.sealKey, earlierKeys, earlierKeysFor, isRequired: secret.isStrict };
     liveness.setPeers(this.#transport.numericPeers(), seal);
   }
 

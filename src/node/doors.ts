@@ -16,6 +16,7 @@ import { PostgresDoor } from '../doors/postgres/door.ts';
 import { RedisDoor } from '../doors/redis/door.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import type { NodeOptions } from './node-api.ts';
+import { addressOfName } from './shared-lookup.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
 import { doorServerFactory, socketUpgrade } from './tls/door-server.ts';
 
@@ -85,6 +86,7 @@ function cqlDoor({ options, budget, memory, cluster, clock, certificates }: Door
     memory,
     host: options.host,
     port: options.ports.cql,
+    resolve: addressOfName,
     slowQuery_ms: options.slowCql_ms,
     clients_max: options.clients_max,
     deadline_ms: options.requestTimeout_ms,

@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -93,3 +94,22 @@ test('a path that is no folder is an error with the path', async () => {
   await expect(lockFolder(path)).rejects.toMatchObject({ code: 'FOLDER_UNUSABLE', message: `${path} is not a folder` });
   await mkdir(join(folder, 'x'));
 });
+
+test.runIf(process.platform === 'linux')(
+  "without the system's lock, containers of one machine still see who lives",
+  async () => {
+    const lockWithout = () => lockFolder(folder, () => 'none');
+    const lock = await lockWithout();
+    const holder = JSON.parse(await readFile(lockFile, 'utf8'));
+    // A container with the same host name, whose process ids mean nothing here.
+    await writeFile(lockFile, JSON.stringify({ ...holder, pid: 2 ** 22 + 1 }));
+    await expect(lockWithout()).rejects.toMatchObject({ code: 'FOLDER_IN_USE' });
+    await lock.release();
+    // One that was killed, and had another host name.
+    const dies = "require('net').createServer().listen('process.sock', () => process.kill(process.pid, 'SIGKILL'))";
+    spawnSync(process.execPath, ['-e', dies], { cwd: folder });
+    await writeFile(lockFile, JSON.stringify({ ...holder, host: 'killed' }));
+    await (await lockWithout()).release();
+    expect(await readdir(folder)).toEqual([]);
+  },
+);

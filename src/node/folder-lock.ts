@@ -3,15 +3,17 @@
  * that ends, and holds between containers that share a volume, where neither host names nor process ids say who is who.
  *
  * The file also names its holder, for people. Where the system has no such lock (file-lock.ts), and for a holder that has taken none,
- * a name has to do: the process id and, where /proc tells, when that process started. A holder that is gone, or whose id now
+ * a socket (lock-socket.ts) or else a name has to do: the process id and, where /proc tells, when that process started. A holder that is gone, or whose id now
  * belongs to another process, does not count.
  */
+
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, readFile, rm, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
 import { lockFile } from './file-lock.ts';
+import { type LockSocket, lockSocketAnswers, openLockSocket } from './lock-socket.ts';
 
 const LOCK_FILE = 'process.lock';
 const ATTEMPTS = 10;
@@ -23,6 +25,8 @@ interface Holder {
   readonly started: string;
   /** It has the system's lock for as long as it lives. */
   readonly isLocked?: boolean;
+  /** Or a socket in the folder, under this kernel. */
+  readonly boot?: string | undefined;
 }
 
 export interface FolderLock {
@@ -30,7 +34,7 @@ export interface FolderLock {
 }
 
 /** Makes the folder when it is missing. Rejects with FOLDER_IN_USE, FOLDER_UNUSABLE, DISK_FULL or DISK_FAILED. */
-export async function lockFolder(folder: string): Promise<FolderLock> {
+export async function lockFolder(folder: string, lock = lockFile): Promise<FolderLock> {
   const path = join(folder, LOCK_FILE);
   try {
     await mkdir(folder, { recursive: true });
@@ -38,11 +42,11 @@ export async function lockFolder(folder: string): Promise<FolderLock> {
       const opened = await openFile(path);
       if (opened === null) continue;
       const { file } = opened;
-      const isTaken = await take(folder, path, opened).catch(async (error: unknown) => {
+      const taken = await take(folder, path, opened, lock).catch(async (error: unknown) => {
         await file.close();
         throw error;
       });
-      if (isTaken) return { release: () => release(path, file) };
+      if (taken !== null) return { release: () => release(path, file, taken.socket) };
       await file.close();
     }
   } catch (error) {
@@ -73,27 +77,35 @@ async function openFile(path: string): Promise<OpenedFile | null> {
   }
 }
 
-/** False when it has to be tried again with another file. Rejects when somebody has the folder. */
-async function take(folder: string, path: string, { file, isNew }: OpenedFile): Promise<boolean> {
-  const lock = lockFile(file.fd);
+/** Null when it has to be tried again with another file. Rejects when somebody has the folder. */
+async function take(
+  folder: string,
+  path: string,
+  { file, isNew }: OpenedFile,
+  tryLock: typeof lockFile,
+): Promise<{ readonly socket: LockSocket | null } | null> {
+  const lock = tryLock(file.fd);
   const isLocked = lock === 'taken';
   const holder = isNew ? undefined : await readHolder(file);
   if (lock === 'refused') throw inUse(folder, holder, true);
-  const isOver = holder === undefined || (isLocked && holder.isLocked === true) || !(await isAlive(holder));
+  const isOver = holder === undefined || (isLocked && holder.isLocked === true) || !(await isAlive(folder, holder));
   if (!isOver) throw inUse(folder, holder, false);
   if (isLocked ? !(await isSame(path, file)) : !isNew) {
     // Locked, but removed by its last holder; or left behind, where only who makes the file has it.
     if (!isLocked) await rm(path, { force: true });
-    return false;
+    return null;
   }
   const self: Holder = { pid: process.pid, host: hostname(), started: await startOf(process.pid), isLocked };
   await file.truncate(0);
   await file.write(JSON.stringify(self), 0);
-  return true;
+  const socket = isLocked ? null : await openLockSocket(folder);
+  if (socket !== null) await file.write(JSON.stringify({ ...self, boot: socket.boot }), 0);
+  return { socket };
 }
 
 /** Removed before the lock ends, so that whoever gets the lock afterwards sees that the file is no longer the one to lock. */
-async function release(path: string, file: FileHandle): Promise<void> {
+async function release(path: string, file: FileHandle, socket: LockSocket | null): Promise<void> {
+  await socket?.close();
   await rm(path, { force: true });
   await file.close();
 }
@@ -113,7 +125,9 @@ async function readHolder(file: FileHandle): Promise<Holder | undefined> {
   }
 }
 
-async function isAlive(holder: Holder): Promise<boolean> {
+async function isAlive(folder: string, holder: Holder): Promise<boolean> {
+  const answers = holder.boot === undefined ? null : await lockSocketAnswers(folder, holder.boot);
+  if (answers !== null) return answers;
   // On a shared disk another machine's process cannot be seen; it is taken to live.
   if (holder.host !== hostname()) return true;
   try {

@@ -50,6 +50,8 @@ export interface NodeOptions {
   readonly tlsFolder?: string | undefined;
   /** What the nodes of a cluster without certificates know; read from the data folder when it is left out. */
   readonly peerSecret?: string | undefined;
+  /** With certificates: the step of turning TLS on between nodes; `require` when left out. */
+  readonly peerTls?: 'accept' | 'use' | 'require' | undefined;
   /** Clients may connect without TLS, too. */
   readonly plainClients: boolean;
   /** Names of the admin port beside the node's own, for HTTP clients that do not log in. */

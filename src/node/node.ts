@@ -25,7 +25,6 @@ import { Cluster } from '../cluster/cluster.ts';
 import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
-import { ProvingNetwork } from '../cluster/transport/proving-network.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
 import { ClientMemory } from '../doors/common/client-memory.ts';
 import { ConnectionBudget } from '../doors/common/connection-budget.ts';
@@ -56,18 +55,18 @@ import {
   registerPostgresMetrics,
 } from './node-metrics.ts';
 import { openStore, sparesIn } from './open-store.ts';
+import { untilNameResolves } from './own-name.ts';
 import { type LocalPostgres, openPostgres, postgresStatus } from './postgres.ts';
 import { closeToOthers } from './private-folder.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
-import { RealNetwork } from './real-network.ts';
 import { recoverSections } from './recover-sections.ts';
 import { watchSickPrimary } from './sick-primary.ts';
 import { storeAdmin } from './store-admin.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
 import { doorServerFactory } from './tls/door-server.ts';
-import { TlsNetwork } from './tls/peer-network.ts';
 import { checkedSecret, SecretFile } from './tls/secret-file.ts';
+import { peerNetwork } from './tls/transition.ts';
 import { WatchedDisk } from './watched-disk.ts';
 import { WorkerLiveness } from './worker-liveness.ts';
 
@@ -131,24 +130,23 @@ export class Node implements NodeApi, AdminSource {
     this.#metrics = new PrometheusMetrics({ node: nameOf(options) });
     this.#certificates = options.tlsFolder === undefined ? null : new CertificateFiles(options.tlsFolder, logger);
     const certificates = this.#certificates;
+    const { peerTls = 'require' } = options;
+    const secret = certificates === null || peerTls !== 'require' ? secretOf(options) : undefined;
     this.#liveness = new WorkerLiveness(clock, {
       heartbeat_interval_ms: options.heartbeatInterval_ms,
       promise_ms: options.supportDuration_ms,
-      sealKey: certificates?.seal.key ?? '',
+      sealKey: secret === undefined ? (certificates?.seal.key ?? '') : '',
     });
     this.#liveness.onFailed = (error) => this.#fail(error);
     const prng = new Prng(seed);
     this.#secretFile = new SecretFile(options.dataFolder);
-    const secret = certificates === null ? secretOf(options) : undefined;
-    const network =
-      secret === undefined
-        ? new TlsNetwork(certificates as CertificateFiles)
-        : new ProvingNetwork(new RealNetwork(), secret);
+    const network = peerNetwork(certificates, secret, peerTls);
     this.#lossyNetwork = options.faultInjection ? new LossyNetwork(network, prng.fork()) : null;
     this.#cluster = new Cluster({
       disk: new RealDisk(),
       network: this.#lossyNetwork ?? network,
       secret,
+      otherSealKeys: certificates === null ? [] : [certificates.seal.key],
       secretSource: this.#secretFile,
       clock,
       prng: prng.fork(),
@@ -463,6 +461,8 @@ export class Node implements NodeApi, AdminSource {
 
   async #listen(): Promise<void> {
     const { ports, dataFolder, zone } = this.#options;
+    await untilNameResolves(this.#options.host, this.#log, () => this.#stopped);
+    if (this.#stopped) throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
     this.#lock = await lockFolder(dataFolder);
     try {
       await closeToOthers(dataFolder, this.#log);
@@ -473,6 +473,7 @@ export class Node implements NodeApi, AdminSource {
       await this.#admin.start();
       void this.#learnUsers();
       this.#certificates?.watch(this.#clock, (seal) => {
+        if ((this.#options.peerTls ?? 'require') !== 'require') return;
         // A revoked node has no connection. With support under the old key it would go on leading.
         const earlierKeysFor = this.#cluster
           .view()

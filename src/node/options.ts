@@ -75,6 +75,7 @@ export function nodeOptionsFrom(
     postgresUser: values['postgres-user'],
     tlsFolder: values['tls-dir'],
     peerSecret: values['peer-secret'],
+    peerTls: values['peer-tls'] as NodeOptions['peerTls'],
     plainClients: values['client-tls'] === 'optional',
     adminTrust: values['admin-trust'] as NodeOptions['adminTrust'],
     adminNames: values['admin-names'],

@@ -9,23 +9,10 @@ const SLICE_BYTES = 1024 * 1024;
 
 export class RealNetwork implements Network {
   listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener> {
-    return new Promise((resolve, reject) => {
-      const server = createServer({ noDelay: true, keepAlive: true }, (socket) =>
-        onConnection(new SocketConnection(socket, formatAddress(socket.remoteAddress ?? '?', socket.remotePort ?? 0))),
-      );
-      server.once('error', (error: NodeJS.ErrnoException) =>
-        reject(new AddressError(error.code ?? 'unknown', host, port, 'TCP', error)),
-      );
-      server.listen({ host, port, backlog: 511 }, () => {
-        server.removeAllListeners('error');
-        // Later errors are failed accepts (EMFILE); the peer retries and the file limit is reported elsewhere.
-        server.on('error', nothing);
-        const address = server.address();
-        resolve(
-          new ServerListener(server, host, typeof address === 'object' && address !== null ? address.port : port),
-        );
-      });
-    });
+    const server = createServer({ noDelay: true, keepAlive: true }, (socket) =>
+      onConnection(new SocketConnection(socket, remoteOf(socket))),
+    );
+    return listenOn(server, host, port);
   }
 
   connect(host: string, port: number): Connection {
@@ -41,8 +28,27 @@ export class RealNetwork implements Network {
   }
 }
 
-/** A listening server of `node:net` or `node:tls`. */
-export class ServerListener implements Listener {
+export function remoteOf({ remoteAddress, remotePort }: Socket): string {
+  return formatAddress(remoteAddress ?? '?', remotePort ?? 0);
+}
+
+/** For a server of `node:net` or `node:tls`. Rejects with `AddressError`. */
+export function listenOn(server: Server, host: string, port: number): Promise<Listener> {
+  return new Promise((resolve, reject) => {
+    server.once('error', (error: NodeJS.ErrnoException) =>
+      reject(new AddressError(error.code ?? 'unknown', host, port, 'TCP', error)),
+    );
+    server.listen({ host, port, backlog: 511 }, () => {
+      server.removeAllListeners('error');
+      // Later errors are failed accepts (EMFILE); the peer retries and the file limit is reported elsewhere.
+      server.on('error', nothing);
+      const address = server.address();
+      resolve(new ServerListener(server, host, typeof address === 'object' && address !== null ? address.port : port));
+    });
+  });
+}
+
+class ServerListener implements Listener {
   readonly host: string;
   readonly port: number;
   readonly #server: Server;

@@ -27,3 +27,8 @@ export function shareLookups(ask: LookupFunction): LookupFunction {
 }
 
 export const sharedLookup = shareLookups(lookup as LookupFunction);
+
+/** The first address, as a server that listens on the name takes it; null when there is none. */
+export function addressOfName(name: string): Promise<string | null> {
+  return new Promise((resolve) => sharedLookup(name, {}, (error, address) => resolve(error ? null : String(address))));
+}

@@ -64,10 +64,9 @@ export const CLUSTER_OPTIONS = {
     type: 'boolean',
     default: false,
     placeholder: '',
-    description: 'Form the cluster without waiting for `folkmoot init`.',
+    description:
+      'Instead of `folkmoot init`: the first node of --join forms the cluster, with --superuser, once all of them answer and none belongs to one.',
     commands: START,
     reloadable: false,
-    hidden: true,
-    flagOnly: true,
   },
 } as const satisfies Record<string, OptionSpec>;

@@ -80,6 +80,17 @@ export const SECURITY_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  'peer-tls': {
+    group: 'Security',
+    type: 'choice',
+    default: 'require',
+    choices: ['accept', 'use', 'require'],
+    placeholder: 'STEP',
+    description:
+      'With certificates: the steps by which a running cluster turns TLS on between its nodes, one rolling restart each.',
+    commands: START,
+    reloadable: false,
+  },
   ca: {
     group: 'Security',
     type: 'string',

@@ -24,6 +24,8 @@ export interface ClusterOptions {
   readonly liveness: Liveness;
   /** That of a cluster without certificates, which `network` proves; undefined where there are certificates. */
   readonly secret?: ClusterSecret | undefined;
+  /** Beside the secret's, while the cluster changes over to certificates. */
+  readonly otherSealKeys?: readonly string[];
   readonly secretSource?: SecretSource | undefined;
   /** `canRebuild`: a store that is unusable may be put aside for an empty one, since other nodes are known. */
   readonly openStorage: (canRebuild: boolean) => Promise<OpenedStorage>;

@@ -40,7 +40,7 @@ export class ProvingNetwork implements Network {
 
   listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener> {
     return this.#network.listen(host, port, (connection) =>
-      onConnection(new AcceptedConnection(connection, this.#secret)),
+      onConnection(connection.isProven ? connection : new AcceptedConnection(connection, this.#secret)),
     );
   }
 

@@ -33,6 +33,8 @@ import { PreparedStatements } from './session/statements.ts';
 
 export interface CqlDoorOptions extends ListenOptions {
   readonly router: Router;
+  /** The nodes as drivers are told of them; as `router` has them when left out. */
+  readonly nodes?: Pick<Router, 'view'>;
   readonly access: AccessControl;
   readonly lease: Lease;
   readonly schema: SchemaRegistry;
@@ -113,7 +115,7 @@ export class CqlDoor implements Door {
       flushLater: (connection) => flushes.add(connection),
       closed: (connection) => this.#connections.delete(connection),
     };
-    this.#events = new NodeEvents(router, () => this.#connections);
+    this.#events = new NodeEvents(options.nodes ?? router, () => this.#connections);
   }
 
   /** The port that is open; 0 when closed. */

@@ -15,12 +15,15 @@ import type { SystemContext } from './schema/system/context.ts';
 import { SYSTEM_SCHEMA } from './schema/system/system-tables.ts';
 import { WRITE_ORDER, writeOrderOf } from './schema/write-order.ts';
 import type { Requester } from './session/engine.ts';
+import { type Resolve, ResolvedNodes } from './session/resolved-nodes.ts';
 
 export interface MakeDoorOptions
   extends Omit<CqlDoorOptions, 'schema' | 'engine' | 'rows' | 'background' | 'catchUp' | 'lease'> {
   readonly catalog: Catalog;
   /** How long a statement that has had no effect is tried again. */
   readonly deadline_ms: number;
+  /** Without it, drivers do not hear of nodes that have a host name. */
+  readonly resolve?: Resolve;
 }
 
 const CLUSTER_NAME = 'Folkmoot';
@@ -33,8 +36,9 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
   const rows = new RowServices({ router, clock, deadline_ms, schema, logger });
   rows.serve();
   const estimates = new SizeEstimates(rows);
+  const nodes = options.resolve === undefined ? router : new ResolvedNodes(router, clock, options.resolve);
   const system = (requester: Requester): SystemContext => ({
-    view: router.view(),
+    view: nodes.view(),
     schema: schema.schema,
     clusterName: CLUSTER_NAME,
     addressOf: ({ id, host }) => addressOf(host) ?? (id === router.view().self ? requester.local : undefined),
@@ -54,7 +58,7 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     (await catalog.catchUp(CQL_SECTION)) &&
     (await catalog.catchUp(ACCESS_SECTION)) &&
     (await catalog.catchUp(BACKUP_SECTION));
-  const door = new CqlDoor({ ...options, schema, engine, rows, background, catchUp, lease: catalog.lease });
+  const door = new CqlDoor({ ...options, nodes, schema, engine, rows, background, catchUp, lease: catalog.lease });
   catalog.watch(BACKUP_SECTION, () => {
     door.isRestoring = isRestoring(catalog);
   });

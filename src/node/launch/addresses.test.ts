@@ -12,8 +12,8 @@ const PORTS = {
   peer: 7_071,
 };
 
-test('node N of a local cluster is on 127.0.0.N with the same ports', () => {
-  expect(standardAddresses(2, PORTS)).toEqual([
+test('node N of a local cluster is on 127.0.0.N with the same ports', async () => {
+  expect(await standardAddresses(2, PORTS)).toEqual([
     { host: '127.0.0.1', ports: PORTS },
     { host: '127.0.0.2', ports: PORTS },
   ]);

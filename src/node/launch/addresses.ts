@@ -14,9 +14,16 @@ export interface NodeAddress {
   readonly launcher?: readonly string[];
 }
 
-/** 127.0.0.1, 127.0.0.2, ... with the given ports. */
-export function standardAddresses(count: number, ports: NodePorts): NodeAddress[] {
-  return Array.from({ length: count }, (_, index) => ({ host: `127.0.0.${index + 1}`, ports }));
+const PORT_STEP = 100;
+
+/** 127.0.0.1, 127.0.0.2, ... with the given ports. Where there is only the first, each further node's ports are 100 higher. */
+export async function standardAddresses(count: number, ports: NodePorts): Promise<NodeAddress[]> {
+  const isOne = await onlyOneLoopback();
+  return Array.from({ length: count }, (_, index) => {
+    if (!isOne) return { host: `127.0.0.${index + 1}`, ports };
+    const shifted = portList.map(([name]) => [name, ports[name] && ports[name] + index * PORT_STEP]);
+    return { host: '127.0.0.1', ports: Object.fromEntries(shifted) as NodePorts };
+  });
 }
 
 /** Rejects with the error of the first port that cannot be had; binds and lets go. */
@@ -61,8 +68,7 @@ function randomBlock(count: number, oneAddress: boolean): NodeAddress[] {
   });
 }
 
-async function onlyOneLoopback(): Promise<boolean> {
-  if (process.platform === 'linux') return false;
+function onlyOneLoopback(): Promise<boolean> {
   return tryListen('127.0.0.2', 0, '').then(
     () => false,
     () => true,

@@ -11,6 +11,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Seal } from '../../cluster/liveness/liveness.ts';
+import { chainOf, endOf, pemBlocks } from './certificate-chain.ts';
 import { isRevoked, REVOKED_FILE, type Revocations, readRevocations } from './revocations.ts';
 
 const FILES = ['ca.crt', 'node.crt', 'node.key', 'peers.key'] as const;
@@ -25,6 +26,13 @@ const KEY_OVERLAP_MS = 3_600_000;
  * for a node's.
  */
 export const NODE_UNIT = 'folkmoot-node';
+
+const SERVER_AND_CLIENT = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
+
+/** A subject may have several units. */
+export function isOfNode({ subject }: { readonly subject?: { readonly OU?: unknown } }): boolean {
+  return [subject?.OU].flat().includes(NODE_UNIT);
+}
 
 export interface NodeCertificates {
   readonly ca: Buffer;
@@ -165,13 +173,18 @@ export function readCertificates(folder: string): NodeCertificates {
     Buffer,
     Buffer,
   ];
-  const own = parseCertificate(folder, 'node.crt', certificate);
-  const authority = parseCertificate(folder, 'ca.crt', ca);
+  const [own, ...intermediates] = parseCertificates(folder, 'node.crt', certificate) as [X509Certificate];
+  const trusted = parseCertificates(folder, 'ca.crt', ca);
+  const chain = chainOf(own, intermediates, trusted);
+  if (chain === null) {
+    throw unusable(
+      `${join(folder, 'node.crt')} is not of the authority in ca.crt`,
+      'Take both from the same `folkmoot cert`; or put the intermediates behind the certificate in node.crt, and the root into ca.crt.',
+    );
+  }
   const now = new Date();
-  for (const [name, parsed] of [
-    ['node.crt', own],
-    ['ca.crt', authority],
-  ] as const) {
+  for (const parsed of chain) {
+    const name = trusted.includes(parsed) ? 'ca.crt' : 'node.crt';
     if (new Date(parsed.validTo) < now)
       throw unusable(
         `${join(folder, name)} expired on ${parsed.validTo}`,
@@ -182,12 +195,6 @@ export function readCertificates(folder: string): NodeCertificates {
         `${join(folder, name)} is not valid before ${parsed.validFrom}`,
         'Check the clock of this machine.',
       );
-  }
-  if (!own.checkIssued(authority) || !own.verify(authority.publicKey)) {
-    throw unusable(
-      `${join(folder, 'node.crt')} is not of the authority in ca.crt`,
-      'Take both from the same `folkmoot cert`.',
-    );
   }
   let isPair = false;
   try {
@@ -203,23 +210,31 @@ export function readCertificates(folder: string): NodeCertificates {
       `${join(folder, 'node.key')} does not belong to node.crt`,
       'Take both from the same `folkmoot cert`.',
     );
-  if (!own.subject.includes(`OU=${NODE_UNIT}`)) {
+  if (!isOfNode(own.toLegacyObject())) {
     throw unusable(
       `${join(folder, 'node.crt')} is not the certificate of a node`,
-      'Make one with `folkmoot cert --hosts=...`.',
+      `Make one with \`folkmoot cert --hosts=...\`, or have one issued with OU=${NODE_UNIT} in its subject.`,
+    );
+  }
+  // Undefined when the certificate does not restrict its use.
+  const uses: readonly string[] | undefined = own.keyUsage;
+  if (uses !== undefined && !SERVER_AND_CLIENT.every((use) => uses.includes(use))) {
+    throw unusable(
+      `${join(folder, 'node.crt')} may not be used by both a server and a client, and a node is both`,
+      'Have one issued with the extended key usages serverAuth and clientAuth.',
     );
   }
   const secret = Buffer.from(peersKey.toString('utf8').trim(), 'hex');
   if (secret.length !== 32)
     throw unusable(
       `${join(folder, 'peers.key')} is not 64 hexadecimal digits`,
-      'Put back what `folkmoot cert` has made.',
+      'Copy it from another node; for a new cluster, make one for all nodes with `openssl rand -hex 32`.',
     );
   const revocations = readRevocations(folder);
   if (isRevoked(own.toLegacyObject(), revocations)) {
     throw unusable(`${join(folder, 'node.crt')} is revoked`, 'Make a new one with `folkmoot cert --hosts=...`.');
   }
-  const expires = new Date(Math.min(Date.parse(own.validTo), Date.parse(authority.validTo)));
+  const expires = new Date(endOf(chain));
   return { ca, certificate, key, peersKey: secret, revocations, expires };
 }
 
@@ -235,9 +250,9 @@ function readIn(folder: string, name: string): Buffer {
   }
 }
 
-function parseCertificate(folder: string, name: string, bytes: Buffer): X509Certificate {
+function parseCertificates(folder: string, name: string, bytes: Buffer): X509Certificate[] {
   try {
-    return new X509Certificate(bytes);
+    return pemBlocks(bytes).map((block) => new X509Certificate(block));
   } catch (error) {
     throw unusable(
       `${join(folder, name)} is no certificate: ${messageOf(error)}`,

@@ -8,7 +8,7 @@ import { TLSSocket } from 'node:tls';
 import { Lobby } from '../../base/lobby.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 
-const TLS_HANDSHAKE = 0x16;
+export const TLS_HANDSHAKE = 0x16;
 /** From the first packet to the end of the handshake. */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** A door's own limit counts connections only from when it gets them. */

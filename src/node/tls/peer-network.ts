@@ -5,10 +5,10 @@
  */
 
 import { createServer, type Server, type TLSSocket, connect as tlsConnect } from 'node:tls';
-import { AddressError, type Connection, formatAddress, type Listener, type Network } from '../../base/network.ts';
-import { ServerListener, SocketConnection } from '../real-network.ts';
+import { type Connection, formatAddress, type Listener, type Network } from '../../base/network.ts';
+import { listenOn, remoteOf, SocketConnection } from '../real-network.ts';
 import { sharedLookup } from '../shared-lookup.ts';
-import { type CertificateFiles, NODE_UNIT } from './certificate-files.ts';
+import { type CertificateFiles, isOfNode } from './certificate-files.ts';
 import { HANDSHAKE_TIMEOUT_MS } from './door-server.ts';
 import { type Issued, isRevoked } from './revocations.ts';
 
@@ -27,39 +27,29 @@ export class TlsNetwork implements Network {
   }
 
   listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener> {
-    return new Promise((resolve, reject) => {
-      const server: Server = createServer(
-        {
-          ...this.#credentials(),
-          requestCert: true,
-          rejectUnauthorized: true,
-          noDelay: true,
-          keepAlive: true,
-          handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-        },
-        (socket) => {
-          if (!this.#admit(socket)) {
-            socket.destroy();
-            return;
-          }
-          onConnection(new NodeConnection(socket, formatAddress(socket.remoteAddress ?? '?', socket.remotePort ?? 0)));
-        },
-      );
-      // A handshake that fails is the other side's affair; it is told by TLS itself.
-      server.on('tlsClientError', (_error, socket) => socket.destroy());
-      server.once('error', (error: NodeJS.ErrnoException) =>
-        reject(new AddressError(error.code ?? 'unknown', host, port, 'TCP', error)),
-      );
-      this.#certificates.onChange(() => server.setSecureContext(this.#credentials()));
-      server.listen({ host, port, backlog: 511 }, () => {
-        server.removeAllListeners('error');
-        server.on('error', () => undefined);
-        const address = server.address();
-        resolve(
-          new ServerListener(server, host, typeof address === 'object' && address !== null ? address.port : port),
-        );
-      });
-    });
+    return listenOn(this.server(onConnection), host, port);
+  }
+
+  /** One that does not listen yet. */
+  server(onConnection: (connection: Connection) => void): Server {
+    const server: Server = createServer(
+      {
+        ...this.#credentials(),
+        requestCert: true,
+        rejectUnauthorized: true,
+        noDelay: true,
+        keepAlive: true,
+        handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+      },
+      (socket) => {
+        if (this.#admit(socket)) onConnection(new NodeConnection(socket, remoteOf(socket)));
+        else socket.destroy();
+      },
+    );
+    // A handshake that fails is the other side's affair; it is told by TLS itself.
+    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    this.#certificates.onChange(() => server.setSecureContext(this.#credentials()));
+    return server;
   }
 
   connect(host: string, port: number): Connection {
@@ -82,7 +72,7 @@ export class TlsNetwork implements Network {
 
   #admit(socket: TLSSocket): boolean {
     const issued = socket.getPeerCertificate();
-    if (!socket.authorized || issued.subject?.OU !== NODE_UNIT) return false;
+    if (!socket.authorized || !isOfNode(issued)) return false;
     if (isRevoked(issued, this.#certificates.current.revocations)) return false;
     this.#open.set(socket, issued);
     socket.once('close', () => this.#open.delete(socket));

@@ -9,7 +9,7 @@
  *
  * The state is 'stopped', 'absent' or 'failed' only when no process of the server is left.
  */
-import { rm, writeFile } from 'node:fs/promises';
+import { chmod, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
@@ -184,6 +184,8 @@ export class ServerLife {
     await rm(pidFileOf(this.folders), { force: true });
     // Temporary folders are cleaned by systems, and `remove` does it too.
     await makePrivate(this.folders.socket, this.user);
+    // Kubernetes gives a volume's group write access at each mount, with which PostgreSQL refuses to start.
+    await chmod(this.folders.data, 0o700).catch(() => undefined);
     await this.configuration.cleanAutomatic();
     if (as === 'standby') await this.configuration.learnRequired(this.#failure !== '');
     else await this.configuration.dropRequired();

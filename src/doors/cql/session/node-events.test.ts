@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
+import { ManualClock } from '../../../cluster/transport/world.test-support.ts';
 import type { ClusterView, NodeView, Router } from '../../../cluster/view.ts';
 import type { Connection } from './connection.ts';
 import { NodeEvents } from './node-events.ts';
+import { ResolvedNodes } from './resolved-nodes.ts';
 
 test('nodes of IPv4 and IPv6 are told of; one that only has a name cannot be', () => {
   let nodes: NodeView[] = [];
@@ -22,4 +24,25 @@ test('nodes of IPv4 and IPv6 are told of; one that only has a name cannot be', (
   events.look();
   const hosts = ['0a000001', '20010db8000000000000000000000002'];
   expect(told).toEqual(hosts.flatMap((host) => [`NEW_NODE ${host} 9042`, `UP ${host} 9042`]));
+});
+
+test('a node with a name is told of by its address, and again when that changes', async () => {
+  const nodes = [{ id: 1, host: 'db-1', alive: true, ports: { cql: 9_042 } }];
+  const view = { version: 1, nodes };
+  let address: string | null = null;
+  const resolved = new ResolvedNodes({ view: () => view as unknown as ClusterView }, new ManualClock(), () =>
+    Promise.resolve(address),
+  );
+  const told: string[] = [];
+  const sendNodeChange = (_event: string, change: string, bytes: Buffer) => told.push(`${change} ${bytes.join('.')}`);
+  const events = new NodeEvents(resolved, () => [
+    { isRegistered: () => true, sendNodeChange } as unknown as Connection,
+  ]);
+  for (address of [null, '10.0.0.1', null, '10.0.0.9']) {
+    view.version += 1;
+    events.look();
+    await Promise.resolve();
+    events.look();
+  }
+  expect(told).toEqual(['NEW_NODE 10.0.0.1', 'REMOVED_NODE 10.0.0.1', 'NEW_NODE 10.0.0.9']);
 });

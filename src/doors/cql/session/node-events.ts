@@ -8,13 +8,13 @@ import type { Connection } from './connection.ts';
 const LOOK_INTERVAL_MS = 200;
 
 export class NodeEvents {
-  readonly #router: Router;
+  readonly #router: Pick<Router, 'view'>;
   readonly #connections: () => Iterable<Connection>;
   #version = -1;
   #known: Map<number, NodeView> | null = null;
   #timer: Timer | null = null;
 
-  constructor(router: Router, connections: () => Iterable<Connection>) {
+  constructor(router: Pick<Router, 'view'>, connections: () => Iterable<Connection>) {
     this.#router = router;
     this.#connections = connections;
   }
@@ -38,7 +38,8 @@ export class NodeEvents {
     if (before === null) return;
     for (const [id, node] of nodes) {
       const older = before.get(id);
-      if (older === undefined) this.#tell('TOPOLOGY_CHANGE', 'NEW_NODE', node);
+      if (older !== undefined && older.host !== node.host) this.#tell('TOPOLOGY_CHANGE', 'REMOVED_NODE', older);
+      if (older?.host !== node.host) this.#tell('TOPOLOGY_CHANGE', 'NEW_NODE', node);
       if (older?.alive !== node.alive) this.#tell('STATUS_CHANGE', node.alive ? 'UP' : 'DOWN', node);
     }
     for (const [id, node] of before) if (!nodes.has(id)) this.#tell('TOPOLOGY_CHANGE', 'REMOVED_NODE', node);

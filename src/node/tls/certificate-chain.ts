@@ -1,0 +1,34 @@
+/** The way from a node's certificate to an authority, through the intermediates and bundles that a company's CA gives out. */
+import type { X509Certificate } from 'node:crypto';
+
+const LENGTH_MAX = 8;
+
+/** The certificates of a file, each with its markers; the whole file if it has none, which may be DER. */
+export function pemBlocks(bytes: Buffer): Buffer[] {
+  const blocks = bytes.toString('latin1').match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
+  return blocks?.map((block) => Buffer.from(block, 'latin1')) ?? [bytes];
+}
+
+/** From `own` up to a self-signed one of `trusted`: the chain that lasts longest. Null when there is none. */
+export function chainOf(
+  own: X509Certificate,
+  intermediates: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): X509Certificate[] | null {
+  const extend = (chain: X509Certificate[], last: X509Certificate): X509Certificate[][] => {
+    if (trusted.includes(last) && isIssued(last, last)) return [chain];
+    if (chain.length === LENGTH_MAX) return [];
+    const issuers = [...trusted, ...intermediates].filter((each) => !chain.includes(each) && isIssued(last, each));
+    return issuers.flatMap((issuer) => extend([...chain, issuer], issuer));
+  };
+  return extend([own], own).sort((a, b) => endOf(b) - endOf(a))[0] ?? null;
+}
+
+/** When its first certificate expires. */
+export function endOf(chain: readonly X509Certificate[]): number {
+  return Math.min(...chain.map(({ validTo }) => Date.parse(validTo)));
+}
+
+function isIssued(certificate: X509Certificate, issuer: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+}

@@ -1,0 +1,62 @@
+/**
+ * How a node reaches its peers. A cluster turns TLS on by three rolling restarts, in each of which a node can talk to
+ * those of the step before:
+ *
+ *   no certificates   takes plain, dials plain
+ *   accept            takes both,  dials plain
+ *   use               takes both,  dials TLS
+ *   require           takes TLS,   dials TLS
+ */
+import { createServer, type Socket } from 'node:net';
+import type { Network } from '../../base/network.ts';
+import type { ClusterSecret } from '../../cluster/transport/cluster-secret.ts';
+import { ProvingNetwork } from '../../cluster/transport/proving-network.ts';
+import { listenOn, RealNetwork, remoteOf, SocketConnection } from '../real-network.ts';
+import type { CertificateFiles } from './certificate-files.ts';
+import { HANDSHAKE_TIMEOUT_MS, TLS_HANDSHAKE } from './door-server.ts';
+import { TlsNetwork } from './peer-network.ts';
+
+export type PeerTls = 'accept' | 'use' | 'require';
+
+/** `secret`: undefined where only certificates count. */
+export function peerNetwork(
+  certificates: CertificateFiles | null,
+  secret: ClusterSecret | undefined,
+  step: PeerTls,
+): Network {
+  const plain = new RealNetwork();
+  if (certificates === null) return secret === undefined ? plain : new ProvingNetwork(plain, secret);
+  const tls = new TlsNetwork(certificates);
+  if (secret === undefined) return tls;
+  const both: Network = {
+    connect: (host, port) => plain.connect(host, port),
+    listen(host, port, onConnection) {
+      const secure = tls.server(onConnection);
+      const server = createServer({ noDelay: true, keepAlive: true }, (socket) =>
+        afterFirstByte(socket, (first) => {
+          if (first === TLS_HANDSHAKE) secure.emit('connection', socket);
+          else onConnection(new SocketConnection(socket, remoteOf(socket)));
+        }),
+      );
+      return listenOn(server, host, port);
+    },
+  };
+  const proving = new ProvingNetwork(both, secret);
+  return {
+    listen: (host, port, onConnection) => proving.listen(host, port, onConnection),
+    connect: (host, port) => (step === 'use' ? tls : proving).connect(host, port),
+  };
+}
+
+/** The byte stays to be read. */
+function afterFirstByte(socket: Socket, next: (first: number | undefined) => void): void {
+  socket.on('error', () => undefined);
+  socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy());
+  socket.once('readable', () => {
+    const first: Buffer | null = socket.read(1);
+    if (first === null) return;
+    socket.setTimeout(0);
+    socket.unshift(first);
+    next(first[0]);
+  });
+}
