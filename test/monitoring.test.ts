@@ -12,7 +12,8 @@ import { folkmoot } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
 import { untilKnown } from './support/load.ts';
 import { isWhole, runSql, untilGroup } from './support/postgres-load.ts';
-import { needs, run, works } from './support/programs.ts';
+import { works } from './support/probes.ts';
+import { needs, run } from './support/programs.ts';
 import { hasPrometheus, type Prometheus, startPrometheus } from './support/prometheus.ts';
 
 const MONITORING = fileURLToPath(new URL('../deploy/monitoring/', import.meta.url));

@@ -8,7 +8,8 @@ import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { killCommands, RunningCommand } from './support/command.ts';
 import { runSql } from './support/postgres-load.ts';
-import { needs, works } from './support/programs.ts';
+import { works } from './support/probes.ts';
+import { needs } from './support/programs.ts';
 
 const hasNamespaces = works('unshare', '-mn', 'ip', 'link', 'set', 'lo', 'up');
 const needsRoot = needs(hasNamespaces, 'root and iproute2');

@@ -3,8 +3,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Cluster } from 'folkmoot/testing';
-import { freePorts, until } from './command.ts';
-import { Program, works } from './programs.ts';
+import { until } from './command.ts';
+import { freePorts } from './ports.ts';
+import { works } from './probes.ts';
+import { Program } from './programs.ts';
 
 export const hasPrometheus = works('prometheus', '--version');
 
@@ -25,7 +27,7 @@ export async function startPrometheus(cluster: Cluster, rules: string): Promise<
     scrape_configs: [{ job_name: 'db', static_configs: [{ targets }] }],
   };
   await writeFile(join(folder, 'config.yml'), JSON.stringify(configuration));
-  const address = `127.0.0.1:${(await freePorts(1)).admin}`;
+  const address = `127.0.0.1:${(await freePorts()).admin}`;
   const server = new Program('prometheus', [
     `--config.file=${folder}/config.yml`,
     `--storage.tsdb.path=${folder}/data`,
