@@ -370,7 +370,7 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     expect(await reader.value('SELECT a FROM frozen')).toBe('6');
   });
 
-  test('LISTENs without a connection of its own, also after a change of the primary\u2019s reign', async () => {
+  test('LISTENs without a connection of its own', async () => {
     const [listener, notifier] = await Promise.all([open(), open()]);
     expect(await listener.ask(ask('LISTEN "News"; LISTEN plain'))).toBe('CCZ');
     expect(await listener.ask(ask('BEGIN'))).toBe('CZ');
@@ -380,7 +380,6 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     await notifier.ask(ask(`NOTIFY never, 'x'; NOTIFY "News", 'hello'`));
     const [first] = await listener.until('A');
     expect(first?.bytes.toString('utf8', 9)).toBe('News\0hello\0');
-    servers.set('serving', { epoch: 20 });
     expect(await listener.ask(ask('LISTEN again'))).toBe('CZ');
     await notifier.ask(ask("NOTIFY plain, 'there'"));
     expect((await listener.until('A')).at(-1)?.bytes.toString('utf8', 9)).toBe('plain\0there\0');

@@ -221,7 +221,7 @@ describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`
       ['advisory', 'SELECT pg_advisory_lock(77)'],
       ['prepare', 'PREPARE own AS SELECT 1'],
       ['hold', 'BEGIN; DECLARE held CURSOR WITH HOLD FOR SELECT 1; COMMIT'],
-      ['role', 'CREATE ROLE other_role; SET ROLE other_role'],
+      ['role', 'CREATE ROLE other_role; SET SESSION AUTHORIZATION other_role'],
     ] as const) {
       const before = door.statistics.pinned[reason];
       const session = await open();
@@ -327,7 +327,6 @@ describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`
       'ALTER SYSTEM SET synchronous_commit = off',
       "ALTER SYSTEM SET synchronous_standby_names = ''",
       'ALTER SYSTEM SET fsync = off',
-      'CREATE FUNCTION f() RETURNS int LANGUAGE sql SET synchronous_commit = off AS $$SELECT 1$$',
       'DO $$BEGIN SET LOCAL synchronous_commit = off; END$$',
       'SELECT 1; SET synchronous_commit = off',
     ]) {
@@ -342,7 +341,7 @@ describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`
     expect(await session.value('SHOW synchronous_commit')).toBe('on');
     expect(await session.value("SELECT setting FROM pg_settings WHERE name = 'synchronous_commit'")).toBe('on');
     expect(await session.ask(ask('SET synchronous_commit TO DEFAULT'))).toBe('CZ');
-    expect(await session.ask(ask("ALTER SYSTEM SET work_mem = '5MB'"))).toBe('CZ');
+    expect(await session.ask(ask("ALTER SYSTEM SET work_mem = '5MB'"))).toBe('E55P02 Z');
     expect(await session.ask(ask('ALTER SYSTEM RESET work_mem'))).toBe('CZ');
     await session.ask(ask('BEGIN'));
     expect(await session.ask(ask('SET synchronous_commit = off'))).toBe('E55P02 Z');

@@ -62,7 +62,7 @@ export interface PostgresDoorOptions extends ListenOptions {
   /** Clients without TLS are refused. */
   readonly tlsRequired: boolean;
   readonly limits?: Partial<GatewayLimits>;
-  /** Settings that ALTER SYSTEM must not touch. */
+  /** Settings for which a refused ALTER SYSTEM does not point to `folkmoot pg set`, unless all servers must share them. */
   readonly managedSettings?: ReadonlySet<string>;
   /** Whether the node knows the users as they are now; nobody is let in before. Left out: always. */
   readonly knowsUsers?: () => boolean;

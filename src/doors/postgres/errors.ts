@@ -169,6 +169,17 @@ export function unloggedIsLocal(): Failure {
   return failure('NOTICE', '00000', 'an unlogged relation is reset when the primary changes', detail, hint);
 }
 
+export function commitsWeakened(): Failure {
+  const detail = 'A transaction that calls it may be acknowledged before a standby has it, and be lost in a failover.';
+  return failure('WARNING', '01000', 'the function sets synchronous_commit', detail, 'Remove that setting from it.');
+}
+
+export function notificationsMissed(): Failure {
+  return connectionEnded(
+    'The connection that listened for this session was lost, so it may have missed notifications.',
+  );
+}
+
 export function signalPassedOn(processId: number): Failure {
   const detail =
     'It takes effect if the session exists and is of your role, or you are a superuser. The result is false either way.';

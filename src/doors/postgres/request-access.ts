@@ -44,7 +44,7 @@ export const REFUSALS: readonly StatementRefusal[] = [
     examples: ['replication=database'],
   },
   {
-    what: '`synchronous_commit`, however it is set',
+    what: '`synchronous_commit` below `on`',
     who: 'nobody',
     remark: CLUSTER_SETS,
     code: '55P02',
@@ -63,11 +63,11 @@ export const REFUSALS: readonly StatementRefusal[] = [
     examples: ["ALTER SYSTEM SET archive_command = 'true'", "ALTER SYSTEM SET primary_conninfo = ''"],
   },
   {
-    what: '`ALTER SYSTEM` for settings that all servers must share',
+    what: '`ALTER SYSTEM` for all other settings',
     who: 'nobody',
     remark: 'superusers of the cluster by `folkmoot pg set`',
     code: '55P02',
-    examples: ['ALTER SYSTEM SET max_connections = 50'],
+    examples: ['ALTER SYSTEM SET max_connections = 50', "ALTER SYSTEM SET work_mem = '5MB'"],
   },
   {
     what: '`DROP DATABASE postgres`, or another name for it',

@@ -4,7 +4,9 @@
  *
  * Invariants:
  * 1. At most `pool_max` connections, and at most `serverConnections_max` of all pools to one server.
- * 2. Who waits is served in the order of coming; nobody is served while somebody waits longer.
+ * 2. Who waits is served in the order of coming; nobody is served while somebody waits longer, but for a connection that is kept for it.
+ *    After an INSERT a connection is kept for its client, who may ask for `lastval()`: while the pool can grow instead, and for a
+ *    moment in any case while clients do ask. Once somebody has waited for `KEPT_MS`, a client passes the queue only one more time.
  * 3. A connection is given out only while its server is the one that this pool is for (`Routes.isRight`).
  */
 import type { NodeId } from '../../../cluster/view.ts';
@@ -35,6 +37,11 @@ const RETRY_MS = 20;
 /** From the first byte to a connection that can serve; past it the way to the server is taken for broken. */
 const OPENING_MS = 5_000;
 
+const KEPT_MS = 1_000;
+const KEPT_WHEN_FULL_MS = 300;
+/** For so long after a call of `lastval()` or `currval()` more are expected. */
+const ASKING_MS = 10_000;
+
 /** Opened to a primary that does not serve yet. Each costs it a process, while its standbys' first answer is waited for. */
 const AHEAD_MAX = 2;
 
@@ -64,6 +71,11 @@ export class Pool implements ConnectionOwner {
   #size = 0;
   #opening = 0;
   #isResting = false;
+  /** Since the last sweep it has found no room on a server. */
+  #isCramped = false;
+  #asksUntil_ms = Number.NEGATIVE_INFINITY;
+  /** Their clients have passed a queue that waits for too long: they are not kept again. */
+  readonly #outstayed = new WeakSet<ServerConnection>();
   /** Of the last log-in (session/admission.ts). */
   #stamp: string | null = null;
 
@@ -116,9 +128,10 @@ export class Pool implements ConnectionOwner {
 
   /** Calls `given` now, or later, or `refused`. True when it was given now. */
   take(waiter: Waiter): boolean {
-    if (this.#waiting.length === 0 && !this.#host.routes.isHeld(this.kind)) {
+    if ((this.#waiting.length === 0 || this.#keepsOneFor(waiter)) && !this.#host.routes.isHeld(this.kind)) {
       const connection = this.#pick(waiter);
       if (connection !== null) {
+        if (this.longestWait_ms(this.#host.now_ms) >= KEPT_MS) this.#outstayed.add(connection);
         waiter.given(connection);
         return true;
       }
@@ -128,6 +141,11 @@ export class Pool implements ConnectionOwner {
     this.#waiting.push(waiter);
     this.serve();
     return false;
+  }
+
+  /** A client calls `lastval()` or `currval()` outside a transaction. */
+  sequenceAskedFor(): void {
+    this.#asksUntil_ms = this.#host.now_ms + ASKING_MS;
   }
 
   /** It waits no more, and is not told. */
@@ -180,6 +198,7 @@ export class Pool implements ConnectionOwner {
       const connection = this.#pick(waiter);
       if (connection !== null) {
         this.#waiting.splice(i, 1);
+        this.#outstayed.delete(connection);
         waiter.given(connection);
         // Whoever was given one may have given it back already, and others have been served with it.
         i = 0;
@@ -192,6 +211,7 @@ export class Pool implements ConnectionOwner {
   /** Called ten times a second: ends waits that took too long, closes what is not used, tries again what failed. */
   sweep(): void {
     const { now_ms, limits, routes } = this.#host;
+    this.#isCramped = false;
     while (this.#waiting.length > 0) {
       const first = this.#waiting[0] as Waiter;
       if (now_ms - first.waitingSince_ms < limits.wait_ms && !routes.isHopeless) break;
@@ -271,6 +291,7 @@ export class Pool implements ConnectionOwner {
     connection.work(OWN_SETTINGS, (error, rows) => {
       this.#opening -= 1;
       if (error !== null) {
+        this.#rest();
         connection.destroy();
         return;
       }
@@ -352,16 +373,20 @@ export class Pool implements ConnectionOwner {
     const idle = this.#idle;
     const { routes } = this.#host;
     let found = -1;
+    let oldestKept = -1;
     for (let i = idle.length - 1; i >= 0; i -= 1) {
       const connection = idle[i] as ServerConnection;
       if (waiter.node !== 0 && connection.node !== waiter.node) continue;
       if (!routes.isRight(this.kind, connection)) continue;
-      if (found < 0) found = i;
+      if (!this.#isKept(connection)) {
+        if (found < 0) found = i;
+      } else if (!this.#isKeptWhenFull(connection)) oldestKept = i;
       // The one that it had last needs nothing; any other has to be made clean.
       if (connection.usedBy !== waiter.identity) continue;
       found = i;
       break;
     }
+    if (found < 0 && (this.#all.size >= this.size_max || this.#isCramped || this.#isResting)) found = oldestKept;
     if (found < 0) return null;
     const connection = idle[found] as ServerConnection;
     if (found === idle.length - 1) idle.pop();
@@ -369,11 +394,35 @@ export class Pool implements ConnectionOwner {
     return connection;
   }
 
+  #isKept(connection: ServerConnection): boolean {
+    return (
+      connection.mayHaveDrawn &&
+      this.#host.now_ms - connection.idleSince_ms < KEPT_MS &&
+      !this.#outstayed.has(connection)
+    );
+  }
+
+  #isKeptWhenFull({ idleSince_ms }: ServerConnection): boolean {
+    const { now_ms } = this.#host;
+    return now_ms < this.#asksUntil_ms && now_ms - idleSince_ms < KEPT_WHEN_FULL_MS;
+  }
+
+  #keepsOneFor({ identity }: Waiter): boolean {
+    return this.#idle.some((connection) => connection.usedBy === identity && this.#isKept(connection));
+  }
+
   /** Whether one more to that node fits; one that leads elsewhere and is not used makes room. */
   #hasRoom(node: NodeId): boolean {
     if (this.#all.size < this.size_max) return true;
     const other = this.#idle.find((connection) => connection.node !== node);
     return other !== undefined && this.closeOneIdle(other.node);
+  }
+
+  /** Who waits for a new connection gets one that is kept instead. */
+  #foundNoRoom(): void {
+    if (this.#isCramped) return;
+    this.#isCramped = true;
+    if (this.#idle.length > 0) this.serve();
   }
 
   #grow(): void {
@@ -387,7 +436,11 @@ export class Pool implements ConnectionOwner {
     while (this.#opening + ready < this.#waiting.length && this.#opening < opening_max) {
       const waiter = this.#waiting[this.#opening] as Waiter;
       const node = waiter.node === 0 ? routes.nextPrimary : waiter.node;
-      if (node === 0 || !this.#hasRoom(node) || !this.#host.room.take(node, this)) return;
+      if (node === 0 || !this.#hasRoom(node)) return;
+      if (!this.#host.room.take(node, this)) {
+        this.#foundNoRoom();
+        return;
+      }
       this.#opening += 1;
       const { user, database } = this;
       const place = { node, epoch: routes.epoch, user, database, atStart: this.atStart.values };
@@ -397,12 +450,14 @@ export class Pool implements ConnectionOwner {
   }
 }
 
+const oidOf = (role: string): string => `pg_catalog.quote_ident(${role})::pg_catalog.regrole::pg_catalog.oid`;
+
+/** The role may have no right to read `pg_roles`. Only superusers have rights on a setting that cannot be set. */
 const OWN_SETTINGS = `SELECT pg_catalog.current_setting('folkmoot.pool_mode', true),
   pg_catalog.current_setting('folkmoot.causal_reads', true), pg_catalog.current_setting('folkmoot.pool_size', true),
   pg_catalog.current_setting('folkmoot.server_connections', true), pg_catalog.current_setting('idle_session_timeout'),
-  pg_catalog.pg_is_in_recovery(), (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user),
-  (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = current_user),
-  (SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = session_user)`;
+  pg_catalog.pg_is_in_recovery(), ${oidOf('session_user')}, ${oidOf('current_user')},
+  pg_catalog.has_parameter_privilege(session_user, 'block_size', 'alter system')`;
 
 /** 0 for a setting that is missing or no positive number. */
 function countOf(setting: string | null | undefined): number {

@@ -88,6 +88,11 @@ export class Routes {
     return found;
   }
 
+  /** The same on all gateways; 0 when there is none. */
+  get firstStandby(): NodeId {
+    return this.view.servers.find(isStandby)?.node ?? 0;
+  }
+
   /** As `standbyWith`; the primary when there is none; 0 when there is neither. */
   choose(lsn: bigint): NodeId {
     const standby = this.standbyWith(lsn);

@@ -44,6 +44,7 @@ const SIZES = frameSizes(0, {
   [Server.backendKeyData]: SMALL_MAX,
   [Server.parseComplete]: SMALL_MAX,
   [Server.closeComplete]: SMALL_MAX,
+  [Server.commandComplete]: SMALL_MAX,
   [Server.parameterDescription]: WHOLE_MAX,
   [Server.rowDescription]: WHOLE_MAX,
   [Server.noData]: SMALL_MAX,
@@ -65,6 +66,10 @@ const UNLOCK_ALL = functionCall(2_892);
 const CURRENT_USER = functionCall(745);
 /** In a FunctionCallResponse: behind type, length, and the length of the value. */
 const RESULT_AT = 9;
+/** In a NotificationResponse: behind type, length and process id. */
+const CHANNEL_AT = 9;
+/** The first letter of its tag. */
+const INSERT = 0x49;
 
 /** In `unnamed`: what is there depends on where an error has come. */
 const UNKNOWN = {};
@@ -98,8 +103,11 @@ export interface Served {
   endOfBurst(): void;
   /** A setting that PostgreSQL reports is another one now; the message has been passed on already where it may be. */
   reported(chunk: Buffer, from: number, to: number, name: string): void;
-  /** Whether messages of LISTEN that come here are the session's. */
-  readonly takesNotifications: boolean;
+  /** Whether a notification that comes here is the session's. */
+  takesNotification(channel: string): boolean;
+  /** `noteTag` is to be called with that of each CommandComplete. */
+  readonly followsTags: boolean;
+  noteTag(tag: string): void;
   /** Nothing is owed and no transaction is open. */
   transactionEnded(connection: ServerConnection): void;
   /** A request has ended without an error after a cancel that PostgreSQL would not have told of. */
@@ -152,6 +160,8 @@ export class ServerConnection {
   readonly statements = new ServerStatements();
   /** Something has run here since it was made clean, so a function may have set what nobody knows of. */
   hasRun = false;
+  /** Its client may have drawn from a sequence here, and can ask for that value nowhere else. */
+  mayHaveDrawn = false;
   /** Its server had seen all that was done before this many named statements had been made. */
   asOf = 0;
   /** Whose statement without a name it has: an object that the session made for it, null for none, `UNKNOWN` for anybody's. */
@@ -261,6 +271,7 @@ export class ServerConnection {
     this.settings = settings;
     this.usedBy = null;
     this.hasRun = false;
+    this.mayHaveDrawn = false;
   }
 
   /** The session has done with it. */
@@ -387,9 +398,14 @@ export class ServerConnection {
         else this.#rowsDescribed(session, this.#describing, chunk, start, end);
         return;
       case Server.notification:
-        if (session.takesNotifications) session.pass(chunk, start, end);
-        this.#dropRest = !session.takesNotifications;
+        this.#dropRest = !session.takesNotification(textAt(chunk, start + CHANNEL_AT, end) ?? '');
+        if (!this.#dropRest) session.pass(chunk, start, end);
         return;
+      case Server.commandComplete:
+        if (chunk[start + 5] === INSERT) this.mayHaveDrawn = true;
+        if (session.followsTags) session.noteTag(textAt(chunk, start + 5, end) ?? '');
+        session.pass(chunk, start, end);
+        break;
       default:
         session.pass(chunk, start, end);
     }
@@ -561,7 +577,8 @@ export class ServerConnection {
         } else this.#workEnded();
         return;
       case Server.notification:
-        if (this.#served?.takesNotifications) this.#served.pass(chunk, start, end);
+        if (this.#served?.takesNotification(textAt(chunk, start + CHANNEL_AT, end) ?? ''))
+          this.#served.pass(chunk, start, end);
         else this.#owner.notified?.(Buffer.from(chunk.subarray(start, end)));
         return;
       default:

@@ -52,7 +52,7 @@ export interface SendingSession extends TranslatedSession {
   /** Tells the client at once. */
   say(bytes: Buffer): void;
   /** The client has said that it leaves. */
-  destroy(): void;
+  leave(): void;
 }
 
 /** Behind an error PostgreSQL would take no notice of these, so nothing may be noted of them either. */
@@ -78,6 +78,9 @@ export class ClientInput {
   #dropRest = false;
   #isPumping = false;
   #isEnded = false;
+  /** Terminate has been taken. */
+  #hasTerminated = false;
+  #lastChunkTerminates = false;
 
   constructor(session: SendingSession, host: SessionContext, socket: Socket) {
     this.#session = session;
@@ -91,6 +94,8 @@ export class ClientInput {
     this.#host.statistics.bytesIn += chunk.length;
     this.#host.memory.noteTraffic(chunk.length);
     this.lastActive_ms = this.#host.now_ms;
+    const tail = chunk.length - 5;
+    this.#lastChunkTerminates = chunk[tail] === Client.terminate && chunk.readInt32BE(tail + 1) === 4;
     if (this.#canTake && this.#pending.length === 0) {
       this.#reader.push(chunk);
       this.resume();
@@ -148,7 +153,12 @@ export class ClientInput {
 
   /** Something has come that has not been taken. */
   get isWaiting(): boolean {
-    return this.#pending.length > 0 || this.#reader.hasMore;
+    return !this.#hasTerminated && (this.#pending.length > 0 || this.#reader.hasMore);
+  }
+
+  /** The last that the client has sent is Terminate, whether or not it has been taken. */
+  get endsWithTerminate(): boolean {
+    return this.#hasTerminated || this.#lastChunkTerminates;
   }
 
   /** What was sent has not reached PostgreSQL to the end of a message. */
@@ -198,7 +208,7 @@ export class ClientInput {
   }
 
   get #isOpen(): boolean {
-    return this.#session.takesMessages && !this.#isServerFull && !this.#translator.isWaiting;
+    return !this.#hasTerminated && this.#session.takesMessages && !this.#isServerFull && !this.#translator.isWaiting;
   }
 
   get #canTake(): boolean {
@@ -212,7 +222,9 @@ export class ClientInput {
         if (!this.#dropRest && session.connection !== null) this.#toServer.add(chunk, start, end);
         return;
       case Client.terminate:
-        session.destroy();
+        this.#flush();
+        this.#hasTerminated = true;
+        session.leave();
         return;
       case Client.sync:
         if (session.connection === null || this.#isSkipping) {

@@ -94,6 +94,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   #hasRest = false;
   /** What has come behind a DISCARD ALL that has failed is taken when the client has been told of that. */
   #resumesAfterBurst = false;
+  /** The client has said goodbye and gone. As in PostgreSQL, what it has sent before is still run. */
+  #isLeaving = false;
 
   constructor(host: SessionContext, start: SessionStart) {
     this.#host = host;
@@ -168,15 +170,29 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     const socket = this.#socket;
     const input = this.#input;
     socket.on('data', (chunk: Buffer) => input.received(chunk));
-    socket.on('error', () => this.destroy());
-    socket.on('end', () => this.destroy());
-    socket.on('close', () => this.destroy());
+    socket.on('error', () => this.#socketEnded());
+    socket.on('end', () => this.#socketEnded());
+    socket.on('close', () => this.#socketEnded());
     socket.on('drain', () => this.#connection?.resume());
     if (first.length > 0) input.received(first);
     socket.resume();
   }
 
+  #socketEnded(): void {
+    if (this.#input.endsWithTerminate) this.leave();
+    else this.destroy();
+  }
+
   // --- as `SendingSession`
+
+  /** Ends the session when its whole requests have been answered; the answers go nowhere. */
+  leave(): void {
+    const connection = this.#connection;
+    this.#isLeaving = true;
+    connection?.resume();
+    const isRunning = connection?.isBusy === true && !connection.isUnsynced && !connection.isCopyingIn;
+    if (!isRunning && !this.#input.isWaiting) this.destroy();
+  }
 
   /** Behind a DISCARD ALL messages are taken only when it has ended, since it ends what came before it, not after it. */
   get takesMessages(): boolean {
@@ -241,8 +257,10 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
       });
     }
     if (effects.mayCommit) connection.mayHaveCommitted = true;
+    if (effects.drawsNumber) connection.mayHaveDrawn = true;
     // Within a transaction it has its connection anyway.
     const isKept = effects.pin === 'sequence' && connection.status !== Status.idle;
+    if (effects.pin === 'sequence' && !isKept) this.pool.sequenceAskedFor();
     if (effects.pin !== null && !isKept) this.pin(effects.pin);
     this.#settling.note(effects);
     this.#notices.note(effects, this.mode === 'transaction');
@@ -294,8 +312,16 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   // --- as `Served`
 
-  get takesNotifications(): boolean {
-    return this.keepsConnection;
+  takesNotification(channel: string): boolean {
+    return (this.keepsConnection || this.#settling.listens) && !this.channels.has(channel);
+  }
+
+  get followsTags(): boolean {
+    return this.#settling.followsTags;
+  }
+
+  noteTag(tag: string): void {
+    this.#settling.noteTag(tag);
   }
 
   pass(chunk: Buffer, from: number, to: number): void {
@@ -444,6 +470,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
       this.#state = 'attached';
       this.#input.resume();
     } else this.#detach(connection);
+    if (this.#isLeaving) this.leave();
     this.#host.transactionEnded();
   }
 
@@ -471,7 +498,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   }
 
   #flush(): void {
-    if (!this.#output.flush()) this.#connection?.pause();
+    if (this.#isLeaving) this.#output.drop();
+    else if (!this.#output.flush()) this.#connection?.pause();
   }
 
   // --- errors and ends
@@ -536,6 +564,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
       this.terminate(connectionEnded('Rights of the role were revoked, and PostgreSQL has not confirmed that yet.'));
       return;
     }
+    if (this.#isLeaving) this.leave();
+    if (this.isClosed) return;
     if (connection !== null && this.#state === 'waiting') this.#sweepHeld();
     if (connection !== null) this.#lookForRest(connection);
     if (this.#state === 'waiting' || this.#state === 'following' || connection?.isBusy) this.#busyAt_ms = now_ms;

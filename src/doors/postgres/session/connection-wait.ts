@@ -81,8 +81,10 @@ export class ConnectionWait implements Waiter {
       pool.take(this);
       return;
     }
+    // The workers of a parallel dump share a snapshot, which only one server has.
+    const wanted = this.settings.get('application_name') === 'pg_dump' ? this.#host.routes.firstStandby : 0;
     if (!this.isCausal) {
-      this.node = this.#host.routes.choose(0n);
+      this.node = wanted || this.#host.routes.choose(0n);
       pool.take(this);
       return;
     }
@@ -93,7 +95,7 @@ export class ConnectionWait implements Waiter {
       this.node = node;
       if (node < 0) this.refused(null);
       else pool.take(this);
-    });
+    }, wanted);
   }
 
   /** The session wants none any more. False when it does not wait. */

@@ -3,8 +3,10 @@
  * a session that listens needs no connection of its own.
  *
  * A LISTEN runs where the session's transaction runs, with PostgreSQL's own rules: what it has come to is asked at the end of the
- * transaction, taken over here, and only then is the client told that it has ended. What is notified from then on is heard here.
+ * transaction, taken over here, and only then is the client told that it has ended. What is notified from then on is heard here. When the
+ * connection is lost, as at a change of primary, its sessions end: that is how their clients learn that they have to catch up.
  */
+import { type Failure, notificationsMissed } from '../errors.ts';
 import { ownSession } from '../pool/own-session.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { ServerConnection } from '../pool/server-connection.ts';
@@ -18,7 +20,9 @@ const RETRY_MS = 100;
 export interface ListeningSession {
   readonly database: string;
   readonly channels: Set<string>;
+  readonly isClosed: boolean;
   notify(bytes: Buffer): void;
+  terminate(failure: Failure): void;
 }
 
 export class Listeners {
@@ -30,28 +34,33 @@ export class Listeners {
   }
 
   /** The session listens to these, too. `done`: from now on nothing is missed. */
-  listen(session: ListeningSession, channels: Iterable<string>, done: () => void): void {
+  listen(session: ListeningSession, channels: readonly string[], done: () => void): void {
     let listener = this.#databases.get(session.database);
     if (listener === undefined) {
       listener = new DatabaseListener(this.#host, session.database);
       this.#databases.set(session.database, listener);
     }
-    for (const channel of channels) listener.add(session, channel);
-    listener.whenHearing(done);
+    listener.add({ session, channels, done });
   }
 
   /** '*': nothing any more. */
   unlisten(session: ListeningSession, channel: string): void {
     const listener = this.#databases.get(session.database);
     for (const each of channel === '*' ? [...session.channels] : [channel]) listener?.remove(session, each);
-    if (listener?.isUnused !== true) return;
-    listener.end();
-    this.#databases.delete(session.database);
+    if (listener?.isUnused === true) this.#end(session.database);
+  }
+
+  #end(database: string): void {
+    this.#databases.get(database)?.end();
+    this.#databases.delete(database);
   }
 
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
-    for (const listener of this.#databases.values()) listener.sweep();
+    for (const [database, listener] of this.#databases) {
+      if (listener.isUnused) this.#end(database);
+      else listener.sweep();
+    }
   }
 
   end(): void {
@@ -60,13 +69,17 @@ export class Listeners {
   }
 }
 
+interface Wish {
+  readonly session: ListeningSession;
+  readonly channels: readonly string[];
+  done(): void;
+}
+
 class DatabaseListener {
   readonly #host: PoolContext;
   readonly #database: string;
   readonly #sessions = new Map<string, Set<ListeningSession>>();
-  /** What the connection hears. */
-  readonly #heard = new Set<string>();
-  #waiting: (() => void)[] = [];
+  readonly #waiting: Wish[] = [];
   #connection: ServerConnection | null = null;
   #isReady = false;
   #isEnded = false;
@@ -81,7 +94,12 @@ class DatabaseListener {
     return this.#sessions.size === 0 && this.#waiting.length === 0;
   }
 
-  add(session: ListeningSession, channel: string): void {
+  add(wish: Wish): void {
+    this.#waiting.push(wish);
+    this.#advance();
+  }
+
+  #join(session: ListeningSession, channel: string): void {
     let sessions = this.#sessions.get(channel);
     if (sessions === undefined) {
       sessions = new Set();
@@ -98,11 +116,6 @@ class DatabaseListener {
     sessions.delete(session);
     // The connection goes on hearing of it: that does no harm, and it ends with the last session that listens to anything.
     if (sessions.size === 0) this.#sessions.delete(channel);
-  }
-
-  whenHearing(done: () => void): void {
-    this.#waiting.push(done);
-    this.#advance();
   }
 
   sweep(): void {
@@ -123,19 +136,20 @@ class DatabaseListener {
       this.#open();
       return;
     }
-    if (!this.#isReady || !connection.isQuiet) return;
-    const missing = [...this.#sessions.keys()].filter((channel) => !this.#heard.has(channel));
-    if (missing.length === 0) {
-      for (const done of this.#waiting.splice(0)) done();
-      return;
-    }
-    const sql = missing.map((channel) => `LISTEN "${channel.replaceAll('"', '""')}"`).join('; ');
+    if (!this.#isReady || !connection.isQuiet || this.#waiting.length === 0) return;
+    const count = this.#waiting.length;
+    // Also for a channel that is heard already: before the answer comes all that the session has heard on its own connection.
+    const channels = new Set(this.#waiting.flatMap((wish) => wish.channels));
+    const sql = [...channels].map((channel) => `LISTEN "${channel.replaceAll('"', '""')}"`).join('; ');
     connection.work(sql, (error) => {
       if (error !== null) {
         connection.destroy();
         return;
       }
-      for (const channel of missing) this.#heard.add(channel);
+      const granted = this.#waiting.splice(0, count);
+      for (const wish of granted)
+        if (!wish.session.isClosed) for (const channel of wish.channels) this.#join(wish.session, channel);
+      for (const wish of granted) wish.done();
       this.#advance();
     });
   }
@@ -148,8 +162,9 @@ class DatabaseListener {
     const ended = (): void => {
       this.#connection = null;
       this.#isReady = false;
-      this.#heard.clear();
       this.#retryAt_ms = this.#host.now_ms + RETRY_MS;
+      const sessions = new Set([...this.#sessions.values()].flatMap((each) => [...each]));
+      for (const session of this.#isEnded ? [] : sessions) session.terminate(notificationsMissed());
     };
     const owner = {
       opened: () => {

@@ -7,6 +7,7 @@
  * A client without TLS may be told anything by anybody in between, so what came in clear together with the wish for TLS ends the
  * connection (CVE-2021-23222).
  */
+
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Timer } from '../../../base/clock.ts';
@@ -49,6 +50,7 @@ import {
   saslContinue,
   saslFinal,
 } from '../protocol/messages.ts';
+import { keepsCommitsSafe } from '../sql/analyse.ts';
 import type { Admission, Applicant } from './admission.ts';
 import { ClientSession, type SessionStart } from './client-session.ts';
 import type { LoginContext } from './login-context.ts';
@@ -275,7 +277,8 @@ export class Login {
     if (this.#host.tlsRequired && !this.#isSecure) return tlsRequired();
     if (options.user === '') return noUserName();
     if (options.isReplication) return replicationRefused();
-    if (options.settings.has('synchronous_commit')) return settingRefused('synchronous_commit');
+    if (!keepsCommitsSafe(options.settings.get('synchronous_commit') ?? 'on'))
+      return settingRefused('synchronous_commit');
     if (!this.#host.access.mayTry(this.#from, options.user)) return throttled();
     return null;
   }

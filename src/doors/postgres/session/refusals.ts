@@ -6,7 +6,7 @@ import { SHARED_SETTINGS } from '../../../base/postgres-settings.ts';
 import { OWN_DATABASE, OWN_ROLE } from '../sql/statement-effects.ts';
 
 /** `what`: as in `Effects.refused`. */
-export function refusal(what: string): string {
+export function refusal(what: string, managed: ReadonlySet<string>): string {
   switch (what) {
     case OWN_DATABASE:
       return raise(
@@ -21,10 +21,12 @@ export function refusal(what: string): string {
         'The nodes themselves log in as postgres. Give it another password instead.',
       );
     default: {
-      const hint = SHARED_SETTINGS.has(what)
-        ? `Use folkmoot pg set ${what} ..., which gives it to all servers in order.`
-        : 'It is managed by the cluster, which keeps acknowledged transactions by it.';
-      return raise('55P02', `parameter "${what.replaceAll(/[^\w.]/g, '')}" cannot be changed`, hint);
+      const name = what.replaceAll(/[^\w.]/g, '');
+      const hint =
+        SHARED_SETTINGS.has(what) || !managed.has(what)
+          ? `Use folkmoot pg set ${name} ..., which gives it to all servers in order.`
+          : 'It is managed by the cluster, which keeps acknowledged transactions by it.';
+      return raise('55P02', `parameter "${name}" cannot be changed`, hint);
     }
   }
 }

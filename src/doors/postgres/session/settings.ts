@@ -68,13 +68,22 @@ export class SessionSettings {
   /** SQL that makes a session that has `before` one that has these. */
   changeFrom(before: SessionSettings): string {
     const statements: string[] = [];
-    for (const name of before.values.keys()) if (!this.values.has(name)) statements.push(`RESET ${quoted(name)}`);
+    for (const name of before.values.keys())
+      if (!this.values.has(name) && name !== ROLE) statements.push(`RESET ${quoted(name)}`);
     for (const [name, value] of this.values) {
-      if (before.values.get(name) !== value) statements.push(setTo(name, value));
+      if (before.values.get(name) !== value && name !== ROLE) statements.push(setTo(name, value));
     }
+    // The others are set with the rights of the user who has logged in.
+    const role = this.get(ROLE);
+    if (statements.length === 0 && role === before.get(ROLE)) return '';
+    if (before.values.has(ROLE)) statements.unshift(`RESET ${ROLE}`);
+    if (role !== undefined) statements.push(setTo(ROLE, role));
     return statements.join('; ');
   }
 }
+
+/** SET ROLE. It is in no table, and RESET ALL leaves it alone. */
+export const ROLE = 'role';
 
 /** Settings that are lists of names: SET takes a text for one name, where `set_config` takes it for all. */
 const LISTS_OF_NAMES = new Set([
@@ -125,10 +134,14 @@ export function restQuery(
   const isBeyondRights =
     "source = 'session' AND context <> 'user' AND NOT pg_catalog.has_parameter_privilege(name, 'set')";
   if (possible.listedSettings) sources.push(`pg_settings WHERE ${isBeyondRights}`);
-  const isOther = `session_user <> ${literal(user)} OR current_user <> pg_catalog.pg_get_userbyid(${roleOid})`;
+  // So may a role that the session has switched to.
+  const isByRole = "source = 'session' AND context <> 'user'";
+  const isOther = `session_user <> ${literal(user)} OR CASE WHEN ${isSwitched(roleOid)} THEN EXISTS (SELECT FROM pg_catalog.pg_settings WHERE ${isByRole}) ELSE false END`;
   const sql = `SELECT ${isOther} OR ${sources.map((source) => `EXISTS (SELECT FROM pg_catalog.${source})`).join(' OR ')}`;
   return dblinkSchema === null ? sql : `${sql}; ${failWithLinks(dblinkSchema)}`;
 }
+
+const isSwitched = (roleOid: string): string => `current_user <> pg_catalog.pg_get_userbyid(${roleOid})`;
 
 /** dblink lists only its named connections; the one without a name shows by taking an empty command. */
 function failWithLinks(schema: string): string {
@@ -147,10 +160,11 @@ const KNOWN_MAX = 1_000;
  * What the session of a connection has set, by rows of `settingOf`. Settings with a dot, of nobody PostgreSQL knows, are in no table: `custom`
  * names them.
  */
-export function settingsQuery(custom: Iterable<string>): string {
+export function settingsQuery(custom: Iterable<string>, roleOid: string): string {
   let sql =
     `SELECT ${hex('name')}, ${hex('pg_catalog.current_setting(name)')} FROM pg_catalog.pg_settings WHERE source = 'session'` +
     " AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable', 'session_authorization', 'role')";
+  sql += ` UNION ALL SELECT ${hex(literal(ROLE))}, ${hex(`pg_catalog.current_setting(${literal(ROLE)})`)} WHERE ${isSwitched(roleOid)}`;
   for (const name of custom) {
     sql += ` UNION ALL SELECT ${hex(literal(name))}, ${hex(`pg_catalog.current_setting(${literal(name)}, true)`)}`;
   }

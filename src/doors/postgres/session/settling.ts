@@ -7,18 +7,20 @@
  *
  * Each of these only where there is something to do; mostly there is not, and all of it happens within one call.
  */
+
 import { rolesNotKnown } from '../errors.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { errorResponse, fieldOf } from '../protocol/messages.ts';
 import { RoleSync } from '../roles/role-keeper.ts';
+import { keepsCommitsSafe } from '../sql/analyse.ts';
 import type { PossibleState } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import type { Cancellation } from './cancellation.ts';
 import type { ClientOutput } from './client-output.ts';
 import type { ListeningSession } from './listeners.ts';
 import type { SessionContext } from './session-context.ts';
-import { customSettingsQuery, restQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
+import { customSettingsQuery, ROLE, restQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
 
 /** For a question that takes no time, on a machine that is busy. */
 const TRIES = 50;
@@ -56,7 +58,9 @@ export class Settling {
   readonly #custom: Set<string>;
   /** The transaction has a LISTEN in it. */
   #listens = false;
-  readonly #unlistens: string[] = [];
+  /** Channels of UNLISTEN: sent, run in the open transaction, and committed. */
+  readonly #unlistens = { sent: [] as string[], run: [] as string[], committed: [] as string[] };
+  #switchesRole = false;
   #discards = false;
   #renews = false;
   #definesFunctions = false;
@@ -92,6 +96,7 @@ export class Settling {
   /** Called for each statement that does something beside its transaction, before it is sent. */
   note(effects: Effects): void {
     if (effects.settings) this.#settingsChanged = true;
+    if (effects.switchesRole) this.#switchesRole = true;
     if (effects.resets) this.#hasReset = true;
     if (effects.renews) this.#renews = true;
     if (effects.roles) this.#changesRoles = true;
@@ -101,7 +106,25 @@ export class Settling {
     for (const name of effects.custom) this.#custom.add(name);
     if (effects.discardAll) this.#discards = true;
     if (effects.listen.length > 0 && !this.#session.keepsConnection) this.#listens = true;
-    this.#unlistens.push(...effects.unlisten);
+    this.#unlistens.sent.push(...effects.unlisten);
+  }
+
+  /** The transaction has a LISTEN in it, so its connection may hear something before the channel is handed over. */
+  get listens(): boolean {
+    return this.#listens;
+  }
+
+  /** `noteTag` is to be called. */
+  get followsTags(): boolean {
+    return this.#unlistens.sent.length + this.#unlistens.run.length > 0;
+  }
+
+  /** Of a CommandComplete. Going back to a savepoint counts as a rollback: to hear too much is the lesser harm. */
+  noteTag(tag: string): void {
+    const { sent, run, committed } = this.#unlistens;
+    if (tag === 'UNLISTEN') run.push(...sent.splice(0, 1));
+    else if (tag === 'COMMIT') committed.push(...run.splice(0));
+    else if (tag === 'ROLLBACK') run.length = 0;
   }
 
   /** PostgreSQL has reported a setting that is another one now. */
@@ -111,6 +134,7 @@ export class Settling {
 
   /** A statement has failed. */
   noteError(connection: ServerConnection | null): void {
+    this.#unlistens.run.length = 0;
     if (!this.#discards) return;
     // Whether it was done before the error is not known: what the session has then is asked.
     this.#discards = false;
@@ -161,12 +185,19 @@ export class Settling {
   #transactionEnded(connection: ServerConnection): void {
     if (this.#renews) this.#host.renewConnections();
     this.#renews = false;
-    for (const channel of this.#unlistens.splice(0)) this.#host.listeners.unlisten(this.#session, channel);
+    if (this.followsTags || this.#unlistens.committed.length > 0) this.#unlisten();
     if (!this.#listens || this.#session.keepsConnection) this.#ended(connection);
     else if (this.#cancellation.isUnderWay) {
       this.#session.beginSettling();
       this.#cancellation.whenArrived(() => this.#handOverChannels(connection));
     } else this.#handOverChannels(connection);
+  }
+
+  #unlisten(): void {
+    const { sent, run, committed } = this.#unlistens;
+    sent.length = 0;
+    for (const channel of [...committed.splice(0), ...run.splice(0)])
+      this.#host.listeners.unlisten(this.#session, channel);
   }
 
   /** What the session listens to now is heard for it; until then the client is not told that the transaction has ended. */
@@ -252,13 +283,15 @@ export class Settling {
 
   #keepForFunctions(connection: ServerConnection): void {
     const session = this.#session;
-    if (!session.pool.functions.possible.unmovable || session.isClosed) {
+    const mayUseRole = this.#settingsChanged && (this.#switchesRole || this.settings.get(ROLE) !== undefined);
+    this.#switchesRole = false;
+    if (!(session.pool.functions.possible.unmovable || mayUseRole) || session.isClosed) {
       this.#settleSettings(connection);
       return;
     }
     session.beginSettling();
     this.#askForRest(connection, (hasRest) => {
-      if (hasRest) session.pin('function');
+      if (hasRest) session.pin(mayUseRole ? 'role' : 'function');
       this.#settleSettings(connection);
     });
   }
@@ -286,7 +319,7 @@ export class Settling {
     const { customSettings } = this.#session.pool.functions.possible;
     const unnamed = customSettings.length === 0 ? '' : `; ${customSettingsQuery(customSettings)}`;
     connection.work(
-      isChanged ? settingsQuery(this.#custom) + unnamed : customSettingsQuery(customSettings),
+      isChanged ? settingsQuery(this.#custom, connection.roleOid) + unnamed : customSettingsQuery(customSettings),
       (error, rows) => {
         if (error !== null) {
           if (isCancelled(error) && timeout === null) this.#liftTimeout(connection, TRIES);
@@ -300,8 +333,8 @@ export class Settling {
           if (value !== '' && customSettings.includes(name)) this.#custom.add(name);
         }
         connection.settings = SessionSettings.of(values);
-        // Only a function can have changed it, and it is not to outlast that transaction.
-        values.delete('synchronous_commit');
+        // Lowered where the gateway could not see it: that is not to outlast the transaction.
+        if (!keepsCommitsSafe(values.get('synchronous_commit') ?? '')) values.delete('synchronous_commit');
         if (timeout !== null) values.set('statement_timeout', timeout);
         // What was reset is again as the client has wanted it when it connected. Settings of its own are empty then, instead of gone.
         for (const name of this.#hasReset ? this.#custom : []) if (values.get(name) === '') values.delete(name);

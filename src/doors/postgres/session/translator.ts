@@ -204,7 +204,7 @@ export class Translator {
   }
 
   #query(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
-    const effects = effectsOf(chunk, start + HEADER_BYTES, end - 1, this.#host.managed);
+    const effects = effectsOf(chunk, start + HEADER_BYTES, end - 1);
     if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
     this.#areClientsRevealed = false;
     this.#pinForSetters(chunk, start + HEADER_BYTES, end);
@@ -275,7 +275,7 @@ export class Translator {
     const refused = this.#refused(effects, to);
     if (refused !== '') {
       this.#host.statistics.refused += 1;
-      return refusal(refused);
+      return refusal(refused, this.#host.managed);
     }
     if (effects.tablespace === null) return null;
     const problem = this.#folder?.problem ?? '';
@@ -342,7 +342,7 @@ export class Translator {
       return Taken.whole;
     }
     const textEnd = chunk.indexOf(0, nameEnd + 1);
-    const effects = textEnd < 0 ? null : effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end), this.#host.managed);
+    const effects = textEnd < 0 ? null : effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end));
     if (this.#mustCheck(effects)) return Taken.not;
     const other = effects === null ? null : this.#replacement(effects, to);
     this.#pinForSetters(chunk, nameEnd + 1, end);

@@ -9,10 +9,18 @@ import { statementsOf, type Token } from './tokens.ts';
 const SEQUENCE = /^(lastval|currval)$/;
 const ADVISORY = /^pg_(try_)?advisory_lock(_shared)?$/;
 const DEFINES_FUNCTIONS = /\b(?:create|alter)\s+(?:or\s+replace\s+)?(?:function|procedure|extension)\b/i;
-/** The one setting that a session must not have: every commit waits for the standbys. */
+/** A session must not have less of it: every commit waits for the standbys. */
 const SYNCHRONOUS_COMMIT = 'synchronous_commit';
-const HIDDEN_SET =
-  /\bset\s+(local\s+|session\s+)?"?synchronous_commit\b|\bset_config\s*\(\s*'synchronous_commit'|\bset\s+"?synchronous_commit\b/i;
+const SAFE = /(?:default|on|true|yes|1|remote_apply)\b/.source;
+const SAFE_VALUE = new RegExp(`^${SAFE}`, 'i');
+const HIDDEN_SET = new RegExp(
+  `\\b(?:set\\s+(?:local\\s+|session\\s+)?"?synchronous_commit\\b(?!"?\\s*(?:=|to\\b)[\\s']*${SAFE})|set_config\\s*\\(\\s*'synchronous_commit'(?!\\s*,\\s*'${SAFE}'\\s*,))`,
+  'i',
+);
+
+/** Whether commits still wait for the standbys with this value of `synchronous_commit`. */
+export const keepsCommitsSafe = (value: string): boolean => SAFE_VALUE.test(value);
+
 /** In a statement, because these are no settings of a session but names for several things. */
 const NOT_SETTINGS = new Set(['transaction', 'constraints']);
 
@@ -26,16 +34,16 @@ const DEFINES = new Set(['create', 'alter', 'drop', 'grant', 'revoke']);
 const DEFINITION_TOKENS_MAX = 40;
 
 /** Null when it is nothing after all. */
-export function analyse(sql: string, managed: ReadonlySet<string>): Effects | null {
+export function analyse(sql: string): Effects | null {
   const effects = noEffects();
-  for (const tokens of statementsOf(sql)) analyseStatement(tokens, effects, managed);
+  for (const tokens of statementsOf(sql)) analyseStatement(tokens, effects);
   const isSomething = Object.values(effects).some((value) =>
     Array.isArray(value) ? value.length > 0 : Boolean(value),
   );
   return isSomething ? effects : null;
 }
 
-function analyseStatement(tokens: readonly Token[], effects: MutableEffects, managed: ReadonlySet<string>): void {
+function analyseStatement(tokens: readonly Token[], effects: MutableEffects): void {
   lookAnywhere(tokens, effects);
   if (DEFINES.has(wordAt(tokens, 0)) && !wordAt(tokens, 1).startsWith('temp'))
     effects.definitions.push(beginningOf(tokens));
@@ -79,7 +87,7 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects, man
       return;
     case 'alter':
       if (wordAt(tokens, 1) === 'system' && wordAt(tokens, 2) === 'set') {
-        refuseManaged(settingAt(tokens, 3).name, effects, managed);
+        effects.refused = settingAt(tokens, 3).name;
       }
       lookForHidden(tokens, effects);
       lookAtDatabase(tokens, effects);
@@ -131,7 +139,7 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   const isLocal = wordAt(tokens, 1) === 'local';
   const first = isLocal || (wordAt(tokens, 1) === 'session' && wordAt(tokens, 2) !== 'authorization') ? 2 : 1;
   const { name, end } = settingAt(tokens, first);
-  if (name === SYNCHRONOUS_COMMIT && !/^(default|on)$/.test(nameAt(tokens, end + 1))) effects.refused = name;
+  if (name === SYNCHRONOUS_COMMIT && !keepsCommitsSafe(nameAt(tokens, end + 1))) effects.refused = name;
   if (ROLE_SETTINGS.has(name)) effects.switchesRole = true;
   if (wordAt(tokens, end + 1) === 'default') effects.resets = true;
   if (isLocal || NOT_SETTINGS.has(name)) return;
@@ -139,8 +147,8 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
 }
 
 function noteSetting(name: string, effects: MutableEffects): void {
-  if (ROLE_SETTINGS.has(name)) pin(effects, 'role');
-  else effects.settings = true;
+  if (name !== 'role' && ROLE_SETTINGS.has(name)) pin(effects, 'role');
+  effects.settings = true;
   if (name.includes('.')) effects.custom.push(name);
 }
 
@@ -159,6 +167,7 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
     } else if (ADVISORY.test(value)) pin(effects, 'advisory');
     else if (value === 'dblink_connect' || value === 'dblink_connect_u') pin(effects, 'function');
     else if (value === 'pg_temp') pin(effects, 'temporary');
+    else if (value === 'nextval') effects.drawsNumber = true;
     else if (SEQUENCE.test(value)) pin(effects, 'sequence');
     else if (value === 'temp' || value === 'temporary') lookAtTemporary(tokens, index, effects);
   }
@@ -171,9 +180,15 @@ function isMadeUnlogged(tokens: readonly Token[], index: number): boolean {
 function lookAtSetConfig(tokens: readonly Token[], index: number, effects: MutableEffects): void {
   const name = tokens[index + 2];
   const setting = name?.kind === 'text' ? name.value.toLowerCase() : null;
-  if (setting === SYNCHRONOUS_COMMIT) effects.refused = setting;
+  const isSafe =
+    tokens[index + 4]?.kind === 'text' &&
+    keepsCommitsSafe(nameAt(tokens, index + 4)) &&
+    tokens[index + 5]?.value === ',';
+  if (setting === SYNCHRONOUS_COMMIT && !isSafe) effects.refused = setting;
   if (setting === null || ROLE_SETTINGS.has(setting)) effects.switchesRole = true;
   if (endsWithTrue(tokens, index + 1)) return;
+  // Also with a computed name, which may be that of `synchronous_commit`.
+  effects.settings = true;
   if (setting === null || tokens[index + 3]?.value === '|') pin(effects, 'setting');
   else noteSetting(setting, effects);
 }
@@ -221,14 +236,13 @@ function lookAtDatabase(tokens: readonly Token[], effects: MutableEffects): void
   effects.leaves = tokens[at]?.value ?? null;
 }
 
-function refuseManaged(name: string, effects: MutableEffects, managed: ReadonlySet<string>): void {
-  if (managed.has(name)) effects.refused = name;
-}
-
 /** In the bodies of functions, and for roles, databases and functions: SET synchronous_commit. */
 function lookForHidden(tokens: readonly Token[], effects: MutableEffects): void {
   const text = tokens.map((token) => (token.kind === 'text' ? `'${token.value}'` : token.value)).join(' ');
-  if (HIDDEN_SET.test(text)) effects.refused = SYNCHRONOUS_COMMIT;
+  if (!HIDDEN_SET.test(text)) return;
+  // A dump has to load whole.
+  if (wordAt(tokens, 0) !== 'do' && DEFINES_FUNCTIONS.test(text.slice(0, 40))) effects.weakensCommits = true;
+  else effects.refused = SYNCHRONOUS_COMMIT;
 }
 
 /** Among several reasons the one counts that holds the connection longest. */

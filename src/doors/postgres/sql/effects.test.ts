@@ -5,11 +5,9 @@ import { effectsOf } from './effects.ts';
 import type { Effects } from './statement-effects.ts';
 import { noEffects } from './statement-effects.ts';
 
-const MANAGED = new Set(['fsync', 'synchronous_commit']);
-
 function effects(sql: string): Effects | null {
   const bytes = Buffer.from(`xx${sql}\0`);
-  return effectsOf(bytes, 2, bytes.length - 1, MANAGED);
+  return effectsOf(bytes, 2, bytes.length - 1);
 }
 
 describe('what a statement does beside its transaction', () => {
@@ -56,7 +54,7 @@ describe('what a statement does beside its transaction', () => {
       ['SELECT pg_try_advisory_lock(1, 2)', { pin: 'advisory' }],
       ['DECLARE c CURSOR WITH HOLD FOR SELECT 1', { pin: 'hold' }],
       ['PREPARE p AS SELECT 1', { pin: 'prepare' }],
-      ['SET ROLE x', { pin: 'role' }],
+      ['SET ROLE x', { pin: null, settings: true, switchesRole: true }],
       ["SET SESSION AUTHORIZATION 'x'", { pin: 'role' }],
       ["LOAD 'x'", { pin: 'load' }],
       ['DEALLOCATE PREPARE "A"', { deallocate: ['A'] }],
@@ -117,7 +115,7 @@ describe('what a statement does beside its transaction', () => {
       fc.property(fc.array(words, { maxLength: 25 }), (parts) => {
         const sql = parts.join(' ');
         const seen = effects(sql);
-        const told = analyse(sql, MANAGED);
+        const told = analyse(sql);
         if (told !== null) expect(seen, sql).not.toBeNull();
       }),
       { numRuns: 3_000 },

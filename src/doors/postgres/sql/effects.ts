@@ -22,12 +22,12 @@ CLASSES['/'.charCodeAt(0)] = Class.slash;
 CLASSES['$'.charCodeAt(0)] = Class.dollar;
 CLASSES[';'.charCodeAt(0)] = Class.semicolon;
 
-/** Null: nothing. `managed`: settings that are the cluster's own. The text begins at `start` and ends before `end`. */
-export function effectsOf(bytes: Buffer, start: number, end: number, managed: ReadonlySet<string>): Effects | null {
+/** Null: nothing. The text begins at `start` and ends before `end`. */
+export function effectsOf(bytes: Buffer, start: number, end: number): Effects | null {
   const kinds = kindsIn(bytes, start, end);
   if (kinds === 0) return null;
   if (kinds === Word.commits) return COMMITS;
-  return analyse(bytes.toString('utf8', start, end), managed);
+  return analyse(bytes.toString('utf8', start, end));
 }
 
 /** The kinds of all words that have to be looked at. */

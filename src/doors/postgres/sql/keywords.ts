@@ -21,6 +21,7 @@ const ANYWHERE = [
   'pg_temp',
   'lastval',
   'currval',
+  'nextval',
   'unlogged',
   'pg_cancel_backend',
   'pg_terminate_backend',

@@ -41,6 +41,10 @@ export interface Effects {
   readonly switchesRole: boolean;
   /** It makes a relation unlogged. */
   readonly unlogged: boolean;
+  /** It calls `nextval`. */
+  readonly drawsNumber: boolean;
+  /** It defines a function that lets its transactions commit without the standbys. */
+  readonly weakensCommits: boolean;
   readonly signal: Signal | null;
   readonly discardAll: boolean;
   /** New sessions of a role or in a database begin with other settings. */
@@ -79,6 +83,8 @@ export function noEffects(): MutableEffects {
     demotesSelf: false,
     switchesRole: false,
     unlogged: false,
+    drawsNumber: false,
+    weakensCommits: false,
     signal: null,
     discardAll: false,
     renews: false,

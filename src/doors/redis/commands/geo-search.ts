@@ -141,7 +141,6 @@ export const georadius = {
   flags: ['write', 'denyoom', 'movablekeys'],
   keys: [oneKey(1, 'RO', 'access')],
   optionKeys: storeKeys,
-  note: 'COMMAND GETKEYS does not tell the key of STORE.',
   run: (context: CommandContext): void => runSearch(context, { kind: 'radius', canStore: true }, 1),
 } as const satisfies CommandSpec;
 
@@ -165,7 +164,6 @@ export const georadiusbymember = {
   flags: ['write', 'denyoom', 'movablekeys'],
   keys: [oneKey(1, 'RO', 'access')],
   optionKeys: storeKeys,
-  note: 'COMMAND GETKEYS does not tell the key of STORE.',
   run: (context: CommandContext): void => runSearch(context, { kind: 'radiusByMember', canStore: true }, 1),
 } as const satisfies CommandSpec;
 
