@@ -7,7 +7,17 @@ import type { FaultKind } from './faults/fault.ts';
 import type { Swarm } from './swarm.ts';
 
 const PARTS = ['snapshots', 'members', 'leaders', 'disks'] as const;
-export const FOCUS_NAMES = ['anything', 'machines', 'redis', 'cql', 'links', 'copies', 'growth', ...PARTS] as const;
+export const FOCUS_NAMES = [
+  'anything',
+  'machines',
+  'redis',
+  'cql',
+  'links',
+  'copies',
+  'growth',
+  'zones',
+  ...PARTS,
+] as const;
 /** Those whose seeds are expensive come a quarter as often. */
 const ROTATION = [
   'machines',
@@ -21,7 +31,7 @@ const ROTATION = [
   'links',
   'copies',
   'growth',
-  'links',
+  'zones',
   'copies',
 ] as const;
 export type FocusName = (typeof FOCUS_NAMES)[number];
@@ -82,6 +92,18 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     kinds: ['addNode', 'removeNode', 'diskFull', 'suspend', 'crash', 'drain'],
     otherShare: 0.06,
     changesMachines: true,
+  },
+  zones: {
+    shape: (prng) => ({
+      ...small(prng, [4, 5, 5, 6]),
+      tablets: prng.pick([3, 5]),
+      zones: prng.pick([2, 3, 3]),
+      balanceAfter_ms: 500,
+      healAfter_ms: prng.pick([300, 1_500]),
+    }),
+    kinds: ['addNode', 'removeNode', 'crash', 'suspend', 'partitionOne', 'drain', 'diskFull'],
+    otherShare: 0.03,
+    damageShare: 0.1,
   },
   links: {
     shape: (prng) => ({

@@ -26,6 +26,11 @@ const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
   {
+    name: 'zones-are-not-repaired',
+    focus: 'zones',
+    edits: [{ file: 'src/cluster/metadata/balance.ts', find: 'plan.separate();', replace: '' }],
+  },
+  {
     name: 'backlog-wrong-previous-term',
     focus: 'snapshots',
     edits: [

@@ -7,7 +7,7 @@ import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.t
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
 import type { FirstAccess, StoreStatus } from './admin-source.ts';
 import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
-import type { ClusterStatus, HealthReport } from './cluster-status.ts';
+import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
 import { BINARY_TYPE } from './route.ts';
 import { isWithinMachine, plainAddress } from './socket-owner.ts';
 
@@ -77,6 +77,10 @@ export class AdminClient {
 
   async drain(undo = false): Promise<{ node: number; leads: number }> {
     return (await this.call('POST', '/api/drain', { undo })) as { node: number; leads: number };
+  }
+
+  async moves(): Promise<readonly MoveStatus[]> {
+    return (await this.call('GET', '/api/moves')) as MoveStatus[];
   }
 
   async store(): Promise<StoreStatus> {

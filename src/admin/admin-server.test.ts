@@ -43,6 +43,7 @@ let health = { ok: true, reasons: [] as string[] };
 let status: ClusterStatus = STATUS;
 
 const source: AdminSource = {
+  moves: async () => [],
   store: { status: () => ({ size_bytes: 0, free_bytes: 0, compaction: 'none' }), compact: () => undefined },
   checkup: () => Promise.resolve({ now_ms: 0, status: source.status(), vitals: [], lastSeal_ms: null }),
   status: () => status,

@@ -4,7 +4,7 @@ import type { ErrorCode } from '../base/errors.ts';
 
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
-import type { ClusterStatus, HealthReport } from './cluster-status.ts';
+import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
 import type { Checkup } from './doctor/checkup.ts';
 
 /** Whom a cluster begins with. */
@@ -37,6 +37,7 @@ export interface AdminSource {
   readonly store: StoreAdmin;
   status(): ClusterStatus;
   checkup(): Promise<Checkup>;
+  moves(): Promise<readonly MoveStatus[]>;
   /** True when every door serves. */
   ready(): boolean;
   /** What keeps this node itself from serving; empty when nothing does. */

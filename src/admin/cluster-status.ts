@@ -15,6 +15,10 @@ export interface ClusterStatus {
   readonly tablets: readonly TabletStatus[];
   /** Tablets that have fewer living and whole replicas than the replication factor asks for and the nodes allow. */
   readonly underReplicated: number;
+  /** Tablets whose replicas share a zone or a machine although the nodes allow better. Left out before 0.3. */
+  readonly misplaced?: readonly TabletId[] | undefined;
+  /** The group that holds members, users and schemas. `leader` is 0 while there is none. Left out before 0.3. */
+  readonly metadata?: { readonly voters: readonly NodeId[]; readonly leader: NodeId } | undefined;
   /** Replicas that each tablet is to have, once there are enough nodes. Left out before 0.3. */
   readonly replicationFactor?: number | undefined;
   /** What is being restored from a backup, from the start of `folkmoot restore` until it has succeeded. */
@@ -103,9 +107,20 @@ export interface TabletStatus {
   readonly replicas: readonly NodeId[];
   /** Nodes whose replica is not whole yet: it was lost to damage and is rebuilt, or it is new. */
   readonly rebuilding?: readonly NodeId[];
+  /** Nodes that give up their replica, and are needed until the others are whole. Left out when there are none. */
+  readonly leaving?: readonly NodeId[];
   /** Log entries that the slowest living replica still has to apply; null where the answering node does not know. */
   readonly lag: number | null;
   readonly term?: number;
+}
+
+/** A tablet whose replicas are being copied or given up. */
+export interface MoveStatus {
+  readonly tablet: TabletId;
+  readonly from: readonly NodeId[];
+  readonly to: readonly NodeId[];
+  /** Estimated. */
+  readonly left_bytes: number;
 }
 
 export interface HealthReport {

@@ -76,6 +76,13 @@ export const ROUTES: readonly Route[] = [
     },
   },
   {
+    method: 'GET',
+    access: 'user',
+    path: '/api/moves',
+    summary: 'The tablets whose replicas are being moved or rebuilt, with the bytes that are left to copy.',
+    answer: async (source) => json(200, await source.moves()),
+  },
+  {
     method: 'POST',
     access: 'superuser',
     path: '/api/init',

@@ -49,9 +49,15 @@ export function statusLines(status: ClusterStatus): string[] {
   );
   const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
+  if (status.metadata?.voters.length) summary.push(metadataLine(status, status.metadata));
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
   if (status.upgradeWaitsFor) summary.push(`upgrade in progress: waiting for ${status.upgradeWaitsFor.join(', ')}`);
   return [...summary, ...recoveryLines(status), '', ...nodes];
+}
+
+function metadataLine({ nodes }: ClusterStatus, { voters, leader }: NonNullable<ClusterStatus['metadata']>): string {
+  const nameOf = (id: number): string => nodes.find((node) => node.id === id)?.name ?? String(id);
+  return `metadata voters ${voters.map(nameOf).join(', ')}; ${leader === 0 ? 'NO LEADER' : `leader ${nameOf(leader)}`}`;
 }
 
 function recoveryLines({ recoveries = [], nodes, tablets }: ClusterStatus): string[] {
@@ -88,9 +94,10 @@ export function tabletSummary(status: ClusterStatus): string {
   const rebuilding = status.tablets.filter((tablet) => (tablet.rebuilding ?? []).length > 0).length;
   if (rebuilding > 0) notes.push(`${count(rebuilding)} with a replica being rebuilt`);
   if (leaderless > 0) notes.push(`${count(leaderless)} without a leader`);
-  notes.push(
-    status.underReplicated === 0 ? 'all replicas in place' : `${count(status.underReplicated)} under-replicated`,
-  );
+  const misplaced = status.misplaced?.length ?? 0;
+  if (misplaced > 0) notes.push(`${count(misplaced)} with replicas in one zone or machine`);
+  if (status.underReplicated > 0) notes.push(`${count(status.underReplicated)} under-replicated`);
+  else if (misplaced === 0) notes.push('all replicas in place');
   if (status.restoring !== undefined) notes.push(`the restore of ${status.restoring} is NOT COMPLETE`);
   return notes.join(', ');
 }

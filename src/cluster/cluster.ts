@@ -44,15 +44,16 @@ import { SpareKeeper } from './membership/recovery/spare-keeper.ts';
 import { RemovalWatch } from './membership/removal-watch.ts';
 import { SecretWatch } from './membership/secret-watch.ts';
 import { VersionWatch } from './membership/version-watch.ts';
-import { BALANCE_AFTER_MS, Balancer } from './metadata/balancer.ts';
+import { BALANCE_AFTER_MS, Balancer, HEAL_AFTER_MS, type NodeState } from './metadata/balancer.ts';
 import { MetadataController } from './metadata/controller.ts';
 import { MetadataGroup } from './metadata/group.ts';
 import { rebuildingNodes } from './metadata/membership-changes.ts';
 import { EMPTY_METADATA, FIRST_NODE, METADATA_FOUNDERS, METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
-import { metadataVoters } from './metadata/placement.ts';
+import { voterCount } from './metadata/voters.ts';
 import { LocalReplicas } from './replicas/local-replicas.ts';
 import { makeHost } from './replicas/make-host.ts';
 import { Rebuild, type RebuildOptions, refuseAlone, refuseStrangers } from './replicas/rebuild.ts';
+import { SizeSurvey } from './replicas/size-survey.ts';
 import { receiveSnapshot } from './replicas/snapshot-link.ts';
 import { TabletDuties } from './replicas/tablet-duties.ts';
 import { TabletMembers } from './replicas/tablet-members.ts';
@@ -108,6 +109,7 @@ export class Cluster implements Router {
   readonly backup: BackupService;
   readonly version: VersionWatch;
   readonly health: NodeHealth;
+  readonly sizes: SizeSurvey;
   readonly #vacancies = new Vacancies(
     () => this.health.hasBadNetwork,
     () => this.#streams.mute(),
@@ -227,16 +229,25 @@ export class Cluster implements Router {
     this.access = new AccessControl({ catalog: this.#catalog, clock: this.clock, logger });
     const hasUsers = (): boolean =>
       keepsPeopleOut({ authentication: this.access.isRequired, roles: this.access.roles.values() });
-    this.#metadataController = new MetadataController(this.#metadata, logger, (transaction, node) =>
-      this.#administration.isNeeded(transaction, node),
-    );
+    this.sizes = new SizeSurvey({
+      clock,
+      rpc,
+      host,
+      store: () => this.#storage?.store,
+      livingNodes: () => [...this.metadata.nodes.keys()].filter((node) => this.isAlive(node)),
+    });
     this.#balancer = new Balancer({
       clock,
       logger,
       metadata: this.#metadata,
-      isFit: (node) => this.isAlive(node) && !this.isDrained(node) && !this.isFull(node),
+      stateOf: (node) => this.#stateOf(node),
+      survey: () => this.sizes.ask(),
       after_ms: options.balanceAfter_ms ?? BALANCE_AFTER_MS,
+      healAfter_ms: options.healAfter_ms ?? HEAL_AFTER_MS,
     });
+    this.#metadataController = new MetadataController(this.#metadata, logger, this.#balancer, (transaction, node) =>
+      this.#administration.isNeeded(transaction, node),
+    );
     this.version = new VersionWatch({
       clock,
       logger,
@@ -252,6 +263,7 @@ export class Cluster implements Router {
       host,
       leaderOf: (tablet) => leaders.get(tablet)?.node ?? 0,
       isAlive: (node) => this.isAlive(node),
+      sizes: () => this.#balancer.sizes,
       isDamaged: () => this.#rebuild.isDamaged,
       heardDamaged: (node) => this.#rebuild.heardDamaged(node),
       identify: (request) => this.#copies.check.answer(request),
@@ -452,7 +464,11 @@ export class Cluster implements Router {
     if (group === undefined || leader === 0 || !this.isAlive(leader)) return true;
     const { voters, votersOutgoing } = group.confState;
     const nodes = [...this.metadata.nodes.values()].filter(({ id, leaving }) => leaving !== true && this.isAlive(id));
-    return votersOutgoing.length === 0 && voters.length >= metadataVoters(nodes.length);
+    return (
+      votersOutgoing.length === 0 &&
+      voters.length >=
+        Math.min(voterCount(nodes), voterCount([...this.metadata.nodes.values()].filter(({ leaving }) => !leaving)))
+    );
   }
 
   /** What keeps this node itself from serving; the state of other nodes and their tablets does not count. */
@@ -534,6 +550,12 @@ export class Cluster implements Router {
   /** Whether a node has said that its disk has no room. */
   isFull(node: NodeId): boolean {
     return node === this.#identity.current.node ? this.#news.isFull : this.#leaders.full.has(node);
+  }
+
+  #stateOf(node: NodeId): NodeState {
+    if (!this.isAlive(node)) return 'dead';
+    if (this.isFull(node)) return 'full';
+    return this.isDrained(node) ? 'drained' : 'fit';
   }
 
   /** Whether a node has said that it lacks a change of users or schemas. */

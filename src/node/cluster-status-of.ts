@@ -1,10 +1,15 @@
 /** The picture that `status` and `/api/status` give, from what this node knows. */
 
-import type { ClusterStatus } from '../admin/cluster-status.ts';
+import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
 import { VERSION } from '../base/package.ts';
 import { openRestore } from '../cluster/backup/records.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { misplacedTablets } from '../cluster/metadata/balance.ts';
+import { rebuildingNodes } from '../cluster/metadata/membership-changes.ts';
+import { METADATA_TABLET, type TabletRecord } from '../cluster/metadata/metadata.ts';
 import { replicasWanted } from '../cluster/metadata/replication-factor.ts';
+import type { NodeId } from '../cluster/view.ts';
+import { nodeOf } from '../tablet/replica-id.ts';
 
 export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus {
   const view = cluster.view();
@@ -20,16 +25,20 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     if (living < wanted || (leadership?.behind ?? 0) > 0) underReplicated += 1;
     // A leader that is gone is nobody's leader, even before another one is elected.
     const leader = alive.has(tablet.leader) ? tablet.leader : 0;
+    const leaving = record === undefined ? [] : leavingNodes(record);
     return {
       id: tablet.id,
       slots: [tablet.slotFirst, tablet.slotLast] as const,
       leader,
       replicas: tablet.replicas,
       rebuilding: tablet.rebuilding,
+      ...(leaving.length > 0 ? { leaving } : {}),
       lag: leader === 0 ? null : (leadership?.lag ?? null),
       term: tablet.term,
     };
   });
+  const voters = cluster.host?.get(METADATA_TABLET)?.confState.voters.map(nodeOf) ?? [];
+  const metadataLeader = cluster.leaders.get(METADATA_TABLET)?.node ?? 0;
   return {
     clusterId: view.clusterId,
     self: view.self,
@@ -51,6 +60,8 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     })),
     tablets,
     underReplicated,
+    misplaced: misplacedTablets(metadata).map(({ id }) => id),
+    metadata: { voters: voters.sort((a, b) => a - b), leader: alive.has(metadataLeader) ? metadataLeader : 0 },
     replicationFactor: metadata.cluster?.replicationFactor,
     version: VERSION,
     clusterVersion: cluster.version.current,
@@ -59,4 +70,20 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     recoveries: metadata.cluster?.recoveries,
     viewVersion: view.version,
   };
+}
+
+export async function movesOf(cluster: Cluster): Promise<MoveStatus[]> {
+  const moves = [...cluster.metadata.tablets.values()]
+    .map((record) => ({ tablet: record.id, from: leavingNodes(record), to: rebuildingNodes(record) }))
+    .filter(({ from, to }) => from.length + to.length > 0);
+  if (moves.length === 0) return [];
+  const { tablets, sent } = await cluster.sizes.ask();
+  return moves.map((move) => {
+    const bytes = move.to.length * (tablets.get(move.tablet) ?? 0);
+    return { ...move, left_bytes: Math.max(0, bytes - (sent.get(move.tablet) ?? 0)) };
+  });
+}
+
+function leavingNodes({ confirmed, replicas }: TabletRecord): NodeId[] {
+  return confirmed.filter((replica) => !replicas.includes(replica)).map(nodeOf);
 }

@@ -88,8 +88,10 @@ export interface NodeOptions {
   readonly readCache_bytes: number;
   /** Memory for one tablet's changes that the store does not have yet; follows the machine's memory when left out. */
   readonly unflushed_bytes_max?: number;
-  /** How long all nodes have to be up before replicas and leaders are spread evenly; 0 for never, 30 s when left out. */
+  /** How long a node has to be up before it is given replicas and leaders; 0 for never, 30 s when left out. */
   readonly balanceAfter_ms?: number;
+  /** How long a node has to be dead before its replicas are rebuilt elsewhere; 0 for never, 10 minutes when left out. */
+  readonly healAfter_ms?: number;
   /** What the snapshots that this node sends may take together; 64 MB when left out. */
   readonly snapshot_bytes_per_second?: number;
 }

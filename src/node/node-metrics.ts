@@ -3,6 +3,7 @@
 import type { Metrics, Sample } from '../base/metrics.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Liveness } from '../cluster/liveness/liveness.ts';
+import { misplacedTablets } from '../cluster/metadata/balance.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { clusterStatus } from './cluster-status-of.ts';
@@ -97,6 +98,11 @@ function registerTablets(metrics: Metrics, cluster: Cluster): void {
     'folkmoot_tablets_under_replicated',
     'Under-replicated tablets of the cluster (too few live replicas), as this node sees it',
     () => clusterStatus(cluster, 0).underReplicated,
+  );
+  metrics.gauge(
+    'folkmoot_tablets_misplaced',
+    'Tablets whose replicas share a zone or a machine although the nodes allow better',
+    () => misplacedTablets(cluster.metadata).length,
   );
   const tablets = () => [...(cluster.host?.all() ?? [])];
   metrics.gauge('folkmoot_raft_replicas', 'Replicas on this node', () => tablets().length);

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { AdminServer } from '../admin/admin-server.ts';
 import type { AdminSource, FirstAccess, StoreAdmin } from '../admin/admin-source.ts';
 import { AdminToken } from '../admin/admin-token.ts';
-import type { ClusterStatus, HealthReport } from '../admin/cluster-status.ts';
+import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-status.ts';
 import type { Checkup } from '../admin/doctor/checkup.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
 import type { Timer } from '../base/clock.ts';
@@ -40,7 +40,7 @@ import { Wal } from '../storage/wal.ts';
 import { adminUsers } from './admin-users.ts';
 import { AuditFile } from './audit-file.ts';
 import { gatherCheckup, serveVitals } from './checkups.ts';
-import { clusterStatus } from './cluster-status-of.ts';
+import { clusterStatus, movesOf } from './cluster-status-of.ts';
 import { DiskUsage } from './disk-usage.ts';
 import { makeDoors } from './doors.ts';
 import { decideAccess } from './first-access.ts';
@@ -169,6 +169,7 @@ export class Node implements NodeApi, AdminSource {
       inFlightBytesMax: options.inflight_bytes_max,
       overlayBytesMax: options.unflushed_bytes_max,
       snapshotBytesPerSecond: options.snapshot_bytes_per_second,
+      healAfter_ms: options.healAfter_ms,
       balanceAfter_ms: options.balanceAfter_ms,
       readCacheBytes: options.readCache_bytes,
       failed: (error) => this.#fail(error),
@@ -346,6 +347,10 @@ export class Node implements NodeApi, AdminSource {
 
   checkup(): Promise<Checkup> {
     return gatherCheckup(this.#cluster, this.status());
+  }
+
+  moves(): Promise<readonly MoveStatus[]> {
+    return movesOf(this.#cluster);
   }
 
   ready(): boolean {

@@ -91,6 +91,7 @@ export function nodeOptionsFrom(
     requestTimeout_ms: values['request-timeout-ms'],
     drainTimeout_ms: values['drain-timeout-ms'],
     snapshot_bytes_per_second: values['snapshot-bytes-per-second'],
+    healAfter_ms: values['heal-after-ms'],
     balanceAfter_ms: values['balance-after-ms'],
     clients_max: values['max-clients'],
     bulkLength_bytes_max: values['proto-max-bulk-len'],

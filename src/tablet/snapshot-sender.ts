@@ -29,6 +29,7 @@ interface Transfer {
   stream: SnapshotStream | null;
   /** Since when the stream has been waited for. */
   waitsSince_ms: number;
+  sentBytes: number;
 }
 
 export interface SnapshotSenderOptions {
@@ -56,8 +57,12 @@ export class SnapshotSender {
     if (message.snapshot === null || tablet.installing) return;
     const known = (transfer: Transfer): boolean => transfer.tablet === tablet && transfer.message.to === message.to;
     if (this.#running.some(known) || this.#queue.some(known)) return;
-    this.#queue.push({ tablet, message, index: message.snapshot.index, stream: null, waitsSince_ms: 0 });
+    this.#queue.push({ tablet, message, index: message.snapshot.index, stream: null, waitsSince_ms: 0, sentBytes: 0 });
     this.#next();
+  }
+
+  sentBytes(tablet: number): number {
+    return this.#running.reduce((sum, transfer) => sum + (transfer.tablet.id === tablet ? transfer.sentBytes : 0), 0);
   }
 
   /** The log of this tablet must be kept after this index. */
@@ -168,6 +173,7 @@ export class SnapshotSender {
         stream.abort();
         return;
       }
+      transfer.sentBytes += chunk.length;
       this.#options.counters.snapshotBytesSent += chunk.length;
       stream.write(chunk, pump);
     };

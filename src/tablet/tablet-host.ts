@@ -186,6 +186,16 @@ export class TabletHost {
     return this.#retention;
   }
 
+  /** Of the snapshots of a tablet that are on their way from here. */
+  snapshotBytesSent(tablet: number): number {
+    return this.#senders.sentBytes(tablet);
+  }
+
+  /** What more replicas could take, on the disk and within the store. */
+  get roomBytes(): number {
+    return this.#room.isFull ? 0 : this.#room.spareBytes + (this.#options.store.reusableBytes?.() ?? 0);
+  }
+
   /** Why this node takes no writes: its disk is full. Empty while it is not. */
   get fullReason(): string {
     return this.#room.reason;

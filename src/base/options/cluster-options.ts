@@ -55,7 +55,19 @@ export const CLUSTER_OPTIONS = {
     max: 86_400_000,
     placeholder: 'MS',
     description:
-      'Rebalance replicas and leaders once all nodes have been up this long; 0 disables it. Use the same value on all nodes.',
+      'Rebalance replicas and leaders to a node once it has been up this long; 0 disables it. Use the same value on all nodes.',
+    commands: LOCAL,
+    reloadable: false,
+  },
+  'heal-after-ms': {
+    group: 'Cluster',
+    type: 'integer',
+    default: 600_000,
+    min: 0,
+    max: 7 * 86_400_000,
+    placeholder: 'MS',
+    description:
+      'Rebuild the replicas of a node elsewhere once it has been dead this long; 0 disables it. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -14,6 +14,7 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion, tooOldFor } from '../cluster-version.ts';
 import { pinned } from '../metadata/balance.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
+import type { Sizes } from '../metadata/loads.ts';
 import {
   addedReplica,
   beginRemoval,
@@ -97,6 +98,7 @@ export interface AdministrationOptions {
   readonly host: () => TabletHost | null;
   readonly leaderOf: (tablet: TabletId) => NodeId;
   readonly isAlive: (node: NodeId) => boolean;
+  readonly sizes: () => Sizes;
   /** This node has lost its replica of the metadata group and has no other one yet. */
   readonly isDamaged: () => boolean;
   /** Another node says that of itself. */
@@ -299,7 +301,7 @@ export class Administration {
         await metadata.write((transaction, state) => {
           if (request.isForced !== true) this.#askGuards(transaction, state, request.node);
           const voters = (host()?.get(METADATA_TABLET)?.confState.voters ?? []).map(nodeOf);
-          beginRemoval(transaction, state, request.node, isAlive, voters, request.isForced);
+          beginRemoval(transaction, state, request.node, isAlive, voters, request.isForced, this.#options.sizes());
         });
         logger.info({ member: request.node }, 'a node is being removed');
         return reply({});

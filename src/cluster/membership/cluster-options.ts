@@ -58,6 +58,8 @@ export interface ClusterOptions {
   readonly overlayBytesMax?: number | undefined;
   /** How long the cluster has to be calm before replicas and leaders are spread evenly; 0 for never. */
   readonly balanceAfter_ms?: number | undefined;
+  /** How long a node has to be dead before its replicas are rebuilt elsewhere; 0 for never. */
+  readonly healAfter_ms?: number | undefined;
   /** The node must end: its disk or one of its invariants failed. */
   readonly failed: (error: Error) => void;
   /** The cluster has taken this node off its list: the node is to be stopped. May be called more than once. */

@@ -1,49 +1,86 @@
 import { expect, test } from 'vitest';
 import { NO_PORTS } from '../../base/ports.ts';
+import { Prng } from '../../base/prng.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
-import { balanceStep, pinned } from './balance.ts';
+import { type Conditions, misplacedTablets, pinned, planMoves } from './balance.ts';
+import { nodesOf } from './loads.ts';
 import { beginRemoval } from './membership-changes.ts';
 import type { ClusterRecord, NodeRecord, TabletRecord } from './metadata.ts';
 import { placeTablet, slotsOf } from './placement.ts';
 import { addMissingReplica } from './replication-factor.ts';
+import { betterVoters, voterCount } from './voters.ts';
 
-const nodeIn = (zone: string, id: number): NodeRecord => ({
+const GB = 1024 ** 3;
+const WELL: Conditions = {
+  isAlive: () => true,
+  isFit: () => true,
+  isFull: () => false,
+  isLost: () => false,
+  mayBalance: true,
+};
+const lost = (...nodes: number[]): Conditions => {
+  const isAlive = (node: number): boolean => !nodes.includes(node);
+  return { ...WELL, isAlive, isFit: isAlive, isLost: (node) => !isAlive(node) };
+};
+
+const nodeIn = (zone: string, id: number, host = `host-${id}`): NodeRecord => ({
   id,
   zone,
   redisId: '',
   name: '',
-  host: '',
+  host,
   ports: NO_PORTS,
   token: '',
 });
 
-/** One node for each letter of `zones`, and twelve tablets on the first `founders` of them. */
-function clusterOf(zones: string, founders: number) {
+/** One node for each letter of `zones`, and the tablets on the first `founders` of them. */
+function clusterOf(zones: string, founders: number, count = 12) {
   const nodes = [...zones].map((zone, index) => nodeIn(zone, index + 1));
   const tablets = new Map<number, TabletRecord>();
-  for (let id = 0; id < 12; id++) {
-    const replicas = placeTablet(id, nodes.slice(0, founders), 3).map((node) => replicaId(node, 1));
-    tablets.set(id, { id, ...slotsOf(id, 12), founders: replicas, replicas, confirmed: replicas, generations: {} });
+  for (let id = 0; id < count; id++) {
+    const placed = placeTablet(id, nodes.slice(0, founders), 3);
+    const replicas = placed.map((node) => replicaId(node, 1));
+    const generations = Object.fromEntries(placed.map((node) => [node, 1]));
+    tablets.set(id, { id, ...slotsOf(id, count), founders: replicas, replicas, confirmed: replicas, generations });
   }
   const cluster = { replicationFactor: 3 } as ClusterRecord;
   return { cluster, nodes: new Map(nodes.map((node) => [node.id, node])), tablets, removed: new Map() };
 }
 
-function balanced(state: ReturnType<typeof clusterOf>): { replicas: number[]; leaders: number[]; copies: number } {
+type State = ReturnType<typeof clusterOf>;
+
+/** In a round all moves that were planned together are completed. */
+function settle(state: State, conditions = WELL) {
   let copies = 0;
-  const next = () => addMissingReplica(state, () => true) ?? balanceStep(state);
-  for (let step = next(); step !== null; step = next()) {
-    if (step.confirmed !== step.replicas) copies += 1;
-    state.tablets.set(step.id, { ...step, confirmed: step.replicas });
+  let rounds = 0;
+  for (; ; rounds++) {
+    const added = addMissingReplica(state, conditions.isAlive);
+    const steps = added === null ? planMoves(state, conditions) : [added];
+    if (steps.length === 0) break;
+    if (rounds > 5_000) throw new Error('the moves do not end');
+    for (const step of steps) {
+      if (step.confirmed !== step.replicas) copies += 1;
+      state.tablets.set(step.id, { ...step, confirmed: step.replicas });
+    }
   }
-  const placed = [...state.tablets.values()].map(({ replicas }) => replicas.map(nodeOf));
+  const placed = [...state.tablets.values()].map(nodesOf);
   const ids = [...state.nodes.keys()];
-  return {
-    replicas: ids.map((id) => placed.filter((nodes) => nodes.includes(id)).length),
-    leaders: ids.map((id) => placed.filter(([first]) => first === id).length),
-    copies,
-  };
+  const replicas = ids.map((id) => placed.filter((nodes) => nodes.includes(id)).length);
+  return { replicas, leaders: ids.map((id) => placed.filter(([first]) => first === id).length), copies, rounds };
+}
+
+/** The records of the tablets that the removal changes. */
+function removal(state: State, node: number): TabletRecord[] {
+  const written: TabletRecord[] = [];
+  const transaction = { put: (_key: string, value: Buffer) => void written.push(JSON.parse(String(value))) };
+  beginRemoval(transaction as unknown as Transaction, state, node, () => true, [1, 2, 3]);
+  return written.filter(({ replicas }) => replicas !== undefined);
+}
+
+function remove(state: State, node: number): void {
+  for (const record of removal(state, node)) state.tablets.set(record.id, { ...record, confirmed: record.replicas });
+  state.nodes.delete(node);
 }
 
 test.each([
@@ -52,27 +89,155 @@ test.each([
   ['a node relieves only its own zone', 'abcc', 3, [12, 12, 6, 6], [3, 3, 3, 3], 6],
   ['a cluster that began alone reaches its replication factor', 'aaa', 1, [12, 12, 12], [4, 4, 4], 24],
   ['a node that came last to every tablet leads its share', 'aaa', 2, [12, 12, 12], [4, 4, 4], 12],
+  ['replicas move into zones that come later', 'aaabc', 3, [4, 4, 4, 12, 12], [2, 2, 2, 3, 3], 24],
 ])('%s', (_what, zones, founders, replicas, leaders, copies) => {
-  expect(balanced(clusterOf(zones, founders))).toEqual({ replicas, leaders, copies });
+  const settled = settle(clusterOf(zones, founders));
+  expect({ ...settled, leaders: settled.leaders.sort() }).toMatchObject({ replicas, leaders, copies });
 });
 
 test('what an operator has placed stays until another node joins', () => {
   const state = clusterOf('aaaa', 3);
   for (const [id, tablet] of state.tablets) state.tablets.set(id, pinned(state, tablet));
-  expect(balanceStep(state)).toBeNull();
+  expect(planMoves(state, WELL)).toEqual([]);
   state.nodes.set(5, nodeIn('a', 5));
-  expect(balanceStep(state)).not.toBeNull();
+  expect(planMoves(state, WELL)).not.toEqual([]);
 });
 
-test('one replica moves at a time, and is not replaced again when the node that it leaves is removed', () => {
+test('a node takes two replicas at a time, which are not replaced again when the node that they leave is removed', () => {
   const state = clusterOf('aaaaa', 3);
-  const step = balanceStep(state) as TabletRecord;
-  state.tablets.set(step.id, step);
-  expect(balanceStep(state)).toBeNull();
+  const steps = planMoves(state, WELL);
+  expect(steps).toHaveLength(4);
+  for (const step of steps) state.tablets.set(step.id, step);
+  expect(planMoves(state, WELL)).toEqual([]);
+  const from = nodeOf(steps[0]?.confirmed.find((replica) => !steps[0]?.replicas.includes(replica)) ?? 0);
+  expect(new Set(removal(state, from).map(({ replicas }) => replicas.length))).toEqual(new Set([3]));
+});
 
-  const written: Partial<TabletRecord>[] = [];
-  const transaction = { put: (_key: string, value: Buffer) => void written.push(JSON.parse(String(value))) };
-  const from = nodeOf(step.confirmed.find((replica) => !step.replicas.includes(replica)) ?? 0);
-  beginRemoval(transaction as unknown as Transaction, state, from, () => true, [1, 2, 3]);
-  expect(new Set(written.flatMap(({ replicas }) => replicas?.length ?? []))).toEqual(new Set([3]));
+test('a removal keeps every tablet in three zones', () => {
+  const state = clusterOf('abcabc', 6, 24);
+  remove(state, 6);
+  for (const tablet of state.tablets.values()) expect(nodesOf(tablet)).toContain(3);
+  expect(misplacedTablets(state)).toEqual([]);
+});
+
+test('zones that are set later are shown as violated, and then kept', () => {
+  const state = clusterOf('aaaaaa', 6, 24);
+  for (const [index, zone] of [...'aabbcc'].entries()) state.nodes.set(index + 1, nodeIn(zone, index + 1));
+  expect(misplacedTablets(state).length).toBeGreaterThan(12);
+  expect(settle(state).replicas).toEqual([12, 12, 12, 12, 12, 12]);
+  expect(misplacedTablets(state)).toEqual([]);
+});
+
+test('nodes on one machine do not share a tablet', () => {
+  const state = clusterOf('aaaaaa', 6, 24);
+  for (let id = 1; id <= 6; id++) state.nodes.set(id, nodeIn('a', id, `machine-${Math.ceil(id / 2)}`));
+  settle(state);
+  for (const tablet of state.tablets.values())
+    expect(new Set(nodesOf(tablet).map((id) => Math.ceil(id / 2))).size).toBe(3);
+});
+
+test('the replicas of a lost node are rebuilt in its zone, also where nothing else is to move', () => {
+  const state = clusterOf('abcabc', 6);
+  expect(settle(state, { ...lost(6), mayBalance: false })).toMatchObject({ replicas: [6, 6, 12, 6, 6, 0], copies: 6 });
+});
+
+test('nothing is rebuilt while a third of the nodes is away', () => {
+  expect(planMoves(clusterOf('abcabc', 6), lost(3, 6))).toEqual([]);
+});
+
+test('a move to a node that is lost on the way goes elsewhere', () => {
+  const state = clusterOf('aaaaa', 3);
+  for (const step of planMoves(state, { ...WELL, isFit: (node) => node === 5 })) state.tablets.set(step.id, step);
+  expect(settle(state, lost(5)).replicas).toEqual([9, 9, 9, 9, 0]);
+});
+
+test('a drained node does not keep a new one empty, nor does a dead one', () => {
+  expect(settle(clusterOf('aaaa', 3), { ...WELL, isFit: (node) => node !== 3 }).replicas).toEqual([9, 9, 9, 9]);
+  expect(settle(clusterOf('aaaaaa', 5, 20), { ...lost(1), isLost: () => false }).replicas[5]).toBeGreaterThan(5);
+});
+
+test('a full node gives its largest replica to a node with room, and gets none back until it has room itself', () => {
+  const state = clusterOf('aaaaa', 5, 10);
+  const tablets = new Map([...state.tablets.keys()].map((id) => [id, GB]));
+  const largest = [...state.tablets.values()].findLast((tablet) => nodesOf(tablet).includes(1)) as TabletRecord;
+  tablets.set(largest.id, 1.05 * GB);
+  const [cramped, roomy] = [1, 2, 3, 4, 5].filter((node) => !nodesOf(largest).includes(node)) as [number, number];
+  const sizes = {
+    tablets,
+    free: new Map([
+      [1, 0],
+      [cramped, GB],
+    ]),
+  };
+  const [step] = planMoves(state, { ...WELL, isFit: (node) => node !== 1, isFull: (node) => node === 1, sizes }) as [
+    TabletRecord,
+  ];
+  expect([step.id, nodesOf(step).includes(roomy)]).toEqual([largest.id, true]);
+  state.tablets.set(step.id, { ...step, confirmed: step.replicas });
+  sizes.free.set(1, 2 * GB);
+  expect(settle(state, { ...WELL, sizes }).replicas[0]).toBe(5);
+});
+
+test('bytes are evened out, and estimates that waver move nothing back', () => {
+  const prng = new Prng(5);
+  const state = clusterOf('aaaaaa', 3, 60);
+  const tablets = new Map([...state.tablets.keys()].map((id) => [id, id < 6 ? 10 * GB : prng.fraction() * GB]));
+  settle(state, { ...WELL, sizes: { tablets, free: new Map() } });
+  const held = [...state.nodes.keys()].map((node) =>
+    [...state.tablets.values()].reduce(
+      (sum, tablet) => sum + (nodesOf(tablet).includes(node) ? (tablets.get(tablet.id) as number) : 0),
+      0,
+    ),
+  );
+  expect(Math.max(...held) / Math.min(...held)).toBeLessThan(1.2);
+  for (let survey = 0; survey < 30; survey++) {
+    const wavering = new Map([...tablets].map(([id, bytes]) => [id, bytes * (0.97 + 0.06 * prng.fraction())]));
+    settle(state, { ...WELL, sizes: { tablets: wavering, free: new Map() } });
+  }
+  // A node that is given a tablet for the second time gets the second generation.
+  expect([...state.tablets.values()].filter(({ generations }) => Math.max(...Object.values(generations)) > 1)).toEqual(
+    [],
+  );
+});
+
+test('100 nodes with 5,000 tablets settle after growth and shrinking, and keep still when a zone is lost', {
+  timeout: 300_000,
+}, () => {
+  const state = clusterOf('abc'.repeat(34).slice(0, 100), 90, 5_000);
+  const grown = settle(state);
+  expect(Math.max(...grown.replicas) - Math.min(...grown.replicas)).toBeLessThanOrEqual(5);
+  expect(Math.max(...grown.leaders) - Math.min(...grown.leaders)).toBeLessThanOrEqual(2);
+  // The ten new nodes hold 1,500 replicas.
+  expect(grown.copies).toBeLessThan(1_800);
+  expect(grown.rounds).toBeLessThan(200);
+  for (const node of [100, 50, 10]) remove(state, node);
+  expect(settle(state).rounds).toBeLessThan(50);
+  expect(misplacedTablets(state)).toEqual([]);
+  const zone = [...state.nodes.values()].filter((node) => node.zone === 'c').map(({ id }) => id);
+  expect(planMoves(state, lost(...zone))).toEqual([]);
+});
+
+const located = (zones: string) => [...zones].map((zone, index) => nodeIn(zone, index + 1));
+const zonesOf = (nodes: readonly NodeRecord[] | null) =>
+  nodes
+    ?.map(({ zone }) => zone)
+    .sort()
+    .join('');
+
+test.each([
+  ['aaabcbc', 'aabbc'],
+  ['aaabc', 'abc'],
+  ['aaaabb', 'aaabb'],
+  ['abcabc', undefined],
+])('of the zones %s, in the order of joining, the metadata voters become %s', (zones, expected) => {
+  const nodes = located(zones);
+  const better = betterVoters(nodes.slice(0, 5), nodes.slice(5), voterCount(nodes), () => false);
+  expect(zonesOf(better)).toBe(expected);
+});
+
+test('the vote of a node that is gone passes on, if there is somebody to take it', () => {
+  const nodes = located('aaaa');
+  const isGone = ({ id }: NodeRecord): boolean => id === 2;
+  expect(betterVoters(nodes.slice(0, 3), nodes.slice(3), 3, isGone)?.map(({ id }) => id)).toEqual([1, 3, 4]);
+  expect(betterVoters(nodes.slice(0, 3), [], 3, isGone)).toBeNull();
 });

@@ -1,64 +1,128 @@
-/** Takes the steps of `balance.ts` on the leader of the metadata group: one at a time, and only in a cluster that has been calm. */
+/** Carries out the plans of `balance.ts` on the leader of the metadata group. Every node keeps track of how the others have been. */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
-import { nodeOf } from '../../tablet/replica-id.ts';
 import type { NodeId } from '../view.ts';
-import { balanceStep, membershipVersion } from './balance.ts';
+import { type Conditions, membershipVersion, planMoves } from './balance.ts';
 import type { MetadataGroup } from './group.ts';
+import { NO_SIZES, nodesOf, type Sizes } from './loads.ts';
 import { type Metadata, putTablet } from './metadata.ts';
 
 export const BALANCE_AFTER_MS = 30_000;
+export const HEAL_AFTER_MS = 600_000;
+/** A vote passes on sooner than replicas, since that copies nothing. A restart is over by then. */
+const VOTER_GONE_MS = 30_000;
+const SURVEY_INTERVAL_MS = 10_000;
+
+export type NodeState = 'fit' | 'drained' | 'full' | 'dead';
 
 export interface BalancerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metadata: MetadataGroup;
-  /** Alive, not drained, and with room on its disk. */
-  readonly isFit: (node: NodeId) => boolean;
-  /** For so long all nodes must have been members, and fit; 0 never balances. */
+  readonly stateOf: (node: NodeId) => NodeState;
+  /** Asks the nodes for their sizes. */
+  readonly survey: () => Promise<Sizes>;
+  /** For so long the members must have been the same, and a node fit or full, before that moves replicas; 0 never balances. */
   readonly after_ms: number;
+  /** For so long a node must have been dead before its replicas are replaced; 0 for never. */
+  readonly healAfter_ms: number;
 }
 
 export class Balancer {
+  /** As last surveyed here. */
+  sizes = NO_SIZES;
   readonly #options: BalancerOptions;
-  #calm = { version: 0, since_ms: 0 };
-  /** The state that was last found to need nothing. */
-  #even: Metadata | null = null;
-  #isWriting = false;
+  readonly #states = new Map<NodeId, { readonly state: NodeState; readonly since_ms: number }>();
+  #members = { version: 0, since_ms: 0 };
+  #surveyedAt_ms = Number.NEGATIVE_INFINITY;
+  /** What was last found to need no move. */
+  #settled: readonly unknown[] = [];
+  #isBusy = false;
 
   constructor(options: BalancerOptions) {
     this.#options = options;
   }
 
-  /** To be called a few times a second, on every node. */
-  step(): void {
-    const { clock, metadata, isFit, after_ms } = this.#options;
-    const { state } = metadata;
-    const now_ms = clock.monotonic_ms();
-    const version = membershipVersion(state);
-    if (version !== this.#calm.version || ![...state.nodes.keys()].every(isFit)) {
-      this.#calm = { version, since_ms: now_ms };
-    }
-    if (after_ms === 0 || now_ms - this.#calm.since_ms < after_ms) return;
-    if (!metadata.leading || this.#isWriting || state === this.#even) return;
-    if (balanceStep(state) === null) this.#even = state;
-    else void this.#write(version);
+  isGone(node: NodeId): boolean {
+    return (this.#hasBeen(node, 'dead') ?? -1) >= Math.min(VOTER_GONE_MS, this.#options.healAfter_ms || VOTER_GONE_MS);
   }
 
-  async #write(version: number): Promise<void> {
+  /** To be called a few times a second, on every node. */
+  step(): void {
+    const { clock, metadata, after_ms, healAfter_ms } = this.#options;
+    const { state } = metadata;
+    const now_ms = clock.monotonic_ms();
+    this.#observe(state, now_ms);
+    if (!metadata.leading || this.#isBusy || after_ms + healAfter_ms === 0) return;
+    // Where every node has every tablet, sizes decide nothing.
+    const hasChoice = state.nodes.size > (state.cluster?.replicationFactor ?? 0);
+    if (hasChoice && now_ms - this.#surveyedAt_ms >= SURVEY_INTERVAL_MS) {
+      void this.#whileBusy(() => this.#survey());
+      return;
+    }
+    const conditions = this.#conditions(now_ms);
+    const { isAlive, isFit, isFull, isLost, mayBalance } = conditions;
+    const nodes = [...state.nodes.keys()].map((node) => [isAlive(node), isFit(node), isFull(node), isLost(node)]);
+    const inputs = [state, this.sizes, mayBalance, String(nodes)];
+    if (inputs.every((input, at) => input === this.#settled[at])) return;
+    if (planMoves(state, conditions).length === 0) this.#settled = inputs;
+    else void this.#whileBusy(() => this.#write(conditions));
+  }
+
+  #observe(state: Metadata, now_ms: number): void {
+    const version = membershipVersion(state);
+    if (version !== this.#members.version) this.#members = { version, since_ms: now_ms };
+    for (const node of this.#states.keys()) if (!state.nodes.has(node)) this.#states.delete(node);
+    for (const node of state.nodes.keys()) {
+      const current = this.#options.stateOf(node);
+      if (this.#states.get(node)?.state !== current) this.#states.set(node, { state: current, since_ms: now_ms });
+    }
+  }
+
+  #conditions(now_ms: number): Conditions {
+    const { after_ms, healAfter_ms, stateOf } = this.#options;
+    return {
+      isAlive: (node) => stateOf(node) !== 'dead',
+      isFit: (node) => (this.#hasBeen(node, 'fit') ?? -1) >= after_ms,
+      isFull: (node) => (this.#hasBeen(node, 'full') ?? -1) >= after_ms,
+      isLost: (node) => healAfter_ms > 0 && (this.#hasBeen(node, 'dead') ?? -1) >= healAfter_ms,
+      mayBalance: after_ms > 0 && now_ms - this.#members.since_ms >= after_ms,
+      sizes: this.sizes,
+    };
+  }
+
+  /** For how many milliseconds; undefined when the node is not in that state. */
+  #hasBeen(node: NodeId, state: NodeState): number | undefined {
+    const known = this.#states.get(node);
+    return known?.state === state ? this.#options.clock.monotonic_ms() - known.since_ms : undefined;
+  }
+
+  async #survey(): Promise<void> {
+    const { tablets, free } = await this.#options.survey();
+    // A tablet whose leader has not answered has not become empty.
+    this.sizes = { tablets: new Map([...this.sizes.tablets, ...tablets]), free };
+    this.#surveyedAt_ms = this.#options.clock.monotonic_ms();
+  }
+
+  async #write(conditions: Conditions): Promise<void> {
     const { metadata, logger } = this.#options;
-    this.#isWriting = true;
+    const { version } = this.#members;
+    const records = await metadata.write((transaction, newest) => {
+      const moves = membershipVersion(newest) === version ? planMoves(newest, conditions) : [];
+      for (const record of moves) putTablet(transaction, record);
+      return moves;
+    });
+    for (const record of records) logger.info({ tablet: record.id, nodes: nodesOf(record) }, 'balancing a tablet');
+  }
+
+  async #whileBusy(work: () => Promise<void>): Promise<void> {
+    this.#isBusy = true;
     try {
-      const record = await metadata.write((transaction, newest) => {
-        const next = membershipVersion(newest) === version ? balanceStep(newest) : null;
-        if (next !== null) putTablet(transaction, next);
-        return next;
-      });
-      if (record !== null) logger.info({ tablet: record.id, nodes: record.replicas.map(nodeOf) }, 'balancing a tablet');
+      await work();
     } catch (error) {
-      logger.warn({ error: String(error) }, 'a tablet could not be balanced; trying again');
+      this.#options.logger.warn({ error: String(error) }, 'tablets could not be balanced; trying again');
     } finally {
-      this.#isWriting = false;
+      this.#isBusy = false;
     }
   }
 }

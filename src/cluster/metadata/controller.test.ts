@@ -25,7 +25,9 @@ class Council {
           () => undefined,
         ),
     );
-    this.#controllers = this.#groups.map((group) => new MetadataController(group, silentLogger));
+    this.#controllers = this.#groups.map(
+      (group) => new MetadataController(group, silentLogger, { sizes: undefined, isGone: (node) => !this.alive(node) }),
+    );
   }
 
   replica(node: number): Tablet | undefined {
@@ -151,4 +153,27 @@ it('goes from one voter to three without a time when either death stops it', asy
     return sizes.has(3);
   });
   expect([...sizes]).toEqual([1, 3]);
+});
+
+it('passes the vote of a node that is gone to one that has none', async () => {
+  council = new Council(4);
+  await council.found(3);
+  const voters = () => council.replica(council.leader)?.confState.voters.map(nodeOf) ?? [];
+  await council.until(() => council.replica(4)?.confState.learners.length === 1);
+  const gone = (council.leader % 3) + 1;
+  council.rig.crash(gone);
+  await council.until(() => voters().includes(4) && !voters().includes(gone));
+  expect(voters()).toHaveLength(3);
+});
+
+it("moves votes until no zone has a majority, the leader's too", async () => {
+  council = new Council(5);
+  await council.found();
+  const zoneOf = (node: number): string => (node === 5 ? 'c' : node === 4 ? 'b' : 'a');
+  await council.write((transaction, { nodes }) => {
+    for (const node of nodes.values()) putNode(transaction, { ...node, zone: zoneOf(node.id) });
+  });
+  const zones = () => council.leader && council.replica(council.leader)?.confState.voters.map(nodeOf).map(zoneOf);
+  await council.until(() => String(zones()) === 'a,b,c');
+  expect(council.replica(council.leader)?.confState.voters).toHaveLength(3);
 });

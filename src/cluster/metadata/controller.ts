@@ -11,22 +11,35 @@ import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { NodeId } from '../view.ts';
 import type { MetadataGroup } from './group.ts';
+import type { Sizes } from './loads.ts';
 import { finishRemoval, leavingNode, metadataReplica, replaceLost } from './membership-changes.ts';
 import { type Metadata, type NodeRecord, putCluster, putTablet, type TabletRecord } from './metadata.ts';
-import { metadataVoters, placeTablet, slotsOf } from './placement.ts';
+import { placeTablet, slotsOf, spread } from './placement.ts';
 import { hasAnswered, isCaughtUp, isMajorityAtHand } from './replica-progress.ts';
 import { addMissingReplica } from './replication-factor.ts';
+import { betterVoters, voterCount } from './voters.ts';
 
 /** Whether a section of the catalog still depends on a node that is being removed. */
 type IsNeeded = (transaction: Transaction, node: NodeId) => boolean;
+
+/** What is known of the nodes beyond the metadata. */
+export interface NodeHistory {
+  readonly sizes: Sizes | undefined;
+  /** Dead for so long that its vote is to pass on. */
+  isGone(node: NodeId): boolean;
+}
 
 export class MetadataController {
   readonly #metadata: MetadataGroup;
   readonly #log: Logger;
   readonly #isNeeded: IsNeeded;
+  readonly #history: NodeHistory;
+  /** The state in which no replica was missing. */
+  #complete: Metadata | null = null;
   #busy = false;
 
-  constructor(metadata: MetadataGroup, logger: Logger, isNeeded: IsNeeded = () => false) {
+  constructor(metadata: MetadataGroup, logger: Logger, history: NodeHistory, isNeeded: IsNeeded = () => false) {
+    this.#history = history;
     this.#isNeeded = isNeeded;
     this.#metadata = metadata;
     this.#log = logger;
@@ -80,8 +93,11 @@ export class MetadataController {
     group.readLocal((transaction) => {
       mayLeave = this.#leaver(group, transaction, state) !== undefined;
     });
-    const nextReplica = (of: Metadata): TabletRecord | null => replaceLost(of, alive) ?? addMissingReplica(of, alive);
-    if (nextReplica(state) === null && !mayLeave) return;
+    const { sizes } = this.#history;
+    const nextReplica = (of: Metadata, isAlive = alive): TabletRecord | null =>
+      replaceLost(of, isAlive, sizes) ?? addMissingReplica(of, isAlive, sizes);
+    if (state !== this.#complete && nextReplica(state, () => true) === null) this.#complete = state;
+    if (!mayLeave && (state === this.#complete || nextReplica(state) === null)) return;
     this.#busy = true;
     this.#metadata
       .write((transaction, newest) => {
@@ -122,8 +138,13 @@ export class MetadataController {
     const staying = new Set(nodes.filter(({ leaving }) => leaving !== true).map(metadataReplica));
     const isReady = (replica: ReplicaId): boolean =>
       staying.has(replica) && alive(nodeOf(replica)) && isCaughtUp(raft, replica);
-    const missing = metadataVoters(staying.size) - voters.filter((voter) => staying.has(voter)).length;
-    const next = missing > 0 ? learners.filter(isReady).slice(0, missing) : [];
+    const count = voterCount(nodes.filter(({ leaving }) => leaving !== true));
+    const locate = (replicas: readonly ReplicaId[]): Member[] =>
+      replicas.map((replica) => ({ ...(state.nodes.get(nodeOf(replica)) as NodeRecord), replica }));
+    const kept = locate(voters.filter((voter) => staying.has(voter)));
+    const spares = locate(learners.filter(isReady));
+    const missing = count - kept.length;
+    const next = spread(spares, missing, kept).map(({ replica }) => replica);
     if (next.length % 2 === 1 && missing > next.length) {
       // Two voters stand still when either dies, three do not, though one of them still gets the log: so two come at once if they can.
       const second = learners.find(
@@ -162,9 +183,34 @@ export class MetadataController {
       ...promotion,
     ];
     if (changes.length > 0) group.proposeConfChange({ transition: 'auto', changes });
+    else if (kept.length === voters.length) {
+      const isGone = ({ id }: Member): boolean => !alive(id) && this.#history.isGone(id);
+      const better = betterVoters(kept, spares, count, isGone)?.map(({ replica }) => replica);
+      if (better !== undefined && isMajorityAtHand(raft, better, alive)) this.#replaceVoters(group, better, isReady);
+    }
+  }
+
+  #replaceVoters(group: Tablet, better: readonly ReplicaId[], isReady: (replica: ReplicaId) => boolean): void {
+    const { voters } = group.confState;
+    if (!better.includes(group.replica)) {
+      const heir = voters.find((voter) => better.includes(voter) && isReady(voter));
+      if (heir !== undefined) group.transferLeadership(heir);
+      return;
+    }
+    this.#log.info({ voters: better.map(nodeOf) }, 'changing the voters of the metadata group');
+    const changes = [
+      ...voters
+        .filter((voter) => !better.includes(voter))
+        .map((replica) => ({ type: ConfChangeType.addLearner, replica })),
+      ...better
+        .filter((voter) => !voters.includes(voter))
+        .map((replica) => ({ type: ConfChangeType.addVoter, replica })),
+    ];
+    group.proposeConfChange({ transition: 'auto', changes });
   }
 }
 
+type Member = NodeRecord & { readonly replica: ReplicaId };
 type ChangedMember = ConfChange['changes'][number];
 
 function votesIn(group: Tablet, node: NodeId): boolean {

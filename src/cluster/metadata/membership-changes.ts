@@ -2,11 +2,13 @@
  * Changes of who belongs to the cluster and which replicas are to be where, as functions on the metadata. They run in a
  * transaction of the metadata group: each looks at the newest state, refuses with an error or writes all of its change.
  */
+
 import { FolkmootError } from '../../base/errors.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { NodeId } from '../view.ts';
+import { Loads, nodesBeside, nodesOf, type Sizes } from './loads.ts';
 import {
   deleteNode,
   type Metadata,
@@ -151,12 +153,13 @@ export function unrecoverable(text: string): FolkmootError {
  * Gives a new replica to the first node that lost one, has no part in the group any more and is alive; or to a node that is
  * free for one that was given up. Null when there is nothing to do.
  */
-export function replaceLost(state: Metadata, alive: (node: NodeId) => boolean): TabletRecord | null {
+export function replaceLost(state: Metadata, alive: (node: NodeId) => boolean, sizes?: Sizes): TabletRecord | null {
   for (const record of state.tablets.values()) {
     const kept = keepSource(state, record, alive);
     if (kept !== null) return kept;
     const vacant = record.vacant ?? 0;
-    const heir = vacant > 0 ? freeNode(state, record, alive) : undefined;
+    const free = vacant > 0 ? freeNodes(state, record, alive) : [];
+    const heir = free.length > 0 ? new Loads(state, sizes).pick(record, nodesOf(record), free) : undefined;
     if (heir !== undefined) return { ...withReplica(record, heir), vacant: vacant - 1 };
     for (const node of awaitingNodes(record)) {
       const { [String(node)]: position = 0, ...rebuilding } = record.rebuilding ?? {};
@@ -197,6 +200,7 @@ export function beginRemoval(
   alive: (node: NodeId) => boolean,
   voters: readonly NodeId[],
   isForced = false,
+  sizes?: Sizes,
 ): void {
   const record = state.nodes.get(node);
   if (record === undefined) {
@@ -211,16 +215,17 @@ export function beginRemoval(
   if (state.nodes.size === 1) {
     throw new FolkmootError('CONFLICT', `node ${node} is the only one of the cluster`, 'Let another node join first.');
   }
-  const tablets = new Map(state.tablets);
+  const loads = new Loads(state, sizes);
   const nodes = new Map(state.nodes).set(node, leaving);
   const changes: TabletRecord[] = [];
   const bad: TabletRecord[] = [];
   for (const tablet of state.tablets.values()) {
     if (!isMember(tablet, node)) continue;
     const isMovingAway = !hasReplica(tablet, node) && !awaitingNodes(tablet).includes(node);
-    const after = isMovingAway ? tablet : moved(tablet, node, freeNode({ nodes, tablets }, tablet, alive));
+    const heir = loads.pick(tablet, nodesBeside(tablet, node), freeNodes({ nodes }, tablet, alive));
+    const after = isMovingAway ? tablet : moved(tablet, node, heir);
     if (!canRemove(tablet, after, alive)) bad.push(tablet);
-    tablets.set(tablet.id, after);
+    loads.replace(tablet, after);
     changes.push(after);
   }
   const others = voters.filter((voter) => voter !== node);
@@ -237,21 +242,19 @@ export function beginRemoval(
   putNode(transaction, leaving);
 }
 
-/** The node with the fewest replicas of those that may be given one of this tablet. */
-function freeNode(
-  state: Pick<Metadata, 'nodes' | 'tablets'>,
+/** The nodes that may be given a replica of this tablet. */
+export function freeNodes(
+  { nodes }: Pick<Metadata, 'nodes'>,
   tablet: TabletRecord,
   alive: (node: NodeId) => boolean,
-): NodeId | undefined {
-  const load = (node: NodeId): number => [...state.tablets.values()].filter((other) => hasReplica(other, node)).length;
-  const free = [...state.nodes.values()].filter(
+): NodeRecord[] {
+  return [...nodes.values()].filter(
     ({ id, leaving }) => leaving !== true && alive(id) && !isMember(tablet, id) && !awaitingNodes(tablet).includes(id),
   );
-  return free.map(({ id }) => ({ id, load: load(id) })).sort((a, b) => a.load - b.load)[0]?.id;
 }
 
 /** The change needs a majority of those that there are, and what comes out of it must have one too. */
-function canRemove(before: TabletRecord, after: TabletRecord, alive: (node: NodeId) => boolean): boolean {
+export function canRemove(before: TabletRecord, after: TabletRecord, alive: (node: NodeId) => boolean): boolean {
   return hasMajority(before.confirmed.map(nodeOf), alive) && hasMajority(after.replicas.map(nodeOf), alive);
 }
 
@@ -259,7 +262,8 @@ function hasMajority(members: readonly NodeId[], alive: (node: NodeId) => boolea
   return members.filter(alive).length >= Math.floor(members.length / 2) + 1;
 }
 
-function moved(record: TabletRecord, node: NodeId, heir: NodeId | undefined): TabletRecord {
+/** `heir` takes the place of `node`; without one the place stays vacant. */
+export function moved(record: TabletRecord, node: NodeId, heir: NodeId | undefined): TabletRecord {
   const { [String(node)]: _gone, ...rebuilding } = record.rebuilding ?? {};
   const position = record.replicas.findIndex((replica) => nodeOf(replica) === node);
   const without = { ...withoutNode(record, node), rebuilding };

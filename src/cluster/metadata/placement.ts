@@ -1,10 +1,49 @@
-/** Which nodes get the replicas of which tablets: a pure function of the nodes and the tablet's number. */
+/**
+ * The one rule for where replicas, metadata voters and PostgreSQL servers go: as far apart as the nodes allow, by zone and then by
+ * machine. Among equals the caller's order decides, which for replicas is disk space and then bytes (loads.ts).
+ */
 import { assert } from '../../base/assert.ts';
 import { type NodeId, SLOT_COUNT } from '../view.ts';
 
-export interface PlaceableNode {
-  readonly id: NodeId;
+export interface Location {
   readonly zone: string;
+  /** Nodes with one address are on one machine. */
+  readonly host: string;
+}
+
+export interface PlaceableNode extends Location {
+  readonly id: NodeId;
+}
+
+/** More than the pairs that seven replicas have: no number of shared machines outweighs one shared zone. */
+const ZONE_WEIGHT = 100;
+
+/** How much `nodes` would fail together: the pairs that share a zone, then those that share a machine. */
+export function crowding(nodes: readonly Location[]): number {
+  return nodes.reduce((sum, node, at) => sum + closeness(node, nodes.slice(0, at)), 0);
+}
+
+/** What `node` adds to the crowding of `others`. */
+export function closeness(node: Location, others: readonly Location[]): number {
+  let sum = 0;
+  for (const { zone, host } of others) sum += (zone === node.zone ? ZONE_WEIGHT : 0) + (host === node.host ? 1 : 0);
+  return sum;
+}
+
+/** Up to `count` of the candidates, to be `beside` those that stay. Of equally good ones the earlier is taken. */
+export function spread<T extends Location>(
+  candidates: readonly T[],
+  count: number,
+  beside: readonly Location[] = [],
+): T[] {
+  const left = [...candidates];
+  const chosen: T[] = [];
+  while (chosen.length < count && left.length > 0) {
+    const taken = [...beside, ...chosen];
+    const added = left.map((node) => closeness(node, taken));
+    chosen.push(...left.splice(added.indexOf(Math.min(...added)), 1));
+  }
+  return chosen;
 }
 
 /** The slots of tablet `number` of `count`, as even as integers allow; both ends inclusive. */
@@ -17,8 +56,7 @@ export function slotsOf(number: number, count: number): { slotFirst: number; slo
 
 /**
  * The nodes for tablet `number`, the preferred leader first. Leaders go round the ring; the others follow at a distance that
- * changes with every round, so that the load of a lost node falls on all others and not on one neighbour. Zones that have
- * no replica yet come before those that do.
+ * changes with every round, so that the load of a lost node falls on all others and not on one neighbour.
  */
 export function placeTablet(number: number, nodes: readonly PlaceableNode[], replicas: number): NodeId[] {
   assert(nodes.length > 0, 'a tablet needs a node');
@@ -30,18 +68,7 @@ export function placeTablet(number: number, nodes: readonly PlaceableNode[], rep
   for (let i = 0; i < others; i++) {
     order.push(ring[(first + 1 + ((i + round) % others)) % ring.length] as PlaceableNode);
   }
-  const chosen: PlaceableNode[] = [];
-  const zones = new Set<string>();
-  while (chosen.length < replicas && order.length > 0) {
-    const at = Math.max(
-      0,
-      order.findIndex((node) => !zones.has(node.zone)),
-    );
-    const node = order.splice(at, 1)[0] as PlaceableNode;
-    zones.add(node.zone);
-    chosen.push(node);
-  }
-  return chosen.map((node) => node.id);
+  return spread(order, replicas).map((node) => node.id);
 }
 
 /** How many voters the metadata group wants with so many nodes: odd, at most five. */

@@ -1,11 +1,12 @@
 /** Brings tablets to the number of replicas that was asked for, as pure functions of the metadata. */
 import { FolkmootError } from '../../base/errors.ts';
 import type { Transaction } from '../../tablet/operation.ts';
-import { nodeOf } from '../../tablet/replica-id.ts';
 import type { NodeId } from '../view.ts';
-import { countsOf, membershipVersion, nodesOf, zoneCount } from './balance.ts';
-import { isConfirmed, rebuildingNodes, withoutNode, withReplica } from './membership-changes.ts';
+import { membershipVersion } from './balance.ts';
+import { Loads, nodesBeside, nodesOf, type Sizes } from './loads.ts';
+import { freeNodes, isConfirmed, rebuildingNodes, withoutNode, withReplica } from './membership-changes.ts';
 import { type Metadata, putCluster, putTablet, type TabletRecord } from './metadata.ts';
+import { crowding } from './placement.ts';
 
 const REPLICATION_FACTOR_MAX = 7;
 
@@ -19,18 +20,18 @@ export function replicasWanted({ cluster, nodes }: Metadata, { replicas, vacant 
 }
 
 /** One more replica for the first tablet that has too few. Null when none has, or no node can take it. */
-export function addMissingReplica(state: Metadata, alive: (node: NodeId) => boolean): TabletRecord | null {
+export function addMissingReplica(
+  state: Metadata,
+  alive: (node: NodeId) => boolean,
+  sizes?: Sizes,
+): TabletRecord | null {
   for (const tablet of state.tablets.values()) {
     // Vacant places and lost replicas are made up for by `replaceLost`.
     const planned = tablet.replicas.length + (tablet.vacant ?? 0) + Object.keys(tablet.rebuilding ?? {}).length;
     if (planned >= replicasWanted(state, tablet) || tablet.pinnedAt === membershipVersion(state)) continue;
-    const taken = [...nodesOf(tablet), ...tablet.confirmed.map(nodeOf), ...rebuildingNodes(tablet)];
-    const free = [...state.nodes.values()].filter(({ id, leaving }) => !leaving && alive(id) && !taken.includes(id));
-    if (free.length === 0) continue;
-    const load = countsOf([...state.tablets.values()].flatMap(nodesOf));
-    const zones = (node: NodeId): number => zoneCount(state, [...nodesOf(tablet), node]);
-    const [best] = free.map(({ id }) => id).sort((a, b) => zones(b) - zones(a) || load(a) - load(b));
-    return withReplica(tablet, best as NodeId);
+    const free = freeNodes(state, tablet, alive);
+    const best = free.length > 0 ? new Loads(state, sizes).pick(tablet, nodesOf(tablet), free) : undefined;
+    if (best !== undefined) return withReplica(tablet, best);
   }
   return null;
 }
@@ -48,14 +49,13 @@ export function setReplicationFactor(
   if (factor < state.cluster.replicationFactor || [...state.tablets.values()].some((t) => t.replicas.length > factor)) {
     refuseUnlessSettled(state, alive);
   }
-  const tablets = new Map(state.tablets);
+  const loads = new Loads(state);
   for (const before of state.tablets.values()) {
     const { pinnedAt: _lifted, ...unpinned } = before;
     let tablet: TabletRecord = unpinned;
-    while (tablet.replicas.length > factor)
-      tablet = withoutNode(tablet, mostDispensable({ ...state, tablets }, tablet));
+    while (tablet.replicas.length > factor) tablet = withoutNode(tablet, mostDispensable(loads, tablet));
     tablet = { ...tablet, vacant: Math.min(tablet.vacant ?? 0, factor - tablet.replicas.length) };
-    tablets.set(tablet.id, tablet);
+    loads.replace(before, tablet);
     putTablet(transaction, tablet);
   }
   putCluster(transaction, { ...state.cluster, replicationFactor: factor });
@@ -76,15 +76,10 @@ function refuseUnlessSettled({ nodes, tablets }: Metadata, alive: (node: NodeId)
   );
 }
 
-/** The node without which the most zones are left; of those, the one with the most replicas. */
-function mostDispensable(state: Metadata, tablet: TabletRecord): NodeId {
-  const nodes = nodesOf(tablet);
-  const load = countsOf([...state.tablets.values()].flatMap(nodesOf));
-  const zones = (node: NodeId): number =>
-    zoneCount(
-      state,
-      nodes.filter((other) => other !== node),
-    );
+/** The node without which the others are furthest apart; of those, the one that holds most. */
+function mostDispensable(loads: Loads, tablet: TabletRecord): NodeId {
+  const without = (node: NodeId): number => crowding(loads.locations(nodesBeside(tablet, node)));
   // Among equals the preferred leader stays.
-  return nodes.toReversed().sort((a, b) => zones(b) - zones(a) || load(b) - load(a))[0] as NodeId;
+  const nodes = nodesOf(tablet).toReversed();
+  return nodes.sort((a, b) => without(a) - without(b) || loads.weight(b) - loads.weight(a))[0] as NodeId;
 }

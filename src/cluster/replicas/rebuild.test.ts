@@ -3,6 +3,7 @@ import { silentLogger } from '../../base/log.ts';
 import { Administration } from '../membership/administration.ts';
 import { type Identity, NOBODY_YET } from '../membership/identity.ts';
 import { MetadataGroup } from '../metadata/group.ts';
+import { NO_SIZES } from '../metadata/loads.ts';
 import { EMPTY_METADATA } from '../metadata/metadata.ts';
 import { PeerCalls } from '../transport/calls.ts';
 import { CLUSTER, Station } from '../transport/rig.test-support.ts';
@@ -51,6 +52,7 @@ class Member {
       host: () => null,
       leaderOf: () => 0,
       isAlive: () => true,
+      sizes: () => NO_SIZES,
       isDamaged: () => this.rebuild.isDamaged,
       heardDamaged: (other) => this.rebuild.heardDamaged(other),
       calls: new PeerCalls(this.#station.transport, logger),

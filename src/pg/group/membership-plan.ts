@@ -6,6 +6,7 @@
  *  2. A voter whose node is being removed stays while its replacement is copied, or while commits need it.
  *  3. A primary whose node is being removed hands over first.
  */
+import { type Location, spread } from '../../cluster/metadata/placement.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { MemberReport } from './group-calls.ts';
 import {
@@ -24,6 +25,8 @@ export interface PlanInput {
   readonly record: GroupRecord;
   /** The cluster's nodes that are not being removed, dead or alive. */
   readonly staying: readonly Voter[];
+  /** Left out: all nodes are equally far apart. */
+  readonly locationOf?: (node: NodeId) => Location;
   /** Null for a node that is dead or has no PostgreSQL. */
   readonly report: (node: NodeId) => MemberReport | null;
 }
@@ -43,7 +46,7 @@ export function planMembers(input: PlanInput): GroupRequest | null {
     const target = keeping.find((node) => isFit(input, node));
     if (target !== undefined) return { type: 'switchover', epoch: record.epoch, target };
   }
-  const learners = wantedLearners(input, VOTERS_MAX - keeping.length);
+  const learners = wantedLearners(input, keeping);
   if (!isSame(idsOf(learners), learnersOf(record))) return { type: 'set-learners', seen, learners };
   const voters = wantedVoters(input, keeping);
   const planned = afterChange(record);
@@ -52,12 +55,14 @@ export function planMembers(input: PlanInput): GroupRequest | null {
 }
 
 /** Those that are learners already come first: their copy is under way. */
-function wantedLearners({ record, staying, report }: PlanInput, places: number): Voter[] {
-  const rank = ({ node }: Voter): number => (hasNode(learnersOf(record), node) ? 0 : 1);
-  return staying
-    .filter(({ node }) => !hasNode(record.voters, node) && report(node)?.mayJoin === true)
-    .sort((a, b) => rank(a) - rank(b))
-    .slice(0, Math.max(0, places));
+function wantedLearners(input: PlanInput, keeping: readonly NodeId[]): Voter[] {
+  const { record, staying, report, locationOf = () => ({ zone: '', host: '' }) } = input;
+  const places = Math.max(0, VOTERS_MAX - keeping.length);
+  const able = staying.filter(({ node }) => !hasNode(record.voters, node) && report(node)?.mayJoin === true);
+  const begun = able.filter(({ node }) => hasNode(learnersOf(record), node)).slice(0, places);
+  const others = able.filter((voter) => !begun.includes(voter)).map((voter) => ({ ...locationOf(voter.node), voter }));
+  const added = spread(others, places - begun.length, [...keeping, ...idsOf(begun)].map(locationOf));
+  return [...begun, ...added.map(({ voter }) => voter)];
 }
 
 function wantedVoters(input: PlanInput, keeping: readonly NodeId[]): NodeId[] {

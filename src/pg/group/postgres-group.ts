@@ -16,6 +16,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Connection } from '../../base/network.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, UNFENCED } from '../../cluster/catalog/catalog.ts';
+import { type Location, spread } from '../../cluster/metadata/placement.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { refusalOf } from '../server/user-settings.ts';
@@ -536,7 +537,8 @@ export class PostgresGroup {
   #directMembers(record: GroupRecord): void {
     const { nodes } = this.#options.cluster.view();
     const staying = nodes.filter(({ leaving }) => !leaving).map(({ id, name }) => ({ node: id, name }));
-    const request = planMembers({ record, staying, report: (node) => this.#reportOf(node) });
+    const locationOf = (node: NodeId): Location => nodes.find(({ id }) => id === node) ?? { zone: '', host: '' };
+    const request = planMembers({ record, staying, locationOf, report: (node) => this.#reportOf(node) });
     if (request?.type === 'switchover') void this.#relievePrimary(request.target);
     else if (request !== null) this.#tell(request);
   }
@@ -561,7 +563,9 @@ export class PostgresGroup {
     if (!cluster.isComplete) return;
     const { nodes } = cluster.view();
     const able = nodes.filter(({ ports, leaving }) => (ports.postgres ?? 0) !== 0 && !leaving);
-    const voters = able.slice(0, VOTERS_MAX).map(({ id, name }) => ({ node: id, name }));
+    const voters = spread(able, VOTERS_MAX)
+      .sort((a, b) => a.id - b.id)
+      .map(({ id, name }) => ({ node: id, name }));
     if (voters.length > 0 && voters.every(({ node }) => this.#isAlive(node))) this.#tell({ type: 'form', voters });
   }
 

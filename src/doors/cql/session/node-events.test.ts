@@ -8,7 +8,7 @@ import { ResolvedNodes } from './resolved-nodes.ts';
 test('nodes of IPv4 and IPv6 are told of; one that only has a name cannot be', () => {
   let nodes: NodeView[] = [];
   let version = 1;
-  const router = { view: () => ({ version, nodes }) as unknown as ClusterView } as Router;
+  const router = { view: () => ({ version, nodes, tablets: [] }) as unknown as ClusterView } as Router;
   const told: string[] = [];
   const connection = {
     isRegistered: () => true,
@@ -28,7 +28,7 @@ test('nodes of IPv4 and IPv6 are told of; one that only has a name cannot be', (
 
 test('a node with a name is told of by its address, and again when that changes', async () => {
   const nodes = [{ id: 1, host: 'db-1', alive: true, ports: { cql: 9_042 } }];
-  const view = { version: 1, nodes };
+  const view = { version: 1, nodes, tablets: [] };
   let address: string | null = null;
   const resolved = new ResolvedNodes({ view: () => view as unknown as ClusterView }, new ManualClock(), () =>
     Promise.resolve(address),

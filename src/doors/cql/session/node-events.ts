@@ -1,17 +1,24 @@
-/** Tells connections that asked for it which nodes came, went, rose and fell. */
+/** Tells connections that asked for it which nodes came, went, rose and fell, and whose tokens have changed. */
+
 import { isIP } from 'node:net';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import type { NodeView, Router } from '../../../cluster/view.ts';
+import { tokensOf } from '../schema/system/tokens.ts';
 import { encodeText } from '../types/constant.ts';
 import type { Connection } from './connection.ts';
 
 const LOOK_INTERVAL_MS = 200;
+/** Moves come in numbers, and each event makes every driver read the ring. */
+const RING_DELAY_LOOKS = 5;
 
 export class NodeEvents {
   readonly #router: Pick<Router, 'view'>;
   readonly #connections: () => Iterable<Connection>;
   #version = -1;
   #known: Map<number, NodeView> | null = null;
+  #ring = new Map<number, string>();
+  /** A node whose tokens have changed, and the looks that are left until that is told. */
+  #moved: { node: number; looks: number } | null = null;
   #timer: Timer | null = null;
 
   constructor(router: Pick<Router, 'view'>, connections: () => Iterable<Connection>) {
@@ -29,8 +36,11 @@ export class NodeEvents {
 
   look(): void {
     const view = this.#router.view();
+    this.#tellMoved();
     if (view.version === this.#version) return;
     this.#version = view.version;
+    const ringBefore = this.#ring;
+    this.#ring = new Map([...tokensOf(view)].map(([id, tokens]) => [id, String(tokens)]));
     const nodes = new Map(view.nodes.filter(({ ports }) => ports.cql > 0).map((node) => [node.id, node]));
     const before = this.#known;
     this.#known = nodes;
@@ -40,9 +50,19 @@ export class NodeEvents {
       const older = before.get(id);
       if (older !== undefined && older.host !== node.host) this.#tell('TOPOLOGY_CHANGE', 'REMOVED_NODE', older);
       if (older?.host !== node.host) this.#tell('TOPOLOGY_CHANGE', 'NEW_NODE', node);
+      else if (node.alive && ringBefore.get(id) !== this.#ring.get(id))
+        this.#moved ??= { node: id, looks: RING_DELAY_LOOKS };
       if (older?.alive !== node.alive) this.#tell('STATUS_CHANGE', node.alive ? 'UP' : 'DOWN', node);
     }
     for (const [id, node] of before) if (!nodes.has(id)) this.#tell('TOPOLOGY_CHANGE', 'REMOVED_NODE', node);
+  }
+
+  /** One event is enough: drivers read the whole ring again. */
+  #tellMoved(): void {
+    if (this.#moved === null || --this.#moved.looks > 0) return;
+    const node = this.#known?.get(this.#moved.node);
+    this.#moved = null;
+    if (node !== undefined) this.#tell('TOPOLOGY_CHANGE', 'MOVED_NODE', node);
   }
 
   #tell(event: 'TOPOLOGY_CHANGE' | 'STATUS_CHANGE', change: string, node: NodeView): void {

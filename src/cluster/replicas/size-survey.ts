@@ -1,0 +1,106 @@
+/** How large the tablets are and how much room the nodes have: each leader estimates its own, and tells whoever asks. */
+import type { Clock } from '../../base/clock.ts';
+import { count, listOf, recordOf } from '../../base/shape.ts';
+import type { OrderedStore } from '../../storage/ordered-store.ts';
+import type { Tablet } from '../../tablet/tablet.ts';
+import type { TabletHost } from '../../tablet/tablet-host.ts';
+import { ClusterVersion } from '../cluster-version.ts';
+import type { Sizes } from '../metadata/loads.ts';
+import { METADATA_TABLET } from '../metadata/metadata.ts';
+import type { Rpc } from '../transport/rpc.ts';
+import type { NodeId, TabletId } from '../view.ts';
+
+const TIMEOUT_MS = 2_000;
+/** Estimates that are not made within this are made for a later survey. */
+const MEASURING_MS = 300;
+/** A tablet that is written to is estimated again after so long. */
+const AGE_MS_MAX = 5_000;
+
+const SIZES = {
+  name: 'sizes',
+  since: ClusterVersion.v0_3,
+  argument: recordOf({}),
+  result: recordOf({ free: count, tablets: listOf(recordOf({ id: count, bytes: count, sent: count })) }),
+};
+
+export interface Survey extends Sizes {
+  /** Bytes of the snapshots that are on their way, by tablet. */
+  readonly sent: ReadonlyMap<TabletId, number>;
+}
+
+export interface SizeSurveyOptions {
+  readonly clock: Clock;
+  readonly rpc: Rpc;
+  readonly host: () => TabletHost | null;
+  readonly store: () => OrderedStore | undefined;
+  readonly livingNodes: () => readonly NodeId[];
+}
+
+export class SizeSurvey {
+  readonly #options: SizeSurveyOptions;
+  readonly #estimates = new WeakMap<Tablet, { bytes: number; index: number; at_ms: number }>();
+
+  constructor(options: SizeSurveyOptions) {
+    this.#options = options;
+    options.rpc.serve(SIZES, () => this.#answer());
+  }
+
+  /** Leaves out what nodes that do not answer know. */
+  async ask(): Promise<Survey> {
+    const { rpc, livingNodes } = this.#options;
+    const survey = {
+      tablets: new Map<TabletId, number>(),
+      free: new Map<NodeId, number>(),
+      sent: new Map<TabletId, number>(),
+    };
+    const askNode = async (node: NodeId): Promise<void> => {
+      const answer = await rpc.call(node, SIZES, {}, TIMEOUT_MS);
+      if (answer === null) return;
+      survey.free.set(node, answer.free);
+      for (const { id, bytes, sent } of answer.tablets) {
+        survey.tablets.set(id, bytes);
+        survey.sent.set(id, sent);
+      }
+    };
+    await Promise.all(livingNodes().map(askNode));
+    return survey;
+  }
+
+  async #answer() {
+    const host = this.#options.host();
+    const store = this.#options.store();
+    if (host === null || store === undefined) return null;
+    const led = [...host.all()].filter(({ id, raft }) => id !== METADATA_TABLET && raft.isLeader);
+    await this.#measure(led, store);
+    const tablets = led.flatMap((tablet) => {
+      const stored = this.#estimates.get(tablet)?.bytes;
+      return stored === undefined ? [] : [{ id: tablet.id, bytes: stored, sent: host.snapshotBytesSent(tablet.id) }];
+    });
+    return { free: Math.min(Math.floor(host.roomBytes), Number.MAX_SAFE_INTEGER), tablets };
+  }
+
+  /** The oldest estimates first. */
+  async #measure(tablets: readonly Tablet[], store: OrderedStore): Promise<void> {
+    const { clock } = this.#options;
+    const begin_ms = clock.monotonic_ms();
+    const measuredAt = (tablet: Tablet): number => this.#estimates.get(tablet)?.at_ms ?? Number.MIN_SAFE_INTEGER;
+    const isStale = (tablet: Tablet): boolean =>
+      this.#estimates.get(tablet)?.index !== tablet.overlay.flushedIndex && begin_ms - measuredAt(tablet) >= AGE_MS_MAX;
+    for (const tablet of tablets.filter(isStale).sort((a, b) => measuredAt(a) - measuredAt(b))) {
+      const index = tablet.overlay.flushedIndex;
+      const bytes = await this.#estimate(tablet, store);
+      if (bytes !== null) this.#estimates.set(tablet, { bytes, index, at_ms: clock.monotonic_ms() });
+      if (clock.monotonic_ms() - begin_ms > MEASURING_MS) return;
+    }
+  }
+
+  /** Null when the store cannot say: it is damaged or closed, which others deal with. */
+  async #estimate(tablet: Tablet, store: OrderedStore): Promise<number | null> {
+    try {
+      const ranges = tablet.ranges(store);
+      return ranges === null ? null : await store.estimateBytes(ranges);
+    } catch {
+      return null;
+    }
+  }
+}
