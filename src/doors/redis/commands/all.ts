@@ -57,6 +57,7 @@ import * as streamRead from './stream-read.ts';
 import * as streamWrite from './stream-write.ts';
 import * as comparing from './string-compare.ts';
 import * as reading from './string-get.ts';
+import { increx } from './string-increx.ts';
 import * as lcs from './string-lcs.ts';
 import * as msetex from './string-msetex.ts';
 import * as numbers from './string-number.ts';
@@ -68,6 +69,7 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   writing,
   comparing,
   numbers,
+  { increx },
   msetex,
   lcs,
   bit,

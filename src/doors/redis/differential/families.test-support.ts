@@ -10,7 +10,7 @@ import { geoFamily } from './geo.test-support.ts';
 import { hashFamily } from './hash.test-support.ts';
 import { hyperloglogFamily } from './hyperloglog.test-support.ts';
 import { listFamily } from './list.test-support.ts';
-import { fieldExpiryFamily, redis8Family } from './redis-8.test-support.ts';
+import { fieldExpiryFamily, increxFamily, redis8Family } from './redis-8.test-support.ts';
 import { luaFamily, scriptFamily } from './script.test-support.ts';
 import { setFamily } from './set.test-support.ts';
 import { sortedSetFamily } from './sorted-set.test-support.ts';
@@ -38,6 +38,7 @@ export const families: readonly Family[] = [
   databaseFamily,
   aclFamily,
   redis8Family,
+  increxFamily,
   fieldExpiryFamily,
   streamReferencesFamily,
 ];

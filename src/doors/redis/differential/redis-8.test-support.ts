@@ -63,6 +63,36 @@ export const redis8Family: Family = {
   ),
 };
 
+const amount = fc.constantFrom(
+  '-3',
+  '0',
+  '2',
+  '7',
+  '-3',
+  '2',
+  '1.5',
+  '9223372036854775807',
+  '-9223372036854775808',
+  'x',
+);
+const fraction = fc.constantFrom('-3', '0.25', '1.5', '7');
+const bounded = (by: string, number: fc.Arbitrary<string>) =>
+  command(by, number, maybe('LBOUND', number), maybe('UBOUND', number), maybe('SATURATE'));
+const lifetime = maybe(
+  fc.oneof(command('PERSIST'), command('PXAT', fc.constantFrom('1', '4000000000000', '4100000000000'), maybe('ENX'))),
+);
+
+export const increxFamily: Family = {
+  name: 'INCREX',
+  isOnlyInRedis: true,
+  mixed: false,
+  steps: mix(
+    [4, step(command('INCREX', 'whole', maybe(bounded('BYINT', amount)), lifetime))],
+    [4, step(command('INCREX', 'float', bounded('BYFLOAT', fraction), lifetime))],
+    [3, step(command(fc.constantFrom('GET', 'PEXPIRETIME'), fc.constantFrom('whole', 'float')))],
+  ),
+};
+
 const field = fc.constantFrom('f', 'g', 'h');
 const fields = some(field, 1, 2).map((names): Word[] => ['FIELDS', String(names.length), ...names]);
 const moment = fc.constantFrom('1', '4000000000000', '4100000000000');

@@ -35,6 +35,7 @@ mset msetnx: (key value)...
 msetex: numkeys (key value)... [NX|XX] [${EXPIRY}|KEEPTTL]
 incrby decrby: key amount
 incrbyfloat: key increment
+increx: key [BYINT amount|BYFLOAT increment] [LBOUND min] [UBOUND max] [SATURATE] [${EXPIRY}|PERSIST] [ENX]
 getrange substr lrange ltrim zremrangebyrank: key start stop
 setrange: key offset value
 lcs: key other-key [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]
