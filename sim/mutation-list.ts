@@ -26,6 +26,13 @@ const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
   {
+    name: 'sleepers-miss-a-change-of-support',
+    focus: 'leaders',
+    edits: [
+      { file: 'src/tablet/ticker.ts', find: 'for (const tablet of tablets.values()) this.stir(tablet);', replace: '' },
+    ],
+  },
+  {
     name: 'zones-are-not-repaired',
     focus: 'zones',
     edits: [{ file: 'src/cluster/metadata/balance.ts', find: 'plan.separate();', replace: '' }],

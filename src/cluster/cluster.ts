@@ -630,6 +630,10 @@ export class Cluster implements Router {
     return led;
   }
 
+  isIdle(tablet: TabletId): boolean {
+    return this.#host?.isIdle(tablet) ?? false;
+  }
+
   call(
     node: NodeId,
     service: number,

@@ -95,6 +95,8 @@ export interface Router {
   announceWork?(): void;
   /** Ids of the tablets that this node leads now. */
   ledTablets(): readonly TabletId[];
+  /** Whether this node's replica of the tablet has had nothing to do for a while. */
+  isIdle?(tablet: TabletId): boolean;
   /**
    * Sends a request to a service on another node. `onReply` is called once: with the reply, or with null and `sent`,
    * which is false when the request certainly did not leave this node.

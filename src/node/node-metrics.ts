@@ -106,6 +106,7 @@ function registerTablets(metrics: Metrics, cluster: Cluster): void {
   );
   const tablets = () => [...(cluster.host?.all() ?? [])];
   metrics.gauge('folkmoot_raft_replicas', 'Replicas on this node', () => tablets().length);
+  metrics.gauge('folkmoot_raft_awake', 'Replicas on this node that are not idle', () => cluster.host?.awakeCount ?? 0);
   metrics.gauge(
     'folkmoot_raft_leaders',
     'Tablets that this node leads',

@@ -36,11 +36,13 @@ import { RaftCore } from './core.ts';
 import { campaign, learnCommit, noteOwnVote, renewLeadership, tickElection } from './election.ts';
 import { replaceState, wantsSnapshot } from './following.ts';
 import { applyConfChange, maybeAutoLeave, proposeConfChange } from './membership.ts';
+import type { Progress } from './progress.ts';
 import { propose } from './proposals.ts';
+import { isQuiet } from './quiet.ts';
 import { flushReadRound, readIndex, tickReads } from './reads.ts';
 import type { AppendTicket, Ready } from './ready.ts';
 import { noteOwnStable, reportSnapshot, reportUnreachable, tickHeartbeats } from './replication.ts';
-import { flushAppends, lowestNeeded, lowestSentCommit } from './sending.ts';
+import { broadcastHeartbeats, flushAppends, lowestNeeded, lowestSentCommit } from './sending.ts';
 import { type RaftStatus, statusOf } from './status.ts';
 import { stepMessage } from './step.ts';
 import { hasLease, questionLeader, standsByLeader, tickFormerLeader, tickLeaderSupport } from './support.ts';
@@ -176,6 +178,22 @@ export class Raft {
     core.invariants();
   }
 
+  /** Ticks would bring nothing but heartbeats, until a message or proposal comes or support changes. */
+  get isQuiet(): boolean {
+    return isQuiet(this.#core);
+  }
+
+  /** For a leader that gets no ticks. False when this replica is none. */
+  sendHeartbeats(): boolean {
+    if (this.isLeader) broadcastHeartbeats(this.#core);
+    return this.isLeader;
+  }
+
+  /** Leader: how far the other members are. Not to be kept. */
+  get followers(): readonly Readonly<Pick<Progress, 'id' | 'match' | 'pendingSnapshot'>>[] {
+    return this.isLeader ? this.#core.tracker.others : [];
+  }
+
   /** Time passes. After a stall call it once, not once for every interval that was missed. */
   tick(): void {
     const core = this.#core;
@@ -252,6 +270,11 @@ export class Raft {
   /** The leader that this replica stands by: it neither campaigns nor votes against it. 0 for nobody. */
   get promisedTo(): ReplicaId {
     return standsByLeader(this.#core) ? this.#core.promiseLeader : 0;
+  }
+
+  /** As `promisedTo`, without asking whether the promise still runs. */
+  get promiseLeader(): ReplicaId {
+    return this.#core.promiseLeader;
   }
 
   /** The promised leader may lead no more: asks it. If it does not, the promise ends with its answer. */
@@ -348,10 +371,11 @@ export class Raft {
     if (this.#core.isLeader) this.#core.broadcastDue = true;
   }
 
-  /** Messages to `id` have been lost. */
-  reportUnreachable(id: ReplicaId): void {
-    reportUnreachable(this.#core, id);
-    this.#core.invariants();
+  /** Messages to `id` have been lost. False when that changes nothing. */
+  reportUnreachable(id: ReplicaId): boolean {
+    const isNews = reportUnreachable(this.#core, id);
+    if (isNews) this.#core.invariants();
+    return isNews;
   }
 
   /** A snapshot for `id` was delivered, or was not. Must be called for each one, or `id` gets no entries any more. */

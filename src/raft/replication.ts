@@ -83,10 +83,11 @@ export function handleHeartbeatResponse(core: RaftCore, message: Message): void 
 }
 
 /** The transport has lost messages to `id`: pipelining on would only pile more behind the gap. */
-export function reportUnreachable(core: RaftCore, id: ReplicaId): void {
+export function reportUnreachable(core: RaftCore, id: ReplicaId): boolean {
   const progress = core.tracker.get(id);
-  if (!core.isLeader || progress === undefined) return;
-  if (progress.state === ProgressState.replicate) progress.becomeProbe();
+  if (!core.isLeader || progress?.state !== ProgressState.replicate) return false;
+  progress.becomeProbe();
+  return true;
 }
 
 /** What became of the snapshot for `id`. Either way the next answer of the follower starts replication again. */

@@ -58,7 +58,11 @@ export class StoreFlusher {
   /** What the store holds of each replica. */
   readonly #flushedMeta = new Map<number, TabletMeta>();
   readonly #flushedAt_ms = new Map<number, number>();
+  /** Tablets that may hold something for the store. */
+  readonly #unflushed = new Set<Tablet>();
   readonly #pace: WritePace;
+  /** What all tablets were told last. */
+  #told = { delay_ms: 0, hasMemory: true };
   /** Stays true when a flush has failed. */
   #flushing = false;
   #isStopped = false;
@@ -94,7 +98,7 @@ export class StoreFlusher {
     let all = 0;
     let most = 0;
     this.waitingBytes = 0;
-    for (const { overlay, raft } of tablets.values()) {
+    for (const { overlay, raft } of this.#unflushed) {
       const { heldBytes } = overlay;
       if (!raft.isLeader) followed += heldBytes;
       all += heldBytes;
@@ -104,16 +108,35 @@ export class StoreFlusher {
     this.heldBytes = all;
     this.#pace.note(all, most);
     this.isBehindLeaders = followed > nodeBytesMax;
-    for (const tablet of tablets.values()) {
-      tablet.writeDelay_ms = this.#pace.delay_ms;
-      tablet.hasMemory = all <= nodeBytesMax || this.#options.isWaitedFor(tablet.id);
-    }
+    const told = { delay_ms: this.#pace.delay_ms, hasMemory: all <= nodeBytesMax };
+    if (told.delay_ms === this.#told.delay_ms && told.hasMemory === this.#told.hasMemory) return;
+    this.#told = told;
+    for (const tablet of tablets.values()) this.#tellPace(tablet);
+  }
+
+  #tellPace(tablet: Tablet): void {
+    tablet.writeDelay_ms = this.#told.delay_ms;
+    tablet.hasMemory = this.#told.hasMemory || this.#options.isWaitedFor(tablet.id);
+  }
+
+  /** The tablet has appended or applied entries. */
+  changed(tablet: Tablet): void {
+    if (this.#unflushed.has(tablet)) return;
+    this.#unflushed.add(tablet);
+    // It keeps its place in the interval, however long it had nothing to flush.
+    const { clock, flushInterval_ms } = this.#options;
+    const now_ms = clock.monotonic_ms();
+    this.#flushedAt_ms.set(
+      tablet.id,
+      now_ms - ((now_ms - (this.#flushedAt_ms.get(tablet.id) ?? 0)) % flushInterval_ms),
+    );
   }
 
   /** A replica is there from now on; the store says `meta` of it. */
   add(tablet: Tablet, meta: TabletMeta): void {
     const { clock, flushInterval_ms, retention } = this.#options;
     retention.flushed(tablet, tablet.raft.appliedIndex);
+    this.#tellPace(tablet);
     // Spread over the interval, so that the tablets take their turns.
     const age_ms = ((tablet.id % FLUSH_ROUNDS) / FLUSH_ROUNDS) * flushInterval_ms;
     this.#flushedAt_ms.set(tablet.id, clock.monotonic_ms() - age_ms);
@@ -121,6 +144,7 @@ export class StoreFlusher {
   }
 
   remove(tablet: number): void {
+    for (const each of this.#unflushed) if (each.id === tablet) this.#unflushed.delete(each);
     this.#options.retention.forget(tablet);
     this.#flushedMeta.delete(tablet);
     this.#flushedAt_ms.delete(tablet);
@@ -138,14 +162,14 @@ export class StoreFlusher {
 
   #flushInBackground(): void {
     if (this.#flushing || this.#isStopped) return;
-    const { clock, tablets, flushInterval_ms, flushChangesMax, limits, queue, failed } = this.#options;
+    const { clock, flushInterval_ms, flushChangesMax, limits, queue, failed } = this.#options;
     const now_ms = clock.monotonic_ms();
     const due: Tablet[] = [];
     let changes = 0;
     // Many tablets with a little each fill the memory, too.
     const isPressed = this.heldBytes >= limits.overlayBytesMax;
     // Those with the most first: under a load that never ends the others would not get their turn.
-    const bySize = [...tablets.values()].sort((a, b) => b.overlay.heldBytes - a.overlay.heldBytes);
+    const bySize = [...this.#unflushed].sort((a, b) => b.overlay.heldBytes - a.overlay.heldBytes);
     for (const tablet of bySize) {
       // A flush passes it over, so it would be due again at once, and for ever.
       if (tablet.installing) continue;
@@ -157,6 +181,7 @@ export class StoreFlusher {
       changes += count;
       this.#flushedAt_ms.set(tablet.id, now_ms);
       if (tablet.raft.appliedIndex !== this.#flushedMeta.get(tablet.id)?.appliedIndex) due.push(tablet);
+      else if (tablet.overlay.heldBytes === 0) this.#unflushed.delete(tablet);
     }
     if (due.length === 0) return;
     this.#flushing = true;

@@ -3,6 +3,7 @@
  * the end of the turn becomes one entry per tablet, one WAL write with one fdatasync for the node, and one frame per peer.
  *
  *   turn-driver       a turn: seal, Ready, WAL write, frames, outcomes
+ *   ticker            time, for the tablets that are awake
  *   store-flusher     from the overlays into the store, tablet by tablet
  *   log-retention     the log that lagging replicas need, in memory and on disk
  *   snapshot-traffic  whole states, in and out
@@ -14,10 +15,10 @@ import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { Slab } from '../base/slab.ts';
 import { newMessage } from '../raft/messages.ts';
-import { type Message, MessageType, type ReplicaId, Role } from '../raft/types.ts';
+import { type Message, MessageType, type ReplicaId } from '../raft/types.ts';
 import { type DamagedError, gaveUpWaitingForRoom } from '../storage/errors.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
-import { encodeConfState, membersOf } from './conf-state-codec.ts';
+import { encodeConfState } from './conf-state-codec.ts';
 import { contradicts, hasForgotten, type LostReplica, lostReplicas } from './damage.ts';
 import { DiskRoom, Leaves } from './disk-room.ts';
 import { LogRetention } from './log-retention.ts';
@@ -38,10 +39,14 @@ import { StoreScrubber } from './store-scrubber.ts';
 import type { Tablet } from './tablet.ts';
 import type { HostCounters, NewReplica, TabletHostOptions } from './tablet-host-options.ts';
 import { encodeTabletMeta, logWitness, metaKey, readMetas, SOUND, type TabletMeta } from './tablet-meta.ts';
+import { Ticker } from './ticker.ts';
 import { TurnDriver } from './turn-driver.ts';
 import { wipe } from './wipe.ts';
 
 export type { NewReplica, TabletHostEvents, TabletHostOptions } from './tablet-host-options.ts';
+
+/** Above the largest entry that a frame takes. */
+const AMPLE_ENTRY_BYTES = 2 ** 31;
 
 export class TabletHost {
   readonly clock: Clock;
@@ -68,6 +73,7 @@ export class TabletHost {
   readonly #storeQueue = new StoreQueue();
   readonly #senders: SnapshotSender;
   readonly #turns: TurnDriver;
+  readonly #ticker: Ticker;
   readonly #flusher: StoreFlusher;
   readonly #retention: LogRetention;
   readonly #scrubber: StoreScrubber;
@@ -77,6 +83,8 @@ export class TabletHost {
   readonly #outbox: PeerOutbox;
   readonly #room: DiskRoom;
   #fullNodes: ReadonlySet<number> = new Set();
+  /** What the tablets were last told of room; empty when that is not the same for all. */
+  #judged = '';
   #timers: Timer[] = [];
   readonly #slabOf = (tablet: number): Slab | undefined => this.#tablets.get(tablet)?.overlay.slab;
 
@@ -100,8 +108,25 @@ export class TabletHost {
     const senders = this.#senders;
     this.#outbox = new PeerOutbox(peers, (node) => this.peerDown(node));
     const outbox = this.#outbox;
-    const appended = (): void => this.#room.appended();
-    this.#turns = new TurnDriver({ clock, work, wal, tablets, outbox, senders, events, counters, appended, damaged });
+    const advanced = (tablet: Tablet): void => {
+      this.#flusher.changed(tablet);
+      this.#room.appended();
+    };
+    this.#ticker = new Ticker({ ...options, tablets, markDirty: (tablet) => this.markDirty(tablet) });
+    const stir = (tablet: Tablet): void => this.#ticker.stir(tablet);
+    this.#turns = new TurnDriver({
+      stir,
+      clock,
+      work,
+      wal,
+      tablets,
+      outbox,
+      senders,
+      events,
+      counters,
+      advanced,
+      damaged,
+    });
     const turns = this.#turns;
     this.#retention = new LogRetention({
       ...options,
@@ -121,7 +146,7 @@ export class TabletHost {
     });
     const flusher = this.#flusher;
     this.#scrubber = new StoreScrubber({ ...options, tablets, counters, damaged });
-    this.#factory = new ReplicaFactory(options, turns, this.#retention);
+    this.#factory = new ReplicaFactory({ ...options, support: this.#ticker }, turns, this.#retention);
     this.#snapshots = new SnapshotTraffic({
       tablets,
       wal,
@@ -196,6 +221,16 @@ export class TabletHost {
     return this.#room.isFull ? 0 : this.#room.spareBytes + (this.#options.store.reusableBytes?.() ?? 0);
   }
 
+  /** It has been quiet for long enough to sleep. */
+  isIdle(id: number): boolean {
+    const tablet = this.#tablets.get(id);
+    return tablet !== undefined && this.#ticker.isRested(tablet);
+  }
+
+  get awakeCount(): number {
+    return this.#ticker.awakeCount;
+  }
+
   /** Why this node takes no writes: its disk is full. Empty while it is not. */
   get fullReason(): string {
     return this.#room.reason;
@@ -212,11 +247,16 @@ export class TabletHost {
    * taken over. What the cluster writes about itself is little, and it may be what brings room.
    */
   #judgeRoom(): void {
+    // While no disk is full, all tablets are told the same.
+    const entryBytesMax = Math.min(this.#room.entryBytesMax, AMPLE_ENTRY_BYTES);
+    const judged = this.#room.isFull || this.#fullNodes.size > 0 ? '' : String(entryBytesMax);
+    if (judged !== '' && judged === this.#judged) return;
+    this.#judged = judged;
     for (const tablet of this.#tablets.values()) {
       tablet.hasRoom = this.#options.isWaitedFor(tablet.id)
         ? this.#room.takes(1, Leaves.metadata)
         : this.#room.takes(1, Leaves.write) && this.#majorityHasRoom(tablet);
-      tablet.entryBytesMax = this.#room.entryBytesMax;
+      tablet.entryBytesMax = entryBytesMax;
     }
   }
 
@@ -380,8 +420,7 @@ export class TabletHost {
   /** Node `from` has said which tablets it leads. Replicas that stand by a leader there that it did not name ask that one. */
   heardLed(from: number, led: ReadonlySet<number>): void {
     for (const tablet of this.#tablets.values()) {
-      const leader = tablet.raft.promisedTo;
-      if (leader === 0 || nodeOf(leader) !== from || led.has(tablet.id)) continue;
+      if (led.has(tablet.id) || nodeOf(tablet.raft.promiseLeader) !== from || tablet.raft.promisedTo === 0) continue;
       tablet.raft.questionLeader();
       this.markDirty(tablet);
     }
@@ -390,11 +429,8 @@ export class TabletHost {
   /** The connection to a node was lost: what was sent to it last may not have arrived. */
   peerDown(node: number): void {
     for (const tablet of this.#tablets.values()) {
-      if (tablet.raft.role !== Role.leader) continue;
-      for (const replica of membersOf(tablet.confState)) {
-        if (nodeOf(replica) !== node) continue;
-        tablet.raft.reportUnreachable(replica);
-        this.markDirty(tablet);
+      for (const { id } of tablet.raft.followers) {
+        if (nodeOf(id) === node && tablet.raft.reportUnreachable(id)) this.markDirty(tablet);
       }
     }
   }
@@ -420,17 +456,7 @@ export class TabletHost {
   }
 
   #tick(): void {
-    const now_ms = this.clock.monotonic_ms();
-    for (const tablet of this.#tablets.values()) {
-      tablet.expire(now_ms);
-      if (tablet.raft.votesWithheld) tablet.raft.votesWithheld = now_ms < tablet.votesWithheldUntil_ms;
-      if (tablet.raft.needsAllVotes && tablet.raft.leader !== 0) {
-        tablet.raft.needsAllVotes = tablet.appliedTerm !== tablet.raft.term;
-      }
-      if (tablet.installing) continue;
-      tablet.raft.tick();
-      if (tablet.raft.hasReady()) this.markDirty(tablet);
-    }
+    this.#ticker.tick();
     this.#lost.tick();
     this.#senders.tick();
     this.#options.wal.settle();
@@ -469,6 +495,8 @@ export class TabletHost {
     tablet.reserveTakes = (bytes) => this.#room.takes(bytes, Leaves.removal);
     this.#tablets.set(id, tablet);
     this.#flusher.add(tablet, meta);
+    this.#ticker.stir(tablet);
+    this.#judged = '';
     return tablet;
   }
 }

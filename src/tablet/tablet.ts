@@ -115,6 +115,10 @@ export class Tablet {
   consistentIndex = 0;
   /** True while the host's dirty list holds this tablet. */
   dirty = false;
+  /** It gets no ticks; and for how many it has been quiet, with which last entry (ticker.ts). */
+  isAsleep = true;
+  quietTicks = 0;
+  quietIndex = 0;
   /** False while the disks of too many replicas are full: writes are refused. */
   hasRoom = true;
   /** Whether the log still takes so many bytes of operations that use its reserve. Set by the host. */
@@ -219,6 +223,11 @@ export class Tablet {
       count += operations.length + prompt.length;
     }
     return count;
+  }
+
+  /** Nothing waits here that could time out. */
+  get isIdle(): boolean {
+    return this.#inFlight.length + this.#orphans.size + this.#askedReads.length === 0 && !this.hasOpenBatch;
   }
 
   get inFlightBytes(): number {

@@ -39,9 +39,11 @@ export interface TurnDriverOptions {
   readonly senders: SnapshotSender;
   readonly events: TabletHostEvents;
   readonly counters: HostCounters;
-  /** Entries were appended to the log. */
-  readonly appended: () => void;
+  /** The tablet has appended entries to its log, or applied some. */
+  readonly advanced: (tablet: Tablet) => void;
   readonly damaged: (tablet: Tablet, error: DamagedError) => void;
+  /** A tablet that sleeps has got dirty. */
+  readonly stir: (tablet: Tablet) => void;
 }
 
 export class TurnDriver implements TabletHostLink {
@@ -53,9 +55,10 @@ export class TurnDriver implements TabletHostLink {
   readonly #senders: SnapshotSender;
   readonly #events: TabletHostEvents;
   readonly #counters: HostCounters;
-  readonly #appended: () => void;
+  readonly #advanced: (tablet: Tablet) => void;
   readonly #commitNews: CommitNews;
   readonly #damaged: (tablet: Tablet, error: DamagedError) => void;
+  readonly #stir: (tablet: Tablet) => void;
   #dirty: Tablet[] = [];
   /** Dirty tablets whose open batch waits for the disk; the end of the write in flight begins the turn that takes them. */
   #unsealed: Tablet[] = [];
@@ -84,9 +87,10 @@ export class TurnDriver implements TabletHostLink {
     this.#senders = options.senders;
     this.#events = options.events;
     this.#counters = options.counters;
-    this.#appended = options.appended;
+    this.#advanced = options.advanced;
     this.#commitNews = new CommitNews(options.clock, (tablet) => this.markDirty(tablet));
     this.#damaged = options.damaged;
+    this.#stir = options.stir;
     options.wal.onDurable = (batch) => this.#walDurable(batch);
     options.wal.onStalled = () => this.#rejectIfStalled();
   }
@@ -102,6 +106,7 @@ export class TurnDriver implements TabletHostLink {
   }
 
   markDirty(tablet: Tablet): void {
+    if (tablet.isAsleep) this.#stir(tablet);
     if (!tablet.dirty) {
       tablet.dirty = true;
       this.#dirty.push(tablet);
@@ -128,6 +133,7 @@ export class TurnDriver implements TabletHostLink {
   }
 
   applied(tablet: Tablet): void {
+    this.#advanced(tablet);
     this.#events.applied(tablet);
   }
 
@@ -224,7 +230,7 @@ export class TurnDriver implements TabletHostLink {
     if (ready.hardState !== null) wal.appendHardState(tablet.id, ready.hardState);
     if (ready.entries.length > 0) {
       for (const entry of ready.entries) wal.appendEntry(tablet.id, entry);
-      this.#appended();
+      this.#advanced(tablet);
       this.#counters.proposals += ready.entries.length;
     }
     for (const message of ready.messages) this.send(tablet, message);

@@ -41,8 +41,7 @@ export function isMajorityAtHand(raft: Raft, members: readonly ReplicaId[], aliv
 export function lagOf(raft: Raft): { lag: number; behind: number } {
   let lag = 0;
   let behind = 0;
-  for (const progress of raft.status().progress) {
-    if (progress.id === raft.id) continue;
+  for (const progress of raft.followers) {
     const missing = Math.max(0, raft.commitIndex - progress.match);
     if (missing > lag) lag = missing;
     if (missing > CAUGHT_UP_ENTRIES) behind += 1;

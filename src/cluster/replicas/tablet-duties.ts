@@ -2,13 +2,14 @@
 
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import type { ReplicaId } from '../../raft/types.ts';
+import type { ConfState, ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Administration } from '../membership/administration.ts';
 import { preferredLeader } from '../metadata/balance.ts';
-import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
+import { isConfirmed } from '../metadata/membership-changes.ts';
+import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
 import type { LeadershipNews } from '../routing/leadership-news.ts';
 import type { PeerWatch } from '../routing/peer-watch.ts';
 import type { NodeId } from '../view.ts';
@@ -17,6 +18,8 @@ import type { TabletMembers } from './tablet-members.ts';
 const DRAIN_POLL_MS = 5;
 /** Still leading so soon after a handover began, a node knows that it failed. */
 const HANDOVER_RETRY_MS = 1_000;
+/** Leadership returns for one tablet a step, and for one more for each so many that a node leads. */
+const LED_FOR_A_TRANSFER = 25;
 
 export class TabletDuties {
   readonly #clock: Clock;
@@ -30,6 +33,8 @@ export class TabletDuties {
   readonly #isWell: (node: NodeId) => boolean;
   /** When a tablet was last to be handed over because this node is sick. */
   readonly #handOverAt_ms = new WeakMap<Tablet, number>();
+  /** The record and members with which a tablet was last found to need nothing. */
+  readonly #settled = new WeakMap<Tablet, readonly [TabletRecord, ConfState]>();
   #isStopping = false;
 
   constructor(options: {
@@ -55,34 +60,48 @@ export class TabletDuties {
     this.#isWell = options.isWell;
   }
 
-  /** One step for every tablet led here: towards its members, or leadership back to whom it belongs (one a step). */
+  /** One step for every tablet led here: towards its members, or leadership back to whom it belongs. */
   step(): void {
     const host = this.#host();
     if (host === null) return;
     const isLeaving = this.#news.draining || this.#news.isFull;
     const { isBehind } = this.#news;
-    let transferred = isLeaving;
-    for (const tablet of host.all()) {
+    const led = this.#led();
+    const isSick = led[0] !== undefined && this.#isSick(nodeOf(led[0].replica));
+    const { tablets } = this.#metadata();
+    let transfers = isLeaving ? 0 : Math.ceil(led.length / LED_FOR_A_TRANSFER);
+    for (const tablet of led) {
       const isToMove = isLeaving || (isBehind && tablet.id !== METADATA_TABLET);
-      if (isToMove && tablet.raft.isLeader && this.#hasHeir(tablet)) {
+      if (isToMove && this.#hasHeir(tablet)) {
         this.handOver(tablet);
         host.markDirty(tablet);
         continue;
       }
-      if (tablet.raft.isLeader && this.#isSick(nodeOf(tablet.replica)) && this.#leaveSickNode(tablet)) {
+      if (isSick && this.#leaveSickNode(tablet)) {
         host.markDirty(tablet);
         continue;
       }
-      const record = this.#metadata().tablets.get(tablet.id);
+      const record = tablets.get(tablet.id);
       if (record === undefined || !tablet.serving) continue;
-      if (this.#tabletMembers.manageMembers(tablet, record)) {
-        this.#administration.confirm(tablet.id, record);
-        const preferred = nodeOf(preferredLeader(record) ?? tablet.replica);
-        const mayReturn = this.#watch.hearsThisNode(preferred) && this.#isWell(preferred);
-        if (!transferred && mayReturn) transferred = this.#tabletMembers.returnLeadership(tablet, record);
-      }
+      if (!this.#hasItsMembers(host, tablet, record)) continue;
+      const preferred = nodeOf(preferredLeader(record) ?? tablet.replica);
+      if (transfers === 0 || preferred === nodeOf(tablet.replica)) continue;
+      const mayReturn = this.#watch.hearsThisNode(preferred) && this.#isWell(preferred);
+      if (!mayReturn || !this.#tabletMembers.returnLeadership(tablet, record)) continue;
+      transfers -= 1;
       host.markDirty(tablet);
     }
+  }
+
+  /** If it has not, it takes a step towards them. */
+  #hasItsMembers(host: TabletHost, tablet: Tablet, record: TabletRecord): boolean {
+    const settled = this.#settled.get(tablet);
+    if (settled?.[0] === record && settled[1] === tablet.confState && !tablet.raft.hasPendingConfChange) return true;
+    const isReached = this.#tabletMembers.manageMembers(tablet, record);
+    if (isReached && isConfirmed(record)) this.#settled.set(tablet, [record, tablet.confState]);
+    else host.markDirty(tablet);
+    if (isReached) this.#administration.confirm(tablet.id, record);
+    return isReached;
   }
 
   /** Another node is to lead this tablet; a sick one only if no other can. */
@@ -143,7 +162,9 @@ export class TabletDuties {
   }
 
   #led(): Tablet[] {
-    return [...(this.#host()?.all() ?? [])].filter((tablet) => tablet.raft.isLeader);
+    const led: Tablet[] = [];
+    for (const tablet of this.#host()?.all() ?? []) if (tablet.raft.isLeader) led.push(tablet);
+    return led;
   }
 
   #noHeir(count: number): FolkmootError {

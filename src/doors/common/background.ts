@@ -3,17 +3,20 @@
  * collections that are gone, dropped tables, new indexes. Reads are right without it; it gives back room.
  *
  * Every 100 ms each tablet that this node leads gets one operation, in which each of its sweeps does a bounded piece. Sweeps that have more
- * to do go on as soon as the piece is durable, up to a number of pieces a period, so that users' writes keep most of the log.
+ * to do go on as soon as the piece is durable, up to a number of pieces a period, so that users' writes keep most of the log. Tablets
+ * that are not written to take turns, a few in each period.
  */
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
-import type { Router, TabletId, TabletView } from '../../cluster/view.ts';
+import type { ClusterView, Router, TabletId, TabletView } from '../../cluster/view.ts';
 import { DamagedError } from '../../storage/errors.ts';
 import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
 
 const PERIOD_MS = 100;
 /** Time a round may take on the main thread; the next one goes on where it stopped. */
 const BUDGET_MS = 10;
+/** Idle tablets that a round looks at. With 700 of them on a node, each has its turn every 9 s. */
+const IDLE_TABLETS_MAX = 8;
 /** A piece that has not been answered for so long never will be, and another one takes its place. */
 const PATIENCE_MS = 60_000;
 
@@ -44,6 +47,8 @@ export abstract class Background {
   readonly #pieces_max: number;
   #timer: Timer | undefined;
   #nextTablet = 0;
+  #nextIdle = 0;
+  #byId: { readonly view: ClusterView; readonly tablets: Map<TabletId, TabletView> } | null = null;
   readonly #sweepers = new Map<TabletId, Sweeper>();
 
   /** `pieces_max`: of a tablet, in a period. */
@@ -67,8 +72,11 @@ export abstract class Background {
   /** The timer's work. */
   round(): void {
     const { clock, router } = this.#parts;
-    const led = router.ledTablets();
-    const byId = new Map(router.view().tablets.map((tablet) => [tablet.id, tablet]));
+    const led = this.#dueTablets();
+    const view = router.view();
+    if (this.#byId?.view !== view)
+      this.#byId = { view, tablets: new Map(view.tablets.map((tablet) => [tablet.id, tablet])) };
+    const byId = this.#byId.tablets;
     const start_ms = clock.monotonic_ms();
     for (let visited = 0; visited < led.length; visited += 1) {
       const id = led[this.#nextTablet % led.length] as TabletId;
@@ -77,6 +85,16 @@ export abstract class Background {
       if (tablet !== undefined) this.#sweeperOf(tablet).begin();
       if (clock.monotonic_ms() - start_ms > BUDGET_MS) return;
     }
+  }
+
+  #dueTablets(): readonly TabletId[] {
+    const { router } = this.#parts;
+    const led = router.ledTablets();
+    if (led.length <= IDLE_TABLETS_MAX || router.isIdle === undefined) return led;
+    const first = this.#nextIdle % led.length;
+    this.#nextIdle = first + IDLE_TABLETS_MAX;
+    const hasTurn = (at: number): boolean => (at - first + led.length) % led.length < IDLE_TABLETS_MAX;
+    return led.filter((id, at) => hasTurn(at) || !router.isIdle?.(id) || this.#sweepers.get(id)?.hasMore);
   }
 
   #sweeperOf(tablet: TabletView): Sweeper {
@@ -91,6 +109,8 @@ export abstract class Background {
 
 /** The sweeps of one tablet, as one operation after the other. */
 class Sweeper {
+  /** Its last piece left work that can be done at once. */
+  hasMore = false;
   readonly #parts: BackgroundParts;
   readonly #tablet: TabletId;
   readonly #sweeps: readonly Sweep[];
@@ -151,6 +171,7 @@ class Sweeper {
     this.#piece = null;
     let more = sweeps.filter((sweep) => sweep.settle(outcome === Outcome.done, outcome === Outcome.unknown));
     if (outcome === Outcome.full && !piece.usesReserve) more = sweeps.filter(({ freesSpace }) => freesSpace);
+    this.hasMore = more.length > 0;
     if (more.length > 0 && this.#pieces < this.#pieces_max && !this.#isStopped) this.#submit(more);
   }
 }

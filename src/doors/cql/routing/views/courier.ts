@@ -60,6 +60,7 @@ export class ViewCourier {
 
   /** The tablet's other queues are empty: another leader may have carried them. */
   keepOnly(source: number, filled: readonly QueueName[]): void {
+    if (this.#lanes.size === 0) return;
     for (const { slotFirst } of this.#services.slots.tablets) {
       const lane = this.#lanes.get(source * SLOT_COUNT + slotFirst);
       if (lane?.oldest_ms && !filled.some(({ target }) => target === slotFirst)) lane.oldest_ms = null;

@@ -1,0 +1,45 @@
+/** Tablets that sleep, and what wakes them. */
+import { expect, it } from 'vitest';
+import { get, Outcome, put, Rig } from './host-rig.test-support.ts';
+
+async function asleep(): Promise<Rig> {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  await rig.run(await rig.elect(1), put('key', 'value'));
+  await rig.until(() => rig.stations.every(({ host }) => host.awakeCount === 0));
+  return rig;
+}
+
+it('an idle tablet takes no turns, serves reads in its sleep, and wakes for a write', async () => {
+  const rig = await asleep();
+  const turns = () => rig.stations.map(({ host }) => host.counters.turns);
+  await rig.pass(200);
+  const before = turns();
+  await rig.pass(5_000);
+  expect(await rig.run(rig.leader(), get('key'))).toMatchObject({ outcome: Outcome.done, seen: 'value' });
+  expect(turns()).toEqual(before);
+  await rig.run(rig.leader(), put('key', 'newer'));
+  await rig.until(() => rig.appliedAt(3, 'key') === 'newer');
+});
+
+it('followers that sleep replace a leader that dies, and sleep again without it', async () => {
+  const rig = await asleep();
+  rig.crash(1);
+  await rig.until(() => [2, 3].some((node) => rig.station(node).tablet.serving), 1_000);
+  await rig.until(() => [2, 3].every((node) => rig.station(node).host.awakeCount === 0));
+});
+
+it('a leader that sleeps steps down when it is cut off', async () => {
+  const rig = await asleep();
+  rig.partition([1], [2, 3]);
+  await rig.until(() => !rig.station(1).tablet.raft.isLeader, 1_000);
+});
+
+it('a leader that sleeps brings a node up to date that returns', async () => {
+  const rig = await asleep();
+  rig.crash(3);
+  await rig.run(rig.leader(), put('key', 'missed'));
+  await rig.until(() => rig.leader().host.awakeCount === 0);
+  await rig.start(rig.station(3));
+  await rig.until(() => rig.appliedAt(3, 'key') === 'missed', 1_000);
+});

@@ -1,0 +1,118 @@
+/**
+ * Gives the tablets their ticks, and lets those sleep that have nothing to do, so that an idle tablet costs next to nothing.
+ *
+ * A follower sleeps whenever it is quiet (raft/quiet.ts); a leader after one more heartbeat, which tells its followers what is
+ * committed and what all have. A sleeper gets the next tick when it becomes dirty, or when the support of any node changes. Sleeping
+ * leaders still send a rare heartbeat, so that whatever a lost message has left undone is done in the end.
+ */
+import type { Clock } from '../base/clock.ts';
+import type { SupportSource } from './peer-link.ts';
+import type { Tablet } from './tablet.ts';
+
+const SLEEPING_HEARTBEAT_TICKS = 200;
+
+export interface TickerOptions {
+  readonly clock: Clock;
+  readonly support: SupportSource;
+  readonly heartbeatTicks: number;
+  readonly tablets: ReadonlyMap<number, Tablet>;
+  readonly markDirty: (tablet: Tablet) => void;
+}
+
+interface Generations {
+  readonly given: number;
+  readonly taken: number;
+}
+
+/**
+ * It is the replicas' source of support. During a tick, in which no read is served, all get the answers of its beginning: so those
+ * are what a sleeper has last seen, and the clock is read once for each node.
+ */
+export class Ticker implements SupportSource {
+  readonly #options: TickerOptions;
+  readonly #awake = new Set<Tablet>();
+  readonly #support = new Map<number, Generations>();
+  #isTicking = false;
+  #ticks = 0;
+
+  constructor(options: TickerOptions) {
+    this.#options = options;
+  }
+
+  get awakeCount(): number {
+    return this.#awake.size;
+  }
+
+  supportFor(node: number): number {
+    return this.#isTicking ? this.#generations(node).given : this.#options.support.supportFor(node);
+  }
+
+  supportFrom(node: number): number {
+    return this.#isTicking ? this.#generations(node).taken : this.#options.support.supportFrom(node);
+  }
+
+  /** It gets the next tick, and sleeps on if nothing has changed. */
+  stir(tablet: Tablet): void {
+    tablet.isAsleep = false;
+    this.#awake.add(tablet);
+  }
+
+  /** It has been quiet for longer than heartbeats are apart. */
+  isRested(tablet: Tablet): boolean {
+    return tablet.quietTicks > this.#options.heartbeatTicks;
+  }
+
+  tick(): void {
+    const { clock, tablets, markDirty } = this.#options;
+    if (this.#hasSupportChanged()) {
+      this.#support.clear();
+      for (const tablet of tablets.values()) this.stir(tablet);
+    }
+    // All at once, so that they share a frame.
+    if (++this.#ticks % SLEEPING_HEARTBEAT_TICKS === 0) {
+      for (const tablet of tablets.values()) if (tablet.isAsleep && tablet.raft.sendHeartbeats()) markDirty(tablet);
+    }
+    const now_ms = clock.monotonic_ms();
+    this.#isTicking = true;
+    for (const tablet of this.#awake) {
+      if (tablets.get(tablet.id) === tablet && this.#tick(tablet, now_ms)) continue;
+      tablet.isAsleep = true;
+      this.#awake.delete(tablet);
+    }
+    this.#isTicking = false;
+  }
+
+  /** False when it needs no more. */
+  #tick(tablet: Tablet, now_ms: number): boolean {
+    const { raft } = tablet;
+    tablet.expire(now_ms);
+    if (raft.votesWithheld) raft.votesWithheld = now_ms < tablet.votesWithheldUntil_ms;
+    if (raft.needsAllVotes && raft.leader !== 0) raft.needsAllVotes = tablet.appliedTerm !== raft.term;
+    if (tablet.installing) return true;
+    raft.tick();
+    if (raft.hasReady()) this.#options.markDirty(tablet);
+    const isWaiting = raft.votesWithheld || raft.needsAllVotes || !tablet.isIdle;
+    const isQuiet = tablet.quietIndex === raft.lastIndex && !isWaiting && raft.isQuiet;
+    tablet.quietIndex = raft.lastIndex;
+    tablet.quietTicks = isQuiet ? tablet.quietTicks + 1 : 0;
+    return raft.isLeader ? !this.isRested(tablet) : !isQuiet;
+  }
+
+  #generations(node: number): Generations {
+    let generations = this.#support.get(node);
+    if (generations === undefined) {
+      const { support } = this.#options;
+      generations = { given: support.supportFor(node), taken: support.supportFrom(node) };
+      this.#support.set(node, generations);
+    }
+    return generations;
+  }
+
+  #hasSupportChanged(): boolean {
+    const { support } = this.#options;
+    for (const [node, { given, taken }] of this.#support) {
+      if (support.supportFor(node) !== given || support.supportFrom(node) !== taken) return true;
+    }
+    return false;
+  }
+}
