@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { describeError } from '../base/errors.ts';
 import { isRetriable } from '../cluster/backup/messages.ts';
 import { STREAM_VERSION } from '../cluster/backup/stream.ts';
-import { Chain, type ChainOptions, type ChainStart } from './chain.ts';
+import { Chain, type ChainOptions } from './chain.ts';
 import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
 import type { TabletsPart } from './tablets-part.ts';
 
@@ -101,12 +101,21 @@ async function persist<T>(
 
 async function fullBackup(run: Run, goesOn: boolean): Promise<void> {
   const { report } = run;
-  const chain = new Chain(run, await startOfFull(run));
+  const start = await startOfFull(run);
+  await run.writer.removeUnsealed(start.saved?.objects ?? []);
+  const chain = new Chain(run, start);
   try {
-    report(sealLine(await chain.seal()));
-    if (!goesOn) await chain.end();
-  } finally {
-    await chain.close();
+    try {
+      report(sealLine(await chain.seal()));
+      if (!goesOn) await chain.end();
+    } finally {
+      await chain.close();
+    }
+  } catch (error) {
+    // At once: the seals of the chain before need the room.
+    if (describeError(error).code === 'BACKUP_TARGET_FULL')
+      await run.writer.removeUnsealed((await savedProgress(run))?.saved.objects ?? []);
+    throw error;
   }
 }
 
@@ -115,12 +124,16 @@ async function prune({ writer, retention, report }: Run): Promise<void> {
   for (const name of await writer.prune(retention)) report(`deleted the backup ${name}`);
 }
 
-async function startOfFull({ writer, report }: Run): Promise<ChainStart> {
+async function savedProgress({ writer }: Run): Promise<{ name: string; saved: TabletsPart } | null> {
   const found = await writer.loadProgress();
   const saved = found?.progress as TabletsPart | undefined;
-  if (found === null || saved?.detail.version !== STREAM_VERSION) return { name: writer.newChain(Date.now()) };
-  report(`resuming the full backup ${found.chain}`);
-  return { name: found.chain, saved };
+  return found !== null && saved?.detail.version === STREAM_VERSION ? { name: found.chain, saved } : null;
+}
+
+async function startOfFull(run: Run): Promise<{ name: string; saved?: TabletsPart }> {
+  const found = await savedProgress(run);
+  if (found !== null) run.report(`resuming the full backup ${found.name}`);
+  return found ?? { name: run.writer.newChain(Date.now()) };
 }
 
 async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<void> {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ANNOUNCE_OPTIONS } from './options/announce-options.ts';
 import { BACKUP_OPTIONS } from './options/backup-options.ts';
-import { TARGET_OPTIONS } from './options/backup-target-options.ts';
+import { TARGET_OPTIONS, TARGET_OPTIONS } from './options/backup-target-options.ts';
 import { CLUSTER_OPTIONS } from './options/cluster-options.ts';
 import { COMMAND_OPTIONS } from './options/command-options.ts';
 import { LIMIT_OPTIONS } from './options/limit-options.ts';
@@ -41,7 +41,7 @@ describe('the option table', () => {
     expect(spec.commands.length).toBeGreaterThan(0);
   });
 
-  test('up takes every option of a node except who and where it is', () => {
+  test('up takes every option of a node except who and where it is, and its backup', () => {
     const up = new Set(optionsOf('up').map(([name]) => name));
     const missing = optionsOf('start').filter(([name]) => !up.has(name));
     expect(missing.map(([name]) => name)).toEqual([
@@ -63,8 +63,11 @@ describe('the option table', () => {
       'superuser-password-file',
       'tls-dir',
       'peer-secret',
+      'peer-tls',
       'local-users',
       'supervised',
+      ...['backup-to', 'seal-every-ms', 'full-every-hours', 'max-pause-ms', 'copy-percent', 'keep'],
+      ...Object.keys(TARGET_OPTIONS),
     ]);
   });
 

@@ -1,5 +1,7 @@
 /** `folkmoot start`: one node of a real cluster, in the foreground. Also what `up`, `demo` and tests start as child processes. */
+
 import { describeError, FolkmootError, folderError } from '../base/errors.ts';
+import type { Logger } from '../base/log.ts';
 import type { OptionValues } from '../base/options.ts';
 import { allowGarbage } from '../node/garbage.ts';
 import { report } from '../node/launch/supervision.ts';
@@ -7,6 +9,7 @@ import { createLogger, type RootLogger } from '../node/logger.ts';
 import { fittedToMemory, memoryLimit_bytes } from '../node/machine-limits.ts';
 import type { NodeApi } from '../node/node-api.ts';
 import { nodeOptionsFrom, portsFrom } from '../node/options.ts';
+import type { ScheduledBackup } from './backup/scheduled.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { accessRequest } from './first-access.ts';
 import { readyLine } from './ready-line.ts';
@@ -46,9 +49,14 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
     const { Node } = await import('../node/node.ts');
     const access = await accessRequest(options, false);
     const asked = nodeOptionsFrom(options, options.data, logger.child({ name: nodeName(options) }), access);
+    const backup = await scheduledBackup(options, asked.logger);
     const node = new Node(fittedToMemory(asked, memoryLimit_bytes(), context.given));
     const before = await Promise.race([serve(node, context, logger), told]);
-    if (before !== 'stop') await Promise.race([told, node.whenRemoved()]);
+    if (before !== 'stop') {
+      backup?.start(node);
+      await Promise.race([told, node.whenRemoved()]);
+      await backup?.stop();
+    }
     await stopNode(node, options, logger);
     return ExitCode.ok;
   } catch (error) {
@@ -59,6 +67,12 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
     if (options.supervised) return ExitCode.failed;
     throw error;
   }
+}
+
+async function scheduledBackup(options: OptionValues, logger: Logger): Promise<ScheduledBackup | undefined> {
+  const target = options['backup-to'];
+  if (target === undefined) return undefined;
+  return (await import('./backup/scheduled.ts')).ScheduledBackup.check(target, options, logger);
 }
 
 async function serve(node: NodeApi, context: CommandContext, logger: RootLogger): Promise<'serving'> {

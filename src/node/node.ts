@@ -345,6 +345,14 @@ export class Node implements NodeApi, AdminSource {
     return postgres === null ? status : { ...status, postgres };
   }
 
+  get leadsMetadata(): boolean {
+    return this.#cluster.leadsMetadata;
+  }
+
+  get adminPort(): number {
+    return this.#admin.port;
+  }
+
   checkup(): Promise<Checkup> {
     return gatherCheckup(this.#cluster, this.status());
   }

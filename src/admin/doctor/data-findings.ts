@@ -49,7 +49,7 @@ export function* backupFindings({ status, now_ms, lastSeal_ms }: Checkup): Itera
       severity: 'advice',
       problem: 'this cluster has never been backed up',
       effect: 'Replicas do not undo a mistaken deletion.',
-      cure: 'Run "folkmoot backup TARGET --follow" as a service.',
+      cure: 'Start all nodes with --backup-to=TARGET, or run "folkmoot backup TARGET".',
     };
   } else if (now_ms - lastSeal_ms > BACKUP_AGE_HOURS_MAX * HOUR_MS) {
     yield {

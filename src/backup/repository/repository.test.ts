@@ -2,7 +2,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -61,6 +61,13 @@ async function keepsAndPrunes(options: RepositoryOptions): Promise<void> {
   expect(await repository.get(large)).toHaveLength(large.bytes);
   expect(await textsAt(options)).toEqual(['secret 40', 'secret 50']);
   await refuses(textsAt(options, 29), 'NOT_FOUND', '1970-01-01T00:00:00.040Z');
+  for (const chain of [abandoned, begun]) await repository.put(chain, 'text', Buffer.from('of a failed attempt'));
+  await writer.removeUnsealed([large]);
+  expect([await repository.storedBytes(abandoned), await repository.storedBytes(begun)]).toEqual([
+    0,
+    large.storedBytes,
+  ]);
+  expect(await textsAt(options)).toEqual(['secret 40', 'secret 50']);
 }
 
 describe('a folder', () => {
@@ -174,6 +181,35 @@ describe.skipIf(!hasS3())(`a bucket${needs(hasS3(), 'rclone 1.65 or newer')}`, (
   });
 
   test('keeps moments and prunes whole chains', () => keepsAndPrunes({ target: 's3://backups/a b/c/', s3 }));
+
+  test('rides out a server that is busy for seconds, drops a request and leaves one unanswered', async () => {
+    const trouble = ['', 'busy', 'busy', 'busy', 'busy', '', 'drop', '', 'silent'];
+    const tokens = new Set<unknown>();
+    const proxy = createServer((incoming, response) => {
+      const { method, url, headers } = incoming;
+      tokens.add(headers['x-amz-security-token']);
+      const fault = trouble.shift();
+      if (fault === 'busy') response.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
+      else if (fault === 'drop') incoming.socket.destroy();
+      else if (fault !== 'silent') {
+        incoming.pipe(
+          request(s3.endpoint, { method, path: url, headers }, (answer) =>
+            answer.pipe(response.writeHead(answer.statusCode ?? 500, answer.headers)),
+          ),
+        );
+      }
+    });
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void proxy.close());
+    const endpoint = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+    const target = "s3://backups/tom & jerry's";
+    await filled({ target, s3: { ...s3, endpoint, sessionToken: 'temporary' } }, [10, 20]);
+    expect([await textsAt({ target, s3 }), trouble, [...tokens]]).toEqual([
+      ['secret 10', 'secret 20'],
+      [],
+      ['temporary'],
+    ]);
+  });
 
   test('lists beyond one page', async () => {
     expect(await (await openRepository({ target: 's3://many', s3 })).seals()).toHaveLength(1_100);

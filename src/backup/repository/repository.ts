@@ -44,7 +44,8 @@ export async function openRepository(options: RepositoryOptions, { create = fals
   };
 }
 
-async function openTarget({ target, s3 }: RepositoryOptions): Promise<Target> {
+/** Asks nothing of the target yet. */
+export async function openTarget({ target, s3 }: RepositoryOptions): Promise<Target> {
   if (target !== '' && !/^\w+:\//.test(target)) return new FolderTarget(target);
   if (!target.startsWith('s3://')) {
     throw new FolkmootError(

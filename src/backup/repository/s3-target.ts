@@ -1,26 +1,22 @@
-/** A bucket of an S3 server as a target. Requests go to the given endpoint alone: redirects are not followed. */
-import { createHash } from 'node:crypto';
-import { S3mini } from 's3mini';
+/** A bucket of an S3 server as a target. */
 import { FolkmootError } from '../../base/errors.ts';
-import { retry } from '../../base/retry.ts';
+import { S3Requests } from './s3-requests.ts';
 import type { Target } from './target.ts';
 import type { S3Options } from './types.ts';
 
-const REQUEST_MS = 300_000;
-const PAUSES_MS = [100, 400, 1_500];
+const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
 export class S3Target implements Target {
   readonly location: string;
-  readonly #client: S3mini;
+  readonly #requests: S3Requests;
   readonly #prefix: string;
-  readonly #origin: string;
 
-  constructor(location: string, { endpoint, region, accessKey, secretKey }: S3Options) {
+  constructor(location: string, options: S3Options) {
     const [bucket = '', ...folders] = location.slice('s3://'.length).split('/');
     if (!/^\w[\w.-]*$/.test(bucket) || folders.some((folder) => /^\.\.?$/.test(folder))) {
       throw new FolkmootError('OPTION_INVALID', 'the target is not a bucket and a prefix', 'Write s3://BUCKET/PREFIX.');
     }
-    if (!/^https?:\/\/[^/@?#]+\/?$/.test(endpoint) || !URL.canParse(endpoint)) {
+    if (!/^https?:\/\/[^/@?#]+\/?$/.test(options.endpoint) || !URL.canParse(options.endpoint)) {
       throw new FolkmootError(
         'OPTION_INVALID',
         '--s3-endpoint is not the URL of a server',
@@ -28,63 +24,53 @@ export class S3Target implements Target {
       );
     }
     this.location = location;
-    this.#origin = new URL(endpoint).origin;
     this.#prefix = folders.map((folder) => (folder === '' ? '' : `${folder}/`)).join('');
-    this.#client = new S3mini({
-      endpoint: `${this.#origin}/${bucket}`,
-      region,
-      accessKeyId: accessKey,
-      secretAccessKey: secretKey,
-      requestAbortTimeout: REQUEST_MS,
-      fetch: (url, request) => fetch(url, { ...request, redirect: 'manual' }),
-    });
+    this.#requests = new S3Requests(location, bucket, options);
   }
 
-  async write(name: string, bytes: Buffer): Promise<void> {
-    // The server rejects what was damaged on the way.
-    const headers: Record<string, string> = { 'content-md5': createHash('md5').update(bytes).digest('base64') };
-    await this.#request(async () => {
-      const response = await this.#client.putObject(this.#prefix + name, bytes, undefined, undefined, headers);
-      await response.arrayBuffer();
-    });
+  async write(name: string, body: Buffer): Promise<void> {
+    if ((await this.#requests.send({ method: 'PUT', key: this.#prefix + name, body })) === null) throw this.#noBucket();
   }
 
-  async read(name: string): Promise<Buffer | null> {
-    const bytes = await this.#request(() => this.#client.getObjectArrayBuffer(this.#prefix + name));
-    return bytes === null ? null : Buffer.from(bytes);
+  read(name: string): Promise<Buffer | null> {
+    return this.#requests.send({ method: 'GET', key: this.#prefix + name });
   }
 
   async list(folder: string): Promise<Map<string, number>> {
-    const objects = await this.#request(() => this.#client.listObjects('/', `${this.#prefix}${folder}/`));
-    return new Map(objects?.map(({ Key, Size }) => [Key.slice(this.#prefix.length), Number(Size)]));
+    const sizes = new Map<string, number>();
+    let token: string | undefined;
+    do {
+      const query = {
+        'list-type': '2',
+        prefix: `${this.#prefix}${folder}/`,
+        ...(token && { 'continuation-token': token }),
+      };
+      const page = String(await this.#requests.send({ method: 'GET', key: '', query }));
+      token = textOf(page, 'IsTruncated') === 'true' ? (textOf(page, 'NextContinuationToken') ?? '') : undefined;
+      // What is taken for a shorter list would have backups deleted.
+      if (!page.includes('</ListBucketResult>') || token === '') throw this.#noBucket();
+      for (const [object] of page.matchAll(/<Contents>.*?<\/Contents>/gs)) {
+        sizes.set((textOf(object, 'Key') ?? '').slice(this.#prefix.length), Number(textOf(object, 'Size')));
+      }
+    } while (token !== undefined);
+    return sizes;
   }
 
   async remove(name: string): Promise<void> {
-    await this.#request(() => this.#client.deleteObject(this.#prefix + name));
+    await this.#requests.send({ method: 'DELETE', key: this.#prefix + name });
   }
 
-  #request<Result>(send: () => Promise<Result>): Promise<Result> {
-    return retry(PAUSES_MS, send, (cause, isLast) => {
-      const error = this.#explained(cause as Error);
-      if (error.code !== 'BACKUP_TARGET_UNREACHABLE' || isLast) throw error;
-    });
+  #noBucket(): FolkmootError {
+    const cure = 'Create the bucket first, and check --s3-endpoint.';
+    return new FolkmootError('BACKUP_TARGET_REFUSED', `${this.location} does not answer as a bucket does`, cure);
   }
+}
 
-  #explained(cause: Error & { status?: number; code?: string; body?: string }): FolkmootError {
-    const { status = 0, body = '' } = cause;
-    // The library looks for it only under one of the content types that servers send.
-    const code = /<Code>(\w+)</.exec(body)?.[1] ?? cause.code ?? '';
-    const silence = cause.cause instanceof Error && code === '' ? cause.cause.message : cause.message;
-    const reason = `${this.#origin} ${status === 0 ? `does not answer (${silence})` : `answers ${status} ${code}`}`;
-    if (status === 507 || /Quota|StorageFull/.test(code)) {
-      const text = `${this.location} is full: ${reason}`;
-      return new FolkmootError('BACKUP_TARGET_FULL', text, 'Make room, or keep fewer backups.', { cause });
-    }
-    const text = `${this.location} cannot be used: ${reason}`;
-    if ([0, 408, 429].includes(status) || status >= 500 || ['RequestTimeout', 'BadDigest'].includes(code)) {
-      return new FolkmootError('BACKUP_TARGET_UNREACHABLE', text, 'Check the server and --s3-endpoint.', { cause });
-    }
-    const cure = status === 404 ? 'Create the bucket first.' : 'Check the keys, their rights, and --s3-region.';
-    return new FolkmootError('BACKUP_TARGET_REFUSED', text, cure, { cause });
-  }
+/** Of the first element of that name. */
+function textOf(xml: string, name: string): string | undefined {
+  return new RegExp(`<${name}>([^<]*)<`)
+    .exec(xml)?.[1]
+    ?.replace(/&(#?)(\w+);/g, (_entity, isNumber: string, word: string) =>
+      isNumber ? String.fromCodePoint(Number(`0${word}`)) : (ENTITIES[word] ?? ''),
+    );
 }

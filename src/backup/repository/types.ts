@@ -20,6 +20,9 @@ export interface S3Options {
   readonly region: string;
   readonly accessKey: string;
   readonly secretKey: string;
+  readonly sessionToken?: string | undefined;
+  /** The bucket is named in the host, not in the path. */
+  readonly isVirtualHosted?: boolean;
 }
 
 /** Where an object is and what it must be. Plain JSON. */
@@ -107,6 +110,8 @@ export interface RepositoryWriter {
   /** Keeps JSON about a chain that has no seal yet, so that a full backup can go on after a break. Its first seal ends that. */
   saveProgress(chain: string, progress: unknown): Promise<void>;
   loadProgress(): Promise<{ readonly chain: string; readonly progress: unknown } | null>;
+  /** Deletes what attempts at a full backup have stored, except the objects with which one is to go on. */
+  removeUnsealed(kept: readonly ObjectRef[]): Promise<void>;
   /** Deletes the chains that the rule does not keep, and abandoned ones. Gives their names. */
   prune(rule: RetentionRule): Promise<string[]>;
   close(): Promise<void>;

@@ -5,7 +5,7 @@ import { damaged } from './envelope.ts';
 import { chainName, type Files, sealName } from './files.ts';
 import { keptChains } from './retention.ts';
 import { inBatches } from './target.ts';
-import type { NewSeal, RepositoryWriter, RetentionRule, Seal } from './types.ts';
+import type { NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal } from './types.ts';
 import { nullIfDamaged, WriterLease } from './writer-lease.ts';
 
 const PROGRESS = 'progress';
@@ -89,6 +89,16 @@ export class Writer implements RepositoryWriter {
     const saved = await this.#files.getJson<Progress>(PROGRESS).catch(nullIfDamaged);
     if (saved?.clusterId !== this.#clusterId) return null;
     return (await this.#files.seals(`seals/${saved.chain}`)).length === 0 ? saved : null;
+  }
+
+  async removeUnsealed(kept: readonly ObjectRef[]): Promise<void> {
+    const { target } = this.#files;
+    const objects = [...(await target.list('data')).keys()];
+    const sealed = new Set((await this.#files.seals()).map(({ chain }) => chain));
+    const needed = new Set(kept.map(({ name }) => name));
+    await this.#lease.check();
+    const doomed = objects.filter((name) => isOfOtherChain(name, sealed) && !needed.has(name));
+    await inBatches(doomed, (name) => target.remove(name));
   }
 
   async prune(rule: RetentionRule): Promise<string[]> {

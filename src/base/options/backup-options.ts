@@ -1,11 +1,19 @@
 /** What `folkmoot backup` and `restore` are to do. */
 import type { OptionSpec } from './option-spec.ts';
 
-const BACKUP = { group: 'Command', commands: ['backup'], reloadable: false } as const;
+const BACKUP = { group: 'Command', commands: ['backup', 'start'], reloadable: false } as const;
 const RESTORE = { group: 'Command', commands: ['restore'], reloadable: false, flagOnly: true } as const;
 const TEXT = { type: 'string', default: undefined } as const;
 
 export const BACKUP_OPTIONS = {
+  'backup-to': {
+    ...BACKUP,
+    ...TEXT,
+    commands: ['start'],
+    placeholder: 'TARGET',
+    description:
+      'Back the cluster up continuously to this bucket or shared folder. Give it to all nodes: one at a time does it.',
+  },
   'seal-every-ms': {
     ...BACKUP,
     type: 'integer',
@@ -51,6 +59,7 @@ export const BACKUP_OPTIONS = {
   },
   restore: {
     ...BACKUP,
+    commands: ['backup'],
     flagOnly: true,
     type: 'boolean',
     default: false,

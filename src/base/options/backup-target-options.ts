@@ -5,7 +5,7 @@ const TEXT = {
   group: 'Command',
   type: 'string',
   default: undefined,
-  commands: ['backup', 'restore'],
+  commands: ['backup', 'restore', 'start'],
   reloadable: false,
 } as const;
 
@@ -17,6 +17,18 @@ export const TARGET_OPTIONS = {
     ...TEXT,
     placeholder: 'SECRET',
     description: 'Its secret. Flags are visible to other users: prefer FOLKMOOT_S3_SECRET_KEY.',
+  },
+  's3-session-token': {
+    ...TEXT,
+    placeholder: 'TOKEN',
+    description: 'With temporary keys. Prefer FOLKMOOT_S3_SESSION_TOKEN.',
+  },
+  's3-virtual-hosted': {
+    ...TEXT,
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: 'Address the bucket as BUCKET.HOST instead of HOST/BUCKET.',
   },
   passphrase: {
     ...TEXT,

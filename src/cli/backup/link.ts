@@ -16,6 +16,9 @@ export function stopSignal(): AbortSignal {
   void first.then(() =>
     controller.abort(new FolkmootError('OUTCOME_UNKNOWN', 'interrupted before the end', 'Run it again to resume.')),
   );
+  // The node that has started this command is gone.
+  process.once('disconnect', () => process.exit(ExitCode.failed));
+  process.channel?.unref();
   void second.then(() => process.exit(ExitCode.failed));
   return controller.signal;
 }

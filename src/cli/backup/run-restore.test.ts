@@ -11,3 +11,7 @@ test.each(['', '5', '2026-03-01', '2026-03-01T14:30', '2026-02-30T14:30Z', '2026
     expect(() => parseTime(text)).toThrow('no time with a zone');
   },
 );
+
+test('a time is taken as PostgreSQL prints it', () => {
+  expect(parseTime('2026-03-01 14:05:03.978033+02')).toBe(Date.parse('2026-03-01T12:05:03.978Z'));
+});

@@ -7,7 +7,16 @@ import { findPassword } from '../password.ts';
 export async function repositoryOptionsOf(target: string, options: OptionValues): Promise<RepositoryOptions> {
   const { 's3-endpoint': endpoint, 's3-access-key': accessKey, 's3-secret-key': secretKey } = options;
   const s3 =
-    endpoint && accessKey && secretKey ? { endpoint, region: options['s3-region'], accessKey, secretKey } : undefined;
+    endpoint && accessKey && secretKey
+      ? {
+          endpoint,
+          region: options['s3-region'],
+          accessKey,
+          secretKey,
+          sessionToken: options['s3-session-token'],
+          isVirtualHosted: options['s3-virtual-hosted'],
+        }
+      : undefined;
   return { target, s3, passphrase: await passphraseOf(options) };
 }
 

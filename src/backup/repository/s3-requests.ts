@@ -1,0 +1,114 @@
+/** Signed requests to one bucket, repeated while the server is busy or silent. Redirects are not followed. */
+import { createHash } from 'node:crypto';
+import { request as plainRequest } from 'node:http';
+import { request as secureRequest } from 'node:https';
+import { buffer } from 'node:stream/consumers';
+import { AwsV4Signer } from 'aws4fetch';
+import { FolkmootError } from '../../base/errors.ts';
+import { retry } from '../../base/retry.ts';
+import type { S3Options } from './types.ts';
+
+/** About three minutes in all. */
+const PAUSES_MS = [100, 400, 1_000, 2_000, 4_000, 8_000, ...Array.from({ length: 11 }, () => 15_000)];
+/** A server that has never answered is more likely misspelt than away. */
+const ATTEMPTS_AT_FIRST_CONTACT = 4;
+/** Without a byte in either direction. It doubles with each timeout of a request, so that a slow server gets its time. */
+const IDLE_MS = { first: 3_000, max: 120_000 };
+/** More for each byte of a request: the system takes megabytes at once, and the server has to store them. */
+const IDLE_MS_PER_BYTE = 1 / 1_000;
+
+export interface S3Request {
+  readonly method: 'GET' | 'PUT' | 'DELETE';
+  /** Empty for the bucket itself. */
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Buffer;
+}
+
+export class S3Requests {
+  readonly #location: string;
+  readonly #options: S3Options;
+  readonly #origin: string;
+  readonly #bucketUrl: string;
+  #hasAnswered = false;
+
+  constructor(location: string, bucket: string, options: S3Options) {
+    const { protocol, host, origin } = new URL(options.endpoint);
+    this.#location = location;
+    this.#options = options;
+    this.#origin = options.isVirtualHosted ? `${protocol}//${bucket}.${host}` : origin;
+    this.#bucketUrl = options.isVirtualHosted ? this.#origin : `${origin}/${bucket}`;
+    if (URL.canParse(this.#bucketUrl)) return;
+    throw new FolkmootError('OPTION_INVALID', `${this.#origin} is no address`, 'Leave --s3-virtual-hosted out.');
+  }
+
+  /** Resolves with the body of the answer; with null when there is no such key. */
+  send(request: S3Request): Promise<Buffer | null> {
+    let idle_ms = IDLE_MS.first + (request.body?.length ?? 0) * IDLE_MS_PER_BYTE;
+    let attempts = 0;
+    const attempt = async (): Promise<Buffer | null> => {
+      const { status, body } = await this.#exchange(request, idle_ms).catch((cause: Error) => {
+        if (cause.name === 'TimeoutError') idle_ms = Math.max(idle_ms, Math.min(2 * idle_ms, IDLE_MS.max));
+        throw this.#explained(0, cause.message);
+      });
+      this.#hasAnswered = true;
+      if (status < 300) return body;
+      const code = /<Code>(\w+)</.exec(body.toString('utf8'))?.[1] ?? '';
+      if (status === 404 && code !== 'NoSuchBucket') return null;
+      throw this.#explained(status, code);
+    };
+    return retry(PAUSES_MS, attempt, (error) => {
+      const isAbsent = ++attempts >= ATTEMPTS_AT_FIRST_CONTACT && !this.#hasAnswered;
+      if (isAbsent || (error as FolkmootError).code !== 'BACKUP_TARGET_UNREACHABLE') throw error;
+    });
+  }
+
+  async #exchange(
+    { method, key, query = {}, body }: S3Request,
+    idle_ms: number,
+  ): Promise<{ status: number; body: Buffer }> {
+    const { region, accessKey: accessKeyId, secretKey: secretAccessKey, sessionToken } = this.#options;
+    const search = Object.entries(query)
+      .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
+      .join('&');
+    const url = `${this.#bucketUrl}/${key.split('/').map(encodeURIComponent).join('/')}${search && `?${search}`}`;
+    const headers = {
+      'x-amz-content-sha256': createHash('sha256')
+        .update(body ?? '')
+        .digest('hex'),
+      // The server rejects what was damaged on the way.
+      ...(body && { 'content-md5': createHash('md5').update(body).digest('base64') }),
+    };
+    const keys = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+    const signed = await new AwsV4Signer({ method, url, headers, region, service: 's3', ...keys }).sign();
+    return await new Promise((resolve, reject) => {
+      const options = { method, headers: Object.fromEntries(signed.headers), timeout: idle_ms };
+      const outgoing = (url.startsWith('https:') ? secureRequest : plainRequest)(url, options, (incoming) => {
+        buffer(incoming).then((bytes) => resolve({ status: incoming.statusCode ?? 0, body: bytes }), reject);
+      });
+      outgoing.on('timeout', () => {
+        reject(Object.assign(new Error(`silent for ${Math.round(idle_ms / 1_000)} s`), { name: 'TimeoutError' }));
+        outgoing.destroy();
+      });
+      outgoing.on('error', reject).end(body);
+    });
+  }
+
+  /** `status`: 0 when there was no answer; `code` then says why. */
+  #explained(status: number, code: string): FolkmootError {
+    const reason = `${this.#origin} ${status === 0 ? `does not answer (${code})` : `answers ${status} ${code}`}`;
+    if (status === 507 || /Quota|StorageFull/.test(code)) {
+      return new FolkmootError(
+        'BACKUP_TARGET_FULL',
+        `${this.#location} is full: ${reason}`,
+        'Make room, or keep fewer backups.',
+      );
+    }
+    const text = `${this.#location} cannot be used: ${reason}`;
+    if ([0, 408, 429].includes(status) || status >= 500 || ['RequestTimeout', 'BadDigest'].includes(code)) {
+      return new FolkmootError('BACKUP_TARGET_UNREACHABLE', text, 'Check the server and --s3-endpoint.');
+    }
+    const cure = status === 404 ? 'Create the bucket first.' : 'Check the keys, their rights, and --s3-region.';
+    return new FolkmootError('BACKUP_TARGET_REFUSED', text, cure);
+  }
+}
