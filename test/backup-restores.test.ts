@@ -181,3 +181,22 @@ test.skipIf(!hasPostgres)(`a backup of a local cluster does not open a protected
   for (const name of ['folkmoot', 'cassandra']) await expect(readAs(name, name)).rejects.toThrow('WRONGPASS');
   expect(await readAs('folkmoot', 'a-real-secret')).toBe('value');
 });
+
+test.skipIf(!hasPostgres)(`a database is restored whose constraint needs its search_path${needsPostgres}`, async () => {
+  const node = await startBackupNode('on');
+  const session = await vi.waitFor(() => sqlSession(node), WAIT);
+  await session.query(`CREATE SCHEMA "my tools"; ALTER DATABASE postgres SET search_path = public, "my tools";
+    SET search_path = public, "my tools";
+    CREATE FUNCTION "my tools".shout(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT upper($1)';
+    CREATE FUNCTION plain(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT shout($1)';
+    CREATE TABLE names (name text CHECK (plain(name) <> '')); INSERT INTO names VALUES ('ada')`);
+  const target = await backUp(node);
+  // The first node that is named is down.
+  const hosts = node.hostFlag.replace('=', `=${node.sql.host}:1,`);
+  expect(await folkmoot('restore', target, '--database=postgres', '--as=copy', hosts)).toMatchObject({
+    code: 0,
+    stderr: '',
+  });
+  const copy = await sqlSession({ ...node, sql: { ...node.sql, database: 'copy' } });
+  expect((await copy.query('SELECT plain(name) FROM names')).rows).toEqual([{ plain: 'ADA' }]);
+});

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ANNOUNCE_OPTIONS } from './options/announce-options.ts';
 import { BACKUP_OPTIONS } from './options/backup-options.ts';
-import { TARGET_OPTIONS, TARGET_OPTIONS } from './options/backup-target-options.ts';
+import { TARGET_OPTIONS } from './options/backup-target-options.ts';
 import { CLUSTER_OPTIONS } from './options/cluster-options.ts';
 import { COMMAND_OPTIONS } from './options/command-options.ts';
 import { LIMIT_OPTIONS } from './options/limit-options.ts';

@@ -8,12 +8,12 @@ import type { OptionValues } from '../base/options.ts';
 import { type CommandContext, ExitCode, type Subcommand } from './command.ts';
 import { findPassword } from './password.ts';
 
-export function adminClient(options: OptionValues): AdminClient {
-  const match = /^(?:\[(?<v6>[^\]]+)\]|(?<host>[^:]+))(?::(?<port>\d+))?$/.exec(options.host);
-  const host = match?.groups?.['v6'] ?? match?.groups?.['host'] ?? options.host;
+export function adminClient(options: OptionValues, address = options.host): AdminClient {
+  const match = /^(?:\[(?<v6>[^\]]+)\]|(?<host>[^:]+))(?::(?<port>\d+))?$/.exec(address);
+  const host = match?.groups?.['v6'] ?? match?.groups?.['host'] ?? address;
   const port = Number(match?.groups?.['port'] ?? options['admin-port']);
   if (port < 1 || port > 65_535) {
-    throw new FolkmootError('OPTION_INVALID', `--host is "${options.host}", whose port cannot exist`, 'Use HOST:PORT.');
+    throw new FolkmootError('OPTION_INVALID', `--host is "${address}", whose port cannot exist`, 'Use HOST:PORT.');
   }
   return clientAt(options, host, port);
 }

@@ -50,7 +50,7 @@ export const COMMAND_OPTIONS = {
     type: 'string',
     default: '127.0.0.1',
     placeholder: 'HOST',
-    description: 'Node to connect to: HOST or HOST:ADMIN-PORT.',
+    description: 'Node to connect to: HOST or HOST:ADMIN-PORT. `backup` and `restore` take several, with commas.',
     commands: CLIENT,
     reloadable: false,
   },

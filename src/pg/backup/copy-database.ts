@@ -1,4 +1,5 @@
 /** Copies one database from a recovered server into the primary. It gets its name only when it is complete. */
+
 import { createHash } from 'node:crypto';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import type { Row } from '../server/local-server.ts';
 import type { RecoveryPlace } from '../server/postgres-server.ts';
 import { runProgram } from '../server/programs.ts';
 import { WireClient } from '../server/wire-client.ts';
+import { OWN_SEARCH_PATH, setSearchPath } from './dump-search-path.ts';
 
 export interface DatabaseCopy extends RecoveryPlace {
   readonly name: string;
@@ -22,6 +24,8 @@ export interface DatabaseCopy extends RecoveryPlace {
 /** Transactions that were only prepared at the seal would keep the database locked. */
 const ROLLBACKS =
   "SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts WHERE database = current_database()";
+
+const RESTORE_FLAGS = ['--create', '--exit-on-error', '--no-subscriptions', '--no-tablespaces'];
 
 export async function copyDatabase({ name, as, source, folders, binaries, user, signal }: DatabaseCopy): Promise<void> {
   // The same at the next attempt, which removes what this one may leave.
@@ -41,17 +45,17 @@ export async function copyDatabase({ name, as, source, folders, binaries, user, 
     await execute(source, name === 'postgres' ? 'template1' : 'postgres', drop, rename);
     await makePrivate(dump, user);
     await run('pg_dump', source, interim, '--format=directory', '--compress=1', '--no-sync', `--file=${dump}`);
-    await execute(folders.socket, 'postgres', drop);
-    await run(
-      'pg_restore',
-      folders.socket,
-      'postgres',
-      '--create',
-      '--exit-on-error',
-      '--no-subscriptions',
-      '--no-tablespaces',
-      dump,
-    );
+    const load = async (): Promise<void> => {
+      await execute(folders.socket, 'postgres', drop);
+      await run('pg_restore', folders.socket, 'postgres', ...RESTORE_FLAGS, dump);
+    };
+    // The empty path comes first: with it no name can mean another object than it did.
+    await load().catch(async (error: Error) => {
+      if (!/(?:function|relation|type|operator) .*does not exist/.test(error.message)) throw error;
+      const [[literal] = []] = await execute(source, interim, OWN_SEARCH_PATH);
+      if (!(await setSearchPath(dump, literal ?? "''"))) throw error;
+      await load();
+    });
     await execute(folders.socket, 'postgres', `ALTER DATABASE ${interim} RENAME TO ${quotedName(as)}`);
   } catch (cause) {
     if (!signal.aborted) await execute(folders.socket, 'postgres', drop).catch(() => undefined);
