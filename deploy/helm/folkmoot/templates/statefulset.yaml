@@ -1,0 +1,139 @@
+{{- $secret := .Values.existingSecret | default .Release.Name }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "folkmoot.selector" . | nindent 4 }}
+spec:
+  serviceName: {{ .Release.Name }}-nodes
+  replicas: {{ .Values.replicas }}
+  # No pod is ready alone. Updates still take one at a time.
+  podManagementPolicy: Parallel
+  # For the pod's PostgreSQL standby, which readiness does not wait for.
+  minReadySeconds: 30
+  selector:
+    matchLabels: {{- include "folkmoot.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "folkmoot.selector" . | nindent 8 }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ . | quote }}
+        {{- end }}
+      {{- end }}
+      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
+      tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
+      {{- if .Values.onePodPerMachine }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "folkmoot.selector" . | nindent 18 }}
+      {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "folkmoot.selector" . | nindent 14 }}
+      containers:
+        - name: folkmoot
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          args:
+            - start
+            - --listen=0.0.0.0
+            - --announce=$(FOLKMOOT_HOST)
+            - --join={{ include "folkmoot.join" . }}
+            - --auto-init
+            - {{ printf "--superuser=%s" .Values.superuser | quote }}
+            - --postgres={{ if .Values.postgres }}on{{ else }}off{{ end }}
+            # Port forwards and sidecars arrive on loopback.
+            - --admin-trust=none
+            {{- if .Values.tlsSecret }}
+            - --tls-dir=/tls
+            {{- end }}
+          env:
+            - name: FOLKMOOT_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Also for commands that are run in the pod.
+            - {name: FOLKMOOT_HOST, value: "$(FOLKMOOT_NAME).{{ include "folkmoot.domain" . }}"}
+            {{- if .Values.tlsSecret }}
+            - {name: FOLKMOOT_CA, value: /tls/ca.crt}
+            {{- end }}
+            - name: FOLKMOOT_SUPERUSER_PASSWORD
+              valueFrom: {secretKeyRef: {name: {{ $secret | quote }}, key: superuser-password}}
+            - name: FOLKMOOT_PEER_SECRET
+              valueFrom: {secretKeyRef: {name: {{ $secret | quote }}, key: peer-secret}}
+            {{- range $name, $value := .Values.options }}
+            - {name: FOLKMOOT_{{ $name | upper | replace "-" "_" }}, value: {{ kindIs "float64" $value | ternary (int64 $value) $value | quote }}}
+            {{- end }}
+          {{- with .Values.environmentSecret }}
+          envFrom:
+            - secretRef: {name: {{ . | quote }}}
+          {{- end }}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: redis-single, containerPort: 6380}
+            - {name: cql, containerPort: 9042}
+            - {name: postgres, containerPort: 5432}
+            - {name: postgres-read, containerPort: 5433}
+            - {name: admin, containerPort: 7070}
+            - {name: peer, containerPort: 7071}
+            - {name: peer-udp, containerPort: 7071, protocol: UDP}
+          startupProbe:
+            failureThreshold: 720
+            {{- include "folkmoot.probe" (dict "root" . "path" "/healthz") | nindent 12 }}
+          # Two minutes: a busy node must not be killed.
+          livenessProbe:
+            failureThreshold: 24
+            {{- include "folkmoot.probe" (dict "root" . "path" "/healthz") | nindent 12 }}
+          readinessProbe:
+            failureThreshold: 2
+            {{- include "folkmoot.probe" (dict "root" . "path" "/readyz/node") | nindent 12 }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+            - {name: shm, mountPath: /dev/shm}
+            {{- if .Values.tlsSecret }}
+            - {name: tls, mountPath: /tls, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - {name: shm, emptyDir: {medium: Memory}}
+        {{- with .Values.tlsSecret }}
+        - name: tls
+          secret:
+            secretName: {{ . | quote }}
+            defaultMode: 0440
+            items:
+              - {key: ca.crt, path: ca.crt}
+              - {key: tls.crt, path: node.crt}
+              - {key: tls.key, path: node.key}
+              - {key: peers.key, path: peers.key}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources: {requests: {storage: {{ .Values.storage.size }}}}

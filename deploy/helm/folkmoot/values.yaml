@@ -1,0 +1,44 @@
+image:
+  # Where you have pushed the image of deploy/Dockerfile. Required.
+  repository: ""
+  # Default: the version of the chart.
+  tag: ""
+  pullSecrets: []
+
+# Before you lower it, run "folkmoot remove" for the last pod.
+replicas: 3
+postgres: true
+
+superuser: admin
+# A Secret with the keys superuser-password and peer-secret. Without it one is made, which outlasts "helm uninstall".
+existingSecret: ""
+# A Secret with ca.crt, tls.crt, tls.key and peers.key. The certificate is for *.NAME-nodes.NAMESPACE.svc and the Service.
+tlsSecret: ""
+
+# Further options of "folkmoot start", such as {backup-to: "s3://backups/shop"}.
+options: {}
+# A Secret whose keys become environment variables, such as FOLKMOOT_S3_SECRET_KEY.
+environmentSecret: ""
+
+storage:
+  size: 20Gi
+  # Default: that of the Kubernetes cluster.
+  className: ""
+
+resources:
+  requests: {cpu: "1", memory: 4Gi}
+  limits: {memory: 4Gi}
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# False lets pods share a machine, for trials.
+onePodPerMachine: true
+nodeSelector: {}
+tolerations: []
+
+networkPolicy:
+  enabled: true
+  # Who beside the nodes may reach the admin port, such as Prometheus: entries of a NetworkPolicy's "from".
+  adminFrom: []

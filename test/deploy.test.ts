@@ -1,0 +1,63 @@
+/** The files of deploy/ as their tools read them. The release tests run them. */
+import { expect, test } from 'vitest';
+import { resolveOptions } from '../src/base/option-values.ts';
+import { VERSION } from '../src/base/package.ts';
+import { ALL_VALUES, CHART, composeEnvironments, DEPLOY, output, UNIT } from './support/deploy.ts';
+import { works } from './support/probes.ts';
+import { needs, run } from './support/programs.ts';
+
+const hasHelm = works('helm', 'version');
+const hasCompose = works('docker-compose', 'version');
+const hasSystemd = works('systemd-analyze', '--version');
+
+test.skipIf(!hasHelm)(
+  `the chart gives options that a node takes, and refuses wrong values${needs(hasHelm, 'helm')}`,
+  async () => {
+    await output('helm', 'lint', '--strict', CHART, ...ALL_VALUES);
+    const text = await output('helm', 'template', 'db', CHART, '--namespace=shop', ...ALL_VALUES);
+    expect(text).toContain(`example.test/folkmoot:${VERSION}`);
+    const flags = Object.fromEntries(
+      [...text.matchAll(/- "?--([\w-]+)(?:=([^"\n]*))?/g)].map(([, name, value]) => [name, value ?? true]),
+    );
+    const environment = Object.fromEntries(
+      [...text.matchAll(/name: (FOLKMOOT_\w+)(?:, value: "(.*)")?/g)].map(([, name, value]) => [name, value ?? 'x']),
+    );
+    const { values, warnings } = resolveOptions('start', { flags, environment });
+    expect(warnings).toEqual([]);
+    expect(values).toMatchObject({
+      join: [0, 1, 2].map((pod) => `db-${pod}.db-nodes.shop.svc`),
+      'auto-init': true,
+      'seal-every-ms': 3_600_000,
+      'backup-to': 's3://backups/shop',
+    });
+    for (const [value, named] of [
+      ['image.repository=', 'repository'],
+      ['replica=3', 'replica'],
+      ['storage.size=20GB', 'size'],
+    ]) {
+      const refusal = await run('helm', ['template', 'db', CHART, ...ALL_VALUES, `--set=${value}`]);
+      expect(refusal).toMatchObject({ code: 1, stdout: '', stderr: expect.stringContaining(String(named)) });
+    }
+  },
+);
+
+test.skipIf(!hasCompose)(
+  `the Compose file describes three members, and names a missing secret${needs(hasCompose, 'docker-compose')}`,
+  async () => {
+    const nodes = (await composeEnvironments()).map((environment) =>
+      resolveOptions('start', { flags: {}, environment }),
+    );
+    for (const { values, warnings } of nodes) {
+      expect([values.join, values['auto-init'], warnings]).toEqual([nodes.map((node) => node.values.listen), true, []]);
+    }
+    const { stderr } = await run('docker-compose', [`--file=${DEPLOY}/compose.yaml`, '--env-file=/dev/null', 'config']);
+    expect(stderr).toMatch(/FOLKMOOT_\w+ is missing a value: set it to/);
+  },
+);
+
+test.skipIf(!hasSystemd)(`systemd knows every line of the unit${needs(hasSystemd, 'systemd-analyze')}`, async () => {
+  expect(await run('systemd-analyze', ['verify', '--recursive-errors=no', UNIT])).toMatchObject({
+    code: 0,
+    stderr: '',
+  });
+});

@@ -1,0 +1,38 @@
+/** The files of deploy/, and the tools that read them. */
+import { fileURLToPath } from 'node:url';
+import { expect } from 'vitest';
+import { run } from './programs.ts';
+
+export const DEPLOY = fileURLToPath(new URL('../../deploy', import.meta.url));
+export const CHART = `${DEPLOY}/helm/folkmoot`;
+export const UNIT = `${DEPLOY}/systemd/folkmoot.service`;
+export const PASSWORD = 'only-for-this-test';
+
+/** Values that reach the branches of the chart which its defaults do not. */
+export const ALL_VALUES = [
+  '--set=image.repository=example.test/folkmoot,image.pullSecrets={registry},replicas=5,postgres=false',
+  '--set=existingSecret=mine,tlsSecret=tls,environmentSecret=keys,storage.className=fast,onePodPerMachine=false',
+  '--set-json=options={"backup-to":"s3://backups/shop","seal-every-ms":3600000},networkPolicy.adminFrom=[{"namespaceSelector":{}}]',
+];
+
+/** What a program prints; it has to succeed. */
+export async function output(program: string, ...args: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await run(program, args);
+  expect(code, `${program} ${args.join(' ')}\n${stdout.slice(-2_000)}\n${stderr.slice(-2_000)}`).toBe(0);
+  return stdout;
+}
+
+/** The environment of each service of the Compose file, as Compose reads it. */
+export async function composeEnvironments(): Promise<Record<string, string>[]> {
+  const secrets = [`FOLKMOOT_SUPERUSER_PASSWORD=${PASSWORD}`, `FOLKMOOT_PEER_SECRET=${'s'.repeat(32)}`];
+  const text = await output(
+    'env',
+    ...secrets,
+    'docker-compose',
+    `--file=${DEPLOY}/compose.yaml`,
+    'config',
+    '--format=json',
+  );
+  const { services } = JSON.parse(text) as { services: Record<string, { environment: Record<string, string> }> };
+  return Object.values(services).map(({ environment }) => environment);
+}
