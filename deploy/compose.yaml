@@ -18,10 +18,16 @@ x-node: &node
   shm_size: 256mb
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  ulimits: {nofile: 65536}
+  ulimits: { nofile: 65536 }
   stop_grace_period: 60s
   healthcheck:
-    test: [CMD, node, -e, "fetch('http://' + process.env.FOLKMOOT_LISTEN + ':7070/readyz').then((r) => process.exit(r.ok ? 0 : 1))"]
+    test:
+      [
+        CMD,
+        node,
+        -e,
+        "fetch('http://' + process.env.FOLKMOOT_LISTEN + ':7070/readyz').then((r) => process.exit(r.ok ? 0 : 1))",
+      ]
     interval: 5s
     timeout: 5s
     start_period: 10m
@@ -30,19 +36,19 @@ services:
   db-1:
     <<: *node
     hostname: db-1
-    environment: {<<: *environment, FOLKMOOT_LISTEN: db-1, FOLKMOOT_HOST: db-1}
+    environment: { <<: *environment, FOLKMOOT_LISTEN: db-1, FOLKMOOT_HOST: db-1 }
     volumes: ["db-1:/data"]
     ports: ["127.0.0.1:16380:6380", "127.0.0.1:15432:5432"]
   db-2:
     <<: *node
     hostname: db-2
-    environment: {<<: *environment, FOLKMOOT_LISTEN: db-2, FOLKMOOT_HOST: db-2}
+    environment: { <<: *environment, FOLKMOOT_LISTEN: db-2, FOLKMOOT_HOST: db-2 }
     volumes: ["db-2:/data"]
     ports: ["127.0.0.1:26380:6380", "127.0.0.1:25432:5432"]
   db-3:
     <<: *node
     hostname: db-3
-    environment: {<<: *environment, FOLKMOOT_LISTEN: db-3, FOLKMOOT_HOST: db-3}
+    environment: { <<: *environment, FOLKMOOT_LISTEN: db-3, FOLKMOOT_HOST: db-3 }
     volumes: ["db-3:/data"]
     ports: ["127.0.0.1:36380:6380", "127.0.0.1:35432:5432"]
 

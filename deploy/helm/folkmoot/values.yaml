@@ -26,8 +26,8 @@ storage:
   className: ""
 
 resources:
-  requests: {cpu: "1", memory: 4Gi}
-  limits: {memory: 4Gi}
+  requests: { cpu: "1", memory: 4Gi }
+  limits: { memory: 4Gi }
 
 service:
   type: ClusterIP

@@ -42,6 +42,7 @@ export type FindingCode =
   | 'under-replicated'
   | 'replica-lag'
   | 'no-redundancy'
+  | 'misplaced-replicas'
   | 'zone-majority'
   | 'disk-full'
   | 'disk-low'

@@ -56,6 +56,7 @@ test.each<[string, Checkup]>([
   ['warning replica-lag', checkup({ tablets: [{ ...TABLET, lag: 50_000 }] })],
   ['warning no-redundancy', checkup({ replicationFactor: 1 })],
   ['advice no-redundancy', checkup({ nodes: nodesIn('a', 'b') })],
+  ['warning misplaced-replicas', checkup({ misplaced: [2] })],
   ['warning zone-majority', checkup({ nodes: nodesIn('a', 'a', 'b') })],
   [
     'error catalog-behind',

@@ -59,7 +59,7 @@ export function* tabletFindings({ status: { nodes, tablets, underReplicated } }:
 }
 
 export function* placementFindings({
-  status: { nodes, tablets, replicationFactor = SURVIVING },
+  status: { nodes, tablets, replicationFactor = SURVIVING, misplaced = [] },
 }: Checkup): Iterable<Finding> {
   if (nodes.length < SURVIVING || replicationFactor < SURVIVING) {
     const hasNodes = nodes.length >= SURVIVING;
@@ -71,6 +71,16 @@ export function* placementFindings({
         : `the cluster has fewer than ${SURVIVING} nodes`,
       effect: 'It does not survive the loss of a node.',
       cure: hasNodes ? `Run "folkmoot replication-factor ${SURVIVING}".` : 'Start more nodes with --join.',
+    };
+    return;
+  }
+  if (misplaced.length > 0) {
+    yield {
+      code: 'misplaced-replicas',
+      severity: 'warning',
+      problem: `${count(misplaced.length)} of ${count(tablets.length)} tablets have replicas that share a zone or a machine, and need not`,
+      effect: 'One failure takes several of their replicas.',
+      cure: 'Balancing moves them once all nodes are alive and none is drained; "folkmoot tablets" shows where they are.',
     };
     return;
   }
