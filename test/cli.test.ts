@@ -7,10 +7,9 @@ import { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../src/admin/cluster-status.ts';
 import type { NodePorts } from '../src/cluster/view.ts';
-import { hasPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { folkmoot, isAlive, killCommands, portFlags, RunningCommand, until } from './support/command.ts';
 import { freePorts } from './support/ports.ts';
-import { hasPrlimit } from './support/probes.ts';
+import { hasPrlimit, nodesFindPostgres } from './support/probes.ts';
 import { needs } from './support/programs.ts';
 
 let folder = '';
@@ -61,7 +60,7 @@ describe('folkmoot up', () => {
     await first.printed(/^users folkmoot, cassandra, postgres: the password is the name/m);
     expect(first.stdout).toContain(`127.0.0.3:${ports.redis}`);
 
-    const open = hasPostgres ? ports : { ...ports, postgres: 0, postgresRead: 0 };
+    const open = nodesFindPostgres ? ports : { ...ports, postgres: 0, postgresRead: 0 };
     const seen = await status();
     expect(seen.clusterId).not.toBe('');
     expect(seen.nodes.map(({ host, alive, ports: own }) => ({ host, alive, own }))).toEqual(

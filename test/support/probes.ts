@@ -96,6 +96,9 @@ export const PACKAGED_POSTGRES = [
   },
 ] as const;
 
+/** Whether `--postgres=auto` opens that door. */
+export const nodesFindPostgres = found !== null || PACKAGED_POSTGRES[0].programs !== null;
+
 // Languages and their drivers
 
 /** Debian's first: a Python of a version manager seldom has Debian's packages. */
