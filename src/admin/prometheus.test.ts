@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { AssertionError } from '../base/assert.ts';
-import { Histogram, LATENCY_BOUNDS_S, silentMetrics } from '../base/metrics.ts';
+import { Histogram } from '../base/metrics.ts';
 import { PrometheusMetrics } from './prometheus.ts';
 
 const linesOf = async (metrics: PrometheusMetrics, name: string): Promise<string[]> =>
@@ -77,5 +77,4 @@ test('a histogram counts every value once, the bound itself below it', () => {
   expect([...histogram.counts]).toEqual([2, 2, 1]);
   expect(histogram.count).toBe(5);
   expect(() => new Histogram([2, 1])).toThrow(AssertionError);
-  expect(silentMetrics.histogram('x', 'X.', LATENCY_BOUNDS_S)).toBeInstanceOf(Histogram);
 });

@@ -60,12 +60,3 @@ export class Histogram {
     this.count += 1;
   }
 }
-
-/** For tests and tools that nobody scrapes. */
-export const silentMetrics: Metrics = {
-  counter: () => undefined,
-  counters: () => undefined,
-  gauge: () => undefined,
-  gauges: () => undefined,
-  histogram: (_name, _help, bounds) => new Histogram(bounds),
-};

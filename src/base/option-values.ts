@@ -7,9 +7,6 @@ import type { CommandName, OptionSpec } from './options/option-spec.ts';
 import { defaultOf, environmentName, type OptionName, type OptionValues, optionList, optionsOf } from './options.ts';
 import { portList } from './ports.ts';
 
-/** A value as it came in: a flag without a value is `true`; a flag given several times is an array. */
-export type RawValue = string | boolean | number | readonly string[];
-
 export interface OptionSources {
   /** By option name. */
   readonly flags: Readonly<Record<string, unknown>>;

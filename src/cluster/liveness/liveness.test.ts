@@ -13,7 +13,7 @@ import {
   newDatagram,
 } from './datagram.ts';
 import type { LivenessChange, LivenessOptions } from './liveness.ts';
-import { LocalLiveness } from './local.ts';
+import { LocalLiveness } from './local.test-support.ts';
 
 const CLUSTER = 'c0ffee00'.repeat(4);
 const PORT = 7071;

@@ -5,7 +5,7 @@
  *   main thread                          worker thread
  *   Liveness (LivenessMain: reads) <──── LivenessMemory ────> LivenessCore (all rules) <── LivenessEngine ──> UDP
  *
- * `WorkerLiveness` (src/node) runs the engine in a worker thread, `LocalLiveness` in the caller's thread on a simulated
+ * `WorkerLiveness` (src/node) runs the engine in a worker thread, the simulator and the tests on a simulated
  * clock and network.
  */
 import type { NodeId } from '../view.ts';

@@ -1,6 +1,6 @@
 /**
  * The main thread's side of liveness: answers from the shared memory, and says how the main loop is doing. The engine is
- * reached through the subclass: `WorkerLiveness` (src/node) or `LocalLiveness`.
+ * reached through the subclass: `WorkerLiveness` (src/node) or a simulated one.
  */
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';

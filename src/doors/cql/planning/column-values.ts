@@ -1,7 +1,6 @@
 /** Values at execution: what a statement does with null, with unset, and with what cannot be. */
 import { invalidRequest } from '../errors.ts';
 import type { Column } from '../schema/model.ts';
-import type { Cell } from '../types/composite.ts';
 import { type Evaluable, type Evaluation, UNSET } from '../types/value.ts';
 
 /** The value of a column of the primary key, which always has one. */
@@ -34,15 +33,6 @@ export function listValue(name: string, value: Evaluable, at: Evaluation): Buffe
   if (cell === UNSET) throw invalidRequest(`Invalid unset value for column ${name}`);
   if (cell === null) throw invalidRequest(`Invalid null value for column ${name}`);
   return cell;
-}
-
-/** The values that IN names: of a list of terms, or of one marker for all. */
-export function cellsOf(values: readonly Evaluable[], at: Evaluation): Cell[] {
-  return values.map((value) => {
-    const cell = value.evaluate(at);
-    if (cell === UNSET) throw invalidRequest('Invalid unset value in an IN restriction');
-    return cell;
-  });
 }
 
 const TTL_MAX_S = 630_720_000;

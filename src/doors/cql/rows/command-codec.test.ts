@@ -6,14 +6,7 @@ import { CodecError } from './byte-codec.ts';
 import { decodeCommand, encodeCommand } from './command-codec.ts';
 import type { Predicate, RowCommand, RowRead, RowWrite } from './commands.ts';
 import { Projection } from './projection.ts';
-import {
-  decodePage,
-  decodePosition,
-  decodeWriteResult,
-  encodePage,
-  encodePosition,
-  encodeWriteResult,
-} from './result-codec.ts';
+import { decodePage, decodeWriteResult, encodePage, encodeWriteResult } from './result-codec.ts';
 import { fieldKey, TestTable, toWire } from './rows.test-support.ts';
 import { rowSlice, slicesWithin } from './slices.ts';
 import { TestTablet } from './test-tablet.test-support.ts';
@@ -179,7 +172,6 @@ describe('results', () => {
     ]) {
       expect(decodeWriteResult(encodeWriteResult(result))).toEqual(result);
     }
-    expect(decodePosition(encodePosition(last))).toEqual(last);
   });
 
   it('that are cut off are refused', () => {

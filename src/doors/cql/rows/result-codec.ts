@@ -39,20 +39,6 @@ export function decodeWriteResult(bytes: Buffer): WriteResult {
   return result;
 }
 
-/** For a client's paging state. */
-export function encodePosition(position: Position): Buffer {
-  writer.begin();
-  putPosition(position);
-  return writer.take();
-}
-
-export function decodePosition(bytes: Buffer): Position {
-  const reader = new CommandReader(bytes);
-  const position = takePosition(reader);
-  reader.end();
-  return position;
-}
-
 function open(bytes: Buffer): CommandReader {
   const reader = new CommandReader(bytes);
   if (reader.u8() !== VERSION) throw new CodecError('a result of another version');

@@ -96,34 +96,6 @@ export function errorOfRefusal(refusal: CatalogRefusal): CqlError {
   return new CqlError(code, refusal.message, detail);
 }
 
-export function isDdl(statement: Statement): boolean {
-  return DDL.has(statement.kind);
-}
-
-const DDL: ReadonlySet<Statement['kind']> = new Set([
-  'createKeyspace',
-  'alterKeyspace',
-  'dropKeyspace',
-  'createTable',
-  'alterTable',
-  'dropTable',
-  'truncate',
-  'createType',
-  'alterType',
-  'dropType',
-  'createIndex',
-  'dropIndex',
-  'createView',
-  'alterView',
-  'dropView',
-  'createFunction',
-  'createAggregate',
-  'dropFunction',
-  'dropAggregate',
-  'createTrigger',
-  'dropTrigger',
-]);
-
 function evaluate(statement: Statement, context: DdlContext): DdlReply {
   switch (statement.kind) {
     case 'createKeyspace':

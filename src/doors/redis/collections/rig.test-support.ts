@@ -45,9 +45,4 @@ export class CollectionRig implements CollectionContext {
     this.#transaction.scan('', '\xff', false, (key) => keys.push(key) > 0);
     return keys;
   }
-
-  /** Keys of the tablet that are elements. */
-  elementCount(): number {
-    return this.keys().filter((key) => key.charCodeAt(3) === 0 && key[6] === 'e').length;
-  }
 }

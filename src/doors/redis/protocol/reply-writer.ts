@@ -242,15 +242,6 @@ export class ReplyWriter implements ReplyHolder {
     this.#append(bytes);
   }
 
-  /** Appends the reply that a holder carries. */
-  appendHolder(holder: ReplyHolder): void {
-    this.#composite = true;
-    if (holder.replyForm === ReplyForm.bytes) this.#append(holder.replyBuffer);
-    else if (holder.replyForm === ReplyForm.bulk)
-      this.#bulkBytes(holder.replyBuffer, holder.replyStart, holder.replyEnd);
-    else this.#text(`:${holder.replyStart}\r\n`);
-  }
-
   /** Forgets what was written since `mark`, for an error in the middle of a larger reply. */
   mark(): number {
     return this.#length;

@@ -10,7 +10,7 @@
  */
 import { assert } from '../../../base/assert.ts';
 import type { Operation } from '../history.ts';
-import { showList, showValue, type Value } from '../models/values.ts';
+import { showList, type Value } from '../models/values.ts';
 
 export const TRANSACTIONS = 'transactions';
 
@@ -84,16 +84,6 @@ export function isBeginning(a: readonly Value[], b: readonly Value[]): boolean {
 
 function isSame(a: readonly Value[], b: readonly Value[]): boolean {
   return a.length === b.length && isBeginning(a, b);
-}
-
-/** `append x 1, read y → [2]` */
-export function describeTransaction({ input, output }: TransactionOperation): string {
-  const steps = input.map((step, index) => {
-    if (step[0] === 'append') return `append ${step[1]} ${showValue(step[2])}`;
-    const seen = output?.[index];
-    return seen === undefined || seen === null ? `read ${step[1]}` : `read ${step[1]} → ${showList(seen)}`;
-  });
-  return steps.join(', ');
 }
 
 /** The last value that the transaction appended to the list; it must have appended one. */

@@ -66,10 +66,6 @@ export class Where {
     return this.#rules.partition.some(({ operator }) => operator === 'in');
   }
 
-  get hasTokens(): boolean {
-    return this.#rules.tokens.length > 0;
-  }
-
   get isWholePartition(): boolean {
     return this.#rules.clustering.length === 0;
   }

@@ -73,5 +73,3 @@ export const LuaType = {
 /** Places that are no places of the stack. */
 export const REGISTRY_INDEX = -10_000;
 export const GLOBALS_INDEX = -10_002;
-export const GC_COLLECT = 2;
-export const GC_STEP = 5;

@@ -20,7 +20,7 @@ import {
   type WasmModule,
   WasmModuleOf,
 } from '../../../common/wasm/web-assembly.ts';
-import { GLOBALS_INDEX, type LuaExports, type LuaFunction, LuaType, REGISTRY_INDEX } from './exports.ts';
+import { GLOBALS_INDEX, type LuaExports, type LuaFunction, REGISTRY_INDEX } from './exports.ts';
 
 const PAGE_BYTES = 65_536;
 /** What scripts may hold at a time, the engine's own memory included. */
@@ -186,14 +186,6 @@ export class LuaMachine {
     lua.lua_settop(state, -2);
   }
 
-  /** Sets a global while the machine is being made. */
-  setGlobal(name: string, push: () => void): void {
-    const { lua, state } = this;
-    this.pushText(state, name);
-    push();
-    lua.lua_rawset(state, GLOBALS_INDEX);
-  }
-
   /** A table of functions and of constants on the stack. */
   pushLibrary(library: Readonly<Record<string, LuaFunction | number | string>>): void {
     const { lua, state } = this;
@@ -298,9 +290,5 @@ export class LuaMachine {
 
   pushKept(reference: number): void {
     this.lua.lua_rawgeti(this.state, REGISTRY_INDEX, reference);
-  }
-
-  isTable(state: number, index: number): boolean {
-    return this.lua.lua_type(state, index) === LuaType.table;
   }
 }

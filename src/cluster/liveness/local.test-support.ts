@@ -1,4 +1,4 @@
-/** Liveness whose engine runs in the caller's thread: for the simulator and for tests. */
+/** Liveness whose engine runs in the caller's thread: for tests. */
 import type { Clock } from '../../base/clock.ts';
 import { LivenessEngine } from './engine.ts';
 import type { DatagramNetwork, LivenessOptions } from './liveness.ts';
