@@ -36,7 +36,7 @@ test.each(['redis', 'cql', 'postgres'])(
     const path = `${DOCS}/getting-started/${door}.md`;
     const read = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8');
     const listing = /(<!-- (examples\/\S+) -->\n```\w+\n).*?```/gs;
-    expect(read(path).match(listing)).toHaveLength(4);
+    expect(read(path).match(listing)).toHaveLength(2);
     const text = read(path).replace(listing, (_all, head, file) => `${head}${read(`${DOCS}/../${file}`)}\`\`\``);
     await expect(text).toMatchFileSnapshot(path);
   },
