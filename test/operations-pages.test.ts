@@ -1,5 +1,5 @@
 /**
- * An operator follows the pages on running a cluster, security and backup from top to bottom. The shell listings are run as they stand
+ * An operator follows the pages on running a cluster, security, monitoring and backup from top to bottom. The shell listings are run as they stand
  * there; this file adds what the pages say in prose, and looks at the results.
  */
 import { chmod, cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -24,6 +24,7 @@ const canRun =
 const cluster = new Page('docs/operations/cluster.md');
 const security = new Page('docs/operations/security.md');
 const backup = new Page('docs/operations/backup.md');
+const monitoring = new Page('docs/operations/monitoring.md');
 const nodes = new Map<number, RunningCommand>();
 let folder: string;
 let ports: NodePorts;
@@ -130,6 +131,12 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
     expect(await shell.run(security.next('The admin port'))).toContain('"app"');
   });
 
+  test('finds no error in the cluster', async () => {
+    // Exit code 3 is for warnings, which a test machine earns.
+    const listing = `${monitoring.next('What is wrong now').trim()} || [ $? = 3 ]`;
+    await vi.waitFor(async () => expect(await shell.run(listing)).not.toContain('ERROR'), WAIT);
+  });
+
   test('backs up', async () => {
     await redis('SET cart:1 full');
     const following = shell.start(backup.next('Back up'));
@@ -187,6 +194,6 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
   });
 
   test('has no other shell listings', () => {
-    expect([cluster, security, backup].flatMap((page) => page.rest)).toEqual([]);
+    expect([cluster, security, backup, monitoring].flatMap((page) => page.rest)).toEqual([]);
   });
 });

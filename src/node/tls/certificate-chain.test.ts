@@ -1,16 +1,17 @@
 /** Certificates as a company's authority issues them, made by openssl. */
-import { execFileSync, spawnSync } from 'node:child_process';
+
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { hasOpenssl } from '../../../test/support/probes.ts';
+import { needs } from '../../../test/support/programs.ts';
 import { silentLogger } from '../../base/log.ts';
 import { CertificateFiles, readCertificates } from './certificate-files.ts';
 import { TlsNetwork } from './peer-network.ts';
 
-const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
-
-describe.skipIf(!hasOpenssl)(`a company's certificates${hasOpenssl ? '' : ' (skipped: needs openssl)'}`, () => {
+describe.skipIf(!hasOpenssl())(`a company's certificates${needs(hasOpenssl(), 'openssl')}`, () => {
   const root = mkdtempSync(join(tmpdir(), 'folkmoot-chain-'));
   afterAll(() => rmSync(root, { recursive: true }));
 
