@@ -83,7 +83,7 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
     const section = 'Set up three machines';
     await shell.run(cluster.next(section));
     config = JSON.parse(cluster.next(section));
-    unit = cluster.next(section);
+    unit = await readFile(new URL('../deploy/systemd/folkmoot.service', import.meta.url), 'utf8');
     const started = await Promise.all([1, 2, 3].map((machine) => startMachine(machine)));
     await Promise.all(started.map((node) => node.printed(/waiting/)));
     expect(await shell.run(cluster.next(section))).toContain('db-1');
