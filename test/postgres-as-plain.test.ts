@@ -145,6 +145,7 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
   test('a listener that may have missed something is ended', async () => {
     const { ask, heard } = await open();
     await ask('LISTEN news');
+    await door.quiesce(20_000);
     servers.set('serving', { epoch: servers.view().epoch + 1 });
     await expect.poll(() => heard[0], { timeout: 20_000 }).toBe('end 57P01');
   });
@@ -178,6 +179,8 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
   });
 
   test('the workers of pg_dump read one standby', async () => {
+    // Otherwise only the standby that was asked first is known to have caught up.
+    for (const node of [2, 3]) servers.replayed.set(node, 2n ** 60n);
     const folder = mkdtempSync(join(tmpdir(), 'folkmoot-dump-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const place = ['-h', '127.0.0.1', '-p', String(door.readPort), '-U', 'postgres', 'postgres'];
