@@ -142,6 +142,52 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
       expect((await client.query('SELECT current_user AS name')).rows).toEqual([{ name: 'low' }]);
   });
 
+  test('a role that a pinned session took unseen moves with it', async () => {
+    await (await open()).client.query('GRANT low TO app');
+    const { client } = await open({ host: '127.0.0.1', port: door.port, user: 'app', database: 'template1' });
+    await client.query("PREPARE step_down AS SELECT set_config('role', 'low', false)");
+    await client.query('EXECUTE step_down');
+    await client.query('DEALLOCATE step_down');
+    await expect.poll(() => door.poolRows().some((row) => row.clientsPinned > 0), { timeout: 20_000 }).toBe(false);
+    await door.quiesce(20_000);
+    servers.set('serving', { epoch: servers.view().epoch + 1 });
+    expect((await client.query('SELECT current_user AS name')).rows).toEqual([{ name: 'low' }]);
+  });
+
+  test('from its first notification on, a listener gets each one once', async () => {
+    const sender = await open({ host: primary.folder, database: 'postgres' });
+    await sender.client.query('SET synchronous_commit = off');
+    let isSending = true;
+    const sending = (async () => {
+      for (let count = 1; isSending; count += 1) await sender.client.query(`NOTIFY counted, '${count}'`);
+    })();
+    try {
+      for (let round = 0; round < 3; round += 1) {
+        const { client, heard } = await open();
+        for (const sql of ['LISTEN counted; COMMIT; SELECT pg_sleep(0.05)', 'UNLISTEN *; LISTEN counted']) {
+          await client.query(sql);
+          const enough = heard.length + 5;
+          await expect.poll(() => heard.length, { timeout: 20_000 }).toBeGreaterThan(enough);
+        }
+        await client.query('UNLISTEN *');
+        const numbers = heard.filter((text) => text.startsWith('counted')).map((text) => Number(text.slice(8)));
+        expect(numbers.filter((number, at) => at > 0 && number !== (numbers[at - 1] as number) + 1)).toEqual([]);
+      }
+    } finally {
+      isSending = false;
+      await sending;
+    }
+  });
+
+  test('an UNLISTEN that has failed is not taken for the next one', async () => {
+    const { ask, heard } = await open();
+    await ask('LISTEN kept; LISTEN other');
+    for (const sql of ['BEGIN; SAVEPOINT s', 'SELECT 1 / 0; UNLISTEN kept', 'ROLLBACK TO s; UNLISTEN other; COMMIT'])
+      await ask(sql);
+    await ask('NOTIFY other; NOTIFY kept');
+    await expect.poll(() => heard, { timeout: 20_000 }).toEqual(['kept ']);
+  });
+
   test('a listener that may have missed something is ended', async () => {
     const { ask, heard } = await open();
     await ask('LISTEN news');

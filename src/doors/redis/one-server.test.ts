@@ -122,3 +122,27 @@ test('tracking may become OPTIN, prefixes may not overlap, and INFO counts error
   expect((await send(client, 'ZADD z 1 m|GET z|ZSCAN z 0 NOSCORES'))[2]).toEqual(['0', ['m']]);
   expect(await client.line('INFO errorstats')).toContain('errorstat_WRONGTYPE:count=1');
 });
+
+test('FLUSHDB in a transaction or script needs its right, spoils a WATCH, and stays in its database', async () => {
+  const [client, watcher, limited] = [await doors.single(1), await doors.single(2), await doors.single(3)];
+  await send(client, 'SET outside 1|SELECT 5|HSET h f v|ACL SETUSER limited on >secret ~* +@all -flushdb -keys');
+  await send(watcher, 'SELECT 5|WATCH h');
+  await send(limited, 'AUTH limited secret|SELECT 5');
+  expect(JSON.stringify(await send(limited, 'MULTI|FLUSHDB|EXEC'))).toMatch(/NOPERM.*EXECABORT/);
+  for (const call of ["'flushdb'", "'keys', '*'"])
+    expect(JSON.stringify(await limited.call('EVAL', `return redis.call(${call})`, 0))).toMatch(/permission|can't run/);
+  expect(JSON.stringify(await client.call('EVAL_RO', "return redis.call('flushdb')", 0))).toContain('read-only');
+  expect((await send(client, 'MULTI|DBSIZE|FLUSHDB|HSET h g w|HGETALL h|EXEC')).at(-1)).toEqual([
+    1,
+    'OK',
+    1,
+    ['g', 'w'],
+  ]);
+  expect((await send(watcher, 'MULTI|SET h 1|EXEC')).at(-1)).toBeNull();
+  expect((await send(client, 'MULTI|FLUSHDB|EXEC|DBSIZE|SELECT 0|GET outside')).slice(2)).toEqual([
+    ['OK'],
+    0,
+    'OK',
+    '1',
+  ]);
+});

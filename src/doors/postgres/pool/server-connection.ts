@@ -66,8 +66,6 @@ const UNLOCK_ALL = functionCall(2_892);
 const CURRENT_USER = functionCall(745);
 /** In a FunctionCallResponse: behind type, length, and the length of the value. */
 const RESULT_AT = 9;
-/** In a NotificationResponse: behind type, length and process id. */
-const CHANNEL_AT = 9;
 /** The first letter of its tag. */
 const INSERT = 0x49;
 
@@ -103,8 +101,8 @@ export interface Served {
   endOfBurst(): void;
   /** A setting that PostgreSQL reports is another one now; the message has been passed on already where it may be. */
   reported(chunk: Buffer, from: number, to: number, name: string): void;
-  /** Whether a notification that comes here is the session's. */
-  takesNotification(channel: string): boolean;
+  /** A NotificationResponse has come here. */
+  passNotification(bytes: Buffer): void;
   /** `noteTag` is to be called with that of each CommandComplete. */
   readonly followsTags: boolean;
   noteTag(tag: string): void;
@@ -398,9 +396,8 @@ export class ServerConnection {
         else this.#rowsDescribed(session, this.#describing, chunk, start, end);
         return;
       case Server.notification:
-        this.#dropRest = !session.takesNotification(textAt(chunk, start + CHANNEL_AT, end) ?? '');
-        if (!this.#dropRest) session.pass(chunk, start, end);
-        return;
+        session.passNotification(chunk.subarray(start, end));
+        break;
       case Server.commandComplete:
         if (chunk[start + 5] === INSERT) this.mayHaveDrawn = true;
         if (session.followsTags) session.noteTag(textAt(chunk, start + 5, end) ?? '');
@@ -577,8 +574,7 @@ export class ServerConnection {
         } else this.#workEnded();
         return;
       case Server.notification:
-        if (this.#served?.takesNotification(textAt(chunk, start + CHANNEL_AT, end) ?? ''))
-          this.#served.pass(chunk, start, end);
+        if (this.#served !== null) this.#served.passNotification(chunk.subarray(start, end));
         else this.#owner.notified?.(Buffer.from(chunk.subarray(start, end)));
         return;
       default:

@@ -143,3 +143,10 @@ function int32(value: number): Buffer {
   bytes.writeInt32BE(value | 0, 0);
   return bytes;
 }
+
+/** In a NotificationResponse: behind type, length and process id. */
+const CHANNEL_AT = 9;
+
+export function channelOf(notification: Buffer): string {
+  return textAt(notification, CHANNEL_AT, notification.length) ?? '';
+}

@@ -31,7 +31,7 @@ import type { PoolMode } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ClientIdentity, Served, ServerConnection } from '../pool/server-connection.ts';
 import { Status } from '../protocol/codes.ts';
-import { errorResponse, READY_IDLE } from '../protocol/messages.ts';
+import { channelOf, errorResponse, READY_IDLE } from '../protocol/messages.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import { Cancellation } from './cancellation.ts';
 import { ClientInput, type SendingSession } from './client-input.ts';
@@ -312,8 +312,11 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   // --- as `Served`
 
-  takesNotification(channel: string): boolean {
-    return (this.keepsConnection || this.#settling.listens) && !this.channels.has(channel);
+  passNotification(bytes: Buffer): void {
+    const { handover, listens } = this.#settling;
+    const isOwn = (this.keepsConnection || listens) && !this.channels.has(channelOf(bytes));
+    if (handover?.tells(bytes) || isOwn) this.#output.pass(bytes, 0, bytes.length);
+    if (handover !== null && handover.count > NOTIFICATIONS_MAX) this.fail(tooManyNotifications());
   }
 
   get followsTags(): boolean {
@@ -487,7 +490,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   /** A NotificationResponse for a channel that it listens to; it gets it between its transactions, as from PostgreSQL. */
   notify(bytes: Buffer): void {
-    if (this.#state === 'closed') return;
+    if (this.#state === 'closed' || this.#settling.handover?.keeps(bytes)) return;
     // Results wait in PostgreSQL for a client that does not read; notifications pile up here.
     this.#host.memory.noteTraffic(bytes.length);
     const count = this.#output.keepNotification(bytes);

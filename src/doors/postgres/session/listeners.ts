@@ -10,7 +10,7 @@ import { type Failure, notificationsMissed } from '../errors.ts';
 import { ownSession } from '../pool/own-session.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { ServerConnection } from '../pool/server-connection.ts';
-import { textAt } from '../protocol/messages.ts';
+import { channelOf } from '../protocol/messages.ts';
 
 /** The superuser that every PostgreSQL of the cluster has. */
 const USER = 'postgres';
@@ -179,7 +179,6 @@ class DatabaseListener {
   }
 
   #deliver(bytes: Buffer): void {
-    const channel = textAt(bytes, 9, bytes.length) ?? '';
-    for (const session of this.#sessions.get(channel) ?? []) session.notify(bytes);
+    for (const session of this.#sessions.get(channelOf(bytes)) ?? []) session.notify(bytes);
   }
 }

@@ -17,6 +17,7 @@ import { keepsCommitsSafe } from '../sql/analyse.ts';
 import type { PossibleState } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import type { Cancellation } from './cancellation.ts';
+import { ChannelHandover } from './channel-handover.ts';
 import type { ClientOutput } from './client-output.ts';
 import type { ListeningSession } from './listeners.ts';
 import type { SessionContext } from './session-context.ts';
@@ -46,6 +47,8 @@ export interface SettlingSession extends ListeningSession {
 export class Settling {
   /** What the session has set. */
   settings: SessionSettings;
+  /** Null but while channels are handed over. */
+  handover: ChannelHandover | null = null;
   readonly #session: SettlingSession;
   readonly #host: SessionContext;
   readonly #output: ClientOutput;
@@ -134,6 +137,8 @@ export class Settling {
 
   /** A statement has failed. */
   noteError(connection: ServerConnection | null): void {
+    // PostgreSQL passes over the rest of the request, so the next tag may be that of another UNLISTEN.
+    this.#unlistens.sent.length = 0;
     this.#unlistens.run.length = 0;
     if (!this.#discards) return;
     // Whether it was done before the error is not known: what the session has then is asked.
@@ -148,6 +153,8 @@ export class Settling {
     this.#survey(connection, () =>
       this.#askForRest(connection, (hasRest) => {
         done(!hasRest);
+        // What it was pinned for, as a prepared statement, may have set a role or anything else.
+        if (!hasRest) this.#settingsChanged = true;
         if (hasRest) this.#session.settled(connection);
         else this.#settleSettings(connection);
       }),
@@ -185,30 +192,35 @@ export class Settling {
   #transactionEnded(connection: ServerConnection): void {
     if (this.#renews) this.#host.renewConnections();
     this.#renews = false;
-    if (this.followsTags || this.#unlistens.committed.length > 0) this.#unlisten();
-    if (!this.#listens || this.#session.keepsConnection) this.#ended(connection);
-    else if (this.#cancellation.isUnderWay) {
+    if (!this.#listens || this.#session.keepsConnection) {
+      if (this.followsTags || this.#unlistens.committed.length > 0) this.#unlisten([]);
+      this.#ended(connection);
+    } else if (this.#cancellation.isUnderWay) {
       this.#session.beginSettling();
       this.#cancellation.whenArrived(() => this.#handOverChannels(connection));
     } else this.#handOverChannels(connection);
   }
 
-  #unlisten(): void {
+  /** `renewed`: a later LISTEN has named them, so they are heard without a break. */
+  #unlisten(renewed: readonly string[]): void {
+    const session = this.#session;
     const { sent, run, committed } = this.#unlistens;
     sent.length = 0;
-    for (const channel of [...committed.splice(0), ...run.splice(0)])
-      this.#host.listeners.unlisten(this.#session, channel);
+    const named = [...committed.splice(0), ...run.splice(0)];
+    for (const channel of named.includes('*') ? [...session.channels] : named)
+      if (!renewed.includes(channel)) this.#host.listeners.unlisten(session, channel);
   }
 
   /** What the session listens to now is heard for it; until then the client is not told that the transaction has ended. */
   #handOverChannels(connection: ServerConnection): void {
     const session = this.#session;
-    this.#listens = false;
     if (session.isClosed) {
       session.settled(connection);
       return;
     }
     if (!readsUtf8(connection)) {
+      this.#listens = false;
+      this.#unlisten([]);
       session.pin('listen');
       this.#ended(connection);
       return;
@@ -217,19 +229,41 @@ export class Settling {
     this.#output.hold();
     connection.work('SELECT pg_catalog.pg_listening_channels()', (error, rows) => {
       const channels = rows.map(([channel]) => channel ?? '');
-      if (error !== null) this.#failed(connection);
-      else if (channels.length === 0) this.#handedOver(connection);
+      if (error !== null) {
+        this.#failed(connection);
+        return;
+      }
+      this.#unlisten(channels);
+      const added = channels.filter((channel) => !session.channels.has(channel));
+      if (channels.length === 0) this.#handedOver(connection);
+      else if (added.length === 0 || session.isClosed) this.#stopListeningOn(connection);
       else {
-        connection.work('UNLISTEN *', (failed) => {
-          if (failed !== null) this.#failed(connection);
-          else if (session.isClosed) session.settled(connection);
-          else this.#host.listeners.listen(session, channels, () => this.#handedOver(connection));
-        });
+        this.handover = new ChannelHandover(added);
+        this.#host.listeners.listen(session, added, () => this.#stopListeningOn(connection));
       }
     });
   }
 
+  #stopListeningOn(connection: ServerConnection): void {
+    const session = this.#session;
+    if (session.isClosed) {
+      session.settled(connection);
+      return;
+    }
+    connection.work('UNLISTEN *', (error) => {
+      const { handover } = this;
+      if (error !== null) this.#failed(connection);
+      else if (handover === null || !handover.hasTold || session.isClosed) this.#handedOver(connection);
+      // Before the listener answers, it has heard all that was told.
+      else this.#host.listeners.listen(session, handover.channels, () => this.#handedOver(connection));
+    });
+  }
+
   #handedOver(connection: ServerConnection): void {
+    const untold = this.handover?.untold() ?? [];
+    this.handover = null;
+    this.#listens = false;
+    for (const bytes of untold) this.#session.notify(bytes);
     this.#output.release();
     if (this.#session.isClosed) this.#session.settled(connection);
     else this.#ended(connection);
