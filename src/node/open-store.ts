@@ -12,23 +12,30 @@ import type { Logger } from '../base/log.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
+import type { LmdbStoreOptions } from '../storage/lmdb-store.ts';
 import { NodeStore } from '../storage/node-store.ts';
+import type { OrderedStore } from '../storage/ordered-store.ts';
 
 export function sparesIn(dataFolder: string, logger: Logger): Spares {
   const folder = join(dataFolder, 'store.spare');
   return {
-    open: async (mayCreate) =>
-      mayCreate || existsSync(folder) ? (await openStore(folder, false, logger)).store : null,
+    open: async (mayCreate) => (mayCreate || existsSync(folder) ? await openCheckedStore(folder, logger) : null),
     discard: () => rm(folder, { recursive: true, force: true }),
   };
+}
+
+/** For a store that no scrub will look at, and whose replicas may become the only ones: checked whole, however large. */
+export async function openCheckedStore(folder: string, logger: Logger): Promise<OrderedStore> {
+  return (await openStore(folder, false, logger, { checkedBytesMax: Number.POSITIVE_INFINITY })).store;
 }
 
 export async function openStore(
   folder: string,
   canRebuild: boolean,
   logger: Logger,
+  check: Pick<LmdbStoreOptions, 'checkedBytesMax'> = {},
 ): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'>> {
-  const options = { path: folder, nextTurn, now_ms: () => performance.now() };
+  const options = { path: folder, nextTurn, now_ms: () => performance.now(), ...check };
   const aside = `${folder}.damaged`;
   const discardDamaged = (): Promise<void> => rm(aside, { recursive: true, force: true });
   await mkdir(folder, { recursive: true, mode: 0o700 });

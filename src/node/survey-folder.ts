@@ -6,7 +6,7 @@ import { type Survey, surveyStorage } from '../cluster/membership/recovery/inven
 import type { NodeId } from '../cluster/view.ts';
 import { GROUP_SECTION, type GroupRecord, readGroup } from '../pg/group/group-record.ts';
 import { recoverLog } from '../storage/wal-recovery.ts';
-import { openStore, sparesIn } from './open-store.ts';
+import { openCheckedStore, sparesIn } from './open-store.ts';
 import { RealDisk } from './real-disk.ts';
 
 export interface FolderSurvey extends Omit<Survey, 'metadataReplica'> {
@@ -17,7 +17,7 @@ export async function surveyFolder(folder: string, node: NodeId): Promise<Folder
   const log = await recoverLog(new RealDisk(), join(folder, 'wal'));
   for (const { file } of [...log.segments, ...log.prepared]) await file.close();
   const recovery = { groups: log.replay.groups, damage: log.damage, tornTail: log.tornTail };
-  const { store } = await openStore(join(folder, 'store'), false, silentLogger);
+  const store = await openCheckedStore(join(folder, 'store'), silentLogger);
   const spares = await sparesIn(folder, silentLogger).open(false);
   try {
     const { metadataReplica, ...survey } = surveyStorage(

@@ -111,6 +111,7 @@ interface StoreStats extends TreeStats {
   readonly pageSize: number;
   readonly lastPageNumber: number;
   readonly treeDepth: number;
+  readonly entryCount: number;
 }
 
 const META_PAGES = 2;
@@ -515,6 +516,11 @@ export class LmdbStore implements OrderedStore {
   get usedBytes(): number {
     const stats = this.#stats();
     return (stats.lastPageNumber + 1) * stats.pageSize - freePageBytes(stats);
+  }
+
+  /** As the tree's record says, whatever its pages hold. */
+  get entryCount(): number {
+    return this.#stats().entryCount;
   }
 
   /** The open file has been renamed into this folder. */

@@ -2,9 +2,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { Prng } from '../base/prng.ts';
 import { DamagedError } from './errors.ts';
+import { pretendFull } from './free-space.ts';
 import { checkStoreFile } from './lmdb-store-check.ts';
 import { NodeStore } from './node-store.ts';
 import { write } from './write-changes.test-support.ts';
@@ -64,6 +65,13 @@ function change(path: string, edit: (file: Buffer) => void): void {
   writeFileSync(join(path, 'data.mdb'), file);
 }
 
+function loseAnEntry(file: Buffer): void {
+  for (let at = file.indexOf('<2500>'); at >= 0; at = file.indexOf('<2500>', at + 4_096)) {
+    const lowerAt = at - (at % 4_096) + 20;
+    file.writeUInt16LE(file.readUInt16LE(lowerAt) - 2, lowerAt);
+  }
+}
+
 it('a compaction shrinks the file and keeps every write that comes meanwhile', async () => {
   const path = folder();
   const store = open(path);
@@ -119,6 +127,32 @@ it('a store that closes during a compaction stays as it was', async () => {
   expect(open(path).count('', '\xff')).toBe(20_000);
 }, 60_000);
 
+it('a write that waits for room gets that of the copy', async () => {
+  const path = folder();
+  const store = open(path);
+  await fill(store, 0, 20_000, 40);
+  const compaction = store.compact().catch((error: unknown) => error);
+  while (!existsSync(join(path, 'copy'))) await nextTurn();
+  pretendFull(path, true);
+  const written = fill(store, 30_000, 30_001, 64_000_000);
+  onTestFinished(() => store.waitNoMore());
+  await vi.waitUntil(() => store.spaceError !== null && !existsSync(join(path, 'copy')), 20_000);
+  pretendFull(path, false);
+  store.tryAgain();
+  await written;
+  expect(await compaction).toMatchObject({ code: 'CONFLICT' });
+  await store.compact();
+  expect(store.count('', '\xff')).toBe(20_001);
+}, 60_000);
+
+it('a store closes after the write that is under way', async () => {
+  const path = folder();
+  const store = open(path);
+  await fill(store, 0, 20_000, 40);
+  await Promise.all([write(store, [{ lo: key(0), hi: key(19_000) }], [], []), store.close()]);
+  expect(open(path).count('', '\xff')).toBe(1_000);
+}, 60_000);
+
 it('a large store opens unchecked, and the scrub finds its damaged values beside a writer', async () => {
   const path = await largeStore();
   change(path, (file) => {
@@ -137,14 +171,18 @@ it('a large store opens unchecked, and the scrub finds its damaged values beside
   expect((await scrub).parts).toBeGreaterThan(40);
 }, 60_000);
 
+it('a compaction does not hide that a leaf has lost entries', async () => {
+  const path = await largeStore();
+  change(path, loseAnEntry);
+  const store = open(path);
+  await expect(store.compact()).rejects.toMatchObject({ code: 'DATA_DAMAGED' });
+  await store.close();
+  expect(() => open(path)).toThrow('do not add up');
+}, 60_000);
+
 it('the scrub finds a leaf that has lost entries, and the next start checks the whole file', async () => {
   const path = await largeStore();
-  change(path, (file) => {
-    for (let at = file.indexOf('<2500>'); at >= 0; at = file.indexOf('<2500>', at + 4_096)) {
-      const lowerAt = at - (at % 4_096) + 20;
-      file.writeUInt16LE(file.readUInt16LE(lowerAt) - 2, lowerAt);
-    }
-  });
+  change(path, loseAnEntry);
   const store = open(path);
   await expect(scrubAll(store)).rejects.toThrow(DamagedError);
   await store.close();

@@ -23,6 +23,7 @@ import { UncheckedStarts } from './unchecked-starts.ts';
 
 /** A copy is given up before it takes the disk's last room from the log and the store. */
 const SPARED_BYTES = 64 * 1024 * 1024;
+const MAKE_ROOM = 'The store is as it was. Free some space on that volume, or enlarge it.';
 
 export class NodeStore implements OrderedStore {
   readonly damagedKeys: readonly ByteKey[];
@@ -32,6 +33,7 @@ export class NodeStore implements OrderedStore {
   #current: LmdbStore;
   #copy: StoreCopy | null = null;
   #compaction: Promise<void> | null = null;
+  #copyRemoval: Promise<void> | null = null;
   /** Writes, steps of a copy, and readings of the file by its name, which a rename must not come between. */
   #writes: Promise<unknown> = Promise.resolve();
   #readings: Promise<unknown> = Promise.resolve();
@@ -45,10 +47,11 @@ export class NodeStore implements OrderedStore {
     this.#starts = starts;
     this.#options = { ...options, suspectDamage: () => starts.suspectDamage() };
     rmSync(this.#copyFolder, { recursive: true, force: true });
-    this.#current = LmdbStore.open({ ...this.#options, checkedBytesMax: starts.checkedBytesMax });
+    this.#current = LmdbStore.open({ checkedBytesMax: starts.checkedBytesMax, ...this.#options });
     this.damagedKeys = this.#current.damagedKeys;
     this.isUnchecked = this.#current.isUnchecked;
     if (this.isUnchecked) starts.started();
+    else if (this.damagedKeys.length > 0) starts.suspectDamage();
     else starts.reset();
   }
 
@@ -83,10 +86,16 @@ export class NodeStore implements OrderedStore {
       const copy = this.#copy;
       if (copy === null) return await this.#current.write(ranges, entries, trailer, whenFull);
       const changes = [...entries];
+      const givesWay = (): boolean => {
+        // The compaction cannot end by itself while this write waits for the room that its copy has.
+        copy.error ??= new FolkmootError('CONFLICT', 'the disk has become full while compacting', MAKE_ROOM);
+        this.#removeCopy(copy).catch(() => undefined);
+        return whenFull?.givesWay() ?? false;
+      };
       try {
-        await this.#current.write(ranges, changes, trailer, whenFull);
+        await this.#current.write(ranges, changes, trailer, { inSteps: whenFull?.inSteps ?? false, givesWay });
       } catch (error) {
-        copy.error = error;
+        copy.error ??= error;
         throw error;
       }
       await copy.repeat(ranges, changes);
@@ -119,6 +128,7 @@ export class NodeStore implements OrderedStore {
     await this.#needRoom(this.#current.usedBytes);
     const { nextTurn = () => Promise.resolve() } = this.#options;
     const copy = new StoreCopy(this.#current, LmdbStore.open({ ...this.#options, path: this.#copyFolder }), nextTurn);
+    this.#copyRemoval = null;
     try {
       await this.#asWriter(async () => {
         this.#copy = copy;
@@ -131,10 +141,18 @@ export class NodeStore implements OrderedStore {
       copy.error ??= new Error('the compaction is over');
       await this.#asWriter(async () => {
         this.#copy = null;
-        if (this.#current !== copy.target) await copy.target.close();
       });
-      await rm(this.#copyFolder, { recursive: true, force: true });
+      await this.#removeCopy(copy);
     }
+  }
+
+  /** Nothing may be written to it any more. Of one that has become the store, only its folder is left. */
+  #removeCopy({ target }: StoreCopy): Promise<void> {
+    this.#copyRemoval ??= (async () => {
+      if (this.#current !== target) await target.close();
+      await rm(this.#copyFolder, { recursive: true, force: true });
+    })();
+    return this.#copyRemoval;
   }
 
   async #step(copy: StoreCopy): Promise<void> {
@@ -146,6 +164,15 @@ export class NodeStore implements OrderedStore {
   async #replaceBy(target: LmdbStore): Promise<void> {
     const { path } = this.#options;
     const old = this.#current;
+    if (target.entryCount !== old.entryCount) {
+      // A damaged page hides keys from the copy, in which no check would ever miss them.
+      this.#starts.suspectDamage();
+      throw new FolkmootError(
+        'DATA_DAMAGED',
+        `the store is damaged: ${target.entryCount} of its ${old.entryCount} entries can be read`,
+        'Restart the node: it checks the store, and is rebuilt from its peers.',
+      );
+    }
     await rename(`${this.#copyFolder}/${FILE_NAME}`, `${path}/${FILE_NAME}`);
     target.movedTo(path);
     target.waitsForRoom = old.waitsForRoom;
@@ -168,7 +195,7 @@ export class NodeStore implements OrderedStore {
     throw new FolkmootError(
       'CONFLICT',
       `the disk has ${bytesText(free)} free, and compacting needs ${bytesText(bytes + SPARED_BYTES)} for a copy of the data`,
-      'The store is as it was. Free some space on that volume, or enlarge it.',
+      MAKE_ROOM,
     );
   }
 
@@ -198,8 +225,9 @@ export class NodeStore implements OrderedStore {
   }
 
   async close(): Promise<void> {
-    this.#isEnding = true;
+    this.waitNoMore();
     await this.#compaction?.catch(() => undefined);
+    await this.#writes;
     await this.#current.close();
     this.#starts.reset();
   }
