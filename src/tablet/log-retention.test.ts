@@ -130,6 +130,31 @@ it('after a restart of all nodes a follower that lacks a few entries needs no sn
   expect(rig.snapshotsOpened).toBe(0);
 });
 
+it('what a start has read from the WAL leaves memory too', async () => {
+  const rig = await threeNodes();
+  rig.crash(3);
+  await rig.start(rig.station(3));
+  const { tablet, recovery } = rig.station(3);
+  await rig.until(() => tablet.raft.firstIndex > tablet.raft.lastIndex);
+  expect(recovery?.groups.get(TABLET)?.entries ?? []).toEqual([]);
+});
+
+it('a value that takes more than a minute on its way does not end a snapshot', async () => {
+  const rig = await threeNodes({}, 4);
+  await rig.run(rig.leader(), put('large', 'x'.repeat(1_000_000)));
+  const replica = replicaId(4, 1);
+  const created = rig.station(4).host.create([{ id: TABLET, replica, founders: null }]);
+  await rig.until(() => rig.station(4).host.get(TABLET) !== undefined);
+  await created;
+  const delays_ms = [62_000];
+  rig.chunkDelay_ms = () => delays_ms.pop() ?? 1;
+  rig
+    .leader()
+    .tablet.proposeConfChange({ transition: 'auto', changes: [{ type: ConfChangeType.addLearner, replica }] });
+  await rig.until(() => rig.appliedAt(4, 'first') === '1', 90_000);
+  expect(rig.snapshotsOpened).toBe(1);
+});
+
 it('a snapshot that makes no progress pins no memory, and ends', async () => {
   const rig = await threeNodes({}, 4);
   const replica = replicaId(4, 1);

@@ -21,14 +21,16 @@ import type { HostCounters } from './tablet-host-options.ts';
 const CONCURRENT_MAX = 2;
 /** A stream that has taken nothing for so long ends: its receiver's disk may be full, or hang. */
 const STALLED_MS = 60_000;
+/** A chunk holds whole values, so it may be huge: it is given the time that it takes at this rate on top. */
+const SLOW_BYTES_PER_MS = 100;
 
 interface Transfer {
   readonly tablet: Tablet;
   readonly message: Message;
   readonly index: number;
   stream: SnapshotStream | null;
-  /** Since when the stream has been waited for. */
-  waitsSince_ms: number;
+  /** Until when the stream is waited for. */
+  deadline_ms: number;
   sentBytes: number;
 }
 
@@ -57,7 +59,7 @@ export class SnapshotSender {
     if (message.snapshot === null || tablet.installing) return;
     const known = (transfer: Transfer): boolean => transfer.tablet === tablet && transfer.message.to === message.to;
     if (this.#running.some(known) || this.#queue.some(known)) return;
-    this.#queue.push({ tablet, message, index: message.snapshot.index, stream: null, waitsSince_ms: 0, sentBytes: 0 });
+    this.#queue.push({ tablet, message, index: message.snapshot.index, stream: null, deadline_ms: 0, sentBytes: 0 });
     this.#next();
   }
 
@@ -99,7 +101,7 @@ export class SnapshotSender {
   #endStalled(): void {
     const { clock, logger } = this.#options;
     for (const transfer of this.#running) {
-      if (clock.monotonic_ms() - transfer.waitsSince_ms < STALLED_MS) continue;
+      if (clock.monotonic_ms() < transfer.deadline_ms) continue;
       logger.warn(
         { tablet: transfer.tablet.id, to: nodeOf(transfer.message.to) },
         'a snapshot makes no progress and is ended',
@@ -159,7 +161,7 @@ export class SnapshotSender {
     const pump = (): void => {
       assert(this.#running.includes(transfer), 'nothing is read for a stream that has closed');
       assert(!tablet.installing, 'a snapshot is read from a replica that is whole');
-      transfer.waitsSince_ms = this.#options.clock.monotonic_ms();
+      transfer.deadline_ms = this.#options.clock.monotonic_ms() + STALLED_MS;
       if (reader.done) {
         stream.end();
         return;
@@ -173,6 +175,7 @@ export class SnapshotSender {
         stream.abort();
         return;
       }
+      transfer.deadline_ms += chunk.length / SLOW_BYTES_PER_MS;
       transfer.sentBytes += chunk.length;
       this.#options.counters.snapshotBytesSent += chunk.length;
       stream.write(chunk, pump);

@@ -79,7 +79,9 @@ export class StoreFlusher {
   }
 
   start(): Timer {
-    const { clock, flushInterval_ms } = this.#options;
+    const { clock, wal, flushInterval_ms } = this.#options;
+    // The WAL may not have recorded the last releases, and an idle tablet has no flush that would repeat them.
+    for (const [tablet, meta] of this.#flushedMeta) if (!meta.installing) wal.releaseThrough(tablet, meta.appliedIndex);
     const round_ms = Math.max(flushInterval_ms / FLUSH_ROUNDS, Math.min(ROUND_MS_MIN, flushInterval_ms / 2));
     const flushes = clock.every(round_ms, () => this.#flushInBackground());
     const paces = clock.every(PACE_INTERVAL_MS, () => this.#setPace());

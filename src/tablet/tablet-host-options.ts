@@ -18,6 +18,7 @@ export interface TabletHostOptions {
   readonly prng: Prng;
   readonly logger: Logger;
   readonly wal: Wal;
+  /** The host takes the groups out of it. */
   readonly recovery: WalRecovery;
   readonly store: OrderedStore;
   readonly peers: PeerLink;

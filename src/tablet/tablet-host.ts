@@ -487,6 +487,8 @@ export class TabletHost {
       tablet.raft.needsAllVotes = this.#options.needsAllVotes === true;
       tablet.withholdVotes(silentUntil_ms, this.clock.monotonic_ms());
     }
+    // Or every entry that the WAL had would stay in memory for as long as the node runs.
+    recovery.groups.clear();
   }
 
   #add(id: number, replica: ReplicaId, state: RaftState, meta: TabletMeta): Tablet {

@@ -1,5 +1,7 @@
 /** Tablets that sleep, and what wakes them. */
 import { expect, it } from 'vitest';
+import { EntryType } from '../raft/types.ts';
+import type { Wal } from '../storage/wal.ts';
 import { get, Outcome, put, Rig } from './host-rig.test-support.ts';
 
 async function asleep(): Promise<Rig> {
@@ -42,4 +44,23 @@ it('a leader that sleeps brings a node up to date that returns', async () => {
   await rig.until(() => rig.leader().host.awakeCount === 0);
   await rig.start(rig.station(3));
   await rig.until(() => rig.appliedAt(3, 'key') === 'missed', 1_000);
+});
+
+it('a follower that sleeps after a restart does not keep the WAL from being recycled', async () => {
+  const rig = await asleep();
+  await rig.pass(500);
+  // A batch that records the commit index, so that the restart applies nothing.
+  rig.station(3).wal?.flush();
+  await rig.pass(50);
+  rig.crash(3);
+  await rig.start(rig.station(3));
+  const wal = rig.station(3).wal as Wal;
+  const busyTablet = 99;
+  for (let index = 1; index <= 100; index++) {
+    wal.appendEntry(busyTablet, { term: 1, index, type: EntryType.normal, data: Buffer.alloc(10_000) });
+    wal.flush();
+    await rig.pass(10);
+    wal.releaseThrough(busyTablet, index);
+  }
+  expect(wal.segmentCount).toBeLessThan(4);
 });
