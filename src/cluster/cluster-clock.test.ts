@@ -12,7 +12,7 @@ function machinesOf(...errors_ms: number[]) {
   const truth = new ManualClock();
   const handlers: ServiceHandler[] = [];
   // The nodes from `near` on are far away.
-  const world = { errors_ms, slept_ms: 0, delay_ms: 0, near: 2, farDelay_ms: 0, down: -1 };
+  const world = { errors_ms, slept_ms: 0, delay_ms: 0, near: 2, farDelay_ms: 0, down: -1, voters: 0 };
   const clocks = errors_ms.map((_, self) => {
     const clock = new ClusterClock({
       machine: {
@@ -35,6 +35,7 @@ function machinesOf(...errors_ms: number[]) {
         },
       },
       peers: () => [...errors_ms.keys()].filter((node) => node !== self),
+      voters: () => world.voters,
       logger: silentLogger,
     });
     clock.start();
@@ -134,4 +135,14 @@ test('half of the nodes serve by their own clocks when the others stay away', ()
   world.farDelay_ms = HOUR_MS;
   world.errorsAfter(LONG_MS);
   expect(world.clocks[0]?.isKnown).toBe(true);
+});
+
+test.each([
+  [3, true],
+  [5, false],
+])('whether two nodes of five have a time to serve by, with %i metadata voters: %s', (voters, isKnown) => {
+  const world = machinesOf(0, 0, 0, 0, 0);
+  Object.assign(world, { voters, farDelay_ms: HOUR_MS });
+  world.errorsAfter(LONG_MS);
+  expect(world.clocks[0]?.isKnown).toBe(isKnown);
 });

@@ -40,6 +40,8 @@ export interface ClusterClockOptions {
   readonly peers: () => readonly NodeId[];
   /** The number of members as stored, which a process may know before it has its peers. */
   readonly members?: () => number;
+  /** The number of metadata voters as stored. Zones can make it three where five would vote otherwise. */
+  readonly voters?: () => number;
   readonly logger: Logger;
 }
 
@@ -183,17 +185,14 @@ export class ClusterClock implements Clock {
     this.#firstAskedAt_ms ??= this.monotonic_ms();
     const hasWaited = this.monotonic_ms() - this.#firstAskedAt_ms >= MAJORITY_TIMEOUT_MS;
     const majority = majorityOf(members);
+    const voters = this.#options.voters?.() === 3 ? 3 : metadataVoters(members);
     const heard = this.#readings.length;
     if (heard >= majority) {
       const range = this.#rangeOf(majority);
       if (this.#isConfirmed) this.#follow(range);
       else if (range.most_ms - range.least_ms <= CONFIRMED_WITHIN_MS) this.#confirm(range);
       else this.#doubt(range);
-    } else if (
-      !this.#isConfirmed &&
-      hasWaited &&
-      heard >= Math.max(majorityOf(metadataVoters(members)), this.#doubtedBy)
-    ) {
+    } else if (!this.#isConfirmed && hasWaited && heard >= Math.max(majorityOf(voters), this.#doubtedBy)) {
       // So few can elect a metadata leader, and serve. But the first to answer do not overrule what more have said.
       this.#doubt(this.#rangeOf(heard));
     }

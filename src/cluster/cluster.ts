@@ -180,6 +180,7 @@ export class Cluster implements Router {
       calls: this.#calls,
       peers,
       members: () => this.#identity.current.seeds.length,
+      voters: () => this.#identity.current.voters.length,
       logger,
     });
     this.#metadata = new MetadataGroup(

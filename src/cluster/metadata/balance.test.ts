@@ -151,6 +151,15 @@ test('a move to a node that is lost on the way goes elsewhere', () => {
   expect(settle(state, lost(5)).replicas).toEqual([9, 9, 9, 9, 0]);
 });
 
+test('a node that has lost a replica and dies before it gets a new one is replaced too', () => {
+  const state = clusterOf('aaaa', 3, 1);
+  const tablet = state.tablets.get(0) as TabletRecord;
+  const replicas = tablet.replicas.filter((replica) => nodeOf(replica) !== 3);
+  state.tablets.set(0, { ...tablet, replicas, confirmed: replicas, rebuilding: { 3: 2 } });
+  expect(settle(state, lost(3)).replicas).toEqual([1, 1, 0, 1]);
+  expect(state.tablets.get(0)?.rebuilding).toEqual({});
+});
+
 test('a drained node does not keep a new one empty, nor does a dead one', () => {
   expect(settle(clusterOf('aaaa', 3), { ...WELL, isFit: (node) => node !== 3 }).replicas).toEqual([9, 9, 9, 9]);
   expect(settle(clusterOf('aaaaaa', 5, 20), { ...lost(1), isLost: () => false }).replicas[5]).toBeGreaterThan(5);

@@ -116,7 +116,7 @@ class Plan {
   heal(): void {
     const { isLost, isAlive, isFit } = this.#conditions;
     for (const tablet of this.#state.tablets.values()) {
-      const lost = nodesOf(tablet).find(isLost);
+      const lost = [...nodesOf(tablet), ...rebuildingNodes(tablet)].find(isLost);
       if (lost === undefined) continue;
       const roomy = freeNodes(this.#state, tablet, (node) => isFit(node) && this.#loads.hasRoom(node, tablet));
       const heir = this.#loads.pick(tablet, nodesBeside(tablet, lost), roomy);

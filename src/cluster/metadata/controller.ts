@@ -9,12 +9,13 @@ import { type ConfChange, ConfChangeType, type ReplicaId, Role } from '../../raf
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
+import { ClusterVersion } from '../cluster-version.ts';
 import type { NodeId } from '../view.ts';
 import type { MetadataGroup } from './group.ts';
 import type { Sizes } from './loads.ts';
 import { finishRemoval, leavingNode, metadataReplica, replaceLost } from './membership-changes.ts';
 import { type Metadata, type NodeRecord, putCluster, putTablet, type TabletRecord } from './metadata.ts';
-import { placeTablet, slotsOf, spread } from './placement.ts';
+import { metadataVoters, placeTablet, slotsOf, spread } from './placement.ts';
 import { hasAnswered, isCaughtUp, isMajorityAtHand } from './replica-progress.ts';
 import { addMissingReplica } from './replication-factor.ts';
 import { betterVoters, voterCount } from './voters.ts';
@@ -138,7 +139,10 @@ export class MetadataController {
     const staying = new Set(nodes.filter(({ leaving }) => leaving !== true).map(metadataReplica));
     const isReady = (replica: ReplicaId): boolean =>
       staying.has(replica) && alive(nodeOf(replica)) && isCaughtUp(raft, replica);
-    const count = voterCount(nodes.filter(({ leaving }) => leaving !== true));
+    const members = nodes.filter(({ leaving }) => leaving !== true);
+    // An older node does not finish starting while there are fewer than `metadataVoters`.
+    const mayBeFewer = (state.cluster?.version ?? ClusterVersion.v0_1) >= ClusterVersion.v0_3;
+    const count = mayBeFewer ? voterCount(members) : metadataVoters(members.length);
     const locate = (replicas: readonly ReplicaId[]): Member[] =>
       replicas.map((replica) => ({ ...(state.nodes.get(nodeOf(replica)) as NodeRecord), replica }));
     const kept = locate(voters.filter((voter) => staying.has(voter)));
