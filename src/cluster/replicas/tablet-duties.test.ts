@@ -52,10 +52,11 @@ it('a node that stops is given nothing back, whoever asks for that meanwhile', a
 
 it.each([0, 1])('leadership returns only to a node that hears this one (its support: %i)', (support) => {
   let transfers = 0;
-  const record = { replicas: [replicaId(2, 1), replicaId(1, 1)] } as unknown as TabletRecord;
+  const replicas = [replicaId(2, 1), replicaId(1, 1)];
+  const record = { replicas, confirmed: replicas } as unknown as TabletRecord;
+  const tablet = { id: 2, replica: replicaId(1, 1), serving: true, raft: { isLeader: true } };
   const parts = {
-    host: () =>
-      ({ all: () => [{ id: 2, serving: true, raft: {} }], markDirty: () => undefined }) as unknown as TabletHost,
+    host: () => ({ all: () => [tablet], markDirty: () => undefined }) as unknown as TabletHost,
     metadata: () => ({ ...EMPTY_METADATA, tablets: new Map([[2, record]]) }),
     tabletMembers: { manageMembers: () => true, returnLeadership: () => ++transfers } as unknown as TabletMembers,
     administration: { confirm: () => undefined } as unknown as Administration,
