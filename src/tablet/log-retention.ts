@@ -8,6 +8,7 @@
  *
  * Invariant: a backlog that is not empty ends where the log in memory begins.
  */
+
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -16,6 +17,7 @@ import type { OrderedStore } from '../storage/ordered-store.ts';
 import { LOG_ENTRY_BYTES } from '../storage/overlay.ts';
 import { Backlog, slicePart } from './backlog.ts';
 import { BacklogFiles } from './backlog-files.ts';
+import { storedBytes } from './stored-bytes.ts';
 import type { Tablet } from './tablet.ts';
 import type { BacklogOptions, HostCounters } from './tablet-host-options.ts';
 
@@ -94,7 +96,10 @@ export class LogRetention {
     this.#count(kept, kept.flushedIndex, index, 1);
     kept.flushedIndex = index;
     kept.flushes.push({ index, at_ms: now_ms });
-    if (this.memoryBytes > this.#options.retainedLogBytes) this.#step();
+    if (this.memoryBytes <= this.#options.retainedLogBytes || this.#isStopped) return;
+    this.#dropUnneeded(kept, now_ms, 0);
+    // A spill that ends looks at all tablets anyway.
+    if (this.#spilling === null || this.#isDiskTooSlow) this.#step();
   }
 
   /** The replica leaves, or a snapshot replaces its state. */
@@ -184,8 +189,7 @@ export class LogRetention {
       if (kept === undefined) return;
       if (this.#files === null || this.#diskBytesMax === 0) this.#giveUp(kept, 'the disk has no room for them');
       else if (this.#spilling === null) return void this.#spill(kept, this.#files);
-      else if (this.memoryBytes > 2 * Math.max(retainedLogBytes, CHUNK_BYTES_MAX))
-        this.#giveUp(kept, 'the disk is too slow');
+      else if (this.#isDiskTooSlow) this.#giveUp(kept, 'the disk is too slow');
       else return;
     }
   }
@@ -218,10 +222,8 @@ export class LogRetention {
     const { store, retainedLogBytes } = this.#options;
     const { tablet, backlog } = kept;
     if (backlog.bytes <= Math.max(kept.checkAtBytes, retainedLogBytes / 4)) return;
-    const ranges = tablet.ranges(store);
-    if (ranges === null) return;
     kept.checkAtBytes = Number.POSITIVE_INFINITY;
-    const size = await store.estimateBytes(ranges);
+    const size = (await storedBytes(tablet, store)) ?? 2 * backlog.bytes;
     kept.checkAtBytes = size;
     if (this.#kept.get(tablet.id) === kept && backlog.bytes > size) this.#giveUp(kept, 'they are more than the tablet');
   }
@@ -260,6 +262,10 @@ export class LogRetention {
     const before = backlog.bytes;
     this.#files?.remove(backlog.dropThrough(through));
     this.diskBytes -= before - backlog.bytes;
+  }
+
+  get #isDiskTooSlow(): boolean {
+    return this.memoryBytes > 2 * Math.max(this.#options.retainedLogBytes, CHUNK_BYTES_MAX);
   }
 
   get #diskBytesMax(): number {

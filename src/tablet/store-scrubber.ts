@@ -7,7 +7,7 @@ import type { Clock, Timer } from '../base/clock.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { DamagedError } from '../storage/errors.ts';
-import type { ByteKey, OrderedStore } from '../storage/ordered-store.ts';
+import type { ByteKey, OrderedStore, ScrubbedPart } from '../storage/ordered-store.ts';
 import type { SupportSource } from './peer-link.ts';
 import { nodeOf } from './replica-id.ts';
 import type { Tablet } from './tablet.ts';
@@ -57,8 +57,8 @@ export class StoreScrubber {
   }
 
   async #scrub(from: ByteKey): Promise<void> {
-    const { store, counters, logger, events } = this.#options;
-    const part = await store.scrub?.(from, PART_BYTES).catch((error: unknown) => error as Error);
+    const { counters, logger, events } = this.#options;
+    const part = await this.#checkPart(from).catch((error: unknown) => error as Error);
     if (this.#isStopped || part === undefined) return;
     if (part instanceof DamagedError) {
       const cure = 'Start the node again: it puts the store aside and is rebuilt from its peers.';
@@ -68,11 +68,17 @@ export class StoreScrubber {
       this.#plan(RETRY_MS, from);
     } else {
       counters.scrubbedBytes += part.bytes;
-      for (const key of part.damagedKeys) this.#note(key);
       this.#giveUpReplicas();
       if (part.next === null) counters.scrubs += 1;
       this.#plan(part.next === null ? PASS_INTERVAL_MS : (part.bytes * 1_000) / BYTES_PER_SECOND, part.next ?? '');
     }
+  }
+
+  /** Finding the owner of a damaged key reads the store, too. */
+  async #checkPart(from: ByteKey): Promise<ScrubbedPart | undefined> {
+    const part = await this.#options.store.scrub?.(from, PART_BYTES);
+    if (!this.#isStopped) for (const key of part?.damagedKeys ?? []) this.#note(key);
+    return part;
   }
 
   #note(key: ByteKey): void {

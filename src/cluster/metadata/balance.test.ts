@@ -250,3 +250,13 @@ test('the vote of a node that is gone passes on, if there is somebody to take it
   expect(betterVoters(nodes.slice(0, 3), nodes.slice(3), 3, isGone)?.map(({ id }) => id)).toEqual([1, 3, 4]);
   expect(betterVoters(nodes.slice(0, 3), [], 3, isGone)).toBeNull();
 });
+
+test('a move that is stuck on a full node does not keep leaders from being spread', () => {
+  const state = clusterOf('aaaa', 3);
+  const [stuck] = planMoves(state, WELL) as [TabletRecord];
+  for (const [id, tablet] of state.tablets) {
+    const replicas = tablet.replicas.toSorted((a, b) => a - b);
+    state.tablets.set(id, id === stuck.id ? stuck : { ...tablet, replicas, confirmed: replicas });
+  }
+  expect(planMoves(state, { ...WELL, isFit: (node) => node !== 4 })).not.toEqual([]);
+});

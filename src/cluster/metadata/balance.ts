@@ -189,9 +189,9 @@ class Plan {
 
   /** Only when no replica is on its way: moves take the preference along. */
   evenOutLeaders(): void {
-    const { isFit, isAlive } = this.#conditions;
+    const { isFit } = this.#conditions;
     const nodes = [...this.#state.nodes.keys()];
-    if (nodes.some((node) => isAlive(node) && this.#loads.incoming(node) > 0)) return;
+    if (nodes.some((node) => isFit(node) && this.#loads.incoming(node) > 0)) return;
     const led = new Map(nodes.map((node) => [node, 0]));
     const leaderOf = (tablet: TabletRecord): NodeId => nodeOf(preferredLeader(tablet) ?? 0);
     const countOf = (node: NodeId): number => led.get(node) ?? 0;

@@ -1,7 +1,9 @@
 /** How large the tablets are and how much room the nodes have: each leader estimates its own, and tells whoever asks. */
+
 import type { Clock } from '../../base/clock.ts';
 import { count, listOf, recordOf } from '../../base/shape.ts';
 import type { OrderedStore } from '../../storage/ordered-store.ts';
+import { storedBytes } from '../../tablet/stored-bytes.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
@@ -88,19 +90,9 @@ export class SizeSurvey {
       this.#estimates.get(tablet)?.index !== tablet.overlay.flushedIndex && begin_ms - measuredAt(tablet) >= AGE_MS_MAX;
     for (const tablet of tablets.filter(isStale).sort((a, b) => measuredAt(a) - measuredAt(b))) {
       const index = tablet.overlay.flushedIndex;
-      const bytes = await this.#estimate(tablet, store);
+      const bytes = await storedBytes(tablet, store);
       if (bytes !== null) this.#estimates.set(tablet, { bytes, index, at_ms: clock.monotonic_ms() });
       if (clock.monotonic_ms() - begin_ms > MEASURING_MS) return;
-    }
-  }
-
-  /** Null when the store cannot say: it is damaged or closed, which others deal with. */
-  async #estimate(tablet: Tablet, store: OrderedStore): Promise<number | null> {
-    try {
-      const ranges = tablet.ranges(store);
-      return ranges === null ? null : await store.estimateBytes(ranges);
-    } catch {
-      return null;
     }
   }
 }
