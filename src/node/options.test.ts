@@ -62,6 +62,7 @@ test('every option of a node gets its value', async () => {
     'postgres-bin': '/pg/bin',
     'postgres-user': 'postgres',
     'announce-cql-port': '19042',
+    'audit-log': '/audit.log',
   };
   const { values } = await loadOptions('start', flags, {});
   const options = nodeOptionsFrom(values, '/data', silentLogger);
