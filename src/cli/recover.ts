@@ -61,7 +61,7 @@ async function recover(folder: string, { options, words, print }: CommandContext
     folder,
     identity,
     { survivors, inventory, at_ms: Date.now() },
-    members,
+    metadata,
   );
   print(`${folder} is now node ${identity.node} of cluster ${clusterId}: ${next}`);
   return ExitCode.ok;

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { MemoryDisk } from '../../../storage/memory-disk.test-support.ts';
+import type { Metadata } from '../../metadata/metadata.ts';
 import { type Identity, NOBODY_YET, type Recovery } from '../identity.ts';
 import type { Inventory } from './inventory.ts';
 import { markSurvivor } from './mark-folder.ts';
@@ -9,7 +10,9 @@ const MEMBER: Identity = { ...NOBODY_YET, clusterId: 'old', node: 1 };
 async function mark(identity: Identity, survivors: number[], members: number[]): Promise<Identity> {
   const disk = new MemoryDisk();
   await disk.makeFolder('/data');
-  return await markSurvivor(disk, '/data', identity, { survivors, inventory: {} as Inventory, at_ms: 0 }, members);
+  const cluster = { recoveries: identity.recovery?.isDone ? [identity.recovery] : [] };
+  const metadata = { cluster, nodes: new Map(members.map((id) => [id, {}])) } as unknown as Metadata;
+  return await markSurvivor(disk, '/data', identity, { survivors, inventory: {} as Inventory, at_ms: 0 }, metadata);
 }
 
 const done = (identity: Identity): Identity => ({

@@ -79,8 +79,14 @@ async function findSurvivors(options: RecoveryStartOptions, recovery: Recovery):
   const missing = (): NodeId[] => recovery.survivors.filter((node) => !found.has(node));
   const askOne = async ({ host, port }: HostPort): Promise<void> => {
     const answer = await ask({ host, port }, { type: 'inventory' });
-    if (answer?.clusterId !== clusterId || answer.inventory === undefined || !missing().includes(answer.node)) return;
-    found.set(answer.node, { seed: { node: answer.node, host, port }, inventory: answer.inventory, plan: answer.plan });
+    if (answer?.clusterId !== clusterId || answer.inventory === undefined || answer.node === self) return;
+    // It replaces an earlier answer: `folkmoot recover` may have been run again there.
+    if (recovery.survivors.includes(answer.node))
+      found.set(answer.node, {
+        seed: { node: answer.node, host, port },
+        inventory: answer.inventory,
+        plan: answer.plan,
+      });
   };
   for (let warnAt_ms = 0; missing().length > 0; await delay(clock, POLL_MS)) {
     await Promise.all(others.map(askOne));
