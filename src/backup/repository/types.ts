@@ -112,7 +112,7 @@ export interface RepositoryWriter {
   loadProgress(): Promise<{ readonly chain: string; readonly progress: unknown } | null>;
   /** Deletes what attempts at a full backup have stored, except the objects with which one is to go on. */
   removeUnsealed(kept: readonly ObjectRef[]): Promise<void>;
-  /** Deletes the chains that the rule does not keep, and abandoned ones. Gives their names. */
+  /** Deletes the chains that the rule does not keep, and abandoned ones. Gives their names. Throws BACKUP_DAMAGED instead if the newest full backup is not whole. */
   prune(rule: RetentionRule): Promise<string[]>;
   close(): Promise<void>;
 }

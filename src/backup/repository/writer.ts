@@ -5,7 +5,7 @@ import { damaged } from './envelope.ts';
 import { chainName, type Files, sealName } from './files.ts';
 import { keptChains } from './retention.ts';
 import { inBatches } from './target.ts';
-import type { NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal } from './types.ts';
+import type { NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal, SealRef } from './types.ts';
 import { nullIfDamaged, WriterLease } from './writer-lease.ts';
 
 const PROGRESS = 'progress';
@@ -66,15 +66,33 @@ export class Writer implements RepositoryWriter {
       writtenBy: VERSION,
     };
     await this.#files.putJson(seal.name, seal);
-    // `loadProgress` ignores one that is left.
-    if (parent === null) await target.remove(PROGRESS).catch(() => undefined);
+    if (parent === null) await this.#confirmFull(seal);
     return seal;
   }
 
+  /** Storing the seal may have taken longer than the lease, and the next writer begins by removing what has no seal. */
+  async #confirmFull(seal: Seal): Promise<void> {
+    const { target } = this.#files;
+    const [lease] = await Promise.allSettled([this.#lease.check()]);
+    await this.#checkObjects(seal).catch(async (error: FolkmootError) => {
+      if (error.code === 'BACKUP_DAMAGED') await target.remove(seal.name);
+      if (lease.status === 'fulfilled') throw error;
+    });
+    if (lease.status === 'rejected') throw lease.reason;
+    // `loadProgress` ignores one that is left.
+    await target.remove(PROGRESS).catch(() => undefined);
+  }
+
+  #checkObjects({ chain, parts }: Pick<NewSeal, 'chain' | 'parts'>): Promise<void> {
+    return this.#files.checkPresent(
+      chain,
+      Object.values(parts).flatMap((part) => part.objects),
+    );
+  }
+
   /** Its first objects may be days old, and older backups are deleted in its favour. */
-  async #checkFull({ chain, parts }: Pick<NewSeal, 'chain' | 'parts'>): Promise<void> {
-    const objects = Object.values(parts).flatMap((part) => part.objects);
-    await this.#files.checkPresent(chain, objects).catch(async (cause: FolkmootError) => {
+  async #checkFull(full: Pick<NewSeal, 'chain' | 'parts'>): Promise<void> {
+    await this.#checkObjects(full).catch(async (cause: FolkmootError) => {
       if (cause.code !== 'BACKUP_DAMAGED') throw cause;
       await this.#files.target.remove(PROGRESS);
       throw new FolkmootError(cause.code, cause.message, 'Run the backup again; it starts from the beginning.');
@@ -93,26 +111,39 @@ export class Writer implements RepositoryWriter {
 
   async removeUnsealed(kept: readonly ObjectRef[]): Promise<void> {
     const { target } = this.#files;
-    const objects = [...(await target.list('data')).keys()];
+    const objects = await this.#listObjects();
     const sealed = new Set((await this.#files.seals()).map(({ chain }) => chain));
     const needed = new Set(kept.map(({ name }) => name));
-    await this.#lease.check();
     const doomed = objects.filter((name) => isOfOtherChain(name, sealed) && !needed.has(name));
     await inBatches(doomed, (name) => target.remove(name));
   }
 
   async prune(rule: RetentionRule): Promise<string[]> {
     const { target } = this.#files;
-    const objects = [...(await target.list('data')).keys()];
+    const objects = await this.#listObjects();
     const seals = await this.#files.seals();
     const kept = keptChains(seals, rule).add(this.#newChain);
     kept.add((await this.loadProgress())?.chain ?? '');
-    await this.#lease.check();
     // Seals go first, and the newest of them first: after a break, those that are left can still be restored.
     const lists = [seals.map(({ name }) => name).reverse(), objects];
     const doomed = lists.map((names) => names.filter((name) => isOfOtherChain(name, kept)));
+    const newest = seals.findLast(({ number }) => number === 1);
+    if (newest !== undefined && doomed[0]?.length) await this.#checkSealed(newest);
     for (const names of doomed) await inBatches(names, (name) => target.remove(name));
     return [...new Set(doomed.flat().map(chainOf))].sort();
+  }
+
+  /** To be called before the seals are listed: whoever stored these objects has then sealed them, or lost the lease. */
+  async #listObjects(): Promise<string[]> {
+    const objects = await this.#files.target.list('data');
+    await this.#lease.check();
+    return [...objects.keys()];
+  }
+
+  async #checkSealed({ name }: SealRef): Promise<void> {
+    const seal = await this.#files.getJson<Seal>(name);
+    if (seal === null) throw damaged(name, 'is missing');
+    await this.#checkObjects(seal);
   }
 
   /** A claim that cannot be taken back runs out. */
