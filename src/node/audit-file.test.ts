@@ -24,3 +24,15 @@ test('the audit log is rotated by renaming, and keeps what could not be written 
   await record('third');
   expect([await rolesIn(`${folder}.1`), await rolesIn(folder)]).toEqual([['first'], ['second', 'third']]);
 });
+
+test('a text of any length stays a part of one short line', async () => {
+  const root = await mkdtemp(join(tmpdir(), 'folkmoot-audit-'));
+  onTestFinished(() => rm(root, { recursive: true }));
+  const audit = new AuditFile(join(root, 'audit.log'), 'db-1', silentLogger);
+  const text = 'ACL SETUSER "}\n{"event":"login"}'.padEnd(1_000_000, 'x');
+  audit.record({ event: 'statement', door: 'redis', user: 'ada', text });
+  await audit.flush();
+  const line = await readFile(join(root, 'audit.log'), 'utf8');
+  expect(line.length).toBeLessThan(5_000);
+  expect(JSON.parse(line)).toMatchObject({ user: 'ada', text: `${text.slice(0, 4_000)}...` });
+});

@@ -6,6 +6,8 @@ import type { Logger } from '../base/log.ts';
 
 /** Clients never wait for the file. Beyond this, entries are counted instead of kept. */
 const PENDING_CHARS_MAX = 8_000_000;
+/** Clients choose names and statements. */
+const TEXT_CHARS_MAX = 4_000;
 
 export class AuditFile implements Audit {
   readonly #path: string;
@@ -60,10 +62,14 @@ export class AuditFile implements Audit {
   }
 
   #line(entry: object): string {
-    return `${JSON.stringify({ time: new Date().toISOString(), node: this.#node, ...entry })}\n`;
+    return `${JSON.stringify({ time: new Date().toISOString(), node: this.#node, ...entry }, shortened)}\n`;
   }
 
   #append(lines: string): Promise<void> {
     return appendFile(this.#path, lines, { mode: 0o600 });
   }
+}
+
+function shortened(_key: string, value: unknown): unknown {
+  return typeof value === 'string' && value.length > TEXT_CHARS_MAX ? `${value.slice(0, TEXT_CHARS_MAX)}...` : value;
 }

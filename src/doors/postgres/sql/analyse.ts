@@ -1,9 +1,10 @@
 /** The second step of `effectsOf`: statements that may do more than their transaction, token by token. */
+import { auditTextOf, isDefinition } from './audit-text.ts';
 import { lookAtGrant, lookAtRole, lookForRoles } from './roles.ts';
 import { possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
 import { isOfSubscription } from './subscriptions.ts';
-import { statementsOf, type Token } from './tokens.ts';
+import { statementsOf, type Token, wordAt } from './tokens.ts';
 
 /** They tell what a statement before has done in this session. */
 const SEQUENCE = /^(lastval|currval)$/;
@@ -30,9 +31,6 @@ const ROLE_SETTINGS = new Set(['role', 'session', 'session_authorization']);
 /** Bounds the cost of nested calls. */
 const ARGUMENT_TOKENS_MAX = 64;
 
-const DEFINES = new Set(['create', 'alter', 'drop', 'grant', 'revoke']);
-const DEFINITION_TOKENS_MAX = 40;
-
 /** Null when it is nothing after all. */
 export function analyse(sql: string): Effects | null {
   const effects = noEffects();
@@ -45,8 +43,7 @@ export function analyse(sql: string): Effects | null {
 
 function analyseStatement(tokens: readonly Token[], effects: MutableEffects): void {
   lookAnywhere(tokens, effects);
-  if (DEFINES.has(wordAt(tokens, 0)) && !wordAt(tokens, 1).startsWith('temp'))
-    effects.definitions.push(beginningOf(tokens));
+  if (isDefinition(tokens)) effects.definitions.push(auditTextOf(tokens));
   if (isOfSubscription(tokens)) effects.subscribes = true;
   if (DEFINES_FUNCTIONS.test([0, 1, 2, 3].map((at) => wordAt(tokens, at)).join(' '))) effects.functions = true;
   const second = tokens[1];
@@ -259,11 +256,6 @@ function isSetOrReset(token: Token): boolean {
   return isWord(token, 'set') || isWord(token, 'reset');
 }
 
-function wordAt(tokens: readonly Token[], index: number): string {
-  const token = tokens[index];
-  return token?.kind === 'word' ? token.value : '';
-}
-
 /** The name of a setting from there on, and where it ends; with a dot it is an extension's or the user's own. */
 function settingAt(tokens: readonly Token[], start: number): { readonly name: string; readonly end: number } {
   let name = nameAt(tokens, start);
@@ -278,12 +270,4 @@ function settingAt(tokens: readonly Token[], start: number): { readonly name: st
 /** The name of a setting: names are not told apart by their case. */
 function nameAt(tokens: readonly Token[], index: number): string {
   return tokens[index]?.value.toLowerCase() ?? '';
-}
-
-/** Passwords and connection strings are texts in quotes. */
-function beginningOf(tokens: readonly Token[]): string {
-  const words = tokens
-    .slice(0, DEFINITION_TOKENS_MAX)
-    .map(({ kind, value }, at) => (kind === 'text' || wordAt(tokens, at - 1) === 'password' ? '?' : value));
-  return words.join(' ') + (tokens.length > DEFINITION_TOKENS_MAX ? ' ...' : '');
 }

@@ -60,3 +60,8 @@ function endOfComment(sql: string, start: number): number {
   }
   return sql.length;
 }
+
+export function wordAt(tokens: readonly Token[], index: number): string {
+  const token = tokens[index];
+  return token?.kind === 'word' ? token.value : '';
+}
