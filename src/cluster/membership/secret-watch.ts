@@ -87,6 +87,13 @@ export class SecretWatch {
     return true;
   }
 
+  /** Why this node may not join a strict cluster, which its certificate has let it reach: its port would be open to all. */
+  get obstacleToStrict(): string | null {
+    const { secret, secretSource } = this.#options;
+    if (secret === undefined || secret.isUsed) return null;
+    return `the nodes of this cluster know a secret: copy the file peer-secret from the data folder of one to ${secretSource?.path ?? 'that of this node'}`;
+  }
+
   /** A cluster takes this node in, and says whether it is strict. */
   joined(isStrict: boolean): boolean {
     const { secret } = this.#options;
