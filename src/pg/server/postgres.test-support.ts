@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, onTestFinished } from 'vitest';
 import { needsPostgres, systemPostgres, systemUser } from '../../../test/support/probes.ts';
 import { silentLogger } from '../../base/log.ts';
 import type { Binaries } from './binaries.ts';
@@ -62,10 +62,12 @@ export function useServers(programs: Binaries | null = binaries): ServerRig {
   beforeEach(async () => {
     folder = await mkdtemp(join(common, 'test-'));
     servers = [];
+    // After what the test has asked to be ended, which may still write into it.
+    const made = folder;
+    onTestFinished(() => rm(made, { recursive: true, force: true }), PATIENCE.timeout);
   });
   afterEach(async () => {
     await Promise.all(servers.map((server) => server.fence()));
-    await rm(folder, { recursive: true, force: true });
   }, PATIENCE.timeout);
 
   const rig: ServerRig = {
