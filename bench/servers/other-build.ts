@@ -1,6 +1,6 @@
-/** Another commit of this repository, built with the dependencies that are installed now. */
+/** Another commit of this repository, built with its own dependencies. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, symlinkSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** Returns the folder of the package, which is inside `folder`. */
@@ -10,7 +10,7 @@ export function buildCommit(repository: string, commit: string, folder: string):
   mkdirSync(root, { recursive: true });
   execFileSync('git', ['archive', `--output=${archive}`, '--end-of-options', commit], { cwd: repository });
   execFileSync('tar', ['-xf', archive, '-C', root]);
-  symlinkSync(join(repository, 'node_modules'), join(root, 'node_modules'));
-  execFileSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: ['ignore', 'ignore', 'inherit'] });
+  // Installing builds it.
+  execFileSync('npm', ['ci', '--silent', '--no-audit'], { cwd: root, stdio: ['ignore', 'ignore', 'inherit'] });
   return root;
 }
