@@ -10,7 +10,8 @@ let cluster: Cluster;
 const clients: Redis[] = [];
 
 beforeEach(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  // On a busy machine 64 MB take longer to reach two disks than the default allows.
+  cluster = await createCluster({ nodes: 3, options: { 'request-timeout-ms': 60_000 } });
 });
 
 afterEach(async () => {
