@@ -29,7 +29,7 @@ afterEach(async () => {
 const dataOf = (node: number): string => join(folder, `node-${node}`);
 const secretOf = (node: number): string => join(dataOf(node), 'peer-secret');
 
-function start(node: number, environment: Readonly<Record<string, string>> = {}): RunningCommand {
+function start(node: number, environment: Readonly<Record<string, string>> = {}, ...flags: string[]): RunningCommand {
   const { host, ports } = members[node - 1] as NodeAddress;
   const initial = members.slice(0, 3).map((member) => `${member.host}:${member.ports.peer}`);
   return new RunningCommand(
@@ -39,10 +39,11 @@ function start(node: number, environment: Readonly<Record<string, string>> = {})
       `--name=node-${node}`,
       `--listen=${OPEN_TO_OTHERS}`,
       `--announce=${host}`,
-      `--join=${initial.join(',')}`,
+      `--join=${flags.includes('--auto-init') ? initial[0] : initial.join(',')}`,
       '--postgres=off',
       '--tablets=2',
       ...portFlags(ports),
+      ...flags,
     ],
     environment,
   );
@@ -121,3 +122,23 @@ async function forgetSecret(node: number): Promise<void> {
   await writeFile(file, JSON.stringify(identity));
   await rm(secretOf(node));
 }
+
+test('a node of a cluster with certificates takes plain connections only with the secret', {
+  timeout: PATIENCE_MS,
+}, async () => {
+  const { host } = members[0] as NodeAddress;
+  await folkmoot('cert', `--dir=${folder}/certs`, `--hosts=${host}`);
+  const flags = [`--tls-dir=${folder}/certs/${host}`, '--auth=off', '--auto-init'];
+  const first = start(1, {}, ...flags);
+  await first.ready(PATIENCE_MS);
+  first.signal('SIGTERM');
+  await first.ended;
+
+  for (const step of ['accept', 'use']) {
+    const node = start(1, {}, ...flags, `--peer-tls=${step}`);
+    const refusal = await node.ready(PATIENCE_MS).catch(async () => (await node.ended).stderr);
+    expect(refusal).toContain('FOLKMOOT_PEER_SECRET');
+  }
+  await start(1, { FOLKMOOT_PEER_SECRET: 'x'.repeat(40) }, ...flags, '--peer-tls=use').ready(PATIENCE_MS);
+  await start(4).printed(/the cluster does not take this node in/);
+});

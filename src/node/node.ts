@@ -148,6 +148,7 @@ export class Node implements NodeApi, AdminSource {
       secret,
       otherSealKeys: certificates === null ? [] : [certificates.seal.key],
       secretSource: this.#secretFile,
+      hasCertificates: certificates !== null,
       clock,
       prng: prng.fork(),
       logger,

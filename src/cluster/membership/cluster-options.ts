@@ -26,6 +26,7 @@ export interface ClusterOptions {
   readonly secret?: ClusterSecret | undefined;
   /** Beside the secret's, while the cluster changes over to certificates. */
   readonly otherSealKeys?: readonly string[];
+  readonly hasCertificates?: boolean;
   readonly secretSource?: SecretSource | undefined;
   /** `canRebuild`: a store that is unusable may be put aside for an empty one, since other nodes are known. */
   readonly openStorage: (canRebuild: boolean) => Promise<OpenedStorage>;

@@ -36,7 +36,7 @@ export interface JoiningOptions {
   /** Null when the process at that address cannot be reached or does not understand. */
   readonly ask: (seed: { host: string; port: number }, request: ClusterRequest) => Promise<ClusterReply | null>;
   readonly votes: FormingVotes;
-  readonly secrets: Pick<SecretWatch, 'form' | 'joined' | 'obstacleToStrict'>;
+  readonly secrets: Pick<SecretWatch, 'form' | 'joined'>;
   /** The node is a member from now on. */
   readonly becomeMember: (membership: Membership) => Promise<void>;
   readonly failed: (error: Error) => void;
@@ -122,9 +122,8 @@ export class Joining {
     for (const seed of this.otherSeeds()) {
       const answer = await ask(seed, request);
       if (answer === null || answer.again || this.#isMember || this.#forming !== null) continue;
-      const refusal = answer.error || (answer.isStrict && secrets.obstacleToStrict);
-      if (refusal) {
-        this.#reportRefusal(seed, refusal);
+      if (answer.error !== '') {
+        this.#reportRefusal(seed, answer.error);
         continue;
       }
       const { clusterId, node, seeds } = answer;

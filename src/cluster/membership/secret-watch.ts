@@ -5,6 +5,7 @@
  *   takes a node in that knows it ───────── the newcomer hears that the cluster is strict ──> strict, too
  *   older than the secret ───────────────── the first node makes it, an operator copies it to the others ──>
  *                                           strict as soon as every member has proven that it knows it
+ *   has certificates, and takes plain peers too ──> strict from the start: its cluster may never have been open
  *
  * Strict is kept with the node's identity, so that a restart does not open a door. Until then nobody is refused by the secret, so that
  * nodes that know it, nodes that do not and nodes of older versions go on together.
@@ -36,6 +37,7 @@ export interface SecretWatchOptions {
   /** Undefined where certificates do its work. */
   readonly secret?: ClusterSecret | undefined;
   readonly secretSource?: SecretSource | undefined;
+  readonly hasCertificates?: boolean | undefined;
   readonly identity: IdentityKeeper;
   /** Where this node listens, and where others find it. */
   readonly hosts: () => readonly string[];
@@ -62,12 +64,13 @@ export class SecretWatch {
 
   /** Before the node says a word. Rejects when its cluster asks for the secret and this node does not have it. */
   async begin(identity: Identity): Promise<void> {
-    const { secret, secretSource, clock } = this.#options;
+    const { secret, secretSource, hasCertificates = false, clock } = this.#options;
     if (secret === undefined) return;
     await this.#takeStored(secret);
     secret.use();
-    if (identity.isStrict === true) {
-      if (!secret.isKnown) throw lostSecret(secretSource?.path ?? 'peer-secret');
+    if (identity.isStrict === true || hasCertificates) {
+      const path = secretSource?.path ?? 'peer-secret';
+      if (!secret.isKnown) throw identity.isStrict === true ? lostSecret(path) : noSecretForPlain(path);
       secret.beStrict();
     }
     this.#timer = clock.every(LOOK_INTERVAL_MS, () => this.#look());
@@ -85,13 +88,6 @@ export class SecretWatch {
     secret.use();
     secret.beStrict();
     return true;
-  }
-
-  /** Why this node may not join a strict cluster, which its certificate has let it reach: its port would be open to all. */
-  get obstacleToStrict(): string | null {
-    const { secret, secretSource } = this.#options;
-    if (secret === undefined || secret.isUsed) return null;
-    return `the nodes of this cluster know a secret: copy the file peer-secret from the data folder of one to ${secretSource?.path ?? 'that of this node'}`;
   }
 
   /** A cluster takes this node in, and says whether it is strict. */
@@ -210,5 +206,13 @@ function lostSecret(path: string): FolkmootError {
     'OPTION_INVALID',
     'the nodes of this cluster know a secret, and this one has lost it',
     `Copy the file peer-secret from the data folder of another node to ${path}, or give the secret by FOLKMOOT_PEER_SECRET.`,
+  );
+}
+
+function noSecretForPlain(path: string): FolkmootError {
+  return new FolkmootError(
+    'OPTION_INVALID',
+    'with --peer-tls=accept or use this node takes plain connections, and it has no secret to ask them for',
+    `Give all nodes the same secret first, in ${path} or by FOLKMOOT_PEER_SECRET. If all have certificates already, leave out --peer-tls.`,
   );
 }
