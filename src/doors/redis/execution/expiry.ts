@@ -20,7 +20,8 @@ import {
 import { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
 import { type Audience, Effects } from '../notifications/effects.ts';
-import type { Publication, Publications } from '../pubsub/publications.ts';
+import type { Publication } from '../pubsub/publications.ts';
+import type { PubSub } from '../pubsub/pubsub.ts';
 
 /** Bounds of one piece: keys looked at, slots looked at, and fields removed from one hash. */
 const KEYS_MAX = 200;
@@ -71,7 +72,7 @@ export interface ExpiryContext {
   /** While `activeExpire` is off, what has expired is only hidden from reads. */
   readonly configuration: CollectionLimits & { readonly activeExpire: boolean };
   readonly statistics: { expiredKeys: number };
-  readonly executor: Audience & { readonly pubsub: { readonly publications: Publications } };
+  readonly executor: Audience & { readonly pubsub: Pick<PubSub, 'publications' | 'reserve'> };
 }
 
 const keyspace = new Keyspace();
@@ -117,7 +118,7 @@ export class ExpirySweep implements Sweep {
     }
     const { messages } = this.#effects;
     const stamp = { tablet: this.#tablet.id, term: transaction.term };
-    this.#publication = messages && this.#door.executor.pubsub.publications.reserve(messages, stamp);
+    this.#publication = messages && this.#door.executor.pubsub.reserve(messages, stamp);
   }
 
   #remove(slot: number, key: string): number {

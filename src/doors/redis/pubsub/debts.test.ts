@@ -72,3 +72,59 @@ test('no later message reaches a subscriber that has a gap', { timeout: 20_000 }
   await other.line('PUBLISH c later');
   expect(await next).toBe('closed');
 });
+
+/** What the subscriber meets next. */
+function nextEvent(): Promise<unknown> {
+  return Promise.race([listener.closed.then(() => 'closed'), listener.next().then(decode, () => 'closed')]);
+}
+
+const write = (message: string): string =>
+  `EVAL redis.call('set',KEYS[1],1);redis.call('publish','c','${message}') 1 k`;
+
+test('nor while the death of the node that kept a message is not noticed', { timeout: 20_000 }, async () => {
+  const other = await doors.single(3);
+  cut.add(2);
+  expect(await publisher.line('PUBLISH c kept')).toBe(1);
+  cut.add(3);
+  doors.cluster.unreachable.add(1);
+  const next = nextEvent();
+  await other.line('PUBLISH c later');
+  expect(await next).toBe('closed');
+});
+
+/** Node 1 commits a write and does not get to its message. Resolves with what lets it go on. */
+function stallAfterWrite(): Promise<() => void> {
+  const router = doors.cluster.routers[0] as RigRouter;
+  const submit = router.submit.bind(router);
+  return new Promise((stalled) => {
+    router.submit = (operation) => {
+      router.submit = submit;
+      const complete = operation.complete.bind(operation);
+      operation.complete = (outcome) => stalled(() => complete(outcome));
+      submit(operation);
+    };
+    publisher.line(write('earlier')).catch(() => undefined);
+  });
+}
+
+test.each([2, 3])('nor from node %i, which leads before the death is noticed', { timeout: 20_000 }, async (leader) => {
+  await stallAfterWrite();
+  cut.add(2).add(3);
+  doors.cluster.unreachable.add(1);
+  doors.cluster.setLeader(1, leader);
+  const next = nextEvent();
+  await (await doors.single(leader)).line(write('later'));
+  expect(await next).toBe('closed');
+});
+
+test("a new leader's messages wait for those of a former one that lives", { timeout: 20_000 }, async () => {
+  const resume = await stallAfterWrite();
+  doors.cluster.setLeader(1, 3);
+  const other = await doors.single(3);
+  const answer = other.line(write('later').replace('KEYS[1],1', 'KEYS[1],2'));
+  const reader = await doors.single(3);
+  await expect.poll(() => reader.line('GET k'), { timeout: 10_000 }).toBe('2');
+  resume();
+  await answer;
+  expect([await nextEvent(), await nextEvent()].flat()).toEqual('message c earlier message c later'.split(' '));
+});

@@ -5,6 +5,8 @@
  *
  *  1. A sender whose message is only kept is answered when a majority knows of the debt.
  *  2. A write's debt is told during its evaluation, and so reaches each follower before the entry does.
+ *  3. A death is noticed late. So a witness asks the debtor for a sign of life before it sends what would follow the owed messages:
+ *     anything to a node for which messages are kept, and the first messages of a term. No answer counts as a death.
  */
 import type { Clock } from '../../../base/clock.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
@@ -12,14 +14,23 @@ import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
 import { Word } from './news.ts';
+import type { Stamp } from './publications.ts';
 import type { Receipt, Sender } from './sender.ts';
 
 /** So long a sender waits for a majority: longer than a pause of the other nodes. */
 const WITNESS_TIMEOUT_MS = 10_000;
+/** So long a debtor may take to answer. Its operations have ended by then. */
+const DEBTOR_TIMEOUT_MS = 10_000;
+/** Before a creditor's id: messages that were acknowledged are kept for it. */
+const KEPT = 'k';
+
+/** What a debtor answers when asked, unless it has been restarted or nobody knows what it keeps. */
+export const SETTLED = Buffer.from('settled');
 
 interface Debt {
   /** The first round that has told of it. */
   readonly round: number;
+  readonly isKept: boolean;
   /** Incurred again since the last `refresh`: a steady stream of writes is one debt. */
   isRecent: boolean;
 }
@@ -43,11 +54,12 @@ export class Debts {
     this.#life = life;
   }
 
-  incur(node: NodeId): void {
+  /** `isKept`: the sender does not wait for the node. */
+  incur(node: NodeId, isKept = false): void {
     const debt = this.#debts.get(node);
-    if (debt !== undefined) debt.isRecent = true;
+    if (debt !== undefined && (debt.isKept || !isKept)) debt.isRecent = true;
     else if (hasVersion(this.#router.view(), ClusterVersion.v0_3)) {
-      this.#debts.set(node, { round: this.#round + 1, isRecent: true });
+      this.#debts.set(node, { round: this.#round + 1, isKept, isRecent: true });
       this.#tell();
     }
   }
@@ -62,11 +74,11 @@ export class Debts {
   }
 
   /** Called now and then. Debts that stand are told again, since a witness may have been restarted. */
-  refresh(isOwed: (node: NodeId) => boolean): void {
+  refresh(isOwed: (node: NodeId) => boolean, keepsFor: (node: NodeId) => boolean): void {
     const hadDebts = this.#debts.size > 0;
     for (const [node, debt] of this.#debts) {
       if (!debt.isRecent && !isOwed(node)) this.#debts.delete(node);
-      debt.isRecent = false;
+      else this.#debts.set(node, { round: debt.round, isKept: debt.isKept && keepsFor(node), isRecent: false });
     }
     if (hadDebts || this.#isUntold) this.#tell();
     const now_ms = this.#clock.monotonic_ms();
@@ -74,15 +86,19 @@ export class Debts {
   }
 
   /** The node stops: what it has delivered is no debt, however recent. */
-  settle(isOwed: (node: NodeId) => boolean): void {
+  settle(isOwed: (node: NodeId) => boolean, keepsFor: (node: NodeId) => boolean): void {
     for (const debt of this.#debts.values()) debt.isRecent = false;
-    this.refresh(isOwed);
+    this.refresh(isOwed, keepsFor);
   }
 
   #tell(): void {
     const { nodes, self } = this.#router.view();
     const round = ++this.#round;
-    const words = [Word.debts, this.#life, ...[...this.#debts.keys()].map(String)];
+    const words = [
+      Word.debts,
+      this.#life,
+      ...Array.from(this.#debts, ([node, { isKept }]) => (isKept ? KEPT : '') + node),
+    ];
     const request = encodeRequest(Request.from(words), 0, false);
     let witnesses = 1;
     this.#isUntold = false;
@@ -105,15 +121,23 @@ export class Debts {
   }
 }
 
+interface Told {
+  readonly life: string;
+  readonly creditors: readonly NodeId[];
+  readonly keepsFor: readonly NodeId[];
+}
+
 /** What other nodes have said that they owe. */
 export class Witness {
   readonly #router: Router;
+  readonly #clock: Clock;
   readonly #lost: (creditor: NodeId) => void;
-  readonly #told = new Map<NodeId, { readonly life: string; readonly creditors: readonly NodeId[] }>();
+  readonly #told = new Map<NodeId, Told>();
   #viewVersion = -1;
 
   /** `lost`: the subscribers of a node, maybe this one, may have missed messages for good. */
-  constructor(router: Router, lost: (creditor: NodeId) => void) {
+  constructor(router: Router, clock: Clock, lost: (creditor: NodeId) => void) {
+    this.#clock = clock;
     this.#router = router;
     this.#lost = lost;
   }
@@ -122,7 +146,49 @@ export class Witness {
     const life = request.string(1);
     this.#viewVersion = -1;
     if (this.#told.get(from)?.life !== life) this.#hasDied(from);
-    this.#told.set(from, { life, creditors: request.rest(2).map((node) => Number(node.toString())) });
+    const debts = request.rest(2).map(String);
+    const nodeOf = (debt: string): NodeId => Number(debt.replace(KEPT, ''));
+    const keepsFor = debts.filter((debt) => debt.startsWith(KEPT)).map(nodeOf);
+    this.#told.set(from, { life, creditors: debts.map(nodeOf), keepsFor });
+  }
+
+  /** Whether another node keeps messages for this one. */
+  hasKeepers(creditor: NodeId): boolean {
+    for (const { keepsFor } of this.#told.values()) if (keepsFor.includes(creditor)) return true;
+    return false;
+  }
+
+  /** Calls `done` when each of these has answered, or its creditors have been reported. */
+  askKeepers(creditor: NodeId, done: () => void): void {
+    this.#ask(({ keepsFor }) => keepsFor.includes(creditor), { tablet: 0, term: 0 }, done);
+  }
+
+  /** The same for all debtors, who answer when the messages of the tablet's earlier terms have left them. */
+  askDebtors(stamp: Stamp, done: () => void): void {
+    this.#ask(({ creditors }) => creditors.length > 0, stamp, done);
+  }
+
+  #ask(isAsked: (told: Told) => boolean, { tablet, term }: Stamp, done: () => void): void {
+    const open = new Set([...this.#told].filter(([, told]) => isAsked(told)).map(([node]) => node));
+    if (open.size === 0) {
+      done();
+      return;
+    }
+    const end = (node: NodeId, hasAnswered: boolean): void => {
+      if (!open.delete(node)) return;
+      if (!hasAnswered) this.#hasDied(node);
+      if (open.size > 0) return;
+      timer.cancel();
+      done();
+    };
+    const timer = this.#clock.after(DEBTOR_TIMEOUT_MS, () => {
+      for (const node of open) end(node, false);
+    });
+    for (const node of open) {
+      const words = [Word.settle, this.#told.get(node)?.life ?? '', String(tablet), String(term)];
+      const request = encodeRequest(Request.from(words), 0, false);
+      this.#router.call(node, Service.redisPubSub, request, (reply) => end(node, reply?.equals(SETTLED) === true));
+    }
   }
 
   /** A node may be back before anybody has seen it dead. */

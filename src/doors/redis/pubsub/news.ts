@@ -15,6 +15,7 @@ export const Word = {
   news: 'NEWS',
   batch: 'BATCH',
   debts: 'DEBTS',
+  settle: 'SETTLE',
   messages: 'MESSAGES',
   messagesAndAsk: 'MESSAGES?',
 } as const;

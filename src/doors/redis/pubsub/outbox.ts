@@ -7,12 +7,13 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
-import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
+import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
-import type { Debts } from './debts.ts';
+import type { Debts, Witness } from './debts.ts';
 import { FLUSHED, type Message, memoryOf } from './kinds.ts';
 import { Word } from './news.ts';
+import type { Stamp } from './publications.ts';
 import type { Receipt } from './sender.ts';
 
 const BATCH_BYTES_MAX = 262_144;
@@ -27,13 +28,6 @@ const BACKLOG_BATCHES_MAX = 1_024;
 /** The bytes for a node that answers: many senders, or some who do not wait, can be faster than it. */
 const QUEUE_BYTES_MAX = 8 * BACKLOG_BYTES_MAX;
 
-/** Where a message was made. */
-export interface Stamp {
-  /** 0 for a message that goes with no operation. */
-  readonly tablet: TabletId;
-  readonly term: number;
-}
-
 export interface Envelope extends Message, Stamp {
   /** It stands for a message that may have been lost. */
   readonly isInDoubt: boolean;
@@ -47,10 +41,12 @@ interface Batch {
   bytes: number;
   /** The node has not told what it listens to. */
   asks: boolean;
-  /** Batches before it were dropped. */
-  readonly followsLoss: boolean;
+  /** Messages before it are lost. */
+  followsLoss: boolean;
   /** Its senders have not waited for it. */
   isLate: boolean;
+  /** It takes no more messages. */
+  isClosed: boolean;
   wasSent: boolean;
 }
 
@@ -60,6 +56,7 @@ export class Outbox {
   readonly #clock: Clock;
   readonly #life: string;
   readonly #debts: Debts;
+  readonly #witness: Witness;
   /** The last batch that is late, or has a message of a write. */
   #lastOwed = 0;
   #batches: Batch[] = [];
@@ -71,7 +68,8 @@ export class Outbox {
   /** The last call has failed, or takes too long. */
   #isFailing = false;
 
-  constructor(node: NodeId, router: Router, clock: Clock, life: string, debts: Debts) {
+  constructor(node: NodeId, router: Router, clock: Clock, life: string, debts: Debts, witness: Witness) {
+    this.#witness = witness;
     this.#debts = debts;
     this.#node = node;
     this.#router = router;
@@ -84,6 +82,11 @@ export class Outbox {
     return (this.#batches[0]?.number ?? Number.POSITIVE_INFINITY) <= this.#lastOwed;
   }
 
+  /** It holds messages whose senders have not waited. */
+  get keeps(): boolean {
+    return this.#batches.some(({ isLate }) => isLate);
+  }
+
   /** `envelope` belongs to the outbox from here on. */
   add(envelope: Envelope, hasTold: boolean): void {
     const isAway = this.#isFailing || !this.#isPresent();
@@ -92,7 +95,7 @@ export class Outbox {
     if (batch === undefined || !this.#takesMore(batch)) batch = this.#begin(false);
     batch.isLate ||= isAway;
     batch.asks ||= !hasTold;
-    if (envelope.kind !== 'tracking' && (batch.isLate || envelope.term !== 0)) this.#owe();
+    if (envelope.kind !== 'tracking' && (batch.isLate || envelope.term !== 0)) this.#owe(batch.isLate);
     this.#put(batch, envelope);
     if (this.#bytes - batch.bytes > QUEUE_BYTES_MAX) this.#dropAll();
     if (this.#isBusy || !this.#isPresent()) return;
@@ -114,14 +117,17 @@ export class Outbox {
 
   /** Messages of another node for this one are lost: it is to close its subscribers. */
   reportLoss(): void {
+    const unsent = this.#batches.find(({ wasSent }) => !wasSent);
+    if (unsent !== undefined) unsent.followsLoss = true;
+    // Also in a batch of its own: an old one may be passed over.
     this.#begin(true);
-    this.#owe();
+    this.#owe(true);
     this.retry();
   }
 
-  #owe(): void {
+  #owe(isKept: boolean): void {
     this.#lastOwed = this.#lastNumber;
-    this.#debts.incur(this.#node);
+    this.#debts.incur(this.#node, isKept);
   }
 
   /** Called now and then: the node may be back. */
@@ -141,8 +147,8 @@ export class Outbox {
     for (const batch of batches) this.#release(batch, false);
   }
 
-  #takesMore({ wasSent, bytes, begun_ms }: Batch): boolean {
-    return !wasSent && bytes < BATCH_BYTES_MAX && this.#clock.monotonic_ms() - begun_ms < BATCH_SPAN_MS;
+  #takesMore({ isClosed, bytes, begun_ms }: Batch): boolean {
+    return !isClosed && bytes < BATCH_BYTES_MAX && this.#clock.monotonic_ms() - begun_ms < BATCH_SPAN_MS;
   }
 
   #isPresent(): boolean {
@@ -160,6 +166,7 @@ export class Outbox {
       asks: false,
       followsLoss,
       isLate: followsLoss,
+      isClosed: false,
       wasSent: false,
     };
     this.#batches.push(batch);
@@ -179,7 +186,7 @@ export class Outbox {
     this.#bytes = 0;
     const bytes = Buffer.alloc(0);
     this.#put(this.#begin(true), { kind: 'tracking', channel: FLUSHED, bytes, tablet: 0, term: 0, isInDoubt: false });
-    this.#owe();
+    this.#owe(true);
     // Not at once: a sender that goes on may publish.
     this.#clock.endOfTurn(() => {
       for (const batch of dropped) this.#release(batch, true);
@@ -192,6 +199,13 @@ export class Outbox {
     if (batch === undefined || !this.#isBusy) {
       this.#stopWaiting();
       return;
+    }
+    if (!batch.isClosed) {
+      batch.isClosed = true;
+      if (this.#witness.hasKeepers(this.#node)) {
+        this.#witness.askKeepers(this.#node, this.#send);
+        return;
+      }
     }
     batch.wasSent = true;
     this.#called_ms = this.#clock.monotonic_ms();
@@ -225,7 +239,7 @@ export class Outbox {
   #stopWaiting(): void {
     const batches = [...this.#batches];
     for (const batch of batches) batch.isLate = true;
-    if (batches.some(({ receipts }) => receipts.length > 0)) this.#owe();
+    if (batches.some(({ receipts }) => receipts.length > 0)) this.#owe(true);
     for (const batch of batches) this.#release(batch, true);
   }
 

@@ -5,8 +5,14 @@
  */
 import type { TabletId } from '../../../cluster/view.ts';
 import type { Message } from './kinds.ts';
-import type { Stamp } from './outbox.ts';
 import type { Sender } from './sender.ts';
+
+/** Where a message was made. */
+export interface Stamp {
+  /** 0 for a message that goes with no operation. */
+  readonly tablet: TabletId;
+  readonly term: number;
+}
 
 export interface Publication extends Stamp {
   messages: readonly Message[];
@@ -28,6 +34,11 @@ export class Publications {
 
   get isEmpty(): boolean {
     return this.#last.size === 0;
+  }
+
+  /** The term of the tablet's last publication that has not left; 0 when there is none. */
+  openTerm(tablet: TabletId): number {
+    return this.#last.get(tablet)?.term ?? 0;
   }
 
   /** Called during the evaluation; one of `commit`, `cancel` and `doubt` has to follow. It also leaves behind `before`. */

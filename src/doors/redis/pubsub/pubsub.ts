@@ -4,18 +4,18 @@
  */
 
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
+import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
 import { decodeRequest } from '../execution/request-codec.ts';
 import { globMatches } from '../keys/glob.ts';
 import type { Request } from '../protocol/request.ts';
-import { Debts, Witness } from './debts.ts';
+import { Debts, SETTLED, Witness } from './debts.ts';
 import { Inbox } from './inbox.ts';
 import type { Kind, Message, MessageKind } from './kinds.ts';
 import { Listeners } from './listeners.ts';
 import { Neighbours } from './neighbours.ts';
 import { News, readNews, TELL_ALL, Word } from './news.ts';
-import { type Envelope, Outbox, type Stamp } from './outbox.ts';
-import { type Publication, Publications } from './publications.ts';
+import { type Envelope, Outbox } from './outbox.ts';
+import { type Publication, Publications, type Stamp } from './publications.ts';
 import type { Receipt, Sender } from './sender.ts';
 
 const REFRESH_MS = 500;
@@ -33,6 +33,8 @@ export class PubSub {
   readonly #unconfirmed = new Set<Outbox>();
   readonly #debts: Debts;
   readonly #witness: Witness;
+  /** The term in which each tablet has last published here. */
+  readonly #terms = new Map<TabletId, number>();
   readonly #life: string;
   #viewVersion = -1;
   readonly #news: News;
@@ -48,12 +50,16 @@ export class PubSub {
     this.#neighbours = new Neighbours((node) => router.view().nodes.some(({ id, alive }) => alive && id === node));
     this.#life = life;
     this.#debts = new Debts(router, clock, life);
-    this.#witness = new Witness(router, (node) => {
+    this.#witness = new Witness(router, clock, (node) => {
       if (node === router.view().self) this.listeners.closeAll();
       else this.#outboxOf(node).reportLoss();
     });
     this.#inbox = new Inbox(this.listeners, clock, (key, channel) => this.onInvalidation(key, channel));
-    router.serve(Service.redisPubSub, (from, bytes, respond) => respond(this.#take(from, bytes)));
+    router.serve(Service.redisPubSub, (from, bytes, respond) => {
+      const request = decodeRequest(bytes)?.request;
+      if (request?.string(0) === Word.settle) this.#settle(request, respond);
+      else respond(request === undefined ? DONE : this.#take(from, request));
+    });
   }
 
   start(): void {
@@ -61,7 +67,7 @@ export class PubSub {
       this.#news.refresh();
       this.#coverLostInvalidations();
       this.#witness.refresh();
-      this.#debts.refresh(this.#isOwed);
+      this.#debts.refresh(this.#isOwed, this.#keepsFor);
       const members = new Set(this.#router.view().nodes.map(({ id }) => id));
       this.#neighbours.keepOnly(members);
       for (const [node, outbox] of this.#outboxes) {
@@ -76,10 +82,12 @@ export class PubSub {
 
   stop(): void {
     this.#timer?.cancel();
-    this.#debts.settle(this.#isOwed);
+    this.#debts.settle(this.#isOwed, this.#keepsFor);
   }
 
   readonly #isOwed = (node: NodeId): boolean => !this.publications.isEmpty || this.#outboxes.get(node)?.owes === true;
+
+  readonly #keepsFor = (node: NodeId): boolean => this.#outboxes.get(node)?.keeps === true;
 
   /** As `Publications.reserve`. From now on this node owes the messages to the nodes that listen. */
   reserve(messages: readonly Message[], stamp: Stamp, before?: Publication): Publication {
@@ -89,12 +97,36 @@ export class PubSub {
         kind !== 'tracking' && this.#neighbours.listenersAt(id, kind, channel) !== 0;
       if (id !== self && messages.some(isHeard)) this.#debts.incur(id);
     }
+    if (stamp.term > (this.#terms.get(stamp.tablet) ?? 0)) this.#beginTerm(stamp);
     return this.publications.reserve(messages, stamp, before);
   }
 
-  #take(from: NodeId, bytes: Buffer): Buffer {
-    const request = decodeRequest(bytes)?.request;
-    if (request === undefined) return DONE;
+  /** The term's messages wait until those of earlier leaders are delivered, or known to be lost. */
+  #beginTerm(stamp: Stamp): void {
+    this.#terms.set(stamp.tablet, stamp.term);
+    const barrier = this.publications.reserve([], stamp);
+    this.#witness.askDebtors(stamp, () => this.publications.commit(barrier));
+  }
+
+  /** Answers a witness, behind the messages of the tablet's terms before the one that it names. */
+  #settle(request: Request, respond: (reply: Buffer) => void): void {
+    const [tablet, term] = [Number(request.string(2)), Number(request.string(3))];
+    if (request.string(1) !== this.#life) respond(DONE);
+    else if (tablet === 0) respond(SETTLED);
+    else {
+      const sender = { finish: () => respond(SETTLED), finishInDoubt: () => respond(DONE) };
+      const finish = (): void => {
+        for (const outbox of this.#outboxes.values()) this.#unconfirmed.add(outbox);
+        this.afterDelivery(sender);
+      };
+      const open = this.publications.openTerm(tablet);
+      // A later term of this node may be waiting for the witness.
+      if (open === 0 || open >= term) finish();
+      else this.publications.commit(this.publications.reserve([], { tablet, term: open }), { ...sender, finish });
+    }
+  }
+
+  #take(from: NodeId, request: Request): Buffer {
     if (request.string(0) === Word.news) return this.#takeNews(from, request);
     if (request.string(0) === Word.debts) this.#witness.take(from, request);
     else {
@@ -190,7 +222,7 @@ export class PubSub {
   #outboxOf(node: NodeId): Outbox {
     let outbox = this.#outboxes.get(node);
     if (outbox === undefined) {
-      outbox = new Outbox(node, this.#router, this.#clock, this.#life, this.#debts);
+      outbox = new Outbox(node, this.#router, this.#clock, this.#life, this.#debts, this.#witness);
       this.#outboxes.set(node, outbox);
     }
     return outbox;
