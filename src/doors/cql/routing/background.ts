@@ -4,8 +4,10 @@
  */
 
 import type { Logger } from '../../../base/log.ts';
+import { isRestoring } from '../../../cluster/backup/records.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import { UNFENCED } from '../../../cluster/catalog/catalog.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { TabletView } from '../../../cluster/view.ts';
 import { Background, type Sweep } from '../../common/background.ts';
 import { LongKeys } from '../rows/long-keys.ts';
@@ -13,6 +15,7 @@ import type { DdlRequest } from '../schema/ddl.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { writeOrderOf } from '../schema/write-order.ts';
 import { BatchSweep } from './batch-sweep.ts';
+import { MigrationSweep } from './decimal-migration.ts';
 import { DropSweep } from './drop-sweep.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import { IndexSweep } from './index-sweep.ts';
@@ -29,24 +32,47 @@ export class RowBackground extends Background {
   readonly #services: RowServices;
   readonly #swept: News;
   readonly #built: News;
+  readonly #migrated: News;
+  readonly #tell: (request: DdlRequest) => Promise<unknown>;
+  #isBeginningMigration = false;
+  /** A restore compares what it has loaded, so no row may move. */
+  readonly #isRestoring: () => boolean;
   readonly #isByStamp: () => boolean;
 
   constructor(services: RowServices, catalog: Catalog, logger: Logger) {
     const { router, clock } = services;
     super({ router, clock, logger }, PIECES_MAX);
     this.#services = services;
+    this.#isRestoring = () => isRestoring(catalog);
     this.#isByStamp = () => writeOrderOf(catalog, router.view()) === 'timestamp';
     const tell = (request: DdlRequest): Promise<unknown> => catalog.change(CQL_SECTION, request, UNFENCED);
     this.#swept = new News((spaces, slots) => tell({ type: 'swept', spaces, slots }), logger);
     this.#built = new News((spaces, slots) => tell({ type: 'indexesBuilt', spaces, slots }), logger);
+    this.#migrated = new News((spaces, slots) => tell({ type: 'migrated', spaces, slots }), logger);
+    this.#tell = tell;
   }
 
   override round(): void {
     this.#swept.tell();
     this.#built.tell();
+    this.#migrated.tell();
+    this.#beginMigration();
     this.#services.views.tick();
     // A cluster that nobody uses through this door pays nothing for it.
     if (this.#services.tables.hasRows) super.round();
+  }
+
+  #beginMigration(): void {
+    const { tables, router, migration } = this.#services;
+    if (tables.migrating.length === 0) migration.forget();
+    if (this.#isBeginningMigration || !tables.hasSpelledKeys || !hasVersion(router.view(), ClusterVersion.v0_3)) return;
+    if (this.#isRestoring()) return;
+    this.#isBeginningMigration = true;
+    // After a failure the next round asks again.
+    const end = (): void => {
+      this.#isBeginningMigration = false;
+    };
+    this.#tell({ type: 'keysByValue' }).then(end, end);
   }
 
   protected sweepsOf(tablet: TabletView): readonly Sweep[] {
@@ -71,6 +97,11 @@ export class RowBackground extends Background {
       drops,
       indexes,
       new WithViews(services, tablet, new KeySweep(services, tablet)),
+      new WithViews(
+        services,
+        tablet,
+        new MigrationSweep(services.migration, services.tables, tablet, this.#migrated, this.#isRestoring),
+      ),
       new QueueSweep(services, tablet),
       new BuildSweep(services, tablet, this.#built),
     ].map((sweep: Sweep) => ({

@@ -24,6 +24,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import { CommandReader, CommandWriter } from '../rows/byte-codec.ts';
 import { encodeCommand } from '../rows/command-codec.ts';
 import type { BatchName, BatchPart, BatchWrite, BatchWritePart, WriteResult } from '../rows/commands.ts';
+import { withPresentKeys } from '../rows/older-parts.ts';
 import type { StampCeilings } from '../rows/stamp-ceilings.ts';
 import { Space, tabletHead } from '../rows/tablet-keys.ts';
 import { checkWrite, writeRows } from '../rows/write.ts';
@@ -97,7 +98,7 @@ export function doPart(
   if (batch.id < open || noted !== undefined) return { applied: (noted?.length ?? 0) === 0, current: null };
   let result: WriteResult | null = null;
   try {
-    result = writeRows(transaction, write, slotFirst, age_ms, ceilings);
+    result = writeRows(transaction, withPresentKeys(write), slotFirst, age_ms, ceilings);
   } finally {
     transaction.put(note, result?.applied === false ? YIELDED : NOTHING);
     if (batch.open > open && countBefore(transaction, notes, notes + batch.open) >= NOTES_KEPT) {

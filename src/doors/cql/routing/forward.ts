@@ -15,6 +15,7 @@ import { decodeCommand, encodeCommand } from '../rows/command-codec.ts';
 import type { RowCommand, RowWrite } from '../rows/commands.ts';
 import { encodePage, encodeWriteResult } from '../rows/result-codec.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
+import type { Table } from '../schema/model.ts';
 import { Ending, type ForwardableOperation, type RowContext } from './row-context.ts';
 import { RowOperation, type RowOwner } from './row-operation.ts';
 
@@ -63,6 +64,9 @@ export class Forwarder {
     let command: RowCommand;
     try {
       command = this.#decode(request.subarray(HEADER_BYTES));
+      const version = request.readUIntBE(3, 6);
+      if (schemaVersionOf(command) > version && mayHaveOlderKeys(command, version))
+        throw new CodecError('planned before a migration');
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       const { code, message } = changedMeanwhile();
@@ -83,6 +87,24 @@ export class Forwarder {
       if (command.kind === 'part') return command;
       throw error;
     }
+  }
+}
+
+/** Whether a table may have got other keys since the command was planned in this version (decimal-migration.ts). */
+function mayHaveOlderKeys(command: RowCommand, version: number): boolean {
+  const isNewer = (table: Table): boolean => table.unmigrated !== undefined && table.version > version;
+  const hasNewer = ({ mutations }: RowWrite): boolean => mutations.some(({ table }) => isNewer(table));
+  switch (command.kind) {
+    case 'read':
+      return isNewer(command.table);
+    case 'write':
+      return hasNewer(command);
+    case 'stamp':
+      return hasNewer(command.write);
+    case 'batch':
+      return command.parts.some(({ write }) => hasNewer(write));
+    default:
+      return false;
   }
 }
 

@@ -5,6 +5,7 @@ import { type LeaderAccess, Ending as LeaderEnding, type LeaderOperation } from 
 import type { CqlError } from '../errors.ts';
 import type { BatchName, BatchPart, BatchWritePart, RowCommand, RowRead, RowWrite } from '../rows/commands.ts';
 import type { StampCeilings } from '../rows/stamp-ceilings.ts';
+import type { DecimalMigration } from './decimal-migration.ts';
 import type { TablesBySpace } from './tables.ts';
 import type { TabletSlots } from './tablet-slots.ts';
 import type { Queued } from './views/queue.ts';
@@ -40,6 +41,7 @@ export interface RowContext extends LeaderAccess {
   readonly slots: TabletSlots;
   readonly tables: TablesBySpace;
   readonly ceilings: StampCeilings;
+  readonly migration: DecimalMigration;
   /** Writes in tablets led here of which something has lost to a newer stamp. */
   supersededWrites: number;
   readonly views: { carry(queued: readonly Queued[], waiter: ViewWaiter): void };

@@ -14,6 +14,7 @@ import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
 import { writeRows } from '../rows/write.ts';
 import { beginBatch, doPart, endBatch } from './batch-log.ts';
+import type { Piece } from './decimal-migration.ts';
 import {
   type BatchDone,
   Ending,
@@ -36,6 +37,7 @@ const DISK_FULL =
 
 const longKeys = new LongKeys();
 const NOTHING_QUEUED: readonly Queued[] = [];
+const NO_PIECES: readonly Piece[] = [];
 const APPLIED: WriteResult = { applied: true, current: null };
 
 export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter {
@@ -51,8 +53,9 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   readonly #owner: RowOwner;
   readonly #services: RowContext;
   readonly isForwarded: boolean;
-  /** The leader that evaluates has not applied the schema that its tablet asks for. */
+  /** The leader that evaluates has not applied the schema that its tablet asks for, or has yet to migrate rows. */
   #lags = false;
+  #migrated = NO_PIECES;
   /** As it was logged. */
   #batch: LoggedBatch | null = null;
   /** What it has queued for views in other tablets, and how many of these queues are waited for. */
@@ -103,13 +106,22 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     this.result = null;
     this.#queued = NOTHING_QUEUED;
     this.#batch = null;
+    this.#migrated = NO_PIECES;
     this.#lags = !this.staleRead && !this.#services.isSchemaCurrent(transaction, slotFirst);
     if (this.#lags) return;
     try {
       const keys = longKeys.over(transaction, slotFirst);
-      const mayChangeViews = command.kind !== 'read' && this.#services.tables.hasViews;
+      const { tables, migration } = this.#services;
+      const mayMigrate = tables.migrating.length > 0 && !this.staleRead;
+      const mayChangeViews = (command.kind !== 'read' || mayMigrate) && tables.hasViews;
       const queuing = mayChangeViews ? new QueuingTransaction(keys, this.#services, slotFirst) : null;
-      this.#evaluate(queuing ?? keys, command, slotFirst);
+      if (mayMigrate) {
+        this.#migrated = migration.prepare(queuing ?? keys, command, slotFirst);
+        this.#lags = this.#migrated.at(-1)?.isLast === false;
+        // Apart from the command's own, which may be refused. The background carries them.
+        queuing?.finish();
+      }
+      if (!this.#lags) this.#evaluate(queuing ?? keys, command, slotFirst);
       if (queuing !== null) this.#queued = queuing.finish();
     } catch (error) {
       if (error instanceof DamagedError) throw error;
@@ -183,6 +195,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   #done(): void {
+    for (const piece of this.#migrated) this.#services.migration.committed(piece);
     if (this.result?.isSuperseded === true) this.#services.supersededWrites += 1;
     if (this.#lags) tryAgain(this, this.#services);
     else if (this.error !== null) this.finish(Ending.refused);

@@ -13,6 +13,7 @@ import { decodeSurviving } from '../rows/surviving-write.ts';
 import { schemaVersionKey } from '../rows/tablet-keys.ts';
 import { BatchDriver } from './batch-driver.ts';
 import { BatchStamps } from './batch-stamps.ts';
+import { DecimalMigration } from './decimal-migration.ts';
 import { Forwarder } from './forward.ts';
 import type { BatchDone, ForwardableOperation, LoggedBatch, RowContext } from './row-context.ts';
 import { type SchemaSource, TablesBySpace } from './tables.ts';
@@ -43,6 +44,7 @@ export class RowServices implements RowContext {
   readonly ceilings: StampCeilings;
   readonly batches: BatchDriver;
   readonly batchStamps = new BatchStamps(this);
+  readonly migration = new DecimalMigration(this);
   readonly views: ViewCourier;
   supersededWrites = 0;
   readonly #forwarder: Forwarder;
@@ -106,6 +108,9 @@ export class RowServices implements RowContext {
    */
   renewed<Command extends RowRead | RowWrite>(command: Command): Command {
     if (this.#isCurrent(command)) return command;
+    const planned = command.kind === 'read' ? [command.table] : command.mutations.map(({ table }) => table);
+    if (planned.some(({ space, spelling }) => spelling !== this.tables.tableOfSpace(space)?.spelling))
+      throw changedMeanwhile();
     try {
       return decodeCommand(encodeCommand(command), this.tables) as Command;
     } catch (error) {

@@ -3,6 +3,7 @@
 import type { TableSource } from '../rows/command-codec.ts';
 import type { Index, Schema, Table, View } from '../schema/model.ts';
 import type { SweepRecord } from '../schema/records.ts';
+import { hasDecimals } from '../types/decimal-scales.ts';
 
 /** What `SchemaRegistry` is to the rows. */
 export interface SchemaSource {
@@ -29,6 +30,8 @@ export class TablesBySpace implements TableSource {
   #unbuilt: TableIndex[] = [];
   #olderKeys: Table[] = [];
   #unbuiltViews: TableView[] = [];
+  #migrating: Table[] = [];
+  #hasSpelledKeys = false;
   #hasViews = false;
 
   constructor(source: SchemaSource) {
@@ -67,6 +70,18 @@ export class TablesBySpace implements TableSource {
     return this.#olderKeys;
   }
 
+  /** Those that have slots to be migrated (decimal-migration.ts). */
+  get migrating(): readonly Table[] {
+    this.#refresh();
+    return this.#migrating;
+  }
+
+  /** Whether the migration of some table has not begun. */
+  get hasSpelledKeys(): boolean {
+    this.#refresh();
+    return this.#hasSpelledKeys;
+  }
+
   get hasViews(): boolean {
     this.#refresh();
     return this.#hasViews;
@@ -96,6 +111,8 @@ export class TablesBySpace implements TableSource {
     this.#unbuilt = [];
     this.#olderKeys = [];
     this.#unbuiltViews = [];
+    this.#migrating = [];
+    this.#hasSpelledKeys = false;
     this.#hasViews = false;
     for (const keyspace of schema.keyspaces.values()) {
       if (keyspace.kind !== 'user') continue;
@@ -110,6 +127,8 @@ export class TablesBySpace implements TableSource {
       return;
     }
     for (const view of table.views) if (view.view.unbuilt.length > 0) this.#unbuiltViews.push({ table, view });
+    if (table.unmigrated?.length) this.#migrating.push(table);
+    this.#hasSpelledKeys ||= table.spelling === undefined && table.clustering.some(({ type }) => hasDecimals(type));
     if (table.hasOlderKeys || mayLackEntries(table)) this.#olderKeys.push(table);
     for (const index of table.indexes) {
       this.#indexes.set(index.space, { table, index });

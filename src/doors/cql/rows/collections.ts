@@ -4,13 +4,21 @@ import { assert } from '../../../base/assert.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Column } from '../schema/model.ts';
+import { compareValues } from '../types/compare.ts';
 import type { DataType } from '../types/data-type.ts';
 import { plainSpelling } from '../types/decimal-scales.ts';
 import { encodeKeyPart } from '../types/key-format.ts';
 import type { CollectionChange, PutElements, Stamp } from './commands.ts';
 import { boundedPart, elementPrefix } from './layout.ts';
 import { findValues, freePlace, type ListPlaces, placeKey } from './list-places.ts';
-import { elementEnd_ms, elementStamp, elementValue, encodeElement, isElementExplicit } from './row-value.ts';
+import {
+  elementEnd_ms,
+  elementMapKey,
+  elementStamp,
+  elementValue,
+  encodeElement,
+  isElementExplicit,
+} from './row-value.ts';
 import { storedSpellings } from './stored-spellings.ts';
 import type { WriteTime } from './write-rules.ts';
 
@@ -153,7 +161,12 @@ export function elementName(column: Column, part: Buffer): ByteKey {
 /** Where it is stored, or is to be. Several only where a release before 0.3 has stored equal decimals twice. */
 export function elementKeys(transaction: Transaction, row: ByteKey, column: Column, part: Buffer): ByteKey[] {
   if (column.type.kind === 'udt') return [row + elementName(column, part)];
-  return storedSpellings(transaction, row + elementPrefix(column.id), keyType(column), part);
+  return storedSpellings(transaction, row + elementPrefix(column.id), keyType(column), part, isElementOf);
+}
+
+/** The element of a set stands where the key of a map does. */
+function isElementOf(stored: Buffer, type: DataType, value: Buffer): boolean {
+  return compareValues(type, elementMapKey(stored), value) === 0;
 }
 
 function keyType({ type }: Column): DataType {

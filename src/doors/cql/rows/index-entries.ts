@@ -57,7 +57,18 @@ export function entriesHeads(
   const { column, element } = predicate;
   const value = foldText(predicate.values[0] as Buffer, index.folding);
   const indexed = element === null ? value : packFields([element, value]);
-  return storedSpellings(transaction, tabletHead(index.space, slotFirst), indexedType(column.type, index), indexed);
+  return storedSpellings(
+    transaction,
+    tabletHead(index.space, slotFirst),
+    indexedType(column.type, index),
+    indexed,
+    hasHead,
+  );
+}
+
+/** Whether the value is the one asked for, its row tells. */
+function hasHead(entry: Buffer, _type: DataType, _value: Buffer, length: number): boolean {
+  return entry.readUInt16BE(0) === length;
 }
 
 /** What the keys of the entry's row begin with. */

@@ -31,6 +31,8 @@ export const SPACE_BYTES = 4;
 export const HEAD_BYTES = 14;
 /** Parts of values behind a row's key, or before it in an index, are no longer than this. */
 export const PART_BYTES_MAX = 240;
+/** So much of a longer part is kept before its hash. */
+export const PART_BYTES_KEPT = PART_BYTES_MAX - 32;
 /** The size of a partition key in wire format, as in Cassandra. */
 export const KEY_VALUE_BYTES_MAX = 0xffff;
 /** The size of a clustering as it is stored, where zeros take two bytes: room for all that Cassandra takes. */
@@ -136,9 +138,9 @@ export function clusteringKey(table: Table, values: readonly Cell[]): ByteKey {
 }
 
 /** The cell `Table.spelling` of a row with this clustering; undefined when its key says it all. */
-export function spellingOf({ spelling, clustering }: Table, values: readonly Buffer[]): Buffer | undefined {
-  const isPlain = (value: Buffer, at: number): boolean =>
-    plainSpelling((clustering[at] as Column).type, value).equals(value);
+export function spellingOf({ spelling, clustering }: Table, values: readonly Cell[]): Buffer | undefined {
+  const isPlain = (value: Cell, at: number): boolean =>
+    value === null || plainSpelling((clustering[at] as Column).type, value).equals(value);
   return spelling === undefined || values.every(isPlain) ? undefined : packFields(values);
 }
 
@@ -210,5 +212,5 @@ export function tokenOfKey(key: ByteKey): Token {
 export function boundedPart(part: string): string {
   if (part.length <= PART_BYTES_MAX) return part;
   const hash = createHash('sha256').update(part, 'latin1').digest();
-  return part.slice(0, PART_BYTES_MAX - hash.length) + hash.latin1Slice();
+  return part.slice(0, PART_BYTES_KEPT) + hash.latin1Slice();
 }

@@ -1,5 +1,5 @@
 /**
- * Gives a row and its elements the keys that their values have now (types/older-types.ts). A row that has been written anew under its
+ * Gives a row and its elements the keys that their values have now (types/older-types.ts, `Table.unmigrated`). A row that has been written anew under its
  * present key meanwhile takes in what the other had, later writes before earlier ones.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
@@ -21,6 +21,7 @@ import {
   ROW_VALUE,
   rowKey,
   STATIC_AREA,
+  spellingOf,
 } from './layout.ts';
 import { elementMapKey, elementStamp, elementValue, RowEncoder, StoredRow } from './row-value.ts';
 import type { RowPlace } from './upsert.ts';
@@ -36,10 +37,11 @@ export function renewRow(transaction: Transaction, table: Table, key: ByteKey, s
   const place: RowPlace = { key, table, slotFirst };
   const before = keeper.entriesOf(transaction, place, partition);
   if (key[partition.length] !== STATIC_AREA) {
-    place.key = rowKey(partition, clusteringKey(table, clusteringValues(table, key, partition.length + 1)));
+    const values = clusteringValues(table, key, partition.length + 1);
+    place.key = rowKey(partition, clusteringKey(table, values));
     if (place.key !== key) {
       for (const [entry, value] of keeper.entriesOf(transaction, place, partition)) before.set(entry, value);
-      moveRow(transaction, key, place);
+      moveRow(transaction, key, place, spellingOf(table, values));
     }
   }
   for (const column of [...table.statics, ...table.regulars]) renewElements(transaction, place.key, column);
@@ -48,16 +50,22 @@ export function renewRow(transaction: Transaction, table: Table, key: ByteKey, s
   keeper.replace(transaction, place, partition, NO_ENTRIES);
 }
 
+export function hasOlderKey(table: Table, key: ByteKey): boolean {
+  const at = partitionEnd(table, key);
+  return key[at] !== STATIC_AREA && key.slice(at + 1) !== clusteringKey(table, clusteringValues(table, key, at + 1));
+}
+
 const NO_ENTRIES: ReadonlyMap<ByteKey, Buffer> = new Map();
 
-function moveRow(transaction: Transaction, from: ByteKey, to: RowPlace): void {
+function moveRow(transaction: Transaction, from: ByteKey, to: RowPlace, spelling: Buffer | undefined): void {
   const stored = transaction.get(from + ROW_VALUE);
   if (stored === undefined) return;
   const there = transaction.get(to.key + ROW_VALUE);
   one.parse(stored);
+  if (spelling !== undefined) one.parse(withSpelling(one, to.table.spelling as Column, spelling));
   if (there === undefined) other.clear();
   else other.parse(there);
-  mergeRows();
+  mergeRows(to.table);
   const ends = [one.entry_ms, other.entry_ms].filter((end_ms) => end_ms > 0);
   const entry_ms = ends.length === 0 ? 0 : Math.min(...ends);
   moveExpiryEntry(transaction, { key: from, slotFirst: to.slotFirst }, one.entry_ms, 0);
@@ -68,8 +76,25 @@ function moveRow(transaction: Transaction, from: ByteKey, to: RowPlace): void {
     moveElement(transaction, key, to.key + key.slice(from.length), value);
 }
 
-/** Fills the encoder with what both rows have, of each column the later write. */
-function mergeRows(): void {
+/** The cell is as late as the row's latest write, and lasts as long as anything in the row. */
+function withSpelling(row: StoredRow, column: Column, spelling: Buffer): Buffer {
+  encoder.begin();
+  const times = row.times.slice(0, row.cellCount);
+  for (const [cell, time] of times.entries()) encoder.copy(row, cell, copyTime(row, time));
+  if (row.marker >= 0) {
+    encoder.marker = copyTime(row, row.marker);
+    times.push(row.marker);
+  }
+  const [latest] = times.toSorted((a, b) => later(row, b, row, a));
+  const ends = times.map((time) => row.ends_ms[time] as number);
+  const end_ms = row.mayHaveElements || ends.includes(0) ? 0 : Math.max(0, ...ends);
+  const [stamp, isExplicit] = latest === undefined ? [0, false] : [row.stamps[latest], row.explicit[latest]];
+  encoder.cell(column.id, encoder.time(stamp as Stamp, isExplicit as boolean, end_ms), spelling);
+  return encoder.finish(row.mayHaveElements, row.entry_ms);
+}
+
+/** Fills the encoder with what both rows have, of each column the later write, and of counters the sum. */
+function mergeRows({ isCounter, byId }: Table): void {
   encoder.begin();
   const markers = [one, other].filter(({ marker }) => marker >= 0);
   const [marker] = markers.sort((a, b) => later(b, b.marker, a, a.marker));
@@ -80,11 +105,20 @@ function mergeRows(): void {
     const right = b < other.cellCount ? (other.columns[b] as number) : Number.POSITIVE_INFINITY;
     const isLeft =
       left < right || (left === right && later(one, one.times[a] as number, other, other.times[b] as number) > 0);
-    if (isLeft) encoder.copy(one, a, copyTime(one, one.times[a] as number));
+    if (isCounter && left === right && byId.has(left)) {
+      const time = isLeft ? copyTime(one, one.times[a] as number) : copyTime(other, other.times[b] as number);
+      encoder.cell(left, time, sumOf(one.value(a), other.value(b)));
+    } else if (isLeft) encoder.copy(one, a, copyTime(one, one.times[a] as number));
     else encoder.copy(other, b, copyTime(other, other.times[b] as number));
     if (left <= right) a += 1;
     if (right <= left) b += 1;
   }
+}
+
+function sumOf(a: Buffer, b: Buffer): Buffer {
+  const sum = Buffer.allocUnsafe(8);
+  sum.writeBigInt64BE(BigInt.asIntN(64, a.readBigInt64BE(0) + b.readBigInt64BE(0)), 0);
+  return sum;
 }
 
 function later(a: StoredRow, timeOfA: number, b: StoredRow, timeOfB: number): number {

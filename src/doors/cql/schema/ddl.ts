@@ -11,6 +11,7 @@ import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { alterTable } from './ddl-alter-table.ts';
 import { createIndex, dropIndex, markIndexBuilt } from './ddl-indexes.ts';
 import { alterKeyspace, createKeyspace, dropKeyspace, keyspaceNameOf } from './ddl-keyspaces.ts';
+import { beginMigration, markMigrated } from './ddl-migration.ts';
 import { createAggregate, createFunction, dropRoutine } from './ddl-routines.ts';
 import { createTable, dropTable, truncateTable } from './ddl-tables.ts';
 import { alterType, createType, dropType } from './ddl-types.ts';
@@ -33,6 +34,9 @@ export type DdlRequest =
   | { readonly type: 'writeOrder'; readonly order: WriteOrder }
   /** Rows in these slots that were there before the indexes or views (named by their spaces) are in them now. */
   | { readonly type: 'indexesBuilt'; readonly spaces: readonly number[]; readonly slots: readonly SlotRange[] }
+  /** All nodes know `Column.isKeyedByValue`: older tables are to be migrated. */
+  | { readonly type: 'keysByValue' }
+  | { readonly type: 'migrated'; readonly spaces: readonly number[]; readonly slots: readonly SlotRange[] }
   /** In these slots nothing is left in the spaces, which are nobody's. */
   | { readonly type: 'swept'; readonly spaces: readonly number[]; readonly slots: readonly SlotRange[] };
 
@@ -61,6 +65,12 @@ export function serveSchema(request: unknown, records: CatalogRecords): DdlReply
         markIndexBuilt(records, space, asked.slots);
         markViewBuilt(records, space, asked.slots);
       }
+      return null;
+    case 'keysByValue':
+      beginMigration(records);
+      return null;
+    case 'migrated':
+      markMigrated(records, asked.spaces, asked.slots);
       return null;
     case 'swept':
       for (const space of asked.spaces) markSwept(records, space, asked.slots);

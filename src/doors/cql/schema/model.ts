@@ -76,7 +76,7 @@ export interface Column {
   readonly isDescending: boolean;
   /** A clustering column that rows may leave out, as COMPACT STORAGE allows for all but the first. */
   readonly isOptional?: true;
-  /** A clustering column whose decimals are in keys without their zeros at the end. Not so in tables from before 0.3. */
+  /** A clustering column whose decimals are in keys without their zeros at the end. Not so in views from before 0.3. */
   readonly isKeyedByValue?: true;
   /** The column was dropped as of this time of writing and has come back: what is older is not seen. */
   readonly newerThan_us?: number;
@@ -170,6 +170,8 @@ export interface Table {
   readonly hasOlderKeys: boolean;
   /** With a column that `isKeyedByValue`: a hidden cell for the clustering as it was written. It keeps no row alive. */
   readonly spelling: Column | undefined;
+  /** Only in a table that came to be keyed by value later: slots whose rows may still have the keys of their spelling. */
+  readonly unmigrated?: readonly SlotRange[] | undefined;
   /** Version of the schema in which this table was changed last. */
   readonly version: number;
 }

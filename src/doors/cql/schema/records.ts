@@ -103,6 +103,8 @@ export interface TableRecord {
   readonly indexes: readonly IndexRecord[];
   /** The definition of a materialized view; values in hexadecimal digits. */
   readonly view?: ViewDefinition<string>;
+  /** As in `Table`; from cluster version 3 on. */
+  readonly unmigrated?: readonly SlotRange[];
   /** Those that were given. */
   readonly options: TableOptions;
   /** The version of the section when the record was changed last. */
@@ -149,7 +151,6 @@ export function putTable(records: CatalogRecords, table: TableRecord): void {
   if (table.view !== undefined) putTable(records, tableRecord(records, table.keyspace, table.view.base) as TableRecord);
 }
 
-/** For a table or view that is made now. */
 export function keyedByValue(columns: readonly ColumnRecord[], keyspace: string, find: FindsType): ColumnRecord[] {
   return columns.map((column) =>
     column.kind === 'clustering' && hasDecimals(parseStoredType(column.type, keyspace, find))
@@ -204,6 +205,7 @@ export function tableOf(record: TableRecord, find: FindsType, views: readonly Vi
     isCounter: record.counter,
     isCompact: record.compact === true,
     options: { ...TABLE_OPTIONS, ...record.options },
+    ...(record.unmigrated && { unmigrated: record.unmigrated }),
     version: record.version,
   });
 }

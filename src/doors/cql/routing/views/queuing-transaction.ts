@@ -39,13 +39,15 @@ export class QueuingTransaction implements Transaction {
     if (!this.#holdsBack(key, null)) this.#inner.delete(key);
   }
 
-  /** After the last write. */
+  /** Queues what has been held back so far. */
   finish(): Queued[] {
     // A later leader that had not heard of a view would change the base and leave the view's row behind.
     if (this.#hasWritten) this.#services.requireSchema(this.#inner, this.#slotFirst);
-    return Array.from(this.#byTarget, ([target, changes]) =>
+    const queued = Array.from(this.#byTarget, ([target, changes]) =>
       enqueue(this.#inner, { source: this.#slotFirst, target }, changes),
     );
+    this.#byTarget.clear();
+    return queued;
   }
 
   #holdsBack(key: ByteKey, value: Buffer | null): boolean {

@@ -1,0 +1,117 @@
+/** Tables that were made before cluster version 3, whose keys hold decimals as they were spelled. */
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { assert } from '../../../base/assert.ts';
+import { startDoor, type TestDoor } from '../conformance/test-door.test-support.ts';
+import type { WireClient } from '../conformance/wire-client.test-support.ts';
+import { isChangedMeanwhile } from '../errors.ts';
+import type { Modification, Select } from '../language/ast.ts';
+import { parse } from '../language/parse.ts';
+import { planModification } from '../planning/modification.ts';
+import { PrepareContext } from '../planning/prepare-context.ts';
+import { SelectPlan } from '../planning/select-plan.ts';
+import { writesOf } from '../planning/write-execution.ts';
+import { SchemaRig } from '../schema/schema.test-support.ts';
+import type { Evaluation } from '../types/value.ts';
+import { startCluster } from './cluster.test-support.ts';
+import { MigrationSweep } from './decimal-migration.ts';
+
+const POLL = { timeout: 20_000 };
+let door: TestDoor;
+let client: WireClient;
+
+/** The rows of the last statement. All must succeed. */
+async function run(...statements: string[]): Promise<string[]> {
+  let answer: readonly string[] = [];
+  for (const text of statements) {
+    answer = await client.query(text);
+    expect(answer.join(), text).not.toMatch(/^error/);
+  }
+  return answer.filter((line) => line.startsWith('=')).map((line) => line.slice(2));
+}
+
+function setUpgrade(upgrade: TestDoor['rig']['upgrade']): void {
+  door.rig.upgrade = upgrade;
+  door.rig.version += 1;
+}
+
+beforeEach(async () => {
+  door = await startDoor(2, { records: [], keys: [] });
+  setUpgrade({ from: 2, waitsFor: ['old'] });
+  client = await door.connect();
+  await run("CREATE KEYSPACE n WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}", 'USE n');
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  return door.stop();
+});
+
+test.each(['the background', 'statements'])('rows are found by value when %s migrate them', async (who) => {
+  if (who === 'statements') vi.spyOn(MigrationSweep.prototype, 'run').mockReturnValue();
+  const many = Array.from({ length: 450 }, (_, d) => `INSERT INTO t (p, c, d) VALUES (2, 7.00, ${d});`);
+  await run(
+    'CREATE TABLE t (p int, c decimal, d int, v int, w int, s set<int>, PRIMARY KEY (p, c, d))',
+    'CREATE TABLE counts (p int, c decimal, n counter, PRIMARY KEY (p, c))',
+    'CREATE INDEX ON t (w)',
+    'CREATE MATERIALIZED VIEW by_v AS SELECT * FROM t WHERE p IS NOT NULL AND c IS NOT NULL AND d IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, p, c, d)',
+    'INSERT INTO t (p, c, d, v, w, s) VALUES (1, 1.5, 2, 1, 1, {1})',
+    'INSERT INTO t (p, c, d, v, s) VALUES (1, 1.50, 2, 2, {2})',
+    'INSERT INTO t (p, c, d, v, w) VALUES (1, 1.500, 1, 3, 1) USING TTL 1000',
+    'INSERT INTO t (p, c, d) VALUES (1, 2.0, 1)',
+    `BEGIN BATCH ${many.join(' ')} APPLY BATCH`,
+    'UPDATE counts SET n = n + 1 WHERE p = 1 AND c = 1.0',
+    'UPDATE counts SET n = n + 2 WHERE p = 1 AND c = 1.00',
+  );
+  expect(await run('SELECT d FROM t WHERE p = 1 AND c = 2')).toEqual([]);
+  setUpgrade(undefined);
+  await expect.poll(() => run('SELECT c FROM t WHERE p = 1 AND c = 2'), POLL).toEqual(['2.0']);
+  // From its first right answer on, it gives no wrong one.
+  expect(await run('SELECT count(*) FROM t WHERE p = 2 AND c = 7')).toEqual(['450']);
+  const rows = ['1.500 | 1 | 3 | 1 | null', '1.50 | 2 | 2 | 1 | {1, 2}'];
+  expect(await run('SELECT c, d, v, w, s FROM t WHERE p = 1 AND c <= 1.5')).toEqual(rows);
+  expect(await run('SELECT c, d, v, w, s FROM t WHERE w = 1')).toEqual(rows);
+  expect(await run('SELECT n FROM counts')).toEqual(['3']);
+  await expect.poll(async () => (await run('SELECT c, d, v, w, s FROM by_v')).sort(), POLL).toEqual(rows.toSorted());
+  expect(await run('DELETE FROM t WHERE p = 1 AND c = 1.5', 'SELECT c FROM t WHERE p = 1')).toEqual(['2.0']);
+  await expect.poll(() => run('SELECT c FROM by_v'), POLL).toEqual([]);
+});
+
+test('long elements and indexed values are found in every spelling', async () => {
+  const long = (number: string, end = 'a'): string => `(${number}, '${'x'.repeat(260)}${end}')`;
+  const type = 'frozen<tuple<decimal, text>>';
+  await run(
+    `CREATE TABLE l (p int PRIMARY KEY, s set<${type}>, m map<${type}, int>, v ${type})`,
+    'CREATE INDEX ON l (v)',
+    `INSERT INTO l (p, s, m, v) VALUES (1, {${long('1.50')}, ${long('1.50', 'b')}}, {${long('1.50')}: 1}, ${long('1.50')})`,
+    `INSERT INTO l (p, v) VALUES (2, ${long('1.50', 'b')})`,
+  );
+  setUpgrade(undefined);
+  expect(
+    await run(
+      `UPDATE l SET s = s - {${long('1.5')}}, m = m - {${long('1.5')}} WHERE p = 1`,
+      'SELECT s, m FROM l WHERE p = 1',
+    ),
+  ).toEqual([`{${long('1.50', 'b')}} | null`]);
+  await expect.poll(() => client.query(`SELECT p FROM l WHERE v = ${long('1.5')}`), POLL).toEqual(['p int', '= 1']);
+});
+
+test('what was planned with the old keys is planned again, and a part of a batch gets the new ones', async () => {
+  const rig = await SchemaRig.withKeyspace();
+  await rig.run('CREATE TABLE t (p int, c decimal, PRIMARY KEY (p, c))');
+  const cluster = await startCluster(rig, 2, 1);
+  const at = { bound: [] } as unknown as Evaluation;
+  const context = (): PrepareContext => new PrepareContext(rig.schema, 'ks', []);
+  const insert = parse('INSERT INTO t (p, c) VALUES (1, 1.50)').statement as Modification;
+  const [planned] = writesOf(planModification(insert, context()).mutations(at));
+  assert(planned !== undefined, 'the statement names a partition');
+  const { write, slot } = planned;
+  await cluster.settle();
+  expect(rig.schema.keyspaces.get('ks')?.tables.get('t')?.unmigrated).toEqual([]);
+  for (const node of [1, 2]) {
+    const { error } = await cluster.node(node).execute(write, slot);
+    expect(error !== null && isChangedMeanwhile(error)).toBe(true);
+  }
+  const batch = { log: 0, id: 'i'.repeat(16), open: '' };
+  await cluster.node(2).execute({ kind: 'part', batch, index: 1, age_ms: 0, write }, slot);
+  const select = new SelectPlan(parse('SELECT c FROM t WHERE p = 1 AND c = 1.5').statement as Select, context());
+  expect((await cluster.node(1).read(select.reads(at), null, 10)).rowCount).toBe(1);
+});
