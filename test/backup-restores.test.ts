@@ -10,6 +10,7 @@ import { restore } from '../src/backup/restore.ts';
 import type { Selection } from '../src/backup/selection.ts';
 import { PostgresRestore } from '../src/backup/sql/restore.ts';
 import { withStage } from '../src/backup/stage.ts';
+import { METADATA_TABLET } from '../src/cluster/metadata/metadata.ts';
 import { slotKey } from '../src/cluster/routing/key-spaces.ts';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { type BackupNode, startBackupNode } from './support/backup-node.ts';
@@ -200,3 +201,31 @@ test.skipIf(!hasPostgres)(`a database is restored whose constraint needs its sea
   const copy = await sqlSession({ ...node, sql: { ...node.sql, database: 'copy' } });
   expect((await copy.query('SELECT plain(name) FROM names')).rows).toEqual([{ plain: 'ADA' }]);
 });
+
+test.skipIf(!hasPostgres)(
+  `SQL that cannot be recovered closes no door, and can be left out${needsPostgres}`,
+  async () => {
+    const [source, node] = await Promise.all([startBackupNode('on'), startBackupNode('on')]);
+    await source.redis.set('key', 'value');
+    const target = await backUp(source);
+    const link = await node.link({ 'sql-recover': breakOff });
+    const common = {
+      link,
+      repository: await openRepository({ target }),
+      report: () => undefined,
+      signal: new AbortController().signal,
+    };
+    await expect(
+      restore({ ...common, selection: { kind: 'whole' }, sql: new PostgresRestore(common) }),
+    ).rejects.toThrow(BROKEN);
+    expect((await link.ask('restore-state', null, { leaderOf: METADATA_TABLET })).result).toBeNull();
+
+    const plain = await startBackupNode();
+    expect(await folkmoot('restore', target, plain.hostFlag)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('--without-sql'),
+    });
+    expect(await folkmoot('restore', target, plain.hostFlag, '--without-sql')).toMatchObject({ code: 0 });
+    await expect.poll(() => plain.redis.get('key').catch(String), WAIT).toBe('value');
+  },
+);

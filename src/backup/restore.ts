@@ -43,7 +43,7 @@ export async function restore(options: RestoreOptions): Promise<SealRef> {
   const needsEmpty = plan.isWhole && !open?.isWhole;
   if (needsEmpty) {
     await checkEmpty(options, lineage);
-    await options.sql?.verify(lineage);
+    if (options.isDryRun) await options.sql?.verify(lineage);
   }
   const subject = `${what} as of ${new Date(seal.time_ms).toISOString()}`;
   if (options.isDryRun) {
@@ -101,6 +101,7 @@ async function carryOut(
   const selected = new Selected(stage, selection, moves);
   const { sections } = selected;
   const bytes = bytesOf(selected, stage);
+  if (needsEmpty) await options.sql?.prepare(lineage);
   // Again, since the doors were open while the backup was read.
   if (needsEmpty) await checkEmpty(options, lineage);
   const request: BeginRequest = {

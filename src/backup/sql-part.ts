@@ -15,8 +15,10 @@ export interface SqlCapture {
 export interface SqlRestore {
   /** Before the cluster is touched: throws if it cannot take this backup. */
   check(lineage: readonly Seal[]): Promise<void>;
-  /** Reads all its files. Damage that is found later leaves a cluster that can take no other moment. */
+  /** Reads all its files, and changes nothing. */
   verify(lineage: readonly Seal[]): Promise<void>;
+  /** Recovers it beside the cluster's own data. A failure after the doors have closed leaves a cluster that can take no other moment. */
+  prepare(lineage: readonly Seal[]): Promise<void>;
   /** While the doors are closed. May be repeated after an interruption. */
   restore(lineage: readonly Seal[]): Promise<void>;
 }

@@ -2,8 +2,8 @@ import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, request } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { createServer, globalAgent, request } from 'node:http';
+import { type AddressInfo, connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -209,6 +209,31 @@ describe.skipIf(!hasS3())(`a bucket${needs(hasS3(), 'rclone 1.65 or newer')}`, (
       [],
       ['temporary'],
     ]);
+  });
+
+  test('is addressed by its host name, with a signature that the server accepts', async () => {
+    const flags = ['--addr=127.0.0.1:0', `--auth-key=${KEYS.accessKey},${KEYS.secretKey}`, '--config='];
+    const server = spawn(RCLONE, ['serve', 's3', folder, '--force-path-style=false', ...flags], {
+      stdio: ['ignore', 'ignore', 'pipe'],
+    });
+    onTestFinished(() => void server.kill('SIGKILL'));
+    let said = '';
+    server.stderr.on('data', (text) => (said += text));
+    const port = await vi.waitUntil(() => /http:\/\/127\.0\.0\.1:(\d+)\//.exec(said)?.[1], 100_000);
+    // No resolver knows the name, so its connections are led to the server.
+    const hosts = new Set<unknown>();
+    const connections = vi.spyOn(globalAgent, 'createConnection').mockImplementation(({ host }) => {
+      hosts.add(host);
+      return connect(Number(port), '127.0.0.1');
+    });
+    onTestFinished(() => connections.mockRestore());
+    const target = 's3://backups/by-host';
+    const options = { target, s3: { ...KEYS, endpoint: `http://s3.test:${port}`, isVirtualHosted: true } };
+    const { writer } = await filled(options, [10, 20]);
+    expect([await textsAt(options), [...hosts]]).toEqual([['secret 10', 'secret 20'], ['backups.s3.test']]);
+    await writer.close();
+    connections.mockRestore();
+    expect(await textsAt({ target, s3 })).toEqual(['secret 10', 'secret 20']);
   });
 
   test('lists beyond one page', async () => {

@@ -42,6 +42,13 @@ export class PostgresRestore implements SqlRestore {
     }
   }
 
+  async prepare(lineage: readonly Seal[]): Promise<void> {
+    const detail = sqlPartOf(lineage.at(-1))?.detail;
+    if (detail === undefined) return;
+    const pieces = piecesOf(lineage);
+    await this.#recover(recovererIn(await this.#serving()), planOf(detail, pieces), pieces);
+  }
+
   async restore(lineage: readonly Seal[]): Promise<void> {
     const detail = sqlPartOf(lineage.at(-1))?.detail;
     if (detail === undefined) return;
@@ -49,7 +56,7 @@ export class PostgresRestore implements SqlRestore {
     let group = await this.#serving();
     if (hasAdopted(group, detail)) return;
     await this.#applySettings(detail.settings, group);
-    const node = group.standbys[0] ?? group.primary;
+    const node = recovererIn(group);
     const pieces = piecesOf(lineage);
     const id = await this.#recover(node, planOf(detail, pieces), pieces);
     report('SQL is recovered; the servers of the group take it over');
@@ -99,7 +106,7 @@ export class PostgresRestore implements SqlRestore {
       [data] = await Promise.all([read(index + 1), askSql(link, 'sql-put', { id, index, content }, { node, data })]);
       progress.add(object.bytes);
     }
-    report('PostgreSQL replays its log');
+    if (next < pieces.length) report('PostgreSQL replays its log');
     while (!(await askSql(link, 'sql-recover', { id }, { node })).result.isDone) signal.throwIfAborted();
     return id;
   }
@@ -122,7 +129,8 @@ export class PostgresRestore implements SqlRestore {
     for (let looks = 1; ; looks += 1) {
       const { result: group } = await askSql(link, 'sql-group', {});
       if (group === null) {
-        const cure = 'Install PostgreSQL on the nodes, and wait until folkmoot pg status shows a primary.';
+        const cure =
+          'Install PostgreSQL on the nodes, and wait until folkmoot pg status shows a primary. Or restore with --without-sql.';
         throw new FolkmootError('BAD_REQUEST', 'the backup has SQL, but the cluster has no PostgreSQL', cure);
       }
       if (group.primary !== 0 && group.epoch >= epoch) return group;
@@ -130,6 +138,10 @@ export class PostgresRestore implements SqlRestore {
       await pause(LOOK_MS, null, { signal });
     }
   }
+}
+
+function recovererIn({ standbys, primary }: GroupState): NodeId {
+  return standbys[0] ?? primary;
 }
 
 function hasAdopted(group: GroupState, { server, restorePoint }: SqlDetail): boolean {

@@ -1,4 +1,5 @@
 /** Capture and recovery with real servers. The group is left out: test/backup-histories.release.test.ts has it. */
+import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -147,5 +148,24 @@ describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, (
     expect(backup.recopies().join('\n')).toMatch(/given up transactions.*\n.*no longer has.*\n.*tablespace/);
     await backup.restore.restoreDatabase('postgres', 'copy');
     expect(await b.query('SELECT n FROM public.t', 'copy')).toEqual([['7']]);
+  });
+
+  test('are restored although a tablespace came and went between two seals', async () => {
+    const a = await rig.primary('a');
+    const backup = await backupOf(a, rig.folder);
+    await backup.seal(1);
+    // Their records are long, so that some reach from one page of the log into the next.
+    const space = join(rig.folder, 's'.repeat(250));
+    await makePrivate(space, systemUser);
+    for (let round = 0; round < 40; round += 1) {
+      await a.query(`CREATE TABLESPACE space LOCATION '${space}'`);
+      if (round === 0)
+        await a.query('CREATE TABLE t TABLESPACE space AS SELECT 7 AS n; ALTER TABLE t SET TABLESPACE pg_default');
+      await a.query('DROP TABLESPACE space');
+    }
+    await rm(space, { recursive: true });
+    await backup.seal(2);
+    await backup.restore.restoreDatabase('postgres', 'copy');
+    expect(await a.query('SELECT n FROM public.t', 'copy')).toEqual([['7']]);
   });
 });

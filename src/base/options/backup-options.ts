@@ -104,6 +104,13 @@ export const BACKUP_OPTIONS = {
     placeholder: '',
     description: 'Show what would be restored or given up, and change nothing.',
   },
+  'without-sql': {
+    ...RESTORE,
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: 'Restore everything but the SQL data, as into a cluster without PostgreSQL.',
+  },
   replace: {
     ...RESTORE,
     type: 'boolean',

@@ -19,7 +19,10 @@ export async function restoreBackup({ argument, options, print }: CommandContext
   const sql = new PostgresRestore({ link, repository, signal, report: print });
   const { scratch, 'dry-run': isDryRun } = options;
   if (selection.kind === 'database') await sql.restoreDatabase(selection.name, selection.as, time_ms, isDryRun);
-  else await restore({ sql, link, repository, selection, time_ms, signal, scratch, isDryRun, report: print });
+  else {
+    const common = { link, repository, selection, time_ms, signal, scratch, isDryRun, report: print };
+    await restore({ ...common, sql: options['without-sql'] ? undefined : sql });
+  }
   if (isDryRun) print('nothing was changed');
   return ExitCode.ok;
 }
@@ -36,6 +39,8 @@ function selectionOf(options: OptionValues): Selection | OneDatabase {
   if (from !== undefined && keys === undefined) throw invalid('--from-db applies to Redis keys only', 'Add --keys.');
   if (to !== undefined && (from ?? 'all') === 'all')
     throw invalid('--to-db takes the keys of one database', 'Name it with --from-db.');
+  if (options['without-sql'] && (keyspace ?? database ?? keys) !== undefined)
+    throw invalid('--without-sql applies to a restore of everything', 'Leave it out.');
   if (database !== undefined) return { kind: 'database', name: database, as: as ?? database };
   if (keyspace !== undefined) return { kind: 'keyspace', name: keyspace, as: as ?? keyspace };
   if (keys === undefined) return { kind: 'whole' };

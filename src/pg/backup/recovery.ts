@@ -9,7 +9,14 @@ import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
 import { Unpacker } from '../server/base-backup.ts';
 import { Configuration, replaceFile } from '../server/configuration.ts';
-import { makePrivate, prepareFolders, removeRecovery, type ServerFolders, syncTree } from '../server/folders.ts';
+import {
+  isThere,
+  makePrivate,
+  prepareFolders,
+  removeRecovery,
+  type ServerFolders,
+  syncTree,
+} from '../server/folders.ts';
 import { Guardian } from '../server/guardian.ts';
 import { segmentFileName } from '../server/log-stream.ts';
 import { untilSome } from '../server/operations.ts';
@@ -19,6 +26,7 @@ import { giveTo } from '../server/system-user.ts';
 import { historyFileName } from '../server/timeline-history.ts';
 import type { Content, RecoveryPlan } from './calls.ts';
 import { segmentStart, timelineAt } from './log-layout.ts';
+import { emptyTablespaceLocations, OVERLAP_BYTES } from './tablespace-records.ts';
 
 const LOOK_MS = 50;
 /** The log is in pg_wal already. Subscriptions and background workers must not act on the world from here. */
@@ -40,6 +48,9 @@ export class Recovery {
   readonly #tablespaces: string;
   readonly #unpacker: Unpacker;
   #archive = '';
+  /** Where those begin that have been written. */
+  readonly #segments = new Set<bigint>();
+  #isKept = false;
 
   static async open(plan: RecoveryPlan, place: RecoveryPlace): Promise<Recovery> {
     await removeRecovery(place.folders);
@@ -73,6 +84,7 @@ export class Recovery {
     const folders = this.#folders;
     this.#unpacker.finish();
     await this.#unpacker.close();
+    await this.#confineTablespaces(signal);
     const clusterName = `folkmoot-${randomUUID().slice(0, 8)}`;
     const list = await this.#configure(clusterName);
     const guardian = await Guardian.start({ dataFolder: folders.data, clusterName }, user);
@@ -96,12 +108,21 @@ export class Recovery {
     await syncTree(this.#folders.data);
     await syncTree(this.#tablespaces);
     await rename(this.#folders.data, this.#place.folders.restored);
+    this.#isKept = true;
+  }
+
+  /** Removes what was kept, unless a server has adopted it. */
+  async discard(): Promise<void> {
+    const { restored } = this.#place.folders;
+    if (!this.#isKept || !(await isThere(restored))) return;
+    for (const path of [restored, this.#tablespaces]) await rm(path, { recursive: true, force: true });
   }
 
   /** Removes all but what was kept. */
   async close(): Promise<void> {
     await this.#unpacker.close().catch(() => undefined);
-    for (const path of [this.#folders.socket, this.#folders.root]) await rm(path, { recursive: true, force: true });
+    const paths = [this.#folders.socket, this.#folders.root, ...(this.#isKept ? [] : [this.#tablespaces])];
+    for (const path of paths) await rm(path, { recursive: true, force: true });
   }
 
   /** Gives the arguments of the program `postgres`. */
@@ -119,13 +140,38 @@ export class Recovery {
     return [...configuration.arguments(), ...[...SETTINGS, ...target].flatMap((setting) => ['-c', setting])];
   }
 
+  async #confineTablespaces(signal: AbortSignal): Promise<void> {
+    const { segmentBytes } = this.#plan.server;
+    for (const start of [...this.#segments]) {
+      signal.throwIfAborted();
+      const next = start + BigInt(segmentBytes);
+      const log = Buffer.alloc(segmentBytes + OVERLAP_BYTES);
+      await this.#readLog(start, log.subarray(0, segmentBytes));
+      const hasNext = this.#segments.has(next);
+      if (hasNext) await this.#readLog(next, log.subarray(segmentBytes));
+      if (emptyTablespaceLocations(log, segmentBytes))
+        await this.#writeLog(start, hasNext ? log : log.subarray(0, segmentBytes));
+    }
+  }
+
+  async #readLog(segment: bigint, into: Buffer): Promise<void> {
+    const file = await open(this.#segmentPath(segment));
+    await file.read(into, 0, into.length, 0).finally(() => file.close());
+  }
+
+  #segmentPath(lsn: bigint): string {
+    const { server } = this.#plan;
+    const name = segmentFileName(timelineAt(server, lsn).timeline, lsn, BigInt(server.segmentBytes));
+    return join(this.#folders.data, 'pg_wal', name);
+  }
+
   async #writeLog(from: bigint, data: Buffer): Promise<void> {
     const { server } = this.#plan;
     for (let at = 0; at < data.length; ) {
       const lsn = from + BigInt(at);
       const offset = Number(lsn - segmentStart(lsn, server.segmentBytes));
-      const name = segmentFileName(timelineAt(server, lsn).timeline, lsn, BigInt(server.segmentBytes));
-      const path = join(this.#folders.data, 'pg_wal', name);
+      this.#segments.add(lsn - BigInt(offset));
+      const path = this.#segmentPath(lsn);
       const file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
       try {
         await file.truncate(server.segmentBytes);

@@ -93,7 +93,8 @@ export class RestoreService {
   async #open(plan: RecoveryPlan): Promise<Stage> {
     if (this.#stage?.isOver === false && JSON.stringify(this.#stage.plan) === JSON.stringify(plan)) return this.#stage;
     const place = await this.#check(plan);
-    await this.stop();
+    clearTimeout(this.#abandon);
+    await this.#stage?.abandon();
     await removeRecovery(place.folders);
     // One database is there as a dump and in the primary, too. A full disk would stop a cluster that serves.
     const needed = plan.bytes * (plan.database === undefined ? 1.1 : 3);
@@ -103,7 +104,7 @@ export class RestoreService {
       throw new FolkmootError('TOO_LARGE', text, 'Make room on that disk.');
     }
     this.#stage = new Stage(plan, place, this.#stage);
-    this.#abandon = setTimeout(() => void this.stop(), ABANDONED_MS).unref();
+    this.#abandon = setTimeout(() => void this.#stage?.abandon(), ABANDONED_MS).unref();
     return this.#stage;
   }
 

@@ -49,6 +49,12 @@ export class Stage {
     await this.#work.catch(() => undefined);
   }
 
+  /** Nobody goes on with it. */
+  async abandon(): Promise<void> {
+    await this.close();
+    await this.#recovery.then((recovery) => recovery.discard()).catch(() => undefined);
+  }
+
   async #recover(recovery: Recovery): Promise<void> {
     const { database } = this.plan;
     const { signal } = this.#stop;
