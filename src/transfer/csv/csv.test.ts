@@ -82,6 +82,13 @@ test.each([
   ['', 'sep=|\n1|2026-03-04|a;b', 'a;b'],
   ['?header=true', 'id\tpath\tday\n1\t"a\tb"\t2026-03-04', 'a\tb'],
   ['?escape=none&days=spreadsheet', '1,46085,"C:\\temp\\"', 'C:\\temp\\'],
+  ['', 'id;day;path;;\n1;2026-03-04;a;;', 'a'],
+  ['', '1,2026-03-04,D:\\\r\n', /record 1: .*escape=none/],
+  ['', '1;2026-03-04;\\\\server', /record 1: .*escape=none/],
+  ['', '\ufeff1,2026-03-04,\\\\server', /record 1: .*escape=none/],
+  ['', '1,2026-03-04,"{""a"":""\\\\""}"', /record 1: .*escape=none/],
+  ['', 'id,day,folder\n1,2026-03-04,a', /no column folder/],
+  ['?header=yes', '1,2026-03-04,a', /header cannot be "yes"/],
   ['', '1,2026-03-04,C:\\temp', /record 1: .*escape=none/],
   ['', '1,2026-03-04,a\n1,46085,a', /record 2: .*days=spreadsheet/],
 ])('a file of a spreadsheet gives its rows, or names the cause: %s %j', async (options, text, expected) => {
@@ -91,4 +98,15 @@ test.each([
   if (expected instanceof RegExp) return expect(done).rejects.toThrow(expected);
   await done;
   expect(await server.json('* FROM csv.sheet')).toEqual([{ id: 1, day: '2026-03-04', path: expected }]);
+});
+
+test('a header is not taken for a row, and a decimal comma is asked about', async () => {
+  await server.change('CREATE TABLE csv.prices (item text PRIMARY KEY, "Price" decimal)');
+  await server.change('CREATE TABLE csv.words (word text PRIMARY KEY)');
+  writeFileSync(file, 'ITEM;PRICE\nbread;1,50\n');
+  await expect(importCsv(file, at('prices'), quiet)).rejects.toThrow(/record 2: .*decimal=comma/);
+  await importCsv(file, at('prices?decimal=comma'), quiet);
+  expect(await server.json('item, "Price" AS price FROM csv.prices')).toEqual([{ item: 'bread', price: 1.5 }]);
+  writeFileSync(file, 'Word\nbread\n');
+  await expect(importCsv(file, at('words'), quiet)).rejects.toThrow('header=false');
 });

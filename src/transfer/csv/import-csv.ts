@@ -9,7 +9,13 @@ import type { CqlServer } from '../cassandra/server.ts';
 import { fileError } from '../whole-file.ts';
 import { type CsvTable, identifier, withTable } from './csv-table.ts';
 import { cellOf } from './fields.ts';
-import { delimiterOf, type ImportOptions, importOptions, withoutDayNumber } from './import-options.ts';
+import {
+  delimiterOf,
+  type ImportOptions,
+  importOptions,
+  withoutDayNumber,
+  withoutDecimalComma,
+} from './import-options.ts';
 import { type Field, RecordReader } from './records.ts';
 
 const ROWS_IN_FLIGHT = 128;
@@ -87,6 +93,8 @@ async function* rowsOf(path: string, table: CsvTable, kinds: Kinds, options: Imp
   let number = 1;
   try {
     for await (const record of recordsOf(path, options, columns.length)) {
+      // Spreadsheets save columns that were once used.
+      while (record.length > columns.length && record.at(-1) === null) record.pop();
       if (number === 1 && (options.hasHeader ?? isHeader(record, table, kinds))) columns = headerOf(record, table);
       else yield rowOf(record, columns, kinds, options);
       number += 1;
@@ -104,7 +112,11 @@ async function* rowsOf(path: string, table: CsvTable, kinds: Kinds, options: Imp
 function rowOf(record: readonly Field[], columns: readonly RawColumn[], kinds: Kinds, options: ImportOptions): Row {
   if (record.length !== columns.length) throw new SyntaxError(`${record.length} fields for ${columns.length} columns`);
   const cells = columns.map(
-    ({ name, type }, at) => [name, cellOf(type, withoutDayNumber(type, record[at] ?? null, options))] as const,
+    ({ name, type }, at) =>
+      [
+        name,
+        cellOf(type, withoutDecimalComma(type, withoutDayNumber(type, record[at] ?? null, options), options)),
+      ] as const,
   );
   // A partition without rows still has its static columns.
   const ofPartition = (name: string): boolean => ['partition_key', 'static'].includes(kinds.get(name) ?? '');
@@ -117,22 +129,20 @@ function rowOf(record: readonly Field[], columns: readonly RawColumn[], kinds: K
   return row;
 }
 
-/** As in CQL, a name that is not there as it is written is taken in small letters. */
+/** As in CQL, a name that is not there as it is written is taken in small letters; and then in any case. */
 function columnNamed({ columns }: CsvTable, field: Field): RawColumn | undefined {
   const name = field?.trim();
-  return (
-    columns.find((column) => column.name === name) ?? columns.find((column) => column.name === name?.toLowerCase())
-  );
+  const alike = columns.filter((column) => column.name.toLowerCase() === name?.toLowerCase());
+  const named = (text: string | undefined): RawColumn | undefined => alike.find((column) => column.name === text);
+  return named(name) ?? named(name?.toLowerCase()) ?? (alike.length === 1 ? alike[0] : undefined);
 }
 
-/** Without `?header=`: a line of nothing but names of columns, more than one, with all of the key. */
+/** Without `?header=`: a line that names the whole key, and at least one more column than it misspells. */
 function isHeader(record: readonly Field[], table: CsvTable, kinds: Kinds): boolean {
-  const names = record.map((field) => columnNamed(table, field)?.name);
-  return (
-    names.length > 1 &&
-    !names.includes(undefined) &&
-    [...kinds.keys()].every((name) => !isKey(kinds, name) || names.includes(name))
-  );
+  const names = record.flatMap((field) => columnNamed(table, field)?.name ?? []);
+  if (![...kinds.keys()].every((name) => !isKey(kinds, name) || names.includes(name))) return false;
+  if (2 * names.length > record.length && record.length > 1) return true;
+  throw new SyntaxError('this may be a header or a row; add ?header=true or ?header=false to the URL');
 }
 
 function headerOf(record: readonly Field[], table: CsvTable): RawColumn[] {
@@ -154,10 +164,10 @@ async function* recordsOf(path: string, options: ImportOptions, columnCount: num
       // Excel's way to name the delimiter.
       const [line = '', named] = /^sep=([,;|\t])\r?\n/.exec(text) ?? [];
       text = text.slice(line.length);
-      reader = new RecordReader({
-        delimiter: options.delimiter ?? named ?? delimiterOf(text, columnCount),
-        escape: options.escape,
-      });
+      const delimiter = options.delimiter ?? named ?? delimiterOf(text, columnCount);
+      const hasMark = /^(efbbbf|fffe|feff)/.test(chunk.toString('hex', 0, 3));
+      const isOfSpreadsheet = hasMark || named !== undefined || delimiter !== ',';
+      reader = new RecordReader({ delimiter, escape: options.escape, isOfSpreadsheet });
     }
     yield* reader.read(text);
   }

@@ -12,6 +12,7 @@ export interface ImportOptions {
   readonly delimiter: string | undefined;
   readonly escape: Dialect['escape'];
   readonly hasHeader: boolean | undefined;
+  readonly decimal: 'comma' | undefined;
   /** What a small number in a column of dates or timestamps is. */
   readonly days: 'spreadsheet' | 'cql' | undefined;
 }
@@ -24,10 +25,12 @@ export function importOptions(parameters: URLSearchParams): ImportOptions {
     throw new FolkmootError('OPTION_INVALID', `${name} cannot be "${given}".`, `Write one of: ${words.join(', ')}.`);
   };
   const delimiter = choice('delimiter', ...(Object.keys(DELIMITERS) as (keyof typeof DELIMITERS)[]));
+  const header = choice('header', 'true', 'false');
   return {
     delimiter: delimiter && DELIMITERS[delimiter],
     escape: choice('escape', 'backslash', 'none'),
-    hasHeader: parameters.has('header') ? parameters.get('header') === 'true' : undefined,
+    hasHeader: header === undefined ? undefined : header === 'true',
+    decimal: choice('decimal', 'comma'),
     days: choice('days', 'spreadsheet', 'cql'),
   };
 }
@@ -55,4 +58,13 @@ export function withoutDayNumber(type: DataType, field: Field, { days }: ImportO
   throw new SyntaxError(
     `${field} looks like a spreadsheet's day number; add ?days=spreadsheet to the URL, or ?days=cql`,
   );
+}
+
+/** Without the option, 1,500 could also be one thousand five hundred. */
+export function withoutDecimalComma(type: DataType, field: Field, { decimal }: ImportOptions): Field {
+  if (type.kind !== 'native' || !['float', 'double', 'decimal'].includes(type.name) || field === null) return field;
+  if (decimal === 'comma' && field.includes('.'))
+    throw new SyntaxError(`${field} has a point, and ?decimal=comma was given`);
+  if (decimal === 'comma' || !field.includes(',')) return field.replace(',', '.');
+  throw new SyntaxError(`${field} has a comma; if that is its decimal point, add ?decimal=comma to the URL`);
 }

@@ -13,8 +13,9 @@ export function recordText(fields: readonly Field[]): string {
 
 export interface Dialect {
   readonly delimiter: string;
-  /** Undefined: as `backslash`, but one before an ordinary character, where cqlsh writes none, is refused. */
+  /** Undefined: as `backslash`, but one is refused where cqlsh writes none, and in a file that it has not written. */
   readonly escape: 'backslash' | 'none' | undefined;
+  readonly isOfSpreadsheet?: boolean;
 }
 
 export class RecordReader {
@@ -23,6 +24,7 @@ export class RecordReader {
   #field: Field = null;
   #place: 'outside' | 'quoted' | 'after-quote' = 'outside';
   #isEscaped = false;
+  #hasDoubledQuotes = false;
 
   constructor(dialect: Dialect = { delimiter: ',', escape: undefined }) {
     this.#dialect = dialect;
@@ -48,10 +50,11 @@ export class RecordReader {
 
   #takeEscaped(token: string): void {
     this.#isEscaped = false;
-    const { delimiter, escape: rule } = this.#dialect;
-    if (rule !== undefined || ['"', '\\', '\r', '\n', delimiter].includes(token)) return;
+    const { escape: rule, isOfSpreadsheet } = this.#dialect;
+    const isOfCqlsh = (token === '"' || token === '\\') && isOfSpreadsheet !== true && !this.#hasDoubledQuotes;
+    if (rule !== undefined || isOfCqlsh) return;
     throw new SyntaxError(
-      `the backslash in \\${token.slice(0, 20)} would be dropped; add ?escape=none to the URL to keep backslashes, or ?escape=backslash`,
+      `the backslash in \\${token.slice(0, 20).trim()} would be dropped; add ?escape=none to the URL to keep backslashes, or ?escape=backslash`,
     );
   }
 
@@ -64,7 +67,7 @@ export class RecordReader {
     else if (token !== '"') {
       if (place !== 'quoted' && (token === this.#dialect.delimiter || token === '\r' || token === '\n')) return true;
     } else if (place === 'quoted') [this.#place, text] = ['after-quote', ''];
-    else if (place === 'after-quote') this.#place = 'quoted';
+    else if (place === 'after-quote') [this.#place, this.#hasDoubledQuotes] = ['quoted', true];
     else if (this.#field === null) [this.#place, text] = ['quoted', ''];
     this.#field = (this.#field ?? '') + text;
     return false;
