@@ -1,7 +1,10 @@
+import { execFileSync } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { hasPrlimit } from '../../test/support/probes.ts';
+import { needs } from '../../test/support/programs.ts';
 import { silentLogger } from '../base/log.ts';
 import { AuditFile } from './audit-file.ts';
 
@@ -36,3 +39,29 @@ test('a text of any length stays a part of one short line', async () => {
   expect(line.length).toBeLessThan(5_000);
   expect(JSON.parse(line)).toMatchObject({ user: 'ada', text: `${text.slice(0, 4_000)}...` });
 });
+
+test.skipIf(!hasPrlimit())(
+  `a write that is cut short tears and repeats no line${needs(hasPrlimit(), 'prlimit')}`,
+  async () => {
+    const root = await mkdtemp(join(tmpdir(), 'folkmoot-audit-'));
+    onTestFinished(() => rm(root, { recursive: true }));
+    const path = join(root, 'audit.log');
+    const audit = new AuditFile(path, 'db-1', silentLogger);
+    const roles = Array.from({ length: 20 }, (_, number) => `role${number}`);
+    const written = async () => (await readFile(path, 'utf8')).split(/(?<=\n)/).map((line) => JSON.parse(line).role);
+    // The process runs one test at a time. A limit on the size of files cuts a write short as a full disk does.
+    const limit = (bytes: string) => execFileSync('prlimit', [`--pid=${process.pid}`, `--fsize=${bytes}:`]);
+    limit('1001');
+    try {
+      for (const role of roles) audit.record({ event: 'role-created', role });
+      await audit.flush();
+    } finally {
+      limit('unlimited');
+    }
+    const before = await written();
+    expect(before.length).toBeLessThan(roles.length);
+    expect(before).toEqual(roles.slice(0, before.length));
+    await audit.flush();
+    expect(await written()).toEqual(roles);
+  },
+);

@@ -1,5 +1,5 @@
 /** The audit log: one JSON object a line. The file is opened for each write, so it can be rotated by renaming it. */
-import { appendFile } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import type { Audit, AuditEntry } from '../base/audit.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
@@ -26,7 +26,7 @@ export class AuditFile implements Audit {
 
   /** Rejects with OPTION_INVALID unless the file can be written. */
   async open(): Promise<void> {
-    await this.#append('').catch((cause: Error) => {
+    await this.#appendPending().catch((cause: Error) => {
       const cure = "Give --audit-log a file in a folder that the node's user may write.";
       throw new FolkmootError('OPTION_INVALID', `cannot write the audit log: ${cause.message}`, cure, { cause });
     });
@@ -47,9 +47,7 @@ export class AuditFile implements Audit {
   async #writeAll(): Promise<void> {
     try {
       while (this.#pending !== '') {
-        const lines = this.#pending;
-        await this.#append(lines);
-        this.#pending = this.#pending.slice(lines.length);
+        await this.#appendPending();
         if (this.#dropped > 0) this.#pending += this.#line({ event: 'entries-dropped', count: this.#dropped });
         this.#dropped = 0;
       }
@@ -65,8 +63,26 @@ export class AuditFile implements Audit {
     return `${JSON.stringify({ time: new Date().toISOString(), node: this.#node, ...entry }, shortened)}\n`;
   }
 
-  #append(lines: string): Promise<void> {
-    return appendFile(this.#path, lines, { mode: 0o600 });
+  /** A full disk may take only a part. Whole lines stay written, and the rest of the file's last one is cut off again. */
+  async #appendPending(): Promise<void> {
+    const file = await open(this.#path, 'a', 0o600);
+    const bytes = Buffer.from(this.#pending);
+    let written = 0;
+    try {
+      while (written < bytes.length) written += (await file.write(bytes, written)).bytesWritten;
+    } catch (error) {
+      const whole = bytes.subarray(0, written).lastIndexOf('\n') + 1;
+      // A file that may only be appended to gets the rest of the line later.
+      if (whole < written) {
+        const cut = async (): Promise<number> =>
+          file.truncate((await file.stat()).size - written + whole).then(() => whole);
+        written = await cut().catch(() => written);
+      }
+      throw error;
+    } finally {
+      this.#pending = this.#pending.slice(bytes.toString('utf8', 0, written).length);
+      await file.close();
+    }
   }
 }
 
