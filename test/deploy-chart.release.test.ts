@@ -36,6 +36,8 @@ async function startApiServer(): Promise<string> {
       ],
       ...[
         '--endpoint-reconciler-type=none',
+        '--feature-gates=PodTopologyLabelsAdmission=true',
+        '--disable-admission-plugins=ServiceAccount',
         `--cert-dir=${folder}`,
         `--token-auth-file=${folder}/tokens`,
         '--service-account-issuer=test',
@@ -84,5 +86,22 @@ test.skipIf(!hasTools)(
     await output('helm', server, 'uninstall', 'db');
     await output('helm', server, 'install', 'db', CHART, image);
     expect(await secrets()).toBe(first);
+
+    // A pod of the chart is bound to a machine, as the scheduler would do it, and has the label that its zone is read from.
+    const { spec } = JSON.parse(await output('kubectl', server, 'get', 'statefulset', 'db', '--output=json'));
+    const pod = { ...spec.template.spec, volumes: [...spec.template.spec.volumes, { name: 'data', emptyDir: {} }] };
+    for (const object of [
+      { kind: 'Node', metadata: { name: 'machine', labels: { 'topology.kubernetes.io/zone': 'north' } } },
+      { kind: 'Pod', metadata: { name: 'db-0' }, spec: pod },
+      { kind: 'Binding', metadata: { name: 'db-0' }, target: { kind: 'Node', name: 'machine' } },
+    ]) {
+      const text = JSON.stringify({ apiVersion: 'v1', ...object });
+      const path = object.kind === 'Binding' ? ['--raw=/api/v1/namespaces/shop/pods/db-0/binding'] : [];
+      expect(await run('kubectl', [server, 'create', '--filename=-', ...path], text)).toMatchObject({ code: 0 });
+    }
+    const { fieldPath } = pod.containers[0].env.find(({ name }: { name: string }) => name === 'FOLKMOOT_ZONE').valueFrom
+      .fieldRef;
+    const { metadata } = JSON.parse(await output('kubectl', server, 'get', 'pod', 'db-0', '--output=json'));
+    expect(metadata.labels[fieldPath.split("'")[1]]).toBe('north');
   },
 );

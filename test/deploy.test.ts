@@ -16,6 +16,7 @@ test.skipIf(!hasHelm)(
     await output('helm', 'lint', '--strict', CHART, ...ALL_VALUES);
     const text = await output('helm', 'template', 'db', CHART, '--namespace=shop', ...ALL_VALUES);
     expect(text).toContain(`example.test/folkmoot:${VERSION}`);
+    expect(text.match(/(?<=hostname: ).*/g)).toEqual([0, 1, 2, 3, 4].map((pod) => `db-${pod}.db.example.test`));
     const flags = Object.fromEntries(
       [...text.matchAll(/- "?--([\w-]+)(?:=([^"\n]*))?/g)].map(([, name, value]) => [name, value ?? true]),
     );
@@ -27,6 +28,8 @@ test.skipIf(!hasHelm)(
     expect(values).toMatchObject({
       join: [0, 1, 2].map((pod) => `db-${pod}.db-nodes.shop.svc`),
       'auto-init': true,
+      listen: '$(FOLKMOOT_HOST)',
+      announce: '$(FOLKMOOT_NAME).db.example.test',
       'seal-every-ms': 3_600_000,
       'backup-to': 's3://backups/shop',
     });

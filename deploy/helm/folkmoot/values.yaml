@@ -33,6 +33,12 @@ service:
   type: ClusterIP
   annotations: {}
 
+# For Redis Cluster and Cassandra clients outside Kubernetes, which connect to each pod: a load balancer for each,
+# which clients and pods find as NAME-0.DOMAIN and so on. ExternalDNS makes these names; otherwise make them yourself.
+external:
+  domain: ""
+  annotations: {}
+
 # False lets pods share a machine, for trials.
 onePodPerMachine: true
 nodeSelector: {}

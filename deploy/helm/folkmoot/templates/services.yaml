@@ -31,3 +31,25 @@ spec:
     - {name: postgres, port: 5432}
     - {name: postgres-read, port: 5433}
     {{- end }}
+{{- if .Values.external.domain }}
+{{- range $number := until (int .Values.replicas) }}
+{{- $pod := printf "%s-%d" $.Release.Name $number }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $pod }}
+  labels: {{- include "folkmoot.selector" $ | nindent 4 }}
+  {{- $name := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s.%s" $pod $.Values.external.domain) }}
+  annotations: {{- merge $name $.Values.external.annotations | toYaml | nindent 4 }}
+spec:
+  type: LoadBalancer
+  # A pod that drains or starts still redirects its clients.
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  ports:
+    - {name: redis, port: 6379}
+    - {name: cql, port: 9042}
+{{- end }}
+{{- end }}

@@ -54,8 +54,14 @@ spec:
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           args:
             - start
+            {{- with .Values.external.domain }}
+            # Nodes reach each other where they listen; only clients are told the outer name.
+            - --listen=$(FOLKMOOT_HOST)
+            - --announce=$(FOLKMOOT_NAME).{{ . }}
+            {{- else }}
             - --listen=0.0.0.0
             - --announce=$(FOLKMOOT_HOST)
+            {{- end }}
             - --join={{ include "folkmoot.join" . }}
             - --auto-init
             - {{ printf "--superuser=%s" .Values.superuser | quote }}
@@ -68,6 +74,11 @@ spec:
           env:
             - name: FOLKMOOT_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- if not (hasKey .Values.options "zone") }}
+            # Kubernetes copies it from the machine. Where it does not, the variable is empty, which means no zone.
+            - name: FOLKMOOT_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- end }}
             # Also for commands that are run in the pod.
             - {name: FOLKMOOT_HOST, value: "$(FOLKMOOT_NAME).{{ include "folkmoot.domain" . }}"}
             {{- if .Values.tlsSecret }}
