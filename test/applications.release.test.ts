@@ -178,6 +178,8 @@ describe.skipIf(INSTALLED === '')(`applications${needs(INSTALLED !== '', 'APPLIC
     await admin.end();
 
     let unready = Object.keys(starts).length;
+    /** Those that have not written since all are ready. */
+    let idle = unready;
     const work = async (start: () => Promise<Application>) => {
       let count = 0;
       const write = async (application: Application): Promise<void> => {
@@ -188,18 +190,23 @@ describe.skipIf(INSTALLED === '')(`applications${needs(INSTALLED !== '', 'APPLIC
       try {
         application = await start();
         while (count < WRITES) await write(application);
+      } catch (error) {
+        idle -= 1;
+        throw error;
       } finally {
         unready -= 1;
       }
       await vi.waitFor(() => expect(unready).toBe(0), WAIT);
+      await write(application).finally(() => {
+        idle -= 1;
+      });
       while (victim.running) await write(application);
       for (let left = WRITES; left > 0; left -= 1) await write(application);
       return { application, count };
     };
     for (const [name, start] of Object.entries(starts)) worked.set(name, work(start));
     const ended = Promise.allSettled(worked.values());
-    await vi.waitFor(() => expect(unready).toBe(0), { ...WAIT, timeout: 2 * WAIT.timeout });
-    await new Promise((resolve) => setTimeout(resolve, 4 * WAIT.interval));
+    await vi.waitFor(() => expect(idle).toBe(0), { ...WAIT, timeout: 3 * WAIT.timeout });
     await cluster.kill(victim);
     await ended;
   }, 1_200_000);
