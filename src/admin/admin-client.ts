@@ -242,14 +242,22 @@ function tokenHintOf({ headers, socket }: IncomingMessage): Reply['tokenHint'] {
   return { header, from: { address: plainAddress(socket.remoteAddress), port: socket.remotePort ?? 0 } };
 }
 
+const WRONG_AUTHORITY = "Give the ca.crt of the node's authority with --ca.";
+const CURES: Readonly<Record<string, string>> = {
+  ECONNRESET: 'If the node has certificates, its port speaks TLS: give --ca. Otherwise see its log.',
+  CERT_HAS_EXPIRED: 'Run "folkmoot cert" again in its folder and copy the new files to the node, which reloads them.',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'Name the node in --host as its certificate does.',
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: WRONG_AUTHORITY,
+  SELF_SIGNED_CERT_IN_CHAIN: WRONG_AUTHORITY,
+  CERT_SIGNATURE_FAILURE: WRONG_AUTHORITY,
+};
+
 function unreachable(error: unknown, host: string, port: number): FolkmootError {
   const reason = errnoOf(error) === 'ECONNREFUSED' ? 'nothing listens there' : messageOf(error);
   return new FolkmootError(
     'NODE_UNREACHABLE',
     `cannot reach the admin port ${host}:${port}: ${reason}`,
-    errnoOf(error) === 'ECONNRESET'
-      ? 'If the node has certificates, its port speaks TLS: give --ca. Otherwise see its log.'
-      : 'Start the node, or name another one with --host and --admin-port.',
+    CURES[errnoOf(error) ?? ''] ?? 'Start the node, or name another one with --host and --admin-port.',
     { cause: error },
   );
 }

@@ -21,6 +21,7 @@ async function passwordOf(options: OptionValues, mayAsk: boolean): Promise<strin
     file: options['superuser-password-file'],
     fileOption: 'superuser-password-file',
     question: mayAsk ? 'Password of the first user: ' : null,
+    isNew: true,
   });
   if (password !== '') return password;
   throw new FolkmootError(

@@ -12,13 +12,18 @@ export interface PasswordPlaces {
   readonly fileOption: string;
   /** What the person is asked; null when nobody may be asked. */
   readonly question: string | null;
+  /** At a terminal it is typed twice, since a mistake would not be noticed. */
+  readonly isNew?: boolean;
 }
 
 /** Empty when it is nowhere. */
-export async function findPassword({ given, file, fileOption, question }: PasswordPlaces): Promise<string> {
+export async function findPassword({ given, file, fileOption, question, isNew }: PasswordPlaces): Promise<string> {
   if (given !== undefined) return given;
   if (file !== undefined) return firstLine(file, fileOption);
-  return question === null ? '' : ask(question);
+  if (question === null) return '';
+  const password = await ask(question);
+  if (isNew !== true || process.stdin.isTTY !== true || password === (await ask('Once more: '))) return password;
+  throw new FolkmootError('OPTION_INVALID', 'the two passwords differ', 'Try again.');
 }
 
 function firstLine(path: string, option: string): string {

@@ -13,14 +13,14 @@ export async function readNewPassword(user: string): Promise<string> {
   );
 }
 
-async function typedTwice(user: string): Promise<string> {
-  const password = await ask(`New password of ${user}: `);
-  if (password === (await ask('Once more: '))) return password;
-  throw new FolkmootError('OPTION_INVALID', 'the two passwords differ', 'Try again.');
-}
-
-function ask(question: string): Promise<string> {
-  return findPassword({ given: undefined, file: undefined, fileOption: '', question });
+function typedTwice(user: string): Promise<string> {
+  return findPassword({
+    given: undefined,
+    file: undefined,
+    fileOption: '',
+    question: `New password of ${user}: `,
+    isNew: true,
+  });
 }
 
 async function firstLine(): Promise<string> {

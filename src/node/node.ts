@@ -364,16 +364,24 @@ export class Node implements NodeApi, AdminSource {
 
   ready(): boolean {
     const isLeaving = this.#draining || this.#cluster.isDrained(this.#cluster.identity.node);
-    return this.#ready && !isLeaving && this.#cluster.serving && !this.#cluster.backup.isRestoring;
+    return (
+      this.#ready && !isLeaving && !this.#hasExpired() && this.#cluster.serving && !this.#cluster.backup.isRestoring
+    );
   }
 
   whyNodeIsNotReady(): readonly string[] {
     const cluster = this.#cluster;
     if (this.#draining || cluster.isDrained(cluster.identity.node)) return ['this node is drained, or about to stop'];
     if (cluster.backup.isRestoring) return ['a restore is not complete'];
+    if (this.#hasExpired())
+      return ['the certificate of this node has expired: run `folkmoot cert` again in its folder'];
     const reasons = [...this.healthy().reasons, ...cluster.whyNotServing()];
     const isStarting = this.#doors.some(({ state }) => state === 'starting');
     return reasons.length === 0 && isStarting ? ['this node is starting'] : reasons;
+  }
+
+  #hasExpired(): boolean {
+    return this.#certificates !== null && this.#certificates.current.expires.getTime() < this.#clock.wall_ms();
   }
 
   healthy(): HealthReport {
