@@ -23,7 +23,7 @@ export default defineConfig({
       {
         test: {
           name: 'unit',
-          include: ['src/**/*.test.ts', 'scripts/**/*.test.ts', 'test/*/*.test.ts'],
+          include: ['src/**/*.test.ts', 'console/**/*.test.ts', 'scripts/**/*.test.ts', 'test/*/*.test.ts'],
           exclude: [...ALONE, RELEASE],
           environment: 'node',
           setupFiles: ['test/support/seeded-properties.ts'],

@@ -27,6 +27,7 @@ await bundle({ main: join(dist, 'cli/main.js'), ...libraries }, 'esm', 'esm', 'j
 await bundle(libraries, 'cjs', 'cjs', 'cjs');
 // In its place among the modules: it is found by its path (src/node/worker-liveness.ts).
 await bundle({ worker: join(dist, 'cluster/liveness/worker.js') }, 'cluster/liveness', 'esm', 'js');
+await import('./build-console.js');
 copyTypes(['index.d.ts', 'testing/index.d.ts']);
 chmodSync(join(root, 'bin/folkmoot.js'), 0o755);
 

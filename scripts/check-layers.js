@@ -5,8 +5,10 @@ import { cruise } from 'dependency-cruiser';
 const layers = [
   ['cli'],
   ['testing', 'transfer'],
-  ['backup', 'clients'],
+  ['backup'],
   ['node'],
+  ['console'],
+  ['clients'],
   ['doors', 'admin', 'pg'],
   ['cluster'],
   ['tablet'],

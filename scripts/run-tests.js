@@ -24,7 +24,7 @@ if (!Object.hasOwn(SELECTIONS, name)) {
   process.exit(2);
 }
 const root = fileURLToPath(new URL('..', import.meta.url));
-const files = ['src', 'sim', 'scripts', 'test']
+const files = ['src', 'console', 'sim', 'scripts', 'test']
   .flatMap((folder) => readdirSync(`${root}/${folder}`, { recursive: true }).map((file) => `${folder}/${file}`))
   .filter((file) => /(?<!\.release)\.test\.ts$/.test(file) && SELECTIONS[name](file));
 // Whole clusters keep the processor busy.

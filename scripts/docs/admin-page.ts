@@ -9,7 +9,11 @@ export function adminPage(): string {
     table(
       ['request', 'open to', 'body and effect'],
       ROUTES.filter(({ faultInjection = false }) => faultInjection === isFault).map(
-        ({ method, path, access, summary }) => [code(`${method} ${path}`), WHO[access], summary],
+        ({ method, path, access, withoutQuorum, summary }) => [
+          code(`${method} ${path}`),
+          `${WHO[access]}${withoutQuorum ? '; also without a quorum' : ''}`,
+          summary,
+        ],
       ),
     );
   return page(

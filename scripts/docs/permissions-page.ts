@@ -84,6 +84,7 @@ export const WHO: Readonly<Record<RouteAccess, string>> = {
   everybody: 'everybody',
   scraper: "everybody; browsers only under one of the node's names",
   user: 'every user',
+  login: 'every user; being on loopback is not enough',
   superuser: 'superusers',
   owner: 'superusers; being on loopback is not enough',
 };

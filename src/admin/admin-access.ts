@@ -2,28 +2,35 @@
  * Who may use the admin port. Some paths are for everybody who reaches it (routes.ts says whom each is for). For the
  * others a caller is, in this order:
  *
- * 1. on this machine with the node's token (admin-token.ts);
- * 2. on this machine under a name of the node, and trusted as far as `--admin-trust` says;
- * 3. a user of the cluster (HTTP Basic), or anybody under a name of the node where the cluster has no users.
+ * 1. the user of a session token (cluster/access/session-tokens.ts), who has that user's rights also on this machine;
+ * 2. on this machine with the node's token (admin-token.ts);
+ * 3. on this machine under a name of the node, and trusted as far as `--admin-trust` says;
+ * 4. a user of the cluster (HTTP Basic), or anybody under a name of the node where the cluster has no users.
  */
+
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { FolkmootError } from '../base/errors.ts';
 import { isLoopback } from '../base/loopback.ts';
 import type { AdminToken } from './admin-token.ts';
 import { isBrowser, isOwnName, refuseOtherOrigins } from './browsers.ts';
+import type { Caller } from './route.ts';
 import { accessTo, type RouteAccess } from './routes.ts';
 import { isWithinMachine, ownerOfPeer, plainAddress } from './socket-owner.ts';
 
 /** Who on this machine needs neither password nor token; the option `admin-trust` says what each means. */
 export type AdminTrust = 'loopback' | 'owner' | 'none';
 
-export type AdminLogin = 'superuser' | 'user' | 'wrong' | 'throttled';
+export type AdminLogin = { readonly isSuperuser: boolean; readonly newToken: () => string } | 'wrong' | 'throttled';
 
 /** The cluster's users, as far as this port has to do with them. */
 export interface AdminUsers {
   /** Whether somebody has to say who they are; null while this node does not know it yet. */
   isRequired(): boolean | null;
+  /** The same by what it has stored, which may be outdated; null when it has nothing. */
+  wasRequired(): boolean | null;
+  /** Null for a token that is none, or has ended. */
+  ofToken(token: string): { readonly user: string; readonly isSuperuser: boolean } | null;
   /** `from`: the address that the request comes from. */
   login(name: string, password: string, from: string): Promise<AdminLogin>;
 }
@@ -37,21 +44,25 @@ export interface AdminPolicy {
   readonly token?: AdminToken;
 }
 
-/** Rejects with FORBIDDEN, UNAUTHORIZED or NOT_READY unless the request may be answered. Resolves with the user, if one logged in. */
-export async function admit(request: IncomingMessage, path: string, policy: AdminPolicy): Promise<string> {
+/** Rejects with FORBIDDEN, UNAUTHORIZED or NOT_READY unless the request may be answered. */
+export async function admit(request: IncomingMessage, path: string, policy: AdminPolicy): Promise<Caller> {
   const { headers, method = '', socket } = request;
-  const { users, names, token, trust = 'loopback' } = policy;
+  const { users, names } = policy;
   if (method === 'POST') refuseOtherOrigins(headers);
-  const access = accessTo(method, path);
-  if (access === 'everybody') return '';
+  const { access, withoutQuorum = false } = accessTo(method, path);
+  const isRequired = users.isRequired() ?? (withoutQuorum ? users.wasRequired() : null);
+  const address = plainAddress(socket.remoteAddress);
+  const anybody: Caller = { user: '', isSuperuser: false, hasUsers: isRequired !== false, address };
+  if (access === 'everybody') return anybody;
   const isNamed = isOwnName(headers, names);
-  if (access === 'scraper' && (isNamed || !isBrowser(headers))) return '';
-  if (isWithinMachine(socket)) {
-    const bearer = /^bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1];
-    if (bearer !== undefined && token?.matches(bearer)) return '';
-    if (isNamed && (await isTrusted(socket, access, trust))) return '';
+  if (access === 'scraper' && (isNamed || !isBrowser(headers))) return anybody;
+  const session = sessionOf(request) ?? '';
+  if (isRequired === true && session !== '') {
+    const found = users.ofToken(session);
+    if (found === null) throw unauthorized('the session has ended');
+    return entitled({ ...anybody, ...found }, access);
   }
-  const isRequired = users.isRequired();
+  if (access !== 'login' && (await isLocal(request, access, policy))) return anybody;
   if (isRequired === null) {
     throw new FolkmootError(
       'NOT_READY',
@@ -59,7 +70,7 @@ export async function admit(request: IncomingMessage, path: string, policy: Admi
       'Try again in a moment, or run the command on the machine of the node with --data.',
     );
   }
-  if (isRequired) return await logIn(request, users, access);
+  if (isRequired) return entitled(await logIn(request, users, anybody), access);
   if (!isNamed) {
     throw new FolkmootError(
       'FORBIDDEN',
@@ -67,7 +78,18 @@ export async function admit(request: IncomingMessage, path: string, policy: Admi
       'Use its address, or name it with --admin-names.',
     );
   }
-  return '';
+  return anybody;
+}
+
+async function isLocal(
+  { socket, headers }: IncomingMessage,
+  access: RouteAccess,
+  policy: AdminPolicy,
+): Promise<boolean> {
+  if (!isWithinMachine(socket)) return false;
+  const bearer = /^bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1];
+  if (bearer !== undefined && policy.token?.matches(bearer)) return true;
+  return isOwnName(headers, policy.names) && (await isTrusted(socket, access, policy.trust ?? 'loopback'));
 }
 
 /** Finding an owner reads the list of all sockets of the machine. */
@@ -85,16 +107,23 @@ async function isTrusted(socket: Socket, access: RouteAccess, trust: AdminTrust)
   return account === 0 || account === process.getuid?.();
 }
 
-async function logIn(request: IncomingMessage, users: AdminUsers, access: RouteAccess): Promise<string> {
+async function logIn(request: IncomingMessage, users: AdminUsers, anybody: Caller): Promise<Caller> {
   const given = credentialsOf(request.headers.authorization);
   if (given === null) throw unauthorized('this port asks who you are');
-  const login = await users.login(given.name, given.password, plainAddress(request.socket.remoteAddress));
+  const login = await users.login(given.name, given.password, anybody.address);
   if (login === 'wrong') throw unauthorized('wrong name or password');
   if (login === 'throttled') throw unauthorized('too many wrong passwords came from this address');
-  if ((access === 'superuser' || access === 'owner') && login !== 'superuser') {
-    throw new FolkmootError('FORBIDDEN', `"${given.name}" is no superuser`, 'Changes are for superusers.');
-  }
-  return given.name;
+  return { ...anybody, user: given.name, ...login };
+}
+
+function entitled(caller: Caller, access: RouteAccess): Caller {
+  if (caller.isSuperuser || (access !== 'superuser' && access !== 'owner')) return caller;
+  throw new FolkmootError('FORBIDDEN', `"${caller.user}" is no superuser`, 'Changes are for superusers.');
+}
+
+/** The token of a console; empty before its log-in, and undefined for other clients. */
+export function sessionOf({ headers }: IncomingMessage): string | undefined {
+  return /^session\b *(\S*)$/i.exec(headers.authorization ?? '')?.[1];
 }
 
 function unauthorized(text: string): FolkmootError {

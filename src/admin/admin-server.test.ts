@@ -43,6 +43,7 @@ let health = { ok: true, reasons: [] as string[] };
 let status: ClusterStatus = STATUS;
 
 const source: AdminSource = {
+  console: {} as AdminSource['console'],
   moves: async () => [],
   store: { status: () => ({ size_bytes: 0, free_bytes: 0, compaction: 'none' }), compact: () => undefined },
   checkup: () => Promise.resolve({ now_ms: 0, status: source.status(), vitals: [], lastSeal_ms: null }),
@@ -106,9 +107,11 @@ const source: AdminSource = {
 let required: boolean | null = false;
 const users: AdminUsers = {
   isRequired: () => required,
+  wasRequired: () => null,
+  ofToken: () => null,
   login: async (name, password) => {
     if (password !== 'right') return 'wrong';
-    return name === 'admin' ? 'superuser' : 'user';
+    return { isSuperuser: name === 'admin', newToken: () => '' };
   },
 };
 

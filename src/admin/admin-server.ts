@@ -11,12 +11,12 @@ import type { AddressInfo, ServerOpts, Socket, Server as SocketServer } from 'no
 import type { Audit } from '../base/audit.ts';
 import { describeError, FolkmootError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
-import { type AdminPolicy, admit } from './admin-access.ts';
+import { type AdminPolicy, admit, sessionOf } from './admin-access.ts';
 import { AdminConnections } from './admin-connections.ts';
 import type { AdminSource } from './admin-source.ts';
 import { TOKEN_FILE_HEADER } from './admin-token.ts';
 import { auditedArguments, isAudited } from './audited-request.ts';
-import { isOwnName } from './browsers.ts';
+import { isBrowser, isOwnName } from './browsers.ts';
 import { findRoute, type Route, type RouteRequest } from './routes.ts';
 import { isWithinMachine, plainAddress } from './socket-owner.ts';
 
@@ -93,22 +93,27 @@ export class AdminServer {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const path = (request.url ?? '/').split('?', 1)[0] ?? '/';
+    const [path = '/', search] = (request.url ?? '/').split('?', 2);
     const from = plainAddress(request.socket.remoteAddress);
     let user: string | undefined;
     let body: RouteRequest['body'] = {};
     try {
-      user = await admit(request, path, this.#options);
+      const caller = await admit(request, path, this.#options);
+      user = caller.user;
       const { route, parameters } = this.#route(request, path);
       const { binary_bytes_max: limit } = route;
       if (request.method === 'POST' && limit === undefined) body = await readBody(request);
       const reply = await this.#connections.keepDuring(request.socket, async () =>
         route.answer(this.#options.source, {
+          caller,
+          search: new URLSearchParams(search),
+          takesGzip: /\bgzip\b/.test(String(request.headers['accept-encoding'])),
           parameters,
           body,
           ...(limit && { bytes: await readBytes(request, limit) }),
         }),
       );
+      for (const [name, value] of Object.entries(reply.headers ?? {})) response.setHeader(name, value);
       send(request, response, reply.status, reply.type, reply.body);
     } catch (error) {
       const { code, text, cure } = describeError(error);
@@ -116,7 +121,7 @@ export class AdminServer {
       if (!known) this.#options.logger.error({ error, url: request.url }, 'an admin request failed');
       const status = known ? error.kind.http : 500;
       const retriable = known && error.kind.retriable;
-      if (status === 401) response.setHeader('WWW-Authenticate', 'Basic realm="folkmoot", charset="UTF-8"');
+      if (status === 401) response.setHeader('WWW-Authenticate', challengeFor(request, path));
       if (user === undefined) this.#nameTokenFile(request, response);
       if (status === 413) response.setHeader('Connection', 'close');
       send(
@@ -157,6 +162,12 @@ export class AdminServer {
     }
     return found;
   }
+}
+
+/** To `Basic` a browser answers with a dialog of its own, over that of the console. */
+function challengeFor(request: IncomingMessage, path: string): string {
+  const isConsole = sessionOf(request) !== undefined || (path === '/api/login' && isBrowser(request.headers));
+  return isConsole ? 'Session realm="folkmoot"' : 'Basic realm="folkmoot", charset="UTF-8"';
 }
 
 async function readBytes(request: IncomingMessage, bytes_max: number): Promise<Buffer> {

@@ -5,6 +5,7 @@ import type { ErrorCode } from '../base/errors.ts';
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
+import type { ConsoleSource } from './console-api.ts';
 import type { Checkup } from './doctor/checkup.ts';
 
 /** Whom a cluster begins with. */
@@ -35,6 +36,7 @@ export interface StoreAdmin {
 
 export interface AdminSource {
   readonly store: StoreAdmin;
+  readonly console: ConsoleSource;
   status(): ClusterStatus;
   checkup(): Promise<Checkup>;
   moves(): Promise<readonly MoveStatus[]>;

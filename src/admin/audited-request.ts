@@ -17,6 +17,7 @@ const SHOWN = [
   'database',
   'pid',
   'giveUpPostgres',
+  'write',
 ];
 
 export function auditedArguments(body: RouteRequest['body']): object {

@@ -3,7 +3,21 @@ import type { AdminSource } from './admin-source.ts';
 
 export const BINARY_TYPE = 'application/octet-stream';
 
+/** Who is asking, as admin-access.ts has found. */
+export interface Caller {
+  /** Empty for who has not logged in. */
+  readonly user: string;
+  readonly isSuperuser: boolean;
+  readonly hasUsers: boolean;
+  readonly address: string;
+  /** Only for who has given a password. */
+  readonly newToken?: () => string;
+}
+
 export interface RouteRequest {
+  readonly caller: Caller;
+  readonly search: URLSearchParams;
+  readonly takesGzip: boolean;
   readonly parameters: Readonly<Record<string, string>>;
   readonly body: Readonly<Record<string, unknown>>;
   /** The body of a binary route. */
@@ -14,6 +28,7 @@ export interface RouteReply {
   readonly status: number;
   readonly type: string;
   readonly body: string | Buffer;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /**
@@ -22,10 +37,11 @@ export interface RouteReply {
  *   everybody   who reaches the port
  *   scraper     the same, but for browsers under a name that is not the node's
  *   user        every user of the cluster
+ *   login       the same; it acts with the user's rights, so being on the node's machine is never enough
  *   superuser   superusers
  *   owner       superusers; it leads to the data, so being on loopback is never enough
  */
-export type RouteAccess = 'everybody' | 'scraper' | 'user' | 'superuser' | 'owner';
+export type RouteAccess = 'everybody' | 'scraper' | 'user' | 'login' | 'superuser' | 'owner';
 
 export interface Route {
   readonly method: 'GET' | 'POST';
@@ -33,6 +49,8 @@ export interface Route {
   /** Segments; one that begins with `:` matches anything. */
   readonly path: string;
   readonly summary: string;
+  /** It changes nothing and is needed in an outage: a node that cannot confirm the users goes by those that it has stored. */
+  readonly withoutQuorum?: true;
   readonly faultInjection?: true;
   /** Its body is not JSON, and may be this long. */
   readonly binary_bytes_max?: number;

@@ -5,10 +5,11 @@ import { isReplicationFactor } from '../cluster/metadata/replication-factor.ts';
 import type { AdminSource, FirstAccess } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';
+import { CONSOLE_ROUTES } from './console-routes.ts';
 import { findingsOf } from './doctor/findings.ts';
 import { FAULT_ROUTES } from './fault-routes.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
-import { isId, json, type Route, type RouteAccess, type RouteRequest } from './route.ts';
+import { isId, json, type Route, type RouteRequest } from './route.ts';
 import { STORE_ROUTES } from './store-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
 
@@ -106,13 +107,20 @@ export const ROUTES: readonly Route[] = [
     summary:
       'Hands the leadership of this node over; it leads nothing until `{"undo": true}`, or until it is started again. Refused when no other node can lead.',
     answer: async (source, { body }) => {
-      const { undo = false } = body;
-      if (typeof undo !== 'boolean') {
-        throw new FolkmootError('BAD_REQUEST', '"undo" is neither true nor false', 'Send {} or {"undo": true}.');
-      }
-      await source.setDrained(!undo);
+      await source.setDrained(!isUndo(body));
       const { self, tablets } = source.status();
       return json(200, { node: self, leads: tablets.filter((tablet) => tablet.leader === self).length });
+    },
+  },
+  {
+    method: 'POST',
+    access: 'superuser',
+    path: '/api/nodes/:id/drain',
+    summary: 'The same for any node.',
+    answer: async (source, request) => {
+      const node = nodeIn(source.status(), request);
+      await source.console.setDrained(node, !isUndo(request.body));
+      return json(200, { node });
     },
   },
   {
@@ -157,10 +165,7 @@ export const ROUTES: readonly Route[] = [
     summary:
       'Takes the node out of the cluster; it leaves `/api/status` when nothing counts on it any more. `{"giveUpPostgres": true}`: also when too few PostgreSQL servers are left.',
     answer: async (source, request) => {
-      const node = Number(request.parameters['id']);
-      if (!source.status().nodes.some(({ id }) => id === node)) {
-        throw new FolkmootError('NOT_FOUND', `there is no node ${request.parameters['id']}`, 'See /api/status.');
-      }
+      const node = nodeIn(source.status(), request);
       const { giveUpPostgres = false } = request.body;
       if (typeof giveUpPostgres !== 'boolean') {
         throw new FolkmootError(
@@ -286,8 +291,20 @@ export const ROUTES: readonly Route[] = [
       return json(200, { epoch: body['epoch'] });
     },
   },
+  ...CONSOLE_ROUTES,
   ...FAULT_ROUTES,
 ];
+
+function isUndo({ undo = false }: RouteRequest['body']): boolean {
+  if (typeof undo === 'boolean') return undo;
+  throw new FolkmootError('BAD_REQUEST', '"undo" is neither true nor false', 'Send {} or {"undo": true}.');
+}
+
+function nodeIn({ nodes }: ClusterStatus, { parameters }: RouteRequest): number {
+  const node = Number(parameters['id']);
+  if (nodes.some(({ id }) => id === node)) return node;
+  throw new FolkmootError('NOT_FOUND', `there is no node ${parameters['id']}`, 'See /api/status.');
+}
 
 function firstAccess({ auth = 'auto', superuser }: RouteRequest['body']): FirstAccess {
   if (auth !== 'auto' && auth !== 'on' && auth !== 'off') {
@@ -306,10 +323,10 @@ function firstAccess({ auth = 'auto', superuser }: RouteRequest['body']): FirstA
 }
 
 /** Whom a request is for. What there is not is told to users: others need not know what there is. */
-export function accessTo(method: string, path: string): RouteAccess {
+export function accessTo(method: string, path: string): Pick<Route, 'access' | 'withoutQuorum'> {
   const wanted = method === 'HEAD' ? 'GET' : method;
   const found = ROUTES.find((route) => route.method === wanted && matchPath(route.path, path) !== undefined);
-  return found?.access ?? 'user';
+  return found ?? { access: 'user' };
 }
 
 /** Throws NOT_FOUND or METHOD_NOT_ALLOWED. */

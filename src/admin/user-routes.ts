@@ -1,5 +1,7 @@
 /** The paths of `folkmoot user`. */
+
 import { FolkmootError } from '../base/errors.ts';
+import { makeVerifier, verifierText } from '../cluster/access/scram.ts';
 import type { UserChange } from '../cluster/access/users.ts';
 import type { Route, RouteRequest } from './route.ts';
 
@@ -16,23 +18,23 @@ export const USER_ROUTES: readonly Route[] = [
     access: 'owner',
     path: '/api/users',
     summary:
-      '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`; also `passwd`, `remove`, `grant` and `revoke` (`"role"`).',
+      '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`, or with `"password"`; also `passwd`, `remove`, `grant` and `revoke` (`"role"`).',
     answer: async (source, request) => {
-      await source.changeUser(changeIn(request));
+      await source.changeUser(await changeIn(request));
       return reply({});
     },
   },
 ];
 
-function changeIn({ body }: RouteRequest): UserChange {
+async function changeIn({ body }: RouteRequest): Promise<UserChange> {
   const { do: action, superuser = false } = body;
   const name = textIn(body, 'name');
   switch (action) {
     case 'add':
       if (typeof superuser !== 'boolean') throw bad('"superuser" is neither true nor false');
-      return { do: action, name, verifier: textIn(body, 'verifier'), superuser };
+      return { do: action, name, verifier: await verifierIn(body), superuser };
     case 'passwd':
-      return { do: action, name, verifier: textIn(body, 'verifier') };
+      return { do: action, name, verifier: await verifierIn(body) };
     case 'remove':
       return { do: action, name };
     case 'grant':
@@ -41,6 +43,14 @@ function changeIn({ body }: RouteRequest): UserChange {
     default:
       throw bad('"do" is none of add, passwd, remove, grant and revoke');
   }
+}
+
+/** A browser cannot make a verifier on a page without TLS. */
+async function verifierIn(body: RouteRequest['body']): Promise<string> {
+  if (body['password'] === undefined) return textIn(body, 'verifier');
+  const password = textIn(body, 'password');
+  if (password === '') throw bad('the password is empty');
+  return verifierText(await makeVerifier(password));
 }
 
 function textIn(body: RouteRequest['body'], field: string): string {

@@ -13,3 +13,6 @@ export const VERSION: string = (JSON.parse(readFileSync(new URL('package.json', 
 
 /** The program `folkmoot`. */
 export const COMMAND = fileURLToPath(new URL('bin/folkmoot.js', ROOT));
+
+/** What a browser loads of the console. */
+export const CONSOLE_FOLDER = fileURLToPath(new URL('dist/web', ROOT));

@@ -5,6 +5,7 @@ export type TypeOf<S> = S extends Shape<infer T> ? T : never;
 
 /** A whole number from 0. */
 export const count: Shape<number> = (value): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+export const finite: Shape<number> = (value): value is number => Number.isFinite(value);
 export const text: Shape<string> = (value) => typeof value === 'string';
 export const flag: Shape<boolean> = (value) => typeof value === 'boolean';
 
@@ -14,6 +15,14 @@ export function listOf<T>(item: Shape<T>): Shape<readonly T[]> {
 
 export function orNull<T>(shape: Shape<T>): Shape<T | null> {
   return (value): value is T | null => value === null || shape(value);
+}
+
+export function optional<T>(shape: Shape<T>): Shape<T | undefined> {
+  return (value): value is T | undefined => value === undefined || shape(value);
+}
+
+export function oneOf<const Choice extends string>(...choices: readonly Choice[]): Shape<Choice> {
+  return (value): value is Choice => choices.includes(value as Choice);
 }
 
 export function recordOf<Fields extends Record<string, Shape<unknown>>>(

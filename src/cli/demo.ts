@@ -116,6 +116,7 @@ class Demo {
     this.say(`                   cqlsh -u cassandra -p cassandra ${host} ${ports.cql}`);
     if (this.#hasPostgres)
       this.say(`                   psql postgresql://postgres:postgres@${host}:${ports.postgres}/`);
+    this.say(`console, while this runs: http://${host}:${ports.admin}/`);
     const status = await this.#status();
     const doors = this.#doors(status, this.#nodes, 'redis');
     for (const door of doors) await door.prepare?.();

@@ -44,7 +44,7 @@ export class LocalFolder {
       const formed = existed && (await folder.#checkMarker(nodes));
       await beforeCreation();
       folder.#lock ??= await lockFolder(folder.path);
-      if (!formed) await writeFile(join(folder.path, MARKER), `${JSON.stringify({ format: FORMAT, nodes })}\n`);
+      if (!formed) await folder.setNodeCount(nodes);
       return folder;
     } catch (error) {
       await folder.release();
@@ -59,6 +59,10 @@ export class LocalFolder {
     } catch (error) {
       throw folderError(error, base);
     }
+  }
+
+  async setNodeCount(nodes: number): Promise<void> {
+    await writeFile(join(this.path, MARKER), `${JSON.stringify({ format: FORMAT, nodes })}\n`);
   }
 
   async release(): Promise<void> {

@@ -2,6 +2,7 @@
 
 import { describeError, FolkmootError, folderError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
+import { isLoopback } from '../base/loopback.ts';
 import type { OptionValues } from '../base/options.ts';
 import { allowGarbage } from '../node/garbage.ts';
 import { report } from '../node/launch/supervision.ts';
@@ -14,6 +15,7 @@ import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { accessRequest } from './first-access.ts';
 import { readyLine } from './ready-line.ts';
 import { listenForStop, type StopSignals } from './stop-signals.ts';
+import { followLabOrders } from './up/lab-link.ts';
 
 /** PostgreSQL, tablets, connections: one that uses up its time must not cost the next one its turn. */
 const DRAIN_STAGES = 3;
@@ -51,6 +53,7 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
     const asked = nodeOptionsFrom(options, options.data, logger.child({ name: nodeName(options) }), access);
     const backup = await scheduledBackup(options, asked.logger);
     const node = new Node(fittedToMemory(asked, memoryLimit_bytes(), context.given));
+    if (options.supervised && isLoopback(options.listen)) followLabOrders(node);
     const before = await Promise.race([serve(node, context, logger), told]);
     if (before !== 'stop') {
       backup?.start(node);

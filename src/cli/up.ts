@@ -1,10 +1,11 @@
 /** `folkmoot up`: a local cluster in the foreground, one process a node, all in this process's group. */
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { flagsFor } from '../base/option-values.ts';
 import type { OptionValues } from '../base/options.ts';
-import { portList } from '../base/ports.ts';
+import { type NodePorts, portList } from '../base/ports.ts';
 import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
-import { checkAddresses, standardAddresses } from '../node/launch/addresses.ts';
+import { checkAddresses, type NodeAddress, standardAddresses } from '../node/launch/addresses.ts';
 import type { ChildNode } from '../node/launch/child-node.ts';
 import { killAll, localNodes, startAll } from '../node/launch/local-nodes.ts';
 import { createLogger, type RootLogger } from '../node/logger.ts';
@@ -24,6 +25,15 @@ export const upCommand: Command = {
   run: runUp,
 };
 
+interface LocalCluster {
+  readonly nodes: ChildNode[];
+  readonly folder: LocalFolder;
+  readonly flags: readonly string[];
+  /** Of the first node. */
+  readonly ports: NodePorts;
+  readonly certificates: string | null;
+}
+
 async function runUp(given: CommandContext): Promise<ExitCode> {
   const context = { ...given, options: await withPostgres(given) };
   const { options } = context;
@@ -39,16 +49,14 @@ async function runUp(given: CommandContext): Promise<ExitCode> {
   const certificates = options.tls
     ? await localCertificates(folder.path, [...new Set(addresses.map(({ host }) => host))])
     : null;
-  const nodes = localNodes({ addresses, folder: folder.path, flags: nodeFlags(context), log: 'inherit', certificates });
+  const flags = nodeFlags(context);
+  const nodes = localNodes({ addresses, folder: folder.path, flags, log: 'inherit', certificates });
   try {
     if (folder.temporary) logger.info({ folder: folder.path }, 'temporary data folder, removed at the end; see --data');
     await Promise.race([startAll(nodes), stop.first]);
     if (!stop.asked) {
-      context.print(readyLine(options.nodes === 1 ? '1 node' : `${options.nodes} nodes`, addresses, options.tls));
-      if (options.auth !== 'off')
-        context.print(`users ${LOCAL_SUPERUSERS.join(', ')}: the password is the name; Redis clients need none`);
-      if (certificates !== null) context.print(`TLS: clients trust ${join(certificates, 'ca.crt')}`);
-      const code = await serve(nodes, stop, logger);
+      const cluster = { nodes, folder, flags, ports: portsFrom(options), certificates };
+      const code = await serve(cluster, () => announce(context, addresses, certificates), stop, logger);
       if (code !== ExitCode.ok) return code;
     }
     return await stopAll(nodes, stop, logger);
@@ -56,6 +64,19 @@ async function runUp(given: CommandContext): Promise<ExitCode> {
     await killAll(nodes);
     await folder.release();
   }
+}
+
+function announce(
+  { options, print }: CommandContext,
+  addresses: readonly NodeAddress[],
+  certificates: string | null,
+): void {
+  print(readyLine(options.nodes === 1 ? '1 node' : `${options.nodes} nodes`, addresses, options.tls));
+  if (options.auth !== 'off')
+    print(`users ${LOCAL_SUPERUSERS.join(', ')}: the password is the name; Redis clients need none`);
+  if (certificates !== null) print(`TLS: clients trust ${join(certificates, 'ca.crt')}`);
+  for (const { host, ports } of addresses.slice(0, 1))
+    print(`console ${options.tls ? 'https' : 'http'}://${host}:${ports.admin}/`);
 }
 
 /** `auto` decided for all nodes, and said. */
@@ -88,16 +109,58 @@ function nodeFlags({ options, given }: CommandContext): string[] {
 }
 
 /** Until told to stop (ok), or until no node is left (failed). One that ends is left alone: whoever killed it may want to see what happens. */
-async function serve(nodes: readonly ChildNode[], stop: StopSignals, logger: RootLogger): Promise<ExitCode> {
-  const ends = nodes.map(async (node) => {
+async function serve(
+  cluster: LocalCluster,
+  announce: () => void,
+  stop: StopSignals,
+  logger: RootLogger,
+): Promise<ExitCode> {
+  const { nodes, certificates } = cluster;
+  let allEnded = (): void => undefined;
+  const ended = new Promise<void>((resolve) => {
+    allEnded = resolve;
+  });
+  const watch = async (node: ChildNode): Promise<void> => {
     const { code, signal } = await node.exited();
     if (stop.asked) return;
     const left = nodes.filter((other) => other.running).length;
     const how = signal === null ? `with exit code ${code}` : `by ${signal}`;
     logger.warn({ left }, `${node.name} ended ${how}; ${left} of ${nodes.length} nodes are left`);
+    if (left === 0) allEnded();
+  };
+  for (const node of nodes) void watch(node);
+  // Loaded here: no other command needs the clients.
+  const { FailureLab } = await import('./up/failure-lab.ts');
+  const lab = new FailureLab({
+    nodes,
+    logger,
+    authority: certificates === null ? null : await readFile(join(certificates, 'ca.crt')),
+    makeNode: () => nextNode(cluster, logger),
+    started: (node) => void watch(node),
   });
-  await Promise.race([stop.first, Promise.all(ends)]);
+  announce();
+  await Promise.race([stop.first, ended]);
+  await lab.close();
   return stop.asked ? ExitCode.ok : ExitCode.failed;
+}
+
+/** A node that joins the others; from now on the folder is for one more. */
+async function nextNode(
+  { nodes, folder, flags, ports, certificates }: LocalCluster,
+  logger: RootLogger,
+): Promise<ChildNode> {
+  const addresses = await standardAddresses(nodes.length + 1, ports);
+  const added = addresses.slice(-1);
+  await checkAddresses(added);
+  if (certificates !== null)
+    await localCertificates(
+      folder.path,
+      added.map(({ host }) => host),
+    );
+  await folder.setNodeCount(addresses.length);
+  if (!folder.temporary)
+    logger.info({}, `a node was added: the next "up" on this folder needs --nodes=${addresses.length}`);
+  return localNodes({ addresses, folder: folder.path, flags, log: 'inherit', certificates }).at(-1) as ChildNode;
 }
 
 async function stopAll(nodes: readonly ChildNode[], stop: StopSignals, logger: RootLogger): Promise<ExitCode> {

@@ -743,7 +743,7 @@ export class Cluster implements Router {
         this.#direct();
       }),
       clock.every(DUTIES_INTERVAL_MS, () => this.#doDuties()),
-      clock.every(LOAD_WINDOW_MS, () => this.#slots.load.nextWindow()),
+      clock.every(LOAD_WINDOW_MS, () => this.#slots.load.nextWindow(clock.monotonic_ms())),
       clock.every(ANNOUNCE_INTERVAL_MS, () => this.#news.announce()),
       clock.every(LINEAGE_INTERVAL_MS, () => this.#copies.lineage.saveIfChanged()),
       clock.every(SEARCH_INTERVAL_MS, () => this.#search.tick(this.#transport.isComplete)),

@@ -1,6 +1,8 @@
 /** The cluster's users as the admin port asks for them. */
+
 import type { AdminUsers } from '../admin/admin-access.ts';
 import type { AccessControl } from '../cluster/access/access-control.ts';
+import { issueToken, roleOfToken } from '../cluster/access/session-tokens.ts';
 
 /** What a node knows at the moment. */
 export interface Knowledge {
@@ -12,7 +14,11 @@ export interface Knowledge {
   readonly isCurrent: boolean;
 }
 
-export function adminUsers(access: AccessControl, knowledge: () => Knowledge): AdminUsers {
+export function adminUsers(
+  access: AccessControl,
+  knowledge: () => Knowledge,
+  now_ms: () => number = Date.now,
+): AdminUsers {
   return {
     isRequired: () => {
       const { hasIdentity, clusterId, isCurrent } = knowledge();
@@ -20,10 +26,16 @@ export function adminUsers(access: AccessControl, knowledge: () => Knowledge): A
       if (clusterId === '') return false;
       return isCurrent ? access.isRequired : null;
     },
+    // Without records, a cluster with users would read as one that asks nobody.
+    wasRequired: () => (knowledge().hasIdentity && access.version > 0 ? access.isRequired : null),
+    ofToken: (token) => {
+      const role = roleOfToken(access, token, now_ms());
+      return role && { user: role.name, isSuperuser: access.isSuperuser(role.name) };
+    },
     login: async (name, password, from) => {
       const result = await access.authenticate(name, password, from, 'admin');
       if (result === 'wrong' || result === 'throttled') return result;
-      return access.isSuperuser(result.name) ? 'superuser' : 'user';
+      return { isSuperuser: access.isSuperuser(result.name), newToken: () => issueToken(access, result, now_ms()) };
     },
   };
 }

@@ -2,14 +2,13 @@
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import type { Checkup, NodeVitals } from '../admin/doctor/checkup.ts';
 import { VERSION } from '../base/package.ts';
-import { count, flag, orNull, recordOf, type Shape, text } from '../base/shape.ts';
+import { count, finite, flag, orNull, recordOf, text } from '../base/shape.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { Procedure } from '../cluster/transport/rpc.ts';
 import type { DiskUsage } from './disk-usage.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
 
-const finite: Shape<number> = (value): value is number => Number.isFinite(value);
 const VITALS: Procedure<boolean, NodeVitals> = {
   name: 'doctor.vitals',
   since: ClusterVersion.v0_3,

@@ -36,13 +36,17 @@ export interface DoorParts {
 }
 
 /** `gateway` is one of `doors`; the PostgreSQL group needs it for switchovers, and the admin port for its pools. */
-export function makeDoors(parts: DoorParts): { readonly doors: readonly Door[]; readonly gateway: PostgresDoor } {
+export function makeDoors(parts: DoorParts): {
+  readonly doors: readonly Door[];
+  readonly redis: RedisDoor;
+  readonly gateway: PostgresDoor;
+} {
   const gateway = postgresDoor(parts);
   const redis = redisDoor(parts);
   const { loaders, restorers } = parts.cluster.backup;
   loaders.set('redis', redis.loader).set('cql', ROW_LOADER);
   restorers.set(CQL_SECTION, SCHEMA_RESTORER);
-  return { doors: [redis, cqlDoor(parts), gateway], gateway };
+  return { doors: [redis, cqlDoor(parts), gateway], redis, gateway };
 }
 
 function redisDoor({ options, budget, memory, cluster, clock, certificates, prng }: DoorParts): RedisDoor {

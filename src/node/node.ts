@@ -26,6 +26,7 @@ import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
+import { ConsoleService } from '../console/console-service.ts';
 import { ClientMemory } from '../doors/common/client-memory.ts';
 import { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
@@ -108,6 +109,7 @@ export class Node implements NodeApi, AdminSource {
   #isLearningUsers = true;
   #stopped = false;
   readonly store: StoreAdmin;
+  readonly console: ConsoleService;
   #draining = false;
   #hasIdentity = false;
   #knowsUsers = false;
@@ -188,7 +190,7 @@ export class Node implements NodeApi, AdminSource {
       supportFor: (node) => this.#liveness.supportFor(node),
       mayVote: () => this.#liveness.mayVote(),
     });
-    const { doors, gateway } = makeDoors({
+    const { doors, redis, gateway } = makeDoors({
       options,
       cluster: this.#cluster,
       group: this.#group,
@@ -210,6 +212,21 @@ export class Node implements NodeApi, AdminSource {
     this.#group.gateway = this.#postgres;
     this.#cluster.administration.guardRemoval(GROUP_SECTION, groupRemovalGuard);
     this.store = storeAdmin(() => this.#cluster.storage?.store, logger);
+    this.console = new ConsoleService({
+      cluster: this.#cluster,
+      doors,
+      logger,
+      dataFolder: options.dataFolder,
+      status: () => this.status(),
+      hasStarted: () => this.#ready,
+      postgresEpoch: () => this.#group.record?.epoch ?? 0,
+      checkup: () => this.checkup(),
+      moves: () => this.moves(),
+      disk: () => this.#diskUsage.space,
+      setDrained: (isDrained) => this.setDrained(isDrained),
+      onlyReadsRedis: (words) => redis.onlyReads(words),
+      queryPostgres: async (sql) => (await this.#local?.server.query(sql)) ?? [],
+    });
     this.#admin = new AdminServer({
       host: options.host,
       port: options.ports.admin,
@@ -326,6 +343,7 @@ export class Node implements NodeApi, AdminSource {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#sickPrimary?.cancel();
+    await this.console.recorder.stop();
     for (const door of this.#doors) await door.stop();
     await Promise.all([this.#stopSqlBackups(), this.#group.stop()]);
     await this.#cluster.stop();
@@ -515,6 +533,7 @@ export class Node implements NodeApi, AdminSource {
         announced: announcedOf(this.#options, open),
       });
       this.#hasIdentity = true;
+      if (!this.#stopped) this.console.recorder.start();
       void this.#cluster.whenEntered().then(() => this.#startGroup());
     } catch (error) {
       const failure = startError(error, dataFolder, ports);

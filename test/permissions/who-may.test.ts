@@ -249,15 +249,16 @@ describe('paths of the admin port', { timeout: TIME_MS }, () => {
   const REFUSALS = [401, 403, 503];
 
   test.each([
-    ['while the node starts', 'admin', { everybody: 0, scraper: 0, user: 503, superuser: 503, owner: 503 }],
-    ['by nobody', null, { everybody: 0, scraper: 0, user: 401, superuser: 401, owner: 401 }],
-    ['by a user', 'some', { everybody: 0, scraper: 0, user: 0, superuser: 403, owner: 403 }],
-    ['by a superuser', 'admin', { everybody: 0, scraper: 0, user: 0, superuser: 0, owner: 0 }],
+    ['while the node starts', 'admin', { everybody: 0, scraper: 0, user: 503, login: 503, superuser: 503, owner: 503 }],
+    ['by nobody', null, { everybody: 0, scraper: 0, user: 401, login: 401, superuser: 401, owner: 401 }],
+    ['by a user', 'some', { everybody: 0, scraper: 0, user: 0, login: 0, superuser: 403, owner: 403 }],
+    ['by a superuser', 'admin', { everybody: 0, scraper: 0, user: 0, login: 0, superuser: 0, owner: 0 }],
   ] as const)('%s', async (when, user, expected) => {
     users.catalog.isCurrent = when !== 'while the node starts';
     for (const route of ROUTES) {
       const status = await ask(route, user);
-      expect([route.path, REFUSALS.includes(status) ? status : 0]).toEqual([route.path, expected[route.access]]);
+      const refusal = route.withoutQuorum && !users.catalog.isCurrent ? 0 : expected[route.access];
+      expect([route.path, REFUSALS.includes(status) ? status : 0]).toEqual([route.path, refusal]);
     }
   });
 });

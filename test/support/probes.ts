@@ -130,3 +130,6 @@ export const hasOpenssl = (): boolean => works('openssl', 'version');
 export const hasPrlimit = (): boolean => works('prlimit', '--version');
 export const hasGnuTar = (): boolean => outputOf('tar', '--version')?.includes('GNU') === true;
 export const hasCommit = (commit: string): boolean => works('git', 'cat-file', '-e', `${commit}^{commit}`);
+
+/** The browser for the console's tests. */
+export const CHROMIUM = process.env['CHROMIUM_BIN'] ?? outputOf('sh', '-c', 'command -v chromium || command -v chromium-browser')?.trim();

@@ -157,16 +157,14 @@ function readPrepared(body: ByteReader): Prepared {
   const flags = body.int();
   const count = body.int();
   for (let left = body.int(); left > 0; left -= 1) body.short();
-  return { id, variables: readColumns(body, count, flags) };
+  return { id, variables: readColumns(body, count, flags, readType) };
 }
 
 /** Adds its rows to `rows`; returns the paging state, null after the last page. */
 function readPage(body: ByteReader, rows: CqlRow[]): Buffer | null {
-  if (body.int() !== ROWS_RESULT) return null;
-  const flags = body.int();
-  const count = body.int();
-  const state = (flags & HAS_MORE_PAGES) === 0 ? null : body.bytes();
-  const columns = readColumns(body, count, flags);
+  const head = readPageHead(body, readType);
+  if (head === null) return null;
+  const { columns, state } = head;
   for (let left = body.int(); left > 0; left -= 1) {
     const row: Record<string, CqlValue> = {};
     for (const { name, type } of columns) row[name] = decodeValue(type, body.bytes());
@@ -175,7 +173,24 @@ function readPage(body: ByteReader, rows: CqlRow[]): Buffer | null {
   return state;
 }
 
-function readColumns(body: ByteReader, count: number, flags: number): CqlColumn[] {
+/** What comes before the rows of a result; null for a result without rows. */
+export function readPageHead<Type>(
+  body: ByteReader,
+  typeOf: (body: ByteReader) => Type,
+): { columns: { name: string; type: Type }[]; state: Buffer | null } | null {
+  if (body.int() !== ROWS_RESULT) return null;
+  const flags = body.int();
+  const count = body.int();
+  const state = (flags & HAS_MORE_PAGES) === 0 ? null : body.bytes();
+  return { columns: readColumns(body, count, flags, typeOf), state };
+}
+
+function readColumns<Type>(
+  body: ByteReader,
+  count: number,
+  flags: number,
+  typeOf: (body: ByteReader) => Type,
+): { name: string; type: Type }[] {
   const isOneTable = (flags & 1) !== 0;
   if (isOneTable) {
     body.string();
@@ -186,6 +201,6 @@ function readColumns(body: ByteReader, count: number, flags: number): CqlColumn[
       body.string();
       body.string();
     }
-    return { name: body.string(), type: readType(body) };
+    return { name: body.string(), type: typeOf(body) };
   });
 }

@@ -178,7 +178,7 @@ export class PostgresConnection {
   }
 }
 
-function startup(parameters: Readonly<Record<string, string>>): Buffer {
+export function startup(parameters: Readonly<Record<string, string>>): Buffer {
   const text = Object.entries(parameters).flatMap(([name, value]) => [zeroEnded(name), zeroEnded(value)]);
   const packet = Buffer.concat([Buffer.alloc(8), ...text, Buffer.alloc(1)]);
   packet.writeInt32BE(packet.length, 0);
@@ -186,14 +186,14 @@ function startup(parameters: Readonly<Record<string, string>>): Buffer {
   return packet;
 }
 
-function messageOf(type: string, ...parts: readonly Buffer[]): Buffer {
+export function messageOf(type: string, ...parts: readonly Buffer[]): Buffer {
   const message = Buffer.concat([Buffer.from(`${type}\0\0\0\0`, 'latin1'), ...parts]);
   message.writeInt32BE(message.length - 1, 1);
   return message;
 }
 
 /** Fields of an ErrorResponse: a letter each, V for the severity that is not translated. */
-function errorOf(body: Buffer): PostgresServerError {
+export function errorOf(body: Buffer): PostgresServerError {
   const fields = new Map(textFields(body).map((field) => [field.charAt(0), field.slice(1)]));
   const text = fields.get('M') ?? '';
   const detail = fields.get('D');

@@ -11,6 +11,8 @@ export interface Endpoint {
   readonly port: number;
 }
 
+export type Connect = (endpoint: Endpoint) => RespConnection;
+
 /** The command may or may not have been carried out. */
 export class OutcomeUnknown extends Error {
   override readonly name = 'OutcomeUnknown';
@@ -22,6 +24,7 @@ const RETRY_MS = 10;
 
 export class ClusterClient {
   readonly #seeds: readonly Endpoint[];
+  readonly #connect: Connect;
   readonly #connections = new Map<string, RespConnection>();
   /** Slot to `host:port` of its leader. */
   #slots: string[] = [];
@@ -29,7 +32,8 @@ export class ClusterClient {
   #turn = 0;
   #closed = false;
 
-  constructor(seeds: readonly Endpoint[]) {
+  constructor(seeds: readonly Endpoint[], connect: Connect = ({ host, port }) => new RespConnection(host, port)) {
+    this.#connect = connect;
     this.#seeds = seeds;
     this.#turn = Math.floor(Math.random() * seeds.length);
   }
@@ -74,7 +78,7 @@ export class ClusterClient {
     const open = this.#connections.get(target);
     if (open !== undefined && !open.lost) return open;
     const colon = target.lastIndexOf(':');
-    const connection = new RespConnection(target.slice(0, colon), Number(target.slice(colon + 1)));
+    const connection = this.#connect({ host: target.slice(0, colon), port: Number(target.slice(colon + 1)) });
     this.#connections.set(target, connection);
     connection.send('HELLO', '3', 'SETNAME', 'folkmoot-testing').catch(() => undefined);
     return connection;

@@ -175,6 +175,7 @@ export function parseReply(bytes: Buffer, at: number, encoding: BufferEncoding =
     case '-':
       return { value: new RespError(line), end: next, push: false };
     case ':':
+      return { value: Number.isSafeInteger(Number(line)) ? Number(line) : line, end: next, push: false };
     case ',':
       return { value: Number(line), end: next, push: false };
     case '#':

@@ -6,12 +6,22 @@ export const LOAD_WINDOW_MS = 15_000;
 export class SlotLoad {
   #current = new Uint32Array(SLOT_COUNT);
   #previous = new Uint32Array(SLOT_COUNT);
+  #currentSince_ms: number | undefined;
 
   count(slot: Slot): void {
     (this.#current[slot] as number)++;
   }
 
-  nextWindow(): void {
+  /** Operations a second in these slots, both inclusive. */
+  rate(first: Slot, last: Slot, now_ms: number): number {
+    let requests = 0;
+    for (let slot = first; slot <= last; slot++)
+      requests += (this.#current[slot] as number) + (this.#previous[slot] as number);
+    return (requests * 1_000) / (LOAD_WINDOW_MS + now_ms - (this.#currentSince_ms ?? now_ms));
+  }
+
+  nextWindow(now_ms: number): void {
+    this.#currentSince_ms = now_ms;
     [this.#current, this.#previous] = [this.#previous.fill(0), this.#current];
   }
 

@@ -1,6 +1,8 @@
 /** The contract between a node and its doors. `node/doors.ts` lists them; the node treats them all alike. */
+import type { Socket } from 'node:net';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
+import type { DoorActivity, DoorTraffic } from './door-activity.ts';
 
 /** `starting`: the ports are open, but clients are turned away until the node has caught up with the cluster. */
 export type DoorState = 'closed' | 'starting' | 'serving' | 'draining';
@@ -21,4 +23,9 @@ export interface Door {
   /** Closes everything at once. */
   stop(): Promise<void>;
   registerMetrics(metrics: Metrics): void;
+  traffic(): DoorTraffic;
+  /** Walks all connections, so it is for when somebody looks. */
+  activity(): DoorActivity;
+  /** Takes the server's end of `localSockets`, as if it had come to the port. Only while the door is `serving`. */
+  connect(socket: Socket): void;
 }

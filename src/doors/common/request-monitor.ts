@@ -7,7 +7,7 @@ const ERROR_CLASSES = ['client', 'denied', 'unavailable', 'overloaded', 'unknown
 export type ErrorClass = (typeof ERROR_CLASSES)[number];
 
 /** A prime, so that no regular pattern of requests hides from the sample. */
-const SAMPLE_EVERY = 17;
+export const SAMPLE_EVERY = 17;
 
 export class RequestMonitor {
   #durations = new Histogram(LATENCY_BOUNDS_S);
@@ -24,6 +24,15 @@ export class RequestMonitor {
       ['door', 'class'],
       () => [...this.#errors].map(([name, value]) => ({ labels: { door, class: name }, value })),
     );
+  }
+
+  /** Counts for each of `LATENCY_BOUNDS_S`, and one for what is above them. */
+  get durations(): Readonly<Float64Array> {
+    return this.#durations.counts;
+  }
+
+  errors(...classes: readonly ErrorClass[]): number {
+    return classes.reduce((sum, name) => sum + (this.#errors.get(name) ?? 0), 0);
   }
 
   took(duration_ms: number): void {

@@ -12,6 +12,7 @@ import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
 import { type Lease, NO_LEASE_TEXT } from '../../cluster/catalog/catalog-lease.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
+import type { DoorActivity, DoorTraffic } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { FlushQueue } from '../common/flush-queue.ts';
 import { RequestMonitor } from '../common/request-monitor.ts';
@@ -151,6 +152,25 @@ export class CqlDoor implements Door {
 
   registerMetrics(metrics: Metrics): void {
     registerCqlMetrics(metrics, this);
+  }
+
+  traffic(): DoorTraffic {
+    const { requests, monitor } = this.statistics;
+    return { requests, connections: this.#connections.size, monitor };
+  }
+
+  activity(): DoorActivity {
+    const { clock, slowQueries } = this.#context;
+    const toWall_ms = clock.wall_ms() - clock.monotonic_ms();
+    const clients = [...this.#connections].map(({ remote, driver, driverVersion, user }) => {
+      return { address: remote, library: `${driver} ${driverVersion}`.trim(), user };
+    });
+    const slow = slowQueries.recent.map((entry) => ({ ...entry, at_ms: entry.at_ms + toWall_ms }));
+    return { clients, slow, hotKeys: [] };
+  }
+
+  connect(socket: Socket): void {
+    this.#accept(socket);
   }
 
   readonly #announceWork = (): void => this.#options.router.announceWork?.();

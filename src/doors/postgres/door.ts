@@ -15,6 +15,7 @@ import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { type Router, Service } from '../../cluster/view.ts';
 import type { ClientMemory } from '../common/client-memory.ts';
 import type { Door, DoorState } from '../common/door.ts';
+import type { DoorActivity, DoorTraffic } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { DatabaseUse } from './database-use.ts';
 import { restoring, roleRemoved, tooManyClients } from './errors.ts';
@@ -191,6 +192,22 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
 
   registerMetrics(metrics: Metrics): void {
     registerGatewayMetrics(metrics, this);
+  }
+
+  traffic(): DoorTraffic {
+    const { monitor } = this.statistics;
+    return { requests: monitor.durations.reduce((sum, count) => sum + count), connections: this.clients, monitor };
+  }
+
+  activity(): DoorActivity {
+    const clients = [...this.#sessions.values()].map(({ address, settings, pool }) => {
+      return { address, library: settings.get('application_name') ?? '', user: pool.user };
+    });
+    return { clients, slow: [], hotKeys: [] };
+  }
+
+  connect(socket: Socket): void {
+    this.#accept(socket, 'primary');
   }
 
   async start(): Promise<void> {

@@ -15,8 +15,10 @@ import type { Catalog } from '../../cluster/catalog/catalog.ts';
 import { CALL_BYTES_MAX } from '../../cluster/transport/calls.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
+import type { DoorActivity, DoorTraffic } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { FlushQueue } from '../common/flush-queue.ts';
+import { localUserOf } from '../common/local-socket.ts';
 import { Acl } from './acl/acl.ts';
 import { AclLog } from './acl/acl-log.ts';
 import { RedisBackground } from './background.ts';
@@ -33,6 +35,7 @@ import { Tracking } from './notifications/tracking.ts';
 import { ErrorText } from './protocol/errors.ts';
 import { OutputAssembler } from './protocol/output.ts';
 import { ReplyWriter } from './protocol/reply-writer.ts';
+import { Request } from './protocol/request.ts';
 import { TurnBudget } from './protocol/turn-budget.ts';
 import { PubSub } from './pubsub/pubsub.ts';
 import { KeyLoader } from './restore/key-loader.ts';
@@ -42,6 +45,7 @@ import { ClusterSettings, SETTINGS_SECTION } from './server/cluster-settings.ts'
 import { Configuration } from './server/configuration.ts';
 import type { ClientConnection, DoorServices, PortKind } from './server/connection-view.ts';
 import { StartUp } from './start-up.ts';
+import { HotKeys } from './stats/hot-keys.ts';
 import { registerRedisMetrics } from './stats/metrics.ts';
 import { DoorStatistics } from './stats/statistics.ts';
 import { CommandTable } from './table/command-table.ts';
@@ -73,6 +77,9 @@ export const DEADLINE_MS_DEFAULT = 5_000;
 const IDLE_CHECK_MS = 1_000;
 /** Who has not logged in by then takes a place for nothing. */
 const LOGIN_PATIENCE_MS = 60_000;
+/** They change nothing, and lack the flag `readonly` since they read no key. */
+const OBSERVING_COMMANDS =
+  /^(ping|echo|time|info|role|lastsave|command(\|.+)?|pubsub\|.+|acl\|(whoami|cat|users|list|getuser)|client\|(list|info)|config\|get|slowlog\|(get|len)|memory\|stats|function\|list|cluster\|(info|nodes|slots|shards|keyslot|myid))$/;
 
 export class RedisDoor implements Door {
   readonly name = 'redis';
@@ -176,6 +183,7 @@ export class RedisDoor implements Door {
     this.#host = {
       door: this.#services,
       lobby: new Lobby(),
+      hotKeys: new HotKeys(clock),
       memory: this.#ports.memory,
       output: new OutputAssembler(),
       writer: new ReplyWriter(),
@@ -215,6 +223,32 @@ export class RedisDoor implements Door {
 
   registerMetrics(metrics: Metrics): void {
     registerRedisMetrics(metrics, this);
+  }
+
+  traffic(): DoorTraffic {
+    const { commandsProcessed: requests, monitor } = this.statistics;
+    return { requests, connections: this.#connections.size, monitor };
+  }
+
+  activity(): DoorActivity {
+    const clients = [...this.#connections].map(({ remoteHost, libraryName, libraryVersion, user }) => {
+      return { address: remoteHost, library: `${libraryName} ${libraryVersion}`.trim(), user };
+    });
+    return { clients, slow: this.#services.executor.slowLog.recent(), hotKeys: this.#host.hotKeys.top() };
+  }
+
+  connect(socket: Socket): void {
+    const connection = this.#accept('single', socket);
+    const user = localUserOf(socket);
+    // It would become the default user when the port opens.
+    if (connection?.isLoading) connection.destroy();
+    else if (user) connection?.becomeUser(user);
+  }
+
+  /** Whether a command is known to change nothing. */
+  onlyReads(words: readonly Uint8Array[]): boolean {
+    const command = this.#services.table.resolve(Request.from(words));
+    return command === undefined || command.isReadOnly || OBSERVING_COMMANDS.test(command.fullName);
   }
 
   async start(): Promise<void> {
@@ -286,7 +320,7 @@ export class RedisDoor implements Door {
     await this.#ports.close();
   }
 
-  #accept(kind: PortKind, socket: Socket): void {
+  #accept(kind: PortKind, socket: Socket): Connection | undefined {
     this.statistics.connectionsReceived += 1;
     if (
       (this.#connections.size >= this.#services.configuration.clients_max || this.#ports.isOutOfFiles) &&
@@ -294,12 +328,13 @@ export class RedisDoor implements Door {
     ) {
       this.statistics.connectionsRejected += 1;
       turnAway(socket, `-${ErrorText.maxClients}\r\n`);
-      return;
+      return undefined;
     }
     const connection = new Connection(this.#host, socket, kind, this.#services.clock.wall_ms());
     this.#admit(connection);
     this.#connections.add(connection);
     this.clients.add(connection);
+    return connection;
   }
 
   #closed(connection: Connection): void {

@@ -11,7 +11,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import { COMMAND } from '../../base/package.ts';
 import { portList } from '../../base/ports.ts';
 import type { NodeAddress } from './addresses.ts';
-import { isChildReport } from './supervision.ts';
+import { type ChildReport, isChildReport, type ParentOrder } from './supervision.ts';
 
 export interface ChildNodeOptions extends NodeAddress {
   readonly name: string;
@@ -42,6 +42,8 @@ interface Run {
 export class ChildNode {
   /** Read at each start. */
   options: ChildNodeOptions;
+  /** Hears all that the node says to its parent. */
+  onReport: (message: ChildReport) => void = () => undefined;
   #run: Run | undefined;
   #paused = false;
   #ending = false;
@@ -126,6 +128,11 @@ export class ChildNode {
     return this.#run === undefined ? { code: 0, signal: null } : this.#run.exit;
   }
 
+  /** Lost on a node that does not run. */
+  tell(order: ParentOrder): void {
+    if (this.#run?.process.connected) this.#run.process.send(order, () => undefined);
+  }
+
   /** SIGKILL: nothing is handed over, nothing is flushed. */
   async kill(): Promise<void> {
     await this.#end('SIGKILL');
@@ -185,6 +192,7 @@ function watch(child: ChildProcess, node: ChildNode): Run {
   const ready = new Gate();
   child.on('message', (message) => {
     if (!isChildReport(message)) return;
+    node.onReport(message);
     if (message.type === 'failed') failure = new FolkmootError(message.code, message.text, message.cure);
     if (message.type === 'listening' || message.type === 'ready') listening.open();
     if (message.type === 'ready') ready.open();

@@ -1,15 +1,30 @@
 /** What a node process and the process that started it say to each other over their IPC channel. */
+import type { Lab, LabRequest } from '../../admin/console-api.ts';
 import type { ErrorCode } from '../../base/errors.ts';
+
+export interface ReportedError {
+  readonly code: ErrorCode;
+  readonly text: string;
+  readonly cure: string;
+}
 
 /** From the node to its parent. */
 export type ChildReport =
   | { readonly type: 'listening' }
   | { readonly type: 'ready'; readonly line: string }
-  | { readonly type: 'failed'; readonly code: ErrorCode; readonly text: string; readonly cure: string };
+  | ({ readonly type: 'failed' } & ReportedError)
+  | { readonly type: 'lab-request'; readonly id: number; readonly request: LabRequest };
+
+/** From `folkmoot up` to a node. */
+export type ParentOrder =
+  | { readonly type: 'offer-lab' }
+  | { readonly type: 'lab-reply'; readonly id: number; readonly reply: Lab | ReportedError }
+  /** Exchange nothing with the nodes of these names. */
+  | { readonly type: 'block'; readonly nodes: readonly string[] };
 
 export function isChildReport(message: unknown): message is ChildReport {
   if (typeof message !== 'object' || message === null || !('type' in message)) return false;
-  return message.type === 'listening' || message.type === 'ready' || message.type === 'failed';
+  return ['listening', 'ready', 'failed', 'lab-request'].includes(String(message.type));
 }
 
 /** Tells the parent, when there is one; resolves when it has left this process. */

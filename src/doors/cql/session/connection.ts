@@ -14,6 +14,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { Role } from '../../../cluster/access/role.ts';
+import { localUserOf } from '../../common/local-socket.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { ByteReader, ProtocolError } from '../protocol/byte-reader.ts';
@@ -284,7 +285,10 @@ export class Connection implements Requester, AnswerOwner {
       throw new ProtocolError('Snappy compression is not supported with version 5 of the protocol');
     this.driver = options.get('DRIVER_NAME') ?? '';
     this.driverVersion = options.get('DRIVER_VERSION') ?? '';
-    const isRequired = this.#host.access.isRequired;
+    const localUser = localUserOf(this.#socket);
+    const localRole = localUser === undefined ? undefined : this.#host.access.roles.get(localUser);
+    if (localRole !== undefined) this.#become(localRole);
+    const isRequired = this.#host.access.isRequired && localRole === undefined;
     if (isRequired) this.#respond(stream, Opcode.authenticate, (writer) => writer.string(PASSWORD_AUTHENTICATOR));
     else this.#respond(stream, Opcode.ready, () => undefined);
     this.#state = isRequired ? 'authenticating' : 'ready';
@@ -293,6 +297,12 @@ export class Connection implements Requester, AnswerOwner {
     this.#write();
     this.#parser.compression = compression ?? null;
     this.#parser.segmented = this.version >= 5;
+  }
+
+  #become(role: Role): void {
+    this.user = role.name;
+    this.#role = role;
+    this.#host.lobby.leave(this);
   }
 
   #authResponse(stream: number, body: Buffer): void {
@@ -308,9 +318,7 @@ export class Connection implements Requester, AnswerOwner {
       (result) => {
         this.#requests -= 1;
         if (typeof result === 'object') {
-          this.user = user;
-          this.#role = result;
-          this.#host.lobby.leave(this);
+          this.#become(result);
           this.#state = 'ready';
           this.#parser.isStranger = false;
           this.#respond(stream, Opcode.authSuccess, (writer) => writer.int(-1));

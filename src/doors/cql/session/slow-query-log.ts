@@ -1,7 +1,10 @@
 /** Logs statements that took long, without their values. */
+
 import type { Logger } from '../../../base/log.ts';
+import type { SlowEntry } from '../../common/door-activity.ts';
 import type { Requester, Statement } from './engine.ts';
 
+const RECENT_MAX = 32;
 const TEXT_CHARS_MAX = 500;
 /** When a tablet has no leader, all requests are slow. */
 const LINES_PER_SECOND_MAX = 10;
@@ -17,6 +20,8 @@ export function withoutValues(text: string): string {
 export class SlowQueryLog {
   readonly #log: Logger;
   readonly #threshold_ms: number;
+  /** The last ones that were logged; their times are monotonic. */
+  readonly recent: SlowEntry[] = [];
   #second = 0;
   #lines = 0;
 
@@ -34,6 +39,7 @@ export class SlowQueryLog {
     this.#second = second;
     if (this.#lines > LINES_PER_SECOND_MAX) return;
     const text = statement === null ? 'BATCH' : withoutValues(statement.text);
+    if (this.recent.push({ at_ms: now_ms, took_ms, text, client: remote ?? '' }) > RECENT_MAX) this.recent.shift();
     this.#log.info({ took_ms: Math.round(took_ms), user, from: remote, statement: text }, 'slow CQL statement');
   }
 }

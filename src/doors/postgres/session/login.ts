@@ -14,6 +14,7 @@ import type { Timer } from '../../../base/clock.ts';
 import { isMd5Answer } from '../../../cluster/access/md5-password.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { SCRAM_ITERATIONS, type ScramVerifier } from '../../../cluster/access/scram.ts';
+import { localUserOf } from '../../common/local-socket.ts';
 import {
   connectDenied,
   databaseIsFull,
@@ -89,7 +90,7 @@ export class Login {
   #socket: Socket;
   #received: Buffer = NOTHING;
   #state: 'packet' | 'upgrading' | 'scram' | 'proof' | 'starting' | 'done' = 'packet';
-  #isSecure = false;
+  #isSecure: boolean;
   #options: StartupOptions | null = null;
   #minor = 0;
   #exchange: ScramExchange | null = null;
@@ -105,6 +106,7 @@ export class Login {
     this.#kind = kind;
     this.#socket = socket;
     this.#from = socket.remoteAddress ?? '';
+    this.#isSecure = localUserOf(socket) !== undefined;
     host.lobby.enter(this, this.#from);
     this.#deadline = host.clock.after(host.limits.startup_ms, () => this.#refuse(this.#whyLate()));
     this.#listen();
@@ -245,7 +247,7 @@ export class Login {
       this.#socket.write(negotiateVersion((StartupCode.protocol3 << 16) | this.#minor, options.protocolOptions));
     }
     const { access } = this.#host;
-    if (!access.isRequired) {
+    if (!access.isRequired || localUserOf(this.#socket) === options.user) {
       this.#begin([AUTHENTICATION_OK]);
       return;
     }

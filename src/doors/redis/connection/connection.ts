@@ -35,6 +35,7 @@ import { Heard, type Listener } from '../pubsub/listeners.ts';
 import { Subscriptions } from '../pubsub/subscriptions.ts';
 import type { ClientConnection, DoorServices, PortKind, ReplyMode } from '../server/connection-view.ts';
 import { monitorLine } from '../server/monitor-line.ts';
+import type { HotKeys } from '../stats/hot-keys.ts';
 import { type Command, CommandKind } from '../table/command-table.ts';
 import { Admission } from './admission.ts';
 import { Authentication, deniedText } from './authentication.ts';
@@ -46,6 +47,8 @@ type ConnectionCommand = Command<ClientConnection>;
 const REQUEST_BYTES_MAX = 513 * 1_048_576;
 export const IN_FLIGHT_MAX = 16_384;
 export const IN_FLIGHT_BYTES_MAX = 64 * 1_048_576;
+/** Of one command, for the list of hot keys. */
+const COUNTED_KEYS_MAX = 16;
 
 /** Ends a wait that is to go on in another physical database. */
 const SWAPPED = Buffer.from('-SWAPPED\r\n');
@@ -54,6 +57,7 @@ const SWAPPED = Buffer.from('-SWAPPED\r\n');
 export interface ConnectionContext {
   readonly door: DoorServices;
   readonly lobby: Lobby<Connection>;
+  readonly hotKeys: HotKeys;
   readonly memory: ClientMemory;
   readonly output: OutputAssembler;
   readonly turn: TurnBudget;
@@ -446,6 +450,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     );
     operation.weight = request.weight();
     operation.isTimed = this.door.statistics.monitor.beginSample(operation, this.door.executor.clock);
+    if (operation.isTimed && this.#host.hotKeys.isWatched) this.#countKeys(command, request);
     this.#append(operation);
     if (effect === Effect.tablet) this.order.submit(operation);
     else operation.submit();
@@ -665,6 +670,11 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.replyMode = 'on';
     this.order.isAcrossTablets = undefined;
     this.#beNobody();
+  }
+
+  #countKeys(command: ConnectionCommand, request: Request): void {
+    const keys = command.keyIndexes(request) ?? [];
+    for (const { index } of keys.slice(0, COUNTED_KEYS_MAX)) this.#host.hotKeys.count(request.bytes(index));
   }
 
   // --- users

@@ -1,7 +1,8 @@
 /** The commands whose evaluation has kept this node busy for long. Waiting for disks and replicas does not count. */
-import type { ReplyTree } from '../protocol/reply-tree.ts';
+import type { SlowEntry } from '../../common/door-activity.ts';
 import type { Request } from '../protocol/request.ts';
 
+const RECENT_MAX = 32;
 const ARGUMENTS_MAX = 32;
 const ARGUMENT_BYTES_MAX = 128;
 
@@ -10,14 +11,23 @@ export interface SlowLogLimits {
   readonly slowLogEntries_max: number;
 }
 
+type Entry = [id: number, at_s: number, took_us: number, words: string[], remote: string, name: string];
+
 export class SlowLog {
   /** As SLOWLOG GET shows them, the oldest first. */
-  readonly entries: ReplyTree[] = [];
+  readonly entries: Entry[] = [];
   readonly limits: SlowLogLimits;
   #nextId = 0;
 
   constructor(limits: SlowLogLimits) {
     this.limits = limits;
+  }
+
+  recent(): SlowEntry[] {
+    return this.entries.slice(-RECENT_MAX).map(([, at_s, took_us, words, client]) => {
+      const text = Buffer.from(words.join(' '), 'latin1').toString();
+      return { at_ms: at_s * 1_000, took_ms: took_us / 1_000, text, client };
+    });
   }
 
   /** Nothing is known of a client of another node. */

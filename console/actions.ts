@@ -1,0 +1,230 @@
+/** What an operator can do. Each action asks the path that its command asks, so the node's checks are the same. */
+import type { NodeStatus, TabletStatus } from '../src/admin/cluster-status.ts';
+import { post } from './api.ts';
+import { commandLine } from './format.ts';
+
+export type Values = Readonly<Record<string, string>>;
+
+export interface Field {
+  readonly name: string;
+  readonly label: string;
+  readonly type?: 'password' | 'number';
+  readonly choices?: readonly (readonly [value: string, label: string])[];
+  readonly initial?: string;
+  readonly isOptional?: true;
+}
+
+export interface Action {
+  readonly title: string;
+  readonly effect: string;
+  readonly fields?: readonly Field[];
+  /** For what cannot be undone: it has to be typed. */
+  readonly confirmation?: string;
+  /** Empty where the command line has none. */
+  command(values: Values): string;
+  /** Left out: only the command can do it. `run` resolves with what has happened. */
+  readonly button?: { readonly verb: string; run(values: Values): Promise<string> };
+}
+
+function posting(
+  verb: string,
+  path: string,
+  body: (values: Values) => object,
+  done: string,
+): NonNullable<Action['button']> {
+  return { verb, run: (values) => post(path, body(values)).then(() => done) };
+}
+
+function choicesOf(nodes: readonly NodeStatus[]): NonNullable<Field['choices']> {
+  return nodes.map(({ id, name }) => [String(id), name]);
+}
+
+export function drain({ id, name, drained = false }: NodeStatus): Action {
+  const path = `nodes/${id}/drain`;
+  if (drained) {
+    return {
+      title: `Let ${name} lead again`,
+      effect: 'It gets its share of leaders back as soon as it has caught up.',
+      command: () => commandLine('drain', name, '--undo'),
+      button: posting('Undo drain', path, () => ({ undo: true }), `${name} may lead again.`),
+    };
+  }
+  return {
+    title: `Drain ${name}`,
+    effect:
+      'Other nodes take over what it leads, without a gap. Its clients stay connected, and it keeps its replicas.',
+    command: () => commandLine('drain', name),
+    button: posting('Drain', path, () => ({}), `${name} is drained.`),
+  };
+}
+
+export function removeNode({ id, name }: NodeStatus): Action {
+  return {
+    title: `Remove ${name}`,
+    effect:
+      'Its replicas move to other nodes, or are given up where none is free. It then ends, and cannot come back with its data folder.',
+    confirmation: name,
+    command: () => commandLine('remove', name),
+    button: posting('Remove', `nodes/${id}/remove`, () => ({}), `${name} is leaving; the overview shows the moves.`),
+  };
+}
+
+export function addNode({ host, ports }: NodeStatus): Action {
+  return {
+    title: 'Add a node',
+    effect:
+      'Give the new machine the certificates or the secret of the cluster, and run this on it. Replicas move to it by themselves.',
+    fields: [{ name: 'host', label: 'Its address', initial: '10.0.0.4' }],
+    command: (values) =>
+      commandLine('start', '--data=/var/lib/folkmoot', `--listen=${values['host']}`, `--join=${host}:${ports.peer}`),
+  };
+}
+
+export function moveLeader({ id }: TabletStatus, candidates: readonly NodeStatus[]): Action {
+  return {
+    title: `Move the leader of tablet ${id}`,
+    effect: 'Another replica takes over without a gap. The cluster may move it back to keep leaders even.',
+    fields: [{ name: 'node', label: 'New leader', choices: choicesOf(candidates) }],
+    command: ({ node }) =>
+      `curl -d '{"node": ${Number(node)}}' ${new URL(`api/tablets/${id}/transfer`, location.href)}`,
+    button: posting(
+      'Move',
+      `tablets/${id}/transfer`,
+      ({ node }) => ({ node: Number(node) }),
+      `Tablet ${id} has its new leader.`,
+    ),
+  };
+}
+
+export function setReplicationFactor(current: number): Action {
+  return {
+    title: 'Change the replication factor',
+    effect:
+      'Replicas are copied or given up in the background. With fewer than three, the loss of one node stops tablets.',
+    fields: [{ name: 'factor', label: 'Replicas of each tablet', type: 'number', initial: String(current) }],
+    command: ({ factor = '' }) => commandLine('replication-factor', factor),
+    button: posting(
+      'Change',
+      'replication-factor',
+      ({ factor }) => ({ factor: Number(factor) }),
+      'The factor is stored; the replicas follow.',
+    ),
+  };
+}
+
+export function switchOver(standbys: readonly NodeStatus[]): Action {
+  return {
+    title: 'Switch the primary of PostgreSQL',
+    effect: 'New transactions wait until a standby has taken over. Those that stay open for too long are ended.',
+    fields: [{ name: 'node', label: 'New primary', choices: choicesOf(standbys) }],
+    command: ({ node }) => commandLine('pg', 'switchover', standbys.find(({ id }) => id === Number(node))?.name ?? ''),
+    button: posting(
+      'Switch over',
+      'postgres/switchover',
+      ({ node }) => ({ node: Number(node) }),
+      'PostgreSQL has its new primary.',
+    ),
+  };
+}
+
+export function setPostgres(initialName = '', initialValue = ''): Action {
+  return {
+    title: 'Change a setting of PostgreSQL',
+    effect: 'It applies to all servers. An empty value returns to the default of PostgreSQL.',
+    fields: [
+      { name: 'name', label: 'Setting', initial: initialName },
+      { name: 'value', label: 'Value', initial: initialValue, isOptional: true },
+    ],
+    command: ({ name = '', value }) =>
+      value ? commandLine('pg', 'set', name, value) : commandLine('pg', 'reset', name),
+    button: {
+      verb: 'Change',
+      async run({ name, value }) {
+        const { afterRestart } = await post<{ afterRestart: string[] }>('postgres/set', { name, value: value || null });
+        return afterRestart.length === 0
+          ? `${name} is changed.`
+          : `${afterRestart.join(', ')} will change when the nodes are restarted.`;
+      },
+    },
+  };
+}
+
+export const backUp: Action = {
+  title: 'Back up',
+  effect:
+    'A backup is written by the machine that runs this command, so the console cannot start one. For continuous backups, start the nodes with --backup-to.',
+  fields: [{ name: 'target', label: 'Folder or s3:// address', initial: '/backups/folkmoot' }],
+  command: ({ target = '' }) => commandLine('backup', target, `--host=${location.host}`),
+};
+
+const PASSWORD: Field = { name: 'password', label: 'New password', type: 'password' };
+
+export const addUser: Action = {
+  title: 'Add a user',
+  effect:
+    'The user can log in at every door. Rights to data are given there: GRANT in SQL and CQL, ACL SETUSER in Redis.',
+  fields: [
+    { name: 'name', label: 'Name' },
+    PASSWORD,
+    {
+      name: 'kind',
+      label: 'Kind',
+      choices: [
+        ['user', 'User'],
+        ['superuser', 'Superuser'],
+      ],
+    },
+  ],
+  command: ({ name = '', kind }) => commandLine('user', 'add', name, ...(kind === 'superuser' ? [kind] : [])),
+  button: posting(
+    'Add',
+    'users',
+    ({ name, password, kind }) => ({ do: 'add', name, password, superuser: kind === 'superuser' }),
+    'The user is added.',
+  ),
+};
+
+export function changePassword(name: string): Action {
+  return {
+    title: `Change the password of ${name}`,
+    effect: 'The old one stops working at every door, and the user is logged out of all consoles.',
+    fields: [PASSWORD],
+    command: () => commandLine('user', 'passwd', name),
+    button: posting(
+      'Change',
+      'users',
+      ({ password }) => ({ do: 'passwd', name, password }),
+      `${name} has another password.`,
+    ),
+  };
+}
+
+export function changeMembership(name: string, roles: readonly string[]): Action {
+  return {
+    title: `Change the roles of ${name}`,
+    effect: 'A member of a role has its rights. A member of a superuser is one.',
+    fields: [
+      {
+        name: 'do',
+        label: 'Change',
+        choices: [
+          ['grant', 'Grant'],
+          ['revoke', 'Revoke'],
+        ],
+      },
+      { name: 'role', label: 'Role', choices: roles.map((role) => [role, role]) },
+    ],
+    command: (values) => commandLine('user', values['do'] ?? '', values['role'] ?? '', name),
+    button: posting('Change', 'users', (values) => ({ ...values, name }), `The roles of ${name} are changed.`),
+  };
+}
+
+export function removeUser(name: string): Action {
+  return {
+    title: `Remove ${name}`,
+    effect: 'Its sessions end at every door, and its rights are gone for good.',
+    confirmation: name,
+    command: () => commandLine('user', 'remove', name),
+    button: posting('Remove', 'users', () => ({ do: 'remove', name }), `${name} is removed.`),
+  };
+}

@@ -1,0 +1,147 @@
+/** Who and what keeps the cluster busy. */
+import type { Causes, DoorName } from '../../src/admin/console-api.ts';
+import { get } from '../api.ts';
+import { nameOf, useCluster } from '../cluster.ts';
+import { DOOR_TITLES, duration, moment, NOTHING, number, rate, size } from '../format.ts';
+import { useLoaded } from '../hooks.ts';
+import { Card, isRefusal, Loading, LongText, Meter, Missing, Problem, Refusal } from '../parts/basics.tsx';
+import { Table } from '../parts/table.tsx';
+import { useTabletReport } from '../parts/tablet-map.tsx';
+import { textOf } from '../redis-text.ts';
+
+const HOT_MAX = 8;
+const STATEMENT_CHARS = 160;
+
+const doorTitle = ({ door }: { readonly door: string }): string => DOOR_TITLES[door as DoorName] ?? door;
+
+export function CausesPage() {
+  const { refresh_ms } = useCluster().live;
+  // Nodes count keys for ten seconds after they were asked.
+  const { value: causes, error } = useLoaded(
+    'causes',
+    () => get<Causes>('console/causes'),
+    Math.min(2 * refresh_ms, 7_000),
+  );
+  const isRefused = isRefusal(error);
+  return (
+    <>
+      {!isRefused && <Problem error={error} />}
+      <Missing names={causes?.missing} />
+      <div class="row">
+        <HotTablets />
+        <Card title="Hot Redis keys">
+          {isRefused ? (
+            <Refusal>Keys, statements and clients are shown to superusers only.</Refusal>
+          ) : causes ? (
+            <HotKeys causes={causes} />
+          ) : (
+            <Loading />
+          )}
+        </Card>
+      </div>
+      {causes && !isRefused && <Details causes={causes} />}
+    </>
+  );
+}
+
+function HotTablets() {
+  const { live } = useCluster();
+  const report = useTabletReport(true);
+  const busy = report?.tablets.filter(({ requests_per_s }) => requests_per_s > 0);
+  const rows = busy?.sort((a, b) => b.requests_per_s - a.requests_per_s).slice(0, HOT_MAX);
+  const leaderOf = (tablet: number): number => live.tablets.find(({ id }) => id === tablet)?.leader ?? 0;
+  return (
+    <Card title="Hot tablets">
+      {rows === undefined ? (
+        <Loading />
+      ) : (
+        <Table
+          label="Hot tablets"
+          rows={rows}
+          empty="No Redis or CQL requests in the last 15 seconds."
+          columns={[
+            ['Tablet', ({ tablet }) => tablet],
+            ['Leader', ({ tablet }) => (leaderOf(tablet) === 0 ? 'none' : nameOf(live, leaderOf(tablet)))],
+            ['Size', ({ size_bytes }) => size(size_bytes), 'number'],
+            ['Requests', ({ requests_per_s }) => rate(requests_per_s), 'number'],
+            [
+              'Share',
+              ({ requests_per_s }) => <Meter share={requests_per_s / (rows[0]?.requests_per_s ?? 1)} />,
+              'meter-cell',
+            ],
+          ]}
+        />
+      )}
+    </Card>
+  );
+}
+
+function HotKeys({ causes: { hotKeys } }: { readonly causes: Causes }) {
+  return (
+    <Table
+      label="Hot keys"
+      rows={hotKeys.slice(0, HOT_MAX)}
+      empty="No key stands out. Commands are sampled while this page is open."
+      columns={[
+        ['Key', ({ key }) => textOf(key), 'code'],
+        ['Requests, about', ({ requests_per_s }) => rate(requests_per_s), 'number'],
+        [
+          'Share',
+          ({ requests_per_s }) => <Meter share={requests_per_s / (hotKeys[0]?.requests_per_s ?? 1)} />,
+          'meter-cell',
+        ],
+      ]}
+    />
+  );
+}
+
+function Details({ causes: { slow, transactions, clients } }: { readonly causes: Causes }) {
+  return (
+    <>
+      <Card title="Slow requests">
+        <Table
+          label="Slow requests"
+          rows={slow}
+          empty="None. Redis commands appear from slowlog-log-slower-than on, CQL statements from --slow-cql-ms."
+          columns={[
+            ['Time', ({ at_ms }) => moment(at_ms)],
+            ['Door', doorTitle],
+            ['Took', ({ took_ms }) => duration(took_ms), 'number'],
+            ['Request', ({ text }) => <LongText text={text} first={STATEMENT_CHARS} />, 'code'],
+            ['Node', ({ node }) => node],
+            ['Client', ({ client }) => client || NOTHING],
+          ]}
+        />
+      </Card>
+      <Card title="Long SQL transactions">
+        <Table
+          label="Long SQL transactions"
+          rows={transactions}
+          empty="None has been open for more than a second."
+          columns={[
+            ['Open for', ({ age_ms }) => duration(age_ms), 'number'],
+            ['State', ({ state }) => state],
+            ['Last statement', ({ statement }) => <LongText text={statement} first={STATEMENT_CHARS} />, 'code'],
+            ['User', ({ user }) => user],
+            ['Database', ({ database }) => database],
+            ['Server', ({ node, backendPid }) => `${node}, pid ${backendPid}`],
+          ]}
+        />
+      </Card>
+      <Card title="Clients">
+        <Table
+          label="Clients"
+          rows={clients}
+          empty="Nobody is connected to a door."
+          columns={[
+            ['Address', ({ address }) => address],
+            ['Door', doorTitle],
+            ['Library', ({ library }) => library || NOTHING],
+            ['User', ({ user }) => user || NOTHING],
+            ['Connections', ({ connections }) => number(connections), 'number'],
+          ]}
+        />
+      </Card>
+    </>
+  );
+}

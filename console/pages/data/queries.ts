@@ -1,0 +1,61 @@
+/** Commands at the doors, and results that come in pieces. */
+import { useLayoutEffect, useState } from 'preact/hooks';
+import type { DoorName, Query, QueryResult, RedisValue, Rows } from '../../../src/admin/console-api.ts';
+import { ApiError, asApiError, post } from '../../api.ts';
+import { type Task, useTask } from '../../hooks.ts';
+
+const PIECE_ITEMS = 100;
+
+export async function query(door: DoorName, asked: Query): Promise<Rows | { readonly value: RedisValue }> {
+  const result = await post<QueryResult>(`console/query/${door}`, asked);
+  if ('error' in result) throw new ApiError('DOOR', result.error);
+  return result;
+}
+
+export async function redis<Value extends RedisValue>(
+  database: string,
+  ...words: readonly (string | number)[]
+): Promise<Value> {
+  return ((await query('redis', { database, words: words.map(String) })) as { value: Value }).value;
+}
+
+export function rowsOf(door: 'cql' | 'postgres', asked: Query): Promise<Rows> {
+  return query(door, asked) as Promise<Rows>;
+}
+
+/** The next items after those that there are. `cursor` is that of the piece before; `count` is a wish. */
+export type PieceLoader<Item> = (
+  cursor: string | undefined,
+  count: number,
+) => Promise<{ readonly items: readonly Item[]; readonly next: string | undefined }>;
+
+export interface Pieces<Item> extends Pick<Task, 'isBusy' | 'error'> {
+  /** Undefined until the first piece is there. */
+  readonly items: readonly Item[] | undefined;
+  /** Undefined after the last piece. */
+  readonly more: (() => void) | undefined;
+}
+
+/** For the life of a component: give that a `key` to begin anew. */
+export function usePieces<Item>(load: PieceLoader<Item>): Pieces<Item> {
+  const [state, setState] = useState<{ items: readonly Item[]; next: string | undefined }>();
+  const { run, isBusy, error } = useTask();
+  const more = (): void =>
+    run(async () => {
+      const { items, next } = await asMuchAsFits(load, state?.next, PIECE_ITEMS);
+      setState({ items: [...(state?.items ?? []), ...items], next });
+    });
+  useLayoutEffect(more, []);
+  return { items: state?.items, more: state?.next === undefined ? undefined : more, isBusy, error };
+}
+
+function asMuchAsFits<Item>(
+  load: PieceLoader<Item>,
+  cursor: string | undefined,
+  count: number,
+): ReturnType<PieceLoader<Item>> {
+  return load(cursor, count).catch((error: unknown) => {
+    if (asApiError(error).code !== 'TOO_LARGE' || count === 1) throw error;
+    return asMuchAsFits(load, cursor, count / 10);
+  });
+}

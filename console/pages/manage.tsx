@@ -1,0 +1,146 @@
+/** The actions on nodes, PostgreSQL, users and backups. Those on a tablet are beside the map. */
+import type { PostgresStatus } from '../../src/admin/cluster-status.ts';
+import type { UserRow } from '../../src/cluster/access/users.ts';
+import * as actions from '../actions.ts';
+import { get } from '../api.ts';
+import { nameOf, stateOf, useCluster } from '../cluster.ts';
+import { counted, moment, NOTHING } from '../format.ts';
+import { useLoaded } from '../hooks.ts';
+import { ActionButton, Badge, Card, isRefusal, Loading, Problem, Refusal } from '../parts/basics.tsx';
+import { Table } from '../parts/table.tsx';
+
+export function ManagePage() {
+  const { live, mayChange, session } = useCluster();
+  const { replicationFactor = 3, postgres } = live.status;
+  return (
+    <>
+      {!mayChange && <p class="notice warning">{session.user} is no superuser, and can look but not change.</p>}
+      <Nodes />
+      <div class="row">
+        <Card
+          title="Replication"
+          tools={<ActionButton label="Change factor" action={actions.setReplicationFactor(replicationFactor)} />}
+        >
+          <p>Each tablet is to have {counted(replicationFactor, 'replica')}.</p>
+        </Card>
+        <Card title="Backup" tools={<ActionButton label="Back up" action={actions.backUp} />}>
+          <p>
+            {live.lastBackup_ms === null
+              ? 'No backup has been made.'
+              : `The newest restore point is of ${moment(live.lastBackup_ms)}.`}
+          </p>
+        </Card>
+      </div>
+      {postgres && <Postgres postgres={postgres} />}
+      <Users />
+    </>
+  );
+}
+
+function Nodes() {
+  const { nodes, self } = useCluster().live.status;
+  const own = nodes.find(({ id }) => id === self);
+  return (
+    <Card title="Nodes" tools={own && <ActionButton label="Add a node" action={actions.addNode(own)} />}>
+      <Table
+        label="Nodes"
+        rows={nodes}
+        columns={[
+          ['Node', ({ name }) => <strong>{name}</strong>],
+          ['State', (node) => <Badge {...stateOf(node)} />],
+          [
+            'Actions',
+            (node) => (
+              <div class="tools">
+                {node.alive && (
+                  <ActionButton
+                    label={node.drained ? 'Undo drain' : 'Drain'}
+                    about={node.name}
+                    action={actions.drain(node)}
+                  />
+                )}
+                {!node.leaving && <ActionButton label="Remove" about={node.name} action={actions.removeNode(node)} />}
+              </div>
+            ),
+            'buttons',
+          ],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Postgres({ postgres: { primary, servers, settings } }: { readonly postgres: PostgresStatus }) {
+  const { live } = useCluster();
+  const standbys = live.status.nodes.filter(
+    ({ id, alive }) => alive && servers.some(({ node, role }) => node === id && role === 'standby'),
+  );
+  const tools = (
+    <>
+      {standbys.length > 0 && <ActionButton label="Switch over" action={actions.switchOver(standbys)} />}
+      <ActionButton label="Change a setting" action={actions.setPostgres()} />
+    </>
+  );
+  const rows = Object.entries(settings);
+  return (
+    <Card title="PostgreSQL" tools={tools}>
+      <p>
+        {primary === 0 ? 'There is no primary.' : `The primary is ${nameOf(live, primary)}.`}{' '}
+        {rows.length === 0 && 'No setting has been changed.'}
+      </p>
+      {rows.length > 0 && (
+        <Table
+          label="Settings of PostgreSQL"
+          rows={rows}
+          columns={[
+            ['Setting', ([name]) => name, 'code'],
+            ['Value', ([, value]) => value, 'code'],
+            [
+              'Actions',
+              ([name, value]) => <ActionButton label="Change" about={name} action={actions.setPostgres(name, value)} />,
+              'buttons',
+            ],
+          ]}
+        />
+      )}
+    </Card>
+  );
+}
+
+function Users() {
+  const { value: users, error } = useLoaded('users', () => get<readonly UserRow[]>('users'), 2_000);
+  const buttons = ({ name }: UserRow) => (
+    <div class="tools">
+      <ActionButton label="Password" about={name} action={actions.changePassword(name)} />
+      <ActionButton
+        label="Roles"
+        about={name}
+        action={actions.changeMembership(name, users?.map((role) => role.name).filter((role) => role !== name) ?? [])}
+      />
+      <ActionButton label="Remove" about={name} action={actions.removeUser(name)} />
+    </div>
+  );
+  return (
+    <Card title="Users" tools={<ActionButton label="Add a user" action={actions.addUser} />}>
+      {isRefusal(error) ? <Refusal>Users are shown to superusers only.</Refusal> : <Problem error={error} />}
+      {users === undefined && error === undefined && <Loading />}
+      {users !== undefined && !isRefusal(error) && (
+        <Table
+          label="Users"
+          rows={users}
+          empty="There are none: whoever can connect may do everything."
+          columns={[
+            ['Name', ({ name }) => <strong>{name}</strong>],
+            [
+              'Kind',
+              ({ superuser, login, hasPassword }) =>
+                `${superuser ? 'Superuser' : login ? 'User' : 'Role'}${login && !hasPassword ? ', no password' : ''}`,
+            ],
+            ['Member of', ({ memberOf }) => memberOf.join(', ') || NOTHING],
+            ['Actions', buttons, 'buttons'],
+          ]}
+        />
+      )}
+    </Card>
+  );
+}

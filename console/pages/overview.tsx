@@ -1,0 +1,185 @@
+/** Whether all is well, at a glance, and what to do if it is not. */
+import { useState } from 'preact/hooks';
+import type { NodeStatus, PostgresStatus } from '../../src/admin/cluster-status.ts';
+import type { DoorName } from '../../src/admin/console-api.ts';
+import type { Finding, Severity } from '../../src/admin/doctor/checkup.ts';
+import { healthOf, stateOf, type Tone, useCluster, type WholeLive } from '../cluster.ts';
+import { capitalised, counted, DOOR_TITLES, DOORS, duration, NOTHING, number, percent, rate, size } from '../format.ts';
+import { Badge, Card, Empty, Figures } from '../parts/basics.tsx';
+import { Sparkline } from '../parts/chart.tsx';
+import { Table } from '../parts/table.tsx';
+import { TabletMap } from '../parts/tablet-map.tsx';
+
+const FINDINGS_AT_FIRST = 3;
+const SEVERITIES: Readonly<Record<Severity, { tone: Tone; text: string }>> = {
+  error: { tone: 'bad', text: 'Error' },
+  warning: { tone: 'warning', text: 'Warning' },
+  advice: { tone: 'neutral', text: 'Advice' },
+};
+
+export function OverviewPage() {
+  const { status } = useCluster().live;
+  const doors = DOORS.filter((door) => status.nodes.some(({ ports }) => ports[door] !== 0));
+  return (
+    <>
+      <Health />
+      <div class="row">
+        {doors.map((door) => (
+          <DoorCard key={door} door={door} />
+        ))}
+      </div>
+      <TabletMap />
+      <div class="row wide-first">
+        <Nodes />
+        {status.postgres && <Postgres postgres={status.postgres} />}
+      </div>
+    </>
+  );
+}
+
+function Health() {
+  const { live } = useCluster();
+  const { status, tablets, findings, now_ms, lastBackup_ms } = live;
+  const [showsAll, setShowsAll] = useState(false);
+  const { tone, text } = healthOf(live);
+  const alive = status.nodes.filter((node) => node.alive).length;
+  const led = tablets.filter(({ leader }) => leader !== 0).length;
+  const whole = tablets.length - status.underReplicated;
+  const outOf = (label: string, part: number, all: number, lack: Tone) =>
+    [label, `${number(part)} of ${number(all)}`, part < all ? lack : undefined] as const;
+  return (
+    <section class={`card health ${tone}`} aria-label="Health">
+      <div class="health-head">
+        <h2>{text}</h2>
+        <Figures
+          items={[
+            outOf('Nodes up', alive, status.nodes.length, 'bad'),
+            outOf('Tablets with a leader', led, tablets.length, 'bad'),
+            outOf('Fully replicated', whole, tablets.length, 'warning'),
+            [
+              'Last backup',
+              lastBackup_ms === null ? 'Never' : `${duration(Math.max(1_000, now_ms - lastBackup_ms))} ago`,
+            ],
+          ]}
+        />
+      </div>
+      {findings.length > 0 && (
+        <ul class="findings">
+          {findings.slice(0, showsAll ? undefined : FINDINGS_AT_FIRST).map((finding) => (
+            <FindingItem key={`${finding.code} ${finding.node}`} finding={finding} />
+          ))}
+        </ul>
+      )}
+      {findings.length > FINDINGS_AT_FIRST && (
+        <button type="button" class="link" onClick={() => setShowsAll(!showsAll)}>
+          {showsAll ? 'Show fewer' : `Show ${counted(findings.length - FINDINGS_AT_FIRST, 'more finding')}`}
+        </button>
+      )}
+    </section>
+  );
+}
+
+function FindingItem({ finding: { severity, problem, effect, cure } }: { readonly finding: Finding }) {
+  return (
+    <li>
+      <Badge {...SEVERITIES[severity]} />
+      <p>
+        <strong>{capitalised(problem)}.</strong> <span class="muted">{effect}</span>{' '}
+        {cure
+          .split(/"(folkmoot [^"]*)"/)
+          .map((part, index) => (index % 2 === 0 ? part : <code key={index}>{part}</code>))}
+      </p>
+    </li>
+  );
+}
+
+function DoorCard({ door }: { readonly door: DoorName }) {
+  const { live, recent } = useCluster();
+  const rates = live.doors[door];
+  const values = recent.map(({ doors }) => doors[door]?.requests_per_s).slice(1);
+  return (
+    <Card
+      title={DOOR_TITLES[door]}
+      tools={rates && <span class="muted">{counted(rates.connections, 'connection')}</span>}
+    >
+      <div class="door-rate">
+        <p>
+          <strong>{rates ? number(rates.requests_per_s) : NOTHING}</strong> <span class="muted">requests/s</span>
+        </p>
+        <Sparkline colour={door} places={Math.max(20, values.length)} values={values} />
+      </div>
+      <Figures
+        items={[
+          ['Median', duration(rates?.p50_ms)],
+          ['p99', duration(rates?.p99_ms)],
+          ['Client errors', rates ? rate(rates.rejected_per_s) : NOTHING],
+          ['Failures', rates ? rate(rates.failed_per_s) : NOTHING, rates?.failed_per_s ? 'bad' : undefined],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function leadersByNode({ tablets }: WholeLive): Map<number, number> {
+  const counts = new Map<number, number>();
+  for (const { leader } of tablets) counts.set(leader, (counts.get(leader) ?? 0) + 1);
+  return counts;
+}
+
+function Nodes() {
+  const { live } = useCluster();
+  const leaders = leadersByNode(live);
+  const usage = new Map(live.usage.map((each) => [each.node, each]));
+  const nodes = live.status.nodes.toSorted((a, b) => (a.zone ?? '').localeCompare(b.zone ?? '') || a.id - b.id);
+  const uptime = ({ id, alive }: NodeStatus): string => {
+    const uptime_s = usage.get(id)?.uptime_s;
+    return uptime_s === undefined ? (alive ? 'no data' : NOTHING) : duration(1_000 * uptime_s);
+  };
+  return (
+    <Card title="Nodes">
+      <Table<NodeStatus>
+        label="Nodes"
+        rows={nodes}
+        empty="This node knows none yet."
+        columns={[
+          ['Node', ({ name }) => <strong>{name}</strong>],
+          ['State', (node) => <Badge {...stateOf(node)} />],
+          ['Zone', ({ zone }) => zone || NOTHING],
+          ['Address', ({ host }) => host],
+          ['Leads', ({ id }) => number(leaders.get(id) ?? 0), 'number'],
+          ['CPU', ({ id }) => percent(usage.get(id)?.cpu), 'number'],
+          ['Memory', ({ id }) => size(usage.get(id)?.memory_bytes), 'number'],
+          ['Free disk', ({ id }) => size(usage.get(id)?.disk?.free_bytes), 'number'],
+          ['Uptime', uptime, 'number'],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Postgres({ postgres }: { readonly postgres: PostgresStatus }) {
+  const { availability, reason, servers, version } = postgres;
+  const tone = availability === 'serving' ? 'good' : availability === 'unavailable' ? 'bad' : 'warning';
+  return (
+    <Card
+      title={`PostgreSQL ${version ?? ''}`}
+      tools={<Badge tone={tone} text={capitalised(`${availability.replace('-', ' ')} `).trim()} />}
+    >
+      {reason !== '' && <Empty>{capitalised(reason)}</Empty>}
+      <Table
+        label="Servers of PostgreSQL"
+        rows={servers}
+        columns={[
+          ['Server', ({ name }) => <strong>{name}</strong>],
+          ['Role', ({ role, alive }) => (alive ? role : 'down')],
+          [
+            'Lag',
+            ({ role, alive, lag_bytes }) =>
+              alive && role !== 'primary' && role !== 'down' ? size(lag_bytes) : NOTHING,
+            'number',
+          ],
+        ]}
+      />
+    </Card>
+  );
+}

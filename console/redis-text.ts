@@ -1,0 +1,51 @@
+/** Redis has bytes, which travel as characters of Latin-1; people have text. */
+import type { RedisValue } from '../src/admin/console-api.ts';
+
+const UTF8_SEQUENCE =
+  /[\xc2-\xdf][\x80-\xbf]|\xe0[\xa0-\xbf][\x80-\xbf]|\xed[\x80-\x9f][\x80-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]{2}|\xf0[\x90-\xbf][\x80-\xbf]{2}|[\xf1-\xf3][\x80-\xbf]{3}|\xf4[\x80-\x8f][\x80-\xbf]{2}/;
+const NOT_PLAIN = new RegExp(`(${UTF8_SEQUENCE.source})|\\r\\n|[^ -~\\n\\t]`, 'g');
+const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+
+export function bytesOf(text: string): string {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('');
+}
+
+/** What is no UTF-8, or cannot be seen, becomes `\xff`. */
+export function textOf(bytes: string): string {
+  return bytes.replace(NOT_PLAIN, (found, sequence?: string) => {
+    if (sequence !== undefined) return decoder.decode(Uint8Array.from(sequence, (byte) => byte.charCodeAt(0)));
+    return found === '\r\n' ? found : `\\x${found.charCodeAt(0).toString(16).padStart(2, '0')}`;
+  });
+}
+
+/** Words are parted by spaces; in double quotes there are `\n` and `\xff`, in single quotes no escapes. */
+export function wordsOf(line: string): string[] {
+  const word = /\s*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|([^\s"']\S*))(?=\s|$)/sy;
+  const text = line.trim();
+  const words: string[] = [];
+  while (word.lastIndex < text.length) {
+    const match = word.exec(text);
+    if (match === null) throw new Error('a quote is not closed, or no space follows it');
+    const [, double, single, bare] = match;
+    words.push(double === undefined ? bytesOf(single ?? bare ?? '') : withoutEscapes(bytesOf(double)));
+  }
+  return words;
+}
+
+function withoutEscapes(bytes: string): string {
+  return bytes.replace(/\\(?:x([\da-f]{2})|(.))/gis, (_, hex: string | undefined, letter: string) =>
+    hex === undefined ? (ESCAPES[letter] ?? letter) : String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+}
+
+export function replyText(value: RedisValue): string {
+  if (value === null) return '(nil)';
+  if (typeof value === 'string') return value === '' ? '(empty string)' : textOf(value);
+  if (typeof value !== 'object') return String(value);
+  if ('error' in value) return `(error) ${value.error}`;
+  if (value.length === 0) return '(empty list)';
+  const width = String(value.length).length + 2;
+  const indented = (item: RedisValue): string => replyText(item).replaceAll('\n', `\n${' '.repeat(width)}`);
+  return value.map((item, index) => `${index + 1}) `.padStart(width) + indented(item)).join('\n');
+}

@@ -1,0 +1,235 @@
+/** What the console in a browser and its node say to each other. Types only: the browser's build imports them, too. */
+import type { NodeId, TabletId } from '../cluster/view.ts';
+import type { ClusterStatus, MoveStatus, TabletStatus } from './cluster-status.ts';
+import type { Finding } from './doctor/checkup.ts';
+
+export type DoorName = 'redis' | 'cql' | 'postgres';
+
+export interface Session {
+  /** Empty for who has not logged in. */
+  readonly user: string;
+  readonly isSuperuser: boolean;
+  /** False: the cluster asks nobody who they are. */
+  readonly hasUsers: boolean;
+}
+
+/** The requests of one door in some span of time. */
+export interface DoorRates {
+  readonly requests_per_s: number;
+  /** Errors that are the request's own fault. */
+  readonly rejected_per_s: number;
+  /** Errors that are the cluster's: unavailable, overloaded, unknown outcome, internal. */
+  readonly failed_per_s: number;
+  /** Null without requests. */
+  readonly p50_ms: number | null;
+  readonly p99_ms: number | null;
+}
+
+export interface NodeUsage {
+  readonly node: NodeId;
+  readonly version: string;
+  readonly uptime_s: number;
+  /** 1 is a whole core; null until there are two readings. */
+  readonly cpu: number | null;
+  readonly memory_bytes: number;
+  readonly disk: { readonly free_bytes: number; readonly size_bytes: number } | null;
+}
+
+export interface TabletUsage {
+  readonly tablet: TabletId;
+  readonly requests_per_s: number;
+  /** Estimated; null where its leader has not said. */
+  readonly size_bytes: number | null;
+}
+
+export interface Live {
+  /** The cluster's time. */
+  readonly now_ms: number;
+  /** When there will be news; the larger the cluster, the later. */
+  readonly refresh_ms: number;
+  readonly status: Omit<ClusterStatus, 'tablets'>;
+  /** Stands for `tablets`, which are left out for who says that they have this version. */
+  readonly tabletsVersion: string;
+  readonly tablets?: readonly TabletStatus[];
+  readonly findings: readonly Finding[];
+  readonly moves: readonly MoveStatus[];
+  /** Of the nodes that have answered. */
+  readonly usage: readonly NodeUsage[];
+  /** Summed over those nodes; empty until there are two readings. */
+  readonly doors: Partial<Record<DoorName, DoorRates & { readonly connections: number }>>;
+  readonly lastBackup_ms: number | null;
+  /** The cluster was started by `folkmoot up`. */
+  readonly hasLab: boolean;
+}
+
+export interface TabletReport {
+  readonly tablets: readonly TabletUsage[];
+  /** Names of the nodes that have not answered. */
+  readonly missing: readonly string[];
+}
+
+export type EventKind =
+  | 'started'
+  | 'node-down'
+  | 'node-up'
+  | 'node-joined'
+  | 'node-removed'
+  | 'node-drained'
+  | 'node-undrained'
+  | 'node-sick'
+  | 'disk-full'
+  | 'elections'
+  | 'moves'
+  | 'splits'
+  | 'merges'
+  | 'primary-changed'
+  | 'refused'
+  | 'backup';
+
+export interface ClusterEvent {
+  readonly at_ms: number;
+  readonly kind: EventKind;
+  /** The name of the node that it is about, if any. */
+  readonly subject: string;
+  /** Of tablets or requests; 1 for the other kinds. */
+  readonly count: number;
+}
+
+export interface MergedEvent extends ClusterEvent {
+  readonly seenBy: readonly string[];
+}
+
+export interface HistoryPoint {
+  /** The start of its step. */
+  readonly at_ms: number;
+  readonly doors: Partial<Record<DoorName, DoorRates>>;
+  /** Of the node that used most. */
+  readonly cpu: number;
+  readonly memory_bytes: number;
+  /** Of the node that had least; null where none knew. */
+  readonly diskFree_bytes: number | null;
+}
+
+export interface History {
+  readonly from_ms: number;
+  readonly to_ms: number;
+  readonly step_ms: number;
+  /** Steps in which no node has recorded anything are left out. */
+  readonly points: readonly HistoryPoint[];
+  /** The newest first. */
+  readonly events: readonly MergedEvent[];
+  readonly missing: readonly string[];
+}
+
+export interface HotKey {
+  /** Bytes, as Latin-1. */
+  readonly key: string;
+  /** Estimated from a sample. */
+  readonly requests_per_s: number;
+}
+
+export interface SlowRequest {
+  readonly door: string;
+  readonly node: string;
+  readonly at_ms: number;
+  readonly took_ms: number;
+  readonly text: string;
+  readonly client: string;
+}
+
+export interface ClientGroup {
+  readonly door: string;
+  readonly address: string;
+  readonly library: string;
+  readonly user: string;
+  readonly connections: number;
+}
+
+export interface SqlTransaction {
+  readonly node: string;
+  readonly backendPid: number;
+  readonly user: string;
+  readonly database: string;
+  readonly state: string;
+  readonly age_ms: number;
+  readonly statement: string;
+}
+
+export interface Causes {
+  readonly hotKeys: readonly HotKey[];
+  readonly slow: readonly SlowRequest[];
+  readonly clients: readonly ClientGroup[];
+  readonly transactions: readonly SqlTransaction[];
+  readonly missing: readonly string[];
+}
+
+export interface Query {
+  /** For Redis: the words of the command, bytes as Latin-1. */
+  readonly words?: readonly string[];
+  /** For CQL and SQL: one statement. */
+  readonly text?: string;
+  /** Redis: a number. SQL: a name. */
+  readonly database?: string;
+  /** Without it, what could change anything is refused. */
+  readonly write?: boolean;
+  /** For CQL and SQL. */
+  readonly rows?: number;
+  /** For CQL: `next` of the page before. */
+  readonly page?: string;
+}
+
+/** Strings are bytes as Latin-1; whole numbers beyond 2^53 come as strings. */
+export type RedisValue = string | number | boolean | null | { readonly error: string } | readonly RedisValue[];
+
+export interface Rows {
+  readonly columns: readonly string[];
+  readonly rows: readonly (readonly (string | null)[])[];
+  readonly hasMore: boolean;
+  readonly next?: string;
+  /** What was done, where there are no rows to show it: `INSERT 0 1`. */
+  readonly tag?: string;
+}
+
+/** `error`: what the door has answered instead. */
+export type QueryResult = { readonly value: RedisValue } | Rows | { readonly error: string };
+
+export type LabAction = 'start-load' | 'stop-load' | 'add' | 'kill' | 'pause' | 'cut-off' | 'heal';
+
+export interface LabRequest {
+  /** Left out: nothing is done. */
+  readonly do?: LabAction;
+  readonly node?: string;
+}
+
+export type LabNodeState = 'running' | 'starting' | 'ended' | 'paused' | 'cut-off';
+
+export interface LabLoad {
+  readonly isRunning: boolean;
+  readonly acknowledged: number;
+  /** How many of them have been read back at least once. */
+  readonly verified: number;
+  readonly lost: number;
+  /** Writes whose answer never came. */
+  readonly unknown: number;
+  readonly longestGap_ms: number;
+  /** The reply of the door that has ended the load; empty when there was none. */
+  readonly refusal: string;
+}
+
+export interface Lab {
+  readonly nodes: readonly { readonly name: string; readonly state: LabNodeState }[];
+  readonly load: LabLoad;
+}
+
+/** The node, as the console's paths see it; `console/` implements it. */
+export interface ConsoleSource {
+  /** Resolves with `Live` as JSON, which is made once for all who ask. */
+  live(tabletsVersion: string): Promise<string>;
+  tablets(): Promise<TabletReport>;
+  history(span_ms: number): Promise<History>;
+  causes(): Promise<Causes>;
+  query(door: DoorName, query: Query, user: string, from: string): Promise<QueryResult>;
+  /** As `AdminSource.setDrained`, for any node. */
+  setDrained(node: NodeId, isDrained: boolean): Promise<void>;
+  lab(request: LabRequest): Promise<Lab>;
+}

@@ -1,0 +1,133 @@
+/** The paths of the console. Its actions use those of the command line. */
+import { FolkmootError } from '../base/errors.ts';
+import { count, flag, listOf, oneOf, optional, recordOf, type Shape, text } from '../base/shape.ts';
+import type { DoorName, LabRequest, Query, Session } from './console-api.ts';
+import { consoleFile } from './console-files.ts';
+import { json, type Route } from './route.ts';
+
+const HISTORY_MINUTES_MAX = 7 * 24 * 60;
+
+const isDoor: Shape<DoorName> = oneOf('redis', 'cql', 'postgres');
+const isQuery = recordOf({
+  words: optional(listOf(text)),
+  text: optional(text),
+  database: optional(text),
+  write: optional(flag),
+  rows: optional(count),
+  page: optional(text),
+}) as Shape<Query>;
+const isLabRequest = recordOf({
+  do: optional(oneOf('start-load', 'stop-load', 'add', 'kill', 'pause', 'cut-off', 'heal')),
+  node: optional(text),
+}) as Shape<LabRequest>;
+
+export const CONSOLE_ROUTES: readonly Route[] = [
+  {
+    method: 'GET',
+    access: 'everybody',
+    path: '/',
+    summary: 'The console.',
+    answer: (_source, { takesGzip }) => consoleFile('index.html', takesGzip),
+  },
+  {
+    method: 'GET',
+    access: 'everybody',
+    path: '/console/:file',
+    summary: 'Its script, style sheet and icon.',
+    answer: (_source, { parameters, takesGzip }) => consoleFile(parameters['file'] ?? '', takesGzip),
+  },
+  {
+    method: 'POST',
+    access: 'login',
+    withoutQuorum: true,
+    path: '/api/login',
+    summary: 'Exchanges a password (HTTP Basic) for a token, to be sent as `Authorization: Session TOKEN`.',
+    answer: (_source, { caller }) => {
+      if (caller.newToken !== undefined) return json(200, { token: caller.newToken() });
+      throw bad('a token is given for a password only', 'Send name and password of a user.');
+    },
+  },
+  {
+    method: 'GET',
+    access: 'user',
+    withoutQuorum: true,
+    path: '/api/console/session',
+    summary: 'Who is asking.',
+    answer: (_source, { caller: { user, isSuperuser, hasUsers } }) =>
+      json(200, { user, isSuperuser, hasUsers } satisfies Session),
+  },
+  {
+    method: 'GET',
+    access: 'user',
+    withoutQuorum: true,
+    path: '/api/console/live',
+    summary: 'Status, findings, and the rates of doors and nodes.',
+    answer: async (source, { search }) => ({
+      status: 200,
+      type: 'application/json',
+      body: await source.console.live(search.get('tablets') ?? ''),
+    }),
+  },
+  {
+    method: 'GET',
+    access: 'user',
+    withoutQuorum: true,
+    path: '/api/console/tablets',
+    summary: 'Size and request rate of each tablet.',
+    answer: async (source) => json(200, await source.console.tablets()),
+  },
+  {
+    method: 'GET',
+    access: 'user',
+    withoutQuorum: true,
+    path: '/api/console/history',
+    summary: '`?minutes=60`: rates and events, up to a week back.',
+    answer: async (source, { search }) => {
+      const minutes = Number(search.get('minutes') ?? 60);
+      if (!Number.isInteger(minutes) || minutes < 1 || minutes > HISTORY_MINUTES_MAX) {
+        throw bad(`"minutes" is not a whole number from 1 to ${HISTORY_MINUTES_MAX}`, 'Ask for ?minutes=60.');
+      }
+      return json(200, await source.console.history(minutes * 60_000));
+    },
+  },
+  {
+    method: 'GET',
+    access: 'owner',
+    path: '/api/console/causes',
+    summary: 'Hot keys, slow requests, long SQL transactions and clients.',
+    answer: async (source) => json(200, await source.console.causes()),
+  },
+  {
+    method: 'POST',
+    access: 'login',
+    path: '/api/console/query/:door',
+    summary: 'Runs one command at a door, with the rights of who is asking; read-only without `"write": true`.',
+    answer: async (source, { parameters: { door }, body, caller }) => {
+      if (!isDoor(door)) throw new FolkmootError('NOT_FOUND', 'there is no such door', 'Use redis, cql or postgres.');
+      if (!isQuery(body)) throw bad('the body is no query', 'Send {"words": ["GET", "city"]} or {"text": "SELECT 1"}.');
+      return json(200, await source.console.query(door, body, caller.user, caller.address));
+    },
+  },
+  {
+    method: 'GET',
+    access: 'user',
+    withoutQuorum: true,
+    path: '/api/console/lab',
+    summary: 'The processes and the trial load of `folkmoot up`.',
+    answer: async (source) => json(200, await source.console.lab({})),
+  },
+  {
+    method: 'POST',
+    access: 'superuser',
+    path: '/api/console/lab',
+    summary: '`{"do": "kill", "node": "node-2"}`: a failure, on a cluster of `folkmoot up` only.',
+    answer: async (source, { body }) => {
+      if (!isLabRequest(body)) throw bad('the body names no failure', 'Send {"do": "kill", "node": "node-2"}.');
+      return json(200, await source.console.lab(body));
+    },
+  },
+];
+
+function bad(problem: string, cure: string): FolkmootError {
+  return new FolkmootError('BAD_REQUEST', problem, cure);
+}

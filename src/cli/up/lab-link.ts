@@ -1,0 +1,33 @@
+/** A node's end of "Try a failure": it passes the console's requests on to `folkmoot up`, which owns the processes. */
+import type { Lab } from '../../admin/console-api.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import type { LabLink } from '../../console/console-node.ts';
+import { type ParentOrder, type ReportedError, report } from '../../node/launch/supervision.ts';
+import type { Node } from '../../node/node.ts';
+
+/** Only for a node that listens on loopback. Nothing is offered unless the parent says so. */
+export function followLabOrders(node: Node): void {
+  const waiting = new Map<number, (reply: Lab | ReportedError) => void>();
+  let lastId = 0;
+  const link: LabLink = (request) =>
+    new Promise((resolve, reject) => {
+      const id = ++lastId;
+      waiting.set(id, (reply) =>
+        'code' in reply ? reject(new FolkmootError(reply.code, reply.text, reply.cure)) : resolve(reply),
+      );
+      void report({ type: 'lab-request', id, request });
+    });
+  process.on('message', (order: ParentOrder) => {
+    if (order.type === 'offer-lab') node.console.offerLab(link);
+    else if (order.type === 'block') {
+      const blocked = node.status().nodes.filter(({ name }) => order.nodes.includes(name));
+      node.block(
+        blocked.map(({ id }) => id),
+        [],
+      );
+    } else {
+      waiting.get(order.id)?.(order.reply);
+      waiting.delete(order.id);
+    }
+  });
+}

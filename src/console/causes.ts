@@ -1,0 +1,91 @@
+/** Who and what keeps the cluster busy: each node tells of its own doors, and the one that was asked adds it up. */
+import type { Causes, ClientGroup } from '../admin/console-api.ts';
+import { count, finite, listOf, recordOf, type TypeOf, text } from '../base/shape.ts';
+import { ClusterVersion } from '../cluster/cluster-version.ts';
+import { askAll } from './ask-all.ts';
+import type { ConsoleNode } from './console-node.ts';
+import { rounded } from './readings.ts';
+import { SharedAnswer } from './shared-answer.ts';
+
+const ownCauses = recordOf({
+  hotKeys: listOf(recordOf({ key: text, requests_per_s: finite })),
+  slow: listOf(recordOf({ door: text, at_ms: finite, took_ms: finite, text, client: text })),
+  clients: listOf(recordOf({ door: text, address: text, library: text, user: text, connections: count })),
+  transactions: listOf(
+    recordOf({ backendPid: count, user: text, database: text, state: text, age_ms: finite, statement: text }),
+  ),
+});
+const CAUSES = { name: 'console.causes', since: ClusterVersion.v0_3, argument: recordOf({}), result: ownCauses };
+const TIMEOUT_MS = 2_000;
+const POSTGRES_WAIT_MS = 1_000;
+const ROWS_MAX = 50;
+/** Clients choose their own names. */
+const LIBRARY_CHARS_MAX = 100;
+
+const LONG_TRANSACTIONS = `SELECT pid, usename, datname, state, extract(epoch FROM clock_timestamp() - xact_start) * 1000, query
+  FROM pg_catalog.pg_stat_activity
+  WHERE backend_type = 'client backend' AND xact_start < clock_timestamp() - interval '1 second'
+  ORDER BY xact_start LIMIT ${ROWS_MAX}`;
+
+export function serveCauses(node: ConsoleNode): void {
+  // A server that is down or hangs has no transactions to show, and must not keep the other doors' news back.
+  const postgres = new SharedAnswer(node.cluster.clock, () => node.queryPostgres(LONG_TRANSACTIONS).catch(() => []));
+  node.cluster.rpc.serve(CAUSES, async (): Promise<TypeOf<typeof ownCauses>> => {
+    const rows = (await postgres.within(POSTGRES_WAIT_MS, POSTGRES_WAIT_MS)) ?? [];
+    const doors = node.doors.map((door) => ({ door: door.name, ...door.activity() }));
+    const clients = doors.flatMap(({ door, clients }) =>
+      clients.map((client) => ({
+        ...client,
+        library: client.library.slice(0, LIBRARY_CHARS_MAX),
+        door,
+        connections: 1,
+      })),
+    );
+    return {
+      hotKeys: doors.flatMap(({ hotKeys }) => hotKeys),
+      slow: doors.flatMap(({ door, slow }) => slow.map((entry) => ({ ...entry, door }))),
+      clients: grouped(clients),
+      transactions: rows.map(([pid, user, database, state, age_ms, statement]) => ({
+        backendPid: Number(pid),
+        user: user ?? '',
+        database: database ?? '',
+        state: state ?? '',
+        age_ms: Number(age_ms),
+        statement: statement ?? '',
+      })),
+    };
+  });
+}
+
+export async function gatherCauses({ cluster }: ConsoleNode): Promise<Causes> {
+  const { answers, missing } = await askAll(cluster, CAUSES, {}, TIMEOUT_MS);
+  const rates = new Map<string, number>();
+  for (const { key, requests_per_s } of answers.flatMap(({ result }) => result.hotKeys)) {
+    rates.set(key, (rates.get(key) ?? 0) + requests_per_s);
+  }
+  const hotKeys = [...rates].map(([key, rate]) => ({ key, requests_per_s: rounded(rate) }));
+  const slow = answers.flatMap(({ name, result }) => result.slow.map((entry) => ({ ...entry, node: name })));
+  const transactions = answers.flatMap(({ name, result }) =>
+    result.transactions.map((row) => ({ ...row, node: name })),
+  );
+  return {
+    hotKeys: top(hotKeys, ({ requests_per_s }) => requests_per_s),
+    slow: top(slow, ({ at_ms }) => at_ms),
+    clients: grouped(answers.flatMap(({ result }) => result.clients)),
+    transactions: top(transactions, ({ age_ms }) => age_ms),
+    missing,
+  };
+}
+
+function grouped(clients: readonly ClientGroup[]): ClientGroup[] {
+  const groups = new Map<string, ClientGroup>();
+  for (const client of clients) {
+    const key = [client.door, client.address, client.library, client.user].join('\0');
+    groups.set(key, { ...client, connections: client.connections + (groups.get(key)?.connections ?? 0) });
+  }
+  return top([...groups.values()], ({ connections }) => connections);
+}
+
+function top<Row>(rows: Row[], weight: (row: Row) => number): Row[] {
+  return rows.sort((a, b) => weight(b) - weight(a)).slice(0, ROWS_MAX);
+}

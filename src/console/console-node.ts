@@ -1,0 +1,30 @@
+/** The node, as the console's server side sees it; `node/` implements it. */
+import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
+import type { Lab, LabRequest } from '../admin/console-api.ts';
+import type { Checkup, NodeVitals } from '../admin/doctor/checkup.ts';
+import type { Logger } from '../base/log.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { Door } from '../doors/common/door.ts';
+import type { Row } from '../pg/server/local-server.ts';
+
+export interface ConsoleNode {
+  readonly cluster: Cluster;
+  readonly doors: readonly Door[];
+  readonly logger: Logger;
+  readonly dataFolder: string;
+  status(): ClusterStatus;
+  /** Has served since it was started. */
+  hasStarted(): boolean;
+  /** Changes with every new primary of PostgreSQL. */
+  postgresEpoch(): number;
+  checkup(): Promise<Checkup>;
+  moves(): Promise<readonly MoveStatus[]>;
+  disk(): NodeVitals['disk'];
+  setDrained(isDrained: boolean): Promise<void>;
+  onlyReadsRedis(words: readonly Uint8Array[]): boolean;
+  /** Asks this node's own PostgreSQL server; no rows where there is none. */
+  queryPostgres(sql: string): Promise<readonly Row[]>;
+}
+
+/** The way to the `folkmoot up` that has started this node. */
+export type LabLink = (request: LabRequest) => Promise<Lab>;

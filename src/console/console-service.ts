@@ -1,0 +1,102 @@
+/** The node's side of the console; the browser's is in `console/` at the top of the repository. */
+import type {
+  Causes,
+  ConsoleSource,
+  DoorName,
+  History,
+  Lab,
+  LabRequest,
+  Query,
+  QueryResult,
+  TabletReport,
+} from '../admin/console-api.ts';
+import { describeError, type ErrorCode, FolkmootError } from '../base/errors.ts';
+import { flag, orNull, recordOf, type Shape, text } from '../base/shape.ts';
+import { ClusterVersion } from '../cluster/cluster-version.ts';
+import type { NodeId } from '../cluster/view.ts';
+import { gatherCauses, serveCauses } from './causes.ts';
+import type { ConsoleNode, LabLink } from './console-node.ts';
+import { Recorder } from './history/recorder.ts';
+import { LiveView } from './live-view.ts';
+import { DoorQueries } from './query/door-queries.ts';
+import { SharedAnswer } from './shared-answer.ts';
+
+const DRAIN = {
+  name: 'console.drain',
+  since: ClusterVersion.v0_3,
+  argument: flag,
+  result: recordOf({ failure: orNull(recordOf({ code: text as Shape<ErrorCode>, text, cure: text })) }),
+};
+const DRAIN_TIMEOUT_MS = 60_000;
+const CAUSES_AGE_MS = 1_500;
+
+export class ConsoleService implements ConsoleSource {
+  readonly recorder: Recorder;
+  readonly #node: ConsoleNode;
+  readonly #live: LiveView;
+  readonly #queries: DoorQueries;
+  readonly #causes: SharedAnswer<Causes>;
+  /** Any user may ask, and all nodes read their files for it: one at a time. */
+  #lastHistory: Promise<unknown> = Promise.resolve();
+  #lab: LabLink | null = null;
+
+  constructor(node: ConsoleNode) {
+    this.#node = node;
+    this.recorder = new Recorder(node);
+    this.#live = new LiveView(node);
+    this.#queries = new DoorQueries(node);
+    this.#causes = new SharedAnswer(node.cluster.clock, () => gatherCauses(node));
+    serveCauses(node);
+    node.cluster.rpc.serve(DRAIN, (isDrained) =>
+      node.setDrained(isDrained).then(
+        () => ({ failure: null }),
+        (error: unknown) => ({ failure: describeError(error) }),
+      ),
+    );
+  }
+
+  offerLab(link: LabLink): void {
+    this.#lab = link;
+    this.#live.hasLab = true;
+  }
+
+  live(tabletsVersion: string): Promise<string> {
+    return this.#live.json(tabletsVersion);
+  }
+
+  tablets(): Promise<TabletReport> {
+    return this.#live.tablets();
+  }
+
+  history(span_ms: number): Promise<History> {
+    const history = this.#lastHistory.then(() => this.recorder.gather(span_ms));
+    this.#lastHistory = history.catch(() => undefined);
+    return history;
+  }
+
+  causes(): Promise<Causes> {
+    return this.#causes.get(CAUSES_AGE_MS);
+  }
+
+  query(door: DoorName, query: Query, user: string, from: string): Promise<QueryResult> {
+    return this.#queries.run(door, query, user, from);
+  }
+
+  async setDrained(node: NodeId, isDrained: boolean): Promise<void> {
+    const answer = await this.#node.cluster.rpc.call(node, DRAIN, isDrained, DRAIN_TIMEOUT_MS);
+    if (answer === null) {
+      const cure = 'It may be dead, or run a release before 0.3; see folkmoot status.';
+      throw new FolkmootError('NODE_UNREACHABLE', `node ${node} has not answered`, cure);
+    }
+    if (answer.failure !== null) throw new FolkmootError(answer.failure.code, answer.failure.text, answer.failure.cure);
+  }
+
+  async lab(request: LabRequest): Promise<Lab> {
+    if (this.#lab !== null) return await this.#lab(request);
+    throw new FolkmootError(
+      'NOT_FOUND',
+      'failures can be tried only on a local cluster',
+      'Start one with folkmoot up.',
+    );
+  }
+}

@@ -1,0 +1,89 @@
+/** What a node has done in a span of time, and how such spans become the points of a chart. */
+import type { HistoryPoint } from '../../admin/console-api.ts';
+import { finite, listOf, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
+import { combine, doorCounts, type Reading, ratesOf, rounded } from '../readings.ts';
+
+export const sample = recordOf({
+  /** Its start. */
+  at_ms: finite,
+  span_ms: finite,
+  cpu_ms: finite,
+  memory_bytes: finite,
+  diskFree_bytes: orNull(finite),
+  doors: listOf(doorCounts),
+});
+export type Sample = TypeOf<typeof sample>;
+
+export function sampleBetween(before: Reading, after: Reading, end_ms: number): Sample {
+  const span_ms = Math.max(1, Math.round(after.uptime_ms - before.uptime_ms));
+  return {
+    at_ms: Math.round(end_ms) - span_ms,
+    span_ms,
+    cpu_ms: Math.round(after.cpu_ms - before.cpu_ms),
+    memory_bytes: after.memory_bytes,
+    diskFree_bytes: after.disk?.free_bytes ?? null,
+    doors: combine(after.doors, before.doors, -1),
+  };
+}
+
+/** One node's samples, cut at the multiples of `step_ms`. `span_ms` of a step is the part of it that was recorded. */
+export class Steps {
+  readonly #from_ms: number;
+  readonly #to_ms: number;
+  readonly #step_ms: number;
+  readonly #steps = new Map<number, Sample>();
+
+  constructor(from_ms: number, to_ms: number, step_ms: number) {
+    this.#from_ms = from_ms;
+    this.#to_ms = to_ms;
+    this.#step_ms = step_ms;
+  }
+
+  get samples(): Sample[] {
+    return [...this.#steps.values()];
+  }
+
+  add(added: Sample): void {
+    const step_ms = this.#step_ms;
+    const start_ms = Math.max(added.at_ms, this.#from_ms);
+    const end_ms = Math.min(added.at_ms + added.span_ms, this.#to_ms);
+    if (start_ms >= end_ms) return;
+    for (let at_ms = start_ms - (start_ms % step_ms); at_ms < end_ms; at_ms += step_ms) {
+      const overlap_ms = Math.min(end_ms, at_ms + step_ms) - Math.max(start_ms, at_ms);
+      const share = overlap_ms / added.span_ms;
+      const step = this.#steps.get(at_ms);
+      this.#steps.set(at_ms, {
+        at_ms,
+        span_ms: (step?.span_ms ?? 0) + overlap_ms,
+        cpu_ms: (step?.cpu_ms ?? 0) + share * added.cpu_ms,
+        memory_bytes: Math.max(step?.memory_bytes ?? 0, added.memory_bytes),
+        diskFree_bytes: least([step?.diskFree_bytes ?? null, added.diskFree_bytes]),
+        doors: combine(step?.doors ?? [], added.doors, share),
+      });
+    }
+  }
+}
+
+/** Of the steps of all nodes. */
+export function pointsOf(steps: readonly Sample[]): HistoryPoint[] {
+  const byTime = new Map<number, Sample[]>();
+  for (const step of steps) byTime.set(step.at_ms, [...(byTime.get(step.at_ms) ?? []), step]);
+  const points = [...byTime].map(([at_ms, nodes]) => {
+    // Not each node's own span: the clients of one that died went on at the others, and would count twice.
+    const span_ms = Math.max(...nodes.map((node) => node.span_ms));
+    const perSecond = nodes.reduce<Sample['doors']>((sum, { doors }) => combine(sum, doors, 1_000 / span_ms), []);
+    return {
+      at_ms,
+      doors: Object.fromEntries(perSecond.map((counts) => [counts.door, ratesOf(counts)])),
+      cpu: rounded(Math.max(...nodes.map((node) => node.cpu_ms / node.span_ms))),
+      memory_bytes: Math.max(...nodes.map((node) => node.memory_bytes)),
+      diskFree_bytes: least(nodes.map((node) => node.diskFree_bytes)),
+    };
+  });
+  return points.sort((a, b) => a.at_ms - b.at_ms);
+}
+
+function least(values: readonly (number | null)[]): number | null {
+  const known = values.filter((value) => value !== null);
+  return known.length === 0 ? null : Math.min(...known);
+}

@@ -1,0 +1,162 @@
+/**
+ * The cluster at this moment. Browsers poll for it, so a closed console costs nothing and a slow one holds nothing. What this
+ * node knows itself is always fresh; what others have to say is waited for only briefly.
+ */
+import { createHash } from 'node:crypto';
+import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
+import type { Live, NodeUsage, TabletReport } from '../admin/console-api.ts';
+import type { Checkup } from '../admin/doctor/checkup.ts';
+import { findingsOf } from '../admin/doctor/findings.ts';
+import { count, finite, listOf, recordOf } from '../base/shape.ts';
+import { ClusterVersion } from '../cluster/cluster-version.ts';
+import type { NodeId } from '../cluster/view.ts';
+import { askAll } from './ask-all.ts';
+import type { ConsoleNode } from './console-node.ts';
+import { combine, type DoorCounts, type Reading, ratesOf, reading, rounded, takeReading } from './readings.ts';
+import { SharedAnswer } from './shared-answer.ts';
+
+const READING = { name: 'console.reading', since: ClusterVersion.v0_3, argument: recordOf({}), result: reading };
+const TABLET_RATES = {
+  name: 'console.tablets',
+  since: ClusterVersion.v0_3,
+  argument: recordOf({}),
+  result: listOf(recordOf({ tablet: count, requests_per_s: finite })),
+};
+const TIMEOUT_MS = 1_500;
+const WAIT_MS = 300;
+/** Vitals, moves and sizes are asked for once in so many refreshes. */
+const SLOW_REFRESHES = 5;
+
+type Rates = Pick<Live, 'usage' | 'doors'>;
+
+interface Picture {
+  /** `Live` without its tablets and its closing brace. */
+  readonly head: string;
+  readonly tablets: string;
+  readonly tabletsVersion: string;
+}
+
+/** Keeps what a console costs below 1 % of a core: the work grows with the nodes that are asked and the tablets that are listed. */
+export function refreshInterval_ms(nodes: number, tablets: number): number {
+  return Math.max(1_000, 50 * nodes + tablets);
+}
+
+export class LiveView {
+  hasLab = false;
+  readonly #node: ConsoleNode;
+  readonly #picture: SharedAnswer<Picture>;
+  readonly #rates: SharedAnswer<Rates>;
+  readonly #checkup: SharedAnswer<Checkup>;
+  readonly #moves: SharedAnswer<readonly MoveStatus[]>;
+  readonly #tablets: SharedAnswer<TabletReport>;
+  #readings = new Map<NodeId, Reading>();
+
+  constructor(node: ConsoleNode) {
+    const { clock, rpc } = node.cluster;
+    this.#node = node;
+    this.#picture = new SharedAnswer(clock, () => this.#paint());
+    this.#rates = new SharedAnswer(clock, () => this.#askForRates());
+    this.#checkup = new SharedAnswer(clock, () => node.checkup());
+    this.#moves = new SharedAnswer(clock, () => node.moves());
+    this.#tablets = new SharedAnswer(clock, () => this.#askForTablets());
+    rpc.serve(READING, () => takeReading(node));
+    rpc.serve(TABLET_RATES, () => this.#ownTabletRates());
+  }
+
+  async json(knownTablets: string): Promise<string> {
+    // A little less, so that who comes back on time finds news.
+    const { head, tablets, tabletsVersion } = await this.#picture.get(0.9 * this.#refresh_ms);
+    return knownTablets === tabletsVersion ? `${head}}` : `${head},"tablets":${tablets}}`;
+  }
+
+  tablets(): Promise<TabletReport> {
+    return this.#tablets.get(0.9 * SLOW_REFRESHES * this.#refresh_ms);
+  }
+
+  get #refresh_ms(): number {
+    const { nodes, tablets } = this.#node.cluster.view();
+    return refreshInterval_ms(nodes.length, tablets.length);
+  }
+
+  async #paint(): Promise<Picture> {
+    const { cluster } = this.#node;
+    const refresh_ms = this.#refresh_ms;
+    const [rates, checkup, moves = []] = await Promise.all([
+      this.#rates.within(WAIT_MS, 0.8 * refresh_ms),
+      this.#checkup.within(WAIT_MS, SLOW_REFRESHES * refresh_ms),
+      this.#moves.within(WAIT_MS, SLOW_REFRESHES * refresh_ms),
+    ]);
+    const now_ms = cluster.clock.wall_ms();
+    const lastSeal_ms = cluster.backup.lastSeal?.time_ms ?? null;
+    const status = this.#node.status();
+    const findings = findingsOf({ now_ms, status, vitals: checkup?.vitals ?? [], lastSeal_ms });
+    const rest = { now_ms, refresh_ms, findings, moves, lastBackup_ms: lastSeal_ms, hasLab: this.hasLab };
+    return pictureOf(status, { ...rest, usage: [], doors: {}, ...rates });
+  }
+
+  async #askForRates(): Promise<Rates> {
+    const { answers } = await askAll(this.#node.cluster, READING, {}, TIMEOUT_MS);
+    const span_ms_max = SLOW_REFRESHES * this.#refresh_ms;
+    const connections = new Map<string, number>();
+    const usage: NodeUsage[] = [];
+    let perSecond: DoorCounts[] = [];
+    for (const { node, result } of answers) {
+      const { version, uptime_ms, cpu_ms, memory_bytes, disk, doors } = result;
+      const before = this.#readings.get(node);
+      const span_ms = uptime_ms - (before?.uptime_ms ?? 0);
+      // Not across a restart, nor across a time in which nobody looked.
+      const isSpan = before !== undefined && span_ms > 0 && span_ms < span_ms_max;
+      if (isSpan) perSecond = combine(perSecond, combine(doors, before.doors, -1), 1_000 / span_ms);
+      const cpu = isSpan ? rounded(Math.max(0, cpu_ms - before.cpu_ms) / span_ms) : null;
+      usage.push({ node, version, uptime_s: Math.round(uptime_ms / 1_000), cpu, memory_bytes, disk });
+      for (const [index, { door }] of doors.entries()) {
+        connections.set(door, (connections.get(door) ?? 0) + (result.connections[index] ?? 0));
+      }
+    }
+    this.#readings = new Map(answers.map(({ node, result }) => [node, result]));
+    const doors = perSecond.map((counts) => [
+      counts.door,
+      { ...ratesOf(counts), connections: connections.get(counts.door) },
+    ]);
+    return { usage, doors: Object.fromEntries(doors) };
+  }
+
+  async #askForTablets(): Promise<TabletReport> {
+    const { cluster } = this.#node;
+    const [{ answers, missing }, sizes] = await Promise.all([
+      askAll(cluster, TABLET_RATES, {}, TIMEOUT_MS),
+      cluster.sizes.ask(),
+    ]);
+    const rates = new Map<number, number>();
+    for (const { tablet, requests_per_s } of answers.flatMap(({ result }) => result)) {
+      rates.set(tablet, (rates.get(tablet) ?? 0) + requests_per_s);
+    }
+    const tablets = cluster.view().tablets.map(({ id }) => {
+      return { tablet: id, requests_per_s: rounded(rates.get(id) ?? 0), size_bytes: sizes.tablets.get(id) ?? null };
+    });
+    return { tablets, missing };
+  }
+
+  #ownTabletRates(): { tablet: number; requests_per_s: number }[] {
+    const { cluster } = this.#node;
+    const now_ms = cluster.clock.monotonic_ms();
+    return cluster
+      .view()
+      .tablets.map(({ id, slotFirst, slotLast }) => ({
+        tablet: id,
+        requests_per_s: cluster.slots.load.rate(slotFirst, slotLast, now_ms),
+      }))
+      .filter(({ requests_per_s }) => requests_per_s > 0);
+  }
+}
+
+export function pictureOf(
+  { tablets: list, ...status }: ClusterStatus,
+  rest: Omit<Live, 'status' | 'tablets' | 'tabletsVersion'>,
+): Picture {
+  // Lag changes with every write, and would have all tablets sent again; the findings tell when it matters.
+  const tablets = JSON.stringify(list.map((tablet) => ({ ...tablet, lag: null })));
+  const tabletsVersion = createHash('sha256').update(tablets).digest('base64url').slice(0, 16);
+  const head = JSON.stringify({ ...rest, status, tabletsVersion } satisfies Live).slice(0, -1);
+  return { head, tablets, tabletsVersion };
+}

@@ -1,0 +1,59 @@
+import type { Socket } from 'node:net';
+import type { Query, QueryResult, Rows } from '../../admin/console-api.ts';
+import { readPageHead } from '../../clients/cql/cql-connection.ts';
+import { FrameConnection, readError } from '../../clients/cql/frame-connection.ts';
+import { parse } from '../../doors/cql/language/parse.ts';
+import type { ByteReader } from '../../doors/cql/protocol/byte-reader.ts';
+import { Consistency, Opcode } from '../../doors/cql/protocol/messages.ts';
+import type { DataType } from '../../doors/cql/types/data-type.ts';
+import { readOption } from '../../doors/cql/types/option.ts';
+import { literalText } from '../../doors/cql/types/text.ts';
+import { readOnlyError, rowLimit, statementOf } from './limits.ts';
+
+const READING_KINDS: ReadonlySet<string> = new Set(['select', 'describe', 'listRoles', 'listUsers', 'listPermissions']);
+const PAGE_SIZE = 4;
+const PAGING_STATE = 8;
+
+export async function queryCql(socket: Socket, query: Query): Promise<QueryResult> {
+  const text = statementOf(query);
+  if (!query.write) {
+    let kind: string;
+    try {
+      ({ kind } = parse(text).statement);
+    } catch (error) {
+      return { error: (error as Error).message };
+    }
+    if (!READING_KINDS.has(kind)) throw readOnlyError();
+  }
+  return await new PageConnection('', 0, { socket, user: '', password: '' }).page(text, rowLimit(query), query.page);
+}
+
+class PageConnection extends FrameConnection {
+  async page(text: string, rows: number, state: string | undefined): Promise<QueryResult> {
+    const refused = await this.ready;
+    if (refused !== undefined) return { error: refused.text };
+    const { opcode, body } = await this.ask(Opcode.query, true, (writer) => {
+      writer.longString(text);
+      writer.short(Consistency.QUORUM);
+      writer.byte(PAGE_SIZE | (state === undefined ? 0 : PAGING_STATE));
+      writer.int(rows);
+      if (state !== undefined) writer.bytes(Buffer.from(state, 'base64'));
+    });
+    return opcode === Opcode.error ? { error: readError(body).text } : rowsOf(body);
+  }
+}
+
+function rowsOf(body: ByteReader): Rows {
+  const head = readPageHead(body, readOption);
+  if (head === null) return { columns: [], rows: [], hasMore: false, tag: 'Done' };
+  const { columns, state } = head;
+  const rows = Array.from({ length: body.int() }, () => columns.map(({ type }) => cellText(type, body.bytes())));
+  const next = state === null ? {} : { next: state.toString('base64') };
+  return { columns: columns.map(({ name }) => name), rows, hasMore: state !== null, ...next };
+}
+
+function cellText(type: DataType, cell: Buffer | null): string | null {
+  if (cell === null) return null;
+  const isText = type.kind === 'native' && (type.name === 'text' || type.name === 'ascii');
+  return isText ? cell.toString() : literalText(type, cell);
+}

@@ -1,0 +1,24 @@
+/** What the commands of all doors are held to. */
+import type { Query } from '../../admin/console-api.ts';
+import { FolkmootError } from '../../base/errors.ts';
+
+export const QUERY_TIMEOUT_MS = 15_000;
+export const REPLY_BYTES_MAX = 4 * 1_048_576;
+const ROWS_MAX = 1_000;
+
+export function rowLimit({ rows = 100 }: Query): number {
+  return Math.min(Math.max(1, rows), ROWS_MAX);
+}
+
+export function statementOf({ text = '', database = '' }: Query): string {
+  if (text.trim() !== '' && !`${text}${database}`.includes('\0')) return text;
+  throw new FolkmootError('BAD_REQUEST', 'the statement is empty, or has a zero byte', 'Send one statement as "text".');
+}
+
+export function readOnlyError(): FolkmootError {
+  return new FolkmootError(
+    'FORBIDDEN',
+    'this may change something, and the console is read-only',
+    'Allow changes first.',
+  );
+}

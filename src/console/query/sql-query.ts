@@ -1,0 +1,115 @@
+/**
+ * One statement by the extended protocol, which takes no second one and can stop after some rows. In read-only mode it runs in a
+ * read-only transaction that is rolled back.
+ */
+
+import type { Socket } from 'node:net';
+import type { Query, QueryResult } from '../../admin/console-api.ts';
+import { ConnectionLost } from '../../clients/connection-lost.ts';
+import { errorOf, messageOf, startup } from '../../clients/postgres/postgres-connection.ts';
+import { ReplyTooLarge } from '../../doors/common/local-socket.ts';
+import { type Message, MessageReader, rowOf, textFields, zeroEnded } from '../../pg/server/wire-messages.ts';
+import { QUERY_TIMEOUT_MS, readOnlyError, rowLimit, statementOf } from './limits.ts';
+
+/** After a column's name in a RowDescription: table, number, type, size, modifier, format. */
+const COLUMN_FIELD_BYTES = 18;
+/** The server is to give up before the console does, which could not say what became of the statement. */
+const STATEMENT_TIMEOUT_MS = QUERY_TIMEOUT_MS - 3_000;
+const READ_ONLY_TRANSACTION = '25006';
+
+export async function querySql(socket: Socket, query: Query, user: string): Promise<QueryResult> {
+  const sql = statementOf(query);
+  const exchange = exchangeOver(socket);
+  const simple = (text: string): Buffer => messageOf('Q', zeroEnded(text));
+  const opening = [
+    startup({
+      user: user || 'postgres',
+      database: query.database || 'postgres',
+      application_name: 'folkmoot console',
+      client_encoding: 'UTF8',
+      statement_timeout: String(STATEMENT_TIMEOUT_MS),
+    }),
+    ...(query.write ? [] : [simple('BEGIN READ ONLY')]),
+  ];
+  for (const message of opening) {
+    const result = resultOf(await exchange(message));
+    if ('error' in result) return result;
+  }
+  const result = resultOf(await exchange(extendedQuery(sql, rowLimit(query))));
+  if (query.write) return result;
+  // Left open, the transaction would cost the pool its connection.
+  await exchange(simple('ROLLBACK')).catch(() => undefined);
+  if ('error' in result && result.error.endsWith(`${READ_ONLY_TRANSACTION})`)) throw readOnlyError();
+  return result;
+}
+
+/** Sends, and resolves with the answers up to ReadyForQuery, or up to an error after which the server has hung up. */
+function exchangeOver(socket: Socket): (sent: Buffer) => Promise<Message[]> {
+  const reader = new MessageReader();
+  let answers: Message[] = [];
+  let finish = (): void => undefined;
+  socket.on('error', () => undefined);
+  socket.on('close', () => finish());
+  socket.on('data', (chunk: Buffer) => {
+    try {
+      for (const message of reader.read(chunk)) answers.push(message);
+    } catch {
+      // It claims to be longer than any reply that would be taken.
+      socket.destroy(new ReplyTooLarge());
+    }
+    // CopyInResponse: there is nothing to send it.
+    if (answers.at(-1)?.type === 'G')
+      socket.write(Buffer.concat([messageOf('f', zeroEnded('the console sends no data')), SYNC]));
+    if (answers.some(({ type }) => type === 'Z')) finish();
+  });
+  return (sent) =>
+    new Promise((resolve, reject) => {
+      answers = [];
+      finish = () =>
+        answers.some(({ type }) => type === 'Z' || type === 'E') ? resolve(answers) : reject(new ConnectionLost(true));
+      if (socket.destroyed) finish();
+      else socket.write(sent);
+    });
+}
+
+const SYNC = messageOf('S');
+
+/** Parse, Bind, Describe, Execute and Sync, without names or parameters. */
+function extendedQuery(sql: string, rows: number): Buffer {
+  const limit = Buffer.alloc(5);
+  limit.writeInt32BE(rows, 1);
+  return Buffer.concat([
+    messageOf('P', Buffer.alloc(1), zeroEnded(sql), Buffer.alloc(2)),
+    messageOf('B', Buffer.alloc(8)),
+    messageOf('D', zeroEnded('P')),
+    messageOf('E', limit),
+    SYNC,
+  ]);
+}
+
+function resultOf(answers: readonly Message[]): QueryResult {
+  const find = (wanted: string): Buffer | undefined => answers.find(({ type }) => type === wanted)?.body;
+  const failure = find('E');
+  if (failure !== undefined) {
+    const { sqlstate, text } = errorOf(failure);
+    return { error: `${text} (SQLSTATE ${sqlstate})` };
+  }
+  const description = find('T');
+  const completion = find('C');
+  return {
+    columns: description === undefined ? [] : columnsOf(description),
+    rows: answers.filter(({ type }) => type === 'D').map(({ body }) => rowOf(body)),
+    hasMore: find('s') !== undefined,
+    ...(completion && { tag: textFields(completion)[0] ?? '' }),
+  };
+}
+
+function columnsOf(body: Buffer): string[] {
+  let at = 2;
+  return Array.from({ length: body.readInt16BE(0) }, () => {
+    const end = body.indexOf(0, at);
+    const name = body.toString('utf8', at, end);
+    at = end + 1 + COLUMN_FIELD_BYTES;
+    return name;
+  });
+}

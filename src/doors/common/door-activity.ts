@@ -1,0 +1,31 @@
+/** What a door tells the console of its work on this node. */
+import type { RequestMonitor } from './request-monitor.ts';
+
+export interface DoorTraffic {
+  /** Since the start. */
+  readonly requests: number;
+  readonly connections: number;
+  readonly monitor: RequestMonitor;
+}
+
+export interface DoorClient {
+  readonly address: string;
+  /** As the client has named itself; empty when it has not. */
+  readonly library: string;
+  readonly user: string;
+}
+
+export interface SlowEntry {
+  /** Wall clock. */
+  readonly at_ms: number;
+  readonly took_ms: number;
+  readonly text: string;
+  readonly client: string;
+}
+
+export interface DoorActivity {
+  readonly clients: readonly DoorClient[];
+  readonly slow: readonly SlowEntry[];
+  /** Keys are bytes as Latin-1. */
+  readonly hotKeys: readonly { readonly key: string; readonly requests_per_s: number }[];
+}
