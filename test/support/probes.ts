@@ -132,4 +132,5 @@ export const hasGnuTar = (): boolean => outputOf('tar', '--version')?.includes('
 export const hasCommit = (commit: string): boolean => works('git', 'cat-file', '-e', `${commit}^{commit}`);
 
 /** The browser for the console's tests. */
-export const CHROMIUM = process.env['CHROMIUM_BIN'] ?? outputOf('sh', '-c', 'command -v chromium || command -v chromium-browser')?.trim();
+export const CHROMIUM =
+  process.env['CHROMIUM_BIN'] ?? outputOf('sh', '-c', 'command -v chromium || command -v chromium-browser')?.trim();

@@ -1,0 +1,111 @@
+/** Real Chromium on the console, with a record of all that must never happen in a page. */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
+import { expect } from 'vitest';
+import { CHROMIUM } from './probes.ts';
+import { needs } from './programs.ts';
+
+export const needsChromium = needs(CHROMIUM !== undefined, 'Chromium');
+/** What a page would run if it took names for markup. */
+export const MARKUP = '<img src=x onerror=alert(1)>';
+export const SLOW = { timeout: 90_000 };
+
+const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
+
+export function launchBrowser(): Promise<Browser> {
+  return chromium.launch({ executablePath: CHROMIUM ?? '', args: ['--disable-gpu', '--disable-quic'] });
+}
+
+export class ConsolePage {
+  readonly page: Page;
+  /** Errors of scripts, violations of the content security policy, dialogs, and requests to other origins. */
+  readonly problems: string[] = [];
+
+  private constructor(page: Page, origin: string) {
+    this.page = page;
+    page.setDefaultTimeout(SLOW.timeout);
+    page.on('pageerror', (error) => this.problems.push(String(error.stack)));
+    page.on('dialog', (dialog) => this.problems.push(`a dialog: ${dialog.message()}`));
+    page.on('request', (request) => {
+      if (new URL(request.url()).origin !== origin || request.url().endsWith('/x')) this.problems.push(request.url());
+    });
+    page.on('console', (message) => {
+      // Refusals and broken connections are what some tests are about.
+      if (message.type() === 'error' && !message.text().startsWith('Failed to load resource'))
+        this.problems.push(message.text());
+    });
+  }
+
+  /** `prepare` runs before anything is loaded. */
+  static async open(browser: Browser, url: string, prepare?: (page: Page) => Promise<unknown>): Promise<ConsolePage> {
+    const page = await browser.newPage({ viewport: { width: 1_280, height: 900 }, ignoreHTTPSErrors: true });
+    const opened = new ConsolePage(page, new URL(url).origin);
+    await prepare?.(page);
+    await page.goto(url);
+    return opened;
+  }
+
+  async logIn(user: string, password: string): Promise<void> {
+    await this.page.getByLabel('User', { exact: true }).fill(user);
+    await this.page.getByLabel('Password', { exact: true }).fill(password);
+    await this.page.keyboard.press('Enter');
+  }
+
+  goTo(name: string): Promise<void> {
+    return this.page.getByRole('navigation').getByRole('link', { name }).click();
+  }
+
+  button(name: string): Locator {
+    return this.page.getByRole('button', { name, exact: true });
+  }
+
+  card(name: string): Locator {
+    return this.page.getByRole('region', { name });
+  }
+
+  /** Waits until the card of that title says so. */
+  shows(card: string, text: string | RegExp): Promise<void> {
+    return this.card(card).filter({ hasText: text }).first().waitFor();
+  }
+
+  /** The number of that label in a list of figures. */
+  async figure(label: string): Promise<number> {
+    return Number((await this.page.locator(`dt:text-is("${label}") + dd`).textContent())?.replaceAll(',', ''));
+  }
+
+  /** Opens an action, fills in its fields by their labels, and runs it; resolves with the command that it has shown. */
+  async act(opener: string, fields: Readonly<Record<string, string>> = {}): Promise<string> {
+    await this.button(opener).click();
+    const dialog = this.page.getByRole('dialog');
+    for (const [label, value] of Object.entries(fields)) await dialog.getByLabel(label).fill(value);
+    const command = await dialog.locator('pre').textContent();
+    await dialog.locator('button[type=submit]').click();
+    await dialog.locator('.notice').waitFor();
+    expect(await dialog.getByRole('alert').allInnerTexts()).toEqual([]);
+    await this.page.keyboard.press('Escape');
+    await dialog.waitFor({ state: 'detached' });
+    return command ?? '';
+  }
+
+  /** Runs a command on the page of data, and resolves with all that its card says then. */
+  async run(command: string): Promise<string> {
+    const card = this.card('Command');
+    await card.getByRole('textbox').fill(command);
+    const answered = this.page.waitForResponse(
+      (response) => response.request().postData()?.includes('"write"') === true,
+    );
+    await this.page.keyboard.press('Enter');
+    await answered;
+    await card.locator('[role=alert], [role=status]:not(:empty)').waitFor();
+    return (await card.textContent()) ?? '';
+  }
+
+  async expectAccessible(): Promise<void> {
+    if (!(await this.page.evaluate('"axe" in window'))) await this.page.evaluate(AXE);
+    const violations = await this.page.evaluate(`axe.run({ resultTypes: ['violations'] }).then(({ violations }) =>
+      violations.flatMap(({ id, nodes }) => nodes.map(({ html, failureSummary }) => [id, html, failureSummary].join(' '))))`);
+    expect(violations).toEqual([]);
+    expect(await this.page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBeLessThanOrEqual(0);
+  }
+}
