@@ -23,6 +23,7 @@ const rooms = {
   'src/cluster': {
     above: 'cluster\\.ts|view-builder\\.ts',
     levels: [
+      ['reshape'],
       ['replicas'],
       ['backup'],
       ['health'],

@@ -16,6 +16,7 @@ export const FOCUS_NAMES = [
   'copies',
   'growth',
   'zones',
+  'reshapes',
   ...PARTS,
 ] as const;
 /** Those whose seeds are expensive come a quarter as often. */
@@ -32,7 +33,7 @@ const ROTATION = [
   'copies',
   'growth',
   'zones',
-  'copies',
+  'reshapes',
 ] as const;
 export type FocusName = (typeof FOCUS_NAMES)[number];
 
@@ -46,6 +47,8 @@ export interface Focus {
   readonly damageShare?: number;
   /** One of these comes on top of the others. */
   readonly adds?: readonly FaultKind[];
+  /** The share of its seeds in which tablets are split and merged, too. */
+  readonly reshapes?: number;
   /** Addresses change, and a clock is far off. */
   readonly changesMachines?: true;
 }
@@ -80,11 +83,12 @@ function doorFocus(door: Swarm['door']): Focus {
     kinds: ['transfer', 'moveReplica', 'drain', 'crash', 'pause', 'partitionOne', 'clog', 'loseReplies'],
     otherShare: 0.06,
     adds: ['cutLink', 'transfer'],
+    reshapes: 0.6,
   };
 }
 
 const FOCUSES: Readonly<Record<FocusName, Focus>> = {
-  anything: { shape: () => ({}), kinds: [], otherShare: 0.35 },
+  anything: { shape: () => ({}), kinds: [], otherShare: 0.35, reshapes: 0.5 },
   redis: doorFocus('redis'),
   cql: doorFocus('cql'),
   machines: {
@@ -105,6 +109,28 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     otherShare: 0.03,
     damageShare: 0.1,
   },
+  reshapes: {
+    shape: (prng) => ({
+      ...small(prng, [1, 3, 3, 3, 4, 5]),
+      slotsPerTablet: 3,
+      calmShare: 0.5,
+      balanceAfter_ms: prng.pick([0, 0, 500]),
+      splitBytes: 1024 ** 3,
+    }),
+    kinds: [
+      'crash',
+      'crashAtChange',
+      'crashInWrite',
+      'powerCutAll',
+      'transfer',
+      'moveReplica',
+      'partitionOne',
+      'addNode',
+    ],
+    otherShare: 0.1,
+    damageShare: 0.3,
+    reshapes: 1,
+  },
   links: {
     shape: (prng) => ({
       ...small(prng, [3, 3, 4, 5]),
@@ -117,6 +143,7 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     otherShare: 0.03,
     damageShare: 0.1,
     adds: ['cutLink'],
+    reshapes: 0.5,
   },
   copies: {
     shape: (prng) => ({ ...small(prng, [3, 3, 4, 5]), calmShare: 0.3, faultsFrom_ms: 1_500 }),
@@ -124,6 +151,7 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     otherShare: 0.02,
     damageShare: 0.1,
     adds: ['rollBack', 'rollBack', 'startCopy'],
+    reshapes: 0.3,
   },
   growth: {
     shape: (prng) => ({ ...small(prng, [1, 1, 2]), replicationFactor: prng.pick([3, 3, 5]) }),

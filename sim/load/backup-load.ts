@@ -125,6 +125,10 @@ export class BackupLoad implements Asker {
       cluster: this,
       name: 'simulated',
       tablets,
+      findTablets: async () => {
+        const known = this.#prng.pick(this.#world.machines).process?.cluster.view().tablets ?? [];
+        return known.length > 0 ? known : tablets;
+      },
       positions: [],
       write,
       fellBehind: () => undefined,

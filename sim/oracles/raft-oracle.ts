@@ -8,7 +8,8 @@
  * Quorums are counted here, on what the simulated platters hold. From the nodes come only roles, terms, commit indexes and who
  * the members are.
  */
-import { type ConfState, Role } from '../../src/raft/types.ts';
+import type { Metadata } from '../../src/cluster/metadata/metadata.ts';
+import { type ConfState, EntryType, Role } from '../../src/raft/types.ts';
 import type { ByteKey, KeyRange } from '../../src/storage/ordered-store.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
 import type { Tablet } from '../../src/tablet/tablet.ts';
@@ -32,6 +33,9 @@ export class TabletRecord {
   readonly leaders = new Map<number, number>();
   readonly model: TabletModel;
   commit = 1;
+  lastWriteTerm = 0;
+  /** It has been split or merged. */
+  isRetired = false;
   /** What was committed by the end of each term, as far as seen. */
   readonly #commits: { term: number; index: number }[] = [];
 
@@ -59,6 +63,7 @@ export class RaftOracle {
   readonly tablets = new Map<number, TabletRecord>();
   readonly #logOf: (node: number) => DurableLog | undefined;
   readonly #onPut: (tablet: number, key: ByteKey, value: Buffer) => void;
+  readonly #seenMetadata = new WeakSet<Metadata>();
   readonly #seen = new WeakMap<Tablet, Seen>();
   /** Replicas by node and tablet that are up, to look at what they have committed. */
   stateChecks = 0;
@@ -78,6 +83,25 @@ export class RaftOracle {
       this.tablets.set(id, record);
     }
     return record;
+  }
+
+  /** Gives the successors that a node's metadata names the state of their sources, which must never change again. */
+  observeMetadata(metadata: Metadata): void {
+    if (this.#seenMetadata.has(metadata)) return;
+    this.#seenMetadata.add(metadata);
+    for (const successor of metadata.tablets.values()) {
+      if (successor.origin === undefined || this.tablets.has(successor.id)) continue;
+      const sources = successor.origin.sources.map(({ id }) => this.record(id));
+      for (const source of sources) source.isRetired = true;
+      this.record(successor.id).model.inherit(
+        sources.map(({ model }) => model),
+        successor,
+      );
+      const { term } = successor.origin;
+      const late = sources.find(({ lastWriteTerm }) => lastWriteTerm >= term);
+      if (late !== undefined)
+        throw new Violation('term', `tablet ${successor.id} begins in a term of tablet ${late.id}`);
+    }
   }
 
   /** Looks at all replicas of a node after one of its events. */
@@ -215,6 +239,10 @@ export class RaftOracle {
           'commit-durable',
           `tablet ${tablet.id}: node ${node} commits ${index} in term ${raft.term}, which no quorum of voters has on disk`,
         );
+      }
+      if (entry.type === EntryType.normal && entry.data.length > 0) {
+        if (record.isRetired) throw new Violation('retired-write', `tablet ${tablet.id} commits a write after its end`);
+        record.lastWriteTerm = entry.term;
       }
       record.committed[index] = entry;
       record.noteCommit(raft.term, index);

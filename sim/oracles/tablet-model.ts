@@ -2,6 +2,7 @@
  * The state of a tablet as its committed log makes it, kept entry by entry, with a hash for every index. The hash is a sum over
  * keys, so that it can be compared with what any replica has applied at any index.
  */
+import type { SlotSpan } from '../../src/cluster/view.ts';
 import type { ByteKey } from '../../src/storage/ordered-store.ts';
 import { decodeWriteBatch } from '../../src/storage/write-batch.ts';
 import type { DurableEntry } from './durable-log.ts';
@@ -18,6 +19,15 @@ export class TabletModel {
 
   constructor(onPut: (key: ByteKey, value: Buffer) => void) {
     this.#onPut = onPut;
+  }
+
+  /** A successor begins with what its sources held of its slots. */
+  inherit(sources: readonly TabletModel[], { slotFirst, slotLast }: SlotSpan): void {
+    for (const [key, value] of sources.flatMap(({ values }) => [...values])) {
+      const slot = (key.charCodeAt(4) << 8) | key.charCodeAt(5);
+      if (slotFirst <= slot && slot <= slotLast) this.#set(key, value);
+    }
+    this.hashes[1] = this.#hash;
   }
 
   apply(index: number, entry: DurableEntry): void {

@@ -5,6 +5,7 @@ import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 import { isIP } from 'node:net';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
+import type { ReshapeProgress } from '../cluster/reshape/reshaper.ts';
 import type { FirstAccess, StoreStatus } from './admin-source.ts';
 import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
@@ -123,6 +124,11 @@ export class AdminClient {
 
   async transfer(tablet: number, node: number): Promise<void> {
     await this.call('POST', `/api/tablets/${tablet}/transfer`, { node });
+  }
+
+  /** To be repeated until it names the new tablets. */
+  async reshape(tablet: number | string, change: 'split' | 'merge', slot?: number): Promise<ReshapeProgress> {
+    return (await this.call('POST', `/api/tablets/${tablet}/${change}`, { slot })) as ReshapeProgress;
   }
 
   async changeReplicas(tablet: number, change: { add: number } | { remove: number }): Promise<void> {

@@ -45,6 +45,7 @@ let status: ClusterStatus = STATUS;
 const source: AdminSource = {
   console: {} as AdminSource['console'],
   moves: async () => [],
+  reshaper: { split: async () => ({ tablets: [] }), merge: async () => ({ tablets: [] }) },
   store: { status: () => ({ size_bytes: 0, free_bytes: 0, compaction: 'none' }), compact: () => undefined },
   checkup: () => Promise.resolve({ now_ms: 0, status: source.status(), vitals: [], lastSeal_ms: null }),
   status: () => status,

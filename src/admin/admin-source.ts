@@ -1,8 +1,8 @@
 /** The node as the admin port sees it; `node/` implements it. */
 
 import type { ErrorCode } from '../base/errors.ts';
-
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
+import type { Reshaper } from '../cluster/reshape/reshaper.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
 import type { ConsoleSource } from './console-api.ts';
@@ -58,6 +58,7 @@ export interface AdminSource {
   setDrained(isDrained: boolean): Promise<void>;
   /** Makes `node` the leader of the tablet; resolves when it is, rejects when it cannot be. */
   transfer(tablet: TabletId, node: NodeId): Promise<void>;
+  readonly reshaper: Pick<Reshaper, 'split' | 'merge'>;
   addReplica(tablet: TabletId, node: NodeId): Promise<void>;
   removeReplica(tablet: TabletId, node: NodeId): Promise<void>;
   /**

@@ -102,6 +102,8 @@ export interface TabletStatus {
   readonly id: TabletId;
   /** First and last slot, both inclusive. */
   readonly slots: readonly [Slot, Slot];
+  /** Of a merged tablet: the slots at which its earlier parts began, where it is split again most cheaply. */
+  readonly sections?: readonly Slot[];
   /** 0 while nobody leads, as far as the answering node knows. */
   readonly leader: NodeId;
   readonly replicas: readonly NodeId[];

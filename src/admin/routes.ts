@@ -9,6 +9,7 @@ import { CONSOLE_ROUTES } from './console-routes.ts';
 import { findingsOf } from './doctor/findings.ts';
 import { FAULT_ROUTES } from './fault-routes.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
+import { RESHAPE_ROUTES } from './reshape-routes.ts';
 import { isId, json, type Route, type RouteRequest } from './route.ts';
 import { STORE_ROUTES } from './store-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
@@ -191,6 +192,7 @@ export const ROUTES: readonly Route[] = [
       return json(202, { replicationFactor: factor });
     },
   },
+  ...RESHAPE_ROUTES,
   ...STORE_ROUTES,
   ...USER_ROUTES,
   ...BACKUP_ROUTES,

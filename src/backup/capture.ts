@@ -6,10 +6,14 @@
  *   1. A tablet's log is in the stream without a gap, from the index at which its base began.
  *   2. A slice of a base is no older than the log before it in the stream. Where it is newer, later entries write the same again.
  *   3. At a seal every base is complete, and every log ends exactly at its cut.
+ *
+ * A tablet that is split or merged is followed no further, and its successors get bases of their own, which drop what it left.
  */
+
 import { assert } from '../base/assert.ts';
+import { describeError } from '../base/errors.ts';
 import type { LogClaims } from '../cluster/backup/log-keeper.ts';
-import { type Asker, unavailable } from '../cluster/backup/messages.ts';
+import type { Asker } from '../cluster/backup/messages.ts';
 import type { Cut, Moment, SealRequest } from '../cluster/backup/seal.ts';
 import { baseRecord, METADATA_SPAN, type TabletSpan } from '../cluster/backup/stream.ts';
 import type { BaseRequest, BaseResult, LogRequest, LogResult } from '../cluster/backup/tablet-reads.ts';
@@ -28,6 +32,8 @@ export interface CaptureOptions {
   /** Tells this backup from others. */
   readonly name: string;
   readonly tablets: readonly TabletSpan[];
+  /** Asked when there is a sign that those have been split or merged. */
+  readonly findTablets: () => Promise<readonly TabletSpan[]>;
   readonly positions: readonly Position[];
   /** Adds records to the stream. */
   readonly write: (records: Buffer) => Promise<void>;
@@ -37,16 +43,34 @@ export interface CaptureOptions {
 
 export class Capture {
   readonly #options: CaptureOptions;
-  readonly #spans: readonly TabletSpan[];
+  #tablets: readonly TabletSpan[] = [];
   readonly #positions: Map<TabletId, Position>;
   /** Where a command that is started again would go on. The log is kept from there if there is room. */
   stored: readonly Position[];
 
   constructor(options: CaptureOptions) {
     this.#options = options;
-    this.#spans = [METADATA_SPAN, ...options.tablets];
     this.#positions = new Map(options.positions.map((position) => [position.log.tablet, position]));
     this.stored = options.positions;
+    this.#adopt(options.tablets);
+  }
+
+  get tablets(): readonly TabletSpan[] {
+    return this.#tablets;
+  }
+
+  get #spans(): TabletSpan[] {
+    return [METADATA_SPAN, ...this.#tablets];
+  }
+
+  #adopt(tablets: readonly TabletSpan[]): void {
+    this.#tablets = tablets;
+    const ids = new Set(this.#spans.map(({ id }) => id));
+    for (const id of this.#positions.keys()) if (!ids.has(id)) this.#positions.delete(id);
+  }
+
+  async #findTablets(): Promise<void> {
+    this.#adopt(await this.#options.findTablets());
   }
 
   get positions(): Position[] {
@@ -66,7 +90,11 @@ export class Capture {
     const position = this.#positions.get(span.id);
     if (position === undefined) await this.#claimLogs(span.id);
     const request: BaseRequest = { tablet: span.id, from: position?.next ?? '', index: position?.log.index ?? 0 };
-    const { result, data } = await cluster.ask<BaseResult>('base', request, { leaderOf: span.id });
+    const answer = await cluster.ask<BaseResult>('base', request, { leaderOf: span.id }).catch((error: unknown) => {
+      if (describeError(error).code !== 'NOT_FOUND') throw error;
+    });
+    if (answer === undefined) return this.#findTablets();
+    const { result, data } = answer;
     await write(position === undefined ? Buffer.concat([baseRecord(span), data]) : data);
     this.#positions.set(span.id, { log: position?.log ?? result.start, next: result.next });
   }
@@ -80,7 +108,12 @@ export class Capture {
   async seal(request: SealRequest): Promise<Moment | null> {
     if (this.uncopied.length > 0) return null;
     const { result: moment } = await this.#options.cluster.ask<Moment>('seal', request);
-    if (moment.cuts.length !== this.#spans.length) throw unavailable('the seal does not cover all tablets');
+    const isOfThese =
+      moment.cuts.length === this.#spans.length && moment.cuts.every(({ tablet }) => this.#positions.has(tablet));
+    if (!isOfThese) {
+      await this.#findTablets();
+      return null;
+    }
     while (this.uncopied.length === 0) {
       const missing = moment.cuts.flatMap(({ tablet, index }) => {
         const after = this.#positions.get(tablet)?.log;
@@ -107,11 +140,12 @@ export class Capture {
     await write(data);
     for (const [i, { after }] of wanted.entries()) {
       const log = result[i]?.last;
-      if (log === undefined) {
-        this.#positions.delete(after.tablet);
-        fellBehind(after.tablet);
-      } else this.#positions.set(after.tablet, { ...(this.#positions.get(after.tablet) as Position), log });
+      if (log === undefined) this.#positions.delete(after.tablet);
+      else this.#positions.set(after.tablet, { ...(this.#positions.get(after.tablet) as Position), log });
     }
+    const gone = wanted.map(({ after }) => after.tablet).filter((tablet) => !this.#positions.has(tablet));
+    if (gone.length > 0) await this.#findTablets();
+    for (const tablet of gone) if (this.#spans.some(({ id }) => id === tablet)) fellBehind(tablet);
     return result.some((each) => each?.hasMore);
   }
 

@@ -5,7 +5,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { isRetriable } from '../cluster/backup/messages.ts';
 import type { Moment } from '../cluster/backup/seal.ts';
 import { STREAM_VERSION } from '../cluster/backup/stream.ts';
-import type { TabletId } from '../cluster/view.ts';
+import { sectionsOf, type TabletId } from '../cluster/view.ts';
 import { Capture } from './capture.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import type { Pace } from './pace.ts';
@@ -67,6 +67,7 @@ export class Chain {
       cluster: options.link,
       name,
       tablets: options.link.tablets,
+      findTablets: () => options.link.refresh().then(() => options.link.tablets),
       positions: (parent === undefined ? saved : tabletsPartOf(parent))?.detail.positions ?? [],
       write: (records) => this.#write(records),
       fellBehind: (tablet) => this.#fellBehind(tablet),
@@ -189,7 +190,8 @@ export class Chain {
 
   async #part(): Promise<TabletsPart> {
     await this.#storePiece();
-    const detail = { version: STREAM_VERSION, tablets: this.#options.link.tablets, positions: this.#capture.positions };
+    const { tablets, positions } = this.#capture;
+    const detail = { version: STREAM_VERSION, tablets: tablets.flatMap(sectionsOf), positions };
     return { objects: [...this.#objects], detail };
   }
 }

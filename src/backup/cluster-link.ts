@@ -26,8 +26,8 @@ export interface LinkOptions {
 
 export class ClusterLink implements Asker {
   readonly clusterId: string;
-  /** In order of slots. */
-  readonly tablets: readonly TabletSpan[];
+  /** In order of slots, as of the last `refresh`. */
+  tablets: readonly TabletSpan[] = [];
   readonly #first: AdminClient;
   readonly #options: LinkOptions;
   /** The one in use comes first. */
@@ -45,20 +45,27 @@ export class ClusterLink implements Asker {
 
   private constructor(options: LinkOptions, status: ClusterStatus) {
     this.clusterId = status.clusterId;
-    this.tablets = status.tablets.map(({ id, slots: [slotFirst, slotLast] }) => ({ id, slotFirst, slotLast }));
     this.#first = options.first;
     this.#options = options;
     this.#learn(options.first, status);
   }
 
-  /** Learns of nodes that have joined, moved or died. */
+  /** Learns of nodes that have joined, moved or died, and of tablets that were split or merged. */
   async refresh(): Promise<void> {
     const [client = this.#first] = this.#clients;
     const status = await client.status().catch(() => null);
     if (status?.clusterId === this.clusterId) this.#learn(client, status);
   }
 
-  #learn(current: AdminClient, { nodes, self }: ClusterStatus): void {
+  #learn(current: AdminClient, { nodes, self, tablets }: ClusterStatus): void {
+    if (tablets.length > 0) {
+      this.tablets = tablets.map(({ id, slots: [slotFirst, slotLast], sections }) => ({
+        id,
+        slotFirst,
+        slotLast,
+        sections,
+      }));
+    }
     const others = nodes.filter(({ id, alive }) => alive && id !== self).map(this.#options.clientOf);
     this.#clients = [...new Set([current, ...others, this.#first])];
   }

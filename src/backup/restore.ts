@@ -66,6 +66,7 @@ async function chooseSeal({ repository, time_ms }: RestoreOptions, begun: string
 }
 
 async function checkEmpty({ link, sql }: RestoreOptions, lineage: readonly Seal[]): Promise<void> {
+  await link.refresh();
   for (const { id } of link.tablets) {
     if ((await link.ask<boolean>('has-data', id, { leaderOf: id })).result) throw notEmpty('Redis keys');
   }
@@ -111,6 +112,8 @@ async function carryOut(
   };
   const record = await step<RestoreRecord>(link, 'restore-begin', request);
   const { number } = record;
+  // From here on no tablet is split or merged.
+  await link.refresh();
   const { before, after } = selected.sources(record);
   const upload = new Upload(link, number);
   const progress = new Progress(report, 'loading', bytes);

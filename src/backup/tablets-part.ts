@@ -7,6 +7,7 @@ import type { Seal, SealPart } from './repository/types.ts';
 export type TabletsPart = SealPart<{
   /** Also raised when a door stores what the restore of an earlier release would leave out. */
   readonly version: number;
+  /** Each of their sections by itself. */
   readonly tablets: readonly TabletSpan[];
   readonly positions: readonly Position[];
 }>;

@@ -2,7 +2,7 @@
 import { bytesOfItem, encodeItems, type Item } from '../cluster/backup/items.ts';
 import type { LoadCursor, LoadRequest } from '../cluster/backup/loading.ts';
 import type { TabletSpan } from '../cluster/backup/stream.ts';
-import type { TabletId } from '../cluster/view.ts';
+import { type Slot, sectionsOf } from '../cluster/view.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import type { Progress } from './progress.ts';
 import type { Source } from './selection.ts';
@@ -16,8 +16,8 @@ type Batch = [source: Source, data: Buffer, items: number];
 export class Upload {
   readonly #link: ClusterLink;
   readonly #restore: number;
-  /** How far this run has come. */
-  readonly #done = new Map<TabletId, LoadCursor>();
+  /** How far this run has come, by the first slot of each section. */
+  readonly #done = new Map<Slot, LoadCursor>();
 
   constructor(link: ClusterLink, restore: number) {
     this.#link = link;
@@ -30,30 +30,35 @@ export class Upload {
   }
 
   load(sources: readonly Source[], progress: Progress): Promise<void> {
-    return this.#eachTablet(sources, async (tablet, batches) => {
+    return this.#eachTablet(sources, async ({ id: tablet, slotFirst: section }, batches) => {
       const restore = this.#restore;
-      let cursor = (await this.#link.ask<LoadCursor>('cursor', { tablet, restore }, { leaderOf: tablet })).result;
-      let batch = this.#done.get(tablet)?.batches ?? 0;
+      let cursor = (await this.#link.ask<LoadCursor>('cursor', { tablet, section, restore }, { leaderOf: tablet }))
+        .result;
+      let batch = this.#done.get(section)?.batches ?? 0;
       for (const [{ door, replaces }, data] of batches) {
         batch += 1;
         if (batch <= cursor.batches) {
           progress.skip(data.length);
           continue;
         }
-        const request: LoadRequest = { tablet, restore, door, batch, replaces };
+        const request: LoadRequest = { tablet, section, restore, door, batch, replaces };
         cursor = (await this.#link.ask<LoadCursor>('load', request, { leaderOf: tablet, data })).result;
         progress.add(data.length);
       }
-      this.#done.set(tablet, { ...cursor, batches: batch });
+      this.#done.set(section, { ...cursor, batches: batch });
     });
   }
 
   /** How many items the tablets do not have as they are. */
   async differences(sources: readonly Source[], progress: Progress): Promise<number> {
     let count = 0;
-    await this.#eachTablet(sources, async (tablet, batches) => {
+    await this.#eachTablet(sources, async ({ id: tablet, slotFirst: section }, batches) => {
       for (const [{ door }, data] of batches) {
-        const { result } = await this.#link.ask<number>('compare', { tablet, door }, { leaderOf: tablet, data });
+        const { result } = await this.#link.ask<number>(
+          'compare',
+          { tablet, section, door },
+          { leaderOf: tablet, data },
+        );
         count += result;
         progress.add(data.length);
       }
@@ -64,12 +69,12 @@ export class Upload {
   /** Ends only when nothing reads the sources any more. */
   async #eachTablet(
     sources: readonly Source[],
-    work: (tablet: TabletId, batches: Iterable<Batch>) => Promise<void>,
+    work: (section: TabletSpan, batches: Iterable<Batch>) => Promise<void>,
   ): Promise<void> {
     const failed = new AbortController();
-    const waiting = this.#link.tablets.values();
+    const waiting = this.#link.tablets.flatMap(sectionsOf).values();
     const lane = async (): Promise<void> => {
-      for (const span of waiting) await work(span.id, batchesOf(sources, span, failed.signal));
+      for (const span of waiting) await work(span, batchesOf(sources, span, failed.signal));
     };
     await Promise.all(Array.from({ length: TABLETS_AT_ONCE }, () => lane().catch((error) => failed.abort(error))));
     failed.signal.throwIfAborted();
@@ -95,9 +100,13 @@ function* batchesOf(sources: readonly Source[], span: TabletSpan, signal?: Abort
 /** How many items there are, and how many of their names the cluster has in use. */
 export async function countTaken(link: ClusterLink, source: Source): Promise<{ items: number; taken: number }> {
   const counts = { items: 0, taken: 0 };
-  for (const span of link.tablets) {
+  for (const span of link.tablets.flatMap(sectionsOf)) {
     for (const [{ door }, data, items] of batchesOf([source], span)) {
-      const { result } = await link.ask<number>('taken', { tablet: span.id, door }, { leaderOf: span.id, data });
+      const { result } = await link.ask<number>(
+        'taken',
+        { tablet: span.id, section: span.slotFirst, door },
+        { leaderOf: span.id, data },
+      );
       counts.items += items;
       counts.taken += result;
     }

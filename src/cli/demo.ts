@@ -1,4 +1,5 @@
 /** `folkmoot demo`: a throw-away cluster under load, whose nodes are killed and stopped; then everything is read back. */
+
 import { AdminClient } from '../admin/admin-client.ts';
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import { count } from '../base/count.ts';
@@ -11,6 +12,7 @@ import { killAll, localNodes, startAll } from '../node/launch/local-nodes.ts';
 import { type BinarySearch, findBinaries } from '../pg/server/binaries.ts';
 import { findSystemUser } from '../pg/server/system-user.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
+import { describeShares, hasItsShare, joiningNode } from './demo/growth.ts';
 import { readBack, readBackCql, readBackPostgres } from './demo/read-back.ts';
 import { CqlWriteClient, cqlSlot, PostgresWriteClient, RedisWriteClient, redisSlot } from './demo/write-clients.ts';
 import { Writers } from './demo/writers.ts';
@@ -19,6 +21,7 @@ import { left, right, table } from './table.ts';
 
 const NODES = 3;
 const READ_ATTEMPTS = 5;
+const GROWTH_TIMEOUT_MS = 60_000;
 const SILENCE_MS = 3_000;
 const STANDBY_PATIENCE_MS = 15_000;
 const ADMIN_TIMEOUT_MS = 5_000;
@@ -26,7 +29,7 @@ const ADMIN_TIMEOUT_MS = 5_000;
 export const demoCommand: Command = {
   name: 'demo',
   summary: 'see a cluster survive: write, kill -9, read back',
-  details: `Starts three nodes in a temporary folder on free addresses, writes through the Redis, the Cassandra and, where its programs are installed, the PostgreSQL door, kills a node that leads at every door with SIGKILL, starts it again, and reads every acknowledged write back through each node; then does the same with all three nodes killed at once, and with a node that falls silent (SIGSTOP). Exit code 1 when anything is lost.`,
+  details: `Starts three nodes in a temporary folder on free addresses, writes through the Redis, the Cassandra and, where its programs are installed, the PostgreSQL door, kills a node that leads at every door with SIGKILL, starts it again, and reads every acknowledged write back through each node; then does the same with all three nodes killed at once, and with a node that falls silent (SIGSTOP). At the end a fourth node joins and takes its share. Exit code 1 when anything is lost.`,
   run: runDemo,
 };
 
@@ -66,7 +69,7 @@ async function findPostgres(options: OptionValues): Promise<BinarySearch | null>
 
 function nodeFlags(options: OptionValues, hasPostgres: boolean): string[] {
   const own = flagsFor(options, 'demo').filter((flag) => /^--postgres-(bin|user)=/.test(flag));
-  return ['--tablets=12', ...(hasPostgres ? ['--postgres=on', ...own] : [])];
+  return ['--tablets=12', '--balance-after-ms=1000', ...(hasPostgres ? ['--postgres=on', ...own] : [])];
 }
 
 /** Another process may take an address between the check and the start; then there are others. */
@@ -95,12 +98,12 @@ interface DoorUnderLoad {
 }
 
 class Demo {
-  readonly #nodes: readonly ChildNode[];
+  readonly #nodes: ChildNode[];
   readonly #context: CommandContext;
   readonly #begin_ms: number;
   readonly #hasPostgres: boolean;
 
-  constructor(nodes: readonly ChildNode[], context: CommandContext, begin_ms: number, hasPostgres: boolean) {
+  constructor(nodes: ChildNode[], context: CommandContext, begin_ms: number, hasPostgres: boolean) {
     this.#nodes = nodes;
     this.#context = context;
     this.#begin_ms = begin_ms;
@@ -147,7 +150,26 @@ class Demo {
     await this.#readBack(doors);
     // Windows cannot stop a process.
     if (process.platform !== 'win32') doors.push(...(await this.#silence()));
+    doors.push(...(await this.#grow()));
     return this.#verdict(doors, ready_ms);
+  }
+
+  async #grow(): Promise<DoorUnderLoad[]> {
+    const doors = this.#doors(await this.#status(), [...this.#nodes], 'redis')
+      .filter(({ name }) => name !== 'postgresql')
+      .map((door) => ({ ...door, name: `${door.name}, new node` }));
+    for (const { writers } of doors) writers.start('d', GROWTH_TIMEOUT_MS / 1_000);
+    const node = await joiningNode(this.#nodes);
+    this.#nodes.push(node);
+    await startAll([node]);
+    this.say(`${node.name} has joined`);
+    const deadline_ms = performance.now() + GROWTH_TIMEOUT_MS;
+    const isEven = async (): Promise<boolean> => hasItsShare(await this.#status(), node.name);
+    while (!(await isEven()) && performance.now() < deadline_ms) await sleep(200);
+    this.say(`tablets were split and moved while they were written to: ${describeShares(await this.#status())}`);
+    await Promise.all(doors.map(({ writers }) => writers.stop().then(() => writers.abandon())));
+    await this.#readBack(doors);
+    return doors;
   }
 
   /**

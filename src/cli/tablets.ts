@@ -1,16 +1,22 @@
-/** `folkmoot tablets`: who leads which slots. */
+/** `folkmoot tablets`: who leads which slots, and splits and merges by hand. */
+
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import { count } from '../base/count.ts';
+import { FolkmootError } from '../base/errors.ts';
 import { adminClient } from './admin-host.ts';
-import { type Command, ExitCode } from './command.ts';
+import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { tabletSummary } from './status.ts';
 import { left, right, table } from './table.ts';
 
 export const tabletsCommand: Command = {
   name: 'tablets',
-  summary: 'show the tablets and who leads them',
-  details: 'Shows the tablets: their slots, leader and replicas, and how far the slowest replica is behind.',
-  async run({ options, print }) {
+  summary: 'show the tablets and who leads them; split or merge them',
+  details:
+    'Shows the tablets: their slots, leader and replicas, and how far the slowest replica is behind. "tablets split ID [SLOT]" splits one in the middle or before SLOT, and "tablets merge ID" merges it with the next, while they serve.',
+  argument: { name: 'change', description: 'split ID [SLOT], or merge ID', isMany: true, isOptional: true },
+  async run(context) {
+    const { options, words, print } = context;
+    if (words.length > 0) return reshape(context);
     const status = await adminClient(options).status();
     if (options.json) {
       const { clusterId, tablets, underReplicated } = status;
@@ -19,6 +25,30 @@ export const tabletsCommand: Command = {
     return ExitCode.ok;
   },
 };
+
+async function reshape({ options, words, print }: CommandContext): Promise<ExitCode> {
+  const [change, tablet = '', slot] = words;
+  if (!/^(split \d+( \d+)?|merge \d+)$/.test(words.join(' '))) {
+    const cure = 'Write folkmoot tablets split ID [SLOT], or folkmoot tablets merge ID.';
+    throw new FolkmootError('OPTION_INVALID', `folkmoot tablets does not understand "${words.join(' ')}"`, cure);
+  }
+  const client = adminClient(options);
+  for (let said = ''; ; ) {
+    const progress = await client.reshape(
+      tablet,
+      change as 'split' | 'merge',
+      slot === undefined ? slot : Number(slot),
+    );
+    const { tablets, waitsFor = '' } = progress;
+    if (tablets.length > 0) {
+      const how = change === 'split' ? 'split into tablets' : 'merged with the next into tablet';
+      print(options.json ? JSON.stringify(progress) : `tablet ${tablet} was ${how} ${tablets.join(' and ')}`);
+      return ExitCode.ok;
+    }
+    if (waitsFor !== said && !options.json) print(`waiting: ${waitsFor}`);
+    said = waitsFor;
+  }
+}
 
 export function tabletLines(status: ClusterStatus): string[] {
   const nameOf = (id: number): string => status.nodes.find((node) => node.id === id)?.name ?? String(id);

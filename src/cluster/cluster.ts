@@ -5,6 +5,9 @@
  * told to form one (`form`) or a formed one takes it in (`Joining`). `drain` hands leadership over, `stop` ends.
  */
 
+import { MERGE_AFTER_MS, SPLIT_BYTES } from './reshape/policy.ts';
+import { Reshaper } from './reshape/reshaper.ts';
+import { SourceLeaders } from './reshape/source-leaders.ts';
 import { assert } from '../base/assert.ts';
 import type { Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -70,7 +73,7 @@ import type { HostPort } from './transport/peer-addresses.ts';
 import { Rpc } from './transport/rpc.ts';
 import { Transport } from './transport/transport.ts';
 import { Channel, defaultTransportOptions } from './transport/types.ts';
-import type { ClusterView, NodeId, RoutedOperation, Router, Slot, TabletId } from './view.ts';
+import type { ClusterView, NodeId, RoutedOperation, Router, SectionDivider, Slot, TabletId } from './view.ts';
 import { buildView } from './view-builder.ts';
 
 export type { ClusterOptions, Self } from './membership/cluster-options.ts';
@@ -110,6 +113,8 @@ export class Cluster implements Router {
   readonly version: VersionWatch;
   readonly health: NodeHealth;
   readonly sizes: SizeSurvey;
+  readonly reshaper: Reshaper;
+  readonly #sources: SourceLeaders;
   readonly #vacancies = new Vacancies(
     () => this.health.hasBadNetwork,
     () => this.#streams.mute(),
@@ -235,6 +240,8 @@ export class Cluster implements Router {
       rpc,
       host,
       store: () => this.#storage?.store,
+      metadata: () => this.metadata,
+      load: this.#slots.load,
       livingNodes: () => [...this.metadata.nodes.keys()].filter((node) => this.isAlive(node)),
     });
     this.#balancer = new Balancer({
@@ -243,8 +250,22 @@ export class Cluster implements Router {
       metadata: this.#metadata,
       stateOf: (node) => this.#stateOf(node),
       survey: () => this.sizes.ask(),
+      isChanging: (tablet) => this.reshaper.isChanging(tablet),
       after_ms: options.balanceAfter_ms ?? BALANCE_AFTER_MS,
       healAfter_ms: options.healAfter_ms ?? HEAL_AFTER_MS,
+    });
+    this.#sources = new SourceLeaders({ clock, rpc, host, metadata: () => this.metadata });
+    this.reshaper = new Reshaper({
+      clock,
+      logger,
+      rpc,
+      leaders,
+      metadata: this.#metadata,
+      balancer: this.#balancer,
+      isAlive: (node) => this.isAlive(node),
+      isStopped: () => this.#stopped,
+      splitBytes: options.splitBytes ?? SPLIT_BYTES,
+      mergeAfter_ms: options.mergeAfter_ms ?? MERGE_AFTER_MS,
     });
     this.#metadataController = new MetadataController(this.#metadata, logger, this.#balancer, (transaction, node) =>
       this.#administration.isNeeded(transaction, node),
@@ -659,6 +680,10 @@ export class Cluster implements Router {
     this.#tunnels.set(name, handler);
   }
 
+  serveDivisions(divider: SectionDivider): void {
+    this.#sources.divider = divider;
+  }
+
   readLocal(slot: Slot, read: (transaction: Transaction) => void): boolean {
     return this.#slots.place(slot)?.replica?.readLocal(read) ?? false;
   }
@@ -811,9 +836,17 @@ export class Cluster implements Router {
     this.#transport.requireVersion(this.version.current);
     if (state.cluster !== null) this.#identity.forgetFirstAccess();
     this.#removal.metadataChanged(state);
+    const nextTablet = state.cluster?.nextTablet ?? 0;
+    this.#leaders.forget((id) => id !== METADATA_TABLET && id < nextTablet && !state.tablets.has(id));
     this.#syncReplicas();
-    this.#slots.setPlaces(this.#slotTable.of(this.metadata, this.#host));
+    this.#placesChanged();
+  }
+
+  /** In this order: what waits in the router runs at once, and looks at the view. */
+  #placesChanged(): void {
     this.#viewChanged();
+    this.#slots.setPlaces(this.#slotTable.of(this.metadata, this.#host));
+    this.#sources.reviewAll();
   }
 
   #syncReplicas(): void {
@@ -823,16 +856,14 @@ export class Cluster implements Router {
       host,
       this.#identity.current.node,
       () => this.metadata,
-      () => {
-        this.#slots.setPlaces(this.#slotTable.of(this.metadata, this.#host));
-        this.#viewChanged();
-      },
+      () => this.#placesChanged(),
     );
   }
 
   // Leadership and liveness.
 
   #leadershipChanged(tablet: Tablet): void {
+    this.#sources.review(tablet);
     this.#news.changed(tablet);
     if (tablet.raft.leader !== 0) this.#copies.lineage.noteServed();
     if (!tablet.serving) return;
@@ -922,6 +953,7 @@ export class Cluster implements Router {
     this.#duties.step();
     this.#vacancies.step(this.#host?.all() ?? [], DUTIES_INTERVAL_MS);
     this.#balancer.step();
+    this.reshaper.step();
     this.version.step();
     this.#rebuild.step();
     this.#spares.step(this.#identity.current, this.metadata);

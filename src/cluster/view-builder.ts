@@ -40,6 +40,7 @@ export function buildView(from: {
         id: tablet.id,
         slotFirst: tablet.slotFirst,
         slotLast: tablet.slotLast,
+        ...(tablet.sections && { sections: tablet.sections }),
         leader: leadership?.node ?? 0,
         term: leadership?.term ?? 0,
         replicas: tablet.replicas.map(nodeOf),
@@ -48,5 +49,6 @@ export function buildView(from: {
     });
   const { clusterId, node: self } = identity;
   const formedVersion = metadata.cluster?.formedVersion;
-  return { version: from.version, clusterId, self, nodes, tablets, upgrade, formedVersion };
+  const formedTablets = metadata.cluster?.tabletCount;
+  return { version: from.version, clusterId, self, nodes, tablets, formedTablets, upgrade, formedVersion };
 }

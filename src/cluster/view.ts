@@ -37,18 +37,57 @@ export interface NodeView {
   readonly leaving: boolean;
 }
 
-export interface TabletView {
-  readonly id: TabletId;
-  /** Inclusive. */
+/** Both ends inclusive. */
+export interface SlotSpan {
   readonly slotFirst: Slot;
-  /** Inclusive. */
   readonly slotLast: Slot;
+}
+
+/** A tablet keeps its slots for life: a split or merge puts tablets with new ids in its place. */
+export interface TabletView extends SlotSpan {
+  readonly id: TabletId;
+  /** Where its sections begin, but for the first; left out when it is one. */
+  readonly sections?: readonly Slot[] | undefined;
   /** 0 while unknown. */
   readonly leader: NodeId;
   readonly term: number;
   readonly replicas: readonly NodeId[];
   /** Nodes whose replica is not whole yet: it was lost and is rebuilt, or it is new. */
   readonly rebuilding: readonly NodeId[];
+}
+
+/**
+ * A section is a span of slots under whose first one a door may keep what is about all of them, such as an index. Tablets are split
+ * between sections only, so one may have to be divided first; a merge leaves them as they are.
+ */
+export function sectionsOf<T extends SlotSpan & Pick<TabletView, 'sections'>>(tablet: T): T[] {
+  const { sections, slotFirst, slotLast } = tablet;
+  if (sections === undefined) return [tablet];
+  return [slotFirst, ...sections].map((first, at) => ({
+    ...tablet,
+    sections: undefined,
+    slotFirst: first,
+    slotLast: (sections[at] ?? slotLast + 1) - 1,
+  }));
+}
+
+/** Nothing has been split or merged between the two. */
+export function hasSameTablets(a: Pick<ClusterView, 'tablets'>, b: Pick<ClusterView, 'tablets'>): boolean {
+  return a.tablets.length === b.tablets.length && a.tablets.every(({ id }, at) => id === b.tablets[at]?.id);
+}
+
+export interface SectionDivider {
+  /** On the leader of `tablet`: begins to make `at` the first slot of a section. */
+  divide(tablet: TabletId, at: Slot): Division;
+}
+
+export interface Division {
+  /** From now on `finish` takes no more than a few commits. */
+  readonly isCopied: boolean;
+  /** Asked again and again, while writes may be held. Once it is true, the section may be divided at any moment until `end`. */
+  finish(): boolean;
+  /** The tablet has been split, or will not be. */
+  end(): void;
 }
 
 /** The cluster version is older than this node's software (cluster-version.ts). */
@@ -67,6 +106,8 @@ export interface ClusterView {
   readonly nodes: readonly NodeView[];
   /** In order of slots; together they cover every slot once the cluster is formed. */
   readonly tablets: readonly TabletView[];
+  /** The number of tablets that the cluster was formed with; left out, it is that of `tablets`. */
+  readonly formedTablets?: number | undefined;
   readonly upgrade?: PendingUpgrade | undefined;
   /** The cluster version at which the cluster was formed; undefined when that was before 3. */
   readonly formedVersion?: number | undefined;
@@ -109,6 +150,8 @@ export interface Router {
   ): void;
   /** Registers the one handler of a service. It calls `respond` once, at any time. */
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void;
+  /** Registers the one door that keeps state by section. */
+  serveDivisions?(divider: SectionDivider): void;
   /** Runs `read` on what this node's replica of the slot's tablet has applied; false when it has none to read. */
   readLocal(slot: Slot, read: (transaction: Transaction) => void): boolean;
 }

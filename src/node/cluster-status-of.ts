@@ -29,6 +29,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     return {
       id: tablet.id,
       slots: [tablet.slotFirst, tablet.slotLast] as const,
+      ...(tablet.sections && { sections: tablet.sections }),
       leader,
       replicas: tablet.replicas,
       rebuilding: tablet.rebuilding,

@@ -92,6 +92,10 @@ export interface NodeOptions {
   readonly balanceAfter_ms?: number;
   /** How long a node has to be dead before its replicas are rebuilt elsewhere; 0 for never, 10 minutes when left out. */
   readonly healAfter_ms?: number;
+  /** A tablet with more is split; 0 leaves all splits and merges to operators, 1 GiB when left out. */
+  readonly split_bytes?: number;
+  /** How old small tablets have to be before they are merged; an hour when left out. */
+  readonly mergeAfter_ms?: number;
   /** What the snapshots that this node sends may take together; 64 MB when left out. */
   readonly snapshot_bytes_per_second?: number;
 }

@@ -53,6 +53,14 @@ function registerMembers(metrics: Metrics, cluster: Cluster): void {
   metrics.gauge('folkmoot_node_sick', '1 while this node leads nothing because of a bad link or a slow disk', () =>
     cluster.health.sicknessOf(cluster.identity.node) === '' ? 0 : 1,
   );
+  const { counters } = cluster.reshaper;
+  metrics.counter('folkmoot_tablet_splits_total', 'Splits that this node has coordinated', () => counters.splits);
+  metrics.counter('folkmoot_tablet_merges_total', 'Merges that this node has coordinated', () => counters.merges);
+  metrics.counter(
+    'folkmoot_tablet_reshapes_aborted_total',
+    'Splits and merges that it has aborted',
+    () => counters.aborted,
+  );
   metrics.gauge(
     'folkmoot_tablets_leaderless',
     'Tablets of the cluster without a live leader, as this node sees it',

@@ -173,6 +173,8 @@ export class Node implements NodeApi, AdminSource {
       overlayBytesMax: options.unflushed_bytes_max,
       snapshotBytesPerSecond: options.snapshot_bytes_per_second,
       healAfter_ms: options.healAfter_ms,
+      splitBytes: options.split_bytes,
+      mergeAfter_ms: options.mergeAfter_ms,
       balanceAfter_ms: options.balanceAfter_ms,
       readCacheBytes: options.readCache_bytes,
       failed: (error) => this.#fail(error),
@@ -414,6 +416,10 @@ export class Node implements NodeApi, AdminSource {
 
   transfer(tablet: TabletId, node: NodeId): Promise<void> {
     return this.#cluster.administration.transfer(tablet, node);
+  }
+
+  get reshaper(): AdminSource['reshaper'] {
+    return this.#cluster.reshaper;
   }
 
   addReplica(tablet: TabletId, node: NodeId): Promise<void> {

@@ -92,6 +92,8 @@ export function nodeOptionsFrom(
     drainTimeout_ms: values['drain-timeout-ms'],
     snapshot_bytes_per_second: values['snapshot-bytes-per-second'],
     healAfter_ms: values['heal-after-ms'],
+    split_bytes: values['split-bytes'],
+    mergeAfter_ms: values['merge-after-ms'],
     balanceAfter_ms: values['balance-after-ms'],
     clients_max: values['max-clients'],
     bulkLength_bytes_max: values['proto-max-bulk-len'],

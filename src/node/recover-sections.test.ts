@@ -20,7 +20,7 @@ function inventoryOf(id: number, ...replicas: [tablet: number, term: number, ind
   return {
     node: { id, redisId: '', name: `db-${id}`, host: '', zone: '', ports: NO_PORTS, token: '' },
     replicas: replicas.map(([tablet, term, index]) => ({ tablet, term, index })),
-    slots: [2, 3, 4].map((tablet) => ({ tablet, slotFirst: tablet, slotLast: tablet })),
+    slots: [2, 3, 4].map((tablet) => ({ tablet, slotFirst: tablet, slotLast: tablet, origin: null })),
     fence: 0,
     lastSpace: 0,
   };

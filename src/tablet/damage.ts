@@ -55,6 +55,7 @@ function whyLost(
   logIsShort: boolean,
 ): string | null {
   if (meta === null) return 'its record in the store is damaged';
+  if (meta.retired) return null;
   if (meta.damaged) return 'it was found damaged before';
   if (logIsShort) return 'the newest part of the log is gone';
   if (group === undefined) return recovery.damage.length > 0 ? damageText(recovery) : 'the log has lost it';
@@ -77,7 +78,8 @@ function damageText(recovery: WalRecovery): string {
 /** A replica that has done nothing yet has promised nothing: it was being made when the process ended. */
 function hasLived(group: RecoveredGroup): boolean {
   const { term, vote } = group.hardState;
-  return group.damaged || group.entries.length > 0 || vote !== 0 || term > 1 || (group.base?.index ?? 0) > 1;
+  const { index: baseIndex, term: baseTerm } = group.base ?? { index: 0, term: 1 };
+  return group.damaged || group.entries.length > 0 || vote !== 0 || term > baseTerm || baseIndex > 1;
 }
 
 /** A heartbeat commits no more than the replica has acknowledged to that leader. */

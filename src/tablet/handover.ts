@@ -1,40 +1,33 @@
 /** Lets a leader keep a short promise to evaluate something: a handover that is asked for meanwhile begins when all have been kept. */
-import type { ReplicaId } from '../raft/types.ts';
-
 export class Handover {
-  readonly #begin: (to: ReplicaId) => boolean;
   #deferrals = 0;
-  /** 0 while none is asked for. */
-  #heir: ReplicaId = 0;
+  /** Begins the one that was asked for last. */
+  #waiting: (() => unknown) | null = null;
 
-  constructor(begin: (to: ReplicaId) => boolean) {
-    this.#begin = begin;
-  }
-
-  /** False when it cannot be handed to that replica now. */
-  request(to: ReplicaId): boolean {
-    if (this.#deferrals === 0) return this.#begin(to);
-    this.#heir = to;
+  /** `begin`, to another replica or to the tablet's successors, is false when it cannot be done now. */
+  request(begin: () => boolean): boolean {
+    if (this.#deferrals === 0) return begin();
+    this.#waiting = begin;
     return true;
   }
 
   /** As `Transaction.deferHandover`. */
   defer(): (() => void) | undefined {
-    if (this.#heir !== 0) return undefined;
+    if (this.#waiting !== null) return undefined;
     this.#deferrals += 1;
     return this.#resume;
   }
 
   /** The leadership is over. */
   cancel(): void {
-    this.#heir = 0;
+    this.#waiting = null;
   }
 
   readonly #resume = (): void => {
     this.#deferrals -= 1;
-    const heir = this.#heir;
-    if (this.#deferrals > 0 || heir === 0) return;
-    this.#heir = 0;
-    this.#begin(heir);
+    const begin = this.#waiting;
+    if (this.#deferrals > 0 || begin === null) return;
+    this.#waiting = null;
+    begin();
   };
 }

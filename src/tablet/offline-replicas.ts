@@ -42,7 +42,7 @@ export class OfflineReplica {
     const lost = lostReplicas({ ...stored, recovery, lastBatch });
     const replicas = new Map<number, OfflineReplica | null>([...lost.keys()].map((id) => [id, null]));
     for (const [id, meta] of stored.metas) {
-      if (meta === null || lost.has(id)) continue;
+      if (meta === null || meta.retired || lost.has(id)) continue;
       const { snapshot, entries } = recoveredState(meta, recovery.groups.get(id));
       const last = entries.at(-1) ?? snapshot;
       const isWhole = !meta.installing && snapshot.index > 0 && last.index >= meta.consistentIndex;
@@ -64,6 +64,14 @@ export class OfflineReplica {
 
   get state(): Transaction {
     return new AppliedTransaction(this.overlay, new LongWork());
+  }
+
+  /** Writes what the log adds into the store. The record stays as it is: applying the log once more changes nothing. */
+  async flush(): Promise<void> {
+    const set = this.overlay.beginFlush();
+    if (set === null) return;
+    await this.store.write(set.ranges, set.entries(), []);
+    this.overlay.endFlush(set);
   }
 
   /** Applies one more entry, in memory. */

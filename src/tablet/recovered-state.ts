@@ -14,16 +14,16 @@ export interface RaftState {
 }
 
 /** The state of a replica that has never been: one of the founders, or one that waits for a snapshot. */
-export function newState(founders: readonly ReplicaId[] | null): RaftState {
+export function newState(founders: readonly ReplicaId[] | null, firstTerm = 1): RaftState {
   const confState = { ...EMPTY_CONF_STATE, voters: founders ?? [] };
   // A founder's log starts after an imaginary first entry that named the members (raft/config.ts, `snapshot`).
-  const base = founders === null ? 0 : 1;
+  const [index, term] = founders === null ? [0, 0] : [1, firstTerm];
   return {
-    hardState: { term: base, vote: 0, commit: base },
-    snapshot: { index: base, term: base, confState },
+    hardState: { term, vote: 0, commit: index },
+    snapshot: { index, term, confState },
     entries: [],
-    applied: base,
-    appliedTerm: base,
+    applied: index,
+    appliedTerm: term,
   };
 }
 

@@ -201,6 +201,16 @@ export class StoreFlusher {
       );
   }
 
+  /** Everything up to here is in the store; -1 without such a replica. */
+  flushedIndexOf(tablet: number): number {
+    return this.#flushedMeta.get(tablet)?.appliedIndex ?? -1;
+  }
+
+  /** Flushes these tablets before their turn. */
+  flushNow(tablets: readonly Tablet[]): Promise<void> {
+    return this.#options.queue.run(() => (this.#isStopped ? Promise.resolve() : this.#flushOrMakeRoom(tablets)));
+  }
+
   /** The last flush of a node that stops. There is none after one that has failed: the log has what is missing. */
   async flushAll(): Promise<void> {
     const { queue, tablets } = this.#options;

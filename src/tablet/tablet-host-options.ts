@@ -90,6 +90,8 @@ export interface NewReplica {
    * waits for the leader's snapshot.
    */
   readonly founders: readonly ReplicaId[] | null;
+  /** The term that the founders begin with; 1 when left out. */
+  readonly term?: number;
 }
 
 /** Counters for metrics. */

@@ -7,9 +7,13 @@
  *   store-flusher     from the overlays into the store, tablet by tablet
  *   log-retention     the log that lagging replicas need, in memory and on disk
  *   snapshot-traffic  whole states, in and out
+ *   succession        from the replicas of tablets that were split or merged to their successors
  *   replica-factory, recovered-state   what a replica begins with
  */
 
+import { EarlyMessages } from './early-messages.ts';
+import { type LoggedReplica, logNewReplica } from './new-replica.ts';
+import { Succession } from './succession.ts';
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -28,7 +32,7 @@ import type { Outcome, TabletOperation } from './operation.ts';
 import type { SnapshotSink } from './peer-link.ts';
 import { PeerOutbox } from './peer-outbox.ts';
 import { readRaftFrame } from './raft-frame.ts';
-import { isInLog, newState, type RaftState, recoveredState, withAppliedEntries } from './recovered-state.ts';
+import { isInLog, type RaftState, recoveredState, withAppliedEntries } from './recovered-state.ts';
 import { ReplicaFactory } from './replica-factory.ts';
 import { nodeOf } from './replica-id.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
@@ -38,7 +42,7 @@ import { StoreQueue } from './store-queue.ts';
 import { StoreScrubber } from './store-scrubber.ts';
 import type { Tablet } from './tablet.ts';
 import type { HostCounters, NewReplica, TabletHostOptions } from './tablet-host-options.ts';
-import { encodeTabletMeta, logWitness, metaKey, readMetas, SOUND, type TabletMeta } from './tablet-meta.ts';
+import { encodeTabletMeta, logWitness, metaKey, readMetas, type TabletMeta } from './tablet-meta.ts';
 import { Ticker } from './ticker.ts';
 import { TurnDriver } from './turn-driver.ts';
 import { wipe } from './wipe.ts';
@@ -51,6 +55,7 @@ const AMPLE_ENTRY_BYTES = 2 ** 31;
 export class TabletHost {
   readonly clock: Clock;
   readonly work: LongWork;
+  readonly succession: Succession;
   readonly counters: HostCounters = {
     turns: 0,
     proposals: 0,
@@ -70,6 +75,7 @@ export class TabletHost {
   readonly #options: TabletHostOptions;
   readonly #log: Logger;
   readonly #tablets = new Map<number, Tablet>();
+  readonly #early = new EarlyMessages();
   readonly #storeQueue = new StoreQueue();
   readonly #senders: SnapshotSender;
   readonly #turns: TurnDriver;
@@ -167,6 +173,16 @@ export class TabletHost {
       counters,
       forget: (tablet) => this.#forget(tablet),
       markDirty: (tablet) => turns.markDirty(tablet),
+    });
+    this.succession = new Succession({
+      ...options,
+      queue,
+      turns,
+      flusher,
+      tablets,
+      lost: this.#lost,
+      forget: (tablet) => this.#forget(tablet),
+      add: (made) => this.#addNew(made),
     });
     this.#room = new DiskRoom({
       ...options,
@@ -287,37 +303,37 @@ export class TabletHost {
   /** Makes replicas that this node does not have yet. */
   async create(replicas: readonly NewReplica[]): Promise<void> {
     const { wal, store } = this.#options;
-    const made: { id: number; replica: ReplicaId; state: RaftState; meta: TabletMeta }[] = [];
-    for (const { id, replica, founders } of replicas) {
-      assert(!this.#tablets.has(id) && !this.lost.has(id), 'a node has one replica of a tablet');
-      const state = newState(founders);
-      const { index, term, confState } = state.snapshot;
-      const meta = {
-        replica,
-        appliedIndex: index,
-        appliedTerm: term,
-        consistentIndex: 0,
-        confState,
-        ...SOUND,
-      };
-      made.push({ id, replica, state, meta });
-      // Whatever the log still says under this number is of another life.
-      wal.removeGroup(id);
-      if (founders !== null) wal.appendSnapshotBase(id, index, term, encodeConfState(confState));
-      wal.appendHardState(id, state.hardState);
-    }
+    const made = replicas.map((replica) => {
+      assert(!this.#tablets.has(replica.id) && !this.lost.has(replica.id), 'a node has one replica of a tablet');
+      return logNewReplica(wal, replica);
+    });
     await this.#turns.whenDurable(wal.flush());
     const metas = made.map(({ id, meta }): [ByteKey, Uint8Array] => [metaKey(id), encodeTabletMeta(meta)]);
     await this.#storeQueue.run(() => store.write([], [], [...metas, logWitness(wal.durableBatch)]));
-    for (const { id, replica, state, meta } of made) this.markDirty(this.#add(id, replica, state, meta));
+    for (const each of made) this.#addNew(each);
   }
 
-  /** Removes a replica with its data, lost or not. */
-  async remove(id: number): Promise<void> {
+  #addNew({ id, replica, state, meta }: LoggedReplica): void {
+    this.markDirty(this.#add(id, replica, state, meta));
+    const early = this.#early.take(id);
+    if (early !== undefined) this.#receive(nodeOf(early.from), id, early);
+  }
+
+  /** Brings what a replica has applied into the store now, so that little is left when its successors wait for that. */
+  async flushEarly(id: number): Promise<void> {
+    const tablet = this.#tablets.get(id);
+    if (tablet === undefined) return;
+    await this.#flusher.flushNow([tablet]).catch((error: Error) => {
+      if (!gaveUpWaitingForRoom(error)) this.#options.events.failed(error);
+    });
+  }
+
+  /** Removes a replica with its data, lost or not. `rangesOf`: by the metadata that says so, since a later one may lack the tablet. */
+  async remove(id: number, rangesOf = this.#options.rangesOf): Promise<void> {
     const tablet = this.#tablets.get(id);
     const isLost = this.lost.has(id);
     if (tablet === undefined && !isLost) return;
-    const { wal, store, rangesOf } = this.#options;
+    const { wal, store } = this.#options;
     if (tablet !== undefined) this.#forget(tablet);
     // The log first: what a crash in between leaves is a replica that the log does not know, and that is removed again.
     wal.removeGroup(id);
@@ -379,6 +395,7 @@ export class TabletHost {
     if (nodeOf(message.from) !== from) return;
     const tablet = this.#tablets.get(group);
     if (tablet === undefined || message.to !== tablet.replica) {
+      if (tablet === undefined) this.#early.keep(group, message);
       this.#answerForTheGone(group, message);
       return;
     }
@@ -468,7 +485,8 @@ export class TabletHost {
     const lost = lostReplicas({ ...stored, recovery, lastBatch: wal.durableBatch });
     for (const [id, replica] of lost) this.#lost.add(id, replica);
     for (const [id, meta] of stored.metas) {
-      if (meta === null || lost.has(id)) continue;
+      if (meta?.retired) this.succession.retired.add(id);
+      if (meta === null || meta.retired || lost.has(id)) continue;
       const group = recovery.groups.get(id);
       const state = recoveredState(meta, group);
       const { index, term, confState } = state.snapshot;

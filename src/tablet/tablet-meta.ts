@@ -3,9 +3,9 @@
  * describes. It lives in a space of its own that no tablet owns, so it is never part of a snapshot.
  *
  * Key:   ffffffff | tablet id u32, big-endian
- * Value: version u8 | flags u8 (1 installing, 2 damaged, 4 the log follows) | replica f64 | applied index f64 | applied term f64 | consistent index f64 |
+ * Value: version u8 | flags u8 (1 installing, 2 damaged, 4 the log follows, 8 retired) | replica f64 | applied index f64 | applied term f64 | consistent index f64 |
  *        configuration
- * Version log: 1, first.
+ * Version log: 1, first; flag 8 with cluster version 3.
  *
  * Tablet 0 is none: its value is the newest batch of the log that was durable when the store was last written, f64.
  */
@@ -19,6 +19,7 @@ const VERSION = 1;
 const FLAG_INSTALLING = 1;
 const FLAG_DAMAGED = 2;
 const FLAG_LOG_FOLLOWS = 4;
+const FLAG_RETIRED = 8;
 const HEADER_BYTES = 2 + 4 * 8;
 
 export interface TabletMeta {
@@ -37,10 +38,12 @@ export interface TabletMeta {
   readonly damaged: boolean;
   /** A snapshot has brought the store here; the log may not say so yet. */
   readonly logFollows: boolean;
+  /** The tablet was split or merged: what is left of the replica is to be cleared away (succession.ts). */
+  readonly retired: boolean;
 }
 
 /** The flags of a replica that is sound and whole. */
-export const SOUND = { installing: false, damaged: false, logFollows: false } as const;
+export const SOUND = { installing: false, damaged: false, logFollows: false, retired: false } as const;
 
 export const META_LO: ByteKey = '\xff\xff\xff\xff';
 export const META_HI: ByteKey = '\xff\xff\xff\xff\xff\xff\xff\xff\xff';
@@ -63,7 +66,8 @@ export function encodeTabletMeta(meta: TabletMeta): Buffer {
   buffer[1] =
     (meta.installing ? FLAG_INSTALLING : 0) |
     (meta.damaged ? FLAG_DAMAGED : 0) |
-    (meta.logFollows ? FLAG_LOG_FOLLOWS : 0);
+    (meta.logFollows ? FLAG_LOG_FOLLOWS : 0) |
+    (meta.retired ? FLAG_RETIRED : 0);
   buffer.writeDoubleLE(meta.replica, 2);
   buffer.writeDoubleLE(meta.appliedIndex, 10);
   buffer.writeDoubleLE(meta.appliedTerm, 18);
@@ -82,6 +86,7 @@ export function decodeTabletMeta(buffer: Buffer): TabletMeta | null {
     installing: (flags & FLAG_INSTALLING) !== 0,
     damaged: (flags & FLAG_DAMAGED) !== 0,
     logFollows: (flags & FLAG_LOG_FOLLOWS) !== 0,
+    retired: (flags & FLAG_RETIRED) !== 0,
     replica: buffer.readDoubleLE(2),
     appliedIndex: buffer.readDoubleLE(10),
     appliedTerm: buffer.readDoubleLE(18),
@@ -116,6 +121,8 @@ const UNKNOWN: TabletMeta = {
   confState: EMPTY_CONF_STATE,
   ...SOUND,
 };
+
+export const RETIRED_META: TabletMeta = { ...UNKNOWN, retired: true };
 
 const NO_TABLET = 0;
 

@@ -38,6 +38,9 @@ export class LeaderTransaction implements Transaction {
   /** An entry of more has no room on the disk. */
   roomBytes = Number.POSITIVE_INFINITY;
   isOnReserve = false;
+  /** Of the keys that may be written, which are `space u32 | slot u16 | ...`. */
+  slotFirst = 0;
+  slotLast = 0xffff;
   /** Set by the tablet. */
   deferHandover: () => (() => void) | undefined = () => undefined;
 
@@ -84,7 +87,7 @@ export class LeaderTransaction implements Transaction {
 
   put(key: ByteKey, value: Buffer): void {
     assert(key.length <= KEY_BYTES_MAX, 'a key is longer than the store allows');
-    const batch = this.#writable();
+    const batch = this.#writable(key);
     this.#work.step(value);
     batch.put(key, value);
     if (batch.bytes > ENTRY_BYTES_MAX) throw new RefusedError('an entry is longer than a frame between nodes');
@@ -93,11 +96,11 @@ export class LeaderTransaction implements Transaction {
 
   delete(key: ByteKey): void {
     this.#work.step();
-    this.#writable().delete(key);
+    this.#writable(key).delete(key);
   }
 
   deleteRange(lo: ByteKey, hi: ByteKey): void {
-    this.#writable().deleteRange(lo, hi);
+    this.#writable(lo).deleteRange(lo, hi);
   }
 
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
@@ -112,8 +115,10 @@ export class LeaderTransaction implements Transaction {
     return this.#overlay.keyAt(lo, hi, index, true);
   }
 
-  #writable(): PendingBatch {
+  #writable(key: ByteKey): PendingBatch {
     assert(this.#active, 'a transaction is used outside execute');
+    const slot = (key.charCodeAt(4) << 8) | key.charCodeAt(5);
+    assert(this.slotFirst <= slot && slot <= this.slotLast, 'a tablet writes keys of its own slots');
     if (this.#refusal !== Outcome.done) throw new RefusedError('the tablet has no room for writes', this.#refusal);
     this.wrote = true;
     if (this.batch === null) {

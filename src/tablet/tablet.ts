@@ -143,7 +143,7 @@ export class Tablet {
   readonly #log: Logger;
   readonly #transaction: LeaderTransaction;
   readonly #appliedTransaction: AppliedTransaction;
-  readonly #handover = new Handover((to) => this.#beginTransfer(to));
+  readonly #handover = new Handover();
   #openOperations: TabletOperation[] = [];
   #openPrompt: TabletOperation[] = [];
   #inFlight: Proposal[] = [];
@@ -163,6 +163,8 @@ export class Tablet {
   #termStartIndex = 0;
   #leading = false;
   #serving = false;
+  /** The tablet is about to be split or merged, or has been. */
+  #isFrozen = false;
   /** A proposal was refused after evaluation: evaluate nothing until what is in flight has drained. */
   #poisoned = false;
   /** Completed behind the dropped operations: they hear of it before their clients' next ones are evaluated. */
@@ -198,7 +200,33 @@ export class Tablet {
 
   /** Whether operations submitted now are evaluated here. */
   get serving(): boolean {
-    return this.#serving && !this.#poisoned && !this.damaged && this.raft.transferee === 0;
+    return this.#serving && !this.#poisoned && !this.#isFrozen && !this.damaged && this.raft.transferee === 0;
+  }
+
+  /** It leads and has applied all that was committed before its term, whether or not it serves. */
+  get isLeading(): boolean {
+    return this.#serving && this.raft.isLeader;
+  }
+
+  /** A frozen leader evaluates nothing. What it has evaluated is still proposed and answered. */
+  setFrozen(isFrozen: boolean): void {
+    if (isFrozen === this.#isFrozen) return;
+    this.#isFrozen = isFrozen;
+    this.#host.leadershipChanged(this);
+  }
+
+  /** From now on a write to a key of another slot is a defect: it would reach into another tablet's part of the store. */
+  limitWrites(slotFirst: number, slotLast: number): void {
+    this.#transaction.slotFirst = slotFirst;
+    this.#transaction.slotLast = slotLast;
+  }
+
+  /** Calls `act` once nobody defers a handover any more; never, if the leadership ends first. */
+  whenNotDeferred(act: () => void): void {
+    this.#handover.request(() => {
+      act();
+      return true;
+    });
   }
 
   /**
@@ -339,7 +367,7 @@ export class Tablet {
 
   /** False when it cannot be handed to that replica now. */
   transferLeadership(to: ReplicaId): boolean {
-    return this.serving ? this.#handover.request(to) : this.#beginTransfer(to);
+    return this.serving ? this.#handover.request(() => this.#beginTransfer(to)) : this.#beginTransfer(to);
   }
 
   #beginTransfer(to: ReplicaId): boolean {

@@ -108,6 +108,10 @@ export interface Cluster {
     change: { readonly add: ClusterNode } | { readonly remove: ClusterNode },
     options?: WaitOptions,
   ): Promise<void>;
+  /** Splits a tablet in the middle, or before `slot`; resolves with the ids of the two that take its place. */
+  split(tablet: number, slot?: number, options?: WaitOptions): Promise<readonly number[]>;
+  /** Merges a tablet with the one that has the next slots; resolves with the id of the one that takes their place. */
+  merge(tablet: number, options?: WaitOptions): Promise<number>;
   /** The cluster as `node` sees it, or the first node that can be asked. */
   status(node?: ClusterNode): Promise<ClusterStatus>;
   /** Asks for the status until `predicate` is true of it; resolves with that status, rejects with TIMED_OUT. */
@@ -324,6 +328,24 @@ class TestCluster implements Cluster {
     if (tablet === undefined) throw new FolkmootError('NOT_FOUND', `slot ${slot} is in no tablet`, 'Try again.');
     const leader = this.#nodes.find(({ id }) => id === tablet.leader) ?? this.#own(node);
     await leader.admin.transfer(tablet.id, node.id);
+  }
+
+  split(tablet: number, slot?: number, options?: WaitOptions): Promise<readonly number[]> {
+    return this.#reshape(tablet, 'split', slot, options);
+  }
+
+  async merge(tablet: number, options?: WaitOptions): Promise<number> {
+    return (await this.#reshape(tablet, 'merge', undefined, options))[0] as number;
+  }
+
+  async #reshape(tablet: number, change: 'split' | 'merge', slot?: number, options: WaitOptions = {}) {
+    let tablets: readonly number[] = [];
+    const done = async (): Promise<boolean> => {
+      tablets = (await this.#reachable()[0]?.admin.reshape(tablet, change, slot))?.tablets ?? [];
+      return tablets.length > 0;
+    };
+    await poll(done, { timeout_ms: 60_000, what: `the ${change} of tablet ${tablet}`, ...options });
+    return tablets;
   }
 
   async changeReplicas(

@@ -2,12 +2,12 @@
  * Stores the batches of a restore, each exactly once: the tablet notes a batch in the transaction that stores it. So a batch
  * may be sent again after a failover without overwriting what clients have written since, and a restore finds where it was.
  *
- *   space 31 | first slot of the tablet   ->   `LoadCursor` as JSON
+ *   space 31 | first slot of the section   ->   `LoadCursor` as JSON
  */
 import type { Transaction } from '../../tablet/operation.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { RESTORE_SPACE, slotKey } from '../routing/key-spaces.ts';
-import { SLOT_COUNT, type TabletId } from '../view.ts';
+import { SLOT_COUNT, sectionsOf, type TabletId } from '../view.ts';
 import { decodeItems, type Item } from './items.ts';
 import { malformed, unavailable } from './messages.ts';
 import { openRestore } from './records.ts';
@@ -49,6 +49,8 @@ export interface LoadCursor {
 
 export interface LoadRequest {
   readonly tablet: TabletId;
+  /** Where the section begins that the request is about; left out for the first. */
+  readonly section?: number;
   readonly restore: number;
   readonly door: string;
   /** From 1, without gaps. */
@@ -58,8 +60,12 @@ export interface LoadRequest {
 
 export function serveLoading(requests: Requests, catalog: Catalog, loaders: ReadonlyMap<string, Loader>): void {
   const { node } = requests;
-  const on = async <T>(tablet: TabletId, work: (transaction: Transaction, span: TabletSpan) => T) => {
-    const span = node.view().tablets.find(({ id }) => id === tablet);
+  const on = async <T>({ tablet, section }: LoadRequest, work: (transaction: Transaction, span: TabletSpan) => T) => {
+    const sections = node
+      .view()
+      .tablets.filter(({ id }) => id === tablet)
+      .flatMap(sectionsOf);
+    const span = sections.find(({ slotFirst }) => slotFirst === (section ?? slotFirst));
     if (span === undefined) throw unavailable(`this node does not know tablet ${tablet}`);
     return { result: await transact(ledTablet(node, tablet), (transaction) => work(transaction, span)) };
   };
@@ -78,21 +84,26 @@ export function serveLoading(requests: Requests, catalog: Catalog, loaders: Read
     // From here on late batches of the earlier restore are refused, whatever a leader knows of the catalog.
     return putCursor(transaction, span, { restore, batches: 0, kept: 0 });
   };
-  requests.serve('has-data', (tablet: TabletId) =>
-    on(tablet, (transaction, span) => [...loaders.values()].some((loader) => loader.hasData?.(transaction, span))),
+  requests.serve('has-data', async (tablet: TabletId) => {
+    const span = node.view().tablets.find(({ id }) => id === tablet);
+    if (span === undefined) throw unavailable(`this node does not know tablet ${tablet}`);
+    const hasData = (transaction: Transaction) =>
+      [...loaders.values()].some((each) => each.hasData?.(transaction, span));
+    return { result: await transact(ledTablet(node, tablet), hasData) };
+  });
+  requests.serve('cursor', (request: LoadRequest) =>
+    on(request, (transaction, span) => cursorOf(transaction, span, request.restore)),
   );
-  requests.serve('cursor', ({ tablet, restore }: LoadRequest) =>
-    on(tablet, (transaction, span) => cursorOf(transaction, span, restore)),
+  requests.serve('compare', (request: LoadRequest, data) =>
+    on(request, (transaction, span) => loaderOf(request.door).differences(transaction, itemsOf(data, span), span)),
   );
-  requests.serve('compare', ({ tablet, door }: LoadRequest, data) =>
-    on(tablet, (transaction, span) => loaderOf(door).differences(transaction, itemsOf(data, span), span)),
+  requests.serve('taken', (request: LoadRequest, data) =>
+    on(request, (transaction, span) => loaderOf(request.door).taken?.(transaction, itemsOf(data, span)) ?? 0),
   );
-  requests.serve('taken', ({ tablet, door }: LoadRequest, data) =>
-    on(tablet, (transaction, span) => loaderOf(door).taken?.(transaction, itemsOf(data, span)) ?? 0),
-  );
-  requests.serve('load', async ({ tablet, restore, door, batch, replaces }: LoadRequest, data) => {
+  requests.serve('load', async (request: LoadRequest, data) => {
+    const { tablet, restore, door, batch, replaces } = request;
     let loaded: Loaded | undefined;
-    const answer = await on(tablet, (transaction, span): LoadCursor => {
+    const answer = await on(request, (transaction, span): LoadCursor => {
       const cursor = cursorOf(transaction, span, restore);
       if (batch <= cursor.batches) return cursor;
       checkOpen(catalog, tablet, restore);

@@ -4,6 +4,8 @@ import type { Catalog } from '../catalog/catalog.ts';
 export const BACKUP_SECTION = 'backup';
 export const SEAL_KEY = 'seal';
 export const RESTORE_KEY = 'restore';
+/** The number of the restore that has finished last. */
+export const FINISHED_KEY = 'restored';
 
 export interface LastSeal {
   readonly time_ms: number;

@@ -1,8 +1,10 @@
 /** Takes the requests of backup and restore to the node that has to answer them. Nothing here is hot. */
+
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { describeError, FolkmootError } from '../../base/errors.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
+import { METADATA_TABLET } from '../metadata/metadata.ts';
 import { type NodeId, type Router, Service, type TabletId } from '../view.ts';
 import {
   type Answer,
@@ -50,9 +52,20 @@ export class Requests implements Asker {
     return this.node.leaders.get(tablet)?.node ?? 0;
   }
 
+  /** It has been split or merged. Ids ascend, so one that this node has yet to hear of is above all others. */
+  isRetired(tablet: TabletId): boolean {
+    const { tablets } = this.node.view();
+    return (
+      tablet !== METADATA_TABLET && tablets.every(({ id }) => id !== tablet) && tablets.some(({ id }) => id > tablet)
+    );
+  }
+
   async ask<Result>(name: string, args: unknown, options: AskOptions = {}): Promise<Answer<Result>> {
     const { self } = this.node.view();
     const { data = NO_DATA, leaderOf } = options;
+    if (leaderOf !== undefined && this.isRetired(leaderOf)) {
+      throw new FolkmootError('NOT_FOUND', `tablet ${leaderOf} has been split or merged`, 'Run the command again.');
+    }
     const node = leaderOf === undefined ? (options.node ?? self) : this.leaderOf(leaderOf);
     if (node === 0) throw unavailable(`tablet ${leaderOf} has no leader`);
     if (node !== self) return (await this.#askPeer(node, encodeMessage({ name, args }, data))) as Answer<Result>;

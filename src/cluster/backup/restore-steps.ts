@@ -13,7 +13,7 @@ import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { type CatalogRecords, raiseCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import { malformed, unavailable } from './messages.ts';
-import { BACKUP_SECTION, RESTORE_KEY, type RestorePlan, type RestoreRecord } from './records.ts';
+import { BACKUP_SECTION, FINISHED_KEY, RESTORE_KEY, type RestorePlan, type RestoreRecord } from './records.ts';
 import type { Requests } from './requests.ts';
 import { ledTablet, transact } from './transact.ts';
 
@@ -33,7 +33,6 @@ export interface SectionRestorer {
 type Open = (section: string) => CatalogRecords;
 type Restorers = ReadonlyMap<string, SectionRestorer>;
 type Step<Args> = (open: Open, current: RestoreRecord | undefined, args: Args, restorers: Restorers) => unknown;
-const FINISHED_KEY = 'restored';
 
 export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, restorers: Restorers): void {
   const serve = <Args>(name: string, step: Step<Args>): void =>

@@ -19,7 +19,7 @@ export const STREAM_VERSION = 1;
 const Kind = { batch: 1, base: 2 } as const;
 const HEADER_BYTES = 5;
 
-export type TabletSpan = Pick<TabletView, 'id' | 'slotFirst' | 'slotLast'>;
+export type TabletSpan = Pick<TabletView, 'id' | 'slotFirst' | 'slotLast' | 'sections'>;
 
 /** It has no slots. */
 export const METADATA_SPAN: TabletSpan = { id: METADATA_TABLET, slotFirst: 0, slotLast: -1 };

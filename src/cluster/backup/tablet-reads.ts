@@ -63,6 +63,7 @@ async function findLog(requests: Requests, request: LogRequest, bytes_max: numbe
   const { tablet } = request.after;
   const { tablets, nodes } = requests.node.view();
   const replicas = tablets.find(({ id }) => id === tablet)?.replicas ?? nodes.map(({ id }) => id);
+  if (requests.isRetired(tablet)) return { result: null, data: NO_DATA };
   let isGone = false;
   for (const node of new Set([requests.leaderOf(tablet), ...replicas])) {
     try {

@@ -99,20 +99,23 @@ export class ChangeFencing {
   /** Until all tablets have the fence, no node is silent any more, or the time is up. */
   async #raiseFences(version: number, silent: () => NodeId[]): Promise<{ missing: TabletId[]; until_ms: number }> {
     const { clock, rpc, metadata, self, isReachable, timeout_ms } = this.#options;
-    const missing = new Set([METADATA_TABLET, ...metadata.state.tablets.keys()]);
+    const fenced = new Set<TabletId>();
+    // Tablets may be split or merged meanwhile.
+    const missing = (): TabletId[] =>
+      [METADATA_TABLET, ...metadata.state.tablets.keys()].filter((tablet) => !fenced.has(tablet));
     const deadline_ms = clock.monotonic_ms() + timeout_ms;
     const asking = new Set<NodeId>();
     let until_ms = 0;
     const ask = async (node: NodeId, relayTo: readonly NodeId[]): Promise<void> => {
       asking.add(node);
-      const request = { version, tablets: [...missing], silent: silent(), relayTo };
+      const request = { version, tablets: missing(), silent: silent(), relayTo };
       const raised = await rpc.call(node, RAISE_FENCES, request, timeout_ms);
       asking.delete(node);
-      if (raised === null || !raised.tablets.some((tablet) => missing.has(tablet))) return;
-      for (const tablet of raised.tablets) missing.delete(tablet);
+      if (raised === null || raised.tablets.every((tablet) => fenced.has(tablet))) return;
+      for (const tablet of raised.tablets) fenced.add(tablet);
       until_ms = Math.max(until_ms, clock.monotonic_ms() + raised.wait_ms);
     };
-    while (missing.size > 0 && silent().length > 0 && clock.monotonic_ms() < deadline_ms) {
+    while (silent().length > 0 && missing().length > 0 && clock.monotonic_ms() < deadline_ms) {
       const members = this.#members();
       const unreachable = members.filter((node) => !isReachable(node));
       for (const node of members) {
@@ -120,7 +123,7 @@ export class ChangeFencing {
       }
       await delay(clock, POLL_MS);
     }
-    return { missing: [...missing], until_ms };
+    return { missing: missing(), until_ms };
   }
 
   #members(): NodeId[] {

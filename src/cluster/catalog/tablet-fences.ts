@@ -9,7 +9,7 @@ import { Outcome, type Transaction } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
-import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
+import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
 import { CATALOG_FENCE_SPACE, slotKey } from '../routing/key-spaces.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId, TabletId } from '../view.ts';
@@ -54,16 +54,20 @@ export interface TabletFencesOptions {
   readonly isReachable: (node: NodeId) => boolean;
 }
 
-/** Of the data tablet that begins at `slotFirst`. */
-export function readFence(transaction: Transaction, slotFirst: number): number {
-  return transaction.get(slotKey(CATALOG_FENCE_SPACE, slotFirst))?.readUIntBE(0, FENCE_BYTES) ?? 0;
+/** Of a data tablet. One that comes from a split or merge is bound by the fences of its sources. */
+export function readFence(
+  transaction: Transaction,
+  { slotFirst, origin }: Pick<TabletRecord, 'slotFirst' | 'origin'>,
+): number {
+  const stored = transaction.get(slotKey(CATALOG_FENCE_SPACE, slotFirst))?.readUIntBE(0, FENCE_BYTES) ?? 0;
+  return Math.max(stored, origin?.fence ?? 0);
 }
 
 export class TabletFences {
   readonly #options: TabletFencesOptions;
   readonly #grantedAt_ms = new Map<NodeId, number>();
   /** Earlier leaders may have granted leases until then, to anybody. */
-  readonly #ledSince = new Map<TabletId, { readonly term: number; readonly at_ms: number }>();
+  readonly #ledSince = new WeakMap<Tablet, { readonly term: number; readonly at_ms: number }>();
 
   constructor(options: TabletFencesOptions) {
     this.#options = options;
@@ -73,10 +77,10 @@ export class TabletFences {
 
   /** To be called when a replica here begins to serve. */
   noteLeading(tablet: Tablet): number {
-    const known = this.#ledSince.get(tablet.id);
+    const known = this.#ledSince.get(tablet);
     if (known?.term === tablet.raft.term) return known.at_ms;
     const at_ms = this.#options.clock.monotonic_ms();
-    this.#ledSince.set(tablet.id, { term: tablet.raft.term, at_ms });
+    this.#ledSince.set(tablet, { term: tablet.raft.term, at_ms });
     return at_ms;
   }
 
@@ -109,7 +113,7 @@ export class TabletFences {
   #fenceIn(transaction: Transaction, id: TabletId): number | null {
     if (id === METADATA_TABLET) return readCatalogVersion(transaction);
     const record = this.#options.metadata().tablets.get(id);
-    return record === undefined ? null : readFence(transaction, record.slotFirst);
+    return record === undefined ? null : readFence(transaction, record);
   }
 
   /** Null while the metadata here does not know the tablet. */

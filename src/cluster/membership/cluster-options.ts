@@ -61,6 +61,10 @@ export interface ClusterOptions {
   readonly balanceAfter_ms?: number | undefined;
   /** How long a node has to be dead before its replicas are rebuilt elsewhere; 0 for never. */
   readonly healAfter_ms?: number | undefined;
+  /** A tablet with more is split; 0: only operators split and merge. */
+  readonly splitBytes?: number | undefined;
+  /** How old tablets have to be before they are merged for being small. */
+  readonly mergeAfter_ms?: number | undefined;
   /** The node must end: its disk or one of its invariants failed. */
   readonly failed: (error: Error) => void;
   /** The cluster has taken this node off its list: the node is to be stopped. May be called more than once. */

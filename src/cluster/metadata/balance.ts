@@ -5,7 +5,7 @@
  *  2. replicas that share a zone or a machine without need move apart;
  *  3. a full node gives replicas away;
  *  4. nodes hold equally much;
- *  5. nodes are the preferred leader of equally many tablets.
+ *  5. nodes are the preferred leader of equally many tablets and requests.
  *
  * A node takes a few replicas at a time, so what comes first in this list comes first in the cluster. No move of 3 and 4 brings a
  * tablet's replicas closer together, and each of 4 and 5 lowers the sum of the squared loads: so they end, and none undoes another.
@@ -23,6 +23,8 @@ const LEADER_MOVES_MAX = 16;
 /** Sizes are estimates: a move must close a gap of so many times what it moves, and of this part of a node's data on top. */
 const GAP_FACTOR = 1.5;
 const GAP_PART = 0.1;
+/** So many requests a second weigh on a leader as much as a tablet by itself. */
+const LEADER_RATE = 500;
 
 export interface Conditions {
   readonly isAlive: (node: NodeId) => boolean;
@@ -35,6 +37,8 @@ export interface Conditions {
   /** False: only what is lost is repaired. */
   readonly mayBalance: boolean;
   readonly sizes?: Sizes | undefined;
+  /** It is being split or merged. */
+  readonly isChanging?: (tablet: TabletId) => boolean;
 }
 
 /** The records to write; none when nothing is to be done now. */
@@ -105,7 +109,7 @@ class Plan {
     this.#loads = new Loads(state, conditions.sizes);
     for (const node of state.nodes.keys()) this.#movableAt.set(node, []);
     for (const tablet of state.tablets.values()) {
-      const isAtRest = isConfirmed(tablet) && rebuildingNodes(tablet).length === 0;
+      const isAtRest = isConfirmed(tablet) && rebuildingNodes(tablet).length === 0 && !conditions.isChanging?.(tablet.id);
       if (!isAtRest || tablet.pinnedAt === membershipVersion(state) || !nodesOf(tablet).every(conditions.isAlive))
         continue;
       this.#movable.add(tablet);
@@ -196,20 +200,24 @@ class Plan {
     const leaderOf = (tablet: TabletRecord): NodeId => nodeOf(preferredLeader(tablet) ?? 0);
     const countOf = (node: NodeId): number => led.get(node) ?? 0;
     const add = (node: NodeId, count: number): void => void led.set(node, countOf(node) + count);
-    for (const tablet of this.#state.tablets.values()) add(leaderOf(tablet), 1);
+    const loadOf = ({ id }: TabletRecord): number => (this.#conditions.sizes?.loads?.get(id)?.rate ?? 0) / LEADER_RATE;
+    for (const tablet of this.#state.tablets.values()) add(leaderOf(tablet), 1 + loadOf(tablet));
     while (this.changes.size < LEADER_MOVES_MAX) {
-      let best: { tablet: TabletRecord; heir: number; gap: number } | undefined;
+      let best: { tablet: TabletRecord; heir: number; gain: number } | undefined;
       for (const tablet of this.#movable) {
         for (const heir of tablet.replicas) {
           const gap = countOf(leaderOf(tablet)) - countOf(nodeOf(heir));
-          if (gap > (best?.gap ?? 1) && isFit(nodeOf(heir))) best = { tablet, heir, gap };
+          const weight = 1 + loadOf(tablet);
+          // What it takes off the sum of the squares.
+          const gain = gap > GAP_FACTOR * weight ? weight * (gap - weight) : 0;
+          if (gain > (best?.gain ?? 0) && isFit(nodeOf(heir))) best = { tablet, heir, gain };
         }
       }
       if (best === undefined) return;
       const { tablet, heir } = best;
       const replicas = [heir, ...tablet.replicas.filter((replica) => replica !== heir)];
-      add(leaderOf(tablet), -1);
-      add(nodeOf(heir), 1);
+      add(leaderOf(tablet), -1 - loadOf(tablet));
+      add(nodeOf(heir), 1 + loadOf(tablet));
       this.#change(tablet, { ...tablet, replicas, confirmed: replicas, chosenLeader: undefined });
     }
   }

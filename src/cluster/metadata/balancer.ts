@@ -1,7 +1,7 @@
 /** Carries out the plans of `balance.ts` on the leader of the metadata group. Every node keeps track of how the others have been. */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
-import type { NodeId } from '../view.ts';
+import type { NodeId, TabletId } from '../view.ts';
 import { type Conditions, membershipVersion, planMoves } from './balance.ts';
 import type { MetadataGroup } from './group.ts';
 import { NO_SIZES, nodesOf, type Sizes } from './loads.ts';
@@ -20,6 +20,7 @@ export interface BalancerOptions {
   readonly logger: Logger;
   readonly metadata: MetadataGroup;
   readonly stateOf: (node: NodeId) => NodeState;
+  readonly isChanging: (tablet: TabletId) => boolean;
   /** Asks the nodes for their sizes. */
   readonly survey: () => Promise<Sizes>;
   /** For so long the members must have been the same, and a node fit or full, before that moves replicas; 0 never balances. */
@@ -47,6 +48,16 @@ export class Balancer {
     return (this.#hasBeen(node, 'dead') ?? -1) >= Math.min(VOTER_GONE_MS, this.#options.healAfter_ms || VOTER_GONE_MS);
   }
 
+  /** The members have been the same for long enough to balance. */
+  get isCalm(): boolean {
+    const { clock, after_ms } = this.#options;
+    return after_ms > 0 && clock.monotonic_ms() - this.#members.since_ms >= after_ms;
+  }
+
+  isFit(node: NodeId): boolean {
+    return (this.#hasBeen(node, 'fit') ?? -1) >= this.#options.after_ms;
+  }
+
   /** To be called a few times a second, on every node. */
   step(): void {
     const { clock, metadata, after_ms, healAfter_ms } = this.#options;
@@ -54,13 +65,11 @@ export class Balancer {
     const now_ms = clock.monotonic_ms();
     this.#observe(state, now_ms);
     if (!metadata.leading || this.#isBusy || after_ms + healAfter_ms === 0) return;
-    // Where every node has every tablet, sizes decide nothing.
-    const hasChoice = state.nodes.size > (state.cluster?.replicationFactor ?? 0);
-    if (hasChoice && now_ms - this.#surveyedAt_ms >= SURVEY_INTERVAL_MS) {
+    if (now_ms - this.#surveyedAt_ms >= Math.min(SURVEY_INTERVAL_MS, after_ms || SURVEY_INTERVAL_MS)) {
       void this.#whileBusy(() => this.#survey());
       return;
     }
-    const conditions = this.#conditions(now_ms);
+    const conditions = this.#conditions();
     const { isAlive, isFit, isFull, isLost, mayBalance } = conditions;
     const nodes = [...state.nodes.keys()].map((node) => [isAlive(node), isFit(node), isFull(node), isLost(node)]);
     const inputs = [state, this.sizes, mayBalance, String(nodes)];
@@ -79,14 +88,15 @@ export class Balancer {
     }
   }
 
-  #conditions(now_ms: number): Conditions {
+  #conditions(): Conditions {
     const { after_ms, healAfter_ms, stateOf } = this.#options;
     return {
       isAlive: (node) => stateOf(node) !== 'dead',
-      isFit: (node) => (this.#hasBeen(node, 'fit') ?? -1) >= after_ms,
+      isFit: (node) => this.isFit(node),
       isFull: (node) => (this.#hasBeen(node, 'full') ?? -1) >= after_ms,
       isLost: (node) => healAfter_ms > 0 && (this.#hasBeen(node, 'dead') ?? -1) >= healAfter_ms,
-      mayBalance: after_ms > 0 && now_ms - this.#members.since_ms >= after_ms,
+      mayBalance: this.isCalm,
+      isChanging: this.#options.isChanging,
       sizes: this.sizes,
     };
   }
@@ -98,9 +108,14 @@ export class Balancer {
   }
 
   async #survey(): Promise<void> {
-    const { tablets, free } = await this.#options.survey();
+    const { tablets, free, loads = [] } = await this.#options.survey();
+    const exists = ([id]: readonly [TabletId, unknown]): boolean => this.#options.metadata.state.tablets.has(id);
     // A tablet whose leader has not answered has not become empty.
-    this.sizes = { tablets: new Map([...this.sizes.tablets, ...tablets]), free };
+    this.sizes = {
+      tablets: new Map([...this.sizes.tablets, ...tablets].filter(exists)),
+      loads: new Map([...(this.sizes.loads ?? []), ...loads].filter(exists)),
+      free,
+    };
     this.#surveyedAt_ms = this.#options.clock.monotonic_ms();
   }
 

@@ -9,6 +9,8 @@ export interface Sizes {
   readonly tablets: ReadonlyMap<TabletId, number>;
   /** Free on the disk or in the store. A node that is not in it counts as having room. */
   readonly free: ReadonlyMap<NodeId, number>;
+  /** Requests a second, and the slot before which half of them fall. */
+  readonly loads?: ReadonlyMap<TabletId, { readonly rate: number; readonly medianSlot: number }>;
 }
 
 export const NO_SIZES: Sizes = { tablets: new Map(), free: new Map() };

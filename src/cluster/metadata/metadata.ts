@@ -5,15 +5,17 @@
  *
  * Keys in space fffffff0: 'c' the cluster | 'f' the catalog version | 'n' node id u32 | 'r' id of a removed node u32 | 't' tablet id u32 | 'z' the catalog.
  */
+import type { Source } from '../../tablet/succession.ts';
 import { assert } from '../../base/assert.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import type { ByteKey, KeyRange } from '../../storage/ordered-store.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
-import { type Announced, type NodeId, type NodePorts, SLOT_COUNT, type TabletId } from '../view.ts';
+import { type Announced, type NodeId, type NodePorts, SLOT_COUNT, type SlotSpan, type TabletId } from '../view.ts';
 
 export const METADATA_TABLET = 1;
 export const FIRST_DATA_TABLET = 2;
+export const TABLETS_MAX = 2_000;
 /** The node that forms the cluster is always the first one, with the first replica of the metadata group. */
 export const FIRST_NODE = 1;
 export const METADATA_FOUNDERS: readonly ReplicaId[] = [replicaId(FIRST_NODE, 1)];
@@ -31,7 +33,10 @@ export interface ClusterRecord {
   readonly initialMembers: readonly { readonly host: string; readonly port: number }[];
   /** As it was asked for; it may be above the number of nodes. */
   readonly replicationFactor: number;
+  /** As it was formed. */
   readonly tabletCount: number;
+  /** The `membershipVersion` at which an operator has last merged tablets: until it changes, their number is left alone. */
+  readonly mergedByHandAt?: number;
   readonly nextNode: NodeId;
   readonly nextTablet: TabletId;
   /** The cluster version (cluster-version.ts); 1 when left out. */
@@ -86,7 +91,15 @@ export interface TabletRecord {
   readonly id: TabletId;
   readonly slotFirst: number;
   readonly slotLast: number;
-  /** The members that the group began with; never changes. */
+  /** Where its sections begin, but for the first (view.ts). Like the slots, they never change. */
+  readonly sections?: readonly number[];
+  /** Left out for the tablets that the cluster was formed with. */
+  readonly origin?: Origin;
+  /** It is being split or merged, under its leader of this term. The id is that of its first successor. */
+  readonly attempt?: { readonly id: TabletId; readonly term: number };
+  /** An operator has made its first slot a boundary, so it is merged with the tablet before it only by hand. */
+  readonly isSplitByHand?: boolean;
+  /** The members that the group began with, empty; never changes. */
   readonly founders: readonly ReplicaId[];
   /** The members that the group is to have; its leader works towards it. The first one is the preferred leader. */
   readonly replicas: readonly ReplicaId[];
@@ -105,6 +118,21 @@ export interface TabletRecord {
   readonly chosenLeader?: NodeId | undefined;
   /** The `membershipVersion` at which an operator has last placed a replica or the leader (balance.ts). */
   readonly pinnedAt?: number;
+}
+
+/** The split or merge that has made a tablet (docs/internals/reshaping.md). */
+export interface Origin {
+  /** In order of slots. */
+  readonly sources: readonly (Source & SlotSpan)[];
+  /** The members that the group began with, each with the last state of the sources. */
+  readonly founders: readonly ReplicaId[];
+  /** It campaigns first. */
+  readonly leader: NodeId;
+  /** The group's log begins in this term, above those of the sources. */
+  readonly term: number;
+  /** The catalog version of that moment: no source had a higher fence. */
+  readonly fence: number;
+  readonly at_ms: number;
 }
 
 export interface Metadata {
@@ -157,6 +185,10 @@ export function deleteRemoved(transaction: Transaction, id: NodeId): void {
 export function putTablet(transaction: Transaction, record: TabletRecord): void {
   assert(record.slotFirst <= record.slotLast && record.slotLast < SLOT_COUNT, 'a tablet owns a range of slots');
   transaction.put(`${METADATA_SPACE}t${idKey(record.id)}`, toBytes(record));
+}
+
+export function deleteTablet(transaction: Transaction, id: TabletId): void {
+  transaction.delete(`${METADATA_SPACE}t${idKey(id)}`);
 }
 
 function idKey(id: number): ByteKey {

@@ -77,7 +77,10 @@ export function metadataVoters(nodes: number): number {
   return Math.min(nodes, 3);
 }
 
-/** Tablets for a new cluster when nobody says how many: a few for each node, so that leaders can be spread and moved. */
+/** A few, so that leaders can be spread and moved. */
+export const TABLETS_A_NODE = 4;
+
+/** Tablets for a new cluster when nobody says how many. */
 export function defaultTabletCount(nodes: number): number {
-  return nodes === 1 ? 4 : 4 * nodes;
+  return TABLETS_A_NODE * nodes;
 }

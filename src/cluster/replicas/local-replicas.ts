@@ -2,10 +2,11 @@
 import type { Logger } from '../../base/log.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import { gaveUpWaitingForRoom } from '../../storage/errors.ts';
-import { nodeOf } from '../../tablet/replica-id.ts';
 import type { NewReplica, TabletHost } from '../../tablet/tablet-host.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
-import type { NodeId } from '../view.ts';
+import { rangesOf } from '../routing/slot-table.ts';
+import type { NodeId, SlotSpan } from '../view.ts';
+import { RetiredReplicas, replicaToMake } from './retired-replicas.ts';
 
 export class LocalReplicas {
   readonly #log: Logger;
@@ -39,14 +40,16 @@ export class LocalReplicas {
     // Metadata that has gone back at a restart names replicas that are no more, and does not name some that are here: what was
     // done once would be undone and done again, under ids that have voted.
     if (host.get(METADATA_TABLET)?.isCurrent !== true) return;
+    const retired = new RetiredReplicas(host, self, metadata);
+    await retired.replace(changed);
+    await retired.clear();
     const removed = (await this.#removeLost(host, metadata)) + (await this.#removeMoved(host, metadata));
     const missing: NewReplica[] = [];
     const campaigns: number[] = [];
     for (const record of metadata.tablets.values()) {
-      // One that is given up before it was made may be a founder all the same, and be needed for the quorum that replaces it.
-      const replica = [...record.replicas, ...record.confirmed].find((member) => nodeOf(member) === self);
-      const here = host.get(record.id);
-      if (replica !== undefined && here === undefined && !host.lost.has(record.id)) {
+      if (host.get(record.id) !== undefined || host.lost.has(record.id)) continue;
+      const replica = replicaToMake(metadata, record, self);
+      if (replica !== undefined && !retired.kept.some((kept) => overlaps(kept, record))) {
         const founders = record.founders.includes(replica) ? record.founders : null;
         missing.push({ id: record.id, replica, founders });
         if (founders !== null && replica === record.replicas[0]) campaigns.push(record.id);
@@ -61,6 +64,7 @@ export class LocalReplicas {
       if (tablet === undefined) continue;
       const position = record.replicas.indexOf(tablet.replica);
       tablet.raft.priority = position < 0 ? record.replicas.length : position;
+      if (record.attempt !== undefined) void host.flushEarly(record.id);
     }
     if (missing.length > 0 || removed > 0) changed();
   }
@@ -73,7 +77,7 @@ export class LocalReplicas {
       // Until the leader has confirmed that it works without this replica, it may still be needed for a quorum.
       if (record === undefined || isWanted(record, tablet.replica)) continue;
       this.#log.info({ tablet: tablet.id }, 'removing a replica that has moved elsewhere');
-      await host.remove(tablet.id);
+      await host.remove(tablet.id, (id, content) => rangesOf(metadata, id, content));
       removed += 1;
     }
     return removed;
@@ -88,7 +92,7 @@ export class LocalReplicas {
       // 0: not known yet which one it was (rebuild.ts).
       if (replica === 0 || isWanted(record, replica)) continue;
       this.#log.info({ tablet: id }, 'removing what is left of a lost replica');
-      await host.remove(id);
+      await host.remove(id, (_, content) => rangesOf(metadata, id, content));
       removed += 1;
     }
     return removed;
@@ -97,4 +101,8 @@ export class LocalReplicas {
 
 function isWanted(record: TabletRecord, replica: ReplicaId): boolean {
   return record.replicas.includes(replica) || record.confirmed.includes(replica);
+}
+
+function overlaps(a: SlotSpan, b: SlotSpan): boolean {
+  return a.slotFirst <= b.slotLast && b.slotFirst <= a.slotLast;
 }

@@ -1,4 +1,4 @@
-/** How large the tablets are and how much room the nodes have: each leader estimates its own, and tells whoever asks. */
+/** How large and busy the tablets are and how much room the nodes have: each leader estimates its own, and tells whoever asks. */
 
 import type { Clock } from '../../base/clock.ts';
 import { count, listOf, recordOf } from '../../base/shape.ts';
@@ -8,7 +8,8 @@ import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import type { Sizes } from '../metadata/loads.ts';
-import { METADATA_TABLET } from '../metadata/metadata.ts';
+import { LOAD_WINDOW_MS, type SlotLoad } from '../routing/slot-load.ts';
+import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId, TabletId } from '../view.ts';
 
@@ -22,7 +23,11 @@ const SIZES = {
   name: 'sizes',
   since: ClusterVersion.v0_3,
   argument: recordOf({}),
-  result: recordOf({ free: count, tablets: listOf(recordOf({ id: count, bytes: count, sent: count })) }),
+  result: recordOf({
+    free: count,
+    tablets: listOf(recordOf({ id: count, bytes: count, sent: count })),
+    loads: listOf(recordOf({ id: count, rate: count, medianSlot: count })),
+  }),
 };
 
 export interface Survey extends Sizes {
@@ -35,12 +40,16 @@ export interface SizeSurveyOptions {
   readonly rpc: Rpc;
   readonly host: () => TabletHost | null;
   readonly store: () => OrderedStore | undefined;
+  readonly metadata: () => Metadata;
+  readonly load: SlotLoad;
   readonly livingNodes: () => readonly NodeId[];
 }
 
 export class SizeSurvey {
   readonly #options: SizeSurveyOptions;
   readonly #estimates = new WeakMap<Tablet, { bytes: number; index: number; at_ms: number }>();
+
+  readonly #ledSince = new WeakMap<Tablet, { term: number; at_ms: number }>();
 
   constructor(options: SizeSurveyOptions) {
     this.#options = options;
@@ -54,11 +63,13 @@ export class SizeSurvey {
       tablets: new Map<TabletId, number>(),
       free: new Map<NodeId, number>(),
       sent: new Map<TabletId, number>(),
+      loads: new Map<TabletId, { rate: number; medianSlot: number }>(),
     };
     const askNode = async (node: NodeId): Promise<void> => {
       const answer = await rpc.call(node, SIZES, {}, TIMEOUT_MS);
       if (answer === null) return;
       survey.free.set(node, answer.free);
+      for (const { id, ...load } of answer.loads) survey.loads.set(id, load);
       for (const { id, bytes, sent } of answer.tablets) {
         survey.tablets.set(id, bytes);
         survey.sent.set(id, sent);
@@ -78,7 +89,20 @@ export class SizeSurvey {
       const stored = this.#estimates.get(tablet)?.bytes;
       return stored === undefined ? [] : [{ id: tablet.id, bytes: stored, sent: host.snapshotBytesSent(tablet.id) }];
     });
-    return { free: Math.min(Math.floor(host.roomBytes), Number.MAX_SAFE_INTEGER), tablets };
+    const loads = led.flatMap((tablet) => this.#loadOf(tablet));
+    return { free: Math.min(Math.floor(host.roomBytes), Number.MAX_SAFE_INTEGER), tablets, loads };
+  }
+
+  /** Nothing, unless this node has counted its requests for a whole window. */
+  #loadOf(tablet: Tablet) {
+    const { clock, metadata, load } = this.#options;
+    const { id, raft } = tablet;
+    const now_ms = clock.monotonic_ms();
+    const known = this.#ledSince.get(tablet);
+    const since = known?.term === raft.term ? known : { term: raft.term, at_ms: now_ms };
+    this.#ledSince.set(tablet, since);
+    const record = metadata().tablets.get(id);
+    return record === undefined || now_ms - since.at_ms < 2 * LOAD_WINDOW_MS ? [] : [{ id, ...load.of(record) }];
   }
 
   /** The oldest estimates first. */

@@ -85,7 +85,7 @@ export class TabletDuties {
       if (record === undefined || !tablet.serving) continue;
       if (!this.#hasItsMembers(host, tablet, record)) continue;
       const preferred = nodeOf(preferredLeader(record) ?? tablet.replica);
-      if (transfers === 0 || preferred === nodeOf(tablet.replica)) continue;
+      if (transfers === 0 || record.attempt !== undefined || preferred === nodeOf(tablet.replica)) continue;
       const mayReturn = this.#watch.hearsThisNode(preferred) && this.#isWell(preferred);
       if (!mayReturn || !this.#tabletMembers.returnLeadership(tablet, record)) continue;
       transfers -= 1;

@@ -6,6 +6,8 @@
  */
 import type { ByteKey, KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 
+/** That the tablet is frozen for a split or merge. */
+export const FREEZE_SPACE = 29;
 /** The oldest catalog version that the tablet's leader grants a lease for. */
 export const CATALOG_FENCE_SPACE = 30;
 /** How far a restore has loaded the tablet. */
@@ -15,7 +17,7 @@ export const RESTORE_SPACE = 31;
  * Redis: keys, expiry index, counters, reclaim queue, index of fields that expire; the same for databases 1 to 15.
  * CQL: expiry index, batch log, applied batches, sweeps.
  */
-const FIXED_SPACES = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 17, 18, 19, CATALOG_FENCE_SPACE, RESTORE_SPACE];
+const FIXED_SPACES = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 17, 18, 19, FREEZE_SPACE, CATALOG_FENCE_SPACE, RESTORE_SPACE];
 
 /** Every table and every index of the CQL door has a space of its own from here on; the numbers come from the catalog. */
 export const TABLE_SPACE_FIRST = 256;

@@ -69,6 +69,11 @@ export class LeaderTable {
     this.#changed(tablet);
   }
 
+  /** Drops what is known of tablets that were split or merged. */
+  forget(isGone: (tablet: TabletId) => boolean): void {
+    for (const tablet of this.#leaders.keys()) if (isGone(tablet)) this.#leaders.delete(tablet);
+  }
+
   isDraining(node: NodeId): boolean {
     return this.#draining.has(node);
   }

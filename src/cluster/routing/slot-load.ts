@@ -1,5 +1,5 @@
 /** How many operations each slot has had lately on this node: in the current window and the one before. */
-import { SLOT_COUNT, type Slot } from '../view.ts';
+import { SLOT_COUNT, type Slot, type SlotSpan } from '../view.ts';
 
 export const LOAD_WINDOW_MS = 15_000;
 
@@ -23,6 +23,15 @@ export class SlotLoad {
   nextWindow(now_ms: number): void {
     this.#currentSince_ms = now_ms;
     [this.#current, this.#previous] = [this.#previous.fill(0), this.#current];
+  }
+
+  /** Requests a second in the last whole window, and the slot that divides them most evenly. */
+  of({ slotFirst, slotLast }: SlotSpan): { rate: number; medianSlot: Slot } {
+    const counts = this.#previous.subarray(slotFirst, slotLast + 1);
+    const total = counts.reduce((sum, count) => sum + count, 0);
+    let at = 0;
+    for (let before = 0; before + (counts[at] ?? total) / 2 < total / 2; at++) before += counts[at] as number;
+    return { rate: Math.round((total * 1_000) / LOAD_WINDOW_MS), medianSlot: slotFirst + at };
   }
 
   summary(): { requests: number; topSlot: Slot; topRequests: number } {

@@ -74,9 +74,7 @@ export abstract class Background {
     const { clock, router } = this.#parts;
     const led = this.#dueTablets();
     const view = router.view();
-    if (this.#byId?.view !== view)
-      this.#byId = { view, tablets: new Map(view.tablets.map((tablet) => [tablet.id, tablet])) };
-    const byId = this.#byId.tablets;
+    const byId = this.#tabletsOf(view);
     const start_ms = clock.monotonic_ms();
     for (let visited = 0; visited < led.length; visited += 1) {
       const id = led[this.#nextTablet % led.length] as TabletId;
@@ -85,6 +83,15 @@ export abstract class Background {
       if (tablet !== undefined) this.#sweeperOf(tablet).begin();
       if (clock.monotonic_ms() - start_ms > BUDGET_MS) return;
     }
+  }
+
+  #tabletsOf(view: ClusterView): ReadonlyMap<TabletId, TabletView> {
+    if (this.#byId?.view === view) return this.#byId.tablets;
+    const tablets = new Map(view.tablets.map((tablet) => [tablet.id, tablet]));
+    this.#byId = { view, tablets };
+    // Those that were split or merged.
+    for (const id of this.#sweepers.keys()) if (!tablets.has(id)) this.#sweepers.delete(id);
+    return tablets;
   }
 
   #dueTablets(): readonly TabletId[] {

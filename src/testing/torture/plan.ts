@@ -97,6 +97,7 @@ export const FAULTS = {
     nodes_min: 3,
   },
   transfer: { what: 'leadership handed over', duration_ms: [0, 200], concern: 'members', nodes_min: 2 },
+  reshape: { what: 'a tablet split, or two merged', duration_ms: [0, 500], concern: 'members', nodes_min: 1 },
   clients: {
     what: 'clients cut off from some nodes, which reach each other',
     duration_ms: [1_000, 5_000],

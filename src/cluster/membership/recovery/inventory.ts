@@ -1,6 +1,6 @@
 /** What a surviving folder holds. It is taken by `folkmoot recover` and stored, so that every survivor plans by the same facts. */
 import { FolkmootError } from '../../../base/errors.ts';
-import { count, listOf, recordOf, type TypeOf, text } from '../../../base/shape.ts';
+import { count, listOf, orNull, recordOf, type TypeOf, text } from '../../../base/shape.ts';
 import type { KeyFinder, KeyRange, OrderedStore } from '../../../storage/ordered-store.ts';
 import { OfflineReplica, type OfflineStorage } from '../../../tablet/offline-replicas.ts';
 import { readSpares } from '../../../tablet/spare-replicas.ts';
@@ -10,12 +10,14 @@ import { lastSpaceIn, slotRanges } from '../../routing/key-spaces.ts';
 import type { NodeId } from '../../view.ts';
 import { isPorts } from '../node-ports.ts';
 
+const origin = recordOf({ term: count, sources: listOf(recordOf({ id: count, term: count, index: count })) });
+
 export const inventory = recordOf({
   node: recordOf({ id: count, redisId: text, name: text, host: text, zone: text, ports: isPorts, token: text }),
   /** The sound replicas, that of the metadata group included, with the last entry of each. */
   replicas: listOf(recordOf({ tablet: count, term: count, index: count })),
   /** Of all tablets, by id. */
-  slots: listOf(recordOf({ tablet: count, slotFirst: count, slotLast: count })),
+  slots: listOf(recordOf({ tablet: count, slotFirst: count, slotLast: count, origin: orNull(origin) })),
   /** The highest catalog version and key space that the data rests on: the surviving metadata may be older. */
   fence: count,
   lastSpace: count,
@@ -65,15 +67,24 @@ export function surveyStorage(storage: OfflineStorage, spareStore: OrderedStore 
   const replicas = [lastEntryOf(METADATA_TABLET, metadataReplica)];
   let fence = 0;
   let lastSpace = 0;
-  const slots = [...metadata.tablets.values()].map(({ id, slotFirst, slotLast }) => {
-    const replica = find(id, { slotFirst, slotLast });
-    if (replica) {
-      replicas.push(lastEntryOf(id, replica));
-      fence = Math.max(fence, readFence(replica.state, slotFirst));
-      lastSpace = Math.max(lastSpace, lastSpaceIn(replica.overlay));
-    }
-    return { tablet: id, slotFirst, slotLast };
-  });
+  const records = [...metadata.tablets.values()];
+  // Also the sources of a split or merge that this folder has not carried out yet.
+  const sources = new Map(
+    records.flatMap((record) => record.origin?.sources.map((each) => [each.id, each] as const) ?? []),
+  );
+  for (const tablet of [...records, ...sources.values()]) {
+    const replica = find(tablet.id, tablet);
+    if (replica === undefined) continue;
+    replicas.push(lastEntryOf(tablet.id, replica));
+    fence = Math.max(fence, readFence(replica.state, tablet));
+    lastSpace = Math.max(lastSpace, lastSpaceIn(replica.overlay));
+  }
+  const slots = records.map(({ id, slotFirst, slotLast, origin = null }) => ({
+    tablet: id,
+    slotFirst,
+    slotLast,
+    origin: origin && { term: origin.term, sources: origin.sources },
+  }));
   return { metadata, metadataReplica, inventory: { node, replicas, slots, fence, lastSpace } };
 }
 

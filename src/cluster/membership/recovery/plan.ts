@@ -10,6 +10,8 @@ const TERMS_SKIPPED = 100_000;
 
 export interface RecoveryPlan {
   readonly inventories: readonly Inventory[];
+  /** Those of the most up-to-date metadata. */
+  readonly tablets: Inventory['slots'];
   /** The only replica that each tablet and the metadata group begin with. */
   readonly sources: ReadonlyMap<TabletId, NodeId>;
   /** Tablets of which no survivor has a sound replica. */
@@ -25,18 +27,36 @@ export function planRecovery(given: readonly Inventory[]): RecoveryPlan {
   const sources = new Map<TabletId, NodeId>();
   const emptied: TabletId[] = [];
   let term = 0;
-  for (const tablet of [METADATA_TABLET, ...inventories[0].slots.map((each) => each.tablet)]) {
+  const choose = (tablet: TabletId, origin: Origin | null): Inventory => {
     // Ties go round the survivors.
     const turn = tablet % inventories.length;
     const order = [...inventories.slice(turn), ...inventories.slice(0, turn)];
     // The most up-to-date log has every committed entry that any of the others has (thesis 3.6.1).
     const [best] = order
-      .flatMap(({ node, replicas }) => replicas.filter((each) => each.tablet === tablet).map((at) => ({ node, ...at })))
+      .flatMap((inventory) => {
+        const inherited =
+          origin !== null && hasSources(inventory, origin) ? { term: origin.term, index: 1 } : undefined;
+        const last = inventory.replicas.find((each) => each.tablet === tablet) ?? inherited;
+        return last === undefined ? [] : [{ inventory, ...last }];
+      })
       .sort((a, b) => b.term - a.term || b.index - a.index);
     if (best === undefined) emptied.push(tablet);
-    sources.set(tablet, (best ?? (order[0] as Inventory)).node.id);
-    term = Math.max(term, best?.term ?? 0);
-  }
+    const source = best?.inventory ?? (order[0] as Inventory);
+    sources.set(tablet, source.node.id);
+    term = Math.max(term, best?.term ?? 0, origin?.term ?? 0);
+    return source;
+  };
+  const tablets = choose(METADATA_TABLET, null).slots;
+  for (const { tablet, origin } of tablets) choose(tablet, origin);
   const digest = createHash('sha256').update(JSON.stringify(inventories)).digest('hex');
-  return { inventories, sources, emptied, term: term + TERMS_SKIPPED, digest };
+  return { inventories, tablets, sources, emptied, term: term + TERMS_SKIPPED, digest };
+}
+
+type Origin = NonNullable<Inventory['slots'][number]['origin']>;
+
+/** Whether the folder has the state that a tablet began with: the last one of those that were split or merged into it. */
+export function hasSources({ replicas }: Inventory, { sources }: Origin): boolean {
+  return sources.every(({ id, term, index }) =>
+    replicas.some((last) => last.tablet === id && last.term >= term && last.index >= index),
+  );
 }

@@ -14,6 +14,9 @@ import type { NodeId } from '../../view.ts';
 import type { Identity, Recovery } from '../identity.ts';
 import type { RecoveryPlan } from './plan.ts';
 
+/** A replica may be frozen for a split that the surviving metadata has not heard of. It thaws once that one's id is in the past. */
+const TABLETS_SKIPPED = 10_000;
+
 /** Brings those sections of the catalog in line that name nodes or give out key spaces. */
 export type RecoverSections = (
   open: (section: string) => CatalogRecords,
@@ -39,17 +42,27 @@ export function recoverMetadata(
     putNode(transaction, { id, redisId, name, host, zone, ports, announced, token });
     deleteRemoved(transaction, id);
   }
-  for (const { id, slotFirst, slotLast } of tablets.values()) {
+  for (const { id, slotFirst, slotLast, sections } of tablets.values()) {
     const source = sources.get(id);
-    assert(source !== undefined, 'all survivors know of the same tablets');
+    assert(source !== undefined, 'the plan is of the tablets of this metadata');
     const replicas = [replicaId(source, 1)];
     const generations = { [source]: 1 };
-    putTablet(transaction, { id, slotFirst, slotLast, founders: [], replicas, confirmed: replicas, generations });
+    putTablet(transaction, {
+      id,
+      slotFirst,
+      slotLast,
+      ...(sections && { sections }),
+      founders: [],
+      replicas,
+      confirmed: replicas,
+      generations,
+    });
   }
   const earlier = (cluster.recoveries ?? []).filter((each) => each.origin !== origin);
   const nextNode = Math.max(cluster.nextNode, ...survivors.map((node) => node + 1));
   const recoveries = [...earlier, { at_ms, origin, survivors, emptied }];
-  putCluster(transaction, { ...cluster, clusterId, nextNode, recoveries });
+  const nextTablet = cluster.nextTablet + TABLETS_SKIPPED;
+  putCluster(transaction, { ...cluster, clusterId, nextNode, nextTablet, recoveries });
 
   const fence = Math.max(...inventories.map((each) => each.fence));
   while (readCatalogVersion(transaction) < fence) raiseCatalogVersion(transaction);

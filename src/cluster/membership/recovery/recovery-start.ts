@@ -3,6 +3,7 @@
  * inventories, and each rewrites its storage by the same plan. Nothing is changed before all have answered. A crash is
  * followed by the same steps, since inventories stay in `node.json` and no replica is removed before it is a spare.
  */
+
 import { FolkmootError } from '../../../base/errors.ts';
 import type { KeyFinder, OrderedStore } from '../../../storage/ordered-store.ts';
 import { copyState, OfflineReplica, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
@@ -19,6 +20,7 @@ import type { IdentityKeeper } from '../identity-keeper.ts';
 import { type Inventory, rangesOf, replicaFinder } from './inventory.ts';
 import { planRecovery, type RecoveryPlan } from './plan.ts';
 import { recoverMetadata } from './recovered-metadata.ts';
+import { adoptTablets } from './successors.ts';
 
 const POLL_MS = 200;
 const WARN_INTERVAL_MS = 5_000;
@@ -49,6 +51,13 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
   const plan = planRecovery(survivors.map(({ inventory }) => inventory));
   if (survivors.some((survivor) => (survivor.plan ?? plan.digest) !== plan.digest)) {
     throw outdated('another survivor has gone on from other replicas than the folders hold now', recovery);
+  }
+  const adopting = await openStorage(false);
+  try {
+    await adoptTablets(adopting, recovery.inventory, plan, () => durable(adopting));
+  } finally {
+    await adopting.wal.close();
+    await adopting.store.close();
   }
   const storage = await openStorage(false);
   let spareStore: OrderedStore | null = null;
@@ -111,7 +120,7 @@ async function rewriteStorage(
   const { clusterId, node } = identity.current;
   const { store, wal } = storage;
   const find = replicaFinder({ ...storage, lastBatch: wal.durableBatch }, spareStore);
-  const tablets = [undefined, ...recovery.inventory.slots].map((slots) => {
+  const tablets = [undefined, ...plan.tablets].map((slots) => {
     const id = slots?.tablet ?? METADATA_TABLET;
     const isSource = plan.sources.get(id) === node;
     const own = find(id, slots);

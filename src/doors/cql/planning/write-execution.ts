@@ -1,8 +1,10 @@
 /** One execution of writes: mutations of one tablet in one operation, conditions with their result, batches over several tablets. */
-import { type CqlError, ErrorCode, invalidRequest, isChangedMeanwhile } from '../errors.ts';
+
+import { CqlError, ErrorCode, invalidRequest, isChangedMeanwhile } from '../errors.ts';
 import { Ending } from '../routing/row-context.ts';
 import { RowOperation, type RowOwner, unknownOutcome } from '../routing/row-operation.ts';
 import type { RowServices } from '../routing/row-services.ts';
+import { bySection } from '../routing/sections/regroup.ts';
 import {
   type BatchWritePart,
   type Conditions,
@@ -33,6 +35,8 @@ export class WriteExecution implements RowOwner {
   /** Some of it is done, or nobody knows. */
   #mayBeDone = false;
   #isCounter = false;
+  #isLogged = false;
+  #services: RowServices | undefined;
 
   constructor(sink: ResultSink, conditions: Conditions | null) {
     this.#sink = sink;
@@ -40,7 +44,8 @@ export class WriteExecution implements RowOwner {
   }
 
   start(services: RowServices, writes: readonly { readonly write: RowWrite; readonly slot: number }[]): void {
-    this.#left = writes.length;
+    this.#services = services;
+    this.#left += writes.length;
     if (writes.length > 1) {
       // What cannot be done in one partition is not to leave the others half done.
       for (const { write } of writes) checkWrite(write);
@@ -51,6 +56,8 @@ export class WriteExecution implements RowOwner {
 
   /** With one stamp in all tablets. */
   startBatch(services: RowServices, parts: readonly BatchWritePart[], isLogged: boolean): void {
+    this.#services = services;
+    this.#isLogged = isLogged;
     const start = (stamped: readonly BatchWritePart[]): void => {
       if (isLogged) this.#startLogged(services, stamped);
       else this.start(services, stamped);
@@ -70,11 +77,12 @@ export class WriteExecution implements RowOwner {
       this.start(services, writes);
       return;
     }
-    this.#left = 1;
+    this.#left += 1;
     new RowOperation(services, { kind: 'batch', parts: writes }, first.slot, this).submit();
   }
 
   rowsDone(operation: RowOperation): void {
+    if (operation.ending === Ending.regroup && this.#regroup(operation)) return;
     this.#error ??= operation.error;
     if (operation.ending === Ending.done || operation.ending === Ending.unknown) this.#mayBeDone = true;
     this.#left -= 1;
@@ -82,6 +90,27 @@ export class WriteExecution implements RowOwner {
     if (this.#error !== null) this.#sink.error(this.#errorOfAll(this.#error));
     else if (this.#conditions === null || operation.result === null) this.#sink.done();
     else this.#tell(operation.result.applied, operation, this.#conditions);
+  }
+
+  /** What was one tablet's part of a batch becomes one for each half. False, with the operation's error set, when it is refused. */
+  #regroup(operation: RowOperation): boolean {
+    const { command } = operation;
+    const services = this.#services as RowServices;
+    const writes = command.kind === 'batch' ? command.parts.map(({ write }) => write) : [command as RowWrite];
+    try {
+      for (const write of writes) checkWrite(write);
+    } catch (error) {
+      if (!(error instanceof CqlError)) throw error;
+      operation.error = error;
+      return false;
+    }
+    this.#left -= 1;
+    this.startBatch(
+      services,
+      writes.flatMap((write) => bySection(write, services.slots)),
+      this.#isLogged,
+    );
+    return true;
   }
 
   /** Drivers repeat what had no effect, all of it. */

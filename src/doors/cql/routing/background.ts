@@ -8,7 +8,7 @@ import { isRestoring } from '../../../cluster/backup/records.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import { UNFENCED } from '../../../cluster/catalog/catalog.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
-import type { TabletView } from '../../../cluster/view.ts';
+import { sectionsOf, type TabletView } from '../../../cluster/view.ts';
 import { Background, type Sweep } from '../../common/background.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import type { DdlRequest } from '../schema/ddl.ts';
@@ -23,6 +23,9 @@ import { KeySweep } from './key-sweep.ts';
 import { RecentDeletionSweep } from './recent-deletion-sweep.ts';
 import type { RowServices } from './row-services.ts';
 import { News } from './schema-news.ts';
+import type { SectionDivision } from './sections/division.ts';
+import { InTurns } from './sections/in-turns.ts';
+import { TidySweep } from './sections/tidy.ts';
 import { TombstoneSweep } from './tombstone-sweep.ts';
 import { BuildSweep, QueueSweep, WithViews } from './views/sweeps.ts';
 
@@ -76,7 +79,15 @@ export class RowBackground extends Background {
   }
 
   protected sweepsOf(tablet: TabletView): readonly Sweep[] {
+    const bySection = sectionsOf(tablet).map((section) => this.#sweepsOfSection(section));
+    const [first = []] = bySection;
+    if (bySection.length === 1) return first;
+    return first.map((_, kind) => new InTurns(bySection.map((sweeps) => sweeps[kind] as Sweep)));
+  }
+
+  #sweepsOfSection(tablet: TabletView): readonly Sweep[] {
     const services = this.#services;
+    const division = (): SectionDivision | undefined => services.divisions.get(tablet.slotFirst);
     const drops: DropSweep = new DropSweep(services, tablet, (spaces, range) =>
       this.#swept.add(spaces, range, () => drops.forget(spaces)),
     );
@@ -88,7 +99,7 @@ export class RowBackground extends Background {
       run: (transaction) => services.ceilings.inherited(transaction, tablet.slotFirst),
       settle: () => false,
     };
-    return [
+    const sweeps = [
       inherits,
       new BatchSweep(services, tablet),
       new RecentDeletionSweep(services.clock, tablet.slotFirst),
@@ -104,10 +115,19 @@ export class RowBackground extends Background {
       ),
       new QueueSweep(services, tablet),
       new BuildSweep(services, tablet, this.#built),
-    ].map((sweep: Sweep) => ({
-      freesSpace: sweep.freesSpace,
-      run: (transaction) => sweep.run(keys.over(transaction, tablet.slotFirst)),
-      settle: (done) => sweep.settle(done),
-    }));
+    ].map((sweep: Sweep): Sweep => {
+      let hasRun = false;
+      return {
+        freesSpace: sweep.freesSpace,
+        run: (transaction) => {
+          // What it does may change views.
+          hasRun = division()?.isHolding !== true;
+          const own = keys.over(transaction, tablet.slotFirst);
+          if (hasRun) sweep.run(division()?.mirrored(own, transaction) ?? own);
+        },
+        settle: (done) => sweep.settle(done && hasRun),
+      };
+    });
+    return [...sweeps, new TidySweep(tablet, services.tables, () => division() !== undefined)];
   }
 }

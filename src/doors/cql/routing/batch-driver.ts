@@ -1,4 +1,5 @@
 /** Carries the parts of logged batches to their tablets, on the node that leads the log. */
+
 import type { Clock } from '../../../base/clock.ts';
 import { type CqlError, isChangedMeanwhile } from '../errors.ts';
 import { CodecError } from '../rows/byte-codec.ts';
@@ -7,6 +8,7 @@ import { decodeSurviving } from '../rows/surviving-write.ts';
 import { decodeParts } from './batch-log.ts';
 import { type BatchDone, Ending, type LoggedBatch, type RowContext } from './row-context.ts';
 import { RowOperation, type RowOwner } from './row-operation.ts';
+import { bySection } from './sections/regroup.ts';
 
 /** Between attempts at a part whose tablet cannot be reached. */
 const RETRY_DELAY_MS = 200;
@@ -186,6 +188,13 @@ class RunningBatch implements RowOwner {
       return;
     }
     const { index, write, age } = command;
+    if (ending === Ending.regroup) {
+      // Each half notes the part by itself, and both have the notes from before the division.
+      const halves = bySection(write, this.#services.slots);
+      this.#left += halves.length - 1;
+      for (const half of halves) this.#send({ ...half, index }, age);
+      return;
+    }
     const isGone = error !== null && isChangedMeanwhile(error);
     if (isGone && age !== null) {
       // As a leader of an earlier version answers, which knows no ages; others leave out what is gone.

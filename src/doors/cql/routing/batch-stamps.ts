@@ -6,8 +6,9 @@ import { assert } from '../../../base/assert.ts';
 import type { CqlError } from '../errors.ts';
 import type { BatchWritePart, Stamp } from '../rows/commands.ts';
 import { later, NO_STAMP } from '../rows/tombstone-record.ts';
-import type { RowContext } from './row-context.ts';
+import { Ending, type RowContext } from './row-context.ts';
 import { RowOperation, type RowOwner } from './row-operation.ts';
+import { bySection } from './sections/regroup.ts';
 
 /** More than the clocks of two nodes differ. */
 const AHEAD_MS_MAX = 1_000;
@@ -31,7 +32,12 @@ export class BatchStamps {
     let greatest: Stamp = NO_STAMP;
     let failure: CqlError | null = null;
     const asker: RowOwner = {
-      rowsDone: ({ result, error }) => {
+      rowsDone: ({ result, error, ending, command }) => {
+        if (ending === Ending.regroup && command.kind === 'stamp') {
+          const halves = bySection(command.write, this.#services.slots);
+          left += halves.length - 1;
+          return ask(halves);
+        }
         failure ??= error;
         greatest = later(greatest, result?.stamp ?? NO_STAMP);
         left -= 1;
@@ -42,8 +48,11 @@ export class BatchStamps {
         owner.stamped(parts.map(({ slot, write }) => ({ slot, write: { ...write, stamp } })));
       },
     };
-    for (const { slot, write } of parts)
-      new RowOperation(this.#services, { kind: 'stamp', write }, slot, asker).submit();
+    const ask = (some: readonly BatchWritePart[]): void => {
+      for (const { slot, write } of some)
+        new RowOperation(this.#services, { kind: 'stamp', write }, slot, asker).submit();
+    };
+    ask(parts);
   }
 
   /**

@@ -2,7 +2,7 @@
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import { expireRow } from '../rows/expire-row.ts';
-import { spaceOfKey } from '../rows/layout.ts';
+import { slotOfKey, spaceOfKey } from '../rows/layout.ts';
 import { expiryBound, momentOfExpiryKey, rowOfExpiryKey } from '../rows/tablet-keys.ts';
 import type { TablesBySpace } from './tables.ts';
 
@@ -23,7 +23,7 @@ export class ExpirySweep implements Sweep {
   }
 
   run(transaction: Transaction): void {
-    const { slotFirst } = this.#tablet;
+    const { slotFirst, slotLast } = this.#tablet;
     const due: string[] = [];
     transaction.scan(expiryBound(slotFirst, 0), expiryBound(slotFirst, transaction.now_ms + 1), false, (key) => {
       due.push(key);
@@ -38,8 +38,8 @@ export class ExpirySweep implements Sweep {
       }
       const row = rowOfExpiryKey(entry);
       const table = this.#tables.tableOfSpace(spaceOfKey(row));
-      // With a table that was dropped the rows go too.
-      if (table === undefined) transaction.delete(entry);
+      // With a table that was dropped the rows go too. A row of the other half of a divided section has an entry there.
+      if (table === undefined || slotOfKey(row) > slotLast) transaction.delete(entry);
       else looked += expireRow(transaction, table, row, slotFirst, momentOfExpiryKey(entry), this.#isByStamp());
     }
   }

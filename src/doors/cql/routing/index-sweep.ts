@@ -10,7 +10,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import { rowOfEntry } from '../rows/index-entries.ts';
 import { IndexKeeper } from '../rows/index-keeper.ts';
-import { partitionEnd } from '../rows/layout.ts';
+import { partitionEnd, slotOfKey } from '../rows/layout.ts';
 import { indexWorkHead, indexWorkKey, tabletHead } from '../rows/tablet-keys.ts';
 import type { Index, Table } from '../schema/model.ts';
 import { touchesSlots } from '../schema/slot-ranges.ts';
@@ -134,13 +134,15 @@ export class IndexSweep implements Sweep {
   }
 
   #check(transaction: Transaction, { table, index, from }: Work): void {
-    const { slotFirst } = this.#tablet;
+    const { slotFirst, slotLast } = this.#tablet;
     const entries: { key: ByteKey; row: ByteKey }[] = [];
     transaction.scan(from, afterPrefix(tabletHead(index.space, slotFirst)), false, (key, value) => {
       entries.push({ key, row: rowOfEntry(table, key, value) });
       return entries.length < ENTRIES_MAX;
     });
     for (const { key, row } of entries) {
+      // Left by a division, and removed with the rest of that (sections/tidy.ts).
+      if (slotOfKey(row) > slotLast) continue;
       const partition = row.slice(0, partitionEnd(table, row));
       const there = this.#keeper.entriesOf(transaction, { key: row, table, slotFirst }, partition);
       if (!there.has(key)) transaction.delete(key);

@@ -4,12 +4,14 @@
  *
  * A page ends at the limit, or at about a megabyte. One that is not the last has rows.
  */
+
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { CqlError } from '../errors.ts';
 import type { IndexSource, Position, RowPage, RowRead, TokenSource } from '../rows/commands.ts';
 import { slotOfKey } from '../rows/layout.ts';
 import { PAGE_BYTES_MAX } from '../rows/read.ts';
 import { firstTokenOf, slotOfToken, tokenFromBigInt } from '../types/token.ts';
+import { Ending } from './row-context.ts';
 import { RowOperation, type RowOwner } from './row-operation.ts';
 import type { RowServices } from './row-services.ts';
 
@@ -121,24 +123,34 @@ export class PagedRead {
       this.#parts.push(new Part(this, read, index, slotOfKey(source.partition), after));
     } else if (source.kind === 'index' && source.partition !== null) {
       this.#parts.push(new Part(this, read, index, slotOfKey(source.partition), after));
-    } else this.#addTablets(read, source, index, after);
+    } else this.#parts = this.#parts.concat(this.#bySection(read, source, index, after));
   }
 
-  #addTablets(read: RowRead, source: TokenSource | IndexSource, index: number, after: Position | null): void {
+  #bySection(read: RowRead, source: TokenSource | IndexSource, index: number, after: Position | null): Part[] {
+    const parts: Part[] = [];
     let slot = slotOfToken(tokenFromBigInt(source.first));
     const slotLast = slotOfToken(tokenFromBigInt(source.last));
-    if (source.first > source.last) return;
+    if (source.first > source.last) return parts;
     // A position begins with the slot of its row.
     if (after !== null) slot = Math.max(slot, (after.row.charCodeAt(0) << 8) | after.row.charCodeAt(1));
     let place = after;
     while (slot <= slotLast) {
-      const tabletLast = this.#services.slots.tabletOf(slot)?.slotLast ?? SLOT_COUNT - 1;
+      const tabletLast = this.#services.slots.sectionOf(slot)?.slotLast ?? SLOT_COUNT - 1;
       const first = later(source.first, firstTokenOf(slot));
       const last = earlier(source.last, firstTokenOf(tabletLast + 1) - 1n);
-      this.#parts.push(new Part(this, { ...read, source: { ...source, first, last } }, index, slot, place));
+      parts.push(new Part(this, { ...read, source: { ...source, first, last } }, index, slot, place));
       place = null;
       slot = tabletLast + 1;
     }
+    return parts;
+  }
+
+  /** Its section has been divided: it is read anew, in as many parts. */
+  #regroup(part: Part): void {
+    const parts = this.#bySection(part.read, part.read.source as TokenSource | IndexSource, part.index, part.start);
+    this.#parts.splice(this.#parts.indexOf(part), 1, ...parts);
+    this.#begun += parts.length - 1;
+    for (const each of parts) this.#submitAgain(each);
   }
 
   #submit(part: Part): void {
@@ -156,7 +168,11 @@ export class PagedRead {
   /** Called by parts. */
   partRead(part: Part, operation: RowOperation): void {
     if (this.#isOver) return;
-    const { page, error } = operation;
+    const { page, error, ending } = operation;
+    if (ending === Ending.regroup) {
+      this.#regroup(part);
+      return;
+    }
     if (error !== null || page === null) {
       this.error = error;
       this.#end();

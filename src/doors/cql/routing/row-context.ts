@@ -1,4 +1,5 @@
 /** What operations on rows need of the node that they are on. `RowServices` is it; said here so that operations know no more of it. */
+
 import type { NodeId } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { type LeaderAccess, Ending as LeaderEnding, type LeaderOperation } from '../../common/leader-operation.ts';
@@ -6,12 +7,16 @@ import type { CqlError } from '../errors.ts';
 import type { BatchName, BatchPart, BatchWritePart, RowCommand, RowRead, RowWrite } from '../rows/commands.ts';
 import type { StampCeilings } from '../rows/stamp-ceilings.ts';
 import type { DecimalMigration } from './decimal-migration.ts';
+import type { SectionDivision } from './sections/division.ts';
 import type { TablesBySpace } from './tables.ts';
 import type { TabletSlots } from './tablet-slots.ts';
 import type { Queued } from './views/queue.ts';
 
-/** The endings of all doors, and `refused`: the error is the command's own, wherever it is done. */
-export const Ending = { ...LeaderEnding, refused: 5 } as const;
+/**
+ * The endings of all doors, and `refused`: the error is the command's own, wherever it is done. `regroup` never leaves a node:
+ * nothing was done, since the command's section has been divided, and its owner is to send one to each half.
+ */
+export const Ending = { ...LeaderEnding, refused: 5, regroup: 6 } as const;
 export type Ending = (typeof Ending)[keyof typeof Ending];
 
 /** As it is sent to another node. */
@@ -45,6 +50,8 @@ export interface RowContext extends LeaderAccess {
   /** Writes in tablets led here of which something has lost to a newer stamp. */
   supersededWrites: number;
   readonly views: { carry(queued: readonly Queued[], waiter: ViewWaiter): void };
+  /** By the first slot of the section. */
+  readonly divisions: ReadonlyMap<number, SectionDivision>;
   isSchemaCurrent(transaction: Transaction, slotFirst: number): boolean;
   requireSchema(transaction: Transaction, slotFirst: number): void;
   /** The command with its tables as they are now. Throws when something that it names is gone. */

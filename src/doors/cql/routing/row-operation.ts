@@ -2,6 +2,7 @@
  * A row command on its way: submitted to the router, evaluated in a transaction on the leader of its tablet, here or on another node
  * (common/leader-operation.ts), and its result given to its owner. One object per command and nothing else, no promise and no closure.
  */
+
 import type { NodeId } from '../../../cluster/view.ts';
 import { DamagedError } from '../../../storage/errors.ts';
 import { Outcome, RefusedError, type Transaction } from '../../../tablet/operation.ts';
@@ -23,6 +24,7 @@ import {
   type RowContext,
   type ViewWaiter,
 } from './row-context.ts';
+import { fits } from './sections/regroup.ts';
 import { applyDelivery, type Queued } from './views/queue.ts';
 import { QueuingTransaction } from './views/queuing-transaction.ts';
 
@@ -53,7 +55,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   readonly #owner: RowOwner;
   readonly #services: RowContext;
   readonly isForwarded: boolean;
-  /** The leader that evaluates has not applied the schema that its tablet asks for, or has yet to migrate rows. */
+  /** Its leader lacks the schema that the tablet asks for, has yet to migrate rows, or its section is being or has been divided. */
   #lags = false;
   #migrated = NO_PIECES;
   /** As it was logged. */
@@ -96,24 +98,33 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   submit(): void {
-    this.#services.router.submit(this);
+    const { router, slots } = this.#services;
+    const section = this.retryUntil_ms === 0 ? undefined : slots.sectionOf(this.slot);
+    if (section === undefined || fits(this.command, section)) router.submit(this);
+    else this.finish(Ending.regroup);
   }
 
   execute(transaction: Transaction): void {
     const { command } = this;
-    const slotFirst = this.#services.slots.firstSlot(this.slot);
+    const { slots, divisions, tables, migration } = this.#services;
+    const section = slots.sectionOf(this.slot);
+    const slotFirst = section?.slotFirst ?? this.slot;
+    const division = divisions.size === 0 || this.staleRead ? undefined : divisions.get(slotFirst);
+    const mayMigrate = tables.migrating.length > 0 && !this.staleRead;
+    const mayChangeViews = (command.kind !== 'read' || mayMigrate) && tables.hasViews;
     this.error = null;
     this.result = null;
     this.#queued = NOTHING_QUEUED;
     this.#batch = null;
     this.#migrated = NO_PIECES;
-    this.#lags = !this.staleRead && !this.#services.isSchemaCurrent(transaction, slotFirst);
+    this.#lags =
+      (!this.staleRead && !this.#services.isSchemaCurrent(transaction, slotFirst)) ||
+      (section !== undefined && !fits(command, section)) ||
+      (division?.isHolding === true && mayChangeViews && command.kind !== 'views');
     if (this.#lags) return;
     try {
-      const keys = longKeys.over(transaction, slotFirst);
-      const { tables, migration } = this.#services;
-      const mayMigrate = tables.migrating.length > 0 && !this.staleRead;
-      const mayChangeViews = (command.kind !== 'read' || mayMigrate) && tables.hasViews;
+      const own = longKeys.over(transaction, slotFirst);
+      const keys = division === undefined ? own : division.mirrored(own, transaction);
       const queuing = mayChangeViews ? new QueuingTransaction(keys, this.#services, slotFirst) : null;
       if (mayMigrate) {
         this.#migrated = migration.prepare(queuing ?? keys, command, slotFirst);

@@ -1,4 +1,5 @@
 /** What all row operations of a node share. */
+
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { NodeId, Router } from '../../../cluster/view.ts';
@@ -16,8 +17,9 @@ import { BatchStamps } from './batch-stamps.ts';
 import { DecimalMigration } from './decimal-migration.ts';
 import { Forwarder } from './forward.ts';
 import type { BatchDone, ForwardableOperation, LoggedBatch, RowContext } from './row-context.ts';
+import { SectionDivision } from './sections/division.ts';
 import { type SchemaSource, TablesBySpace } from './tables.ts';
-import { TabletSlots } from './tablet-slots.ts';
+import { type Section, TabletSlots } from './tablet-slots.ts';
 import { ViewCourier } from './views/courier.ts';
 
 export interface RowServicesOptions {
@@ -46,6 +48,7 @@ export class RowServices implements RowContext {
   readonly batchStamps = new BatchStamps(this);
   readonly migration = new DecimalMigration(this);
   readonly views: ViewCourier;
+  readonly divisions = new Map<number, SectionDivision>();
   supersededWrites = 0;
   readonly #forwarder: Forwarder;
   readonly #logger: Logger;
@@ -67,6 +70,14 @@ export class RowServices implements RowContext {
   /** Begins to answer commands of other nodes. */
   serve(): void {
     this.#forwarder.serve();
+    this.router.serveDivisions?.({ divide: (_tablet, at) => this.#divide(at) });
+  }
+
+  #divide(at: number): SectionDivision {
+    const section = this.slots.sectionOf(at) as Section;
+    const division = new SectionDivision(this, section, at, () => this.divisions.delete(section.slotFirst));
+    this.divisions.set(section.slotFirst, division);
+    return division;
   }
 
   forward(operation: ForwardableOperation, node: NodeId): void {

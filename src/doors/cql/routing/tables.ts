@@ -92,6 +92,13 @@ export class TablesBySpace implements TableSource {
     return this.#unbuiltViews;
   }
 
+  /** Of tables, views and indexes, with those that are being removed; ascending. */
+  get spaces(): number[] {
+    this.#refresh();
+    const dropped = this.sweeps.map(({ space }) => space);
+    return [...new Set([...this.#tables.keys(), ...this.#indexes.keys(), ...dropped])].sort((a, b) => a - b);
+  }
+
   indexOfSpace(space: number): TableIndex | undefined {
     this.#refresh();
     return this.#indexes.get(space);

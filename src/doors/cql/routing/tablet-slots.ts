@@ -1,9 +1,31 @@
-/** Which tablet has a slot, and where tablets begin: looked up for every operation, made anew when the cluster's view changes. */
-import { type ClusterView, type Router, SLOT_COUNT, type TabletView } from '../../../cluster/view.ts';
+/**
+ * Which section (cluster/view.ts) has a slot: looked up for every operation, made anew when tablets are split or merged. To this door a
+ * section is what a tablet is to others: no command spans two.
+ */
+import { slotsOf } from '../../../cluster/metadata/placement.ts';
+import {
+  type ClusterView,
+  hasSameTablets,
+  type Router,
+  SLOT_COUNT,
+  type SlotSpan,
+  sectionsOf,
+  type TabletId,
+} from '../../../cluster/view.ts';
+
+export interface Section extends SlotSpan {
+  /** Of its tablet. */
+  readonly id: TabletId;
+  /** The first slot of the tablet that had its slots when the cluster was formed. That never changes. */
+  readonly root: number;
+  /** It has all the slots of that one. */
+  readonly isUndivided: boolean;
+}
 
 export class TabletSlots {
   readonly #router: Router;
   readonly #indexes = new Int16Array(SLOT_COUNT).fill(-1);
+  #sections: readonly Section[] = [];
   #view: ClusterView | undefined;
 
   constructor(router: Router) {
@@ -11,40 +33,42 @@ export class TabletSlots {
   }
 
   /** In order of slots; empty before the cluster is formed. */
-  get tablets(): readonly TabletView[] {
-    return this.#current().tablets;
+  get sections(): readonly Section[] {
+    const view = this.#router.view();
+    const before = this.#view;
+    if (before === view) return this.#sections;
+    this.#view = view;
+    // Leaders change more often than slots do.
+    if (before === undefined || !hasSameTablets(before, view)) this.#make(view);
+    return this.#sections;
   }
 
   /** Undefined while the view has no tablet for the slot. */
-  tabletOf(slot: number): TabletView | undefined {
-    const view = this.#current();
-    return view.tablets[this.#indexes[slot] as number];
+  sectionOf(slot: number): Section | undefined {
+    return this.sections[this.#indexes[slot] as number];
   }
 
-  /** The first slot of the tablet that has this one. */
+  /** The first slot of the section that has this one. */
   firstSlot(slot: number): number {
-    return this.tabletOf(slot)?.slotFirst ?? slot;
+    return this.sectionOf(slot)?.slotFirst ?? slot;
   }
 
-  #current(): ClusterView {
-    const view = this.#router.view();
-    const before = this.#view;
-    if (before === view) return view;
-    this.#view = view;
-    // Leaders change more often than slots do.
-    if (before === undefined || !sameSlots(before.tablets, view.tablets)) {
-      this.#indexes.fill(-1);
-      for (const [index, tablet] of view.tablets.entries()) {
-        this.#indexes.fill(index, tablet.slotFirst, tablet.slotLast + 1);
-      }
-    }
-    return view;
+  rootOf(slot: number): number {
+    return this.sectionOf(slot)?.root ?? slot;
   }
-}
 
-function sameSlots(a: readonly TabletView[], b: readonly TabletView[]): boolean {
-  return (
-    a.length === b.length &&
-    a.every((tablet, i) => tablet.slotFirst === b[i]?.slotFirst && tablet.slotLast === b[i].slotLast)
-  );
+  #make({ tablets, formedTablets = 0 }: ClusterView): void {
+    const roots =
+      formedTablets === 0 ? tablets : Array.from({ length: formedTablets }, (_, i) => slotsOf(i, formedTablets));
+    let at = 0;
+    this.#sections = tablets.flatMap(sectionsOf).map(({ id, slotFirst, slotLast }) => {
+      while ((roots[at] as SlotSpan).slotLast < slotFirst) at += 1;
+      const root = roots[at] as SlotSpan;
+      const isUndivided = root.slotFirst === slotFirst && root.slotLast === slotLast;
+      return { id, slotFirst, slotLast, root: root.slotFirst, isUndivided };
+    });
+    this.#indexes.fill(-1);
+    for (const [index, { slotFirst, slotLast }] of this.#sections.entries())
+      this.#indexes.fill(index, slotFirst, slotLast + 1);
+  }
 }

@@ -155,8 +155,12 @@ export class LongKeys implements Transaction {
   }
 
   #listed(key: ByteKey): ByteKey {
-    return `${tabletHead(Space.records, this.#slotFirst)}f${key}`;
+    return forkListHead(this.#slotFirst) + key;
   }
+}
+
+export function forkListHead(slotFirst: number): ByteKey {
+  return `${tabletHead(Space.records, slotFirst)}f`;
 }
 
 function forkOf(key: ByteKey): ByteKey {

@@ -1,6 +1,7 @@
 /**
- * What a tablet keeps beside rows and index entries. All of it stands in the first slot of the tablet, so that it is found without
- * looking at every slot, but for stamps ahead of time, which are about one slot.
+ * What a tablet keeps beside rows and index entries, for each of its sections. All of it stands in the first slot of the section, so that
+ * it is found without looking at every slot, but for stamps ahead of time, which are about one slot. routing/sections/section-state.ts
+ * says which half gets what when a section is divided.
  *
  *   space 16 | slot u16 | moment u48 | space of the table, then its row's key from the slot on   expiry index, no value
  *   space 19 | slot u16 | 'v'                                      schema version that a leader must have applied, u48
@@ -10,6 +11,7 @@
  *   space 19 | slot u16 | 'q' and 'w'                              changes of views on their way (routing/views/queue.ts)
  *   space 19 | slot u16 | 'b' and 'f'                              the rest of keys that are too long for the store (long-keys.ts)
  *   space 19 | slot u16 | 'x'                                      recent deletions (recent-deletions.ts)
+ *   space 19 | slot u16 | 's'                                      a division may have left something (routing/sections/tidy.ts)
  *   space 19 | slot u16 | 'd'                                      tombstones (tombstone-record.ts)
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
@@ -66,6 +68,10 @@ export function aheadOfTimeKey(slot: number, tableSpace: number): ByteKey {
 
 export function recentDeletionsHead(slotFirst: number): ByteKey {
   return `${tabletHead(Space.records, slotFirst)}x`;
+}
+
+export function divisionKey(slotFirst: number): ByteKey {
+  return `${tabletHead(Space.records, slotFirst)}s`;
 }
 
 export function tombstoneHead(slotFirst: number): ByteKey {

@@ -82,12 +82,15 @@ class Scan {
     this.#tablets += 1;
     const place = this.#place.slot < range.first ? { slot: range.first, position: 0 } : this.#place;
     const { count, pattern, type } = this.#options;
+    const { door } = this.#connection;
+    // Its tablet may have been split since the scan began.
+    const last = Math.min(range.last, door.topology.tabletOf(place.slot)?.slotLast ?? range.last);
     runStep(
-      this.#connection.door,
-      range.first,
-      (reply) => this.#take(reply, range.last),
+      door,
+      place.slot,
+      (reply) => (errorText(reply) === ErrorText.regroup ? this.step() : this.#take(reply, last)),
       '@SCAN',
-      String(range.last),
+      String(last),
       formatCursor(place),
       String(count - this.#keys.length),
       pattern,

@@ -17,7 +17,7 @@ import { Request } from '../protocol/request.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 
 const shared = { group: 'server', since: '7.2.0', internal: true } as const;
-const visit = { ...shared, visitsSlots: true } as const;
+const visit = { ...shared, lastSlotArgument: 2 } as const;
 
 function stampAt(context: CommandContext, key: string): string {
   const value = context.keyspace.find(context.slot, key);
@@ -264,6 +264,7 @@ function keyAt(
 export const scanStep = {
   ...visit,
   name: '@SCAN',
+  lastSlotArgument: 1,
   summary: 'Lists some keys.',
   arity: 6,
   flags: ['readonly'],

@@ -76,7 +76,8 @@ export class Evictor {
       for (const [first = 0, bytes = 0, volatileBytes = 0] of integerRows(
         await askLeader(this.#door, slot, '@USAGE'),
       )) {
-        if (!meter.leads(first)) meter.segmentOf(first).reset(bytes, volatileBytes);
+        const segment = meter.segmentOf(first);
+        if (!meter.leads(first) && segment.first === first) segment.reset(bytes, volatileBytes);
       }
     };
     await Promise.all([...slotOfNode.values()].map(collect));

@@ -24,8 +24,9 @@ const TRIES_MAX = 1_000;
 
 export class MemoryMeter {
   readonly accesses: AccessTable;
-  /** By first slot. */
-  readonly segments = new Map<number, Segment>();
+  readonly #segments = new Map<number, Segment>();
+  /** That the segments were made for. */
+  #layout: Topology['layout'] | undefined;
   readonly #total = new Usage();
   readonly #pools = new Map<Segment, CandidatePool>();
   readonly #settings: { readonly eviction: EvictionPolicy };
@@ -46,6 +47,32 @@ export class MemoryMeter {
 
   get policy(): EvictionPolicy {
     return this.#settings.eviction;
+  }
+
+  /** By first slot. */
+  get segments(): Map<number, Segment> {
+    if (this.#layout !== this.#topology.layout) this.#followTablets();
+    return this.#segments;
+  }
+
+  /** What the segment of a split or merged tablet held is shared out by slots, until the successors have been counted. */
+  #followTablets(): void {
+    const topology = this.#topology;
+    this.#layout = topology.layout;
+    const stale = [...this.#segments.values()].filter(({ first, last }) => {
+      const tablet = topology.tabletOf(first);
+      return !isDatabaseSlot(first) && (tablet?.slotFirst !== first || tablet.slotLast !== last);
+    });
+    for (const { first } of stale) this.#segments.delete(first);
+    for (const segment of stale) {
+      const { first, last, bytes, volatileBytes } = segment;
+      segment.set(0, 0);
+      this.#pools.delete(segment);
+      for (const { slotFirst, slotLast } of topology.view().tablets) {
+        const share = (Math.min(last, slotLast) - Math.max(first, slotFirst) + 1) / (last - first + 1);
+        if (share > 0) this.segmentOf(slotFirst).add(Math.round(bytes * share), Math.round(volatileBytes * share));
+      }
+    }
   }
 
   policyChanged(): void {

@@ -20,6 +20,7 @@ import {
 import { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
 import { type Audience, Effects } from '../notifications/effects.ts';
+import { spanCode } from '../pubsub/newest-terms.ts';
 import type { Publication } from '../pubsub/publications.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 
@@ -117,7 +118,7 @@ export class ExpirySweep implements Sweep {
       this.#removed += this.#remove(slot, keyspace.userKey(slot, key));
     }
     const { messages } = this.#effects;
-    const stamp = { tablet: this.#tablet.id, term: transaction.term };
+    const stamp = { tablet: spanCode(this.#tablet), term: transaction.term };
     this.#publication = messages && this.#door.executor.pubsub.reserve(messages, stamp);
   }
 

@@ -12,7 +12,7 @@ import { arrayElements, errorText, integerValue } from '../protocol/resp-reader.
 import { slotOf } from '../protocol/slot.ts';
 import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import type { Command } from '../table/command-table.ts';
-import { CommandOperation, WhenElsewhere } from './operation.ts';
+import { CommandOperation, REFUSED, WhenElsewhere } from './operation.ts';
 
 /** For merged replies: the executor's writer is busy while parts run. */
 const merging = new ReplyWriter();
@@ -24,45 +24,56 @@ export function startSplit(
   request: Request,
   reply: PendingReply,
 ): void {
-  const parts = new Map<number, { slot: number; indexes: number[] }>();
-  const { topology } = connection.door;
-  for (let index = 1; index < request.count; index += 1) {
-    const slot = slotOf(request.buffer, request.start(index), request.end(index));
-    // While the view has no tablet for a slot, slots are kept apart.
-    const tablet = topology.tabletIndexOf(slot);
-    const place = tablet < 0 ? -1 - slot : tablet;
-    const part = parts.get(place);
-    if (part === undefined) parts.set(place, { slot, indexes: [index] });
-    else part.indexes.push(index);
-  }
-  const list = [...parts.values()];
+  const { topology, executor } = connection.door;
   const name = request.bytes(0);
-  const merge =
-    command.spec.split === 'sum'
-      ? (replies: readonly ReplyHolder[]) => mergeSum(replies, reply, command.isWrite)
-      : (replies: readonly ReplyHolder[]) =>
-          mergeArray(
-            replies,
-            list.map((part) => part.indexes),
-            request.count - 1,
-            connection.resp3,
-            reply,
-          );
-  const gathering = new Gathering(list.length, merge, { requester: connection });
-  for (const [place, part] of list.entries()) {
-    const stale = connection.readOnly && command.isReadOnly && connection.tracked === undefined;
-    const owner = gathering.owner(place);
-    new CommandOperation(
-      owner,
-      connection.door.executor,
-      command,
-      Request.from([name, ...part.indexes.map((index) => request.bytes(index))]),
-      part.slot,
-      connection.resp3,
-      stale,
-      WhenElsewhere.forward,
-    ).submit();
-  }
+  const stale = connection.readOnly && command.isReadOnly && connection.tracked === undefined;
+  const byTablet = (indexes: readonly number[]): KeyPart[] => {
+    const parts = new Map<number, KeyPart>();
+    for (const index of indexes) {
+      const slot = slotOf(request.buffer, request.start(index), request.end(index));
+      // While the view has no tablet for a slot, slots are kept apart.
+      const tablet = topology.tabletIndexOf(slot);
+      const place = tablet < 0 ? -1 - slot : tablet;
+      const part = parts.get(place);
+      if (part === undefined) parts.set(place, { slot, indexes: [index] });
+      else part.indexes.push(index);
+    }
+    return [...parts.values()];
+  };
+  gather(byTablet(Array.from({ length: request.count - 1 }, (_, at) => at + 1)), {
+    requester: connection,
+    regroup: ({ indexes }) => byTablet(indexes),
+    submit: ({ slot, indexes }, owner) => {
+      const part = Request.from([name, ...indexes.map((index) => request.bytes(index))]);
+      new CommandOperation(
+        owner,
+        executor,
+        command,
+        part,
+        slot,
+        connection.resp3,
+        stale,
+        WhenElsewhere.forward,
+      ).submit();
+    },
+    done: (replies, parts) => {
+      if (command.spec.split === 'sum') mergeSum(replies, reply, command.isWrite);
+      else
+        mergeArray(
+          replies,
+          parts.map(({ indexes }) => indexes),
+          request.count - 1,
+          connection.resp3,
+          reply,
+        );
+    },
+  });
+}
+
+/** The keys of one tablet, by their places in the request. */
+interface KeyPart {
+  readonly slot: number;
+  readonly indexes: number[];
 }
 
 const UNKNOWN = '-TIMEOUT';
@@ -111,35 +122,52 @@ function mergeArray(
   });
 }
 
-/** Waits for the replies of all parts. */
-class Gathering {
-  readonly #replies: ReplyHolder[];
-  readonly #done: (replies: readonly ReplyHolder[]) => void;
-  readonly #client: Omit<ReplyOwner, 'replyReady'>;
-  #missing: number;
+interface Gathering<Part> {
+  /** For whom the parts are run, if for a client. */
+  readonly requester?: ClientConnection;
+  submit(part: Part, owner: ReplyOwner): void;
+  /** The parts that take the place of one whose tablet has been split. */
+  regroup(part: Part): readonly Part[];
+  /** In the order of the parts. */
+  done(replies: readonly ReplyHolder[], parts: readonly Part[]): void;
+}
 
-  /** `client`: for whom the parts are run, if for a client. */
-  constructor(
-    count: number,
-    done: (replies: readonly ReplyHolder[]) => void,
-    client: Omit<ReplyOwner, 'replyReady'> = {},
-  ) {
-    this.#replies = new Array<ReplyHolder>(count);
-    this.#client = client;
-    this.#missing = count;
-    this.#done = done;
-  }
-
-  owner(place: number): ReplyOwner {
-    return {
-      ...this.#client,
-      replyReady: (reply) => {
-        this.#replies[place] = reply;
-        this.#missing -= 1;
-        if (this.#missing === 0) this.#done(this.#replies);
-      },
+/** Runs the parts, of which there is at least one, and waits for all replies. */
+function gather<Part>(first: readonly Part[], gathering: Gathering<Part>): void {
+  const { requester } = gathering;
+  const parts = [...first];
+  const replies = new Map<Part, ReplyHolder>();
+  const submit = (part: Part): void => {
+    const replyReady = (reply: ReplyHolder): void => {
+      if (isRegroup(reply)) {
+        const halves = gathering.regroup(part);
+        parts.splice(parts.indexOf(part), 1, ...halves);
+        for (const half of halves) submit(half);
+      } else if (replies.set(part, reply).size === parts.length) {
+        gathering.done(
+          parts.map((each) => replies.get(each) as ReplyHolder),
+          parts,
+        );
+      }
     };
+    gathering.submit(part, requester === undefined ? { replyReady } : { requester, replyReady });
+  };
+  for (const part of first) submit(part);
+}
+
+function isRegroup(reply: ReplyHolder): boolean {
+  return (reply as CommandOperation).ending === REFUSED && errorText(replyBytes(reply)) === ErrorText.regroup;
+}
+
+/** The range cut where tablets begin. */
+function rangesByTablet({ topology }: DoorServices, { first, last }: SlotRange): SlotRange[] {
+  const ranges: SlotRange[] = [];
+  for (let from = first; from <= last; ) {
+    const to = Math.min(last, topology.tabletOf(from)?.slotLast ?? last);
+    ranges.push({ first: from, last: to });
+    from = to + 1;
   }
+  return ranges;
 }
 
 /** The ranges that a command of this connection works on: all tablets, or on the cluster port this node's share. */
@@ -196,21 +224,17 @@ export function runOnRanges(
     done([], undefined);
     return;
   }
-  const gathering = new Gathering(ranges.length, (holders) => {
-    const replies = holders.map(replyBytes);
-    const failed = replies.find((reply) => errorText(reply) !== undefined);
-    done(replies, failed === undefined ? undefined : errorText(failed));
+  const command = door.table.internal(name);
+  gather(ranges, {
+    regroup: (range) => rangesByTablet(door, range),
+    submit: ({ first, last }, owner) => {
+      const request = Request.from([name, String(first), String(last), ...args]);
+      new CommandOperation(owner, door.executor, command, request, first, false, false, WhenElsewhere.forward).submit();
+    },
+    done: (holders) => {
+      const replies = holders.map(replyBytes);
+      const failed = replies.find((reply) => errorText(reply) !== undefined);
+      done(replies, failed === undefined ? undefined : errorText(failed));
+    },
   });
-  for (const [place, range] of ranges.entries()) {
-    new CommandOperation(
-      gathering.owner(place),
-      door.executor,
-      door.table.internal(name),
-      Request.from([name, String(range.first), String(range.last), ...args]),
-      range.first,
-      false,
-      false,
-      WhenElsewhere.forward,
-    ).submit();
-  }
 }

@@ -38,8 +38,10 @@ import {
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { ReplyForm } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
+import { slotOf } from '../protocol/slot.ts';
 import type { TurnBudget } from '../protocol/turn-budget.ts';
 import type { Message } from '../pubsub/kinds.ts';
+import { spanCode } from '../pubsub/newest-terms.ts';
 import type { Publication } from '../pubsub/publications.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { Configuration } from '../server/configuration.ts';
@@ -115,6 +117,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   /** It has met a claim in `execute`, and is submitted again when that ends. */
   isParked = false;
   #hasWaitedForTablet = false;
+  /** Nothing was executed, since it spans tablets. */
+  #isMisrouted = false;
 
   constructor(
     owner: ReplyOwner,
@@ -156,6 +160,26 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     return !this.command.isWrite && !this.command.isScript;
   }
 
+  get hasManySlots(): boolean {
+    const { spec } = this.command;
+    return spec.lastSlotArgument !== undefined || (spec.split !== undefined && this.request.count > 2);
+  }
+
+  /** It was put together for a tablet that has been split since, as this node sees it. */
+  get #spansTablets(): boolean {
+    if (!this.hasManySlots || isDatabaseSlot(this.keySlot)) return false;
+    const { request, command } = this;
+    const tablet = this.#executor.topology.tabletOf(this.slot);
+    if (tablet === undefined) return false;
+    const { lastSlotArgument } = command.spec;
+    if (lastSlotArgument !== undefined) return Number(request.string(lastSlotArgument)) > tablet.slotLast;
+    for (let index = 1; index < request.count; index += 1) {
+      const slot = slotOf(request.buffer, request.start(index), request.end(index));
+      if (slot < tablet.slotFirst || slot > tablet.slotLast) return true;
+    }
+    return false;
+  }
+
   get fitsWindow(): boolean {
     return !this.mayPublish && !this.staleRead;
   }
@@ -166,6 +190,10 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   submit(): void {
     this.ending = Ending.done;
+    if (this.retryUntil_ms !== 0 && this.#spansTablets) {
+      this.#finishRefused(ErrorText.regroup);
+      return;
+    }
     const known = this.command.isScript ? this.#executor.scripts.whenKnown(this.request) : undefined;
     if (known === undefined) this.#route();
     else void known.then(() => this.#route());
@@ -199,13 +227,16 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   execute(transaction: Transaction): void {
     const { lane } = this;
     const { pubsub, topology } = this.#executor;
+    this.#isMisrouted = this.#spansTablets;
+    if (this.#isMisrouted) return;
     if (!this.#passesClaims(transaction.term)) throw OUT_OF_ORDER;
     // A replica takes no refusal. Its read does no harm: the lane repeats it behind the step that has returned.
     if (lane?.place(this, HERE) === false && !this.staleRead) throw OUT_OF_ORDER;
     const messages = this.#executor.run(this, transaction);
     if (messages === undefined) return;
     // A replica's read has no term, and no place among the tablet's writes.
-    const tablet = transaction.term === 0 ? 0 : (topology.tabletOf(this.slot)?.id ?? 0);
+    const slots = transaction.term === 0 ? undefined : topology.tabletOf(this.slot);
+    const tablet = slots === undefined ? 0 : spanCode(slots);
     this.#publication = pubsub.reserve(messages, { tablet, term: transaction.term }, lane?.publication);
     if (lane !== undefined) lane.publication = this.#publication;
   }
@@ -217,8 +248,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
       return claims.holds(this.ticket, this.keySlot, term);
     }
     if (claims.isEmpty || this.staleRead || this.#hasWaitedForTablet) return true;
-    const { spec } = this.command;
-    const hasManySlots = spec.visitsSlots === true || (spec.split !== undefined && this.request.count > 2);
+    const { hasManySlots } = this;
     this.isParked = hasManySlots
       ? claims.blocksTablet(this.slot, this)
       : claims.blocks(this.keySlot, !this.isPureRead, this);
@@ -240,6 +270,11 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   complete(outcome: Outcome): void {
     if (this.isParked) return;
+    if (this.#isMisrouted) {
+      this.#isMisrouted = false;
+      tryAgain(this, this.#executor);
+      return;
+    }
     if (outcome !== Outcome.done && this.command.isWrite) this.#executor.meter?.writeFailed(this.keySlot, outcome);
     const publication = this.#publication;
     this.#publication = undefined;

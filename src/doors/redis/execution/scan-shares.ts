@@ -7,7 +7,14 @@
  * Request: the ids of the tablets, each a u32, little-endian. The reply is empty.
  */
 import type { Clock } from '../../../base/clock.ts';
-import { type NodeId, type Router, Service, type TabletId, type TabletView } from '../../../cluster/view.ts';
+import {
+  type NodeId,
+  type Router,
+  Service,
+  SLOT_COUNT,
+  type TabletId,
+  type TabletView,
+} from '../../../cluster/view.ts';
 import type { Topology } from './topology.ts';
 
 const HOLD_MS = 15 * 60_000;
@@ -18,7 +25,8 @@ export class ScanShares {
   readonly #router: Router;
   readonly #topology: Topology;
   readonly #clock: Clock;
-  readonly #heldUntil_ms = new Map<TabletId, number>();
+  /** By slot, since tablets are split and merged. */
+  readonly #heldUntil_ms = new Float64Array(SLOT_COUNT);
 
   constructor(router: Router, topology: Topology, clock: Clock) {
     this.#router = router;
@@ -58,7 +66,8 @@ export class ScanShares {
   ranges(): { first: number; last: number }[] {
     const { tablets, self } = this.#topology.view();
     const now_ms = this.#clock.monotonic_ms();
-    const isHeld = ({ id }: TabletView): boolean => now_ms < (this.#heldUntil_ms.get(id) ?? 0);
+    const isHeld = ({ slotFirst, slotLast }: TabletView): boolean =>
+      this.#heldUntil_ms.subarray(slotFirst, slotLast + 1).some((until_ms) => now_ms < until_ms);
     return tablets
       .filter((tablet) => isHeld(tablet) || tablet.replicas[0] === self || this.#topology.visitorOf(tablet) === self)
       .map(({ slotFirst, slotLast }) => ({ first: slotFirst, last: slotLast }));
@@ -66,8 +75,12 @@ export class ScanShares {
 
   #hold(ids: Buffer): void {
     const until_ms = this.#clock.monotonic_ms() + HOLD_MS;
-    for (let at = 0; at + ID_BYTES <= ids.length; at += ID_BYTES)
-      this.#heldUntil_ms.set(ids.readUInt32LE(at), until_ms);
+    const tablets = new Map(this.#topology.view().tablets.map((tablet) => [tablet.id, tablet]));
+    for (let at = 0; at + ID_BYTES <= ids.length; at += ID_BYTES) {
+      // One of the two nodes has not heard of a split or merge yet: it may be any slots.
+      const { slotFirst, slotLast } = tablets.get(ids.readUInt32LE(at)) ?? { slotFirst: 0, slotLast: SLOT_COUNT - 1 };
+      this.#heldUntil_ms.fill(until_ms, slotFirst, slotLast + 1);
+    }
   }
 }
 

@@ -8,6 +8,7 @@
 
 import {
   type ClusterView,
+  hasSameTablets,
   type NodeId,
   type NodeView,
   type Router,
@@ -31,6 +32,7 @@ export class Topology {
   #version = -1;
   #clusterId = '';
   #tabletOfSlot: Int32Array = new Int32Array(SLOT_COUNT).fill(-1);
+  #tablets: readonly TabletView[] = [];
   #ranges: LedRange[] = [];
   /** Nodes that own slots. */
   #masters: ReadonlySet<NodeId> = new Set();
@@ -55,12 +57,24 @@ export class Topology {
     this.#clusterId = view.clusterId;
     this.#answers = new Map();
     this.#nodes = new Map(view.nodes.map((node) => [node.id, node]));
-    this.#tabletOfSlot.fill(-1);
-    for (const [index, tablet] of view.tablets.entries()) {
-      this.#tabletOfSlot.fill(index, tablet.slotFirst, tablet.slotLast + 1);
-    }
+    if (!hasSameTablets(view, { tablets: this.#tablets })) this.#index(view.tablets);
     this.#ranges = mergeRanges(view, this.#nodes, (tablet) => this.#ownerOf(tablet));
     this.#masters = new Set(this.#ranges.map((range) => range.leader));
+  }
+
+  #index(tablets: readonly TabletView[]): void {
+    this.#tablets = tablets;
+    this.#tabletOfSlot = new Int32Array(SLOT_COUNT).fill(-1);
+    for (const [index, { slotFirst, slotLast }] of tablets.entries())
+      this.#tabletOfSlot.fill(index, slotFirst, slotLast + 1);
+    const ids = new Set(tablets.map(({ id }) => id));
+    for (const id of this.#lastLeaders.keys()) if (!ids.has(id)) this.#lastLeaders.delete(id);
+  }
+
+  /** `tabletIndexOf` for all slots. It never changes: a split or merge makes a new one. */
+  get layout(): Readonly<Int32Array> {
+    this.view();
+    return this.#tabletOfSlot;
   }
 
   #ownerOf(tablet: TabletView): NodeId {

@@ -29,8 +29,8 @@ export class CommandOrder {
   readonly #spansTablets: () => boolean;
   /** Of the commands that are not answered yet. */
   #underWay: Effect = Effect.none;
-  /** Fixed while steps are under way. */
-  #hasOneLane = true;
+  /** The lane of each slot, where each tablet has one. Fixed while steps are under way, also when tablets are split or merged. */
+  #layout: Readonly<Int32Array> | undefined;
   #lane: Lane | undefined;
   /** By index of the tablet, where only the order within each is asked for. */
   #tabletLanes: Map<number, Lane> | undefined;
@@ -70,9 +70,10 @@ export class CommandOrder {
   submit(step: Step & { lane: Lane | undefined }): void {
     const context = this.#context;
     if (this.#underWay === Effect.none) {
-      this.#hasOneLane = this.isAcrossTablets ?? context.configuration.ordersAcrossTablets;
+      const hasOneLane = this.isAcrossTablets ?? context.configuration.ordersAcrossTablets;
+      this.#layout = hasOneLane ? undefined : context.topology.layout;
     }
-    const tablet = this.#hasOneLane ? -1 : context.topology.tabletIndexOf(step.slot);
+    const tablet = this.#layout?.[step.slot] ?? -1;
     if (tablet < 0) {
       this.#lane ??= new Lane(context, this.#spansTablets);
       this.#lane.add(step, true);

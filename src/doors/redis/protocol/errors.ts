@@ -72,6 +72,8 @@ export const ErrorText = {
   invalidCursor: 'ERR invalid cursor',
   unknownOutcome:
     'TIMEOUT the outcome is unknown: the write may or may not have been applied, now or later; read before you try again',
+  /** Never reaches a client: whoever has put a step together for a tablet does so again (execution/fan-out.ts). */
+  regroup: 'TRYAGAIN the tablet has been split; nothing was executed',
   partlyDone:
     'TIMEOUT the outcome is unknown: some of the keys may have been written, others not; read before you try again',
   overloaded:

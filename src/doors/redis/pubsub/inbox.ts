@@ -2,11 +2,13 @@
  * Hands messages to the listeners of this node, each once and in order. Where that cannot be done, the listeners are closed instead: that
  * is how a client of Redis learns that it has to catch up.
  */
+
 import type { Clock } from '../../../base/clock.ts';
-import type { NodeId, TabletId } from '../../../cluster/view.ts';
+import type { NodeId } from '../../../cluster/view.ts';
 import type { Request } from '../protocol/request.ts';
 import { FLUSHED, type MessageKind } from './kinds.ts';
 import type { Listeners } from './listeners.ts';
+import { NewestTerms } from './newest-terms.ts';
 import { Word } from './news.ts';
 import { BATCH_SPAN_MS, type Envelope } from './outbox.ts';
 
@@ -19,8 +21,7 @@ export class Inbox {
   readonly #invalidate: (key: string | undefined, channel: string) => void;
   readonly #started_ms: number;
   readonly #lastBatches = new Map<NodeId, { readonly life: string; readonly number: number }>();
-  /** The newest term of each tablet that a message has come from. */
-  readonly #terms = new Map<TabletId, number>();
+  readonly #terms = new NewestTerms();
 
   constructor(listeners: Listeners, clock: Clock, invalidate: (key: string | undefined, channel: string) => void) {
     this.#listeners = listeners;
@@ -85,8 +86,7 @@ export class Inbox {
       this.#invalidate(channel === FLUSHED ? undefined : bytes.latin1Slice(), channel);
       return 0;
     }
-    const isOvertaken = term < (this.#terms.get(tablet) ?? 0);
-    if (!isOvertaken) this.#terms.set(tablet, term);
+    const isOvertaken = !this.#terms.admit(tablet, term);
     if (isOvertaken || isInDoubt) {
       this.#listeners.close(kind, channel, () => true);
       return 0;

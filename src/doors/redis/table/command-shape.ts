@@ -122,8 +122,8 @@ export interface CommandShape<Connection> {
   readonly note?: string;
   /** Never offered to clients: a step of the door's own that is routed like a command. */
   readonly internal?: boolean;
-  /** A step that works on a range of slots, not on the one that it is routed by. */
-  readonly visitsSlots?: boolean;
+  /** Of a step that works on the slots from the one that it is routed by on: the argument that names the last. */
+  readonly lastSlotArgument?: number;
   readonly subcommands?: readonly CommandShape<Connection>[];
   readonly run?: (context: CommandContext) => void;
   /** In the place of `start`, inside a script or transaction in a database above 0, which is all on one tablet. */

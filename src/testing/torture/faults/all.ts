@@ -6,7 +6,7 @@ import { clients } from './clients.ts';
 import { clock } from './clocks.ts';
 import { corrupt, diskFull, rollBack } from './disk.ts';
 import { address, addressAll, container, signalGroup } from './machines.ts';
-import { move, remove, transfer } from './members.ts';
+import { move, remove, reshape, transfer } from './members.ts';
 import { bridge, halves, isolate, link, oneWay, ring } from './network.ts';
 import { kill, killAll, killLeader, pause, pauseLeader, restart } from './processes.ts';
 import { revoke } from './revocation.ts';
@@ -31,6 +31,7 @@ export const carryOut: Readonly<Record<FaultKind, Fault>> = {
   move,
   remove,
   transfer,
+  reshape,
   clients,
   clock,
   schema,

@@ -1,4 +1,4 @@
-/** Orders of an operator: leadership handed over, a node added or removed, replicas moved. */
+/** Orders of an operator: leadership handed over, a node added or removed, replicas moved, tablets split and merged. */
 import type { TabletStatus } from '../../../admin/cluster-status.ts';
 import type { Fault } from '../fault.ts';
 import { untilInPlace } from '../last-reads.ts';
@@ -8,6 +8,7 @@ import { untilGroupIsWhole } from './sql-operator.ts';
 const ADDED_MAX = 2;
 /** A removal includes a copy of PostgreSQL's data. */
 const REMOVAL_TIMEOUT_MS = 240_000;
+const RESHAPE_WAIT = { timeout_ms: 3_000 };
 
 export const transfer: Fault = async ({ cluster, key, node, say }) => {
   const target = node(0);
@@ -17,6 +18,19 @@ export const transfer: Fault = async ({ cluster, key, node, say }) => {
     await cluster.transfer(key, target).catch((error: unknown) => say(`not handed over: ${String(error)}`));
   }
   return async () => undefined;
+};
+
+/** Other faults go on meanwhile, and may keep it from happening. */
+export const reshape: Fault = async ({ cluster, disruption: { draw }, say }) => {
+  const change = async (): Promise<string> => {
+    const { tablets } = await cluster.status();
+    const isMerge = tablets.length > 1 && draw % 3 === 0;
+    const { id } = tablets[Math.floor(draw / 3) % (tablets.length - Number(isMerge))] as TabletStatus;
+    if (isMerge) return `tablet ${id} merged into ${await cluster.merge(id, RESHAPE_WAIT)}`;
+    return `tablet ${id} split into ${(await cluster.split(id, undefined, RESHAPE_WAIT)).join(' and ')}`;
+  };
+  const changed = change().then(say, (error: unknown) => say(`not split or merged: ${String(error)}`));
+  return () => changed;
 };
 
 /** The first ones add a node; all of them move a replica of a tablet to a node that has none of it. */
@@ -31,12 +45,16 @@ export const move: Fault = async ({ cluster, disruption, added, say }) => {
   const from = nodes.find((node) => node !== undefined && tablet.replicas.includes(node.id));
   if (to === undefined || from === undefined) return async () => undefined;
   say(`replica of tablet ${tablet.id} from ${from.name} to ${to.name}`);
-  await cluster.changeReplicas(tablet.id, { add: to });
+  const find = async () => (await cluster.status()).tablets.find(({ id }) => id === tablet.id);
+  // A cluster that has grown splits its tablets by itself.
+  const unlessSplit = async (error: unknown): Promise<void> => {
+    if ((await find()) !== undefined) throw error;
+  };
+  await cluster.changeReplicas(tablet.id, { add: to }).catch(unlessSplit);
   return async () => {
     // The balancer may have come first, and has taken another replica away then.
-    const { replicas } = (await cluster.status()).tablets[draw % tablets.length] as TabletStatus;
-    if (replicas.length <= tablet.replicas.length) return;
-    await cluster.changeReplicas(tablet.id, { remove: from });
+    if (((await find())?.replicas.length ?? 0) <= tablet.replicas.length) return;
+    await cluster.changeReplicas(tablet.id, { remove: from }).catch(unlessSplit);
     say(`replica of tablet ${tablet.id} moved`);
   };
 };

@@ -7,7 +7,7 @@ import type { Parcel } from '../../rows/commands.ts';
 import type { ViewBacklog } from '../../schema/system/context.ts';
 import { Ending, type RowContext, type ViewWaiter } from '../row-context.ts';
 import { RowOperation, type RowOwner } from '../row-operation.ts';
-import { oldestParcels, type Queued, type QueueName, queuedAt_ms } from './queue.ts';
+import { oldestParcels, type Queued, type QueueName, queuedAt_ms, sharesOf } from './queue.ts';
 
 /** A write is answered when its views have it, or after this long. */
 const WAIT_MS = 1_000;
@@ -51,8 +51,8 @@ export class ViewCourier {
     const { slots, clock, router } = this.#services;
     const led = new Set(router.ledTablets());
     for (const [, { queue, oldest_ms }] of [...this.#lanes].sort(([a], [b]) => a - b)) {
-      const source = slots.tabletOf(queue.source)?.id;
-      const target = slots.tabletOf(queue.target)?.id;
+      const source = slots.sectionOf(queue.source)?.id;
+      const target = slots.sectionOf(queue.target)?.id;
       if (oldest_ms === null || source === undefined || target === undefined || !led.has(source)) continue;
       yield { source, target, behind_ms: Math.max(0, Math.floor(clock.wall_ms() - oldest_ms)) };
     }
@@ -61,9 +61,9 @@ export class ViewCourier {
   /** The tablet's other queues are empty: another leader may have carried them. */
   keepOnly(source: number, filled: readonly QueueName[]): void {
     if (this.#lanes.size === 0) return;
-    for (const { slotFirst } of this.#services.slots.tablets) {
-      const lane = this.#lanes.get(source * SLOT_COUNT + slotFirst);
-      if (lane?.oldest_ms && !filled.some(({ target }) => target === slotFirst)) lane.oldest_ms = null;
+    for (const { root } of this.#services.slots.sections) {
+      const lane = this.#lanes.get(source * SLOT_COUNT + root);
+      if (lane?.oldest_ms && !filled.some(({ target }) => target === root)) lane.oldest_ms = null;
     }
   }
 
@@ -85,6 +85,9 @@ class Lane implements TabletOperation, RowOwner {
   /** In the order in which they came. */
   readonly #waiting: { readonly id: ByteKey; readonly since_ms: number; readonly waiter: ViewWaiter }[] = [];
   #parcels: readonly Parcel[] = [];
+  /** Shares of the delivery that are not answered yet, and the worst ending of the others. */
+  #left = 0;
+  #ending: Ending = Ending.done;
   #busySince_ms: number | null = null;
   /** Something may have been queued since the queue was read. */
   #isAskedAgain = false;
@@ -106,7 +109,7 @@ class Lane implements TabletOperation, RowOwner {
   start(): void {
     this.#isAskedAgain = this.#busySince_ms !== null;
     const { slots, router, clock } = this.#services;
-    const tablet = slots.tabletOf(this.queue.source);
+    const tablet = slots.sectionOf(this.queue.source);
     if (this.#isAskedAgain || tablet === undefined) return;
     this.#busySince_ms = clock.monotonic_ms();
     router.submitToTablet(tablet.id, this);
@@ -138,16 +141,27 @@ class Lane implements TabletOperation, RowOwner {
     }
     this.oldest_ms = queuedAt_ms(first);
     const { source, target } = this.queue;
-    const { version } = this.#services.tables;
-    new RowOperation(this.#services, { kind: 'views', source, version, parcels }, target, this).submit();
+    const { slots, tables } = this.#services;
+    const { version } = tables;
+    const isOne = slots.sectionOf(target)?.isUndivided !== false;
+    const shares = isOne ? new Map([[target, parcels]]) : sharesOf(parcels, (slot) => slots.firstSlot(slot));
+    this.#left = shares.size;
+    this.#ending = Ending.done;
+    for (const [slot, share] of shares) {
+      new RowOperation(this.#services, { kind: 'views', source, version, parcels: share }, slot, this).submit();
+    }
   }
 
-  rowsDone({ ending }: RowOperation): void {
+  rowsDone(operation: RowOperation): void {
+    if (this.#ending === Ending.done) this.#ending = operation.ending;
+    this.#left -= 1;
+    if (this.#left > 0) return;
+    const ending = this.#ending;
     if (ending === Ending.done) {
       this.delivered = (this.#parcels.at(-1) as Parcel).id;
       this.oldest_ms = null;
     }
-    this.#end(ending === Ending.done);
+    this.#end(ending === Ending.done || ending === Ending.regroup);
     this.release();
   }
 

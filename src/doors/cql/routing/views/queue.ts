@@ -6,7 +6,10 @@
  *   2. Parcels are sent once they are committed, always beginning with the oldest that is not known to have arrived.
  *   3. The receiver applies those above the last id that it has noted, and notes theirs: what comes twice or late does nothing.
  *
- *   space 19 | first slot of the sender | 'q' first slot of the receiver u16 | id   a parcel: ms u48, then keys, each with a value or null
+ * A queue leads to all the slots that one tablet had when the cluster was formed, its root, however they are divided since: so a row's
+ * changes stay in one queue. Each section there gets its share of a delivery.
+ *
+ *   space 19 | first slot of the sender | 'q' first slot of the root u16 | id       a parcel: ms u48, then keys, each with a value or null
  *   space 19 | first slot of the receiver | 'w' first slot of the sender u16       the id of the last parcel that was applied
  */
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
@@ -14,7 +17,7 @@ import type { Transaction } from '../../../../tablet/operation.ts';
 import { CommandReader, CommandWriter } from '../../rows/byte-codec.ts';
 import type { TableSource } from '../../rows/command-codec.ts';
 import type { Parcel, ViewDelivery } from '../../rows/commands.ts';
-import { spaceOfKey } from '../../rows/layout.ts';
+import { slotOfKey, spaceOfKey } from '../../rows/layout.ts';
 import { Space, tabletHead } from '../../rows/tablet-keys.ts';
 import { afterPrefix } from '../../types/key-format.ts';
 import { nextId, u16 } from '../batch-log.ts';
@@ -26,7 +29,7 @@ const PARCELS_MAX = 1_000;
 /** Null: the key is deleted. */
 export type KeyChange = readonly [key: ByteKey, value: Buffer | null];
 
-/** A queue, by the first slots of its tablets. */
+/** A queue, by the first slots of its section and of the root that it leads to. */
 export interface QueueName {
   readonly source: number;
   readonly target: number;
@@ -54,18 +57,52 @@ export function enqueue(transaction: Transaction, queue: QueueName, changes: rea
   let count = transaction.count(head + own, afterPrefix(head));
   let id = '';
   for (let at = 0; at < changes.length; count += 1) {
-    writer.begin();
-    writer.u48(transaction.now_ms);
+    const first = at;
     for (let bytes = 0; at < changes.length && bytes < BYTES_MAX; at += 1) {
       const [key, value] = changes[at] as KeyChange;
-      writer.key(key);
-      writer.cell(value);
       bytes += key.length + (value?.length ?? 0);
     }
     id = own + u16(count);
-    transaction.put(head + id, writer.take());
+    transaction.put(head + id, encodeParcel(transaction.now_ms, changes.slice(first, at)));
   }
   return { ...queue, id };
+}
+
+function encodeParcel(queued_ms: number, changes: readonly KeyChange[]): Buffer {
+  writer.begin();
+  writer.u48(queued_ms);
+  for (const [key, value] of changes) {
+    writer.key(key);
+    writer.cell(value);
+  }
+  return writer.take();
+}
+
+export function changesOf({ bytes }: Parcel): KeyChange[] {
+  const reader = new CommandReader(bytes);
+  const changes: KeyChange[] = [];
+  reader.u48();
+  while (reader.at < bytes.length) changes.push([reader.key(), reader.value()]);
+  return changes;
+}
+
+/** What each section gets of these parcels, under their ids; by its first slot. */
+export function sharesOf(parcels: readonly Parcel[], firstSlot: (slot: number) => number): Map<number, Parcel[]> {
+  const shares = new Map<number, Parcel[]>();
+  for (const parcel of parcels) {
+    const bySection = new Map<number, KeyChange[]>();
+    for (const change of changesOf(parcel)) append(bySection, firstSlot(slotOfKey(change[0])), change);
+    for (const [section, changes] of bySection) {
+      append(shares, section, { id: parcel.id, bytes: encodeParcel(queuedAt_ms(parcel), changes) });
+    }
+  }
+  return shares;
+}
+
+function append<T>(lists: Map<number, T[]>, key: number, item: T): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [item]);
+  else list.push(item);
 }
 
 /** The next delivery: parcels behind `after`. */
@@ -114,12 +151,8 @@ export function applyDelivery(
   const note = `${tabletHead(Space.records, slotFirst)}w${u16(source)}`;
   const applied = transaction.get(note)?.latin1Slice() ?? '';
   const fresh = parcels.filter(({ id }) => id > applied);
-  for (const { bytes } of fresh) {
-    const reader = new CommandReader(bytes);
-    reader.u48();
-    while (reader.at < bytes.length) {
-      const key = reader.key();
-      const value = reader.value();
+  for (const parcel of fresh) {
+    for (const [key, value] of changesOf(parcel)) {
       if (tables.tableOfSpace(spaceOfKey(key)) === undefined) continue;
       if (value === null) transaction.delete(key);
       else transaction.put(key, Buffer.from(value));

@@ -1,0 +1,94 @@
+/**
+ * Which tablet to split or merge next, as a pure function. In order:
+ *
+ *  1. one that is too large;
+ *  2. one that has more requests than half of what a node should have;
+ *  3. the widest, while there are too few for every node to lead some;
+ *  4. two small and quiet neighbours, while there are more than enough.
+ *
+ * The thresholds of 4 are a quarter of those of 1 and 2, and it waits an hour, so that nothing is undone at once.
+ */
+import { membershipVersion } from '../metadata/balance.ts';
+import { nodesOf, type Sizes } from '../metadata/loads.ts';
+import { type Metadata, TABLETS_MAX, type TabletRecord } from '../metadata/metadata.ts';
+import { TABLETS_A_NODE } from '../metadata/placement.ts';
+import type { NodeId, TabletId } from '../view.ts';
+import { isAtRest, isOnSameNodes, type Reshape, splitSlot } from './records.ts';
+
+export const SPLIT_BYTES = 1024 ** 3;
+export const MERGE_AFTER_MS = 3_600_000;
+/** Requests a second: about a quarter of a core. */
+const SPLIT_RATE = 5_000;
+const MERGE_PART = 1 / 4;
+
+export interface ReshapeConditions {
+  readonly sizes: Sizes;
+  readonly splitBytes: number;
+  readonly mergeAfter_ms: number;
+  readonly now_ms: number;
+  readonly isFit: (node: NodeId) => boolean;
+  /** An attempt has failed a short while ago. */
+  readonly isResting: (tablet: TabletId) => boolean;
+}
+
+export function planReshape(state: Metadata, conditions: ReshapeConditions): Reshape | null {
+  const { sizes, splitBytes, isFit, isResting } = conditions;
+  const tablets = [...state.tablets.values()];
+  const mayChange = (tablet: TabletRecord): boolean =>
+    isAtRest(tablet) && nodesOf(tablet).every(isFit) && !isResting(tablet.id);
+  const bytesOf = ({ id }: TabletRecord): number => sizes.tablets.get(id) ?? 0;
+  const rateOf = ({ id }: TabletRecord): number => sizes.loads?.get(id)?.rate ?? 0;
+  const widthOf = ({ slotFirst, slotLast }: TabletRecord): number => slotLast - slotFirst;
+  const divisible = tablets.length < TABLETS_MAX ? tablets.filter((each) => widthOf(each) > 0 && mayChange(each)) : [];
+
+  const largest = greatest(divisible, bytesOf);
+  if (largest !== undefined && bytesOf(largest) > splitBytes) return { sources: [largest.id], at: splitSlot(largest) };
+
+  const busiest = greatest(divisible, rateOf);
+  const nodeRate = tablets.reduce((sum, tablet) => sum + rateOf(tablet), 0) / state.nodes.size;
+  if (busiest !== undefined && state.nodes.size > 1 && rateOf(busiest) > Math.max(SPLIT_RATE, nodeRate / 2)) {
+    return { sources: [busiest.id], at: splitSlot(busiest, sizes.loads?.get(busiest.id)?.medianSlot) };
+  }
+
+  const wanted = tabletsWanted(state);
+  const widest = greatest(divisible, widthOf);
+  if (widest !== undefined && tablets.length < wanted && state.cluster?.mergedByHandAt !== membershipVersion(state)) {
+    return { sources: [widest.id], at: splitSlot(widest) };
+  }
+  if (tablets.length <= wanted) return null;
+
+  const isSettled = (tablet: TabletRecord): boolean =>
+    mayChange(tablet) &&
+    sizes.tablets.has(tablet.id) &&
+    conditions.now_ms - (tablet.origin?.at_ms ?? 0) >= conditions.mergeAfter_ms;
+  const pairs = neighbours(tablets).filter(
+    ([left, right]) =>
+      right.isSplitByHand !== true &&
+      isSettled(left) &&
+      isSettled(right) &&
+      bytesOf(left) + bytesOf(right) < splitBytes * MERGE_PART &&
+      rateOf(left) + rateOf(right) < SPLIT_RATE * MERGE_PART,
+  );
+  // The narrowest, so that tablets stay alike; of equals, those whose replicas need not move.
+  const pair = greatest(pairs, ([left, right]) => Number(isOnSameNodes(left, right)) / 2 - widthOf(left) - widthOf(right));
+  return pair === undefined ? null : { sources: [pair[0].id, pair[1].id] };
+}
+
+/** Never fewer than the cluster was formed with; for each later node as many as the first ones had, up to a few. */
+export function tabletsWanted({ cluster, nodes }: Metadata): number {
+  if (cluster === null) return 0;
+  const { tabletCount, initialNodes } = cluster;
+  const staying = [...nodes.values()].filter(({ leaving }) => leaving !== true).length;
+  if (staying <= initialNodes) return tabletCount;
+  return Math.max(tabletCount, staying * Math.min(TABLETS_A_NODE, Math.ceil(tabletCount / initialNodes)));
+}
+
+function neighbours(tablets: readonly TabletRecord[]): (readonly [TabletRecord, TabletRecord])[] {
+  const ordered = tablets.toSorted((a, b) => a.slotFirst - b.slotFirst);
+  return ordered.slice(1).map((right, i) => [ordered[i] as TabletRecord, right]);
+}
+
+/** The first of those that score highest. */
+function greatest<T>(items: readonly T[], score: (item: T) => number): T | undefined {
+  return items.reduce<T | undefined>((best, item) => (best === undefined || score(item) > score(best) ? item : best), undefined);
+}

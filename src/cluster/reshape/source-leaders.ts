@@ -1,0 +1,188 @@
+/**
+ * What the leader of a tablet does when that is to be split or merged: it prepares, and then freezes (docs/internals/reshaping.md).
+ *
+ *   space 29 | first slot   ->   tablet u32 | attempt u32      the freeze mark
+ *
+ * The mark is replicated like any key, so it binds every later leader: none serves until its metadata says that the attempt was
+ * aborted. Successors inherit the key, and see that it is not about them.
+ */
+import type { Clock } from '../../base/clock.ts';
+import { count, flag, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
+import { Outcome } from '../../tablet/operation.ts';
+import type { Tablet } from '../../tablet/tablet.ts';
+import type { TabletHost } from '../../tablet/tablet-host.ts';
+import { ClusterVersion } from '../cluster-version.ts';
+import { delay } from '../metadata/group.ts';
+import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
+import { isCaughtUp } from '../metadata/replica-progress.ts';
+import { FREEZE_SPACE, slotKey } from '../routing/key-spaces.ts';
+import type { Rpc } from '../transport/rpc.ts';
+import type { Division, SectionDivider } from '../view.ts';
+import { isAborted, sectionStart } from './records.ts';
+
+/** The tablet stays frozen for no longer because a replica is slow, or a door is not ready for its last step. */
+export const FREEZE_TIMEOUT_MS = 500;
+export const PREPARE_WAIT_MS = 200;
+const POLL_MS = 1;
+const PREPARE_POLL_MS = 5;
+
+const request = recordOf({ tablet: count, attempt: count, at: orNull(count) });
+type Request = TypeOf<typeof request>;
+
+/** False: not ready yet. No result: this node cannot carry the attempt out. */
+export const PREPARE = { name: 'reshape.prepare', since: ClusterVersion.v0_3, argument: request, result: flag };
+
+/** The result is an entry that all replicas have, after which no key changes. */
+export const FREEZE = {
+  name: 'reshape.freeze',
+  since: ClusterVersion.v0_3,
+  argument: request,
+  result: recordOf({ index: count, term: count }),
+};
+
+export interface SourceLeadersOptions {
+  readonly clock: Clock;
+  readonly rpc: Rpc;
+  readonly host: () => TabletHost | null;
+  readonly metadata: () => Metadata;
+}
+
+export class SourceLeaders {
+  /** Of the door that keeps state by section. */
+  divider: SectionDivider | null = null;
+  readonly #options: SourceLeadersOptions;
+  /** The attempt that each tablet's mark names, as of a term in which this node leads; 0 for none. */
+  readonly #marks = new WeakMap<Tablet, { readonly term: number; readonly attempt: number }>();
+  readonly #divisions = new Map<Tablet, { readonly attempt: number; readonly division: Division }>();
+
+  constructor(options: SourceLeadersOptions) {
+    this.#options = options;
+    options.rpc.serve(PREPARE, (each) => this.#prepare(each));
+    options.rpc.serve(FREEZE, (each) => this.#freeze(each));
+  }
+
+  /** To be called when the metadata has changed. */
+  reviewAll(): void {
+    for (const tablet of this.#divisions.keys()) this.#endStaleDivision(tablet);
+    for (const tablet of this.#options.host()?.all() ?? []) this.review(tablet);
+  }
+
+  /** To be called when a replica's leadership has changed, before it evaluates anything. */
+  review(tablet: Tablet): void {
+    this.#endStaleDivision(tablet);
+    if (!tablet.isLeading || tablet.id === METADATA_TABLET) return;
+    const metadata = this.#options.metadata();
+    const record = metadata.tablets.get(tablet.id);
+    if (record === undefined) {
+      tablet.setFrozen(true);
+      return;
+    }
+    tablet.limitWrites(record.slotFirst, record.slotLast);
+    const attempt = this.#markOf(tablet, record);
+    tablet.setFrozen(attempt !== 0 && !isAborted(metadata, record, attempt));
+  }
+
+  #markOf(tablet: Tablet, { id, slotFirst }: TabletRecord): number {
+    const { term } = tablet.raft;
+    const known = this.#marks.get(tablet);
+    if (known?.term === term) return known.attempt;
+    let attempt = 0;
+    tablet.readLocal((transaction) => {
+      const mark = transaction.get(slotKey(FREEZE_SPACE, slotFirst));
+      if (mark?.readUInt32BE(0) === id) attempt = mark.readUInt32BE(4);
+    });
+    this.#marks.set(tablet, { term, attempt });
+    return attempt;
+  }
+
+  #endStaleDivision(tablet: Tablet): void {
+    const running = this.#divisions.get(tablet);
+    if (running === undefined || this.#source(tablet.id, running.attempt)?.tablet === tablet) return;
+    this.#divisions.delete(tablet);
+    running.division.end();
+  }
+
+  /** Only the leader of the term in which the attempt began takes part in it: what it has prepared is in its memory. */
+  #source(id: number, attempt: number): { tablet: Tablet; record: TabletRecord } | undefined {
+    const tablet = this.#options.host()?.get(id);
+    const record = this.#options.metadata().tablets.get(id);
+    if (tablet?.isLeading !== true || record?.attempt?.id !== attempt) return undefined;
+    return record.attempt.term === tablet.raft.term ? { tablet, record } : undefined;
+  }
+
+  async #prepare({ tablet: id, attempt, at }: Request): Promise<boolean | null> {
+    const { clock, metadata, host } = this.#options;
+    const end_ms = clock.monotonic_ms() + PREPARE_WAIT_MS;
+    for (; clock.monotonic_ms() < end_ms; await delay(clock, PREPARE_POLL_MS)) {
+      const source = this.#source(id, attempt);
+      if (source === undefined) {
+        // Otherwise the metadata here has yet to hear of it.
+        if ((metadata().cluster?.nextTablet ?? 0) > attempt) return null;
+        continue;
+      }
+      const { tablet, record } = source;
+      const isDivided = this.#divisionOf(tablet, record, attempt, at)?.isCopied ?? true;
+      if (!isDivided || !record.replicas.every((replica) => isCaughtUp(tablet.raft, replica))) continue;
+      // What is flushed now need not be while the tablet is frozen. The followers do the same (local-replicas.ts).
+      await host()?.flushEarly(id);
+      return true;
+    }
+    return false;
+  }
+
+  #divisionOf(tablet: Tablet, record: TabletRecord, attempt: number, at: number | null): Division | undefined {
+    if (at === null || this.divider === null || sectionStart(record, at) === at) return undefined;
+    const running = this.#divisions.get(tablet) ?? { attempt, division: this.divider.divide(tablet.id, at) };
+    this.#divisions.set(tablet, running);
+    return running.division;
+  }
+
+  async #freeze({ tablet: id, attempt, at }: Request): Promise<{ index: number; term: number } | null> {
+    const { clock } = this.#options;
+    const end_ms = clock.monotonic_ms() + FREEZE_TIMEOUT_MS;
+    const source = this.#source(id, attempt);
+    if (source === undefined) return null;
+    const { tablet, record } = source;
+    const until = async (isReached: () => boolean): Promise<boolean> => {
+      while (this.#source(id, attempt) !== undefined && clock.monotonic_ms() < end_ms) {
+        if (isReached()) return true;
+        await delay(clock, POLL_MS);
+      }
+      return false;
+    };
+    const division = this.#divisionOf(tablet, record, attempt, at);
+    if (division !== undefined && !(await until(() => division.finish()))) return null;
+    let outcome: Outcome | undefined;
+    tablet.whenNotDeferred(() => {
+      if (this.#source(id, attempt) !== undefined) this.#mark(tablet, record, attempt, (ended) => (outcome = ended));
+    });
+    if (!(await until(() => outcome !== undefined)) || outcome !== Outcome.done) return null;
+    const { raft } = tablet;
+    const { lastIndex: index, term } = raft;
+    const isEverywhere = (): boolean =>
+      raft.stableIndex >= index && raft.commitIndex >= index && [...raft.followers].every(({ match }) => match >= index);
+    return (await until(isEverywhere)) && hasItsMembers(tablet, record) ? { index, term } : null;
+  }
+
+  #mark(tablet: Tablet, { id, slotFirst }: TabletRecord, attempt: number, complete: (outcome: Outcome) => void): void {
+    const mark = Buffer.allocUnsafe(8);
+    mark.writeUInt32BE(attempt, mark.writeUInt32BE(id));
+    tablet.submit(
+      {
+        execute: (transaction) => {
+          transaction.put(slotKey(FREEZE_SPACE, slotFirst), mark);
+          this.#marks.set(tablet, { term: transaction.term, attempt });
+        },
+        complete,
+      },
+      false,
+    );
+    this.review(tablet);
+  }
+}
+
+function hasItsMembers({ raft, confState }: Tablet, { replicas }: TabletRecord): boolean {
+  const { voters, votersOutgoing, learners } = confState;
+  if (raft.hasPendingConfChange || votersOutgoing.length + learners.length > 0) return false;
+  return voters.length === replicas.length && replicas.every((replica) => voters.includes(replica));
+}
