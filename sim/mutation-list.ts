@@ -1,20 +1,6 @@
 /** Ways to break the code on purpose: each is a textual edit of the sources. sim/mutations.md says what catches each. */
-import type { FocusName } from './focus.ts';
-
-export interface Edit {
-  readonly file: string;
-  readonly find: string;
-  readonly replace: string;
-}
-
-export interface Mutation {
-  readonly name: string;
-  /** To save time only the seeds that are about this are tried. */
-  readonly focus?: FocusName;
-  /** In place of seeds: the tests of `lasting-faults.slow.test.ts` whose names match, as the mistake costs time and not data. */
-  readonly lasting?: string;
-  readonly edits: readonly Edit[];
-}
+import type { Mutation } from './mutation.ts';
+import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 
 const TURN = 'src/tablet/turn-driver.ts';
 const RECOVERED = 'src/tablet/recovered-state.ts';
@@ -25,6 +11,7 @@ const FOLLOWING = 'src/raft/following.ts';
 const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
+  ...RESHAPE_MUTATIONS,
   {
     name: 'sleepers-miss-a-change-of-support',
     focus: 'leaders',

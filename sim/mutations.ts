@@ -13,7 +13,8 @@ import { build } from 'rolldown';
 import { createVitest } from 'vitest/node';
 import { focusNameOf } from './focus.ts';
 import { runSeeds } from './many-seeds.ts';
-import { type Edit, MUTATIONS, type Mutation } from './mutation-list.ts';
+import type { Edit, Mutation } from './mutation.ts';
+import { MUTATIONS } from './mutation-list.ts';
 import type { RunResult } from './run.ts';
 
 /** From sim/dist/. */

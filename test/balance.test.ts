@@ -8,7 +8,10 @@ const PATIENCE_MS = 120_000;
 test('a new node gets replicas and leaders under load, and a leader chosen by hand stays', {
   timeout: 4 * PATIENCE_MS,
 }, async () => {
-  const cluster = await createCluster({ tablets: 4, options: { postgres: 'off', 'balance-after-ms': 500 } });
+  const cluster = await createCluster({
+    tablets: 4,
+    options: { postgres: 'off', 'balance-after-ms': 500, 'split-bytes': 0 },
+  });
   onTestFinished(() => cluster.close());
   const load = await Load.start(cluster);
   const { id } = await cluster.addNode();

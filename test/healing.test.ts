@@ -12,7 +12,7 @@ let added: ClusterNode;
 beforeAll(async () => {
   cluster = await createCluster({
     tablets: 4,
-    options: { postgres: 'off', 'balance-after-ms': 500, 'heal-after-ms': 3_000 },
+    options: { postgres: 'off', 'balance-after-ms': 500, 'heal-after-ms': 3_000, 'split-bytes': 0 },
   });
 }, TIMEOUT_MS);
 

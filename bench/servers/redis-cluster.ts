@@ -19,6 +19,8 @@ export interface RedisClusterSetup {
   readonly folder: string;
   readonly nodeTimeout_ms: number;
   readonly replicasPerMaster: number;
+  /** Three when left out. */
+  readonly masters?: number;
 }
 
 export class RedisCluster {
@@ -32,7 +34,7 @@ export class RedisCluster {
   }
 
   static async prepare(setup: RedisClusterSetup): Promise<RedisCluster> {
-    const count = MASTER_COUNT * (1 + setup.replicasPerMaster);
+    const count = (setup.masters ?? MASTER_COUNT) * (1 + setup.replicasPerMaster);
     return new RedisCluster(setup, count, await freePorts([HOST], count, BUS_OFFSET));
   }
 
@@ -68,6 +70,10 @@ export class RedisCluster {
   async healthy(): Promise<boolean> {
     const checks = this.nodes.map(async (node) => (await isServing(node)) && (await this.#isLinked(node)));
     return (await Promise.all(checks)).every(Boolean);
+  }
+
+  untilHealthy(): Promise<void> {
+    return waitUntil('the replicas of the Redis Cluster', READY_TIMEOUT_MS, () => this.healthy());
   }
 
   /** As the first server that answers sees it. */

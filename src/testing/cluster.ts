@@ -133,7 +133,7 @@ export interface Cluster {
 }
 
 /** Addresses that are kept for `addNode`. */
-const SPARE_NODES = 6;
+const SPARE_NODES = 8;
 const WAIT_TIMEOUT_MS = 15_000;
 const POLL_MS = 20;
 /** Looking costs all nodes a request: who has waited for long looks less often. */

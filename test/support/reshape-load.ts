@@ -9,7 +9,6 @@ import { expect, vi } from 'vitest';
 
 const LONG = 'x'.repeat(2_500);
 const GROUPS = 5;
-const PACE_MS = 5;
 const WAIT = { timeout: 60_000, interval: 200 };
 const SCHEMA = [
   "CREATE KEYSPACE grow WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
@@ -43,17 +42,19 @@ export class ReshapeLoad {
   readonly #connections: Redis[] = [];
   readonly #node: ClusterNode;
   readonly #cql: Client;
+  readonly #pace_ms: number;
   #running: Promise<unknown>[] = [];
   #isStopped = false;
 
-  private constructor(node: ClusterNode) {
+  private constructor(node: ClusterNode, pace_ms: number) {
+    this.#pace_ms = pace_ms;
     this.#node = node;
     this.#cql = cqlClient(node);
   }
 
   /** Through the first node, which has to stay. */
-  static async start(cluster: Cluster): Promise<ReshapeLoad> {
-    const load = new ReshapeLoad(cluster.nodes[0] as ClusterNode);
+  static async start(cluster: Cluster, pace_ms = 20): Promise<ReshapeLoad> {
+    const load = new ReshapeLoad(cluster.nodes[0] as ClusterNode, pace_ms);
     for (const text of SCHEMA) await load.#cql.execute(text, [], { prepare: false });
     await load.#startRedis();
     load.#startCql();
@@ -182,7 +183,7 @@ export class ReshapeLoad {
     const run = async (): Promise<void> => {
       for (let i = 0; !this.#isStopped; i += 1) {
         await step(i);
-        await new Promise((resolve) => setTimeout(resolve, PACE_MS));
+        await new Promise((resolve) => setTimeout(resolve, this.#pace_ms));
       }
     };
     this.#running.push(run().catch((error) => this.errors.push(error)));

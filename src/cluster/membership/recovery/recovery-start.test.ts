@@ -8,7 +8,16 @@ import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
 import { Wal } from '../../../storage/wal.ts';
 import { OfflineReplica, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { METADATA_TABLET, putCluster, putNode, putTablet } from '../../metadata/metadata.ts';
+import {
+  deleteTablet,
+  METADATA_TABLET,
+  putCluster,
+  putNode,
+  putTablet,
+  readMetadata,
+  type TabletRecord,
+} from '../../metadata/metadata.ts';
+import { successorsOf } from '../../reshape/records.ts';
 import { slotKey, TABLE_SPACE_FIRST } from '../../routing/key-spaces.ts';
 import { type ClusterReply, reply } from '../cluster-messages.ts';
 import { IdentityKeeper } from '../identity-keeper.ts';
@@ -68,6 +77,25 @@ class Folder {
     return folder;
   }
 
+  /** It has got so far with merging both tablets into tablet 4: its metadata knows, and it has no replica of that one. */
+  static async withMergedMetadata(node: number): Promise<Folder> {
+    const folder = await Folder.of(node);
+    const storage = await folder.#open();
+    const replica = new OfflineReplica(folder.store);
+    replica.change(0, (transaction) => {
+      const sources = TABLETS.map((id) => readMetadata(transaction).tablets.get(id) as TabletRecord);
+      const ends = TABLETS.map((id) => ({ id, index: 2, term: 5 }));
+      const ending = { attempt: 4, ends, leader: 1, catalogVersion: 0, now_ms: 0 };
+      for (const id of TABLETS) deleteTablet(transaction, id);
+      for (const merged of successorsOf(sources, undefined, ending)) putTablet(transaction, merged);
+    });
+    const rewriter = new ReplicaRewriter(storage);
+    await rewriter.found(METADATA_TABLET, 1, replica, 9);
+    for (const id of TABLETS) await rewriter.remove(id, [{ lo: keyOf(id), hi: `${keyOf(id)}z` }]);
+    await storage.wal.close();
+    return folder;
+  }
+
   private constructor(node: number) {
     this.node = node;
     for (const store of [this.store, this.spare]) {
@@ -109,9 +137,9 @@ class Folder {
   }
 
   /** For each tablet, the node whose data the replica in use has. */
-  async contents(): Promise<(number | undefined)[]> {
+  async contents(merged?: number): Promise<(number | undefined)[]> {
     const find = replicaFinder(await this.#read(), null);
-    return TABLETS.map((id) => find(id, { slotFirst: id, slotLast: id })?.state.get(keyOf(id))?.[0]);
+    return TABLETS.map((id) => find(merged ?? id, { slotFirst: id, slotLast: id })?.state.get(keyOf(id))?.[0]);
   }
 
   async #open() {
@@ -158,6 +186,19 @@ test('a survivor that dies at any write goes on by the same plan', async () => {
     expect([await pair[0].contents(), await pair[1].contents()], `after ${writes} writes`).toEqual([
       [1, undefined],
       [undefined, 2],
+    ]);
+  }
+});
+
+test('a survivor that has not heard of a merge gives the merged tablet its data, whenever it dies', async () => {
+  for (let writes = 0, hasCrashed = true; hasCrashed; writes += 1) {
+    const pair = await Promise.all([Folder.of(1), Folder.withMergedMetadata(2)]);
+    for (const folder of pair) await folder.mark(1, 2);
+    hasCrashed = await crashes(pair[0].start(answersOf(...pair), writes));
+    for (const folder of pair) await folder.start(answersOf(...pair));
+    expect([await pair[0].contents(4), await pair[0].contents()], `after ${writes} writes`).toEqual([
+      [1, 1],
+      [undefined, undefined],
     ]);
   }
 });

@@ -25,7 +25,7 @@ export class NewestTerms {
   }
 }
 
-function overlap(a: number, b: number): boolean {
+export function overlap(a: number, b: number): boolean {
   const first = (code: number): number => Math.floor((code - 1) / SLOT_COUNT);
   const last = (code: number): number => (code - 1) % SLOT_COUNT;
   return first(a) <= last(b) && first(b) <= last(a);

@@ -3,14 +3,15 @@
  * evaluation: answers are paced, reads need no commit, tablets commit independently. Their messages leave in that order all the same,
  * within each tablet and within each lane.
  */
-import type { TabletId } from '../../../cluster/view.ts';
+
 import type { Message } from './kinds.ts';
+import { overlap } from './newest-terms.ts';
 import type { Sender } from './sender.ts';
 
 /** Where a message was made. */
 export interface Stamp {
-  /** 0 for a message that goes with no operation. */
-  readonly tablet: TabletId;
+  /** By its `spanCode`, which relates it to its successors; 0 for a message that goes with no operation. */
+  readonly tablet: number;
   readonly term: number;
 }
 
@@ -25,7 +26,7 @@ export interface Publication extends Stamp {
 }
 
 export class Publications {
-  readonly #last = new Map<TabletId, Publication>();
+  readonly #last = new Map<number, Publication>();
   readonly #send: (publication: Publication) => void;
 
   constructor(send: (publication: Publication) => void) {
@@ -36,9 +37,11 @@ export class Publications {
     return this.#last.size === 0;
   }
 
-  /** The term of the tablet's last publication that has not left; 0 when there is none. */
-  openTerm(tablet: TabletId): number {
-    return this.#last.get(tablet)?.term ?? 0;
+  /** Of the tablet or one that it comes from: a last publication that has not left, and is of an earlier term. */
+  openBefore({ tablet, term }: Stamp): Stamp | undefined {
+    return [...this.#last.values()].find(
+      (last) => last.tablet !== 0 && last.term < term && overlap(last.tablet, tablet),
+    );
   }
 
   /** Called during the evaluation; one of `commit`, `cancel` and `doubt` has to follow. It also leaves behind `before`. */

@@ -116,13 +116,16 @@ export class PubSub {
     else {
       const sender = { finish: () => respond(SETTLED), finishInDoubt: () => respond(DONE) };
       const finish = (): void => {
+        // A later term of this node may be waiting for the witness. A merged tablet comes from two.
+        const open = this.publications.openBefore({ tablet, term });
+        if (open !== undefined) {
+          this.publications.commit(this.publications.reserve([], open), { ...sender, finish });
+          return;
+        }
         for (const outbox of this.#outboxes.values()) this.#unconfirmed.add(outbox);
         this.afterDelivery(sender);
       };
-      const open = this.publications.openTerm(tablet);
-      // A later term of this node may be waiting for the witness.
-      if (open === 0 || open >= term) finish();
-      else this.publications.commit(this.publications.reserve([], { tablet, term: open }), { ...sender, finish });
+      finish();
     }
   }
 

@@ -1,0 +1,17 @@
+/** A way to break the code on purpose: textual edits of the sources. */
+import type { FocusName } from './focus.ts';
+
+export interface Edit {
+  readonly file: string;
+  readonly find: string;
+  readonly replace: string;
+}
+
+export interface Mutation {
+  readonly name: string;
+  /** To save time only the seeds that are about this are tried. */
+  readonly focus?: FocusName;
+  /** In place of seeds: the tests of `lasting-faults.slow.test.ts` whose names match, as the mistake costs time and not data. */
+  readonly lasting?: string;
+  readonly edits: readonly Edit[];
+}

@@ -1,0 +1,122 @@
+/** Mistakes in splits and merges. */
+import type { Mutation } from './mutation.ts';
+
+export const RESHAPE_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'frozen-leader-serves',
+    focus: 'reshapes',
+    edits: [{ file: 'src/tablet/tablet.ts', find: '&& !this.#isFrozen ', replace: '' }],
+  },
+  {
+    name: 'next-leader-ignores-the-freeze',
+    focus: 'reshapes',
+    edits: [
+      {
+        file: 'src/cluster/reshape/source-leaders.ts',
+        find: 'if (mark?.readUInt32BE(0) === id) attempt = mark.readUInt32BE(4);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'aborted-split-stays-frozen',
+    focus: 'reshapes',
+    edits: [
+      {
+        file: 'src/cluster/reshape/source-leaders.ts',
+        find: 'attempt !== 0 && !isAborted(metadata, record, attempt)',
+        replace: 'attempt !== 0',
+      },
+    ],
+  },
+  {
+    name: 'successor-begins-in-term-one',
+    focus: 'reshapes',
+    edits: [
+      {
+        file: 'src/cluster/reshape/records.ts',
+        find: 'Math.max(...ending.ends.map(({ term }) => term)) + TERMS_SKIPPED',
+        replace: '1',
+      },
+    ],
+  },
+  {
+    name: 'successor-is-founded-empty',
+    focus: 'reshapes',
+    edits: [
+      {
+        file: 'src/cluster/replicas/retired-replicas.ts',
+        find: 'heirs.length > 0 && (await host.succession.inherit(sources, heirs))',
+        replace: 'heirs.length > 0 && (await host.create(heirs), await host.succession.retire(here, []), true)',
+      },
+    ],
+  },
+  {
+    name: 'source-is-not-flushed',
+    focus: 'reshapes',
+    edits: [
+      {
+        file: 'src/tablet/succession.ts',
+        find: 'flusher.flushNow(sources.flatMap(({ id }) => tablets.get(id) ?? []));\n    await turns.whenDurable(logged);\n    if (!isWhole() || sources.some(({ id, index }) => flusher.flushedIndexOf(id) < index)) return false;',
+        replace: 'turns.whenDurable(logged);',
+      },
+    ],
+  },
+  {
+    name: 'retired-replica-wipes-its-successors',
+    focus: 'reshapes',
+    edits: [
+      {
+        file: 'src/cluster/replicas/retired-replicas.ts',
+        find: '[...here, ...this.kept, end]',
+        replace: '[...here.slice(1), ...this.kept, end]',
+      },
+    ],
+  },
+  {
+    name: 'retired-replica-leaves-its-keys',
+    focus: 'reshapes',
+    edits: [
+      {
+        file: 'src/tablet/succession.ts',
+        find: 'await wipe(store, queue, await queue.run(async () => unowned(store)));',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'unborn-successor-counts-as-lost',
+    focus: 'reshapes',
+    edits: [{ file: 'src/tablet/damage.ts', find: 'term > baseTerm', replace: 'term > 1' }],
+  },
+  {
+    name: 'successor-has-no-fence',
+    focus: 'links',
+    edits: [{ file: 'src/cluster/catalog/tablet-fences.ts', find: 'origin?.fence ?? 0', replace: '0' }],
+  },
+  {
+    name: 'backup-keeps-its-first-tablets',
+    focus: 'reshapes',
+    edits: [
+      { file: 'src/backup/capture.ts', find: '    if (!isOfThese) {', replace: '    if (this.#spans.length === 0) {' },
+    ],
+  },
+  {
+    name: 'split-step-is-not-regrouped',
+    focus: 'redis',
+    edits: [
+      { file: 'src/doors/redis/execution/operation.ts', find: 'this.#isMisrouted = this.#spansTablets;', replace: '' },
+    ],
+  },
+  {
+    name: 'split-command-is-not-regrouped',
+    focus: 'cql',
+    edits: [
+      {
+        file: 'src/doors/cql/routing/sections/regroup.ts',
+        find: 'if (section.isUndivided) return true;',
+        replace: 'if (section.slotFirst >= 0) return true;',
+      },
+    ],
+  },
+];
