@@ -5,9 +5,6 @@
  * told to form one (`form`) or a formed one takes it in (`Joining`). `drain` hands leadership over, `stop` ends.
  */
 
-import { MERGE_AFTER_MS, SPLIT_BYTES } from './reshape/policy.ts';
-import { Reshaper } from './reshape/reshaper.ts';
-import { SourceLeaders } from './reshape/source-leaders.ts';
 import { assert } from '../base/assert.ts';
 import type { Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -61,6 +58,9 @@ import { receiveSnapshot } from './replicas/snapshot-link.ts';
 import { TabletDuties } from './replicas/tablet-duties.ts';
 import { TabletMembers } from './replicas/tablet-members.ts';
 import { Vacancies } from './replicas/vacancies.ts';
+import { MERGE_AFTER_MS, SPLIT_BYTES } from './reshape/policy.ts';
+import { Reshaper } from './reshape/reshaper.ts';
+import { SourceLeaders } from './reshape/source-leaders.ts';
 import { LeaderTable } from './routing/leader-table.ts';
 import { LeadershipNews } from './routing/leadership-news.ts';
 import { PeerWatch } from './routing/peer-watch.ts';

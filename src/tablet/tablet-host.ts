@@ -11,9 +11,6 @@
  *   replica-factory, recovered-state   what a replica begins with
  */
 
-import { EarlyMessages } from './early-messages.ts';
-import { type LoggedReplica, logNewReplica } from './new-replica.ts';
-import { Succession } from './succession.ts';
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -25,9 +22,11 @@ import type { ByteKey } from '../storage/ordered-store.ts';
 import { encodeConfState } from './conf-state-codec.ts';
 import { contradicts, hasForgotten, type LostReplica, lostReplicas } from './damage.ts';
 import { DiskRoom, Leaves } from './disk-room.ts';
+import { EarlyMessages } from './early-messages.ts';
 import { LogRetention } from './log-retention.ts';
 import { LongWork } from './long-work.ts';
 import { LostReplicas } from './lost-replicas.ts';
+import { type LoggedReplica, logNewReplica } from './new-replica.ts';
 import type { Outcome, TabletOperation } from './operation.ts';
 import type { SnapshotSink } from './peer-link.ts';
 import { PeerOutbox } from './peer-outbox.ts';
@@ -40,6 +39,7 @@ import { SNAPSHOT_WANTED, SnapshotTraffic } from './snapshot-traffic.ts';
 import { StoreFlusher } from './store-flusher.ts';
 import { StoreQueue } from './store-queue.ts';
 import { StoreScrubber } from './store-scrubber.ts';
+import { Succession } from './succession.ts';
 import type { Tablet } from './tablet.ts';
 import type { HostCounters, NewReplica, TabletHostOptions } from './tablet-host-options.ts';
 import { encodeTabletMeta, logWitness, metaKey, readMetas, type TabletMeta } from './tablet-meta.ts';

@@ -109,7 +109,8 @@ class Plan {
     this.#loads = new Loads(state, conditions.sizes);
     for (const node of state.nodes.keys()) this.#movableAt.set(node, []);
     for (const tablet of state.tablets.values()) {
-      const isAtRest = isConfirmed(tablet) && rebuildingNodes(tablet).length === 0 && !conditions.isChanging?.(tablet.id);
+      const isAtRest =
+        isConfirmed(tablet) && rebuildingNodes(tablet).length === 0 && !conditions.isChanging?.(tablet.id);
       if (!isAtRest || tablet.pinnedAt === membershipVersion(state) || !nodesOf(tablet).every(conditions.isAlive))
         continue;
       this.#movable.add(tablet);

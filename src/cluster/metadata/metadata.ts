@@ -5,12 +5,13 @@
  *
  * Keys in space fffffff0: 'c' the cluster | 'f' the catalog version | 'n' node id u32 | 'r' id of a removed node u32 | 't' tablet id u32 | 'z' the catalog.
  */
-import type { Source } from '../../tablet/succession.ts';
+
 import { assert } from '../../base/assert.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import type { ByteKey, KeyRange } from '../../storage/ordered-store.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
+import type { Source } from '../../tablet/succession.ts';
 import { type Announced, type NodeId, type NodePorts, SLOT_COUNT, type SlotSpan, type TabletId } from '../view.ts';
 
 export const METADATA_TABLET = 1;

@@ -8,8 +8,8 @@ import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import type { Sizes } from '../metadata/loads.ts';
-import { LOAD_WINDOW_MS, type SlotLoad } from '../routing/slot-load.ts';
 import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
+import { LOAD_WINDOW_MS, type SlotLoad } from '../routing/slot-load.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId, TabletId } from '../view.ts';
 

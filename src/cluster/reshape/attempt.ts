@@ -96,7 +96,8 @@ export class Attempt {
         if (from !== undefined && to !== undefined) putTablet(transaction, moved(right, from, to));
         else if (from !== undefined && right.replicas.length > left.replicas.length)
           putTablet(transaction, withoutNode(right, from));
-        else throw notNow(`tablet ${right.id} has fewer replicas than tablet ${left.id}, or a node of theirs is leaving`);
+        else
+          throw notNow(`tablet ${right.id} has fewer replicas than tablet ${left.id}, or a node of theirs is leaving`);
       });
     }
   }

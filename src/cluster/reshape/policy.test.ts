@@ -91,7 +91,7 @@ test('tablets follow their data, and are merged only after an hour, back to thos
 test('a hot slot gets a tablet of its own, and is then left alone', () => {
   const load = new SlotLoad();
   for (let i = 0; i < 200_000; i += 1) load.count(i % 100 === 0 ? i % 16_384 : 777);
-  load.nextWindow();
+  load.nextWindow(0);
   expect(spans(settle(formed(3, 4), 0, 0, load)).slice(0, 3)).toEqual([
     [0, 776],
     [777, 777],

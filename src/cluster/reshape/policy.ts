@@ -70,7 +70,10 @@ export function planReshape(state: Metadata, conditions: ReshapeConditions): Res
       rateOf(left) + rateOf(right) < SPLIT_RATE * MERGE_PART,
   );
   // The narrowest, so that tablets stay alike; of equals, those whose replicas need not move.
-  const pair = greatest(pairs, ([left, right]) => Number(isOnSameNodes(left, right)) / 2 - widthOf(left) - widthOf(right));
+  const pair = greatest(
+    pairs,
+    ([left, right]) => Number(isOnSameNodes(left, right)) / 2 - widthOf(left) - widthOf(right),
+  );
   return pair === undefined ? null : { sources: [pair[0].id, pair[1].id] };
 }
 
@@ -90,5 +93,8 @@ function neighbours(tablets: readonly TabletRecord[]): (readonly [TabletRecord, 
 
 /** The first of those that score highest. */
 function greatest<T>(items: readonly T[], score: (item: T) => number): T | undefined {
-  return items.reduce<T | undefined>((best, item) => (best === undefined || score(item) > score(best) ? item : best), undefined);
+  return items.reduce<T | undefined>(
+    (best, item) => (best === undefined || score(item) > score(best) ? item : best),
+    undefined,
+  );
 }

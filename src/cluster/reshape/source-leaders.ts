@@ -160,7 +160,9 @@ export class SourceLeaders {
     const { raft } = tablet;
     const { lastIndex: index, term } = raft;
     const isEverywhere = (): boolean =>
-      raft.stableIndex >= index && raft.commitIndex >= index && [...raft.followers].every(({ match }) => match >= index);
+      raft.stableIndex >= index &&
+      raft.commitIndex >= index &&
+      [...raft.followers].every(({ match }) => match >= index);
     return (await until(isEverywhere)) && hasItsMembers(tablet, record) ? { index, term } : null;
   }
 
