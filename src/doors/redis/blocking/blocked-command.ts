@@ -41,6 +41,7 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
   /** A wake-up may overtake the notice that it belongs to. */
   #isWoken = false;
   #timer: Timer | undefined;
+  #retry: Timer | undefined;
 
   /** The first `wake` starts it. */
   constructor(
@@ -72,6 +73,7 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
     this.#isWoken = !this.#isAsleep;
     if (this.#isWoken) return;
     this.#isAsleep = false;
+    this.#retry?.cancel();
     this.#term = this.#currentTerm();
     const { door, resp3, kind } = this.#connection;
     const last = this.#notice?.lastArguments ?? [];
@@ -129,6 +131,8 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
     this.#isAsleep = true;
     if (this.interruption !== undefined) this.#finish(this.interruption);
     else if (this.#isWoken) this.wake();
+    else if (notice.retry_ms !== undefined)
+      this.#retry = this.#connection.door.clock.after(Math.min(notice.retry_ms, DELAY_MS_MAX), () => this.wake());
   }
 
   #timeOutAfter(delay_ms: number): void {
@@ -141,6 +145,7 @@ export class BlockedCommand implements ReplyOwner, Sleeper {
   #finish(reply: Buffer): void {
     this.#isAsleep = false;
     this.#timer?.cancel();
+    this.#retry?.cancel();
     const isServed = this.interruption === undefined && errorText(reply) === undefined;
     this.#connection.door.executor.blocking.remove(this.#ticket, isServed ? 0 : (this.#notice?.leader ?? 0));
     this.#done(reply);

@@ -10,6 +10,8 @@ export interface Wait {
   readonly interest: string;
   /** 0: for ever. */
   readonly timeout_ms: number;
+  /** It may find something after so long, although no key has changed. Only for commands that nodes before 0.3 refuse. */
+  readonly retry_ms?: number;
   /** Replace the command's last arguments in later attempts: what `$` meant when XREAD arrived. No spaces. */
   readonly lastArguments?: readonly string[];
 }
@@ -18,19 +20,21 @@ export interface WaitNotice {
   /** The node that holds the ticket. */
   readonly leader: NodeId;
   readonly timeout_ms: number;
+  readonly retry_ms: number | undefined;
   readonly lastArguments: readonly string[];
 }
 
 const STATUS = 0x2b;
 
 /** The text of a status reply. No blocking command has a status reply of its own. */
-export function formatNotice(leader: NodeId, { timeout_ms, lastArguments = [] }: Wait): string {
-  return [leader, timeout_ms, ...lastArguments].join(' ');
+export function formatNotice(leader: NodeId, { timeout_ms, retry_ms, lastArguments = [] }: Wait): string {
+  return [leader, retry_ms === undefined ? timeout_ms : `${timeout_ms}/${retry_ms}`, ...lastArguments].join(' ');
 }
 
 /** Undefined for a reply that is meant for the client. */
 export function parseNotice(reply: Buffer): WaitNotice | undefined {
   if (reply[0] !== STATUS) return undefined;
-  const [leader, timeout_ms, ...lastArguments] = reply.latin1Slice(1, reply.length - 2).split(' ');
-  return { leader: Number(leader), timeout_ms: Number(timeout_ms), lastArguments };
+  const [leader, times = '', ...lastArguments] = reply.latin1Slice(1, reply.length - 2).split(' ');
+  const [timeout_ms = 0, retry_ms] = times.split('/').map(Number);
+  return { leader: Number(leader), timeout_ms, retry_ms, lastArguments };
 }

@@ -54,6 +54,7 @@ import * as streamGroup from './stream-group.ts';
 import * as streamInfo from './stream-info.ts';
 import * as streamPending from './stream-pending.ts';
 import * as streamRead from './stream-read.ts';
+import * as streamRelease from './stream-release.ts';
 import * as streamWrite from './stream-write.ts';
 import * as comparing from './string-compare.ts';
 import * as reading from './string-get.ts';
@@ -109,6 +110,7 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   streamRead,
   streamGroup,
   streamPending,
+  streamRelease,
   streamInfo,
   transactions,
   connection,

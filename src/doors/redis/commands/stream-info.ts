@@ -6,6 +6,7 @@ import { type ReplyTree, writeTree } from '../protocol/reply-tree.ts';
 import { ALL_IDS, ConsumerGroup } from '../streams/group.ts';
 import { formatId } from '../streams/id.ts';
 import type { Entry } from '../streams/id-range.ts';
+import { Producers } from '../streams/producers.ts';
 import { fieldsOf, findStream, type RedisStream, UNKNOWN } from '../streams/stream.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { helpCommand } from '../table/help.ts';
@@ -29,6 +30,7 @@ function fullGroup(group: ConsumerGroup, count: number): ReplyTree {
     name: group.name,
     ...progress(group),
     'pel-count': group.pendingCount,
+    'nacked-count': group.releasedCount,
     pending: group
       .pendingIn(range)
       .map((each) => [formatId(each.id), each.consumer, each.delivered_ms, each.deliveries]),
@@ -53,6 +55,7 @@ function parseFullCount(context: CommandContext): number {
 
 function describeStream(stream: RedisStream, context: CommandContext): ReplyTree {
   const groups = ConsumerGroup.all(stream);
+  const { state } = new Producers(stream.space, context.now_ms);
   const head = {
     length: stream.length,
     'radix-tree-keys': 0,
@@ -61,6 +64,12 @@ function describeStream(stream: RedisStream, context: CommandContext): ReplyTree
     'max-deleted-entry-id': formatId(stream.maxDeletedId),
     'entries-added': stream.entriesAdded,
     'recorded-first-entry-id': formatId(stream.firstId),
+    'idmp-duration': state.duration_s,
+    'idmp-maxsize': state.size,
+    'pids-tracked': state.producers,
+    'iids-tracked': state.ids,
+    'iids-added': state.added,
+    'iids-duplicates': state.repeated,
   };
   if (context.request.count === 3) {
     const [first] = stream.after(0n, 1);

@@ -3,30 +3,33 @@
 import type { CommandContext } from '../execution/context.ts';
 import { oneLine, replyError } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
-import { ALL_IDS, type Consumer, type ConsumerGroup, type PendingEntry } from '../streams/group.ts';
+import {
+  ALL_IDS,
+  type Consumer,
+  type ConsumerGroup,
+  isReleased,
+  oneMore,
+  type PendingEntry,
+} from '../streams/group.ts';
 import { formatId, ID_MAX, parseEnd, parseId, parseStart, type StreamId, tryParseId } from '../streams/id.ts';
-import type { Entry, IdRange } from '../streams/id-range.ts';
+import type { Entry } from '../streams/id-range.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
-import { elapsed_ms, findGroup, requireGroup, seeConsumer, streamCommand, writeEntries } from './stream-shared.ts';
+import {
+  elapsed_ms,
+  findGroup,
+  idle_ms,
+  requireGroup,
+  seeConsumer,
+  streamCommand,
+  writeEntries,
+} from './stream-shared.ts';
 
-const PAGE_ENTRIES = 128;
 const AUTOCLAIM_COUNT_DEFAULT = 100;
 const AUTOCLAIM_COUNT_MAX = 2n ** 59n - 1n;
 /** XAUTOCLAIM looks at this many pending entries for each that it may claim. */
 const AUTOCLAIM_EFFORT = 10;
 
 const groupOf = (context: CommandContext): ConsumerGroup => requireGroup(context, context.key(1), context.element(2));
-
-/** Reads page by page, so that the caller may stop early and write in between. */
-function* walkPending(group: ConsumerGroup, range: Omit<IdRange, 'count'>, owner?: Consumer): Generator<PendingEntry> {
-  for (let { start } = range; ; ) {
-    const page = group.pendingIn({ start, end: range.end, count: PAGE_ENTRIES }, owner);
-    yield* page;
-    const last = page[PAGE_ENTRIES - 1];
-    if (last === undefined) return;
-    start = last.id + 1n;
-  }
-}
 
 const changing = {
   ...streamCommand,
@@ -58,7 +61,7 @@ function writeSummary(reply: ReplyWriter, group: ConsumerGroup): void {
     else reply.text(formatId(outermost.id));
   }
   const owners = group.consumers().filter(({ pending }) => pending > 0);
-  if (owners.length === 0) reply.nullArray();
+  if (group.pendingCount === 0) reply.nullArray();
   else reply.array(owners.length);
   for (const { name, pending } of owners) {
     reply.array(2);
@@ -80,9 +83,9 @@ function selectPending(context: CommandContext): PendingEntry[] {
   const owner = hasOwner ? group.consumer(context.element(at + 3)) : undefined;
   const found: PendingEntry[] = [];
   if (hasOwner && owner === undefined) return found;
-  for (const entry of walkPending(group, range, owner)) {
+  for (const entry of group.walkPending(range, owner)) {
     if (found.length >= count) break;
-    if (elapsed_ms(context, entry.delivered_ms) >= idle_ms_min) found.push(entry);
+    if (idle_ms(context, entry) >= idle_ms_min) found.push(entry);
   }
   return found;
 }
@@ -104,11 +107,12 @@ export const xpending = {
     }
     const found = selectPending(context);
     reply.array(found.length);
-    for (const { id, consumer, delivered_ms, deliveries } of found) {
+    for (const entry of found) {
+      const { id, consumer, delivered_ms, deliveries } = entry;
       reply.array(4);
       reply.text(formatId(id));
       reply.text(consumer);
-      reply.integer(elapsed_ms(context, delivered_ms));
+      reply.integer(isReleased(entry) ? -1 : elapsed_ms(context, delivered_ms));
       reply.bigInteger(deliveries);
     }
   },
@@ -139,10 +143,10 @@ class Claim {
       if (group.acknowledge(id)) this.deleted.push({ id });
       return;
     }
-    const isDue =
-      pending === undefined ? this.isForced : elapsed_ms(this.#context, pending.delivered_ms) >= this.#idle_ms_min;
+    const isDue = pending === undefined ? this.isForced : idle_ms(this.#context, pending) >= this.#idle_ms_min;
     if (!isDue) return;
-    const counted = (pending?.deliveries ?? 1n) + (this.onlyIds ? 0n : 1n);
+    const before = pending?.deliveries ?? 1n;
+    const counted = this.onlyIds ? before : oneMore(before);
     group.assign(id, consumer, this.delivered_ms, this.deliveries < 0n ? counted : this.deliveries);
     consumer.active_ms = this.#context.now_ms;
     this.claimed.push({ id, value });
@@ -245,7 +249,7 @@ export const xautoclaim = {
     const consumer = seeConsumer(context, group, context.element(3));
     let effort = count * AUTOCLAIM_EFFORT;
     let cursor = 0n;
-    for (const pending of walkPending(group, { start, end: ID_MAX })) {
+    for (const pending of group.walkPending({ start, end: ID_MAX })) {
       if (effort === 0 || claim.claimed.length + claim.deleted.length === count) {
         cursor = pending.id;
         break;

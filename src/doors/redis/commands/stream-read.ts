@@ -4,12 +4,14 @@ import type { CommandContext } from '../execution/context.ts';
 import { ValueType } from '../keys/value.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { Request } from '../protocol/request.ts';
-import type { ConsumerGroup } from '../streams/group.ts';
+import { ALL_IDS, type ConsumerGroup, oneMore, type PendingEntry } from '../streams/group.ts';
 import { formatId, ID_MAX, parseEnd, parseId, parseStart, type StreamId } from '../streams/id.ts';
 import { findReadOption, OPTION_WIDTHS } from '../streams/read-options.ts';
 import { findStream, RedisStream } from '../streams/stream.ts';
 import { type CommandSpec, oneKey, streamKeys } from '../table/command-spec.ts';
 import {
+  elapsed_ms,
+  idle_ms,
   type ListedEntry,
   requireGroup,
   seeConsumer,
@@ -65,6 +67,10 @@ export const xrevrange = {
 interface Read {
   count: number;
   timeout_ms?: number;
+  /** CLAIM: entries that have been pending for so long come first. */
+  idle_ms_min?: number;
+  /** With CLAIM: when the next of them is due. */
+  due_ms: number;
   group?: string;
   consumer: string;
   tracksPending: boolean;
@@ -80,7 +86,10 @@ function parseOption(context: CommandContext, read: Read, word: string, index: n
   } else if (context.commandName === 'xread') {
     throw replyError(`ERR The ${word} option is only supported by XREADGROUP. You called XREAD instead.`);
   } else if (word === 'NOACK') read.tracksPending = false;
-  else {
+  else if (word === 'CLAIM') {
+    read.idle_ms_min = context.number(index + 1, 'ERR min-idle-time is not an integer or out of range');
+    if (read.idle_ms_min < 0) throw replyError('ERR min-idle-time must be a positive integer');
+  } else {
     read.group = context.element(index + 1);
     read.consumer = context.element(index + 2);
   }
@@ -88,7 +97,14 @@ function parseOption(context: CommandContext, read: Read, word: string, index: n
 
 function parseRead(context: CommandContext, newest: '$' | '>'): Read {
   const { request, commandName } = context;
-  const read: Read = { count: Number.POSITIVE_INFINITY, consumer: '', tracksPending: true, keys: [], ids: [] };
+  const read: Read = {
+    count: Number.POSITIVE_INFINITY,
+    due_ms: Number.POSITIVE_INFINITY,
+    consumer: '',
+    tracksPending: true,
+    keys: [],
+    ids: [],
+  };
   let index = 1;
   while (index < request.count && request.word(index) !== 'STREAMS') {
     const word = request.word(index);
@@ -163,8 +179,41 @@ export const xread = {
   },
 } as const satisfies CommandSpec;
 
-function deliverNew(context: CommandContext, group: ConsumerGroup, read: Read): ListedEntry[] {
-  const entries = group.stream.after(group.lastId, read.count);
+const NEVER_DELIVERED = { elapsed_ms: 0, deliveries: 0n };
+/** A claim that waits looks again no sooner, unless it knows of an entry that will be due. */
+const CLAIM_LOOK_MS_MIN = 100;
+
+/** Those that have been pending longest, and then new ones. */
+function claimAndDeliver(
+  context: CommandContext,
+  group: ConsumerGroup,
+  read: Read,
+  idle_ms_min: number,
+): ListedEntry[] {
+  const due: PendingEntry[] = [];
+  for (const entry of group.walkPending(ALL_IDS)) {
+    const left_ms = idle_ms_min - idle_ms(context, entry);
+    if (left_ms <= 0) due.push(entry);
+    else read.due_ms = Math.min(read.due_ms, left_ms);
+  }
+  const claimed: ListedEntry[] = [];
+  for (const { id, delivered_ms, deliveries } of due.sort((a, b) => a.delivered_ms - b.delivered_ms)) {
+    if (claimed.length === read.count) break;
+    const value = group.stream.get(id);
+    if (value === undefined) continue;
+    const consumer = seeConsumer(context, group, read.consumer);
+    group.assign(id, consumer, context.now_ms, oneMore(deliveries));
+    consumer.active_ms = context.now_ms;
+    claimed.push({ id, value, earlier: { elapsed_ms: elapsed_ms(context, delivered_ms), deliveries } });
+  }
+  if (claimed.length > 0) group.save();
+  const left = read.count - claimed.length;
+  const fresh = left === 0 ? [] : deliverNew(context, group, read, left);
+  return claimed.concat(fresh.map((entry) => ({ ...entry, earlier: NEVER_DELIVERED })));
+}
+
+function deliverNew(context: CommandContext, group: ConsumerGroup, read: Read, count = read.count): ListedEntry[] {
+  const entries = group.stream.after(group.lastId, count);
   if (entries.length === 0 && wasSeenLately(context, group, read.consumer)) return entries;
   const consumer = seeConsumer(context, group, read.consumer);
   for (const { id } of entries) {
@@ -182,7 +231,7 @@ function deliverAgain(context: CommandContext, group: ConsumerGroup, read: Read,
   const entries: ListedEntry[] = [];
   for (const { id, deliveries } of group.pendingIn({ start: after + 1n, end: ID_MAX, count: read.count }, consumer)) {
     const value = group.stream.get(id);
-    if (value !== undefined) group.assign(id, consumer, context.now_ms, deliveries + 1n);
+    if (value !== undefined) group.assign(id, consumer, context.now_ms, oneMore(deliveries));
     entries.push({ id, value });
   }
   group.save();
@@ -207,10 +256,10 @@ export const xreadgroup = {
   flags: ['write', 'blocking', 'movablekeys'],
   keys: [streamKeys(4, 'RO', 'access')],
   mayBlock,
-  note: "A call that finds nothing resets the consumer's idle time at most once a second.",
+  note: "A call that finds nothing resets the consumer's idle time at most once a second. CLAIM reads all pending entries of the group.",
   run(context: CommandContext): void {
     const read = parseRead(context, '>');
-    const { keys, ids, group: name, timeout_ms } = read;
+    const { keys, ids, group: name, timeout_ms, idle_ms_min } = read;
     if (name === undefined) throw replyError('ERR Missing GROUP option for XREADGROUP');
     // A key may be named twice, and must be opened once.
     const groups = new Map<string, ConsumerGroup>();
@@ -221,10 +270,19 @@ export const xreadgroup = {
     });
     const found: Found[] = [];
     for (const { key, group, after } of sources) {
-      const entries = after === ID_MAX ? deliverNew(context, group, read) : deliverAgain(context, group, read, after);
+      let entries: ListedEntry[];
+      if (after !== ID_MAX) entries = deliverAgain(context, group, read, after);
+      else if (idle_ms_min === undefined) entries = deliverNew(context, group, read);
+      else entries = claimAndDeliver(context, group, read, idle_ms_min);
       if (entries.length > 0 || after !== ID_MAX) found.push([key, entries]);
     }
     writeFound(context, found);
-    if (found.length === 0 && timeout_ms !== undefined) context.wait = { keys, interest: `group ${name}`, timeout_ms };
+    if (found.length > 0 || timeout_ms === undefined) return;
+    if (idle_ms_min === undefined) context.wait = { keys, interest: `group ${name}`, timeout_ms };
+    else {
+      // What another consumer gets from now on is due after `idle_ms_min`.
+      const retry_ms = Math.min(read.due_ms, Math.max(idle_ms_min, CLAIM_LOOK_MS_MIN));
+      context.wait = { keys, interest: `claim ${name}`, timeout_ms, retry_ms };
+    }
   },
 } as const satisfies CommandSpec;

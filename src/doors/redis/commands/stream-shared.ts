@@ -2,9 +2,8 @@
 import type { CommandContext } from '../execution/context.ts';
 import { oneLine, replyError } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
-import { type Consumer, ConsumerGroup } from '../streams/group.ts';
+import { type Consumer, ConsumerGroup, isReleased, type PendingEntry } from '../streams/group.ts';
 import { formatId, type StreamId } from '../streams/id.ts';
-import type { Entry } from '../streams/id-range.ts';
 import { findStream, openFields, type RedisStream } from '../streams/stream.ts';
 
 export const streamCommand = { group: 'stream', categories: ['stream'], since: '5.0.0' } as const;
@@ -51,6 +50,11 @@ export function elapsed_ms({ now_ms }: CommandContext, since_ms: number): number
   return Math.max(0, now_ms - since_ms);
 }
 
+/** What was released is due for any claim. */
+export function idle_ms(context: CommandContext, entry: PendingEntry): number {
+  return isReleased(entry) ? Number.POSITIVE_INFINITY : elapsed_ms(context, entry.delivered_ms);
+}
+
 export function subcommandSyntaxError({ request }: CommandContext): never {
   throw replyError(
     `ERR unknown subcommand or wrong number of arguments for '${request.string(1)}'. Try ${request.word(0)} HELP.`,
@@ -58,10 +62,15 @@ export function subcommandSyntaxError({ request }: CommandContext): never {
 }
 
 /** An entry without a value is pending and was deleted. */
-export type ListedEntry = Entry | { readonly id: StreamId; readonly value: Buffer | undefined };
+export interface ListedEntry {
+  readonly id: StreamId;
+  readonly value: Buffer | undefined;
+  /** What XREADGROUP with CLAIM adds. */
+  readonly earlier?: { readonly elapsed_ms: number; readonly deliveries: bigint };
+}
 
-export function writeEntry(reply: ReplyWriter, { id, value }: ListedEntry): void {
-  reply.array(2);
+export function writeEntry(reply: ReplyWriter, { id, value, earlier }: ListedEntry): void {
+  reply.array(earlier === undefined ? 2 : 4);
   reply.text(formatId(id));
   if (value === undefined) {
     reply.nullArray();
@@ -73,6 +82,9 @@ export function writeEntry(reply: ReplyWriter, { id, value }: ListedEntry): void
     reader.next();
     reply.bulkSlice(value, reader.start, reader.end);
   }
+  if (earlier === undefined) return;
+  reply.integer(earlier.elapsed_ms);
+  reply.bigInteger(earlier.deliveries);
 }
 
 export function writeEntries(reply: ReplyWriter, entries: readonly ListedEntry[]): void {

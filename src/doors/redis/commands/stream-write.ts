@@ -1,8 +1,10 @@
 /** Streams: adding, deleting and trimming. */
 
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
 import { formatId, ID_MAX, makeId, parseId, type StreamId, timeOf } from '../streams/id.ts';
+import { idOfContent, Producers } from '../streams/producers.ts';
 import { isReferenceRule, type ReferenceRule, References } from '../streams/references.ts';
 import { findStream, RedisStream } from '../streams/stream.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
@@ -18,6 +20,8 @@ interface Options {
   minId?: StreamId;
   limit?: number;
   rule?: ReferenceRule;
+  /** IDMP; with IDMPAUTO there is no id. */
+  once?: { readonly producer: string; readonly id: string | undefined };
   isApproximate: boolean;
   creates: boolean;
   /** The first argument that is no option. */
@@ -43,6 +47,17 @@ function parseThreshold(context: CommandContext, options: Options, word: string)
   else options.minId = parseId(request.string(options.end));
 }
 
+function parseOnce(context: CommandContext, options: Options, word: string): void {
+  if (options.once !== undefined) throw replyError('ERR syntax error, IDMP/IDMPAUTO specified multiple times');
+  const producer = context.element(++options.end);
+  const id = word === 'IDMP' ? context.element(++options.end) : undefined;
+  if (producer === '') throw replyError(`ERR syntax error, ${word} requires a non-empty producer ID`);
+  if (id === '') throw replyError('ERR syntax error, IDMP requires a non-empty idempotent ID');
+  options.once = { producer, id };
+}
+
+const ONCE_ARGUMENTS: Readonly<Record<string, number>> = { IDMP: 2, IDMPAUTO: 1 };
+
 function parseOptions(context: CommandContext, isAdd: boolean): Options {
   const { request } = context;
   const options: Options = { isApproximate: false, creates: true, end: 2 };
@@ -54,6 +69,8 @@ function parseOptions(context: CommandContext, isAdd: boolean): Options {
       options.end += 1;
       options.limit = notNegative(context, options.end, word);
     } else if (word === 'NOMKSTREAM' && isAdd) options.creates = false;
+    else if (isAdd && options.end + (ONCE_ARGUMENTS[word] ?? request.count) < request.count)
+      parseOnce(context, options, word);
     else if (isReferenceRule(word) && options.rule === undefined) options.rule = word;
     else break;
   }
@@ -123,6 +140,21 @@ function nextId(lastId: StreamId, { id, free }: WantedId): StreamId {
   throw replyError('ERR The ID specified in XADD is equal or smaller than the target stream top item');
 }
 
+function add(
+  context: CommandContext,
+  stream: RedisStream,
+  wanted: WantedId,
+  fields: readonly string[],
+  options: Options,
+): StreamId {
+  stream.append(nextId(stream.lastId, wanted), fields);
+  const trimmed = trim(stream, options);
+  stream.save();
+  context.notifyStream('xadd', stream.key);
+  if (trimmed > 0) context.notifyStream('xtrim', stream.key);
+  return stream.lastId;
+}
+
 export const xadd = {
   ...streamCommand,
   name: 'XADD',
@@ -136,6 +168,10 @@ export const xadd = {
     const { request, reply } = context;
     const options = parseOptions(context, true);
     const wanted = parseWantedId(options.end < request.count ? request.string(options.end) : '*', context.now_ms);
+    const { once } = options;
+    if (once !== undefined && wanted.free !== 'all')
+      throw replyError('ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs');
+    if (once !== undefined) context.requireUpgraded('idempotent XADD', ClusterVersion.v0_3);
     checkOptions(options, true);
     const fields = context.elements(options.end + 1);
     if (fields.length === 0 || fields.length % 2 !== 0) throw replyError(arityText('xadd'));
@@ -147,12 +183,52 @@ export const xadd = {
       reply.null();
       return;
     }
-    stream.append(nextId(stream.lastId, wanted), fields);
-    const trimmed = trim(stream, options);
-    stream.save();
-    context.notifyStream('xadd', key);
-    if (trimmed > 0) context.notifyStream('xtrim', key);
-    reply.text(formatId(stream.lastId));
+    const id =
+      once === undefined
+        ? add(context, stream, wanted, fields, options)
+        : new Producers(stream.space, context.now_ms).addOnce(
+            once.producer,
+            once.id ?? idOfContent(fields),
+            add.bind(null, context, stream, wanted, fields, options),
+          );
+    reply.text(formatId(id));
+  },
+} as const satisfies CommandSpec;
+
+const IDMP_LIMITS = new Map([
+  ['IDMP-DURATION', { max: 86_400, unit: 'seconds' }],
+  ['IDMP-MAXSIZE', { max: 10_000, unit: 'entries' }],
+]);
+
+export const xcfgset = {
+  ...streamCommand,
+  name: 'XCFGSET',
+  since: '8.6.0',
+  summary: 'Sets for how long, and how many, ids of idempotent XADD a stream remembers.',
+  complexity: 'O(1)',
+  arity: -2,
+  flags: ['write', 'fast'],
+  keys: [oneKey(1, 'RW', 'update')],
+  note: 'DUMP, and so MOVE and export, leave out these settings and the ids.',
+  run(context: CommandContext): void {
+    const { request } = context;
+    const stream = findStream(context, context.key(1));
+    if (stream === undefined) throw replyError(ErrorText.noSuchKey);
+    const given = new Map<string, number>();
+    for (let at = 2; at < request.count; at += 2) {
+      const word = request.word(at);
+      const limit = IDMP_LIMITS.get(word);
+      if (limit === undefined || at + 1 === request.count) context.syntaxError();
+      if (given.has(word)) throw replyError(`ERR ${word} specified multiple times`);
+      const value = context.number(at + 1);
+      if (value < 1 || value > limit.max)
+        throw replyError(`ERR ${word} must be between 1 and ${limit.max} ${limit.unit}`);
+      given.set(word, value);
+    }
+    if (given.size === 0) throw replyError('ERR At least one parameter must be specified');
+    context.requireUpgraded('XCFGSET', ClusterVersion.v0_3);
+    new Producers(stream.space, context.now_ms).configure(given.get('IDMP-DURATION'), given.get('IDMP-MAXSIZE'));
+    context.reply.ok();
   },
 } as const satisfies CommandSpec;
 

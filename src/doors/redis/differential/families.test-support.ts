@@ -14,7 +14,12 @@ import { fieldExpiryFamily, increxFamily, redis8Family } from './redis-8.test-su
 import { luaFamily, scriptFamily } from './script.test-support.ts';
 import { setFamily } from './set.test-support.ts';
 import { sortedSetFamily } from './sorted-set.test-support.ts';
-import { streamFamily, streamReferencesFamily } from './stream.test-support.ts';
+import {
+  streamFamily,
+  streamProducersFamily,
+  streamReferencesFamily,
+  streamReleaseFamily,
+} from './stream.test-support.ts';
 import { stringFamily } from './string.test-support.ts';
 
 const onKeys: readonly Family[] = [
@@ -41,4 +46,6 @@ export const families: readonly Family[] = [
   increxFamily,
   fieldExpiryFamily,
   streamReferencesFamily,
+  streamProducersFamily,
+  streamReleaseFamily,
 ];

@@ -135,3 +135,86 @@ export const streamReferencesFamily: Family = {
     [3, step(command('XINFO', 'STREAM', key, 'FULL'))],
   ),
 };
+
+const producer = fc.constantFrom('p', 'q', '');
+const letter = fc.constantFrom('a', 'b', 'c');
+
+/** Ids that XADD makes from the time are left out, so the stream is looked at through its counters. */
+export const streamProducersFamily: Family = {
+  name: 'idempotent XADD',
+  isOnlyInRedis: true,
+  mixed: false,
+  steps: mix(
+    [
+      8,
+      step(
+        command(
+          'XADD',
+          key,
+          maybe('MAXLEN', '3'),
+          'IDMP',
+          producer,
+          letter,
+          fc.constantFrom('*', '*', '*', '1-*'),
+          'f',
+          'v',
+        ),
+      ),
+    ],
+    [4, step(command('XADD', key, 'IDMPAUTO', producer, '*', someOf(1, 2, letter, fc.constant('v'))))],
+    [
+      1,
+      step(
+        command(
+          'XCFGSET',
+          key,
+          maybe('IDMP-MAXSIZE', fc.nat(3).map(String)),
+          maybe('IDMP-DURATION', fc.constantFrom('0', '3600')),
+        ),
+      ),
+    ],
+    [4, step(command('XINFO', 'STREAM', key))],
+  ),
+  normalize: (_step, reply) => reply.replaceAll(/\$\d+\r\n\d{13}-\d+\r\n|radix-tree-\w+\r\n:\d+/g, 'any'),
+};
+
+export const streamReleaseFamily: Family = {
+  name: 'released and claimed stream entries',
+  isOnlyInRedis: true,
+  mixed: false,
+  prelude: [['XGROUP', 'CREATE', '{t}a', 'g', '0', 'MKSTREAM']],
+  steps: mix(
+    [5, step(command('XADD', key, '1-*', 'f', 'v'))],
+    [1, step(command('XDEL', key, id))],
+    [2, step(command('XREADGROUP', 'GROUP', group, consumer, 'COUNT', '2', 'STREAMS', key, '>'))],
+    [3, step(command('XREADGROUP', 'GROUP', group, consumer, 'CLAIM', idle, maybe('NOACK'), 'STREAMS', key, '>'))],
+    [
+      5,
+      step(
+        command(
+          'XNACK',
+          key,
+          group,
+          word('SILENT', 'FAIL', 'FATAL'),
+          countedIds,
+          maybe('RETRYCOUNT', count),
+          maybe('FORCE'),
+        ),
+      ),
+    ],
+    [1, step(command('XAUTOCLAIM', key, group, consumer, idle, '-'))],
+    [1, step(command('XACK', key, group, id))],
+    [1, step(command('XPENDING', key, group))],
+    [2, step(command('XPENDING', key, group, maybe('IDLE', idle), '-', '+', '20'))],
+    [2, step(command('XINFO', 'STREAM', key, 'FULL'))],
+  ),
+  normalize(each, reply) {
+    if (each.words[0] !== 'XREADGROUP') return streamFamily.normalize?.(each, reply) ?? reply;
+    // The order of claimed entries follows from the times.
+    return reply
+      .replaceAll(/:\d+\r\n(?=:)/g, '')
+      .split('*4\r\n')
+      .sort()
+      .join();
+  },
+};

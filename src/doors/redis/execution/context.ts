@@ -1,6 +1,7 @@
 /** What a command that runs inside a transaction may use. One object serves a whole door: commands run one at a time. */
 
 import type { Prng } from '../../../base/prng.ts';
+import type { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Wait } from '../blocking/wait.ts';
 import type { CollectionLimits } from '../collections/limits.ts';
 import type { MemoryMeter } from '../eviction/memory-meter.ts';
@@ -120,8 +121,8 @@ export class CommandContext {
   }
 
   /** Throws while a node of 0.1 is left. */
-  requireUpgraded(feature: string): void {
-    this.effects.audience.requireUpgraded(feature);
+  requireUpgraded(feature: string, version?: ClusterVersion): void {
+    this.effects.audience.requireUpgraded(feature, version);
   }
 
   /** Runs a command that a step of the door's own carries. */

@@ -472,8 +472,8 @@ export class Executor implements LeaderAccess, OrderContext {
     context.isOutOfMemory = false;
   }
 
-  requireUpgraded(feature: string): void {
-    requireUpgraded(this.router, feature);
+  requireUpgraded(feature: string, version?: ClusterVersion): void {
+    requireUpgraded(this.router, feature, version);
   }
 
   /** Not while the steps of a window would publish events that somebody hears. */

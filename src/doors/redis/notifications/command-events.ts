@@ -51,7 +51,7 @@ const EVENT_OF = new Map(
   Object.entries(CAUSES).flatMap(([event, names]) => names.split(' ').map((name) => [name, event])),
 );
 /** Commands that write without changing what the key means, or that name their events themselves. */
-const SILENT = /^(pfcount|pfdebug|xadd|xgroup)/;
+const SILENT = /^(pfcount|pfdebug|xadd|xgroup|xnack)/;
 /** Events that give way to `del` when the key is gone afterwards. */
 const REPLACING = /^(set|del|expire)$|store$/;
 const ZADD_OPTION = /^(NX|XX|GT|LT|CH)$/;

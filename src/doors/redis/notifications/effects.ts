@@ -2,6 +2,7 @@
  * What an operation means to other clients. Blocked ones are woken at once, since their commands go through the log
  * behind it. Messages (of scripts, keyspace events, invalidations) are collected, to be sent when it is committed.
  */
+import type { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Blocking } from '../blocking/blocking.ts';
 import type { MemoryMeter } from '../eviction/memory-meter.ts';
 import { databaseOf } from '../keys/databases.ts';
@@ -18,7 +19,7 @@ export interface Audience {
   readonly databases: { numberOf(physical: number): number };
   readonly statistics: { evictedKeys: number };
   readonly meter: MemoryMeter | undefined;
-  requireUpgraded(feature: string): void;
+  requireUpgraded(feature: string, version?: ClusterVersion): void;
   readonly pubsub: {
     /** Whether a client of some node caches keys. */
     readonly isTracked: boolean;

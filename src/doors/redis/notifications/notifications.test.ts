@@ -177,3 +177,10 @@ test.each([
     ['invalidate', ['a']],
   ]);
 });
+
+test.each([1, 2])('a BCAST client of node %i hears of the keys of one command in one message', async (node) => {
+  const client = await doors.single(node);
+  await client.last('HELLO 3|CLIENT TRACKING ON BCAST PREFIX {k}');
+  await writer.line('MSET {k}a 1 {k}b 1 x{k} 1');
+  expect(await next(client)).toEqual(['invalidate', ['{k}a', '{k}b']]);
+});

@@ -41,6 +41,8 @@ export class Tracking {
   readonly #broadcast = new Set<TrackedClient>();
   /** Those that have run a script. Which of them has read a key that a script does not declare is not known: all track it. */
   readonly #scripted = new Set<TrackedClient>();
+  /** Keys that BCAST clients will be told of in one message. */
+  readonly #gathered = new Map<TrackedClient, Set<string>>();
   /** The oldest first. */
   readonly #readers = new Map<string, Set<TrackedClient>>();
 
@@ -56,6 +58,12 @@ export class Tracking {
       if (key === undefined) this.invalidateAll();
       else if (channel === READ_BY_SCRIPT) for (const client of this.#scripted) this.#remember(client, key);
       else this.#invalidate(key, channel);
+    };
+    pubsub.onDelivered = () => {
+      if (this.#gathered.size === 0) return;
+      const gathered = [...this.#gathered];
+      this.#gathered.clear();
+      for (const [client, keys] of gathered) this.#tell(client, [...keys]);
     };
   }
 
@@ -115,7 +123,7 @@ export class Tracking {
 
   #drop(client: TrackedClient, key: string): void {
     this.#forget(client, key);
-    this.#tell(client, key);
+    this.#tell(client, [key]);
   }
 
   /** A NOLOOP client goes on tracking what it has written: it may have read the key again before this report came. */
@@ -123,7 +131,8 @@ export class Tracking {
     for (const client of this.#readers.get(key) ?? []) if (client.ownChanges !== channel) this.#drop(client, key);
     for (const client of this.#broadcast) {
       if (client.ownChanges === channel) continue;
-      if (client.options.prefixes.some((prefix) => key.startsWith(prefix))) this.#tell(client, key);
+      if (client.options.prefixes.some((prefix) => key.startsWith(prefix)))
+        this.#gathered.set(client, (this.#gathered.get(client) ?? new Set<string>()).add(key));
     }
   }
 
@@ -136,9 +145,9 @@ export class Tracking {
     }
   }
 
-  #tell({ connection, options: { redirect } }: TrackedClient, key: string | undefined): void {
+  #tell({ connection, options: { redirect } }: TrackedClient, names: readonly string[] | undefined): void {
     const target = redirect === 0 ? connection : this.#connections.get(redirect);
-    const keys = key === undefined ? undefined : `*1\r\n$${key.length}\r\n${key}\r\n`;
+    const keys = names && `*${names.length}\r\n${names.map((key) => `$${key.length}\r\n${key}\r\n`).join('')}`;
     if (target === undefined) {
       if (connection.resp3) send(connection, `>2\r\n$21\r\ntracking-redir-broken\r\n:${redirect}\r\n`);
     } else if (target.resp3) send(target, `>2\r\n$10\r\ninvalidate\r\n${keys ?? '_\r\n'}`);

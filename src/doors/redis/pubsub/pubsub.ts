@@ -25,6 +25,8 @@ export class PubSub {
   readonly listeners = new Listeners();
   /** A key has changed; undefined: any may have. */
   onInvalidation: (key: string | undefined, channel?: string) => void = () => undefined;
+  /** Follows the invalidations of one write, or of one batch from another node. */
+  onDelivered: () => void = () => undefined;
   readonly #neighbours: Neighbours;
   readonly publications = new Publications((publication) => this.#publishCommitted(publication));
   readonly #inbox: Inbox;
@@ -135,6 +137,7 @@ export class PubSub {
     else {
       this.#witness.refresh();
       if (this.#inbox.take(from, request)) this.#news.tellAll(from);
+      this.onDelivered();
     }
     return DONE;
   }
@@ -182,7 +185,9 @@ export class PubSub {
 
   /** Returns how many listeners it goes to, as far as this node knows. `bytes` may be changed afterwards. */
   publish(kind: MessageKind, channel: string, bytes: Buffer): number {
-    return this.#post({ kind, channel, bytes, tablet: 0, term: 0, isInDoubt: false });
+    const count = this.#post({ kind, channel, bytes, tablet: 0, term: 0, isInDoubt: false });
+    this.onDelivered();
+    return count;
   }
 
   /** Finishes `sender` when the nodes that answer have what was just published. */
@@ -199,6 +204,7 @@ export class PubSub {
 
   #publishCommitted({ messages, tablet, term, isInDoubt, sender }: Publication): void {
     for (const { kind, channel, bytes } of messages) this.#post({ kind, channel, bytes, tablet, term, isInDoubt });
+    this.onDelivered();
     if (sender === undefined) this.#unconfirmed.clear();
     else this.afterDelivery(sender);
   }

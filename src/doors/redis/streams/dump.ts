@@ -10,7 +10,7 @@ export function dumpStream(stream: RedisStream): RdbStream {
     name: group.name,
     lastId: group.lastId,
     entriesRead: group.entriesRead,
-    consumers: group.consumers().map((consumer) => ({ ...consumer, pending: group.pendingIn(ALL_IDS, consumer) })),
+    consumers: group.owners().map((consumer) => ({ ...consumer, pending: group.pendingIn(ALL_IDS, consumer) })),
   }));
   return { type: 'stream', entries, lastId, maxDeletedId, entriesAdded, groups };
 }

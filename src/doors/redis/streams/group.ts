@@ -10,6 +10,8 @@
  * Groups and consumers are numbered (u64 in keys); long names have a stand-in (element-keys.ts). Delivering and
  * acknowledging leave the stream's metadata alone, so they neither wake blocked readers nor fail a WATCH.
  *
+ * What XNACK has released belongs to a consumer with the empty name that was never seen, and was delivered at time 0.
+ *
  * Invariant: each 'p' record has one 'o' record, and is counted once by its group and once by its consumer.
  */
 import { assert } from '../../../base/assert.ts';
@@ -39,8 +41,15 @@ export interface PendingEntry {
 const GROUP_BYTES = 42;
 const CONSUMER_BYTES = 24;
 const PENDING_BYTES = 14;
+const PAGE_ENTRIES = 128;
 const EMPTY = Buffer.alloc(0);
 export const ALL_IDS: IdRange = { start: 0n, end: ID_MAX, count: Number.POSITIVE_INFINITY };
+
+export const DELIVERIES_MAX = 2n ** 63n - 1n;
+
+export const oneMore = (deliveries: bigint): bigint => (deliveries < DELIVERIES_MAX ? deliveries + 1n : deliveries);
+export const isReleased = ({ consumer, delivered_ms }: PendingEntry): boolean => consumer === '' && delivered_ms === 0;
+const holdsReleased = ({ name, seen_ms }: Consumer): boolean => name === '' && seen_ms === 0;
 
 export class ConsumerGroup {
   readonly stream: RedisStream;
@@ -131,8 +140,18 @@ export class ConsumerGroup {
     return this.#opened.get(name);
   }
 
-  /** As they were last saved, in order of their names. */
+  /** Those that clients have made. */
   consumers(): Consumer[] {
+    return this.owners().filter((consumer) => !holdsReleased(consumer));
+  }
+
+  get releasedCount(): number {
+    const owner = this.consumer('');
+    return owner !== undefined && holdsReleased(owner) ? owner.pending : 0;
+  }
+
+  /** As they were last saved, in order of their names. */
+  owners(): Consumer[] {
     const found: Consumer[] = [];
     this.#space.scan(
       `${this.#prefix}c`,
@@ -191,6 +210,21 @@ export class ConsumerGroup {
     this.#space.put(this.#ownedPrefix(owner) + key, EMPTY);
     owner.pending += 1;
     this.pendingCount += 1;
+  }
+
+  release(id: StreamId, deliveries: bigint): void {
+    this.assign(id, this.consumer('') ?? this.createConsumer('', 0), 0, deliveries);
+  }
+
+  /** Reads page by page, so that the caller may stop early and write in between. */
+  *walkPending(range: Omit<IdRange, 'count'>, owner?: Consumer): Generator<PendingEntry> {
+    for (let { start } = range; ; ) {
+      const page = this.pendingIn({ start, end: range.end, count: PAGE_ENTRIES }, owner);
+      yield* page;
+      const last = page[PAGE_ENTRIES - 1];
+      if (last === undefined) return;
+      start = last.id + 1n;
+    }
   }
 
   /** False when the entry was not pending. */

@@ -6,6 +6,7 @@ export const OPTION_WIDTHS: ReadonlyMap<string, number> = new Map([
   ['GROUP', 3],
   ['COUNT', 2],
   ['BLOCK', 2],
+  ['CLAIM', 2],
   ['NOACK', 1],
 ]);
 

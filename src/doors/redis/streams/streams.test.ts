@@ -78,3 +78,28 @@ test.skipIf(!hasRedis())('a stream with groups goes from redis-server to the doo
     expect(await info(to)).toBe(expected);
   }
 });
+
+test('idempotent XADD forgets an id after its time, and leaves nothing of it behind', async () => {
+  const first = await client.line('XADD s IDMP p a * f v');
+  const size = doors.cluster.entries().size;
+  await client.line('XADD s IDMP q b * f v');
+  expect(await client.line('XADD s IDMP p a * f other')).toBe(first);
+  doors.clock.offset_ms = 101_000;
+  expect(await client.line('XADD s MAXLEN 1 IDMP p a * f v')).not.toBe(first);
+  expect(doors.cluster.entries().size).toBe(size);
+  doors.cluster.upgrade = { from: 2, waitsFor: ['old'] };
+  doors.cluster.version += 1;
+  expect(await client.raw('XADD', 's', 'IDMP', 'p', 'c', '*', 'f', 'v')).toContain('until all nodes run');
+});
+
+test('a blocked CLAIM gets an entry when it becomes due, and one that is released', async () => {
+  await fill(client, 1);
+  await client.last('XGROUP CREATE s g 0|XREADGROUP GROUP g a STREAMS s >');
+  const other = await doors.single();
+  const claim = (idle_ms: number) => other.line(`XREADGROUP GROUP g b BLOCK 0 CLAIM ${idle_ms} STREAMS s >`);
+  expect(await claim(200)).toEqual([['s', [['1-0', ['f', '0'], expect.any(Number), 1]]]]);
+  const waiting = claim(3_600_000);
+  await expect.poll(() => client.line('INFO clients'), { timeout: 20_000 }).toContain('blocked_clients:1');
+  await client.line('XNACK s g SILENT IDS 1 1');
+  expect(await waiting).toEqual([['s', [['1-0', ['f', '0'], expect.any(Number), 1]]]]);
+});
