@@ -120,3 +120,12 @@ test('who keeps the roles makes nobody a superuser, nor becomes one', async () =
   }
   expect(await run("ALTER ROLE root WITH PASSWORD = 'own'", 'root')).toBe('done');
 });
+
+test('who makes a role may change, grant and drop that one', async () => {
+  await run('GRANT CREATE ON ALL ROLES TO ann', 'root');
+  await run('CREATE ROLE own', 'ann');
+  for (const text of ['ALTER ROLE own WITH LOGIN = true', 'GRANT own TO bob', 'DROP ROLE own'])
+    expect(await run(text, 'ann')).toBe('done');
+  await run('CREATE ROLE own', 'root');
+  await expect(run('DROP ROLE own', 'ann')).rejects.toThrow('DROP');
+});

@@ -99,9 +99,9 @@ test('an index that takes long is answered with a warning', async () => {
 test('who makes something may do everything with it; what is gone leaves no permissions', async () => {
   const { run, access, addRole } = makeRig();
   await addRole(newRole('anna', { login: true }));
-  await addRole(newRole('ben', { permissions: { 'data/ks': ['SELECT'], 'data/ks/t': ['MODIFY'], data: ['CREATE'] } }));
   await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`, 'anna');
   await run('CREATE TABLE t (a int PRIMARY KEY)', 'anna');
+  await addRole(newRole('ben', { permissions: { 'data/ks': ['SELECT'], 'data/ks/t': ['MODIFY'], data: ['CREATE'] } }));
   expect(access.roles.get('anna')?.permissions).toEqual({
     'data/ks': ['CREATE', 'ALTER', 'DROP', 'SELECT', 'MODIFY', 'AUTHORIZE'],
     'data/ks/t': ['ALTER', 'DROP', 'SELECT', 'MODIFY', 'AUTHORIZE'],
@@ -119,4 +119,15 @@ test('a text that is too long for the catalog is refused', async () => {
   const { run } = makeRig();
   const text = `CREATE TABLE ks.t (a int PRIMARY KEY) WITH comment = '${'x'.repeat(1_100_000)}'`;
   expect(await run(text)).toBe(`${ErrorCode.invalid} A statement on the schema has at most 1048576 characters`);
+});
+
+test('permissions that a crash has left behind do not hold for a new table or keyspace of that name', async () => {
+  const { schema, access, run, addRole } = makeRig();
+  await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`);
+  for (const table of ['t', 'kept']) await run(`CREATE TABLE ${table} (k int PRIMARY KEY)`);
+  const kept = { 'data/ks/kept': ['SELECT'], data: ['CREATE'] } as const;
+  await addRole(newRole('ann', { permissions: { ...kept, 'data/ks/t': ['SELECT'], 'data/gone': ['SELECT'] } }));
+  await schema.run('DROP TABLE ks.t');
+  await run('CREATE TABLE t (k int PRIMARY KEY)');
+  expect(access.roles.get('ann')?.permissions).toEqual(kept);
 });

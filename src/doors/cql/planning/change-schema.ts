@@ -19,7 +19,7 @@ import type { DdlReply } from '../schema/schema-change.ts';
 import type { SchemaRegistry } from '../schema/schema-registry.ts';
 import { isFormedForTimestamps } from '../schema/write-order.ts';
 import type { ResultSink } from '../session/engine.ts';
-import { followChange } from './resource-permissions.ts';
+import { followChange, removeStalePermissions } from './resource-permissions.ts';
 import { checkBody } from './routines/callable.ts';
 
 export interface SchemaChangeOptions {
@@ -75,6 +75,7 @@ async function carryOut(
     throw invalidRequest(`A statement on the schema has at most ${TEXT_LENGTH_MAX} characters`);
   }
   if (syntax.kind === 'createFunction') await checkBody(syntax);
+  if (syntax.kind.startsWith('create')) await removeStalePermissions(options.access, options.schema);
   const recordsWriteOrder = syntax.kind === 'createKeyspace' && isFormedForTimestamps(options.router.view());
   const keysByValue = hasVersion(options.router.view(), ClusterVersion.v0_3);
   const request: DdlRequest = { type: 'statement', text, keyspace, uuid: randomUUID(), recordsWriteOrder, keysByValue };

@@ -42,6 +42,26 @@ export async function followChange(
   }
 }
 
+/** Before something is made: a crash or a lost answer may have left permissions on an earlier thing of its name. */
+export function removeStalePermissions(access: AccessControl, source: { readonly schema: Schema }): Promise<void> {
+  return access.change((roles) =>
+    [...roles.values()].flatMap((before) => {
+      const stale = Object.keys(before.permissions).filter((path) => isGone(path, source.schema));
+      const after = stale.reduce(without, before);
+      return after === before ? [] : [{ name: before.name, before, after }];
+    }),
+  );
+}
+
+function isGone(path: string, { keyspaces }: Schema): boolean {
+  const [kind, keyspaceName, ...rest] = path.split('/');
+  if ((kind !== 'data' && kind !== 'functions') || keyspaceName === undefined) return false;
+  const keyspace = keyspaces.get(keyspaceName);
+  if (keyspace === undefined || rest.length === 0) return keyspace === undefined;
+  const name = rest.join('/');
+  return kind === 'data' ? !keyspace.tables.has(name) : !keyspace.routines.some((routine) => routine.name === name);
+}
+
 /** Without permissions on the resource and on what lies in it. */
 function without(role: Role, resource: string): Role {
   const gone = Object.keys(role.permissions).filter((path) => path === resource || path.startsWith(`${resource}/`));

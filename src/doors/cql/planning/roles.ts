@@ -80,7 +80,7 @@ export function executeRoleStatement(
       if (statement.options.isSuperuser === true)
         asking.mustBeSuperuser('Only superusers can create a role with superuser status');
       asking.mustBeAbleToChange(statement.role);
-      tell(createRole(statement, access), sink);
+      tell(createRole(statement, asking), sink);
       return;
     case 'alterRole':
       checkAlter(statement, asking);
@@ -170,7 +170,8 @@ function unauthorized(text: string): CqlError {
   return new CqlError(ErrorCode.unauthorized, text);
 }
 
-async function createRole({ role, ifNotExists, options }: CreateRole, access: AccessControl): Promise<void> {
+async function createRole({ role, ifNotExists, options }: CreateRole, asking: Asking): Promise<void> {
+  const { access, user } = asking;
   const passwords = await passwordsOf(options);
   await access.change((roles) => {
     if (roles.has(role)) {
@@ -182,7 +183,11 @@ async function createRole({ role, ifNotExists, options }: CreateRole, access: Ac
       login: options.canLogin ?? false,
       passwords: passwords ?? [],
     });
-    return [{ name: role, before: null, after }];
+    const made = { name: role, before: null, after };
+    const creator = roles.get(user);
+    if (creator === undefined || asking.isSuperuser) return [made];
+    const permissions = { ...creator.permissions, [`roles/${role}`]: ['ALTER', 'DROP', 'AUTHORIZE'] as const };
+    return [made, { name: user, before: creator, after: { ...creator, permissions } }];
   });
 }
 
