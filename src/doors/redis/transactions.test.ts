@@ -53,6 +53,26 @@ describe('MULTI and WATCH', () => {
     expect(await client.line('EXEC')).toBeNull();
   });
 
+  test('EXEC refuses after a missing key was made and removed again, and only then', async () => {
+    await client.line('WATCH k');
+    await other.last('WATCH k|SET {k}other v|DEL k');
+    expect(await client.last('MULTI|GET k|EXEC')).toEqual([null]);
+    await client.line('WATCH k');
+    await other.last('SET k v|DEL k|WATCH k');
+    expect(await client.last('MULTI|GET k|EXEC')).toBeNull();
+  });
+
+  test('an unknown outcome closes the connection instead, if that is asked for', async () => {
+    await client.line('CONFIG SET failover-errors close');
+    expect(await client.line('LPUSH')).toMatch(/^-ERR/);
+    doors.cluster.nextOutcome = Outcome.unknown;
+    client.write(Buffer.concat(['PING', 'SET k v', 'PING'].map((line) => encode(line.split(' ')))));
+    expect(String(await client.next())).toContain('PONG');
+    expect(await Promise.race([client.closed.then(() => 'closed'), client.next().then(String, () => 'closed')])).toBe(
+      'closed',
+    );
+  });
+
   test('EXEC refuses after a watched key has expired', async () => {
     await client.line('SET k v PX 10000');
     await client.line('WATCH k');

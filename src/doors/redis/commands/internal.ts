@@ -19,9 +19,17 @@ import type { CommandSpec } from '../table/command-spec.ts';
 const shared = { group: 'server', since: '7.2.0', internal: true } as const;
 const visit = { ...shared, lastSlotArgument: 2 } as const;
 
-function stampAt(context: CommandContext, key: string): string {
-  const value = context.keyspace.find(context.slot, key);
-  return value === undefined ? STAMP_ABSENT : stampOf(value);
+function watch({ keyspace, slot, effects }: CommandContext, key: string): string {
+  const value = keyspace.find(slot, key);
+  if (value !== undefined) return stampOf(value);
+  return effects.audience.absentKeys?.watch(slot, key, keyspace.transaction.term) ?? STAMP_ABSENT;
+}
+
+function isUnchanged({ keyspace, slot, effects }: CommandContext, key: string, stamp: string): boolean {
+  const value = keyspace.find(slot, key);
+  if (value !== undefined) return stampOf(value) === stamp;
+  // Leaders before 0.3 gave no marks.
+  return stamp === STAMP_ABSENT || stamp === effects.audience.absentKeys?.markOf(slot, key, keyspace.transaction.term);
 }
 
 /** @WATCH key ...: the stamp of each. */
@@ -34,7 +42,7 @@ export const watchStep = {
   run(context: CommandContext): void {
     const { request, reply } = context;
     reply.array(request.count - 1);
-    for (let index = 1; index < request.count; index += 1) reply.text(stampAt(context, context.key(index)));
+    for (let index = 1; index < request.count; index += 1) reply.text(watch(context, context.key(index)));
   },
 } as const satisfies CommandSpec;
 
@@ -51,7 +59,7 @@ export const execStep = {
     const watched = Number(packed.string(1));
     let at = 2;
     for (let index = 0; index < watched; index += 1, at += 2) {
-      if (stampAt(context, packed.string(at)) === packed.string(at + 1)) continue;
+      if (isUnchanged(context, packed.string(at), packed.string(at + 1))) continue;
       reply.nullArray();
       return;
     }

@@ -43,7 +43,7 @@ export const watch = {
   arity: -2,
   flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
   keys: [allKeys(1, 1, 'RO')],
-  note: 'A key that was not there, was made and removed again before EXEC counts as unchanged.',
+  note: 'A key that is not there counts as changed when its leader changes.',
 } as const satisfies CommandSpec;
 
 export const unwatch = {

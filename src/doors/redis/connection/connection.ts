@@ -1,7 +1,7 @@
 /**
  * One client connection: takes requests off its bytes, sends each on its way, and writes the replies. Its parts: who it is
- * (connection/authentication.ts), what it may run (connection/admission.ts), when a command may start (order/command-order.ts), and
- * the order of replies (connection/reply-queue.ts).
+ * (connection/authentication.ts), what it may run (connection/admission.ts), when a command may start (order/command-order.ts), where it
+ * goes (connection/dispatcher.ts), and the order of replies (connection/reply-queue.ts).
  *
  * Invariants:
  * 1. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that the socket is paused.
@@ -18,15 +18,13 @@ import type { ClientMemory } from '../../common/client-memory.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
 import { BlockedCommand } from '../blocking/blocked-command.ts';
 import { clientLine } from '../commands/client-line.ts';
-import { startSplit } from '../execution/fan-out.ts';
-import { CommandOperation, WhenElsewhere } from '../execution/operation.ts';
-import { CROSS_SLOT, commonSlot, hasKeysIn } from '../execution/routing.ts';
-import { type TransactionContext, TransactionState } from '../execution/transaction-state.ts';
+import { CROSS_SLOT, commonSlot } from '../execution/routing.ts';
+import { TransactionState } from '../execution/transaction-state.ts';
 import type { TrackedClient } from '../notifications/tracking.ts';
 import { CommandOrder, Effect } from '../order/command-order.ts';
-import { arityText, clientErrorText, ErrorText, oneLine } from '../protocol/errors.ts';
+import { clientErrorText, ErrorText, oneLine } from '../protocol/errors.ts';
 import type { OutputAssembler } from '../protocol/output.ts';
-import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
+import { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, ReplyForm, type ReplyWriter } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
 import { ProtocolError, RespParser } from '../protocol/resp-parser.ts';
@@ -39,16 +37,13 @@ import type { HotKeys } from '../stats/hot-keys.ts';
 import { type Command, CommandKind } from '../table/command-table.ts';
 import { Admission } from './admission.ts';
 import { Authentication, deniedText } from './authentication.ts';
+import { type DispatchContext, Dispatcher } from './dispatcher.ts';
 import { ReplyQueue } from './reply-queue.ts';
 
 type ConnectionCommand = Command<ClientConnection>;
 
-/** A command becomes one log entry, which has to fit into one frame between nodes (1 GiB): the largest value, and its key. */
-const REQUEST_BYTES_MAX = 513 * 1_048_576;
 export const IN_FLIGHT_MAX = 16_384;
 export const IN_FLIGHT_BYTES_MAX = 64 * 1_048_576;
-/** Of one command, for the list of hot keys. */
-const COUNTED_KEYS_MAX = 16;
 
 /** Ends a wait that is to go on in another physical database. */
 const SWAPPED = Buffer.from('-SWAPPED\r\n');
@@ -68,7 +63,7 @@ export interface ConnectionContext {
   closed(connection: Connection): void;
 }
 
-export class Connection implements TransactionContext, ReplyOwner, Waiter, Listener {
+export class Connection implements DispatchContext, Waiter, Listener {
   readonly id: number;
   readonly requester = this;
   readonly kind: PortKind;
@@ -106,6 +101,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   readonly #transaction: TransactionState;
   readonly #authentication: Authentication;
   readonly #admission: Admission;
+  readonly #dispatcher: Dispatcher;
   readonly #replies = new ReplyQueue();
   /** Undefined as long as it has never listened to anything. */
   #subscriptions: Subscriptions | undefined;
@@ -144,6 +140,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.#beNobody();
     this.#transaction = new TransactionState(this);
     this.#admission = new Admission(this, this.#transaction);
+    this.#dispatcher = new Dispatcher(this, this.#transaction, this.#admission, host);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('end', () => this.#onEnd());
@@ -320,7 +317,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
       return;
     }
     const isQueued = this.#transaction.active && command.kind !== CommandKind.control;
-    const effect = isQueued ? Effect.none : this.#effectOf(command, request);
+    const effect = isQueued ? Effect.none : this.#dispatcher.effectOf(command, request);
     if (this.#admission.isPaused(command)) this.#heldBy = 'pause';
     else if (!this.order.mayStart(effect)) this.#heldBy = 'order';
     if (this.#heldBy !== undefined) {
@@ -332,7 +329,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.lastCommand = command.fullName;
     if (isQueued) this.#transaction.queue(command, request);
     else {
-      this.#perform(command, request, effect);
+      this.#dispatcher.perform(command, request, effect);
       if (this.#replies.tail?.done === false) this.order.started(effect);
       this.observe(command, request);
     }
@@ -344,29 +341,6 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   #count(): void {
     this.commandCount += 1;
     this.door.statistics.commandsProcessed += 1;
-  }
-
-  #effectOf(command: ConnectionCommand, request: Request): Effect {
-    if (command.kind === CommandKind.control) return this.#transaction.effectOf(command);
-    if (command.kind !== CommandKind.keyed) {
-      if (command.spec.start !== undefined) return Effect.exclusive;
-      return command.isPublish ? Effect.message : Effect.none;
-    }
-    const isExclusive =
-      command.startsIf?.(this, request) ||
-      command.mayBlock?.(request) ||
-      this.#isFree(command, request) ||
-      (this.#maySplit(command) && commonSlot(command, request, this.physicalDatabase) === CROSS_SLOT);
-    return isExclusive ? Effect.exclusive : Effect.tablet;
-  }
-
-  /** A script that goes to the slot of the first key that it touches. */
-  #isFree(command: ConnectionCommand, request: Request): boolean {
-    return command.isScript && this.physicalDatabase === 0 && !hasKeysIn(command, request);
-  }
-
-  #maySplit(command: ConnectionCommand): boolean {
-    return this.kind === 'single' && command.spec.split !== undefined;
   }
 
   observe(command: ConnectionCommand, request: Request): void {
@@ -409,54 +383,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     if (this.#admission.hasMissedContext) this.closeAfterReplies();
   }
 
-  #perform(command: ConnectionCommand, request: Request, effect: Effect): void {
-    if (command.kind === CommandKind.keyed && !command.startsIf?.(this, request))
-      this.#submit(command, request, effect);
-    else if (command.spec.start !== undefined) this.#start(command, request);
-    else if (command.kind === CommandKind.here) this.#answer(command, request);
-    else if (command.kind === CommandKind.refused) this.replyError(command.spec.refusal as string);
-    else if (command.kind === CommandKind.control) this.#transaction.control(command, request);
-    else this.replyError(arityText(command.fullName));
-  }
-
-  #submit(command: ConnectionCommand, request: Request, effect: Effect): void {
-    if (request.weight() > REQUEST_BYTES_MAX) {
-      this.#admission.refuse(
-        `ERR the command has ${request.weight()} bytes, the limit is ${REQUEST_BYTES_MAX}; nothing was executed`,
-      );
-      return;
-    }
-    const isFree = this.#isFree(command, request);
-    const slot = isFree ? this.door.topology.ownSlot() : commonSlot(command, request, this.physicalDatabase);
-    if (slot === CROSS_SLOT) {
-      if (this.#maySplit(command)) startSplit(this, command, request, this.newReply(request.weight()));
-      else this.replyError(ErrorText.crossSlot);
-      return;
-    }
-    if (command.mayBlock?.(request) === true) {
-      this.#block(command, request, slot, this.newReply(request.weight()));
-      return;
-    }
-    const sent = this.withRights(command, request);
-    const operation = new CommandOperation(
-      this,
-      this.door.executor,
-      sent === request ? command : this.door.table.internal('@ASUSER'),
-      sent,
-      slot,
-      this.resp3,
-      this.readOnly && command.isReadOnly && this.tracked === undefined && this.#isLedElsewhere(slot),
-      this.kind === 'cluster' ? WhenElsewhere.redirect : WhenElsewhere.forward,
-    );
-    operation.weight = request.weight();
-    operation.isTimed = this.door.statistics.monitor.beginSample(operation, this.door.executor.clock);
-    if (operation.isTimed && this.#host.hotKeys.isWatched) this.#countKeys(command, request);
-    this.#append(operation);
-    if (effect === Effect.tablet) this.order.submit(operation);
-    else operation.submit();
-  }
-
-  #block(command: ConnectionCommand, request: Request, slot: number, reply: PendingReply): void {
+  block(command: ConnectionCommand, request: Request, slot: number, reply: PendingReply): void {
     this.#blockedIn = this.physicalDatabase;
     this.blocked = new BlockedCommand(this, command, request, slot, (bytes) => {
       this.blocked = undefined;
@@ -477,7 +404,7 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     const refusal = slot === CROSS_SLOT ? ErrorText.crossSlot : this.refusalOf(command, request);
     if (this.#closing || this.#ended) reply.finishWith(Constant.empty);
     else if (refusal !== undefined) reply.finishError(refusal);
-    else this.#block(command, request, slot, reply);
+    else this.block(command, request, slot, reply);
   }
 
   /** Closes without a reply unless an element was taken already: clients send such a command again when they reconnect. */
@@ -489,55 +416,12 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     return this.#authentication.withRights(command, request);
   }
 
-  /** The leader itself answers readers of replicas as it answers all others: with what is newest. */
-  #isLedElsewhere(slot: number): boolean {
-    const { topology } = this.door;
-    return topology.tabletOf(slot)?.leader !== topology.view().self;
-  }
-
-  #answer(command: ConnectionCommand, request: Request): void {
-    const writer = this.#host.writer;
-    const reply = this.newReply(0);
-    if (command.isPublish && this.isListening) this.pushBehind(reply);
-    writer.begin(this.resp3);
-    this.answerInto(command, request, writer);
-    // Decided before the command may have changed it: CLIENT REPLY OFF is silent, ON is not.
-    reply.silent = this.isSilent;
-    if (writer.isEmpty) reply.finishWith(Constant.empty);
-    else if (command.isPublish) {
-      writer.takeInto(reply);
-      this.door.pubsub.afterDelivery(reply);
-    } else reply.finishFrom(writer);
-  }
-
-  /** Runs a command that this node answers itself and writes its reply, or its error. */
   answerInto(command: ConnectionCommand, request: Request, writer: ReplyWriter): void {
-    const mark = writer.mark();
-    try {
-      command.spec.answer?.(this, request, writer);
-    } catch (error) {
-      const text = clientErrorText(error);
-      if (text === undefined) throw error;
-      writer.rewind(mark);
-      writer.error(text);
-    }
-  }
-
-  #start(command: ConnectionCommand, request: Request): void {
-    const reply = this.newReply(request.weight());
-    // Confirmations of subscriptions are messages, which CLIENT REPLY does not silence.
-    if (command.spec.group === 'pubsub') reply.silent = false;
-    this.startInto(command, request, reply);
+    this.#dispatcher.answerInto(command, request, writer);
   }
 
   startInto(command: ConnectionCommand, request: Request, reply: PendingReply): void {
-    try {
-      command.spec.start?.(this, request, reply);
-    } catch (error) {
-      const text = clientErrorText(error);
-      if (text === undefined) throw error;
-      reply.finishError(text);
-    }
+    this.#dispatcher.startInto(command, request, reply);
   }
 
   // --- replies
@@ -546,11 +430,11 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
   newReply(weight: number): PendingReply {
     const reply = new PendingReply(this);
     reply.weight = weight;
-    this.#append(reply);
+    this.append(reply);
     return reply;
   }
 
-  #append(reply: PendingReply): void {
+  append(reply: PendingReply): void {
     reply.silent = this.isSilent;
     this.#replies.append(reply);
   }
@@ -629,12 +513,17 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     const output = this.#host.output;
     const statistics = this.door.statistics;
     output.begin(this.#socket);
-    replies.drainInto(output, statistics);
+    const hasFailedOver = replies.drainInto(output, statistics, this.door.configuration.closesAtFailover);
     const bytes = output.end();
     this.bytesOut += bytes;
     this.#host.memory.noteTraffic(bytes);
     statistics.bytesOut += bytes;
     statistics.writesProcessed += 1;
+    if (hasFailedOver) {
+      this.#onClose();
+      this.#socket.end(() => this.#socket.destroy());
+      return false;
+    }
     const { outputBytes_max, listenerOutputBytes_max } = this.door.configuration;
     const limit = this.isListening ? listenerOutputBytes_max : outputBytes_max;
     if (limit > 0 && this.#socket.writableLength > limit) {
@@ -670,11 +559,6 @@ export class Connection implements TransactionContext, ReplyOwner, Waiter, Liste
     this.replyMode = 'on';
     this.order.isAcrossTablets = undefined;
     this.#beNobody();
-  }
-
-  #countKeys(command: ConnectionCommand, request: Request): void {
-    const keys = command.keyIndexes(request) ?? [];
-    for (const { index } of keys.slice(0, COUNTED_KEYS_MAX)) this.#host.hotKeys.count(request.bytes(index));
   }
 
   // --- users

@@ -6,6 +6,7 @@ import { ReplyForm } from '../protocol/reply-writer.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
 
 const MINUS = 0x2d;
+const OF_FAILOVER = /^-(TIMEOUT|CLUSTERDOWN|TRYAGAIN) /;
 
 export class ReplyQueue {
   head: PendingReply | undefined;
@@ -35,14 +36,16 @@ export class ReplyQueue {
     this.count += 1;
   }
 
-  /** Takes the finished replies off the front. */
-  drainInto(output: OutputAssembler, statistics: DoorStatistics): void {
+  /** Takes the finished replies off the front. True when it has stopped at an error of a failover, as `stopsAtFailover` asks. */
+  drainInto(output: OutputAssembler, statistics: DoorStatistics, stopsAtFailover: boolean): boolean {
     let reply = this.head;
     while (reply?.done === true) {
       this.count -= 1;
       this.bytes -= reply.weight;
-      if (reply.replyForm === ReplyForm.bytes && reply.replyBuffer[0] === MINUS)
+      if (reply.replyForm === ReplyForm.bytes && reply.replyBuffer[0] === MINUS) {
         statistics.noteError(reply.replyBuffer);
+        if (stopsAtFailover && OF_FAILOVER.test(reply.replyBuffer.toString('latin1', 0, 16))) return true;
+      }
       if (reply.isTimed) statistics.monitor.endSample(reply);
       if (!reply.silent) output.add(reply);
       if (reply === this.pushesBehind) this.pushesBehind = undefined;
@@ -50,5 +53,6 @@ export class ReplyQueue {
     }
     this.head = reply;
     if (reply === undefined) this.tail = undefined;
+    return false;
   }
 }

@@ -21,6 +21,7 @@ import {
 } from '../../common/leader-operation.ts';
 import type { Blocking } from '../blocking/blocking.ts';
 import { MemoryMeter } from '../eviction/memory-meter.ts';
+import { AbsentKeys } from '../keys/absent-keys.ts';
 import { homeSlot, isDatabaseSlot } from '../keys/databases.ts';
 import { Effects } from '../notifications/effects.ts';
 import { Claims } from '../order/claims.ts';
@@ -397,6 +398,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
 /** Runs commands inside transactions; what all operations of a door share. */
 export class Executor implements LeaderAccess, OrderContext {
+  readonly absentKeys = new AbsentKeys();
   readonly router: Router;
   readonly clock: Clock;
   readonly deadline_ms: number;

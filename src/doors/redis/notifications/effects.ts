@@ -5,6 +5,7 @@
 import type { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Blocking } from '../blocking/blocking.ts';
 import type { MemoryMeter } from '../eviction/memory-meter.ts';
+import type { AbsentKeys } from '../keys/absent-keys.ts';
 import { databaseOf } from '../keys/databases.ts';
 import type { KeyObserver } from '../keys/keyspace.ts';
 import { expireOf } from '../keys/value.ts';
@@ -19,6 +20,8 @@ export interface Audience {
   readonly databases: { numberOf(physical: number): number };
   readonly statistics: { evictedKeys: number };
   readonly meter: MemoryMeter | undefined;
+  /** Where clients can watch keys. */
+  readonly absentKeys?: AbsentKeys;
   requireUpgraded(feature: string, version?: ClusterVersion): void;
   readonly pubsub: {
     /** Whether a client of some node caches keys. */
@@ -67,6 +70,7 @@ export class Effects implements KeyObserver {
     const { blocking, configuration, pubsub, meter } = this.audience;
     meter?.keyChanged(slot, key, stored, after, this.#now_ms);
     blocking.queues.keyChanged(slot, key);
+    if (after !== undefined) this.audience.absentKeys?.created(slot, key);
     if (pubsub.isTracked) {
       const { node = blocking.self, noLoopId = 0 } = this.author ?? {};
       this.publish('tracking', noLoopId === 0 ? CHANGED_KEYS : changedBy(node, noLoopId), Buffer.from(key, 'latin1'));

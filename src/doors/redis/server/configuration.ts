@@ -53,6 +53,7 @@ export const CLUSTER_SETTINGS: readonly string[] = [
   'lfu-log-factor',
   'lfu-decay-time',
   'pipeline-order',
+  'failover-errors',
 ];
 
 /** Settings of a node that have an effect. All but cluster-announce-replicas and those that begin with packed are Redis's own. */
@@ -96,6 +97,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   'packed-max-entries': integer(128, 1, 65_536),
   'packed-max-bytes': memory(4_096, 16),
   'pipeline-order': choice('connection', 'connection', 'tablet'),
+  'failover-errors': choice('reply', 'reply', 'close'),
   'active-expire-effort': integer(1, 1, 10),
   appendonly: yesno('yes'),
   appendfsync: choice('always', 'everysec', 'always', 'no'),
@@ -229,6 +231,7 @@ export class Configuration implements CommandLimits {
   activeExpire = true;
   announceReplicas = false;
   ordersAcrossTablets = true;
+  closesAtFailover = false;
   packedEntries_max = 0;
   packedBytes_max = 0;
   hashListpackEntries_max = 0;
@@ -314,6 +317,7 @@ export class Configuration implements CommandLimits {
     this.activeExpire = this.value('active-expire-enabled') === 'yes';
     this.announceReplicas = this.value('cluster-announce-replicas') === 'yes';
     this.ordersAcrossTablets = this.value('pipeline-order') === 'connection';
+    this.closesAtFailover = this.value('failover-errors') === 'close';
     this.packedEntries_max = Number(this.value('packed-max-entries'));
     this.packedBytes_max = Number(this.value('packed-max-bytes'));
     this.hashListpackEntries_max = Number(this.value('hash-max-listpack-entries'));

@@ -1,0 +1,43 @@
+/**
+ * Keys that were watched while they did not exist. They have no stamp of their own, so their leader gives each a mark and withdraws it
+ * when the key is written. A mark that is not known any more, as to another leader, counts as a change.
+ */
+import { STAMP_ABSENT } from './value.ts';
+
+/** Of the keys, with an allowance for each entry. Beyond it the older half is forgotten. */
+const BYTES_MAX = 32 * 1_048_576;
+const ENTRY_BYTES = 150;
+
+interface Mark {
+  readonly term: number;
+  readonly text: string;
+}
+
+export class AbsentKeys {
+  #newer = new Map<string, Mark>();
+  #older = new Map<string, Mark>();
+  #bytes = 0;
+  #count = 0;
+
+  watch(slot: number, key: string, term: number): string {
+    const name = `${slot} ${key}`;
+    const text = this.markOf(slot, key, term) ?? `${STAMP_ABSENT}${term} ${++this.#count}`;
+    if (this.#bytes > BYTES_MAX / 2) [this.#older, this.#newer, this.#bytes] = [this.#newer, new Map(), 0];
+    if (!this.#newer.has(name)) this.#bytes += name.length + ENTRY_BYTES;
+    this.#newer.set(name, { term, text });
+    return text;
+  }
+
+  markOf(slot: number, key: string, term: number): string | undefined {
+    const name = `${slot} ${key}`;
+    const mark = this.#newer.get(name) ?? this.#older.get(name);
+    return mark?.term === term ? mark.text : undefined;
+  }
+
+  created(slot: number, key: string): void {
+    if (this.#newer.size + this.#older.size === 0) return;
+    const name = `${slot} ${key}`;
+    if (this.#newer.delete(name)) this.#bytes -= name.length + ENTRY_BYTES;
+    this.#older.delete(name);
+  }
+}
