@@ -45,6 +45,7 @@ test.skipIf(!hasRelease)(
       await start(node).ready(WAIT_MS);
     }
     await expect.poll(status, POLL).toMatchObject({ clusterVersion: 1, upgradeWaitsFor: ['node-3'] });
+    expect(await (await fetch(`http://${host}:${ports.admin}/api/doctor`)).text()).toContain('mixed-versions');
     expect(await redis('SELECT', '1')).toMatch(/until all nodes run Folkmoot 0\.2 .*node-3/);
 
     await nodes.stop(2);

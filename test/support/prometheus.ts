@@ -24,7 +24,13 @@ export async function startPrometheus(cluster: Cluster, rules: string): Promise<
   const configuration = {
     global: { scrape_interval: '1s', evaluation_interval: '1s' },
     rule_files: [rules],
-    scrape_configs: [{ job_name: 'db', static_configs: [{ targets }] }],
+    scrape_configs: [
+      {
+        job_name: 'db',
+        static_configs: [{ targets }],
+        ...(cluster.ca && { scheme: 'https', tls_config: { ca_file: cluster.ca } }),
+      },
+    ],
   };
   await writeFile(join(folder, 'config.yml'), JSON.stringify(configuration));
   const address = `127.0.0.1:${(await freePorts()).admin}`;
