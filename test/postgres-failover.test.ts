@@ -315,6 +315,9 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
   test('on the port for reading goes to the primary when the standby does not follow, and cannot write there', async () => {
     const reader = await open(door.readPort);
     const writer = await open();
+    // Stale reads, too, need a standby that has what the primary had when the gateway started.
+    await until(() => standby.sql(`SELECT pg_last_wal_replay_lsn() - '0/0' >= ${door.revocations.floor}`) === 't');
+    await reader.value('SELECT 1');
     standby.sql('SELECT pg_wal_replay_pause()');
     try {
       await writer.ask(ask('CREATE TABLE paused AS SELECT 5 AS a'));

@@ -169,10 +169,10 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
       [1, 'old'],
       [2, 'new'],
     ] as const) {
-      door.routes.choose = () => node;
+      door.routes.standbyWith = () => node;
       await reader.ask(ask(`DO $$BEGIN PERFORM set_config('app.tenant', '${tenant}', false); END$$`));
     }
-    door.routes.choose = () => 1;
+    door.routes.standbyWith = () => 1;
     expect(await reader.value("SELECT coalesce(current_setting('app.tenant', true), '')")).toBe('new');
   });
 

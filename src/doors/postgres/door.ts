@@ -23,6 +23,7 @@ import { Ask, askOthers } from './gateway-peers.ts';
 import { DEFAULT_LIMITS, type GatewayLimits } from './limits.ts';
 import { registerGatewayMetrics } from './metrics.ts';
 import { CausalReads } from './pool/causal-reads.ts';
+import { CommitGuard } from './pool/commit-guard.ts';
 import type { PoolKind } from './pool/kinds.ts';
 import { Pool } from './pool/pool.ts';
 import { type PoolRow, poolRow } from './pool/pool-rows.ts';
@@ -99,6 +100,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly managed: ReadonlySet<string>;
   readonly prepared: PreparedStatements;
   readonly causalReads: CausalReads;
+  readonly commits: CommitGuard;
   readonly listeners: Listeners;
   readonly roles: RoleKeeper;
   readonly revocations: Revocations;
@@ -137,6 +139,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     this.managed = options.managedSettings ?? NOT_BY_SQL;
     this.prepared = new PreparedStatements();
     this.causalReads = new CausalReads(this, clock);
+    this.commits = new CommitGuard(this);
     this.listeners = new Listeners(this);
     this.roles = new RoleKeeper(this, router);
     this.revocations = new Revocations(
@@ -144,6 +147,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
       () => this.access.roles,
       () => {
         for (const session of [...this.#sessions.values()]) session.resume();
+        this.admissions.sweep();
       },
     );
     this.#users = new RoleWatch(options.access);
@@ -161,6 +165,10 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
 
   get knowsUsers(): boolean {
     return this.#options.knowsUsers?.() ?? true;
+  }
+
+  get clusterId(): string {
+    return this.#options.router.view().clusterId ?? '';
   }
 
   /** The port to the primary that is open; 0 when closed. */
@@ -247,6 +255,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     for (const login of [...this.#logins]) login.destroy();
     for (const session of [...this.#sessions.values()]) session.destroy();
     this.causalReads.end();
+    this.commits.end();
     this.listeners.end();
     this.roles.end();
     this.revocations.end();
@@ -371,6 +380,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   }
 
   revealClients(database: string, asker: number, done: () => void): void {
+    this.commits.changed(database);
     const others = new Promise((resolve) => askOthers(this.#options.router, Ask.leave, database, resolve));
     void Promise.all([this.#databaseUse.reveal(database, asker), others]).then(done);
   }
@@ -420,12 +430,19 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     for (const pool of this.#pools.values()) pool.renew();
   }
 
+  rightsRevoked(done: () => void): void {
+    this.revocations.revokedBySql();
+    // Later also without other nodes: the session is in the middle of its answer.
+    askOthers(this.#options.router, Ask.revoked, '', () => this.clock.after(0, done));
+  }
+
   functionsChanged(database: string): void {
     this.#functionsChangedHere(database);
     askOthers(this.#options.router, Ask.functionsChanged, database);
   }
 
   #functionsChangedHere(database: string): void {
+    this.commits.changed(database);
     for (const pool of this.#pools.values()) if (pool.database === database) pool.functions.changed();
   }
 
@@ -507,6 +524,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
         reply(JSON.stringify(this.sessionList.answer(ask, JSON.parse(text) as SessionFilter)));
         return;
       case Ask.leave:
+        this.commits.changed(text);
         void this.#databaseUse.reveal(text, 0).then(() => reply());
         return;
       case Ask.cancel:
@@ -517,6 +535,9 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
         break;
       case Ask.spare:
         this.#spareHere(text);
+        break;
+      case Ask.revoked:
+        this.revocations.revokedBySql();
         break;
       case Ask.renew:
         this.#renewHere();
@@ -545,13 +566,18 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   #routesChanged(): void {
     for (const pool of this.#pools.values()) pool.routesChanged();
     for (const session of [...this.#sessions.values()]) session.sweep();
+    this.#sweepParts();
+    this.transactionEnded();
+  }
+
+  #sweepParts(): void {
     this.causalReads.sweep();
+    this.commits.sweep();
     this.listeners.sweep();
     this.roles.sweep();
     this.revocations.sweep();
     this.admissions.sweep();
     this.#subscriptions.sweep();
-    this.transactionEnded();
   }
 
   #usersChanged(): void {
@@ -578,13 +604,8 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
       if (pool.isUnused) this.#forget(key, pool.user);
     }
     for (const session of [...this.#sessions.values()]) session.sweep();
-    this.causalReads.sweep();
-    this.listeners.sweep();
-    this.roles.sweep();
-    this.revocations.sweep();
-    this.admissions.sweep();
+    this.#sweepParts();
     this.#databaseUse.sweep();
-    this.#subscriptions.sweep();
   }
 }
 

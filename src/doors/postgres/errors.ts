@@ -170,7 +170,7 @@ export function unloggedIsLocal(): Failure {
 }
 
 export function commitsWeakened(): Failure {
-  const detail = 'A transaction that calls it may be acknowledged before a standby has it, and be lost in a failover.';
+  const detail = 'Commits still wait for a standby, and all transactions in this database take longer.';
   return failure('WARNING', '01000', 'the function sets synchronous_commit', detail, 'Remove that setting from it.');
 }
 

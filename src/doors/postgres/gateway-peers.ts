@@ -14,6 +14,7 @@ export const Ask = {
   functionsChanged: 9,
   sessions: 10,
   terminate: 11,
+  revoked: 12,
 } as const;
 export type Ask = (typeof Ask)[keyof typeof Ask];
 

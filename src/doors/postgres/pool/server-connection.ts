@@ -68,6 +68,9 @@ const CURRENT_USER = functionCall(745);
 const RESULT_AT = 9;
 /** The first letter of its tag. */
 const INSERT = 0x49;
+/** Tags by their first three letters. */
+const TAG_MASK = 0xff_ffff;
+const [BEGIN, COMMIT, PREPARE] = ['BEG', 'COM', 'PRE'].map((tag) => Buffer.from(tag).readUIntBE(0, 3));
 
 /** In `unnamed`: what is there depends on where an error has come. */
 const UNKNOWN = {};
@@ -110,6 +113,10 @@ export interface Served {
   transactionEnded(connection: ServerConnection): void;
   /** A request has ended without an error after a cancel that PostgreSQL would not have told of. */
   wasCancelledUnseen(connection: ServerConnection): boolean;
+  /** A commit that is reported now may not have waited for standbys. */
+  doubtsCommits(connection: ServerConnection): boolean;
+  /** `done`: whether a standby has all commits so far. Never called at once. */
+  confirmCommits(connection: ServerConnection, done: (isSafe: boolean) => void): void;
   /** PostgreSQL has committed, but not where it must be. */
   committedAlone(connection: ServerConnection): void;
   /** An error has been passed on. */
@@ -172,6 +179,10 @@ export class ServerConnection {
   isSkipping = false;
   /** What has been sent may have committed something. */
   mayHaveCommitted = false;
+  /** Something has run here that may have lowered `synchronous_commit` (commit-guard.ts). */
+  mayCommitAlone = false;
+  /** Its role or database has a lower `synchronous_commit`. */
+  beganWeak = false;
   /** COPY FROM STDIN goes on: PostgreSQL passes over each Sync until its end. */
   isCopyingIn = false;
   /** Statements are being deallocated by the client. */
@@ -206,6 +217,8 @@ export class ServerConnection {
   #lastWords = false;
   #isPaused = false;
   #asksForUser = false;
+  /** What has come behind the report of a commit that is being confirmed; null while none is. */
+  #parked: Buffer[] | null = null;
 
   constructor(owner: ConnectionOwner, place: Place, stream: Duplex, now_ms: number) {
     this.#owner = owner;
@@ -253,6 +266,11 @@ export class ServerConnection {
     return this.#expected.length > 0 || this.isUnsynced;
   }
 
+  /** The report of a commit is kept back until a standby has it. */
+  get awaitsStandby(): boolean {
+    return this.#parked !== null;
+  }
+
   get reported(): SessionSettings {
     this.#reported ??= SessionSettings.of(this.reportedValues);
     return this.#reported;
@@ -270,6 +288,7 @@ export class ServerConnection {
     this.usedBy = null;
     this.hasRun = false;
     this.mayHaveDrawn = false;
+    this.mayCommitAlone = this.beganWeak;
   }
 
   /** The session has done with it. */
@@ -341,15 +360,42 @@ export class ServerConnection {
   }
 
   #onData(chunk: Buffer): void {
+    if (this.#parked !== null) {
+      this.#parked.push(chunk);
+      this.stream.pause();
+      return;
+    }
+    this.#reader.push(chunk);
+    this.#takeMessages(false);
+  }
+
+  /** `areConfirmed`: a standby has all commits that the reader's chunk reports. */
+  #takeMessages(areConfirmed: boolean): void {
     const reader = this.#reader;
-    reader.push(chunk);
     while (this.#state !== 'closed' && reader.next()) {
-      if (this.#served !== null && this.#work === null)
-        this.#relay(this.#served, reader.type, reader.chunk, reader.start, reader.end);
-      else this.#read(reader.type, reader.chunk, reader.start, reader.end);
+      const session = this.#work === null ? this.#served : null;
+      if (session === null) this.#read(reader.type, reader.chunk, reader.start, reader.end);
+      else if (!areConfirmed && mayReportCommit(reader, this.status) && session.doubtsCommits(this)) {
+        this.#park(session);
+        return;
+      } else this.#relay(session, reader.type, reader.chunk, reader.start, reader.end);
     }
     this.#served?.endOfBurst();
     reader.release();
+  }
+
+  #park(session: Served): void {
+    const parked: Buffer[] = [];
+    this.#reader.unread();
+    this.#parked = parked;
+    session.confirmCommits(this, (isSafe) => {
+      this.#parked = null;
+      if (!isSafe) this.destroy();
+      if (this.#state === 'closed') return;
+      this.#takeMessages(true);
+      for (const chunk of parked) this.#onData(chunk);
+      if (!this.#isPaused) this.stream.resume();
+    });
   }
 
   // --- while it serves
@@ -559,6 +605,9 @@ export class ServerConnection {
       case Server.dataRow:
         if (this.#work !== null && this.#reader.rest === 0) this.#workRows.push(rowOf(chunk, start));
         return;
+      case Server.notice:
+        if (this.#isCommittedAlone(chunk, start, end)) this.#workError ??= Buffer.from(chunk.subarray(start, end));
+        return;
       case Server.error: {
         const error = Buffer.from(chunk.subarray(start, end));
         if (this.#state === 'opening') this.#refuse(error);
@@ -621,4 +670,12 @@ export class ServerConnection {
     if (done !== null) done(this.#workError ?? Buffer.alloc(0), []);
     else session?.connectionLost(this, this.#lastWords);
   }
+}
+
+/** Whether the reader's message can tell a client that something is committed. `status`: as it was last reported. */
+function mayReportCommit({ type, chunk, start }: FrameReader, status: number): boolean {
+  if (type === Server.readyForQuery) return chunk[start + 5] === Status.idle;
+  if (type !== Server.commandComplete) return false;
+  const tag = chunk.readUInt32BE(start + 4) & TAG_MASK;
+  return status === Status.idle ? tag !== BEGIN : tag === COMMIT || tag === PREPARE;
 }

@@ -2,17 +2,29 @@
  * Rights that the cluster has taken from roles and that PostgreSQL may still grant: it hears of them from `RoleKeeper`, which
  * may be slow, far away or kept waiting by a lock. Each gateway learns of a change before that is acknowledged, and from then
  * on takes no message from the sessions of those roles until the primary says that the rights are gone.
+ *
+ * A gateway that starts has missed the changes, so it compares both sides before it lets anybody in. Standbys lose a right
+ * later than the primary: none is read that is behind `floor`.
  */
 import type { Role } from '../../../cluster/access/role.ts';
+import { parseLsn } from '../pool/causal-reads.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { Probe } from '../pool/probe.ts';
-import { isPossible, stateOf, superusersOf } from './role-state.ts';
-import { grantsAny, type Right } from './role-statements.ts';
+import type { Rows } from '../pool/server-connection.ts';
+import { isPossible, type RoleState, stateOf, superusersOf } from './role-state.ts';
+import { grantsAny, type Query, type Right, readRoles } from './role-statements.ts';
 
 type Roles = ReadonlyMap<string, Role>;
 
+export interface RevocationContext extends PoolContext {
+  readonly knowsUsers: boolean;
+  readonly clusterId: string;
+}
+
 export class Revocations {
-  readonly #host: PoolContext;
+  /** A position of the log that is behind all revocations; null while that is not known. */
+  floor: bigint | null = null;
+  readonly #host: RevocationContext;
   readonly #roles: () => Roles;
   readonly #released: () => void;
   #granted: Map<string, Right>;
@@ -20,9 +32,12 @@ export class Revocations {
   /** The roles that have one of them, themselves or through a group, and since when they wait. */
   #held = new Map<string, number>();
   #probe: Probe | null = null;
+  #hasCompared = false;
+  /** Counts the calls of `revokedBySql`: an answer that was asked for before one is no floor. */
+  #generation = 0;
 
-  /** `released`: some sessions may go on. */
-  constructor(host: PoolContext, roles: () => Roles, released: () => void) {
+  /** `released`: some sessions or log-ins may go on. */
+  constructor(host: RevocationContext, roles: () => Roles, released: () => void) {
     this.#host = host;
     this.#roles = roles;
     this.#released = released;
@@ -48,24 +63,63 @@ export class Revocations {
     this.sweep();
   }
 
+  /** A client has committed a REVOKE. */
+  revokedBySql(): void {
+    this.floor = null;
+    this.#generation += 1;
+    this.sweep();
+  }
+
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
-    const { routes } = this.#host;
+    const { routes, knowsUsers } = this.#host;
     if (this.#probe?.epoch !== routes.epoch || this.#probe.node !== routes.primary) this.end();
-    if (this.#revoked.size === 0 || this.#probe !== null || routes.primary === 0 || routes.isHeld('primary')) return;
-    const asked = [...this.#revoked];
+    const isDue = this.#revoked.size > 0 || this.floor === null;
+    if (!isDue || !knowsUsers || this.#probe !== null || routes.isHeld('primary')) return;
     const probe = new Probe(this.#host, routes.primary);
     this.#probe = probe;
-    probe.ask(grantsAny(asked.map(([, right]) => right)), (rows) => {
-      probe.end();
-      if (this.#probe === probe) this.#probe = null;
-      if (rows === null) return;
-      const stillGranted = new Set(rows.map(([at]) => Number(at)));
-      for (const [at, [key, right]] of asked.entries()) {
-        if (!stillGranted.has(at) && this.#revoked.get(key) === right) this.#revoked.delete(key);
+    const query = (sql: string): Promise<Rows> =>
+      new Promise((resolve, reject) => {
+        const answered = (rows: Rows | null): void => (rows === null ? reject(new Error('no answer')) : resolve(rows));
+        if (probe.isClosed) answered(null);
+        else probe.ask(sql, answered);
+      });
+    this.#ask(query)
+      .catch((error: unknown) => this.#host.logger.debug({ error }, 'PostgreSQL did not say which rights it grants'))
+      .finally(() => {
+        probe.end();
+        if (this.#probe === probe) this.#probe = null;
+      });
+  }
+
+  async #ask(query: Query): Promise<void> {
+    if (!this.#hasCompared) await this.#compare(query);
+    const asked = [...this.#revoked];
+    const rows = asked.length === 0 ? [] : await query(grantsAny(asked.map(([, right]) => right)));
+    let generation: number;
+    let lsn: bigint | null;
+    do {
+      generation = this.#generation;
+      lsn = parseLsn((await query('SELECT pg_current_wal_flush_lsn()'))[0]?.[0]);
+    } while (generation !== this.#generation);
+    const stillGranted = new Set(rows.map(([at]) => Number(at)));
+    const gone = asked.filter(([key, right], at) => !stillGranted.has(at) && this.#revoked.get(key) === right);
+    for (const [key] of gone) this.#revoked.delete(key);
+    if (gone.length === 0 && this.floor !== null) return;
+    this.floor = lsn;
+    this.#findHeld();
+    this.#released();
+  }
+
+  /** What both sides had agreed on and the cluster has no more was revoked. Anything else is new in PostgreSQL. */
+  async #compare(query: Query): Promise<void> {
+    const { roles } = await readRoles(query, this.#host.clusterId);
+    for (const { name, agreed } of roles) {
+      for (const right of agreed === null ? [] : rightsIn(name, agreed)) {
+        if (!this.#granted.has(keyOf(right))) this.#revoked.set(keyOf(right), right);
       }
-      this.#findHeld();
-    });
+    }
+    this.#hasCompared = true;
   }
 
   end(): void {
@@ -88,10 +142,16 @@ export class Revocations {
 
 function rightsOf(roles: Roles): Map<string, Right> {
   const superusers = superusersOf(roles);
-  const rights = [...roles.values()].flatMap((role) => {
-    const { superuser, memberOf } = stateOf(role, superusers.has(role.name));
-    if (!isPossible(role.name)) return [];
-    return [...memberOf, ...(superuser ? [null] : [])].map((group) => ({ member: role.name, group }));
-  });
-  return new Map(rights.map((right) => [JSON.stringify(right), right]));
+  const rights = [...roles.values()]
+    .filter(({ name }) => isPossible(name))
+    .flatMap((role) => rightsIn(role.name, stateOf(role, superusers.has(role.name))));
+  return new Map(rights.map((right) => [keyOf(right), right]));
+}
+
+function rightsIn(member: string, { superuser, memberOf }: RoleState): Right[] {
+  return [...memberOf, ...(superuser ? [null] : [])].map((group) => ({ member, group }));
+}
+
+function keyOf(right: Right): string {
+  return JSON.stringify(right);
 }

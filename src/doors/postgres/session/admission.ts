@@ -7,6 +7,7 @@ import type { NodeId } from '../../../cluster/view.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { Probe } from '../pool/probe.ts';
+import type { Revocations } from '../roles/revocations.ts';
 import { literal } from './settings.ts';
 
 export interface Admission {
@@ -26,8 +27,12 @@ export interface Applicant {
   answered(admission: Admission | null): void;
 }
 
+export interface AdmissionContext extends PoolContext {
+  readonly revocations: Pick<Revocations, 'floor'>;
+}
+
 export class Admissions {
-  readonly #host: PoolContext;
+  readonly #host: AdmissionContext;
   readonly #waiting = new Set<Applicant>();
   #probe: Probe | null = null;
   #isAsking = false;
@@ -35,7 +40,7 @@ export class Admissions {
   /** Servers that gave no answer since the last sweep. */
   readonly #failed = new Set<NodeId>();
 
-  constructor(host: PoolContext) {
+  constructor(host: AdmissionContext) {
     this.#host = host;
   }
 
@@ -71,9 +76,11 @@ export class Admissions {
       for (const applicant of [...this.#waiting]) this.#answer(applicant, null);
       return;
     }
+    const { floor } = this.#host.revocations;
+    if (floor === null) return;
     // Without a primary, readers go by what a standby knows.
     const hasPrimary = !routes.isHeld('primary') && !this.#failed.has(routes.primary);
-    const node = hasPrimary ? routes.primary : routes.standbyWith(0n);
+    const node = hasPrimary ? routes.primary : routes.standbyWith(floor);
     const applicants = [...this.#waiting].filter(({ kind }) => hasPrimary || kind === 'read');
     if (node === 0 || this.#failed.has(node) || applicants.length === 0) return;
     if (this.#probe?.node !== node) this.#probe?.end();

@@ -218,7 +218,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     }
     if (!this.keepsConnection || !connection.isQuiet) return connection;
     if (!this.#host.routes.isHeld(this.pool.kind)) {
-      if (this.#hasFollowed || !this.#wait.isCausal) {
+      if (this.#hasFollowed || this.#wait.mayReadAtOnce(connection.node)) {
         this.#hasFollowed = false;
         return connection;
       }
@@ -257,6 +257,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
       });
     }
     if (effects.mayCommit) connection.mayHaveCommitted = true;
+    if (effects.mayLowerCommits) connection.mayCommitAlone = true;
     if (effects.drawsNumber) connection.mayHaveDrawn = true;
     // Within a transaction it has its connection anyway.
     const isKept = effects.pin === 'sequence' && connection.status !== Status.idle;
@@ -400,6 +401,15 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     // What the burst says of success has not left yet.
     if (wasUnseen) this.#output.drop();
     return wasUnseen;
+  }
+
+  doubtsCommits(connection: ServerConnection): boolean {
+    return this.pool.kind === 'primary' && (this.#host.commits.doubts(connection) || this.#settling.definesFunctions);
+  }
+
+  confirmCommits(connection: ServerConnection, done: (isSafe: boolean) => void): void {
+    if (this.#settling.definesFunctions) this.#host.functionsChanged(this.database);
+    this.#host.commits.confirm(connection, done);
   }
 
   committedAlone(connection: ServerConnection): void {
@@ -551,6 +561,11 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
       return;
     }
     if (connection === null || !connection.isBusy) return;
+    if (connection.awaitsStandby) {
+      this.#output.drop();
+      this.committedAlone(connection);
+      return;
+    }
     this.#cancellation.send(connection, this.knownSettings, (isCommitting) => {
       // PostgreSQL goes on waiting without this client.
       if (isCommitting && this.#connection === connection && connection.isBusy) this.committedAlone(connection);

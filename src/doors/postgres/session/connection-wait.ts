@@ -56,10 +56,13 @@ export class ConnectionWait implements Waiter {
     return this.#session.identity;
   }
 
-  /** What it reads must not be older than what was acknowledged before. */
-  get isCausal(): boolean {
+  /** Whether it may read there without asking how far the primary is. Even stale reads do not go behind a revocation. */
+  mayReadAtOnce(node: NodeId): boolean {
     const { pool } = this.#session;
-    return pool.kind === 'read' && (this.#causalReads ?? pool.causalReads ?? true);
+    if (pool.kind === 'primary' || this.identity === null) return true;
+    if (this.#causalReads ?? pool.causalReads ?? true) return false;
+    const { floor } = this.#host.revocations;
+    return floor !== null && this.#host.routes.hasReplayed(node, floor);
   }
 
   /** The connection that it had last; null before its first. */
@@ -83,8 +86,10 @@ export class ConnectionWait implements Waiter {
     }
     // The workers of a parallel dump share a snapshot, which only one server has.
     const wanted = this.settings.get('application_name') === 'pg_dump' ? this.#host.routes.firstStandby : 0;
-    if (!this.isCausal) {
-      this.node = wanted || this.#host.routes.choose(0n);
+    const { routes, revocations } = this.#host;
+    const node = wanted || routes.standbyWith(revocations.floor ?? 0n) || routes.choose(0n);
+    if (this.mayReadAtOnce(node)) {
+      this.node = node;
       pool.take(this);
       return;
     }

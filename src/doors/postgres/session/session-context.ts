@@ -3,6 +3,7 @@
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { ClientMemory } from '../../common/client-memory.ts';
 import type { CausalReads } from '../pool/causal-reads.ts';
+import type { CommitGuard } from '../pool/commit-guard.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import type { Revocations } from '../roles/revocations.ts';
@@ -17,6 +18,7 @@ export interface SessionContext extends PoolContext {
   readonly prepared: PreparedStatements;
   readonly managed: ReadonlySet<string>;
   readonly causalReads: CausalReads;
+  readonly commits: CommitGuard;
   readonly listeners: Listeners;
   readonly roles: RoleKeeper;
   readonly revocations: Revocations;
@@ -39,6 +41,8 @@ export interface SessionContext extends PoolContext {
   checkTablespace(folder: string, done: (problem: string) => void): void;
   /** New sessions begin with other settings than before, so no connection of old ones is used for them, on any node. */
   renewConnections(): void;
+  /** A client has committed a REVOKE. `done`: no gateway reads a standby that lacks it. */
+  rightsRevoked(done: () => void): void;
   /** A transaction has ended; for those who wait until none is left. */
   transactionEnded(): void;
   closed(session: { readonly processId: number }): void;

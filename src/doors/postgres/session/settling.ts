@@ -69,6 +69,7 @@ export class Settling {
   #definesFunctions = false;
   /** Roles may be others after the transaction. */
   #changesRoles = false;
+  #revokes = false;
 
   constructor(
     session: SettlingSession,
@@ -91,6 +92,11 @@ export class Settling {
     return this.#settingsChanged;
   }
 
+  /** The open transaction may have defined a function. */
+  get definesFunctions(): boolean {
+    return this.#definesFunctions;
+  }
+
   /** DISCARD ALL has been sent. */
   get discards(): boolean {
     return this.#discards;
@@ -103,6 +109,7 @@ export class Settling {
     if (effects.resets) this.#hasReset = true;
     if (effects.renews) this.#renews = true;
     if (effects.roles) this.#changesRoles = true;
+    if (effects.revokes) this.#revokes = true;
     // Also now: the word at the end may reach another node later than a client that has heard of the commit.
     if (effects.functions && !this.#definesFunctions) this.#host.functionsChanged(this.#session.database);
     if (effects.functions) this.#definesFunctions = true;
@@ -171,8 +178,21 @@ export class Settling {
   transactionEnded(connection: ServerConnection): void {
     if (this.#definesFunctions) this.#host.functionsChanged(this.#session.database);
     this.#definesFunctions = false;
-    if (this.#changesRoles) this.#makeRolesKnown(connection);
+    if (this.#revokes) this.#makeRevocationKnown(connection);
+    else if (this.#changesRoles) this.#makeRolesKnown(connection);
     else this.#transactionEnded(connection);
+  }
+
+  #makeRevocationKnown(connection: ServerConnection): void {
+    const session = this.#session;
+    this.#revokes = false;
+    session.beginSettling();
+    this.#output.hold();
+    this.#host.rightsRevoked(() => {
+      this.#output.release();
+      if (session.isClosed) session.settled(connection);
+      else this.transactionEnded(connection);
+    });
   }
 
   /** Whoever is told that a role was made may log in as it, at every door of every node. */

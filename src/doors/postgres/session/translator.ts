@@ -163,6 +163,8 @@ export class Translator {
         break;
       case Client.functionCall:
         to.hasRun = true;
+        // Only the server knows what its number stands for.
+        to.mayCommitAlone = true;
         this.#syncUnseen(to);
         to.expect(Expect.query);
         break;

@@ -5,6 +5,7 @@ import { possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
 import { isOfSubscription } from './subscriptions.ts';
 import { statementsOf, type Token, wordAt } from './tokens.ts';
+import { mayLowerCommits } from './weak-commits.ts';
 
 /** They tell what a statement before has done in this session. */
 const SEQUENCE = /^(lastval|currval)$/;
@@ -123,6 +124,7 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
 /** The body of a DO. */
 function lookAtBlock(body: string, effects: MutableEffects): void {
   lookForRoles(body, effects);
+  if (mayLowerCommits(body)) effects.mayLowerCommits = true;
   if (/\b(?:prepare|deallocate)\b/i.test(body)) pin(effects, 'prepare');
   if (DEFINES_FUNCTIONS.test(body)) effects.functions = true;
   const { customSettings, listedSettings, computedSetting, unmovable } = possibleStateOf(body);
@@ -160,6 +162,7 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
     else if (value === 'unlogged') effects.unlogged ||= isMadeUnlogged(tokens, index);
     else if (value === 'pg_settings' && wordAt(tokens, 0) === 'update') {
       effects.settings = true;
+      effects.mayLowerCommits = true;
       if (tokens.some((each) => each.value === SYNCHRONOUS_COMMIT)) effects.refused = SYNCHRONOUS_COMMIT;
     } else if (ADVISORY.test(value)) pin(effects, 'advisory');
     else if (value === 'dblink_connect' || value === 'dblink_connect_u') pin(effects, 'function');
@@ -183,6 +186,7 @@ function lookAtSetConfig(tokens: readonly Token[], index: number, effects: Mutab
     tokens[index + 5]?.value === ',';
   if (setting === SYNCHRONOUS_COMMIT && !isSafe) effects.refused = setting;
   if (setting === null || ROLE_SETTINGS.has(setting)) effects.switchesRole = true;
+  if (setting === null || tokens[index + 3]?.value !== ',') effects.mayLowerCommits = true;
   if (endsWithTrue(tokens, index + 1)) return;
   // Also with a computed name, which may be that of `synchronous_commit`.
   effects.settings = true;

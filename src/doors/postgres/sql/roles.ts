@@ -25,6 +25,7 @@ export function lookAtRole(tokens: readonly Token[], effects: MutableEffects): v
 export function lookAtGrant(tokens: readonly Token[], effects: MutableEffects): void {
   const on = tokens.findIndex(({ kind, value }) => kind === 'word' && value === 'on');
   if (on < 0) effects.roles = true;
+  if (tokens[0]?.value === 'revoke') effects.revokes = true;
   // PostgreSQL checks CONNECT, which a membership may have given, only when a connection is opened.
   if (tokens[0]?.value === 'revoke' && (on < 0 || tokens[on + 1]?.value === 'database')) effects.renews = true;
 }
@@ -32,6 +33,7 @@ export function lookAtGrant(tokens: readonly Token[], effects: MutableEffects): 
 /** In the body of a DO. */
 export function lookForRoles(body: string, effects: MutableEffects): void {
   if (ROLES_HIDDEN.test(body)) effects.roles = true;
+  if (/\brevoke\b/i.test(body)) effects.revokes = true;
   if (LOSS_HIDDEN.test(body)) effects.refused = OWN_ROLE;
 }
 

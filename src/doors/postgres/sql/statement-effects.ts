@@ -43,8 +43,12 @@ export interface Effects {
   readonly unlogged: boolean;
   /** It calls `nextval`. */
   readonly drawsNumber: boolean;
-  /** It defines a function that lets its transactions commit without the standbys. */
+  /** It defines a function that lowers `synchronous_commit`. */
   readonly weakensCommits: boolean;
+  /** It may lower `synchronous_commit` itself, in a way that cannot be refused. */
+  readonly mayLowerCommits: boolean;
+  /** It may take a right away. */
+  readonly revokes: boolean;
   readonly signal: Signal | null;
   readonly discardAll: boolean;
   /** New sessions of a role or in a database begin with other settings. */
@@ -85,6 +89,8 @@ export function noEffects(): MutableEffects {
     unlogged: false,
     drawsNumber: false,
     weakensCommits: false,
+    mayLowerCommits: false,
+    revokes: false,
     signal: null,
     discardAll: false,
     renews: false,
@@ -105,7 +111,7 @@ export const COMMITS: Effects = { ...noEffects(), mayCommit: true };
 export function withUnseen(seen: Effects | null): Effects {
   const effects = seen ?? COMMITS;
   const pin = effects.pin === 'load' || effects.pin === 'setting' ? effects.pin : 'unseen';
-  return { ...effects, mayCommit: true, settings: true, pin };
+  return { ...effects, mayCommit: true, mayLowerCommits: true, settings: true, pin };
 }
 
 /** Whether the gateway forgets something for it, which is right only if the statement is really executed. */

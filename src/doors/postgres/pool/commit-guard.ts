@@ -1,0 +1,102 @@
+/**
+ * Any function can lower `synchronous_commit`, and PostgreSQL then reports a commit that no standby has. Where that may
+ * have happened, the gateway keeps the report back until a standby has the commit. It asks each database in use whether
+ * it has such a function: at first use, after a client of any gateway has defined one, and every ten seconds.
+ */
+import { FIND_LOWERING } from '../sql/weak-commits.ts';
+import type { PoolContext } from './pool-context.ts';
+import { Probe } from './probe.ts';
+import { type QuorumDone, QuorumWait } from './quorum-wait.ts';
+import type { ServerConnection } from './server-connection.ts';
+
+const REFRESH_MS = 10_000;
+/** A definition may not be committed yet when it is heard of. */
+const CHANGING_MS = 1_000;
+/** A locked catalog must not hold commits for longer: they are then taken for weak. */
+const ASK_TIMEOUT = "SET statement_timeout = '2s'";
+
+interface Finding {
+  /** Null before the first answer. */
+  lowers: boolean | null;
+  askedAt_ms: number;
+  changingUntil_ms: number;
+  /** Null while no question is open. */
+  waiting: (() => void)[] | null;
+}
+
+export class CommitGuard {
+  readonly #host: PoolContext;
+  readonly #quorum: QuorumWait;
+  readonly #findings = new Map<string, Finding>();
+  readonly #probes = new Set<Probe>();
+
+  constructor(host: PoolContext) {
+    this.#host = host;
+    this.#quorum = new QuorumWait(host, 'committed');
+  }
+
+  /** Whether a commit that is reported there now needs `confirm`. Asked for every transaction. */
+  doubts(connection: ServerConnection): boolean {
+    const finding = this.#findingOf(connection.database);
+    const { now_ms } = this.#host;
+    const isChanging = finding.askedAt_ms < finding.changingUntil_ms;
+    const isDue = isChanging ? now_ms >= finding.changingUntil_ms : now_ms - finding.askedAt_ms >= REFRESH_MS;
+    if (finding.waiting === null && (isDue || finding.lowers === null)) this.#ask(connection, finding);
+    // What a function has set outlives the function.
+    if (finding.lowers === true) connection.mayCommitAlone = true;
+    return connection.mayCommitAlone || finding.lowers !== false || isChanging;
+  }
+
+  /** Calls `done` later, never now. */
+  confirm(connection: ServerConnection, done: QuorumDone): void {
+    const { lowers, waiting } = this.#findingOf(connection.database);
+    if (lowers !== null || waiting === null) this.#quorum.wait(connection, done);
+    else waiting.push(() => (this.doubts(connection) ? this.#quorum.wait(connection, done) : done(true)));
+  }
+
+  /** Its functions are being changed, or another database may get its name. */
+  changed(database: string): void {
+    this.#findingOf(database).changingUntil_ms = this.#host.now_ms + CHANGING_MS;
+  }
+
+  /** Ten times a second, and when roles have moved. */
+  sweep(): void {
+    const { now_ms, routes } = this.#host;
+    this.#quorum.sweep();
+    for (const probe of this.#probes) if (probe.epoch !== routes.epoch) probe.end();
+    for (const [database, { askedAt_ms, changingUntil_ms, waiting }] of this.#findings) {
+      const isOld = now_ms - Math.max(askedAt_ms, changingUntil_ms) > 2 * REFRESH_MS;
+      if (isOld && waiting === null) this.#findings.delete(database);
+    }
+  }
+
+  end(): void {
+    for (const probe of this.#probes) probe.end();
+    this.#quorum.end();
+  }
+
+  #findingOf(database: string): Finding {
+    let finding = this.#findings.get(database);
+    if (finding === undefined) {
+      finding = { lowers: null, askedAt_ms: 0, changingUntil_ms: 0, waiting: null };
+      this.#findings.set(database, finding);
+    }
+    return finding;
+  }
+
+  #ask({ node, database }: ServerConnection, finding: Finding): void {
+    const { now_ms } = this.#host;
+    const waiting: (() => void)[] = [];
+    finding.waiting = waiting;
+    const probe = new Probe(this.#host, node, database);
+    this.#probes.add(probe);
+    probe.ask(`${ASK_TIMEOUT}; ${FIND_LOWERING}`, (rows) => {
+      probe.end();
+      this.#probes.delete(probe);
+      finding.lowers = rows?.length !== 0;
+      finding.askedAt_ms = now_ms;
+      finding.waiting = null;
+      for (const goOn of waiting) goOn();
+    });
+  }
+}

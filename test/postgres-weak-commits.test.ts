@@ -1,0 +1,124 @@
+/** Commits that PostgreSQL does not keep waiting for a standby, and rights that a server still grants. */
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { newRole } from '../src/cluster/access/role.ts';
+import type { PostgresDoor } from '../src/doors/postgres/door.ts';
+import { startGateway } from '../src/doors/postgres/gateway.test-support.ts';
+import {
+  hasPostgres,
+  needsPostgres,
+  RealServer,
+  TestServers,
+} from '../src/doors/postgres/real-servers.test-support.ts';
+
+const WAIT = { timeout: 60_000, interval: 20 };
+let primary: RealServer;
+let standby: RealServer;
+let servers: TestServers;
+let door: PostgresDoor;
+
+async function open(config: pg.ClientConfig, port = door.port): Promise<pg.Client> {
+  const client = new pg.Client({ host: '127.0.0.1', port, user: 'postgres', database: 'postgres', ...config });
+  client.on('error', () => undefined);
+  await client.connect();
+  onTestFinished(() => client.end());
+  return client;
+}
+
+describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => {
+  beforeAll(async () => {
+    primary = await RealServer.primary(1);
+    standby = await RealServer.standby(2, primary);
+    primary.sql("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (standby2)'; SELECT pg_reload_conf()");
+    primary.sql('CHECKPOINT');
+    servers = new TestServers([primary, standby]);
+    door = await startGateway(servers, { authentication: false });
+  }, 120_000);
+
+  afterAll(async () => {
+    await door?.stop();
+    await servers?.stop();
+  });
+
+  const INSERT = 'INSERT INTO t VALUES (1)';
+  const define = (body: string) =>
+    `CREATE FUNCTION f(sql text) RETURNS void LANGUAGE plpgsql AS $$BEGIN ${body}; END$$`;
+  const LOWER = define('SET LOCAL synchronous_commit = off');
+  const SESSION = '-c folkmoot.pool_mode=session';
+
+  test.each<[string, string, (string | pg.QueryConfig)[], string?]>([
+    ['a function', LOWER, [`SELECT f(''); ${INSERT}`]],
+    ['a function in a transaction', LOWER, ['BEGIN', { text: 'SELECT f($1)', values: [''] }, INSERT, 'COMMIT']],
+    ['a function, for a session', define('SET synchronous_commit = local'), ["SELECT f('')", INSERT], SESSION],
+    ['an argument', define('EXECUTE sql'), [`SELECT f('SET LOCAL synchronous_' || 'commit = off'); ${INSERT}`]],
+    ['a new function', '', [`${LOWER}; SELECT f(''); ${INSERT}`]],
+    ['a setting of the database', 'ALTER DATABASE # SET synchronous_commit = off', [INSERT], SESSION],
+    [
+      'a computed name',
+      '',
+      ['BEGIN', { text: 'SELECT set_config($1, $2, true)', values: ['synchronous_commit', 'off'] }, INSERT, 'COMMIT'],
+    ],
+  ])('a commit waits although synchronous_commit is lowered by %s', async (name, setUp, statements, options) => {
+    const database = name.replaceAll(/\W/g, '_');
+    primary.sql(`CREATE DATABASE ${database}`);
+    primary.sql(`CREATE TABLE t (n int); ${setUp.replace('#', database)}`, database);
+    const client = await open({ database, ...(options && { options }) });
+    await client.query('SELECT');
+    for (const statement of statements.slice(0, -1)) await client.query(statement);
+    const receiver = Number(standby.sql('SELECT pid FROM pg_stat_wal_receiver'));
+    process.kill(receiver, 'SIGSTOP');
+    let isTold = false;
+    const told = client.query(statements.at(-1) as string).then(() => (isTold = true));
+    try {
+      const waits = () => primary.sql("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep'") === 't';
+      await expect.poll(() => isTold || waits(), WAIT).toBe(true);
+      expect(isTold).toBe(false);
+    } finally {
+      process.kill(receiver, 'SIGCONT');
+    }
+    await told;
+  });
+
+  test.each([
+    ['a membership', 'transaction', 'GRANT staff TO anna', 'REVOKE staff FROM anna'],
+    ['a privilege', 'session', 'GRANT SELECT ON wages TO anna', 'REVOKE SELECT ON wages FROM anna'],
+  ])('stale reads do not keep %s that was revoked', async (_name, mode, grant, revoke) => {
+    const admin = await open({});
+    await admin.query(`CREATE ROLE staff; CREATE ROLE anna LOGIN; CREATE TABLE wages ();
+      GRANT SELECT ON wages TO staff; ${grant}`);
+    const end = primary.sql('SELECT pg_current_wal_flush_lsn()');
+    await expect.poll(() => standby.sql(`SELECT pg_last_wal_replay_lsn() >= '${end}'`), WAIT).toBe('t');
+    const options = `-c folkmoot.causal_reads=off -c folkmoot.pool_mode=${mode}`;
+    const anna = await open({ user: 'anna', options }, door.readPort);
+    const read = async () => (await anna.query('SELECT count(*), pg_is_in_recovery() AS is FROM wages')).rows[0].is;
+    await expect.poll(read, WAIT).toBe(true);
+    standby.sql('SELECT pg_wal_replay_pause()');
+    let outcome: Promise<unknown>;
+    try {
+      await admin.query(revoke);
+      outcome = read().catch(({ code }) => code);
+      // A session with a connection of its own waits for its standby.
+      await Promise.race([outcome, new Promise((resolve) => setTimeout(resolve, 500))]);
+    } finally {
+      standby.sql('SELECT pg_wal_replay_resume()');
+    }
+    expect(await outcome).toBe('42501');
+    await admin.query('DROP TABLE wages; DROP ROLE anna, staff');
+  });
+
+  test('a gateway that starts holds a role whose revocation PostgreSQL has not applied', async () => {
+    const admin = await open({});
+    await admin.query(`CREATE ROLE guards; CREATE ROLE berta LOGIN IN ROLE guards; CREATE TABLE keys ();
+      GRANT SELECT ON keys TO guards`);
+    const roles = [...door.access.roles.values()].filter(({ name }) => name !== 'postgres');
+    await door.stop();
+    const blocker = new pg.Client({ host: primary.folder, user: 'postgres' });
+    await blocker.connect();
+    onTestFinished(() => blocker.end());
+    await blocker.query('BEGIN; LOCK pg_auth_members IN EXCLUSIVE MODE');
+    const revoked = roles.map((role) => newRole(role.name, { ...role, memberOf: [] }));
+    door = await startGateway(servers, { authentication: false, roles: revoked, limits: { wait_ms: 1_000 } });
+    const berta = await open({ user: 'berta' });
+    await expect(berta.query('TABLE keys')).rejects.toMatchObject({ code: '57P01' });
+  });
+});
