@@ -41,6 +41,7 @@ connections), and HAProxy before PgBouncer. Everything between client and Postgr
 * ${count} rounds of ${settings.seconds} s, each way first in every other round. Medians, and least to most in parentheses.
 * CPU is that of all processes between client and PostgreSQL, for a transaction: one round trip for reads, seven for TPC-B-like ones.
 * "read port": the gateway spreads reads over ${standbys} standbys, and each sees everything acknowledged before it began (causal reads).
+* Rows that name a number of standbys give the CPU of the gateway, the primary and each standby, in that order.
 
 | load | through | transactions/s | of direct | latency, ms | CPU a transaction, us |
 | --- | --- | --- | --- | --- | --- |

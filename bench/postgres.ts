@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
-import { cpuOf_ms } from './measure/processes.ts';
+import { cpuOf_ms, familyCpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { type PostgresRound, postgresReport } from './postgres-report.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
@@ -25,6 +25,7 @@ const flags = Flags.parse('Measures the gateway of the PostgreSQL door against P
   clients: { default: '16', help: 'clients of pgbench' },
   scale: { default: '10', help: 'of the tables of pgbench' },
   standbys: { default: '2', help: 'for the run on the read port; 0 leaves it out' },
+  spread: { default: '2,4,6', help: 'numbers of standbys, rising, for the rows with the CPU of each server' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
   out: { default: '', help: 'where to write postgres.json and postgres.md' },
   root: { default: REPOSITORY, help: 'the built package to measure' },
@@ -74,6 +75,7 @@ async function main(): Promise<void> {
     }
     if (flags.number('standbys') > 0) await measure(read, 'read, simple', ['-S', '-M', 'simple'], round);
   }
+  await measureSpread();
   await servers.stop();
   const settings = { clients: flags.number('clients'), seconds: flags.number('seconds'), scale: flags.number('scale') };
   const versions = {
@@ -95,11 +97,24 @@ async function main(): Promise<void> {
   }
 }
 
+/** Last, since more standbys would slow the other rows. */
+async function measureSpread(): Promise<void> {
+  for (const count of flags.list('spread').map(Number)) {
+    if (count < Math.max(1, servers.pids.length - 1)) continue;
+    while (servers.pids.length <= count) await servers.startStandby(`standby${servers.pids.length}`);
+    const { read } = await servers.gateway(root);
+    const way = { ...read, name: `read port, ${count} standbys`, pids: [...read.pids, ...servers.pids] };
+    await pgbench(way, ['-n', '-c', flags.text('clients'), '-T', '3', '-S']);
+    for (let round = 0; round < flags.number('rounds'); round += 1) await measure(way, 'read, simple', ['-S', '-M', 'simple'], round);
+  }
+}
+
 async function measure(way: Way, load: string, args: readonly string[], round: number): Promise<void> {
-  const before = way.pids.map(cpuOf_ms);
+  const cpuOfPart_ms = (pid: number): number => (servers.pids.includes(pid) ? familyCpuOf_ms(pid) : cpuOf_ms(pid));
+  const before = way.pids.map(cpuOfPart_ms);
   const said = await pgbench(way, ['-n', '-c', flags.text('clients'), '-T', flags.text('seconds'), ...args]);
   const transactions = Number(/actually processed: (\d+)/.exec(said)?.[1] ?? 0);
-  const cpu_us = way.pids.map((pid, index) => ((cpuOf_ms(pid) - (before[index] ?? 0)) * 1_000) / transactions);
+  const cpu_us = way.pids.map((pid, index) => ((cpuOfPart_ms(pid) - (before[index] ?? 0)) * 1_000) / transactions);
   const result = {
     way: way.name,
     load,

@@ -9,7 +9,15 @@
  * await node.drain();
  * await node.stop();
  */
-export type { ClusterStatus, HealthReport, NodeStatus, TabletStatus } from './admin/cluster-status.ts';
+export type {
+  ClusterStatus,
+  HealthReport,
+  NodeStatus,
+  PostgresServerStatus,
+  PostgresSlotStatus,
+  PostgresStatus,
+  TabletStatus,
+} from './admin/cluster-status.ts';
 export { ERRORS, type ErrorCode, type ErrorKind, FolkmootError } from './base/errors.ts';
 export type { LogFields, Logger } from './base/log.ts';
 export type { NodePorts } from './cluster/view.ts';

@@ -5,9 +5,26 @@ import { pause } from '../load/run.ts';
 
 /** USER_HZ; 100 on every Linux that Node.js runs on. */
 const TICKS_PER_SECOND = 100;
+/** User time, with system time behind it. */
+const OWN_TIME_FIELD = 11;
+const CHILDREN_TIME_FIELD = 13;
 
 export function cpuOf_ms(pid: number): number {
   return cpuFields_ms(`/proc/${pid}/stat`);
+}
+
+/** With its children, those that run and those that have ended. */
+export function familyCpuOf_ms(pid: number): number {
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g) ?? [];
+  let total = cpuOf_ms(pid) + cpuFields_ms(`/proc/${pid}/stat`, CHILDREN_TIME_FIELD);
+  for (const child of children) {
+    try {
+      total += cpuOf_ms(Number(child));
+    } catch {
+      // It has ended meanwhile.
+    }
+  }
+  return total;
 }
 
 export interface ThreadCpu {
@@ -24,11 +41,11 @@ export function threadsOf(pid: number): ThreadCpu[] {
   });
 }
 
-function cpuFields_ms(path: string): number {
+function cpuFields_ms(path: string, first = OWN_TIME_FIELD): number {
   const text = readFileSync(path, 'latin1');
   // The name of the process, in parentheses, may contain spaces; the fields behind it do not.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  return ((Number(fields[11]) + Number(fields[12])) * 1_000) / TICKS_PER_SECOND;
+  return ((Number(fields[first]) + Number(fields[first + 1])) * 1_000) / TICKS_PER_SECOND;
 }
 
 export interface Memory {

@@ -36,6 +36,8 @@ export class PostgresServers {
   readonly #folder: string;
   readonly #processes: ServerProcess[] = [];
   readonly socketFolders: string[] = [];
+  /** Of the servers' main processes, the primary's first. */
+  readonly pids: number[] = [];
 
   constructor(folder: string) {
     this.#folder = folder;
@@ -171,6 +173,7 @@ listen postgres
     this.#processes.push(process_);
     await answers(folder, 5_432);
     this.socketFolders.push(folder);
+    this.pids.push(process_.pid);
   }
 }
 

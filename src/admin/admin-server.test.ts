@@ -85,6 +85,7 @@ const source: AdminSource = {
     calls.push(`switchover ${target}`);
     return 2;
   },
+  postgresReaders: async () => undefined,
   postgresUpgrade: async () => 2,
   postgresReinit: async (node) => {
     calls.push(`reinit ${node}`);

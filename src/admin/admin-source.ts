@@ -92,6 +92,8 @@ export interface AdminSource {
   postgresUpgrade(version: number): Promise<number>;
   /** A setting of PostgreSQL, on all servers; null for PostgreSQL's own value. Resolves with what takes effect after a restart. */
   postgresSet(name: string, value: string | null): Promise<readonly string[]>;
+  /** How many servers are to follow the primary only to be read. */
+  postgresReaders(count: number): Promise<void>;
   /** Goes on without the servers that have not answered, in that epoch: what only they have is lost. */
   postgresOverride(epoch: number): Promise<void>;
   /** The node's wall clock jumps, forward or back. */

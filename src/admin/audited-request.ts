@@ -10,6 +10,7 @@ const SHOWN = [
   'add',
   'remove',
   'factor',
+  'count',
   'undo',
   'version',
   'epoch',

@@ -48,6 +48,12 @@ export interface PostgresStatus {
   /** 0 while there is none. */
   readonly primary: NodeId;
   readonly servers: readonly PostgresServerStatus[];
+  /** How many readers were asked for; those that there are, are among `servers`. */
+  readonly readersWanted?: number;
+  /** The primary's logical replication slots. */
+  readonly slots?: readonly PostgresSlotStatus[];
+  /** Slots that a new primary did not have, for a day. Their consumers have missed changes. */
+  readonly lostSlots?: readonly { readonly name: string; readonly at_ms: number }[];
   /** The major version of PostgreSQL, where the primary has reported it. */
   readonly version?: number | undefined;
   /** The last major upgrade that was asked for; `problem` says why pg_upgrade failed, if it did. */
@@ -62,10 +68,27 @@ export interface PostgresStatus {
   }[];
 }
 
+export interface PostgresSlotStatus {
+  readonly name: string;
+  readonly database: string;
+  readonly plugin: string;
+  /** A consumer is connected. */
+  readonly active: boolean;
+  /** Bytes of log that are kept for it. */
+  readonly retained_bytes: number;
+  /** It was too far behind, and PostgreSQL has given it up. */
+  readonly invalid: boolean;
+  /** The standbys that could go on with it as primary. */
+  readonly copies: readonly NodeId[];
+}
+
 export interface PostgresServerStatus {
   readonly node: NodeId;
   readonly name: string;
-  readonly role: 'primary' | 'standby' | 'learner' | 'down';
+  /** A `learner` is being copied or catches up; nobody reads it. */
+  readonly role: 'primary' | 'standby' | 'reader' | 'learner' | 'down';
+  /** It is a member as a reader, whatever its role is at the moment. */
+  readonly reader?: boolean;
   readonly alive: boolean;
   /** How far it has replayed the log, as PostgreSQL writes it: 0/3000148. */
   readonly replayed: string;

@@ -270,6 +270,20 @@ export const ROUTES: readonly Route[] = [
   {
     method: 'POST',
     access: 'superuser',
+    path: '/api/postgres/readers',
+    summary:
+      '`{"count": 2}`: how many servers follow the primary only to be read; they are copied or let go afterwards.',
+    answer: async (source, { body: { count } }) => {
+      if (count !== 0 && !isId(count)) {
+        throw new FolkmootError('BAD_REQUEST', '"count" is not a whole number', 'Send {"count": 2}.');
+      }
+      await source.postgresReaders(count);
+      return json(202, { count });
+    },
+  },
+  {
+    method: 'POST',
+    access: 'superuser',
     path: '/api/postgres/set',
     summary: '`{"name": "work_mem", "value": "64MB"}`: a setting on all servers; null for PostgreSQL\'s own value.',
     answer: async (source, { body }) => {

@@ -29,6 +29,7 @@ export const pgCommand: CommandGroup = {
       summary: 'change the primary, without an error for clients',
       run: throughNode(switchOver),
     },
+    { syntax: 'readers <COUNT>', summary: 'have that many more servers for the read port', run: throughNode(readers) },
     { syntax: 'reinit <NODE>', summary: 'copy the data to a standby anew', run: throughNode(reinit) },
     { syntax: 'set <NAME> <VALUE>', summary: 'change a setting of PostgreSQL on all servers', run: throughNode(set) },
     { syntax: 'reset <NAME>', summary: "return to PostgreSQL's default", run: throughNode(reset) },
@@ -72,9 +73,40 @@ export function groupLines(group: PostgresStatus): string[] {
     `PostgreSQL: ${group.availability}${reason}; epoch ${group.epoch}`,
     '',
     ...table(columns, rows),
+    ...readerLines(group),
+    ...slotLines(group),
     ...settings,
     ...overrides,
   ];
+}
+
+function readerLines({ servers, readersWanted = 0 }: PostgresStatus): string[] {
+  const ready = servers.filter(({ role }) => role === 'reader').length;
+  return readersWanted === 0 ? [] : [`readers: ${ready} of ${readersWanted}`];
+}
+
+function slotLines({ slots = [], lostSlots = [] }: PostgresStatus): string[] {
+  const rows = slots.map(({ name, database, active, invalid, retained_bytes, copies }) => [
+    name,
+    database,
+    invalid ? 'INVALID' : active ? 'in use' : 'idle',
+    count(retained_bytes),
+    copies.join(', ') || 'none',
+  ]);
+  const columns = [left('slot'), left('database'), left('state'), right('log kept'), left('copies on')];
+  const lost = lostSlots.map(
+    ({ name, at_ms }) => `slot ${name} was lost with its primary at ${new Date(at_ms).toISOString()}`,
+  );
+  return [...(rows.length === 0 ? [] : ['', ...table(columns, rows)]), ...lost];
+}
+
+async function readers(client: AdminClient, [wanted = '']: readonly string[], { print }: CommandContext) {
+  if (!/^\d+$/.test(wanted)) {
+    throw new FolkmootError('OPTION_INVALID', `"${wanted}" is not a number of readers`, 'Run folkmoot pg readers 2.');
+  }
+  await client.call('POST', '/api/postgres/readers', { count: Number(wanted) });
+  print(`readers wanted: ${wanted}; each needs a node that has no server yet, see folkmoot pg status`);
+  return ExitCode.ok;
 }
 
 async function switchOver(client: AdminClient, [wanted]: readonly string[], { print }: CommandContext) {

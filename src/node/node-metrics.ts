@@ -99,6 +99,20 @@ export function registerPostgresMetrics(metrics: Metrics, group: PostgresGroup):
     ['server'],
     servers(({ replayedLsn }) => Number(replayedLsn)),
   );
+  metrics.gauge(
+    'folkmoot_postgres_readers',
+    'Readers that the read port can use',
+    () => group.view().servers.filter(({ role }) => role === 'reader').length,
+  );
+  metrics.gauges('folkmoot_postgres_slot_retained_bytes', 'WAL that is kept for a logical slot', ['slot'], () =>
+    group.slots.map(({ name, retained_bytes }) => ({ labels: { slot: name }, value: retained_bytes })),
+  );
+  metrics.gauges(
+    'folkmoot_postgres_slot_copies',
+    'Standbys on which a logical slot survives a failover',
+    ['slot'],
+    () => group.slots.map(({ name, copies }) => ({ labels: { slot: name }, value: copies.length })),
+  );
 }
 
 function registerTablets(metrics: Metrics, cluster: Cluster): void {

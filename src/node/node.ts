@@ -300,7 +300,7 @@ export class Node implements NodeApi, AdminSource {
     this.#draining = true;
     this.#sickPrimary?.cancel();
     // While the metadata group still has its leader: the change of the primary goes through it.
-    await this.#group.handOver(this.#options.drainTimeout_ms);
+    await this.#group.operations.handOver(this.#options.drainTimeout_ms);
     await this.#cluster.drain(this.#options.drainTimeout_ms);
     // Clients that know the cluster are told where the leaders are now, instead of finding a closed connection.
     await this.#sleep(GRACE_MS);
@@ -318,7 +318,7 @@ export class Node implements NodeApi, AdminSource {
     await this.#cluster.leadNothing(this.#options.drainTimeout_ms);
     if (successor === 0) return;
     try {
-      await this.#group.switchover(successor, POSTGRES_PATIENCE_MS);
+      await this.#group.operations.switchover(successor, POSTGRES_PATIENCE_MS);
     } catch (error) {
       this.#cluster.leadAgain();
       throw error;
@@ -465,23 +465,27 @@ export class Node implements NodeApi, AdminSource {
   }
 
   postgresSwitchover(target: NodeId): Promise<NodeId> {
-    return this.#group.switchover(target, POSTGRES_PATIENCE_MS);
+    return this.#group.operations.switchover(target, POSTGRES_PATIENCE_MS);
   }
 
   postgresUpgrade(version: number): Promise<number> {
-    return this.#group.upgrade(version);
+    return this.#group.operations.upgrade(version);
   }
 
   postgresReinit(node: NodeId): Promise<void> {
-    return this.#group.reinit(node);
+    return this.#group.operations.reinit(node);
   }
 
   postgresSet(name: string, value: string | null): Promise<readonly string[]> {
-    return this.#group.set(name, value);
+    return this.#group.operations.set(name, value);
+  }
+
+  postgresReaders(count: number): Promise<void> {
+    return this.#group.operations.setReaders(count);
   }
 
   postgresOverride(epoch: number): Promise<void> {
-    return this.#group.override(epoch);
+    return this.#group.operations.override(epoch);
   }
 
   setDiskFull(isFull: boolean): void {

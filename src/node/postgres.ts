@@ -8,7 +8,9 @@ import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { isLoopback } from '../base/loopback.ts';
 import { formatLsn } from '../base/postgres-lsn.ts';
-import type { LocalOptions, PostgresGroup } from '../pg/group/postgres-group.ts';
+import type { LocalOptions } from '../pg/group/local-member.ts';
+import type { PostgresGroup } from '../pg/group/postgres-group.ts';
+import { LOST_SLOT_MS } from '../pg/group/slot-rules.ts';
 import { findBinaries, versionOfData } from '../pg/server/binaries.ts';
 import { PostgresServer } from '../pg/server/postgres-server.ts';
 import { defaultAccount, findSystemUser, OWN_ACCOUNT, SHARED_ACCOUNT } from '../pg/server/system-user.ts';
@@ -62,15 +64,19 @@ export function postgresStatus(group: PostgresGroup): PostgresStatus | null {
     reason: stall === '' ? reason : stall,
     epoch,
     primary,
-    servers: servers.map(({ node, name, role, isAlive, replayedLsn, note }) => ({
+    servers: servers.map(({ node, name, role, isReader, isAlive, replayedLsn, note }) => ({
       node,
       name,
       role,
+      ...(isReader && { reader: true }),
       alive: isAlive,
       replayed: formatLsn(replayedLsn),
       lag_bytes: Number(end - replayedLsn),
       note,
     })),
+    readersWanted: record.readersWanted ?? 0,
+    slots: group.slots.map(({ isActive, isInvalid, ...slot }) => ({ ...slot, active: isActive, invalid: isInvalid })),
+    lostSlots: (record.lostSlots ?? []).filter(({ at_ms }) => Date.now() - at_ms < LOST_SLOT_MS),
     settings: record.settings,
     overrides: record.overrides,
     version: record.version,

@@ -25,7 +25,7 @@ export function watchSickPrimary(cluster: Cluster, group: PostgresGroup, clock: 
     if (now_ms < due_ms || successorOf(cluster, group) !== self) return;
     due_ms = now_ms + RETRY_MS;
     logger.warn({ primary, symptom }, 'the primary of PostgreSQL is on a sick node; switching over to this one');
-    group.switchover(self, SWITCHOVER_TIMEOUT_MS).catch((error: unknown) => {
+    group.operations.switchover(self, SWITCHOVER_TIMEOUT_MS).catch((error: unknown) => {
       logger.warn({ error }, 'the switchover from a sick node is not complete');
     });
   });

@@ -12,7 +12,14 @@
  * redis.disconnect();
  * await cluster.close();
  */
-export type { ClusterStatus, NodeStatus, TabletStatus } from '../admin/cluster-status.ts';
+export type {
+  ClusterStatus,
+  NodeStatus,
+  PostgresServerStatus,
+  PostgresSlotStatus,
+  PostgresStatus,
+  TabletStatus,
+} from '../admin/cluster-status.ts';
 export { FolkmootError } from '../base/errors.ts';
 export { type Cluster, type ClusterOptions, createCluster, type StartOptions, type WaitOptions } from './cluster.ts';
 export type { ClusterNode } from './cluster-node.ts';

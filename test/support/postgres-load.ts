@@ -1,4 +1,6 @@
 /** Clients of the PostgreSQL door that write through all nodes, and remember what they were told. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Cluster, ClusterNode, ClusterStatus } from 'folkmoot/testing';
 import pg from 'pg';
 
@@ -33,6 +35,15 @@ export async function runSql(node: ClusterNode, sql: string): Promise<Record<str
   } finally {
     await client.end();
   }
+}
+
+/** The first value of the answer, straight from a node's server. */
+export async function askServer(node: ClusterNode, sql: string): Promise<unknown> {
+  const lock = readFileSync(join(node.dataFolder, 'postgres', 'data', 'postmaster.pid'), 'utf8').split('\n');
+  const client = new pg.Client({ host: lock[4] ?? '', user: 'postgres' });
+  await client.connect();
+  const { rows } = await client.query({ text: sql, rowMode: 'array' }).finally(() => client.end());
+  return rows[0]?.[0];
 }
 
 /** The group as a node sees it. */

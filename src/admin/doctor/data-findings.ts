@@ -1,8 +1,10 @@
 /** Findings about PostgreSQL and backups. */
 import { count } from '../../base/count.ts';
+import type { PostgresStatus } from '../cluster-status.ts';
 import type { Checkup, Finding } from './checkup.ts';
 
 const STANDBY_LAG_BYTES_MAX = 256e6;
+const IDLE_SLOT_BYTES_MAX = 1e9;
 /** A daily full backup without `--follow` is within this. */
 const BACKUP_AGE_HOURS_MAX = 26;
 const HOUR_MS = 3_600_000;
@@ -19,7 +21,7 @@ export function* postgresFindings({ status: { postgres } }: Checkup): Iterable<F
     };
     return;
   }
-  for (const { node, name, role, alive, lag_bytes, note } of postgres.servers) {
+  for (const { node, name, role, reader, alive, lag_bytes, note } of postgres.servers) {
     const isDown = role === 'down';
     if (!alive || !(isDown || lag_bytes > STANDBY_LAG_BYTES_MAX)) continue;
     const state = isDown ? 'does not follow the primary' : `is ${count(Math.round(lag_bytes / 1e6))} MB behind`;
@@ -28,9 +30,60 @@ export function* postgresFindings({ status: { postgres } }: Checkup): Iterable<F
       severity: 'warning',
       node,
       problem: `PostgreSQL on ${name} ${state}${note === '' ? '' : ` (${note})`}`,
-      effect: 'If another server fails, SQL waits for this one.',
+      effect: reader ? 'The other servers take its reads.' : 'If another server fails, SQL waits for this one.',
       cure: `See postgres/postgres.log in its data folder. "folkmoot pg reinit ${name}" copies it anew.`,
     };
+  }
+  yield* readerFindings(postgres);
+  yield* slotFindings(postgres);
+}
+
+function* readerFindings({ servers, readersWanted = 0 }: PostgresStatus): Iterable<Finding> {
+  const living = servers.filter(({ reader, alive }) => reader === true && alive).length;
+  if (living >= readersWanted) return;
+  yield {
+    code: 'postgres-readers',
+    severity: 'warning',
+    problem: `PostgreSQL has ${living} of the ${readersWanted} readers that were asked for`,
+    effect: 'The other servers take their reads.',
+    cure: 'Start or add nodes with PostgreSQL, or lower the number with "folkmoot pg readers".',
+  };
+}
+
+function* slotFindings({ servers, slots = [], lostSlots = [] }: PostgresStatus): Iterable<Finding> {
+  const lost = [
+    ...lostSlots.map(({ name }) => `the replication slot ${name} was lost with its primary`),
+    ...slots.filter(({ invalid }) => invalid).map(({ name }) => `the replication slot ${name} fell too far behind`),
+  ];
+  for (const problem of lost) {
+    yield {
+      code: 'postgres-slot-lost',
+      severity: 'warning',
+      problem,
+      effect: 'Its consumer misses changes.',
+      cure: 'Make the slot anew, and let the consumer copy the tables again.',
+    };
+  }
+  const standbys = servers.filter(({ role }) => role === 'standby').length;
+  for (const { name, active, retained_bytes, copies } of slots.filter(({ invalid }) => !invalid)) {
+    if (!active && retained_bytes > IDLE_SLOT_BYTES_MAX) {
+      yield {
+        code: 'postgres-slot-idle',
+        severity: 'warning',
+        problem: `the replication slot ${name} has no consumer and keeps ${count(Math.round(retained_bytes / 1e6))} MB of log`,
+        effect: 'It is given up at max_slot_wal_keep_size, or at half of the free disk.',
+        cure: `Start its consumer, or run SELECT pg_drop_replication_slot('${name}').`,
+      };
+    }
+    if (copies.length < standbys) {
+      yield {
+        code: 'postgres-slot-uncopied',
+        severity: 'advice',
+        problem: `the replication slot ${name} is on ${copies.length} of ${standbys} standbys`,
+        effect: 'A change of primary can lose it.',
+        cure: 'Slots are copied from PostgreSQL 17 on, once their consumer has connected and caught up.',
+      };
+    }
   }
 }
 

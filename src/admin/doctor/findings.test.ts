@@ -7,6 +7,15 @@ import { findingsOf } from './findings.ts';
 const DAY_MS = 86_400_000;
 const NOW_MS = 100 * DAY_MS;
 const TABLET: TabletStatus = { id: 2, slots: [0, 16_383], leader: 1, replicas: [1, 2, 3], lag: 0 };
+const SLOT = {
+  name: 'changes',
+  database: 'shop',
+  plugin: 'pgoutput',
+  active: false,
+  retained_bytes: 0,
+  invalid: false,
+  copies: [2, 3],
+};
 const POSTGRES: PostgresStatus = {
   availability: 'serving',
   reason: '',
@@ -68,6 +77,14 @@ test.each<[string, Checkup]>([
   ['error certificate-expiry', checkup({}, { certificateExpires_ms: NOW_MS - 1 })],
   ['warning mixed-versions', checkup({}, { version: '0.3.1' })],
   ['warning mixed-versions', checkup({ upgradeWaitsFor: ['db-2'] })],
+  ['warning postgres-readers', checkup({ postgres: { ...POSTGRES, readersWanted: 1 } })],
+  ['warning postgres-slot-lost', checkup({ postgres: { ...POSTGRES, lostSlots: [{ name: 'changes', at_ms: 0 }] } })],
+  ['warning postgres-slot-lost', checkup({ postgres: { ...POSTGRES, slots: [{ ...SLOT, invalid: true }] } })],
+  ['warning postgres-slot-idle', checkup({ postgres: { ...POSTGRES, slots: [{ ...SLOT, retained_bytes: 2e9 }] } })],
+  [
+    'advice postgres-slot-uncopied',
+    checkup({ postgres: { ...POSTGRES, servers: [STANDBY], slots: [{ ...SLOT, copies: [] }] } }),
+  ],
   ['warning postgres-standby', checkup({ postgres: { ...POSTGRES, servers: [{ ...STANDBY, lag_bytes: 1e9 }] } })],
   ['warning postgres-standby', checkup({ postgres: { ...POSTGRES, servers: [{ ...STANDBY, role: 'down' }] } })],
   ['warning backup-stale', checkup({}, {}, NOW_MS - 2 * DAY_MS)],

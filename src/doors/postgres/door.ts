@@ -33,6 +33,7 @@ import type { ServerConnection } from './pool/server-connection.ts';
 import { ServerRoom } from './pool/server-room.ts';
 import { checkTablespace } from './pool/tablespace-check.ts';
 import { errorResponse } from './protocol/messages.ts';
+import { Consumers } from './replication/consumers.ts';
 import { Revocations } from './roles/revocations.ts';
 import { RoleKeeper } from './roles/role-keeper.ts';
 import { superusersOf } from './roles/role-state.ts';
@@ -105,6 +106,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly roles: RoleKeeper;
   readonly revocations: Revocations;
   readonly admissions: Admissions;
+  readonly consumers: Consumers;
   readonly sessionList: SessionList;
   now_ms: number;
   isDraining = false;
@@ -152,7 +154,8 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     );
     this.#users = new RoleWatch(options.access);
     this.admissions = new Admissions(this);
-    this.sessionList = new SessionList(this.#sessions, router);
+    this.consumers = new Consumers(this);
+    this.sessionList = new SessionList(this.#sessions, this.consumers.sessions, router);
     this.#databaseUse = new DatabaseUse(this, this.#pools, this.#sessions);
     this.#subscriptions = new SubscriptionKeeper(this, () => router.view().self);
     this.now_ms = clock.monotonic_ms();
@@ -256,6 +259,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     for (const session of [...this.#sessions.values()]) session.destroy();
     this.causalReads.end();
     this.commits.end();
+    this.consumers.end();
     this.listeners.end();
     this.roles.end();
     this.revocations.end();
@@ -573,6 +577,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   #sweepParts(): void {
     this.causalReads.sweep();
     this.commits.sweep();
+    this.consumers.sweep();
     this.listeners.sweep();
     this.roles.sweep();
     this.revocations.sweep();
@@ -581,6 +586,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   }
 
   #usersChanged(): void {
+    this.consumers.usersChanged();
     this.revocations.rolesChanged();
     for (const { user, isRemoved } of this.#users.takeChanges()) {
       for (const session of isRemoved ? [...this.#sessions.values()] : [])
@@ -598,7 +604,9 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
 
   #sweep(): void {
     this.now_ms = this.#options.clock.monotonic_ms();
-    if (this.isRestoring) for (const session of [...this.#sessions.values()]) session.terminate(restoring());
+    this.routes.rotate();
+    if (this.isRestoring)
+      for (const each of [...this.#sessions.values(), ...this.consumers.sessions]) each.terminate(restoring());
     for (const [key, pool] of this.#pools) {
       pool.sweep();
       if (pool.isUnused) this.#forget(key, pool.user);

@@ -50,13 +50,19 @@ export function tlsRequired(): Failure {
 }
 
 export function replicationRefused(): Failure {
-  return failure(
-    'FATAL',
-    '0A000',
-    'replication connections do not pass the gateway',
-    '',
-    'The cluster makes its own standbys; pg_dump makes a copy.',
-  );
+  const hint =
+    'The cluster makes its own standbys; pg_dump makes a copy. Use replication=database on the port to the primary.';
+  return failure('FATAL', '0A000', 'replication connections pass the gateway only for logical decoding', '', hint);
+}
+
+export function standbyNameRefused(name: string): Failure {
+  const hint = 'Choose another application_name.';
+  return failure('FATAL', '42939', `"${name}" is reserved for the standbys of the cluster`, '', hint);
+}
+
+export function tooManyConsumers(max: number): Failure {
+  const detail = "The primary's other WAL senders are kept for standbys, readers and copies.";
+  return failure('FATAL', '53300', `the cluster takes at most ${max} replication connections`, detail);
 }
 
 export function passwordFailed(user: string): Failure {

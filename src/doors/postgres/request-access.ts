@@ -37,11 +37,11 @@ const CLUSTER_SETS = 'the cluster sets it';
 
 export const REFUSALS: readonly StatementRefusal[] = [
   {
-    what: 'a connection for replication',
+    what: 'a connection for physical replication',
     who: 'nobody',
     remark: 'the cluster makes its own standbys',
     code: '0A000',
-    examples: ['replication=database'],
+    examples: ['replication=true'],
   },
   {
     what: '`synchronous_commit` below `on`',

@@ -8,7 +8,9 @@ export interface ServerView {
   readonly node: NodeId;
   /** The node's name. */
   readonly name: string;
-  readonly role: 'primary' | 'standby' | 'learner' | 'down';
+  readonly role: 'primary' | 'standby' | 'reader' | 'learner' | 'down';
+  /** In the zone of this node. */
+  readonly isNear?: boolean;
   readonly isAlive: boolean;
   /** What it had replayed when last heard, as a 64-bit LSN; 0n while unknown. Learned about every 100 ms. */
   readonly replayedLsn: bigint;

@@ -2,6 +2,7 @@
 import { FolkmootError } from '../../base/errors.ts';
 import type { Router } from '../../cluster/view.ts';
 import { Ask, askOthers, type PeerReply } from './gateway-peers.ts';
+import type { ConsumerSession } from './replication/consumer-session.ts';
 import type { ClientSession } from './session/client-session.ts';
 
 /** A session matches when all that is given does. */
@@ -19,16 +20,18 @@ export interface SessionRow {
   readonly database: string;
   readonly port: 'primary' | 'read';
   readonly address: string;
-  readonly state: 'active' | 'idle in transaction' | 'idle';
+  readonly state: 'active' | 'idle in transaction' | 'idle' | 'replication';
   /** Its row in pg_stat_activity, while it has a connection. */
   readonly backendPid: number | null;
 }
 
 export class SessionList {
   readonly #sessions: ReadonlyMap<number, ClientSession>;
+  readonly #consumers: ReadonlySet<ConsumerSession>;
   readonly #router: Router;
 
-  constructor(sessions: ReadonlyMap<number, ClientSession>, router: Router) {
+  constructor(sessions: ReadonlyMap<number, ClientSession>, consumers: ReadonlySet<ConsumerSession>, router: Router) {
+    this.#consumers = consumers;
     this.#sessions = sessions;
     this.#router = router;
   }
@@ -46,10 +49,12 @@ export class SessionList {
   answer(ask: typeof Ask.sessions | typeof Ask.terminate, filter: SessionFilter): SessionRow[] {
     const { nodes, self } = this.#router.view();
     const node = nodes.find(({ id }) => id === self)?.name ?? '';
-    const sessions = [...this.#sessions.values()].filter((session) => matches(session, filter));
-    const rows = sessions.map((session) => rowOf(session, node));
-    if (ask === Ask.terminate) for (const session of sessions) session.terminate();
-    return rows;
+    const found = [
+      ...[...this.#sessions.values()].map((session) => ({ session, row: rowOf(session, node) })),
+      ...[...this.#consumers].map((session) => ({ session, row: consumerRowOf(session, node) })),
+    ].filter(({ row }) => matches(row, filter));
+    if (ask === Ask.terminate) for (const { session } of found) session.terminate();
+    return found.map(({ row }) => row);
   }
 
   async #everywhere(ask: typeof Ask.sessions | typeof Ask.terminate, filter: SessionFilter): Promise<SessionRow[]> {
@@ -69,9 +74,12 @@ export class SessionList {
   }
 }
 
-function matches({ processId, pool }: ClientSession, filter: SessionFilter): boolean {
-  const { pid = processId, user = pool.user, database = pool.database } = filter;
-  return pid === processId && user === pool.user && database === pool.database;
+function matches(row: SessionRow, { pid = row.pid, user = row.user, database = row.database }: SessionFilter): boolean {
+  return pid === row.pid && user === row.user && database === row.database;
+}
+
+function consumerRowOf({ processId, user, database, address, backendPid }: ConsumerSession, node: string): SessionRow {
+  return { pid: processId, node, user, database, port: 'primary', address, state: 'replication', backendPid };
 }
 
 function rowOf({ processId, pool, address, connection, isInTransaction }: ClientSession, node: string): SessionRow {

@@ -35,7 +35,7 @@ export class RestoreService {
 
   readonly handlers = {
     'sql-check': (plan) => this.#check(plan).then(() => DONE),
-    'sql-set': ({ name, value }) => this.#options.group.set(name, value).then(() => DONE),
+    'sql-set': ({ name, value }) => this.#options.group.operations.set(name, value).then(() => DONE),
     'sql-stage': (plan) => this.#open(plan).then(({ id, next }) => ({ result: { id, next } })),
     'sql-put': async ({ id, index, content }, data) => {
       await this.#find(id).put(index, content, data);
@@ -129,6 +129,6 @@ export class RestoreService {
       await stage.close();
       throw stageLost();
     }
-    await group.restore(epoch, stage.plan.restorePoint);
+    await group.operations.restore(epoch, stage.plan.restorePoint);
   }
 }

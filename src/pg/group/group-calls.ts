@@ -1,6 +1,7 @@
 /** What nodes tell and ask each other about the group, beside the record: small, often, and nothing is lost with a lost one. */
 import type { NodeId, Router } from '../../cluster/view.ts';
 import { Service } from '../../cluster/view.ts';
+import type { Slot } from '../server/slots.ts';
 
 /** What a server has that does not run, of the history of that epoch's primary. */
 export interface Held {
@@ -28,6 +29,12 @@ export interface MemberReport {
   readonly isFull?: boolean;
   /** Whether it may be taken into the group. Left out by older software, which knows no changes of members. */
   readonly mayJoin?: boolean;
+  /** For a primary: the readers that follow it and have nothing that a failover could lose (standby-streams.ts). */
+  readonly readers?: readonly NodeId[];
+  /** Its logical slots: a primary's own, or the copies that a standby could go on with. */
+  readonly slots?: readonly Slot[];
+  /** For a primary: the members that have a physical slot there, which they need to copy logical ones. */
+  readonly slotHolders?: readonly NodeId[];
 }
 
 export type GroupCall =

@@ -115,6 +115,24 @@ describe('with operators who add, remove and lose machines, load in bulk and res
   });
 });
 
+describe('with readers', () => {
+  const run = (seed: number, sabotage: readonly Sabotage[] = []) =>
+    new GroupModel(seed, sabotage).run(FAULTS_MS, { hasOperators: seed % 2 === 0, hasReaders: true });
+
+  test('nothing is lost that a reader has shown, and the group ends with as many as are wanted', () => {
+    const results = Array.from({ length: OPERATOR_SEEDS }, (_, index) => run(index + 1));
+    for (const [index, { violations }] of results.entries()) expect(violations, `seed ${index + 1}`).toEqual([]);
+    expect(results.reduce((sum, { readerReads }) => sum + readerReads, 0)).toBeGreaterThan(2_000);
+  });
+
+  test.each<[Sabotage, number]>([
+    ['sends-readers-everything', 1],
+    ['reads-a-fresh-copy', 1],
+  ])('the mistake %s is noticed', (sabotage, first) => {
+    expect(isNoticed(first, (seed) => run(seed, [sabotage]), /entries that were read/)).toBe(true);
+  });
+});
+
 describe('with operators who also change settings and upgrade', () => {
   const run = (seed: number, sabotage: readonly Sabotage[] = []) =>
     new GroupModel(seed, sabotage, 1 + (seed % 3)).run(FAULTS_MS, { hasOperators: true, hasMaintenance: true });

@@ -5,13 +5,17 @@
 import type { NodeId } from '../../cluster/view.ts';
 import { lacksRoom } from './disk-guard.ts';
 import type { MemberReport } from './group-calls.ts';
-import { type GroupRecord, hasNode, membersOf, pledgesAwaited } from './group-record.ts';
+import { type GroupRecord, hasNode, membersOf, pledgesAwaited, readersOf } from './group-record.ts';
 import { upgradeDue } from './upgrade.ts';
 
 export interface ServerPicture {
   readonly node: NodeId;
   readonly name: string;
-  readonly role: 'primary' | 'standby' | 'learner' | 'down';
+  readonly role: 'primary' | 'standby' | 'reader' | 'learner' | 'down';
+  /** It is a member as a reader, whatever it does at the moment. */
+  readonly isReader: boolean;
+  /** In the zone of this node. */
+  readonly isNear: boolean;
   readonly isAlive: boolean;
   readonly replayedLsn: bigint;
   /** What it waits for, or what is wrong. */
@@ -41,6 +45,7 @@ export interface PictureInput {
   readonly isAlive: (node: NodeId) => boolean;
   /** False for a node that was started without the door. */
   readonly hasServer: (node: NodeId) => boolean;
+  readonly isNear?: (node: NodeId) => boolean;
   readonly nameOf: (node: NodeId) => string;
   readonly report: (node: NodeId) => MemberReport | null;
   /** False on the node of the primary while it may not write. */
@@ -77,20 +82,26 @@ export function pictureOf(input: PictureInput): GroupPicture {
 
 /** Whether the server of `self` serves while that of another living node is not up yet. */
 export function awaitsStandby({ availability, servers }: GroupPicture, self: NodeId): boolean {
-  const counts = servers.some(({ node, role }) => node === self && role !== 'down');
-  return availability === 'serving' && counts && servers.some(({ role, isAlive }) => isAlive && role === 'down');
+  const others = servers.filter(({ isReader }) => !isReader);
+  const counts = others.some(({ node, role }) => node === self && role !== 'down');
+  return availability === 'serving' && counts && others.some(({ role, isAlive }) => isAlive && role === 'down');
 }
 
 function serverOf(
-  { isAlive, hasServer, nameOf, report }: PictureInput,
+  { isAlive, isNear, hasServer, nameOf, report }: PictureInput,
   record: GroupRecord,
   node: NodeId,
 ): ServerPicture {
   const said = isAlive(node) && hasServer(node) ? report(node) : null;
+  const role = said === null || said.isStalled === true ? 'down' : roleNow(record, node, said.role);
+  const isReader = hasNode(readersOf(record), node);
+  const isReadable = isReader && said?.role === 'standby' && report(record.primary)?.readers?.includes(node) === true;
   return {
     node,
     name: nameOf(node),
-    role: said === null || said.isStalled === true ? 'down' : roleNow(record, node, said.role),
+    role: role === 'learner' && isReadable ? 'reader' : role,
+    isReader,
+    isNear: isNear?.(node) ?? true,
     isAlive: isAlive(node),
     replayedLsn: BigInt(said?.replayed ?? 0),
     note: isAlive(node) && !hasServer(node) ? 'the node runs without PostgreSQL' : noteOf(said),

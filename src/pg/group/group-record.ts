@@ -13,6 +13,7 @@
  * Only `serving` (and `switching`, for what has begun) lets anybody write.
  *
  * Version log: 1, fixed voters. 2 adds `learners`, `change` and `revision`, all optional, so version 1 is read as it is.
+ * 3 adds `readers`, `readersWanted`, `slots` and `lostSlots`, likewise.
  */
 import type { NodeId } from '../../cluster/view.ts';
 
@@ -82,6 +83,10 @@ export interface GroupRecord {
   readonly k: number;
   /** Servers that follow the primary to become voters. No commit, lease or election counts them. */
   readonly learners?: readonly Voter[];
+  /** Servers that follow the primary to be read. Nothing counts them either, and they get only what a quorum has. */
+  readonly readers?: readonly Voter[];
+  /** How many readers an operator has asked for. */
+  readonly readersWanted?: number;
   readonly change?: VoterChange | null;
   /** Goes up with every request that changes the members. */
   readonly revision?: number;
@@ -103,10 +108,16 @@ export interface GroupRecord {
   readonly restore?: { readonly epoch: number; readonly node: NodeId; readonly restorePoint: string };
   /** The system identifier of today's data, once an upgrade or a restore was asked for. */
   readonly dataIdentifier?: string;
+  /** The logical slots that the primary of that epoch had (slot-rules.ts). */
+  readonly slots?: { readonly epoch: number; readonly names: readonly string[] };
+  /** Those that a later primary did not have. */
+  readonly lostSlots?: readonly { readonly name: string; readonly at_ms: number }[];
 }
 
 /** The most voters that a group has, except during a change. */
 export const VOTERS_MAX = 3;
+/** Each takes one of the primary's 16 WAL senders, which copies, backups and logical consumers need, too. */
+export const READERS_MAX = 6;
 /** What is further back is no longer told apart: a server from then is cloned anew. */
 export const CHAIN_MAX = 64;
 
@@ -174,9 +185,13 @@ export function learnersOf(record: GroupRecord): readonly Voter[] {
   return record.learners ?? [];
 }
 
-/** Voters and learners, in order of their ids. */
+export function readersOf(record: GroupRecord): readonly Voter[] {
+  return record.readers ?? [];
+}
+
+/** Voters, learners and readers, in order of their ids. */
 export function membersOf(record: GroupRecord): Voter[] {
-  return [...record.voters, ...learnersOf(record)].sort((a, b) => a.node - b.node);
+  return [...record.voters, ...learnersOf(record), ...readersOf(record)].sort((a, b) => a.node - b.node);
 }
 
 export function openChange({ change, epoch }: GroupRecord): VoterChange | null {

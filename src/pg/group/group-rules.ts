@@ -21,17 +21,21 @@ import {
   openChange,
   type Pledge,
   pledgesAwaited,
+  READERS_MAX,
   VOTERS_MAX,
   type Voter,
 } from './group-record.ts';
 import { changeMembers, type MembershipRequest } from './membership-rules.ts';
 import { beginRestore, type RestoreRequest } from './restore.ts';
 import { withSetting } from './setting-rules.ts';
+import { type SlotsRequest, withSlots } from './slot-rules.ts';
 import { beginUpgrade, type PromotedData, withData } from './upgrade.ts';
 
 export type GroupRequest =
   | MembershipRequest
   | RestoreRequest
+  | SlotsRequest
+  | { readonly type: 'want-readers'; readonly count: number }
   /** From the metadata group's leader, when it is clear which nodes have PostgreSQL. */
   | { readonly type: 'form'; readonly voters: readonly Voter[] }
   /** The leader considers the primary (or the node that was to be it) dead. `successor` founds the group if nobody has served yet. */
@@ -100,6 +104,7 @@ function applied(
   if (request.type === 'set') return { ...record, settings: withSetting(record.settings, request.name, request.value) };
   if (request.type === 'upgrade') return beginUpgrade(record, request.epoch, request.version);
   if (request.type === 'restore') return beginRestore(record, request);
+  if (request.type === 'want-readers') return wantReaders(record, request.count);
   if ('seen' in request) return changeMembers(record, request);
   if (request.epoch !== record.epoch) return stale(record, request);
   switch (request.type) {
@@ -121,6 +126,8 @@ function applied(
       return { ...record, phase: 'serving', hasServed: true, deposed: 0, released: true };
     case 'switchover':
       return switchover(record, request.target);
+    case 'slots':
+      return withSlots(record, request.names, now_ms);
     case 'override':
       return override(record, now_ms);
     default:
@@ -148,6 +155,11 @@ function form(voters: readonly Voter[]): GroupRecord | string {
     settings: {},
     overrides: [],
   };
+}
+
+function wantReaders(record: GroupRecord, count: number): GroupRecord | string {
+  if (!Number.isInteger(count) || count < 0 || count > READERS_MAX) return `a group has 0 to ${READERS_MAX} readers`;
+  return { ...record, readersWanted: count };
 }
 
 /** An operator is told; everybody else looks at the record anyway. */
@@ -267,6 +279,7 @@ function override(record: GroupRecord, now_ms: number): GroupRecord | string {
     ...decided,
     voters,
     learners: [],
+    ...(record.readers && { readers: [] }),
     k: acknowledgersOf(voters.length),
     overrides: [...record.overrides, entry],
   };

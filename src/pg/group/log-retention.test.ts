@@ -36,6 +36,18 @@ function rig(room_mb: number | (() => number)): {
   return { retention: new LogRetention(server, silentLogger), kept, settled };
 }
 
+test('slots keep at most half of the room, also where the setting has no bound', async () => {
+  const boundFor = async (room_mb: number, settings: Record<string, string>): Promise<number | undefined> =>
+    new Promise((resolve) => {
+      const keepLog = async (_bytes: number, slot_bytes?: number) => resolve(slot_bytes && slot_bytes / MB);
+      const retention = new LogRetention({ keepLog, roomForLog: async () => room_mb * MB }, silentLogger);
+      retention.look(0, settings, report('primary', 0), []);
+    });
+  expect(await boundFor(100_000, {})).toBeUndefined();
+  expect(await boundFor(3_000, {})).toBe(1_024);
+  expect(await boundFor(100_000, { max_slot_wal_keep_size: '-1' })).toBe(32_768);
+});
+
 function report(role: MemberReport['role'], megabytes: number): MemberReport {
   return { role, replayed: String(BigInt(megabytes) * BigInt(MB)), note: '' };
 }

@@ -1,9 +1,10 @@
 /**
  * How much of the write-ahead log the server of this node keeps for the others: as much as the one furthest behind needs, within a bound. Every
- * server does, standbys too, since each may be the next primary. There are no slots for standbys: these would not survive a
+ * server does, standbys too, since each may be the next primary. Slots are not used for it: these would not survive a
  * failover, and one that is forgotten holds its log and the rows that VACUUM may remove.
  *
- * The bound is `max_slot_wal_keep_size`, and half of what the disk has room for. Who needs more is copied anew.
+ * The bound is `max_slot_wal_keep_size`, and half of what the disk has room for. Who needs more is copied anew. Logical
+ * slots have the same bound.
  */
 import type { Logger } from '../../base/log.ts';
 import type { LocalServer } from '../server/local-server.ts';
@@ -28,6 +29,7 @@ export class LogRetention {
   #neededAt_ms = 0;
   #hadRoomAt_ms = 0;
   #kept_mb = 0;
+  #slots_mb: number | undefined;
   #isBusy = false;
 
   constructor(server: Pick<LocalServer, 'keepLog' | 'roomForLog'>, logger: Logger) {
@@ -67,11 +69,20 @@ export class LogRetention {
     let kept_mb = wanted_mb;
     while (kept_mb > room_mb && kept_mb > floor_mb) kept_mb = Math.max(floor_mb, Math.floor(kept_mb / 2));
     // When the disk has more room later, more is asked for again.
-    if (kept_mb === this.#kept_mb) return;
-    await this.#server.keepLog(kept_mb * MEBIBYTE);
+    const slots_mb = slotBound(room_mb, settings);
+    if (kept_mb === this.#kept_mb && slots_mb === this.#slots_mb) return;
+    await this.#server.keepLog(kept_mb * MEBIBYTE, slots_mb && slots_mb * MEBIBYTE);
+    this.#slots_mb = slots_mb;
     this.#log.info({ kept_mb, wanted_mb, room_mb }, 'PostgreSQL keeps log for standbys');
     this.#kept_mb = kept_mb;
   }
+}
+
+/** In MiB, a power of two so that it seldom changes; undefined where the setting is low enough for the disk. */
+function slotBound(room_mb: number, settings: Readonly<Record<string, string>>): number | undefined {
+  const set_mb = megabytesOf(settings['max_slot_wal_keep_size'], BOUND_MB);
+  if (!Number.isFinite(room_mb) || (set_mb >= 0 && set_mb <= room_mb)) return undefined;
+  return 2 ** Math.floor(Math.log2(Math.max(SMALL_DISK_KEEP_MB, room_mb)));
 }
 
 /** In bytes. Nobody knows what one needs that is down or being copied. */

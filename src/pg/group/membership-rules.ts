@@ -27,7 +27,12 @@ export interface Seen {
 
 /** None has `epoch` at its top level: a metadata leader that predates these requests then ignores them as stale. */
 export type MembershipRequest =
-  | { readonly type: 'set-learners'; readonly seen: Seen; readonly learners: readonly Voter[] }
+  | {
+      readonly type: 'set-learners';
+      readonly seen: Seen;
+      readonly learners: readonly Voter[];
+      readonly readers?: readonly Voter[];
+    }
   /** Replaces a change that is open. */
   | { readonly type: 'begin-change'; readonly seen: Seen; readonly voters: readonly NodeId[] }
   /** From the primary: its commits and its lease depend on the new voters, and enough of them have its barrier. */
@@ -53,12 +58,18 @@ export function changeMembers(record: GroupRecord, request: MembershipRequest): 
 function applied(record: GroupRecord, request: MembershipRequest): GroupRecord {
   switch (request.type) {
     case 'set-learners':
-      return { ...record, learners: request.learners.filter(({ node }) => !hasNode(record.voters, node)) };
+      return withFollowers(record, request.learners, request.readers);
     case 'begin-change':
       return beginChange(record, request.voters);
     case 'complete-change':
       return openChange(record) === null ? record : afterChange(record);
   }
+}
+
+function withFollowers(record: GroupRecord, wanted: readonly Voter[], readers = record.readers): GroupRecord {
+  const learners = wanted.filter(({ node }) => !hasNode(record.voters, node));
+  const taken = [...record.voters, ...learners];
+  return { ...record, learners, ...(readers && { readers: readers.filter(({ node }) => !hasNode(taken, node)) }) };
 }
 
 function beginChange(record: GroupRecord, wanted: readonly NodeId[]): GroupRecord {
@@ -69,6 +80,7 @@ function beginChange(record: GroupRecord, wanted: readonly NodeId[]): GroupRecor
     ...record,
     voters: members.filter(({ node }) => wanted.includes(node) || hasNode(record.voters, node)),
     learners: learnersOf(record).filter(({ node }) => !wanted.includes(node)),
+    ...(record.readers && { readers: record.readers.filter(({ node }) => !wanted.includes(node)) }),
     k: Math.min(record.k, acknowledgersOf(wanted.length)),
     change: { epoch: record.epoch, voters: wanted },
   };

@@ -7,7 +7,8 @@ import { silentLogger } from '../../base/log.ts';
 import { RealClock } from '../../node/real-clock.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { until } from '../server/postgres.test-support.ts';
-import { joinWhenPrimary, StandbySocket } from './standby-socket.ts';
+import { join as joinStreams } from './connection-stream.ts';
+import { StandbySocket, whenPrimary } from './standby-socket.ts';
 
 let folder = '';
 let primary: Server;
@@ -131,7 +132,7 @@ test('nobody is led to a standby before that is primary', async () => {
   const joined: Socket[] = [];
   const far = createServer((connection) => {
     joined.push(connection);
-    joinWhenPrimary(connection, server);
+    whenPrimary(connection, server, () => joinStreams(connection, connect(server.socketPath)));
   });
   await new Promise<void>((resolve) => far.listen(join(folder, 'far'), resolve));
   const gone = connect(join(folder, 'far'));

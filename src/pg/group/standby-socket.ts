@@ -6,14 +6,13 @@
  * is kept waiting with an open connection, which then leads to the next primary; and one that found nobody there is told so late.
  */
 import { chmod, chown, mkdir, rm } from 'node:fs/promises';
-import { connect as connectSocket, createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { join as joinPath } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
-import { join } from './connection-stream.ts';
 
 export interface StandbySocketOptions {
   /** Made for it; short enough for the path of a socket. */
@@ -119,11 +118,11 @@ export class StandbySocket {
  * The other end, on the node of the primary. A standby of a standby would count for nothing, also when that one is promoted later: so it
  * waits until the server is primary, or gone.
  */
-export function joinWhenPrimary(stream: Duplex, server: Pick<LocalServer, 'state' | 'watch' | 'socketPath'>): void {
+export function whenPrimary(stream: Duplex, server: Pick<LocalServer, 'state' | 'watch'>, join: () => void): void {
   const look = (): void => {
     if (server.state === 'standby') return;
     unwatch();
-    if (!stream.destroyed) join(stream, connectSocket(server.socketPath));
+    if (!stream.destroyed) join();
   };
   const unwatch = server.watch(look);
   // Its end is all that matters, however it comes about.

@@ -41,6 +41,7 @@ export class Configuration {
   #libraries: string | null = null;
   #majorVersion = POSTGRES_VERSION_MIN;
   #conninfo = '';
+  #slotName = '';
   #synchronous = '';
 
   /** Writes the files; what moves is as it was left. */
@@ -77,6 +78,10 @@ export class Configuration {
     return this.#conninfo;
   }
 
+  get slotName(): string {
+    return this.#slotName;
+  }
+
   get usersFile(): string {
     return this.#path('users.conf');
   }
@@ -103,6 +108,12 @@ export class Configuration {
 
   async setFollow(follow: Follow | null): Promise<void> {
     this.#conninfo = follow === null ? '' : conninfoOf(follow);
+    // A new primary has no slot for it yet, and a failover must not wait for one.
+    await this.setSlotName('');
+  }
+
+  async setSlotName(name: string): Promise<void> {
+    this.#slotName = name;
     await this.#writeFollowing();
   }
 
@@ -158,10 +169,12 @@ export class Configuration {
   }
 
   /** False when that is so already. */
-  async setKeptLog(bytes: number): Promise<boolean> {
-    const line = settingLine('wal_keep_size', `${Math.ceil(bytes / 1024 ** 2)}MB`);
-    if (line === (await readFile(this.#path('log.conf'), 'utf8'))) return false;
-    await replaceFile(this.#path('log.conf'), line, this.#user, { isDurable: false });
+  async setKeptLog(bytes: number, slot_bytes?: number): Promise<boolean> {
+    const line = (name: string, size: number): string => settingLine(name, `${Math.ceil(size / 1024 ** 2)}MB`);
+    const text =
+      line('wal_keep_size', bytes) + (slot_bytes === undefined ? '' : line('max_slot_wal_keep_size', slot_bytes));
+    if (text === (await readFile(this.#path('log.conf'), 'utf8'))) return false;
+    await replaceFile(this.#path('log.conf'), text, this.#user, { isDurable: false });
     return true;
   }
 
@@ -223,7 +236,10 @@ export class Configuration {
 
   async #writeFollowing(): Promise<void> {
     const path = this.#path('following.conf');
-    await replaceFile(path, settingLine('primary_conninfo', this.#conninfo), this.#user, { isDurable: false });
+    // Versions before 17 do not know the last one, and get no slot.
+    const slot = settingLine('primary_slot_name', this.#slotName) + settingLine('sync_replication_slots', 'on');
+    const text = settingLine('primary_conninfo', this.#conninfo) + (this.#slotName === '' ? '' : slot);
+    await replaceFile(path, text, this.#user, { isDurable: false });
   }
 
   async #writeSynchronous(): Promise<void> {
@@ -264,7 +280,7 @@ export function conninfoOf(follow: Follow): string {
   const quoted = (value: string): string => `'${value.replace(/['\\]/g, '\\$&')}'`;
   return (
     `host=${quoted(follow.socketFolder)} port=5432 user=postgres application_name=${quoted(follow.applicationName)} ` +
-    'sslmode=disable gssencmode=disable connect_timeout=3'
+    'dbname=postgres sslmode=disable gssencmode=disable connect_timeout=3'
   );
 }
 

@@ -7,6 +7,7 @@
  */
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
+import type { Slot } from './slots.ts';
 
 /** How far a server is in the write-ahead log. */
 export interface Position {
@@ -190,8 +191,14 @@ export interface LocalServer {
    * enough.
    */
   endOutgrown(): Promise<void>;
-  /** Keeps that many bytes of the newest log for standbys, also over restarts. */
-  keepLog(bytes: number): Promise<void>;
+  /** Keeps that many bytes of the newest log for standbys, also over restarts. Slots keep at most `slot_bytes`, if given. */
+  keepLog(bytes: number, slot_bytes?: number): Promise<void>;
+  /** A primary's logical slots, or a standby's complete copies of them. */
+  slots(): Promise<readonly Slot[]>;
+  /** Gives a primary these physical slots for members, and no others. Resolves with those that it has. */
+  keepMemberSlots(names: readonly string[]): Promise<readonly string[]>;
+  /** A standby follows through that physical slot and copies the logical ones, until '' or its next start or `follow`. */
+  copySlots(through: string): Promise<void>;
   /** Clients' transactions are read-only unless they say otherwise, for lack of room on disks. */
   setReadOnly(isReadOnly: boolean): Promise<void>;
   /** How many bytes the log could have if it had the disk for itself and what is on it now. */

@@ -19,14 +19,12 @@ import { ServerData } from './server-data.ts';
 import { asNotReady, notReady } from './server-errors.ts';
 import { ServerLife } from './server-life.ts';
 import { ServerSettings } from './server-settings.ts';
+import { DROP_SLOTS, keepMemberSlots, logicalSlots, type Slot } from './slots.ts';
 import { REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
 import type { SystemUser } from './system-user.ts';
 
 /** How often a server that is being shut down is looked at. */
 const SHUTDOWN_LOOK_MS = 2;
-
-const DROP_SLOTS =
-  'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active AND NOT temporary';
 
 export interface PostgresServerOptions {
   /** The folder of this server alone; made when it is not there. */
@@ -185,8 +183,12 @@ export class PostgresServer implements LocalServer {
     return this.#settings.setSettings(settings, isStored);
   }
 
-  keepLog(bytes: number): Promise<void> {
-    return this.#settings.keepLog(bytes);
+  keepLog(bytes: number, slot_bytes?: number): Promise<void> {
+    return this.#settings.keepLog(bytes, slot_bytes);
+  }
+
+  copySlots(through: string): Promise<void> {
+    return this.#settings.copySlots(through);
   }
 
   setReadOnly(isReadOnly: boolean): Promise<void> {
@@ -295,6 +297,16 @@ export class PostgresServer implements LocalServer {
     const running = this.#life.running;
     if (running === null) throw notReady();
     return replicasOf(running.sessions);
+  }
+
+  async slots(): Promise<readonly Slot[]> {
+    const running = this.#life.running;
+    if (running === null) throw notReady();
+    return logicalSlots(running.sessions);
+  }
+
+  async keepMemberSlots(names: readonly string[]): Promise<readonly string[]> {
+    return keepMemberSlots(this.#life.mustRunAs('primary').sessions, names);
   }
 
   async endOutgrown(): Promise<void> {

@@ -81,10 +81,20 @@ export class ServerSettings {
     });
   }
 
-  keepLog(bytes: number): Promise<void> {
+  keepLog(bytes: number, slot_bytes?: number): Promise<void> {
     return this.#life.operations.run(async () => {
-      if ((await this.#life.configuration.setKeptLog(bytes)) && this.#life.running !== null)
+      if ((await this.#life.configuration.setKeptLog(bytes, slot_bytes)) && this.#life.running !== null)
         await this.#life.signalReload();
+    });
+  }
+
+  async copySlots(through: string): Promise<void> {
+    const { operations, configuration } = this.#life;
+    if (through === configuration.slotName) return;
+    await operations.run(async () => {
+      if (this.#life.state !== 'standby' || this.#life.running === null || configuration.conninfo === '') return;
+      await configuration.setSlotName(through);
+      await this.#life.signalReload();
     });
   }
 

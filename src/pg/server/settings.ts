@@ -76,18 +76,15 @@ export const SETTINGS: readonly Setting[] = [
   fixed('archive_cleanup_command', '', 'there is no archive'),
   fixed('recovery_end_command', '', 'a promotion waits for nothing'),
   fixed('dynamic_library_path', '$libdir', 'code comes from the folder of the programs alone'),
-  fixed(
-    'primary_slot_name',
-    '',
-    'slots do not survive a failover; the group moves wal_keep_size instead (log-retention.ts)',
-  ),
   fixed('archive_mode', 'off', 'an archive would have to be the same on all nodes'),
 
   moving('primary_conninfo', 'whom it follows'),
+  moving('primary_slot_name', 'only to copy logical slots; log is kept by wal_keep_size (log-retention.ts)'),
   moving('synchronous_standby_names', 'whom a commit waits for'),
 
   byDefault('wal_keep_size', '1GB', 'the least that is kept for standbys; more while one is behind'),
   byDefault('max_slot_wal_keep_size', '8GB', 'neither a forgotten slot nor a standby that is away fills the disk'),
+  byDefault('max_replication_slots', '20', 'with logical decoding each standby takes one'),
   byDefault('hot_standby_feedback', 'on', 'reads on standbys are not cancelled, and do not hold up the replay'),
   byDefault('max_standby_streaming_delay', '5s', 'what still conflicts with the replay holds it up at most so long'),
   byDefault('superuser_reserved_connections', '5', 'the node itself gets in when clients have taken the rest'),

@@ -114,6 +114,7 @@ export class CausalReads {
     if (left.length === catching.length) return;
     const late = catching.filter((wish) => !left.includes(wish));
     this.#catching.set(node, left);
+    this.#host.routes.noteLate(node);
     for (const { chosen } of late) this.#readPrimary(chosen);
     if (left.length > 0) return;
     this.#catching.delete(node);
@@ -162,8 +163,10 @@ export class CausalReads {
     const left: Catching[] = [];
     for (const wish of catching) {
       if (replayed !== null && replayed >= wish.lsn) wish.chosen(node);
-      else if (replayed === null || this.#clock.monotonic_ms() > wish.until_ms) this.#readPrimary(wish.chosen);
-      else left.push(wish);
+      else if (replayed === null || this.#clock.monotonic_ms() > wish.until_ms) {
+        this.#host.routes.noteLate(node);
+        this.#readPrimary(wish.chosen);
+      } else left.push(wish);
     }
     if (left.length > 0) this.#catching.set(node, [...left, ...(this.#catching.get(node) ?? [])]);
     if (standsStill && left[0] !== undefined) this.#completeRecordAt(left[0].lsn);

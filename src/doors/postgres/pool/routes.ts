@@ -6,6 +6,11 @@ import type { ServerConnection } from './server-connection.ts';
 
 /** A standby that is behind the best one by more than this is not read while there is another. */
 const LAG_BYTES_MAX = 16n * 1_024n * 1_024n;
+/** In running transactions: a server in another zone is read only when those in this one have so many more. */
+const FAR_LOAD = 8;
+/** One that has kept a read waiting is read only if there is no other, for a second. */
+const LATE_LOAD = 1e6;
+const LATE_TURNS = 10;
 
 export class Routes {
   readonly #servers: PostgresServers;
@@ -16,6 +21,9 @@ export class Routes {
   /** What standbys were found to have replayed, which may be newer than the view. */
   readonly #replayed = new Map<NodeId, bigint>();
   #replayedEpoch = 0;
+  /** Until which turn each is taken for late. */
+  readonly #lateUntil = new Map<NodeId, number>();
+  #turn = 0;
 
   constructor(servers: PostgresServers, self: () => NodeId) {
     this.#servers = servers;
@@ -76,11 +84,12 @@ export class Routes {
     for (const { replayedLsn } of standbys) if (replayedLsn > best) best = replayedLsn;
     let found = 0;
     let foundLoad = Number.POSITIVE_INFINITY;
-    for (const server of standbys) {
+    for (let at = 0; at < standbys.length; at += 1) {
+      const server = standbys[(at + this.#turn) % standbys.length] as ServerView;
       const { node } = server;
       const replayedLsn = this.#replayedBy(server);
       if (replayedLsn < lsn || best - replayedLsn > LAG_BYTES_MAX) continue;
-      const load = (this.#load.get(node) ?? 0) - (node === this.#self() ? 0.5 : 0);
+      const load = this.#loadOf(server);
       if (load >= foundLoad) continue;
       found = node;
       foundLoad = load;
@@ -88,9 +97,19 @@ export class Routes {
     return found;
   }
 
+  /** Ten times a second: of equally good standbys another one comes first. */
+  rotate(): void {
+    this.#turn += 1;
+  }
+
+  /** It has not replayed in time what a read needed. */
+  noteLate(node: NodeId): void {
+    this.#lateUntil.set(node, this.#turn + LATE_TURNS);
+  }
+
   /** The same on all gateways; 0 when there is none. */
   get firstStandby(): NodeId {
-    return this.view.servers.find(isStandby)?.node ?? 0;
+    return this.view.servers.find(({ role, isAlive }) => role === 'standby' && isAlive)?.node ?? 0;
   }
 
   /** As `standbyWith`; the primary when there is none; 0 when there is neither. */
@@ -122,6 +141,11 @@ export class Routes {
     this.#load.set(node, Math.max(0, (this.#load.get(node) ?? 0) - 1));
   }
 
+  #loadOf({ node, isNear }: ServerView): number {
+    const distance = node === this.#self() ? -0.5 : isNear === false ? FAR_LOAD : 0;
+    return (this.#load.get(node) ?? 0) + distance + (this.#turn < (this.#lateUntil.get(node) ?? 0) ? LATE_LOAD : 0);
+  }
+
   #replayedBy({ node, replayedLsn }: ServerView): bigint {
     const found = this.#replayedEpoch === this.epoch ? (this.#replayed.get(node) ?? 0n) : 0n;
     return found > replayedLsn ? found : replayedLsn;
@@ -129,11 +153,11 @@ export class Routes {
 
   #isReadable(node: NodeId): boolean {
     return this.view.servers.some(
-      (server) => server.node === node && server.isAlive && (server.role === 'standby' || server.role === 'primary'),
+      (server) => server.node === node && (isStandby(server) || (server.isAlive && server.role === 'primary')),
     );
   }
 }
 
 function isStandby({ role, isAlive }: ServerView): boolean {
-  return role === 'standby' && isAlive;
+  return (role === 'standby' || role === 'reader') && isAlive;
 }

@@ -181,6 +181,8 @@ export class ServerConnection {
   mayHaveCommitted = false;
   /** Something has run here that may have lowered `synchronous_commit` (commit-guard.ts). */
   mayCommitAlone = false;
+  /** A logical slot has been read here. */
+  rowsReportCommits = false;
   /** Its role or database has a lower `synchronous_commit`. */
   beganWeak = false;
   /** COPY FROM STDIN goes on: PostgreSQL passes over each Sync until its end. */
@@ -289,6 +291,7 @@ export class ServerConnection {
     this.hasRun = false;
     this.mayHaveDrawn = false;
     this.mayCommitAlone = this.beganWeak;
+    this.rowsReportCommits = false;
   }
 
   /** The session has done with it. */
@@ -375,7 +378,11 @@ export class ServerConnection {
     while (this.#state !== 'closed' && reader.next()) {
       const session = this.#work === null ? this.#served : null;
       if (session === null) this.#read(reader.type, reader.chunk, reader.start, reader.end);
-      else if (!areConfirmed && mayReportCommit(reader, this.status) && session.doubtsCommits(this)) {
+      else if (
+        !areConfirmed &&
+        (this.rowsReportCommits || mayReportCommit(reader, this.status)) &&
+        session.doubtsCommits(this)
+      ) {
         this.#park(session);
         return;
       } else this.#relay(session, reader.type, reader.chunk, reader.start, reader.end);

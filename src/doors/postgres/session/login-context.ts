@@ -5,6 +5,7 @@ import type { Lobby } from '../../../base/lobby.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
+import type { Consumers } from '../replication/consumers.ts';
 import type { Admissions } from './admission.ts';
 import type { ClientSession } from './client-session.ts';
 import type { SessionContext } from './session-context.ts';
@@ -16,6 +17,7 @@ export type SocketUpgrade = (socket: Socket, onSecure: (socket: Socket) => void)
 export interface LoginContext extends SessionContext {
   readonly access: AccessControl;
   readonly admissions: Admissions;
+  readonly consumers: Consumers;
   readonly lobby: Lobby<{ destroy(): void }>;
   /** It knows the users as they are now. */
   readonly knowsUsers: boolean;

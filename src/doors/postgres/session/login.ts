@@ -278,7 +278,8 @@ export class Login {
     if (this.#host.isRestoring) return restoring();
     if (this.#host.tlsRequired && !this.#isSecure) return tlsRequired();
     if (options.user === '') return noUserName();
-    if (options.isReplication) return replicationRefused();
+    const mayReplicate = options.replication === 'logical' && this.#kind === 'primary';
+    if (options.replication !== 'none' && !mayReplicate) return replicationRefused();
     if (!keepsCommitsSafe(options.settings.get('synchronous_commit') ?? 'on'))
       return settingRefused('synchronous_commit');
     if (!this.#host.access.mayTry(this.#from, options.user)) return throttled();
@@ -393,8 +394,16 @@ export class Login {
     }
   }
 
-  #welcomeIt(words: Buffer[], { user, database, own, ...options }: StartupOptions, stamp: string): void {
+  #welcomeIt(words: Buffer[], options: StartupOptions, stamp: string): void {
     if (this.#state !== 'starting') return;
+    if (options.replication === 'logical') {
+      this.#socket.write(Buffer.concat(words));
+      this.#unlisten();
+      this.#done();
+      this.#host.consumers.begin(this.#socket, options, this.#host.nextProcessId(), this.#received);
+      return;
+    }
+    const { user, database, own } = options;
     const settings = new Map(options.settings);
     // A server of this port may become the primary, or the primary may be read for lack of standbys.
     if (this.#kind === 'read') settings.set('default_transaction_read_only', 'on');

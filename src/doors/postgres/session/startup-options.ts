@@ -9,7 +9,7 @@ export interface StartupOptions {
   readonly own: ReadonlyMap<string, string>;
   /** Options of the protocol (`_pq_.`), of which none is known. */
   readonly protocolOptions: readonly string[];
-  readonly isReplication: boolean;
+  readonly replication: 'none' | 'logical' | 'physical';
 }
 
 const OWN_PREFIX = 'folkmoot.';
@@ -24,7 +24,7 @@ export function readStartup(body: Buffer): StartupOptions | null {
   const named: [string, string][] = [];
   let user = '';
   let database = '';
-  let isReplication = false;
+  let replication: StartupOptions['replication'] = 'none';
   const set = (name: string, value: string): void => {
     (name.startsWith(OWN_PREFIX) ? own : settings).set(name, value);
   };
@@ -35,13 +35,18 @@ export function readStartup(body: Buffer): StartupOptions | null {
     if (name.startsWith('_pq_.')) protocolOptions.push(name);
     else if (name === 'user') user = value;
     else if (name === 'database') database = value;
-    else if (name === 'replication') isReplication = !/^(false|off|no|0)$/i.test(value);
+    else if (name === 'replication') replication = replicationOf(value);
     else if (name === 'options') for (const [key, given] of readCommandLine(value)) set(key, given);
     else named.push([name.toLowerCase(), value]);
   }
   // As in PostgreSQL, they win over `options` wherever they stand.
   for (const [name, value] of named) set(name, value);
-  return { user, database: database === '' ? user : database, settings, own, protocolOptions, isReplication };
+  return { user, database: database === '' ? user : database, settings, own, protocolOptions, replication };
+}
+
+function replicationOf(value: string): StartupOptions['replication'] {
+  if (value === 'database') return 'logical';
+  return /^(false|off|no|0)$/i.test(value) ? 'none' : 'physical';
 }
 
 /** `-c name=value`, `-cname=value`, `--name=value`, `-S kB`, `-e`; a backslash takes the meaning from what follows it. */

@@ -167,6 +167,7 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
     } else if (ADVISORY.test(value)) pin(effects, 'advisory');
     else if (value === 'dblink_connect' || value === 'dblink_connect_u') pin(effects, 'function');
     else if (value === 'pg_temp') pin(effects, 'temporary');
+    else if (value.startsWith('pg_logical_slot_')) effects.readsSlot = true;
     else if (value === 'nextval') effects.drawsNumber = true;
     else if (SEQUENCE.test(value)) pin(effects, 'sequence');
     else if (value === 'temp' || value === 'temporary') lookAtTemporary(tokens, index, effects);

@@ -27,6 +27,10 @@ const ANYWHERE = [
   'pg_terminate_backend',
   'dblink_connect',
   'dblink_connect_u',
+  'pg_logical_slot_get_changes',
+  'pg_logical_slot_get_binary_changes',
+  'pg_logical_slot_peek_changes',
+  'pg_logical_slot_peek_binary_changes',
 ];
 const FIRST = [
   'set',

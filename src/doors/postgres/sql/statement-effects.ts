@@ -47,6 +47,8 @@ export interface Effects {
   readonly weakensCommits: boolean;
   /** It may lower `synchronous_commit` itself, in a way that cannot be refused. */
   readonly mayLowerCommits: boolean;
+  /** Its rows are changes from a logical slot, which no standby need have yet. */
+  readonly readsSlot: boolean;
   /** It may take a right away. */
   readonly revokes: boolean;
   readonly signal: Signal | null;
@@ -90,6 +92,7 @@ export function noEffects(): MutableEffects {
     drawsNumber: false,
     weakensCommits: false,
     mayLowerCommits: false,
+    readsSlot: false,
     revokes: false,
     signal: null,
     discardAll: false,

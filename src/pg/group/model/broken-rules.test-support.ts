@@ -7,6 +7,8 @@ import type { SimNetwork } from './sim-network.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';
 
 export type Sabotage =
+  | 'sends-readers-everything'
+  | 'reads-a-fresh-copy'
   | 'sets-without-a-trial'
   | 'sets-without-a-primary'
   | 'resets-only-with-a-primary'

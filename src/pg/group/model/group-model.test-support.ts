@@ -6,7 +6,7 @@
  *
  * What is known to be wrong is found by `Oracles`; and when the faults end, the group has to serve.
  */
-import { acknowledgersOf, type GroupRecord, hasNode, VOTERS_MAX } from '../group-record.ts';
+import { acknowledgersOf, type GroupRecord, hasNode, readersOf, VOTERS_MAX } from '../group-record.ts';
 import { BrokenRules, type Sabotage } from './broken-rules.test-support.ts';
 import { Maintenance } from './maintenance.test-support.ts';
 import { ModelClock } from './model-clock.test-support.ts';
@@ -19,6 +19,7 @@ import { SimMembers } from './sim-members.test-support.ts';
 import { SimMetadata } from './sim-metadata.test-support.ts';
 import { SimNetwork } from './sim-network.test-support.ts';
 import { type Sickness, SimNode } from './sim-node.test-support.ts';
+import { SimReaders } from './sim-readers.test-support.ts';
 import { SimReplication } from './sim-replication.test-support.ts';
 import { SimServer } from './sim-server.test-support.ts';
 
@@ -31,6 +32,7 @@ export interface ModelResult {
   readonly violations: readonly string[];
   readonly acknowledged: number;
   readonly epochs: number;
+  readonly readerReads: number;
   /** How often the members changed. */
   readonly revisions: number;
   /** As the run ends. */
@@ -52,6 +54,8 @@ export class GroupModel {
   readonly #nemesis: Nemesis;
   readonly #operators: Operators;
   readonly #maintenance: Maintenance;
+  readonly #readers: SimReaders;
+  readonly #addNode: () => void;
 
   constructor(seed: number, sabotage: readonly Sabotage[] = [], size = 3) {
     const oracles = this.#oracles;
@@ -85,6 +89,8 @@ export class GroupModel {
     this.#clients = new SimClients({ ...parts, metadata, members });
     this.#nemesis = new Nemesis({ ...parts, metadata, replication, members });
     this.#maintenance = new Maintenance({ ...parts, metadata, replication, members, nemesis: this.#nemesis });
+    this.#readers = new SimReaders({ ...parts, metadata, replication, members });
+    this.#addNode = () => this.#start(newNode());
     this.#operators = new Operators({
       ...parts,
       metadata,
@@ -92,11 +98,11 @@ export class GroupModel {
       members,
       nemesis: this.#nemesis,
       clients: this.#clients,
-      addNode: () => this.#start(newNode()),
+      addNode: this.#addNode,
     });
   }
 
-  run(duration_ms: number, { hasOperators = false, hasMaintenance = false } = {}): ModelResult {
+  run(duration_ms: number, { hasOperators = false, hasMaintenance = false, hasReaders = false } = {}): ModelResult {
     const { violations } = this.#oracles;
     for (const node of this.#nodes) this.#start(node);
     this.#nemesis.begin();
@@ -105,7 +111,9 @@ export class GroupModel {
       this.#checkQuorums();
     }
     if (hasMaintenance) this.#maintenance.begin();
+    if (hasReaders) this.#readers.begin(this.#addNode);
     this.#runUntil(duration_ms);
+    this.#readers.end();
     this.#maintenance.end();
     this.#operators.end();
     this.#nemesis.heal();
@@ -121,6 +129,7 @@ export class GroupModel {
       violations,
       acknowledged,
       epochs: epoch,
+      readerReads: this.#readers.reads,
       revisions: revision,
       record: this.#metadata.record,
       healing_ms: this.#clock.now_ms - duration_ms,
@@ -182,7 +191,8 @@ export class GroupModel {
 
   /** With as many voters as there can be, all of which stay and follow. */
   #serves(): boolean {
-    const { phase, primary, voters, k } = this.#metadata.record;
+    const { record } = this.#metadata;
+    const { phase, primary, voters, k } = record;
     const node = this.#nodes[primary - 1];
     if (phase !== 'serving' || node === undefined || !this.#members.isOpen(node)) return false;
     const { replicas, firstRecord, systemIdentifier } = node.server;
@@ -192,7 +202,14 @@ export class GroupModel {
       ({ id, server }) =>
         hasNode(voters, id) && server.systemIdentifier === systemIdentifier && server.log.length >= firstRecord,
     );
-    return voters.length === size && whole.length === size && k === acknowledgersOf(size) && replicas.size === size - 1;
+    const readers = Math.min(record.readersWanted ?? 0, staying.length - size);
+    if (readersOf(record).length !== readers) return false;
+    return (
+      voters.length === size &&
+      whole.length === size &&
+      k === acknowledgersOf(size) &&
+      replicas.size === size - 1 + readers
+    );
   }
 
   #picture(): string {

@@ -2,7 +2,8 @@
  * Streams from primaries to standbys. A standby reports what it has flushed as soon as it is connected, whatever that is; what is under
  * way when it leaves still arrives.
  */
-import { voterName } from '../group-record.ts';
+import { hasNode, learnersOf, voterName } from '../group-record.ts';
+import { readerLimit } from '../reader-limit.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimMetadata } from './sim-metadata.test-support.ts';
@@ -62,10 +63,30 @@ export class SimReplication {
   sendRest(primary: SimNode): void {
     const { clock, nodes } = this.#options;
     const source = primary.server;
-    for (const { server, upstream } of nodes) {
+    for (const node of nodes) {
+      const { server, upstream } = node;
       if (upstream !== primary || !isBeginning(server.log, source.log) || clock.chance(0.5)) continue;
-      this.#receive(server, source, source.log.slice(server.log.length));
+      this.#receive(server, source, source.log.slice(server.log.length, this.#limitFor(primary, node)));
     }
+  }
+
+  /** As its primary's node reports it. */
+  isReadable(node: SimNode): boolean {
+    const { upstream, server } = node;
+    if (upstream === null || node.isRefused || !server.isConsistent || !this.#isGated(upstream, node)) return false;
+    return this.#options.rules.has('reads-a-fresh-copy') || server.log.length <= this.#limitFor(upstream, node);
+  }
+
+  #isGated(primary: SimNode, { id }: SimNode): boolean {
+    const record = this.#options.metadata.recordOf(primary);
+    return !hasNode([...record.voters, ...learnersOf(record)], id);
+  }
+
+  #limitFor(primary: SimNode, node: SimNode): number {
+    const { metadata, rules } = this.#options;
+    if (!this.#isGated(primary, node) || rules.has('sends-readers-everything')) return Number.POSITIVE_INFINITY;
+    const standbys = [...primary.server.replicas].map(({ name, flushed }) => ({ name, flushed: BigInt(flushed) }));
+    return Number(readerLimit(metadata.recordOf(primary), standbys) ?? Number.POSITIVE_INFINITY);
   }
 
   #connect(node: SimNode, primary: SimNode): void {
@@ -82,7 +103,7 @@ export class SimReplication {
     const { server, life } = node;
     const source = primary.server;
     const from = server.log.length;
-    const entries = source.log.slice(from, from + clock.between(1, 20));
+    const entries = source.log.slice(from, Math.min(from + clock.between(1, 20), this.#limitFor(primary, node)));
     const { replica } = node;
     clock.after(clock.between(1, 30), () => {
       if (node.life !== life || node.upstream !== primary || server.log.length !== from) return;

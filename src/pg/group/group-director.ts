@@ -1,0 +1,78 @@
+/** On the leader of the metadata group: what no server of the group can do for itself. It forms the group, changes its members and replaces its primary. */
+import { type Location, spread } from '../../cluster/metadata/placement.ts';
+import type { NodeId } from '../../cluster/view.ts';
+import type { GroupLink } from './group-link.ts';
+import type { GroupOperations } from './group-operations.ts';
+import { type GroupRecord, VOTERS_MAX } from './group-record.ts';
+import { planMembers } from './membership-plan.ts';
+import { type Observations, Suspicion } from './suspicion.ts';
+
+/** For the switchover from a primary whose node is being removed. */
+const RELIEVE_MS = 30_000;
+
+export class GroupDirector {
+  readonly #link: GroupLink;
+  readonly #operations: GroupOperations;
+  readonly #mayVote: () => boolean;
+  readonly #suspicion = new Suspicion();
+  readonly #observations: Observations = {
+    isPresent: (node) => this.#link.isPresent(node),
+    report: (node) => this.#link.reportOf(node),
+  };
+  #isRelieving = false;
+
+  constructor(link: GroupLink, operations: GroupOperations, mayVote: () => boolean) {
+    this.#link = link;
+    this.#operations = operations;
+    this.#mayVote = mayVote;
+  }
+
+  /** To be called often. */
+  direct(record: GroupRecord | null): void {
+    if (record === null) {
+      this.#form();
+      return;
+    }
+    // A node that has just started has heard of nobody yet.
+    if (!this.#mayVote()) return;
+    const now_ms = this.#link.clock.monotonic_ms();
+    const request = this.#suspicion.look(now_ms, record, this.#observations);
+    if (request !== null) this.#link.tell(request);
+    else this.#directMembers(record);
+  }
+
+  #directMembers(record: GroupRecord): void {
+    const { nodes } = this.#link.cluster.view();
+    const staying = nodes.filter(({ leaving }) => !leaving).map(({ id, name }) => ({ node: id, name }));
+    const locationOf = (node: NodeId): Location => nodes.find(({ id }) => id === node) ?? { zone: '', host: '' };
+    const request = planMembers({ record, staying, locationOf, report: (node) => this.#link.reportOf(node) });
+    if (request?.type === 'switchover') void this.#relievePrimary(request.target);
+    else if (request !== null) this.#link.tell(request);
+  }
+
+  async #relievePrimary(target: NodeId): Promise<void> {
+    if (this.#isRelieving) return;
+    this.#isRelieving = true;
+    await this.#operations
+      .switchover(target, RELIEVE_MS)
+      .catch((error: unknown) =>
+        this.#link.log.debug(
+          { error },
+          'the PostgreSQL primary of a node that is being removed has not handed over yet',
+        ),
+      );
+    this.#isRelieving = false;
+  }
+
+  #form(): void {
+    const { cluster } = this.#link;
+    if (!cluster.isComplete) return;
+    const { nodes } = cluster.view();
+    const able = nodes.filter(({ ports, leaving }) => (ports.postgres ?? 0) !== 0 && !leaving);
+    const voters = spread(able, VOTERS_MAX)
+      .sort((a, b) => a.id - b.id)
+      .map(({ id, name }) => ({ node: id, name }));
+    if (voters.length > 0 && voters.every(({ node }) => this.#link.isAlive(node)))
+      this.#link.tell({ type: 'form', voters });
+  }
+}

@@ -1,0 +1,182 @@
+/** This node's link to the group: the record, what the others have reported, and the ways to ask them and the catalog. */
+import type { Clock } from '../../base/clock.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
+import type { Connection } from '../../base/network.ts';
+import type { AccessControl } from '../../cluster/access/access-control.ts';
+import { type Catalog, CatalogRefusal, UNFENCED } from '../../cluster/catalog/catalog.ts';
+import type { NodeId, Router } from '../../cluster/view.ts';
+import type { FolderHistory } from './folder-history.ts';
+import { type GroupAnswer, type GroupCall, GroupCalls, type MemberReport } from './group-calls.ts';
+import { GROUP_SECTION, type GroupRecord, readGroup } from './group-record.ts';
+import type { GroupRequest } from './group-rules.ts';
+
+/** What the group needs of the cluster beside calls. */
+export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'> {
+  readonly catalog: Catalog;
+  readonly access: AccessControl;
+  /** This node leads the metadata group. */
+  readonly leadsMetadata: boolean;
+  /** All initial members have joined. */
+  readonly isComplete: boolean;
+  /** This node's catalog has all changes that were acknowledged. */
+  readonly hasCurrentCatalog: boolean;
+  readonly folderHistory: FolderHistory;
+  /** Makes the other nodes remember that the folder has changed, so that they know an older copy of it. */
+  noteFolderChanged(): void;
+  openTunnel(node: NodeId, name: string): Connection;
+  serveTunnel(name: string, handler: (from: NodeId) => ((connection: Connection) => void) | string): void;
+}
+
+export interface GroupOptions {
+  readonly cluster: GroupCluster;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The generation of the support that a node gives, 0 for none (`Liveness`). */
+  readonly supportFrom: (node: NodeId) => number;
+  /** The support that this node gives. */
+  readonly supportFor: (node: NodeId) => number;
+  /** False while promises of this node's life before may run on (`Liveness`). */
+  readonly mayVote: () => boolean;
+}
+
+/** The same request is not made again within this time: it may be under way. */
+const REPEAT_MS = 250;
+const ASK_MS = 10_000;
+
+type Answer = (from: NodeId, call: GroupCall) => Promise<GroupAnswer>;
+
+export class GroupLink {
+  readonly cluster: GroupCluster;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly calls: GroupCalls;
+  /** The last of each node, also of a dead one. */
+  readonly reports = new Map<NodeId, MemberReport>();
+  /** Whether this node has a server; undefined until it has started. */
+  hasOwnServer: boolean | undefined;
+  readonly #options: GroupOptions;
+  readonly #answer: Answer;
+  readonly #asked = new Map<string, number>();
+
+  constructor(options: GroupOptions, answer: Answer) {
+    this.#options = options;
+    this.cluster = options.cluster;
+    this.clock = options.clock;
+    this.log = options.logger;
+    this.#answer = answer;
+    this.calls = new GroupCalls(options.cluster, answer);
+  }
+
+  get self(): NodeId {
+    return this.cluster.view().self;
+  }
+
+  get record(): GroupRecord | null {
+    return readGroup(this.cluster.catalog.section(GROUP_SECTION).records);
+  }
+
+  othersOf({ voters }: GroupRecord): NodeId[] {
+    return voters.map(({ node }) => node).filter((node) => node !== this.self);
+  }
+
+  isAlive(node: NodeId): boolean {
+    return node === this.self || this.#options.supportFor(node) !== 0;
+  }
+
+  hasServer(node: NodeId): boolean {
+    if (node === this.self && this.hasOwnServer !== undefined) return this.hasOwnServer;
+    return this.cluster.view().nodes.some(({ id, ports }) => id === node && (ports.postgres ?? 0) !== 0);
+  }
+
+  isPresent(node: NodeId): boolean {
+    return this.isAlive(node) && this.hasServer(node);
+  }
+
+  gatewayNodes(): NodeId[] {
+    return this.cluster
+      .view()
+      .nodes.filter(({ ports }) => (ports.postgres ?? 0) !== 0)
+      .map(({ id }) => id);
+  }
+
+  /** Null for a node that is dead or has no server. */
+  reportOf(node: NodeId): MemberReport | null {
+    // A node that was started again without the door has left its last report behind.
+    return this.isPresent(node) ? (this.reports.get(node) ?? null) : null;
+  }
+
+  /**
+   * Asks for a change of the record. Whether it was made is seen in the record; if not, it is asked for again. Epochs and the
+   * lease are the group's fence: the catalog's would make each step of a failover wait for a leader of every tablet.
+   */
+  tell(request: GroupRequest): void {
+    if (this.#isRepeated(JSON.stringify(request))) return;
+    this.log.debug({ request }, 'a change of the PostgreSQL group is asked for');
+    this.change(request).catch((error: unknown) =>
+      this.log.debug({ error, request }, 'the PostgreSQL group was not changed'),
+    );
+  }
+
+  /** Asks the primary before that epoch to end. */
+  demand(node: NodeId, epoch: number): void {
+    if (this.#isRepeated(`demand ${node} ${epoch}`)) return;
+    this.calls.ask(node, { type: 'demand', epoch }, (answer) => {
+      if (answer?.yes === true) this.tell({ type: 'released', epoch, node });
+    });
+  }
+
+  /** Null when there is no answer in time. */
+  ask(node: NodeId, call: GroupCall, patience_ms = ASK_MS): Promise<GroupAnswer | null> {
+    return new Promise((resolve) => {
+      const timer = this.clock.after(patience_ms, () => resolve(null));
+      const end = (answer: GroupAnswer | null): void => {
+        timer.cancel();
+        resolve(answer);
+      };
+      if (node !== this.self) this.calls.ask(node, call, end);
+      else {
+        this.#answer(node, call).then(end, (error: unknown) => {
+          this.log.warn({ error, call }, 'a request to the PostgreSQL group failed');
+          end(null);
+        });
+      }
+    });
+  }
+
+  async change(request: GroupRequest): Promise<void> {
+    try {
+      await this.cluster.catalog.change(GROUP_SECTION, request, UNFENCED);
+    } catch (error) {
+      if (!(error instanceof CatalogRefusal)) throw error;
+      throw new FolkmootError('CONFLICT', error.message, 'See folkmoot pg status.', { cause: error });
+    }
+  }
+
+  /** The record as soon as it is so; null when it does not become so in time. */
+  until(patience_ms: number, is: (record: GroupRecord) => boolean): Promise<GroupRecord | null> {
+    const { clock, cluster } = this;
+    return new Promise((resolve) => {
+      const look = (): void => {
+        const record = this.record;
+        if (record !== null && is(record)) end(record);
+      };
+      const timer = clock.after(patience_ms, () => end(null));
+      const unwatch = cluster.catalog.watch(GROUP_SECTION, look);
+      const end = (record: GroupRecord | null): void => {
+        timer.cancel();
+        unwatch();
+        resolve(record);
+      };
+      look();
+    });
+  }
+
+  #isRepeated(key: string): boolean {
+    const now_ms = this.clock.monotonic_ms();
+    for (const [old, at_ms] of this.#asked) if (now_ms - at_ms >= REPEAT_MS) this.#asked.delete(old);
+    if (this.#asked.has(key)) return true;
+    this.#asked.set(key, now_ms);
+    return false;
+  }
+}

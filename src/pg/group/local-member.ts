@@ -1,0 +1,254 @@
+/** The server of this node as a member of the group: its runner, its socket to the primary, what watches it, and what it reports. */
+import { mkdir } from 'node:fs/promises';
+import { join as joinPath } from 'node:path';
+import type { Duplex } from 'node:stream';
+import type { Timer } from '../../base/clock.ts';
+import type { NodeId } from '../../cluster/view.ts';
+import type { LocalServer } from '../server/local-server.ts';
+import { CommitWatch } from './commit-watch.ts';
+import { DiskGuard } from './disk-guard.ts';
+import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
+import type { GroupLink, GroupOptions } from './group-link.ts';
+import type { GroupPicture } from './group-picture.ts';
+import { afterChange, type GroupRecord, lastRecordOf, membersOf, pledgesNeeded } from './group-record.ts';
+import { isHeldElsewhere } from './last-copy.ts';
+import { LogRetention } from './log-retention.ts';
+import { PrimaryLease } from './primary-lease.ts';
+import { SlotKeeper } from './slot-keeper.ts';
+import { StallWatch } from './stall-watch.ts';
+import { StandbySocket } from './standby-socket.ts';
+import { StandbyStreams } from './standby-streams.ts';
+import { StepRunner } from './step-runner.ts';
+
+export interface LocalOptions {
+  readonly server: LocalServer;
+  /** For the node's own files about PostgreSQL. */
+  readonly folder: string;
+  /** Short enough for a socket. */
+  readonly socketFolder: string;
+  readonly user: { readonly uid: number; readonly gid: number } | null;
+}
+
+export interface MemberParts extends Pick<GroupOptions, 'supportFrom' | 'supportFor' | 'mayVote'> {
+  readonly link: GroupLink;
+  readonly view: () => GroupPicture;
+  readonly connect: (node: NodeId) => Duplex;
+  /** Leads on only to a server that is no standby itself. */
+  readonly connectAsStandby: (node: NodeId) => Duplex;
+  readonly quiesce: (record: GroupRecord) => Promise<void>;
+}
+
+const REPORT_MS = 100;
+/** How often a standby is asked whether it still can replay. */
+const OUTGROWN_MS = 2_000;
+/** How often the other nodes learn that a server's log has grown. It costs a write to the node's own log. */
+const WITNESS_MS = 250;
+
+export class LocalMember {
+  /** Of the standbys that follow this server. */
+  readonly streams: StandbyStreams;
+  readonly #link: GroupLink;
+  readonly #view: () => GroupPicture;
+  readonly #server: LocalServer;
+  readonly #runner: StepRunner;
+  readonly #socket: StandbySocket;
+  readonly #retention: LogRetention;
+  readonly #commitWatch: CommitWatch;
+  readonly #stallWatch: StallWatch;
+  readonly #diskGuard: DiskGuard;
+  readonly #slots: SlotKeeper;
+  readonly #timers: Timer[];
+  #witnessedLsn = '0';
+
+  static async start(parts: MemberParts, local: LocalOptions): Promise<LocalMember> {
+    const { link } = parts;
+    const { clock, cluster, log } = link;
+    await mkdir(local.folder, { recursive: true });
+    const socket = new StandbySocket({
+      folder: local.socketFolder,
+      user: local.user,
+      connect: parts.connectAsStandby,
+      clock,
+      logger: log,
+    });
+    await socket.start();
+    const lease = new PrimaryLease({
+      supportFrom: parts.supportFrom,
+      ask: (node, epoch, answer) =>
+        link.calls.ask(node, { type: 'stands', epoch }, (reply) => answer(reply?.yes === true)),
+    });
+    const runner = await StepRunner.open({
+      clock,
+      logger: log,
+      server: local.server,
+      stateFile: joinPath(local.folder, 'member.json'),
+      socketFolder: local.socketFolder,
+      connectToPrimary: () => parts.connect(link.record?.primary ?? 0),
+      self: () => link.self,
+      record: () => link.record,
+      isRecordCurrent: () => cluster.hasCurrentCatalog,
+      history: () => cluster.folderHistory,
+      isServed: ({ phase, primary }) => phase === 'serving' && link.reports.get(primary)?.role === 'primary',
+      supports: (node) => parts.supportFor(node) !== 0,
+      mayVote: parts.mayVote,
+      othersSuffice: (record) =>
+        link.othersOf(record).filter((node) => link.isPresent(node)).length >= pledgesNeeded(record),
+      holdsLease: (record) => lease.holds(record.epoch, link.othersOf(record), record.k),
+      tell: (request) => link.tell(request),
+      demand: (node, epoch) => link.demand(node, epoch),
+      isHeldElsewhere: (record, held) => isHeldElsewhere(record, link.self, held, (node) => link.reportOf(node)),
+      quiesce: parts.quiesce,
+      hasFollowed: () => {
+        socket.dropWaiting();
+        member.#leadStandby();
+      },
+    });
+    const member: LocalMember = new LocalMember(parts, local, runner, socket);
+    return member;
+  }
+
+  private constructor(
+    { link, view }: MemberParts,
+    { server, folder }: LocalOptions,
+    runner: StepRunner,
+    socket: StandbySocket,
+  ) {
+    const { clock, log } = link;
+    this.#link = link;
+    this.#view = view;
+    this.#server = server;
+    this.#runner = runner;
+    this.#socket = socket;
+    this.streams = new StandbyStreams(() => link.record);
+    this.#retention = new LogRetention(server, log);
+    this.#diskGuard = new DiskGuard(server, folder, log);
+    this.#commitWatch = new CommitWatch(server);
+    this.#stallWatch = new StallWatch(server, log);
+    this.#slots = new SlotKeeper(server, link);
+    this.#timers = [
+      clock.every(REPORT_MS, () => this.#sendReports()),
+      clock.every(WITNESS_MS, () => this.#tellWitnesses()),
+      clock.every(OUTGROWN_MS, () => void server.endOutgrown().catch(() => undefined)),
+    ];
+  }
+
+  async stop(): Promise<void> {
+    for (const timer of this.#timers) timer.cancel();
+    await this.#runner.stop();
+    await this.#socket.stop();
+  }
+
+  recordChanged(): void {
+    this.#leadStandby();
+    this.streams.recordChanged();
+    this.#runner.wake();
+  }
+
+  /** As the primary of that record. */
+  mayServe(record: GroupRecord): boolean {
+    return this.#runner.primaryEpoch === record.epoch && this.#runner.holdsLease(record);
+  }
+
+  async answer(call: Exclude<GroupCall, { type: 'report' | 'quiesce' }>): Promise<GroupAnswer> {
+    const runner = this.#runner;
+    switch (call.type) {
+      case 'stands':
+        return { yes: runner.pledged <= call.epoch };
+      case 'demand':
+        await runner.yield(call.epoch);
+        return { yes: runner.primaryEpoch === 0 };
+      case 'checkpoint':
+        await runner.checkpoint();
+        return {};
+      case 'prepare':
+        if ('version' in call) return answerOf(await this.#server.upgradeObstacle(call.version));
+        runner.prepare(call.epoch);
+        return {};
+      case 'try':
+        return runner.trySetting(call.name, call.value);
+      case 'reinit':
+        return answerOf(runner.reinit());
+    }
+  }
+
+  report(): MemberReport {
+    const { isFull } = this.#diskGuard;
+    const { isStalled } = this.#stallWatch;
+    const { readers } = this.streams;
+    return {
+      ...this.#runner.report(),
+      ...(isFull && { isFull }),
+      ...(isStalled && { isStalled }),
+      ...(readers.length > 0 && { readers }),
+      ...this.#slots.report,
+    };
+  }
+
+  #sendReports(): void {
+    this.#stallWatch.look(this.#link.clock.monotonic_ms());
+    this.#slots.look();
+    const report = this.#withStall(this.report());
+    this.#link.reports.set(this.#link.self, report);
+    this.#keepLog(report);
+    this.#diskGuard.look(this.#view().isFull);
+    if (report.isFull === true) this.#leaveFullDisk();
+    // A promotion waits for the worker that copies slots, which may be waiting here.
+    if (this.#link.record?.primary === this.#link.self) this.#socket.dropWaiting();
+    for (const { id, alive, connected } of this.#link.cluster.view().nodes) {
+      if (id !== this.#link.self && alive && connected)
+        this.#link.calls.ask(id, { type: 'report', report }, () => undefined);
+    }
+  }
+
+  #tellWitnesses(): void {
+    const lsn = this.#link.reports.get(this.#link.self)?.replayed ?? '0';
+    if (lsn === this.#witnessedLsn) return;
+    this.#witnessedLsn = lsn;
+    this.#link.cluster.noteFolderChanged();
+  }
+
+  /** A primary without room hands over when the others can commit without it. */
+  #leaveFullDisk(): void {
+    const { record } = this.#link;
+    if (record?.primary !== this.#link.self || record.phase !== 'serving') return;
+    const [successor, ...others] = this.#view().servers.filter(
+      ({ node, role }) => role === 'standby' && this.#link.reports.get(node)?.isFull !== true,
+    );
+    if (successor === undefined || others.length < record.k) return;
+    this.#link.tell({ type: 'switchover', epoch: record.epoch, target: successor.node });
+  }
+
+  #withStall(report: MemberReport): MemberReport {
+    const now_ms = this.#link.clock.monotonic_ms();
+    const { record } = this.#link;
+    const stall = this.#commitWatch.look(now_ms, record && afterChange(record), report.role === 'primary');
+    return stall === '' ? report : { ...report, stall };
+  }
+
+  #keepLog(report: MemberReport): void {
+    const { record } = this.#link;
+    if (record === null) return;
+    const others = membersOf(record)
+      .filter(({ node }) => node !== this.#link.self)
+      .map(({ node }) => this.#link.reports.get(node) ?? null);
+    this.#retention.look(this.#link.clock.monotonic_ms(), record.settings, report, others);
+  }
+
+  #leadStandby(): void {
+    const { record } = this.#link;
+    const socket = this.#socket;
+    if (record === null) return;
+    const { epoch, primary, chain } = record;
+    const isOpen = chain.at(-1)?.epoch === epoch;
+    const isAhead = lastRecordOf(record) !== null;
+    // One that follows before the new primary can be connected to waits there.
+    const isReady = isOpen || (isAhead && this.#runner.follows(epoch));
+    if (isReady && primary !== this.#link.self) socket.lead(primary);
+    else if (isAhead) socket.letEnd();
+    else socket.lead(0);
+  }
+}
+
+export function answerOf(problem: string): GroupAnswer {
+  return problem === '' ? { yes: true } : { problem };
+}

@@ -1,0 +1,157 @@
+/**
+ * On the primary's node: the connections of its standbys. It listens to what they confirm, and keeps log back from
+ * readers until a quorum has it (reader-limit.ts). What goes to voters is passed on unread.
+ *
+ *   from a standby:  start-up packet, then  'd' length 'r' written(8) flushed(8) replayed(8) ...
+ *   to a standby:    'd' length 'w' start(8) end of the primary's log(8) time(8) log...
+ */
+import { type Duplex, Transform, type TransformCallback } from 'node:stream';
+import type { NodeId } from '../../cluster/view.ts';
+import { type GroupRecord, hasNode, learnersOf, readersOf } from './group-record.ts';
+import { readerLimit } from './reader-limit.ts';
+
+const COPY_DATA = 0x64;
+const STATUS_UPDATE = 0x72;
+const LOG_DATA = 0x77;
+const HEADER_BYTES = 5;
+/** Header, kind and three numbers, in both directions. */
+const HEAD_BYTES = HEADER_BYTES + 1 + 3 * 8;
+
+interface Stream {
+  readonly node: NodeId;
+  readonly standby: Duplex;
+  /** Null for a voter's. */
+  readonly gate: LogGate | null;
+  name: string;
+  flushed: bigint;
+  /** Null before it has said. */
+  replayed: bigint | null;
+  /** A reader's, once all that it had brought along was on a quorum. */
+  isReadable: boolean;
+}
+
+export class StandbyStreams {
+  readonly #record: () => GroupRecord | null;
+  readonly #streams = new Set<Stream>();
+
+  constructor(record: () => GroupRecord | null) {
+    this.#record = record;
+  }
+
+  get readers(): NodeId[] {
+    return [...this.#streams].filter(({ isReadable }) => isReadable).map(({ node }) => node);
+  }
+
+  /** The end of either side is the end of both. */
+  join(node: NodeId, standby: Duplex, server: Duplex): void {
+    const gate = hasNode(this.#record()?.voters ?? [], node) ? null : new LogGate();
+    const stream: Stream = { node, standby, gate, name: '', flushed: 0n, replayed: null, isReadable: false };
+    this.#streams.add(stream);
+    const end = (): void => {
+      this.#streams.delete(stream);
+      for (const each of [standby, server, gate]) each?.destroy();
+    };
+    for (const each of [standby, server]) each.on('error', end).on('close', end);
+    this.#update();
+    standby.pipe(server);
+    (gate === null ? server : server.pipe(gate)).pipe(standby);
+    listenTo(stream, () => this.#update());
+  }
+
+  recordChanged(): void {
+    const record = this.#record();
+    for (const { node, gate, standby } of this.#streams) {
+      if (gate === null && record !== null && hasNode(readersOf(record), node)) standby.destroy();
+    }
+    this.#update();
+  }
+
+  #update(): void {
+    let limit: bigint | null | undefined;
+    for (const stream of this.#streams) {
+      const { gate, node, flushed, replayed } = stream;
+      const record = gate === null ? null : this.#record();
+      if (gate === null || record === null) continue;
+      if (limit === undefined) limit = readerLimit(record, this.#streams);
+      const isFree = hasNode(record.voters, node) || hasNode(learnersOf(record), node);
+      stream.isReadable =
+        !isFree &&
+        (stream.isReadable || (replayed !== null && (limit === null || (flushed <= limit && replayed <= limit))));
+      gate.setLimit(isFree ? null : limit);
+    }
+  }
+}
+
+/** Keeps the stream's name and positions up to date. Other connections than those for replication are left alone. */
+function listenTo(stream: Stream, confirmed: () => void): void {
+  let rest: Buffer = Buffer.alloc(0);
+  let hasStarted = false;
+  const onData = (chunk: Buffer): void => {
+    const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+    let at = 0;
+    while (bytes.length - at >= HEADER_BYTES) {
+      const end = hasStarted ? at + 1 + bytes.readUInt32BE(at + 1) : bytes.readUInt32BE(0);
+      if (end > bytes.length) break;
+      if (!hasStarted) {
+        const words = bytes.toString('utf8', 8, end).split('\0');
+        if (!words.includes('replication')) {
+          stream.standby.off('data', onData);
+          return;
+        }
+        stream.name = words[words.indexOf('application_name') + 1] ?? '';
+        hasStarted = true;
+      } else if (bytes[at] === COPY_DATA && bytes[at + HEADER_BYTES] === STATUS_UPDATE && end - at >= HEAD_BYTES) {
+        stream.flushed = bytes.readBigUInt64BE(at + 14);
+        stream.replayed = bytes.readBigUInt64BE(at + 22);
+        confirmed();
+      }
+      at = end;
+    }
+    rest = bytes.subarray(at);
+  };
+  stream.standby.on('data', onData);
+}
+
+/** Passes on what a server says, and stops at a piece of log that ends beyond the limit. */
+class LogGate extends Transform {
+  #limit: bigint | null = 0n;
+  #held: Buffer = Buffer.alloc(0);
+  /** Bytes of a message that was let through and have not come yet. */
+  #left = 0;
+  #wantsMore: TransformCallback | null = null;
+
+  /** Null for none. */
+  setLimit(limit: bigint | null): void {
+    this.#limit = limit;
+    if (this.#wantsMore !== null) this.#pass();
+  }
+
+  override _transform(chunk: Buffer, _encoding: BufferEncoding, done: TransformCallback): void {
+    this.#held = this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk]);
+    this.#wantsMore = done;
+    this.#pass();
+  }
+
+  #pass(): void {
+    const bytes = this.#held;
+    let at = this.#left;
+    let isStopped = false;
+    while (bytes.length - at >= HEADER_BYTES) {
+      const size = 1 + bytes.readUInt32BE(at + 1);
+      if (bytes[at] === COPY_DATA && size >= HEAD_BYTES) {
+        if (bytes.length - at < HEAD_BYTES) break;
+        const isLog = bytes[at + HEADER_BYTES] === LOG_DATA;
+        isStopped =
+          isLog && this.#limit !== null && bytes.readBigUInt64BE(at + 6) + BigInt(size - HEAD_BYTES) > this.#limit;
+        if (isStopped) break;
+      }
+      at += size;
+    }
+    const done = isStopped ? null : this.#wantsMore;
+    if (!isStopped) this.#wantsMore = null;
+    this.#left = Math.max(0, at - bytes.length);
+    this.#held = bytes.subarray(at);
+    if (at > 0) this.push(bytes.subarray(0, at));
+    done?.();
+  }
+}
