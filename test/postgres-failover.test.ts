@@ -115,6 +115,30 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     expect(await Promise.all(answers)).toEqual(['TDCZ', 'TDCZ', 'TDCZ']);
   });
 
+  test('that logs in anew is admitted by the upcoming primary, and few backends start at once', async () => {
+    primary.sql('CREATE ROLE "returning" LOGIN');
+    await open(other.port, { user: 'returning' });
+    servers.set('failing-over', { primary: 0, upcoming: 1, epoch: 4 });
+    const logins = Array.from({ length: 12 }, () => open(other.port, { user: 'returning', database: 'template1' }));
+    const row = () => other.poolRows().find(({ database }) => database === 'template1');
+    try {
+      await expect.poll(row, { timeout: 20_000 }).toMatchObject({ clientsWaiting: 12, serversIdle: 2 });
+    } finally {
+      servers.set('serving', { primary: 1, epoch: 4 });
+    }
+    const sessions = await Promise.all(logins);
+    await expect.poll(() => row()?.servers === row()?.serversIdle, { timeout: 20_000 }).toBe(true);
+    other.renewConnections();
+    primary.signal('SIGSTOP');
+    const answers = sessions.map((session) => session.ask(ask('SELECT 1')));
+    try {
+      await expect.poll(row, { timeout: 20_000 }).toMatchObject({ clientsWaiting: 12, servers: 2 });
+    } finally {
+      primary.signal('SIGCONT');
+    }
+    await Promise.all(answers);
+  });
+
   test('gives up waiting for a primary with 57P03 and its reason, and the session goes on', async () => {
     const client = await open();
     servers.set('failing-over', { primary: 0, reason: 'two of three nodes are needed' });

@@ -429,6 +429,14 @@ export class Pool implements ConnectionOwner {
     if (this.#idle.length > 0) this.serve();
   }
 
+  /**
+   * A pool at most doubles at a time. Backends that start together share the processor, so after a failover the first
+   * would be ready as late as the last. On the read port, a server that hangs must not keep those to others from starting.
+   */
+  get #opening_max(): number {
+    return this.kind === 'primary' ? Math.max(AHEAD_MAX, this.#all.size - this.#opening) : Number.POSITIVE_INFINITY;
+  }
+
   #grow(): void {
     const { routes } = this.#host;
     if (this.#waiting.length === 0 || this.#isResting) return;
@@ -436,7 +444,7 @@ export class Pool implements ConnectionOwner {
     if (isHeld && this.kind !== 'primary') return;
     // While transactions are held, those that are there wait for the primary as their sessions do.
     const ready = isHeld ? this.#idle.length : 0;
-    const opening_max = isHeld ? AHEAD_MAX - ready : Number.POSITIVE_INFINITY;
+    const opening_max = isHeld ? AHEAD_MAX - ready : this.#opening_max;
     while (this.#opening + ready < this.#waiting.length && this.#opening < opening_max) {
       const waiter = this.#waiting[this.#opening] as Waiter;
       const node = waiter.node === 0 ? routes.nextPrimary : waiter.node;

@@ -78,9 +78,10 @@ export class Admissions {
     }
     const { floor } = this.#host.revocations;
     if (floor === null) return;
-    // Without a primary, readers go by what a standby knows.
-    const hasPrimary = !routes.isHeld('primary') && !this.#failed.has(routes.primary);
-    const node = hasPrimary ? routes.primary : routes.standbyWith(floor);
+    // A primary that is about to serve has all that was acknowledged. Without one, readers go by what a standby knows.
+    const primary = routes.nextPrimary;
+    const hasPrimary = primary !== 0 && !this.#failed.has(primary);
+    const node = hasPrimary ? primary : routes.standbyWith(floor);
     const applicants = [...this.#waiting].filter(({ kind }) => hasPrimary || kind === 'read');
     if (node === 0 || this.#failed.has(node) || applicants.length === 0) return;
     if (this.#probe?.node !== node) this.#probe?.end();
