@@ -105,7 +105,8 @@ async function measureSpread(): Promise<void> {
     const { read } = await servers.gateway(root);
     const way = { ...read, name: `read port, ${count} standbys`, pids: [...read.pids, ...servers.pids] };
     await pgbench(way, ['-n', '-c', flags.text('clients'), '-T', '3', '-S']);
-    for (let round = 0; round < flags.number('rounds'); round += 1) await measure(way, 'read, simple', ['-S', '-M', 'simple'], round);
+    for (let round = 0; round < flags.number('rounds'); round += 1)
+      await measure(way, 'read, simple', ['-S', '-M', 'simple'], round);
   }
 }
 

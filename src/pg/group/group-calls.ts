@@ -1,7 +1,7 @@
 /** What nodes tell and ask each other about the group, beside the record: small, often, and nothing is lost with a lost one. */
 import type { NodeId, Router } from '../../cluster/view.ts';
 import { Service } from '../../cluster/view.ts';
-import type { Slot } from '../server/slots.ts';
+import type { Slot } from '../server/local-server.ts';
 
 /** What a server has that does not run, of the history of that epoch's primary. */
 export interface Held {

@@ -1,13 +1,13 @@
 /** The group in a cluster that is recovered from the survivors of a lost majority (docs/internals/copies.md). */
 import type { NodeId } from '../../cluster/view.ts';
-import { acknowledgersOf, type GroupRecord, learnersOf, type Voter } from './group-record.ts';
+import { acknowledgersOf, type GroupRecord, membersOf, VOTERS_MAX, type Voter } from './group-record.ts';
 
-/** The servers that are left; learners only where no voter is. None: the databases are lost, or there were none. */
+/** The servers that are left; learners and readers only where no voter is. None: the databases are lost, or there were none. */
 export function survivingServers(record: GroupRecord, survivors: readonly NodeId[]): Voter[] {
   if (!record.hasServed) return [];
   const survives = ({ node }: Voter): boolean => survivors.includes(node);
   const voters = record.voters.filter(survives);
-  return voters.length > 0 ? voters : learnersOf(record).filter(survives);
+  return voters.length > 0 ? voters : membersOf(record).filter(survives).slice(0, VOTERS_MAX);
 }
 
 /**
@@ -30,6 +30,7 @@ export function recoveredGroup(record: GroupRecord, survivors: readonly NodeId[]
     voters,
     k: acknowledgersOf(voters.length),
     learners: [],
+    ...(record.readers && { readers: [] }),
     pledges: [],
     overrides: [...record.overrides, { at_ms, epoch, node: 0, pledged: survivors }],
   };

@@ -1,6 +1,6 @@
 /** Logical slots in the group's record. Only their names are kept there, so that a slot can be missed after a failover. */
 import type { NodeId } from '../../cluster/view.ts';
-import type { Slot } from '../server/slots.ts';
+import type { Slot } from '../server/local-server.ts';
 import type { MemberReport } from './group-calls.ts';
 import type { GroupRecord } from './group-record.ts';
 

@@ -7,7 +7,6 @@
  */
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
-import type { Slot } from './slots.ts';
 
 /** How far a server is in the write-ahead log. */
 export interface Position {
@@ -41,6 +40,18 @@ export interface Replica {
   readonly state: string;
   readonly flushed: bigint;
   readonly replayed: bigint;
+}
+
+/** A logical slot that outlives its session. */
+export interface Slot {
+  readonly name: string;
+  readonly database: string;
+  readonly plugin: string;
+  readonly isActive: boolean;
+  /** Bytes of log that are kept for it. */
+  readonly retained_bytes: number;
+  /** It was too far behind, and PostgreSQL has given it up. */
+  readonly isInvalid: boolean;
 }
 
 /** A timeline of a server's past, and where the next one in the list forked off it. */

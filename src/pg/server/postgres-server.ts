@@ -11,7 +11,7 @@ import { Configuration, replaceFile } from './configuration.ts';
 import { readShutdown, readSystemIdentifier } from './control-file.ts';
 import { isComplete, prepareFolders, type ServerFolders, syncFolder } from './folders.ts';
 import { InstalledVersions } from './installed-versions.ts';
-import type { Ancestor, Follow, LocalServer, Position, Replica, Row, ServerState, StopMode } from './local-server.ts';
+import type { Ancestor, Follow, LocalServer, Position, Replica, Row, ServerState, Slot, StopMode } from './local-server.ts';
 import { untilSome } from './operations.ts';
 import { endProcesses } from './processes.ts';
 import { primaryPosition, promotionIsComplete, replicasOf, standbyPosition } from './replay.ts';
@@ -19,7 +19,7 @@ import { ServerData } from './server-data.ts';
 import { asNotReady, notReady } from './server-errors.ts';
 import { ServerLife } from './server-life.ts';
 import { ServerSettings } from './server-settings.ts';
-import { DROP_SLOTS, keepMemberSlots, logicalSlots, type Slot } from './slots.ts';
+import { DROP_SLOTS, keepMemberSlots, logicalSlots } from './slots.ts';
 import { REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
 import type { SystemUser } from './system-user.ts';
 

@@ -1,17 +1,6 @@
 /** The replication slots of a running server. Columns that older versions lack are read through JSON. */
+import type { Row, Slot } from './local-server.ts';
 import type { Sessions } from './sessions.ts';
-
-/** A logical slot that outlives its session. */
-export interface Slot {
-  readonly name: string;
-  readonly database: string;
-  readonly plugin: string;
-  readonly isActive: boolean;
-  /** Bytes of log that are kept for it. */
-  readonly retained_bytes: number;
-  /** It was too far behind, and PostgreSQL has given it up. */
-  readonly isInvalid: boolean;
-}
 
 /** Standbys can copy logical slots from this version on. */
 export const SLOT_COPIES_SINCE = 17;
@@ -28,7 +17,7 @@ export function memberSlot(node: number): string {
 }
 
 export async function logicalSlots(sessions: Sessions): Promise<Slot[]> {
-  const rows = await sessions.look(`SELECT slot_name, database, plugin, active,
+  const rows = await ask(sessions, `SELECT slot_name, database, plugin, active,
       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn,
       wal_status = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL
     FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary
@@ -45,10 +34,10 @@ export async function logicalSlots(sessions: Sessions): Promise<Slot[]> {
 
 /** For a primary of `SLOT_COPIES_SINCE` or newer. Resolves with those that it has: none without logical decoding. */
 export async function keepMemberSlots(sessions: Sessions, names: readonly string[]): Promise<string[]> {
-  const [[level, free] = []] = await sessions.look(`SELECT current_setting('wal_level'),
+  const [[level, free] = []] = await ask(sessions, `SELECT current_setting('wal_level'),
     current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots)`);
   const wanted = level === 'logical' ? names : [];
-  const rows = await sessions.look(`SELECT slot_name, active,
+  const rows = await ask(sessions, `SELECT slot_name, active,
       invalidation_reason IS NOT NULL OR restart_lsn IS NOT NULL AND inactive_since < now() - interval '${AWAY}'
     FROM pg_replication_slots WHERE slot_type = 'physical' AND slot_name ~ '${MEMBER_SLOT.source}'`);
   const kept = new Set<string>();
@@ -57,13 +46,18 @@ export async function keepMemberSlots(sessions: Sessions, names: readonly string
     const name = found ?? '';
     if (active === 't' || (wanted.includes(name) && isStale !== 't')) kept.add(name);
     else {
-      await sessions.look(`SELECT pg_drop_replication_slot('${name}')`);
+      await ask(sessions, `SELECT pg_drop_replication_slot('${name}')`);
       room += 1;
     }
   }
   for (const name of wanted.filter((each) => !kept.has(each)).slice(0, Math.max(0, room))) {
-    await sessions.look(`SELECT pg_create_physical_replication_slot('${name}')`);
+    await ask(sessions, `SELECT pg_create_physical_replication_slot('${name}')`);
     kept.add(name);
   }
   return wanted.filter((name) => kept.has(name));
+}
+
+/** A catalog that a user has locked must not hold up the other questions of the session. */
+function ask(sessions: Sessions, sql: string): Promise<readonly Row[]> {
+  return sessions.look(`SET LOCAL lock_timeout = '20ms'; ${sql}`);
 }

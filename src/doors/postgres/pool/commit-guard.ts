@@ -13,7 +13,9 @@ const REFRESH_MS = 10_000;
 /** A definition may not be committed yet when it is heard of. */
 const CHANGING_MS = 1_000;
 /** A locked catalog must not hold commits for longer: they are then taken for weak. */
-const ASK_TIMEOUT = "SET statement_timeout = '2s'";
+const ASK_TIMEOUT_MS = 2_000;
+
+type GuardContext = PoolContext & { readonly isRestoring: boolean };
 
 interface Finding {
   /** Null before the first answer. */
@@ -25,12 +27,13 @@ interface Finding {
 }
 
 export class CommitGuard {
-  readonly #host: PoolContext;
+  readonly #host: GuardContext;
   readonly #quorum: QuorumWait;
   readonly #findings = new Map<string, Finding>();
-  readonly #probes = new Set<Probe>();
+  /** With their deadlines. */
+  readonly #probes = new Map<Probe, number>();
 
-  constructor(host: PoolContext) {
+  constructor(host: GuardContext) {
     this.#host = host;
     this.#quorum = new QuorumWait(host, 'committed');
   }
@@ -61,17 +64,17 @@ export class CommitGuard {
 
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
-    const { now_ms, routes } = this.#host;
+    const { now_ms, routes, isRestoring } = this.#host;
     this.#quorum.sweep();
-    for (const probe of this.#probes) if (probe.epoch !== routes.epoch) probe.end();
+    for (const [probe, until_ms] of this.#probes) if (probe.epoch !== routes.epoch || now_ms > until_ms) probe.end();
     for (const [database, { askedAt_ms, changingUntil_ms, waiting }] of this.#findings) {
       const isOld = now_ms - Math.max(askedAt_ms, changingUntil_ms) > 2 * REFRESH_MS;
-      if (isOld && waiting === null) this.#findings.delete(database);
+      if ((isOld || isRestoring) && waiting === null) this.#findings.delete(database);
     }
   }
 
   end(): void {
-    for (const probe of this.#probes) probe.end();
+    for (const probe of this.#probes.keys()) probe.end();
     this.#quorum.end();
   }
 
@@ -89,8 +92,8 @@ export class CommitGuard {
     const waiting: (() => void)[] = [];
     finding.waiting = waiting;
     const probe = new Probe(this.#host, node, database);
-    this.#probes.add(probe);
-    probe.ask(`${ASK_TIMEOUT}; ${FIND_LOWERING}`, (rows) => {
+    this.#probes.set(probe, now_ms + ASK_TIMEOUT_MS);
+    probe.ask(`SET statement_timeout = ${ASK_TIMEOUT_MS}; ${FIND_LOWERING}`, (rows) => {
       probe.end();
       this.#probes.delete(probe);
       finding.lowers = rows?.length !== 0;

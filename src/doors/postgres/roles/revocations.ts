@@ -18,6 +18,7 @@ type Roles = ReadonlyMap<string, Role>;
 
 export interface RevocationContext extends PoolContext {
   readonly knowsUsers: boolean;
+  readonly isRestoring: boolean;
   readonly clusterId: string;
 }
 
@@ -72,7 +73,13 @@ export class Revocations {
 
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
-    const { routes, knowsUsers } = this.#host;
+    const { routes, knowsUsers, isRestoring } = this.#host;
+    if (isRestoring) {
+      // The restored log has other positions.
+      this.floor = null;
+      this.end();
+      return;
+    }
     if (this.#probe?.epoch !== routes.epoch || this.#probe.node !== routes.primary) this.end();
     const isDue = this.#revoked.size > 0 || this.floor === null;
     if (!isDue || !knowsUsers || this.#probe !== null || routes.isHeld('primary')) return;
