@@ -158,7 +158,7 @@ function Nodes() {
 }
 
 function Postgres({ postgres }: { readonly postgres: PostgresStatus }) {
-  const { availability, reason, servers, version } = postgres;
+  const { availability, reason, servers, version, slots = [] } = postgres;
   const tone = availability === 'serving' ? 'good' : availability === 'unavailable' ? 'bad' : 'warning';
   return (
     <Card
@@ -180,6 +180,18 @@ function Postgres({ postgres }: { readonly postgres: PostgresStatus }) {
           ],
         ]}
       />
+      {slots.length > 0 && (
+        <Table
+          label="Replication slots"
+          rows={slots}
+          columns={[
+            ['Slot', ({ name }) => <strong>{name}</strong>],
+            ['State', ({ active, invalid }) => (invalid ? 'invalid' : active ? 'in use' : 'idle')],
+            ['Log kept', ({ retained_bytes }) => size(retained_bytes), 'number'],
+            ['Copies', ({ copies }) => number(copies.length), 'number'],
+          ]}
+        />
+      )}
     </Card>
   );
 }

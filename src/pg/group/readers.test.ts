@@ -33,7 +33,10 @@ test('a reader takes the place of a voter that is removed, without becoming a le
 });
 
 test('readers get what a voter of this epoch has, but not one that is on its way out', () => {
-  const standbys = Object.entries({ 'n2.e1': 5n, 'n3.e1': 7n, 'n2.e0': 9n, 'n4.e1': 9n }).map(([name, flushed]) => ({ name, flushed }));
+  const standbys = Object.entries({ 'n2.e1': 5n, 'n3.e1': 7n, 'n2.e0': 9n, 'n4.e1': 9n }).map(([name, flushed]) => ({
+    name,
+    flushed,
+  }));
   expect(readerLimit(RECORD, standbys)).toBe(7n);
   expect(readerLimit({ ...RECORD, change: { epoch: 1, voters: [1, 2] } }, standbys)).toBe(5n);
   expect(readerLimit({ ...RECORD, phase: 'opening' }, standbys)).toBe(0n);

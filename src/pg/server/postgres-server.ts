@@ -11,7 +11,17 @@ import { Configuration, replaceFile } from './configuration.ts';
 import { readShutdown, readSystemIdentifier } from './control-file.ts';
 import { isComplete, prepareFolders, type ServerFolders, syncFolder } from './folders.ts';
 import { InstalledVersions } from './installed-versions.ts';
-import type { Ancestor, Follow, LocalServer, Position, Replica, Row, ServerState, Slot, StopMode } from './local-server.ts';
+import type {
+  Ancestor,
+  Follow,
+  LocalServer,
+  Position,
+  Replica,
+  Row,
+  ServerState,
+  Slot,
+  StopMode,
+} from './local-server.ts';
 import { untilSome } from './operations.ts';
 import { endProcesses } from './processes.ts';
 import { primaryPosition, promotionIsComplete, replicasOf, standbyPosition } from './replay.ts';

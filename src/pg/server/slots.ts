@@ -17,11 +17,14 @@ export function memberSlot(node: number): string {
 }
 
 export async function logicalSlots(sessions: Sessions): Promise<Slot[]> {
-  const rows = await ask(sessions, `SELECT slot_name, database, plugin, active,
+  const rows = await ask(
+    sessions,
+    `SELECT slot_name, database, plugin, active,
       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn,
       wal_status = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL
     FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary
-      AND (NOT pg_is_in_recovery() OR to_jsonb(s) @> '{"synced": true}') ORDER BY 1`);
+      AND (NOT pg_is_in_recovery() OR to_jsonb(s) @> '{"synced": true}') ORDER BY 1`,
+  );
   return rows.map(([name, database, plugin, active, retained, invalid]) => ({
     name: name ?? '',
     database: database ?? '',
@@ -34,12 +37,18 @@ export async function logicalSlots(sessions: Sessions): Promise<Slot[]> {
 
 /** For a primary of `SLOT_COPIES_SINCE` or newer. Resolves with those that it has: none without logical decoding. */
 export async function keepMemberSlots(sessions: Sessions, names: readonly string[]): Promise<string[]> {
-  const [[level, free] = []] = await ask(sessions, `SELECT current_setting('wal_level'),
-    current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots)`);
+  const [[level, free] = []] = await ask(
+    sessions,
+    `SELECT current_setting('wal_level'),
+    current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots)`,
+  );
   const wanted = level === 'logical' ? names : [];
-  const rows = await ask(sessions, `SELECT slot_name, active,
+  const rows = await ask(
+    sessions,
+    `SELECT slot_name, active,
       invalidation_reason IS NOT NULL OR restart_lsn IS NOT NULL AND inactive_since < now() - interval '${AWAY}'
-    FROM pg_replication_slots WHERE slot_type = 'physical' AND slot_name ~ '${MEMBER_SLOT.source}'`);
+    FROM pg_replication_slots WHERE slot_type = 'physical' AND slot_name ~ '${MEMBER_SLOT.source}'`,
+  );
   const kept = new Set<string>();
   let room = Number(free);
   for (const [found, active, isStale] of rows) {
