@@ -47,7 +47,8 @@ function useLive() {
   const last = useRef<Pick<Cluster, 'live' | 'recent' | 'session'> | undefined>(undefined);
   const load = async () => {
     const before = last.current;
-    const session = before?.session ?? (await get<Session>('console/session'));
+    // Whether there are users is decided when the cluster is formed.
+    const session = before?.live.tablets.length ? before.session : await get<Session>('console/session');
     const news = await get<Live>(`console/live?tablets=${before?.live.tabletsVersion ?? ''}`);
     const live: WholeLive = { ...news, tablets: news.tablets ?? before?.live.tablets ?? [] };
     const earlier = before?.recent.filter(({ now_ms }) => now_ms < live.now_ms) ?? [];

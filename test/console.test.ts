@@ -73,6 +73,9 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.page.getByLabel('Allow changes').check();
     expect(await ui.run('INCRBY "a count" 9007199254740993')).toContain('9007199254740993');
     await ui.button('a count').waitFor();
+    await ui.page.getByLabel('Redis command').fill('flushall');
+    expect(await ui.act('Run', { 'to confirm': 'FLUSHALL' })).toBe('flushall');
+    await ui.shows('Keys', 'No key matches');
   });
 
   test('browses the tables of CQL', async () => {

@@ -1,6 +1,7 @@
 /** What happened last night. */
 import type { DoorRates, History, HistoryPoint } from '../../src/admin/console-api.ts';
 import { get } from '../api.ts';
+import { useCluster } from '../cluster.ts';
 import { DOOR_TITLES, DOORS, duration, percent, rate, size } from '../format.ts';
 import { useLoaded, useRoute } from '../hooks.ts';
 import { Card, Choice, Loading, Missing, Problem } from '../parts/basics.tsx';
@@ -16,10 +17,11 @@ const RANGES = [
 ] as const;
 
 export function HistoryPage() {
+  const { refresh_ms } = useCluster().live;
   const [, chosen] = useRoute();
   const minutes = RANGES.find(([value]) => value === chosen)?.[0] ?? '15';
   // As often as there is a new point: for the longer ranges every node reads its files.
-  const interval_ms = Math.max(10_000, (Number(minutes) * 60_000) / 180);
+  const interval_ms = Math.max(10 * refresh_ms, (Number(minutes) * 60_000) / 180);
   const { value: history, error } = useLoaded(
     minutes,
     () => get<History>(`console/history?minutes=${minutes}`),

@@ -38,7 +38,7 @@ export function takeReading(node: ConsoleNode): Reading {
     version: VERSION,
     uptime_ms: performance.now(),
     cpu_ms: (user + system) / 1_000,
-    memory_bytes: process.memoryUsage.rss(),
+    memory_bytes: residentBytes(),
     disk: node.disk(),
     doors: open.map(({ door, requests, monitor }) => ({
       door: door.name as DoorName,
@@ -49,6 +49,15 @@ export function takeReading(node: ConsoleNode): Reading {
     })),
     connections: open.map(({ connections }) => connections),
   };
+}
+
+/** Linux tells it in a file, so it fails in a process that has no file descriptor left; the peak needs none. */
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return 1_024 * process.resourceUsage().maxRSS;
+  }
 }
 
 /** `base + factor * more`, door by door. Never below zero: a counter may have been reset. */

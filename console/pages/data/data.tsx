@@ -17,6 +17,8 @@ const EXAMPLES: Readonly<Record<DoorName, string>> = {
   cql: 'SELECT * FROM system.local',
   postgres: 'SELECT version()',
 };
+/** Commands that remove much with few words. */
+const WIPING = /^\s*(flushall|flushdb|drop|truncate)\b/i;
 const SQL_DATABASES =
   "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn AND NOT datistemplate AND has_database_privilege(oid, 'CONNECT') ORDER BY 1";
 
@@ -109,19 +111,23 @@ function Command({
   const [text, setText] = useState('');
   const [outcome, setOutcome] = useState<{ result: Awaited<ReturnType<typeof query>>; took_ms: number }>();
   const task = useTask();
+  const { propose } = useCluster();
+  const send = async (): Promise<string> => {
+    const start_ms = performance.now();
+    const result = await query(door, { database, write, ...(door === 'redis' ? { words: wordsOf(text) } : { text, rows: 1_000 }) });
+    setOutcome({ result, took_ms: performance.now() - start_ms });
+    if (write) onChanged();
+    return 'Done.';
+  };
   const run = (event: Event): void => {
     event.preventDefault();
     if (task.isBusy || text.trim() === '') return;
     setOutcome(undefined);
+    const confirmation = write ? WIPING.exec(text)?.[1]?.toUpperCase() : undefined;
     task.run(async () => {
-      const start_ms = performance.now();
-      const result = await query(door, {
-        database,
-        write,
-        ...(door === 'redis' ? { words: wordsOf(text) } : { text, rows: 1_000 }),
-      });
-      setOutcome({ result, took_ms: performance.now() - start_ms });
-      if (write) onChanged();
+      if (confirmation === undefined) return send();
+      const effect = 'What it removes comes back only from a backup.';
+      return propose({ title: `Run ${confirmation}`, effect, confirmation, command: () => text, button: { verb: 'Run', run: send } });
     });
   };
   const result = outcome?.result;

@@ -11,6 +11,7 @@ const PACE_S = 60;
 const DURATION_MS = 10 * 60_000;
 /** The keys remove themselves, long after they were last looked for. */
 const KEY_LIFE_S = 3_600;
+const LAST_WRITES_MS = 3_000;
 const READ_PAUSE_MS = 200;
 const NEW_READS_MAX = 500;
 const REPEATED_READS = 20;
@@ -59,7 +60,11 @@ export class TrialLoad {
   /** Ends the writing; the reader goes on until it has seen every write. */
   stop(): void {
     clearTimeout(this.#timer);
-    void this.#writers.abandon().then(() => {
+    // Without a majority, the last writes would wait for ever.
+    const deadline = setTimeout(() => this.#writer.close(), LAST_WRITES_MS);
+    void this.#writers.stop().then(() => {
+      clearTimeout(deadline);
+      this.#writer.close();
       this.#isWriting = false;
     });
   }
@@ -67,6 +72,7 @@ export class TrialLoad {
   close(): void {
     this.stop();
     this.#isClosed = true;
+    this.#writer.close();
     this.#reader.close();
   }
 
