@@ -1,7 +1,10 @@
 /** What an operator can do. Each action asks the path that its command asks, so the node's checks are the same. */
 import type { NodeStatus, TabletStatus } from '../src/admin/cluster-status.ts';
-import { post } from './api.ts';
+import type { ReshapeProgress } from '../src/cluster/reshape/reshaper.ts';
+import { ApiError, post } from './api.ts';
 import { commandLine } from './format.ts';
+
+const RESHAPE_MS = 60_000;
 
 export type Values = Readonly<Record<string, string>>;
 
@@ -96,6 +99,36 @@ export function moveLeader({ id }: TabletStatus, candidates: readonly NodeStatus
   };
 }
 
+export function split({ id }: Pick<TabletStatus, 'id'>): Action {
+  return {
+    title: `Split tablet ${id}`,
+    effect:
+      'It becomes two tablets with half of its slots each, while it serves. They can have their leaders on different nodes.',
+    command: () => commandLine('tablets', 'split', id),
+    button: { verb: 'Split', run: async () => `It is now the tablets ${(await reshape(id, 'split')).join(' and ')}.` },
+  };
+}
+
+export function merge({ id }: TabletStatus, next: TabletStatus): Action {
+  return {
+    title: `Merge the tablets ${id} and ${next.id}`,
+    effect: 'They become one, while they serve. Where their replicas are on different nodes, those are moved first.',
+    command: () => commandLine('tablets', 'merge', id),
+    button: { verb: 'Merge', run: async () => `They are now tablet ${(await reshape(id, 'merge')).join('')}.` },
+  };
+}
+
+/** The node answers after a while with what it waits for, and is to be asked again. */
+async function reshape(tablet: number, change: 'split' | 'merge'): Promise<readonly number[]> {
+  const end_ms = performance.now() + RESHAPE_MS;
+  for (;;) {
+    const { tablets, waitsFor } = await post<ReshapeProgress>(`tablets/${tablet}/${change}`, {});
+    if (tablets.length > 0) return tablets;
+    if (performance.now() > end_ms)
+      throw new ApiError('TIMED_OUT', `it still waits: ${waitsFor}`, 'Ask again to go on.');
+  }
+}
+
 export function setReplicationFactor(current: number): Action {
   return {
     title: 'Change the replication factor',
@@ -135,8 +168,8 @@ export function setPostgres(initialName = '', initialValue = ''): Action {
       { name: 'name', label: 'Setting', initial: initialName },
       { name: 'value', label: 'Value', initial: initialValue, isOptional: true },
     ],
-    command: ({ name = '', value }) =>
-      value ? commandLine('pg', 'set', name, value) : commandLine('pg', 'reset', name),
+    command: ({ name, value }) =>
+      value ? commandLine('pg', 'set', name || 'NAME', value) : commandLine('pg', 'reset', name || 'NAME'),
     button: {
       verb: 'Change',
       async run({ name, value }) {
@@ -175,7 +208,7 @@ export const addUser: Action = {
       ],
     },
   ],
-  command: ({ name = '', kind }) => commandLine('user', 'add', name, ...(kind === 'superuser' ? [kind] : [])),
+  command: ({ name, kind }) => commandLine('user', 'add', name || 'NAME', ...(kind === 'superuser' ? [kind] : [])),
   button: posting(
     'Add',
     'users',

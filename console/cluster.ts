@@ -27,7 +27,7 @@ export function useCluster(): Cluster {
 }
 
 export function nameOf({ status }: Live, node: number): string {
-  return status.nodes.find(({ id }) => id === node)?.name ?? `node ${node}`;
+  return status.nodes.find(({ id }) => id === node)?.name ?? (node === status.self ? 'this node' : `node ${node}`);
 }
 
 export function consoleOf({ host, ports }: NodeStatus): string {

@@ -8,6 +8,7 @@ export const NOTHING = '–';
 const WHOLE = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const SHORT = new Intl.NumberFormat('en', { maximumSignificantDigits: 2 });
 const THREE = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
+const COMPACT = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 const TIME = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
 const DAY = new Intl.DateTimeFormat('en-GB', { weekday: 'short', day: 'numeric', month: 'short' });
 
@@ -20,7 +21,7 @@ export function counted(count: number, noun: string): string {
 }
 
 export function rate(per_s: number): string {
-  return `${number(per_s)}/s`;
+  return `${per_s < 10_000 ? number(per_s) : COMPACT.format(per_s)}/s`;
 }
 
 export function percent(share: number | null | undefined): string {

@@ -92,6 +92,8 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.goTo('Overview');
     await ui.page.getByRole('slider').press('Home');
     expect(await ui.act('Move leader')).toContain('/transfer');
+    expect(await ui.act('Merge with next')).toMatch(/^folkmoot tablets merge \d+$/);
+    await ui.shows('Health', 'Tablets with a leader5 of 5');
     await ui.goTo('Manage');
     if (nodesFindPostgres) {
       expect(await ui.act('Change a setting', { Setting: 'work_mem', Value: '9MB' })).toBe(
@@ -103,7 +105,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     }
     await ui.act('Add a user', { Name: 'anna', 'New password': 'first' });
     expect(await ui.act('Roles: anna')).toBe('folkmoot user grant cassandra anna');
-    await ui.shows('Users', 'annaUsercassandra');
+    await ui.shows('Users', 'anna User, member of cassandra');
     await ui.act('Remove: anna', { 'to confirm': 'anna' });
     await ui.card('Users').getByText('anna').waitFor({ state: 'detached' });
     await ui.act('Change factor', { Replicas: '4' });

@@ -141,6 +141,14 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.button('Cancel').click();
   });
 
+  test('splits a tablet, which the map shows', async () => {
+    await ui.goTo('Overview');
+    await ui.page.getByRole('slider').press('Home');
+    expect(await ui.act('Split')).toMatch(/^folkmoot tablets split \d+$/);
+    await ui.shows('Tablets', /Slots 0 to 1,36\d /);
+    await ui.shows('Health', 'Tablets with a leader7 of 7');
+  });
+
   test('a leader is killed while the page is open: others take over, and no acknowledged write is lost', async () => {
     await ui.goTo('Try a failure');
     await ui.button('Start a load').click();
@@ -154,12 +162,13 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.shows('Does it lose a write?', /Start a load.*Acknowledged([\d,]+)Read back\1Lost0/);
     await ui.expectAccessible();
     await ui.goTo('Overview');
-    await ui.shows('Health', /Nodes up2 of 3Tablets with a leader6 of 6.*node-3 is dead/);
+    await ui.shows('Health', /Nodes up2 of 3Tablets with a leader7 of 7.*node-3 is dead/);
   });
 
   test('the history has that failure, and says whose part is missing', async () => {
     await ui.goTo('History');
     await ui.shows('Events', 'node-3 stopped answering');
+    await ui.shows('Events', 'Splits made 1 new tablet');
     await ui.shows('Events', /new leaders? took over/);
     await ui.page.getByText('No answer from node-3').waitFor();
     await ui.expectAccessible();

@@ -4,7 +4,7 @@ import { get } from '../api.ts';
 import { useCluster } from '../cluster.ts';
 import { DOOR_TITLES, DOORS, duration, percent, rate, size } from '../format.ts';
 import { useLoaded, useRoute } from '../hooks.ts';
-import { Card, Choice, Loading, Missing, Problem } from '../parts/basics.tsx';
+import { Card, Choice, Empty, Loading, Missing, Problem } from '../parts/basics.tsx';
 import { Chart, type Series } from '../parts/chart.tsx';
 import { Timeline, toneOf } from '../parts/timeline.tsx';
 
@@ -47,6 +47,7 @@ export function HistoryPage() {
 
 function Recorded({ history }: { readonly history: History }) {
   const { points, events } = history;
+  if (points.length === 0) return <Empty>Nodes begin to record when the cluster is formed.</Empty>;
   // A young cluster would have a chart that is nearly empty.
   const from_ms = Math.max(history.from_ms, Math.min(points[0]?.at_ms ?? 0, history.to_ms - 12 * history.step_ms));
   const marks = events.filter((event) => toneOf(event) === 'bad' && event.at_ms >= from_ms).map(({ at_ms }) => at_ms);

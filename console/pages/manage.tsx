@@ -4,7 +4,7 @@ import type { UserRow } from '../../src/cluster/access/users.ts';
 import * as actions from '../actions.ts';
 import { get } from '../api.ts';
 import { nameOf, stateOf, useCluster } from '../cluster.ts';
-import { counted, moment, NOTHING } from '../format.ts';
+import { counted, moment } from '../format.ts';
 import { useLoaded } from '../hooks.ts';
 import { ActionButton, Badge, Card, isRefusal, Loading, Problem, Refusal } from '../parts/basics.tsx';
 import { Table } from '../parts/table.tsx';
@@ -130,17 +130,24 @@ function Users() {
           rows={users}
           empty="There are none: whoever can connect may do everything."
           columns={[
-            ['Name', ({ name }) => <strong>{name}</strong>],
-            [
-              'Kind',
-              ({ superuser, login, hasPassword }) =>
-                `${superuser ? 'Superuser' : login ? 'User' : 'Role'}${login && !hasPassword ? ', no password' : ''}`,
-            ],
-            ['Member of', ({ memberOf }) => memberOf.join(', ') || NOTHING],
+            ['Name', (user) => <UserName user={user} />],
             ['Actions', buttons, 'buttons'],
           ]}
         />
       )}
     </Card>
+  );
+}
+
+function UserName({ user: { name, superuser, login, hasPassword, memberOf } }: { readonly user: UserRow }) {
+  const facts = [
+    superuser ? 'Superuser' : login ? 'User' : 'Role',
+    login && !hasPassword && 'no password',
+    memberOf.length > 0 && `member of ${memberOf.join(', ')}`,
+  ];
+  return (
+    <p class="user">
+      <strong>{name}</strong> <span class="muted">{facts.filter(Boolean).join(', ')}</span>
+    </p>
   );
 }

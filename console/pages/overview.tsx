@@ -11,6 +11,7 @@ import { Table } from '../parts/table.tsx';
 import { TabletMap } from '../parts/tablet-map.tsx';
 
 const FINDINGS_AT_FIRST = 3;
+const NODES_IN_SIGHT = 12;
 const SEVERITIES: Readonly<Record<Severity, { tone: Tone; text: string }>> = {
   error: { tone: 'bad', text: 'Error' },
   warning: { tone: 'warning', text: 'Warning' },
@@ -18,7 +19,8 @@ const SEVERITIES: Readonly<Record<Severity, { tone: Tone; text: string }>> = {
 };
 
 export function OverviewPage() {
-  const { status } = useCluster().live;
+  const { status, tablets } = useCluster().live;
+  if (tablets.length === 0) return <Health />;
   const doors = DOORS.filter((door) => status.nodes.some(({ ports }) => ports[door] !== 0));
   return (
     <>
@@ -130,7 +132,12 @@ function Nodes() {
   const { live } = useCluster();
   const leaders = leadersByNode(live);
   const usage = new Map(live.usage.map((each) => [each.node, each]));
-  const nodes = live.status.nodes.toSorted((a, b) => (a.zone ?? '').localeCompare(b.zone ?? '') || a.id - b.id);
+  // In a list that scrolls, what is wrong comes first.
+  const rank = (node: NodeStatus): number =>
+    Number(live.status.nodes.length > NODES_IN_SIGHT && stateOf(node).tone === 'good');
+  const nodes = live.status.nodes.toSorted(
+    (a, b) => rank(a) - rank(b) || (a.zone ?? '').localeCompare(b.zone ?? '') || a.id - b.id,
+  );
   const uptime = ({ id, alive }: NodeStatus): string => {
     const uptime_s = usage.get(id)?.uptime_s;
     return uptime_s === undefined ? (alive ? 'no data' : NOTHING) : duration(1_000 * uptime_s);
@@ -140,7 +147,6 @@ function Nodes() {
       <Table<NodeStatus>
         label="Nodes"
         rows={nodes}
-        empty="This node knows none yet."
         columns={[
           ['Node', ({ name }) => <strong>{name}</strong>],
           ['State', (node) => <Badge {...stateOf(node)} />],

@@ -5,12 +5,12 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
 import type { NodeStatus, TabletStatus } from '../../src/admin/cluster-status.ts';
 import type { TabletReport, TabletUsage } from '../../src/admin/console-api.ts';
-import { moveLeader } from '../actions.ts';
+import { merge, moveLeader, split } from '../actions.ts';
 import { get } from '../api.ts';
 import { nameOf, useCluster } from '../cluster.ts';
 import { counted, number, rate, size } from '../format.ts';
 import { useLoaded, useWidth } from '../hooks.ts';
-import { ActionButton, Card, Choice, Empty, Missing } from './basics.tsx';
+import { ActionButton, Card, Choice, Missing } from './basics.tsx';
 
 const SLOTS = 16_384;
 const LABELLED_NODES_MAX = 24;
@@ -101,7 +101,6 @@ export function TabletMap() {
       title="Tablets"
       tools={<Choice<Colouring> label="Colour by" value={colouring} choices={colourings} onChange={setColouring} />}
     >
-      {tablets.length === 0 && <Empty>There are none until the cluster is formed.</Empty>}
       <div class="map">
         {isLabelled && (
           <ul class="map-nodes" aria-hidden="true">
@@ -166,7 +165,7 @@ export function TabletMap() {
               <strong>Tablet {chosen.id}</strong> {description(chosen)}
               {usage && ` · ${size(usage.size_bytes)} · ${rate(usage.requests_per_s)}`}
             </p>
-            <TabletActions tablet={chosen} />
+            <TabletActions tablet={chosen} next={tablets[index + 1]} />
           </>
         )}
       </div>
@@ -174,12 +173,14 @@ export function TabletMap() {
   );
 }
 
-function TabletActions({ tablet }: { readonly tablet: TabletStatus }) {
+function TabletActions({ tablet, next }: { readonly tablet: TabletStatus; readonly next: TabletStatus | undefined }) {
   const { nodes } = useCluster().live.status;
   const others = nodes.filter(({ id, alive }) => alive && id !== tablet.leader && tablet.replicas.includes(id));
   return (
     <div class="tools">
       {others.length > 0 && <ActionButton label="Move leader" action={moveLeader(tablet, others)} />}
+      {tablet.slots[1] > tablet.slots[0] && <ActionButton label="Split" action={split(tablet)} />}
+      {next && <ActionButton label="Merge with next" action={merge(tablet, next)} />}
     </div>
   );
 }
@@ -213,6 +214,16 @@ function pathsOf(
 ): Map<string, string> {
   const rows = new Map(layout.nodes.map(({ id }, row) => [id, row]));
   const paths = new Map<string, string>();
+  // Among many rows, the few cells of one could not be seen.
+  if (layout.nodes.length > LABELLED_NODES_MAX) {
+    for (const [row, { alive }] of layout.nodes.entries()) {
+      if (!alive)
+        paths.set(
+          'dead',
+          (paths.get('dead') ?? '') + box(0, row * layout.rowHeight, layout.width, layout.rowHeight, 0),
+        );
+    }
+  }
   for (const tablet of tablets) {
     const { id, leader, replicas, rebuilding = [], leaving = [] } = tablet;
     for (const node of new Set([...replicas, ...leaving])) {

@@ -114,7 +114,11 @@ function Command({
   const { propose } = useCluster();
   const send = async (): Promise<string> => {
     const start_ms = performance.now();
-    const result = await query(door, { database, write, ...(door === 'redis' ? { words: wordsOf(text) } : { text, rows: 1_000 }) });
+    const result = await query(door, {
+      database,
+      write,
+      ...(door === 'redis' ? { words: wordsOf(text) } : { text, rows: 1_000 }),
+    });
     setOutcome({ result, took_ms: performance.now() - start_ms });
     if (write) onChanged();
     return 'Done.';
@@ -127,7 +131,13 @@ function Command({
     task.run(async () => {
       if (confirmation === undefined) return send();
       const effect = 'What it removes comes back only from a backup.';
-      return propose({ title: `Run ${confirmation}`, effect, confirmation, command: () => text, button: { verb: 'Run', run: send } });
+      return propose({
+        title: `Run ${confirmation}`,
+        effect,
+        confirmation,
+        command: () => text,
+        button: { verb: 'Run', run: send },
+      });
     });
   };
   const result = outcome?.result;
