@@ -160,6 +160,22 @@ export function switchOver(standbys: readonly NodeStatus[]): Action {
   };
 }
 
+export function setReaders(current: number): Action {
+  return {
+    title: 'Change the number of readers',
+    effect:
+      'Readers are further servers for the read port, on nodes that have none yet. They are copied or let go in the background.',
+    fields: [{ name: 'count', label: 'Readers', type: 'number', initial: String(current) }],
+    command: ({ count = '' }) => commandLine('pg', 'readers', count),
+    button: posting(
+      'Change',
+      'postgres/readers',
+      ({ count }) => ({ count: Number(count) }),
+      'The number is stored; the servers follow.',
+    ),
+  };
+}
+
 export function setPostgres(initialName = '', initialValue = ''): Action {
   return {
     title: 'Change a setting of PostgreSQL',

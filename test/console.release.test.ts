@@ -90,6 +90,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await ui.shows('Value', shown);
     }
     await ui.goTo('Overview');
+    if (nodesFindPostgres) await ui.shows('PostgreSQL', /standby.*standby/);
     await ui.page.getByRole('slider').press('Home');
     expect(await ui.act('Move leader')).toContain('/transfer');
     expect(await ui.act('Merge with next')).toMatch(/^folkmoot tablets merge \d+$/);
@@ -102,6 +103,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await ui.shows('PostgreSQL', 'work_mem9MB');
       const primary = (await ui.act('Switch over')).replace('folkmoot pg switchover ', '');
       await ui.shows('PostgreSQL', `The primary is ${primary}`);
+      expect(await ui.act('Readers', { Readers: '0' })).toBe('folkmoot pg readers 0');
     }
     await ui.act('Add a user', { Name: 'anna', 'New password': 'first' });
     expect(await ui.act('Roles: anna')).toBe('folkmoot user grant cassandra anna');

@@ -128,6 +128,8 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
   });
 
   test('drains a node and adds a user, and shows the commands that do the same', async () => {
+    await ui.goTo('Overview');
+    if (nodesFindPostgres) await ui.shows('PostgreSQL', /standby.*standby/);
     await ui.goTo('Manage');
     expect(await ui.act('Drain: node-2')).toBe('folkmoot drain node-2');
     expect(await ui.act('Undo drain: node-2')).toBe('folkmoot drain node-2 --undo');

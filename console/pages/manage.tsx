@@ -70,7 +70,11 @@ function Nodes() {
   );
 }
 
-function Postgres({ postgres: { primary, servers, settings } }: { readonly postgres: PostgresStatus }) {
+function Postgres({
+  postgres: { primary, servers, settings, readersWanted = 0 },
+}: {
+  readonly postgres: PostgresStatus;
+}) {
   const { live } = useCluster();
   const standbys = live.status.nodes.filter(
     ({ id, alive }) => alive && servers.some(({ node, role }) => node === id && role === 'standby'),
@@ -78,6 +82,7 @@ function Postgres({ postgres: { primary, servers, settings } }: { readonly postg
   const tools = (
     <>
       {standbys.length > 0 && <ActionButton label="Switch over" action={actions.switchOver(standbys)} />}
+      <ActionButton label="Readers" action={actions.setReaders(readersWanted)} />
       <ActionButton label="Change a setting" action={actions.setPostgres()} />
     </>
   );
