@@ -28,6 +28,12 @@ describe('functions of users', { timeout: 60_000 }, () => {
   }, 60_000);
   afterAll(() => door.stop());
 
+  it('leave no global variable to the next call', async () => {
+    await create('remembers(a int)', 'text', 'const seen = typeof last; last = a; return seen;');
+    for (const secret of [1, 2])
+      expect(await last(`SELECT ks.remembers(${secret}) FROM system.local`)).toBe("= 'undefined'");
+  });
+
   it.each([
     ['int', '2', 'let b = a; if (b > 1) { b + 1; }', '= 3'],
     ['int', '2', 'if (a > 1) return 7; return 8;', '= 7'],
@@ -98,7 +104,7 @@ describe('functions of users', { timeout: 60_000 }, () => {
   });
 
   it('a map stays in the interpreter between rows, and a set is made a set after each', async () => {
-    const body = 'if (globalThis.last === s) s.same = (s.same ?? 0) + 1; s["k" + v] = v; globalThis.last = s';
+    const body = 'if (Math.last === s) s.same = (s.same ?? 0) + 1; s["k" + v] = v; Math.last = s';
     await create('tally(s map<text, int>, v int)', 'map<text, int>', body);
     await client.query('CREATE AGGREGATE tallied(int) SFUNC tally STYPE map<text, int> INITCOND {}');
     expect(await last('SELECT tallied(c) FROM t WHERE k = 0')).toBe("= {'k1': 1, 'k2': 2, 'k3': 3, 'same': 2}");

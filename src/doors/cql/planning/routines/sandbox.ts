@@ -60,13 +60,14 @@ const COMPILE = `({ argumentNames, body }) => {
   const kinds = { bigint: BigInt, number: Number, decimal };
   const exact = (_, value) => kinds[value?.[${JSON.stringify(MARK)}]]?.(value.text) ?? value;
   const { isArray } = Array;
-  const { getPrototypeOf, prototype } = Object;
+  const { getPrototypeOf, keys, prototype } = Object;
   const isPlain = (value) => isArray(value) || (value != null && getPrototypeOf(value) === prototype);
   return (text, keeps, state) => {
     if (text === '') return JSON.stringify(state, plain);
     const args = JSON.parse(text, exact);
     if (state !== undefined) args[0] = state;
     const result = run(...args);
+    for (const name of keys(globalThis)) delete globalThis[name];
     return keeps && isPlain(result) ? result : JSON.stringify(result ?? null, plain);
   };
 }`;
