@@ -30,10 +30,19 @@ export interface RestoreOptions extends StageOptions {
 
 /** Resolves with the seal that was restored. */
 export async function restore(options: RestoreOptions): Promise<SealRef> {
-  const { link, repository, selection, report } = options;
+  const { link, repository, selection } = options;
   const what = describeSelection(selection);
   const open = (await step<RestoreRecord | null>(link, 'restore-state', null))?.plan;
   const seal = await chooseSeal(options, open?.what === what ? open.seal : undefined);
+  const work = (): Promise<void> => restoreSeal(options, seal, open);
+  await (options.isDryRun ? work() : repository.whileReading(seal.chain, work));
+  return seal;
+}
+
+/** `open`: the restore that is unfinished. */
+async function restoreSeal(options: RestoreOptions, seal: SealRef, open: RestorePlan | undefined): Promise<void> {
+  const { repository, selection, report } = options;
+  const what = describeSelection(selection);
   const plan: RestorePlan = { seal: seal.name, what, isWhole: selection.kind === 'whole', version: VERSION };
   if (!plan.isWhole) checkCovered(options.time_ms, seal);
   const gap = gapBefore(options.time_ms, seal);
@@ -49,14 +58,13 @@ export async function restore(options: RestoreOptions): Promise<SealRef> {
   if (options.isDryRun) {
     report(`would restore ${subject}`);
     await withStage(options, lineage, (stage) => preview(options, stage));
-    return seal;
+    return;
   }
   const resumes = open?.what === what && open.seal === seal.name;
   if (open?.isWhole === false && !resumes) report(`giving up the unfinished restore of ${open.what}`);
   report(`${resumes ? 'resuming the restore of' : 'restoring'} ${subject}`);
   const bytes = await withStage(options, lineage, (stage) => carryOut(options, plan, stage, lineage, needsEmpty));
   report(`restored ${subject} (${megabytes(bytes)} of keys and rows)`);
-  return seal;
 }
 
 /** A restore that resumes stays with its seal, although a running backup has added newer ones. */

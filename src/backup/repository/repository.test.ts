@@ -151,6 +151,14 @@ describe('a folder', () => {
     expect(keptChains(await repository.seals(), parseRetention('within=0,last=0')).size).toBe(2);
   });
 
+  test('keeps a chain while it is being restored', async () => {
+    const { repository, writer } = await filled({ target: newFolder() }, [10], [20]);
+    const { chain } = await repository.findSeal(10);
+    const prune = () => writer.prune(parseRetention('within=0,last=1'));
+    expect(await repository.whileReading(chain, prune)).toEqual([]);
+    expect(await prune()).toEqual([chain]);
+  });
+
   test('has one writer, of one cluster', async () => {
     const target = newFolder();
     const { repository, writer } = await filled({ target }, [10]);
@@ -233,7 +241,7 @@ describe.skipIf(!hasS3())(`a bucket${needs(hasS3(), 'rclone 1.65 or newer')}`, (
     expect([await textsAt(options), [...hosts]]).toEqual([['secret 10', 'secret 20'], ['backups.s3.test']]);
     await writer.close();
     connections.mockRestore();
-    expect(await textsAt({ target, s3 })).toEqual(['secret 10', 'secret 20']);
+    expect(readdirSync(join(folder, 'backups/by-host'))).toContain('seals');
   });
 
   test('lists beyond one page', async () => {

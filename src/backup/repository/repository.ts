@@ -4,6 +4,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import { BACKUP_FORMAT, checkFormat, damaged, Envelope } from './envelope.ts';
 import { Files, objectName } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
+import { whileClaimed } from './reader-claims.ts';
 import { inBatches, type Target } from './target.ts';
 import type { ObjectRef, Repository, RepositoryOptions, Seal, SealRef } from './types.ts';
 import { Writer } from './writer.ts';
@@ -40,6 +41,7 @@ export async function openRepository(options: RepositoryOptions, { create = fals
     lineage: (seal) => lineageOf(files, seal),
     checkPresent: (lineage) => files.checkPresent(lineage[0]?.chain ?? '', lineage.flatMap(objectsOf)),
     storedBytes: async (chain) => [...(await target.list(`data/${chain}`)).values()].reduce((a, b) => a + b, 0),
+    whileReading: (chain, work) => whileClaimed(target, chain, work),
     openWriter: (clusterId) => Writer.open(files, clusterId),
   };
 }

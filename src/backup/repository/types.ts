@@ -98,6 +98,8 @@ export interface Repository {
   checkPresent(lineage: readonly Seal[]): Promise<void>;
   /** What the objects of a chain take on the target. */
   storedBytes(chain: string): Promise<number>;
+  /** The chain is not pruned meanwhile, provided that the target can be written. */
+  whileReading<Result>(chain: string, work: () => Promise<Result>): Promise<Result>;
   /** Throws WRONG_CLUSTER when the backups here are another cluster's, and BACKUP_IN_USE while another writer is alive. */
   openWriter(clusterId: string): Promise<RepositoryWriter>;
 }

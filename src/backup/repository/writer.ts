@@ -3,6 +3,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import { VERSION } from '../../base/package.ts';
 import { damaged } from './envelope.ts';
 import { chainName, type Files, sealName } from './files.ts';
+import { claimedChains } from './reader-claims.ts';
 import { keptChains } from './retention.ts';
 import { inBatches } from './target.ts';
 import type { NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal, SealRef } from './types.ts';
@@ -124,6 +125,7 @@ export class Writer implements RepositoryWriter {
     const seals = await this.#files.seals();
     const kept = keptChains(seals, rule).add(this.#newChain);
     kept.add((await this.loadProgress())?.chain ?? '');
+    for (const chain of await claimedChains(target)) kept.add(chain);
     // Seals go first, and the newest of them first: after a break, those that are left can still be restored.
     const lists = [seals.map(({ name }) => name).reverse(), objects];
     const doomed = lists.map((names) => names.filter((name) => isOfOtherChain(name, kept)));

@@ -89,7 +89,8 @@ export class PostgresRestore implements SqlRestore {
       return;
     }
     report(`restoring the ${subject}`);
-    await this.#recover((await this.#serving()).primary, { ...planOf(detail, pieces), database: { name, as } }, pieces);
+    const plan = { ...planOf(detail, pieces), database: { name, as } };
+    await repository.whileReading(seal.chain, async () => this.#recover((await this.#serving()).primary, plan, pieces));
     report(`restored the ${subject} into "${as}"`);
   }
 
