@@ -89,8 +89,8 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     await finds('no-redundancy');
   });
 
-  test('see a replica that lags, and a slow disk', async () => {
-    const { cluster, nodes, findings, alerts } = await watched({});
+  test('see a replica that lags', async () => {
+    const { cluster, nodes, findings } = await watched({});
     const leader = await cluster.leaderOf('key');
     const slow = nodes.find((node) => node !== leader) as ClusterNode;
     const redis = redisAt(leader);
@@ -100,20 +100,19 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     };
     await cluster.partition([slow]);
     await expect.poll(afterWrites, { ...POLL, timeout: 6 * WAIT_MS }).toContain('replica-lag');
-    await cluster.heal();
-    await cluster.slowDisk(slow, 1_000);
-    await expect.poll(() => redis.send('INCR', 'key').then(alerts), POLL).toContain('FolkmootNodeSick');
   });
 
-  test('see slow requests, and a node that is cut off', async () => {
+  test('see a slow disk, slow requests, and a node that is cut off', async () => {
     const { cluster, nodes, finds, alerts } = await watched({ options: { 'request-timeout-ms': 3_000 } });
     const [first] = nodes;
-    for (const node of nodes) await cluster.slowDisk(node, 1_200);
     const redis = redisAt(first);
     const afterWrite = async (): Promise<string[]> => {
       await redis.send('INCR', 'key');
       return await alerts();
     };
+    await cluster.slowDisk(nodes[2], 1_200);
+    await expect.poll(afterWrite, POLL).toContain('FolkmootNodeSick');
+    for (const node of nodes) await cluster.slowDisk(node, 1_200);
     await expect.poll(afterWrite, POLL).toContain('FolkmootSlowRequests');
     for (const node of nodes) await cluster.slowDisk(node, 0);
     await cluster.partition([first]);
