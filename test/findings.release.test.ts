@@ -93,12 +93,19 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     const { cluster, nodes, findings } = await watched({});
     const leader = await cluster.leaderOf('key');
     const slow = nodes.find((node) => node !== leader) as ClusterNode;
-    const redis = redisAt(leader);
+    const writers = Array.from({ length: 8 }, () => redisAt(leader));
     const afterWrites = async (): Promise<string[]> => {
-      for (let left = 3_000; left > 0; left -= 1) await redis.send('INCR', 'key');
+      await Promise.all(
+        writers.map(async (redis) => {
+          for (let left = 1_500; left > 0; left -= 1) await redis.send('INCR', 'key');
+        }),
+      );
       return await findings(leader);
     };
-    await cluster.partition([slow]);
+    await cluster.partition(
+      [slow],
+      nodes.filter((node) => node !== slow),
+    );
     await expect.poll(afterWrites, { ...POLL, timeout: 6 * WAIT_MS }).toContain('replica-lag');
   });
 
@@ -115,7 +122,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     for (const node of nodes) await cluster.slowDisk(node, 1_200);
     await expect.poll(afterWrite, POLL).toContain('FolkmootSlowRequests');
     for (const node of nodes) await cluster.slowDisk(node, 0);
-    await cluster.partition([first]);
+    await cluster.partition([first], nodes.slice(1));
     await finds('catalog-behind');
     const afterErrors = async (): Promise<string[]> => {
       await Promise.all(Array.from({ length: 30 }, () => redis.send('GET', 'key')));
