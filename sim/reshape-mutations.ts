@@ -47,7 +47,8 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
       {
         file: 'src/cluster/replicas/retired-replicas.ts',
         find: 'heirs.length > 0 && (await host.succession.inherit(sources, heirs))',
-        replace: 'heirs.length > 0 && (await host.create(heirs), await host.succession.retire(here, []), true)',
+        replace:
+          'heirs.length > 0 && (await host.create(heirs), await host.succession.retire(sources.map(({ id }) => id), []), true)',
       },
     ],
   },
@@ -79,7 +80,7 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/tablet/succession.ts',
-        find: 'await wipe(store, queue, await queue.run(async () => unowned(store)));',
+        find: 'await wipe(store, queue, await queue.run(async () => unowned(store)), { afterPart });',
         replace: '',
       },
     ],

@@ -103,6 +103,7 @@ async function fullBackup(run: Run, goesOn: boolean): Promise<void> {
   const { report } = run;
   const start = await startOfFull(run);
   await run.writer.removeUnsealed(start.saved?.objects ?? []);
+  await run.link.refresh();
   const chain = new Chain(run, start);
   try {
     try {
@@ -146,6 +147,8 @@ async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<vo
   const lineage = await repository.lineage(last);
   // Seals on top of a chain with a hole would only look like a backup.
   await repository.checkPresent(lineage);
+  // A backup that has stood by knows the tablets of long ago, and would copy their successors again.
+  await link.refresh();
   const chain = new Chain(run, { name, parent: lineage.at(-1) as Seal });
   try {
     for (;;) {

@@ -263,6 +263,7 @@ export class Cluster implements Router {
       metadata: this.#metadata,
       balancer: this.#balancer,
       isAlive: (node) => this.isAlive(node),
+      isFull: (node) => this.isFull(node),
       isStopped: () => this.#stopped,
       splitBytes: options.splitBytes ?? SPLIT_BYTES,
       mergeAfter_ms: options.mergeAfter_ms ?? MERGE_AFTER_MS,
@@ -851,7 +852,7 @@ export class Cluster implements Router {
 
   #syncReplicas(): void {
     const host = this.#host;
-    if (host === null) return;
+    if (host === null || this.#stopped) return;
     this.#localReplicas.sync(
       host,
       this.#identity.current.node,

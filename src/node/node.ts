@@ -30,6 +30,7 @@ import { ConsoleService } from '../console/console-service.ts';
 import { ClientMemory } from '../doors/common/client-memory.ts';
 import { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
+import { divideOffline } from '../doors/cql/routing/sections/offline.ts';
 import type { PostgresDoor } from '../doors/postgres/door.ts';
 import type { SessionFilter } from '../doors/postgres/session-list.ts';
 import { serveSqlBackups } from '../pg/backup/serve.ts';
@@ -157,6 +158,7 @@ export class Node implements NodeApi, AdminSource {
       liveness: this.#liveness,
       openStorage: (canRebuild) => this.#openStorage(prng.fork(), canRebuild),
       recoverSections,
+      divideOffline,
       spares: sparesIn(options.dataFolder, logger),
       folder: options.dataFolder,
       listenHost: options.host,

@@ -19,8 +19,8 @@ import { recoverSections } from './recover-sections.ts';
 function inventoryOf(id: number, ...replicas: [tablet: number, term: number, index: number][]): Inventory {
   return {
     node: { id, redisId: '', name: `db-${id}`, host: '', zone: '', ports: NO_PORTS, token: '' },
-    replicas: replicas.map(([tablet, term, index]) => ({ tablet, term, index })),
-    slots: [2, 3, 4].map((tablet) => ({ tablet, slotFirst: tablet, slotLast: tablet, origin: null })),
+    replicas: replicas.map(([tablet, term, index]) => ({ tablet, term, index, layout: null })),
+    slots: [2, 3, 4].map((tablet) => ({ tablet, slotFirst: tablet, slotLast: tablet, sections: [], origin: null })),
     fence: 0,
     lastSpace: 0,
   };

@@ -49,7 +49,7 @@ export class SnapshotInstaller implements SnapshotSink {
       return wiped;
     });
     // What is over removes nothing of its successor's state.
-    this.#started = marked.then((wiped) => wipe(store, queue, wiped, () => this.#over));
+    this.#started = marked.then((wiped) => wipe(store, queue, wiped, { isOver: () => this.#over }));
     this.#started.catch((error: unknown) => this.#fail(error));
   }
 

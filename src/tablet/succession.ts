@@ -40,7 +40,7 @@ export interface SuccessionOptions {
   readonly lost: LostReplicas;
   readonly tablets: ReadonlyMap<number, Tablet>;
   readonly forget: (tablet: Tablet) => void;
-  readonly add: (made: LoggedReplica) => void;
+  readonly add: (made: LoggedReplica, needsAllVotes: boolean) => void;
 }
 
 export class Succession {
@@ -95,12 +95,12 @@ export class Succession {
   }
 
   /** `unowned`: the key ranges that belong to no other replica of this node. */
-  async clear(unowned: (content: KeyFinder) => readonly KeyRange[]): Promise<void> {
+  async clear(unowned: (content: KeyFinder) => readonly KeyRange[], afterPart: () => Promise<void>): Promise<void> {
     const { wal, store, queue, turns } = this.#options;
     const ids = [...this.retired];
     for (const id of ids) wal.removeGroup(id);
     await turns.whenDurable(wal.flush());
-    await wipe(store, queue, await queue.run(async () => unowned(store)));
+    await wipe(store, queue, await queue.run(async () => unowned(store)), { afterPart });
     const marks = ids.map((id): [ByteKey, null] => [metaKey(id), null]);
     await queue.run(() => store.write([], [], marks));
     for (const id of ids) this.retired.delete(id);
@@ -108,6 +108,7 @@ export class Succession {
 
   async #replace(ids: readonly number[], made: readonly LoggedReplica[]): Promise<void> {
     const { wal, store, queue, lost, tablets, forget, add } = this.#options;
+    const needsAllVotes = ids.some((id) => tablets.get(id)?.raft.needsAllVotes);
     for (const id of ids) {
       const tablet = tablets.get(id);
       if (tablet !== undefined) forget(tablet);
@@ -121,6 +122,6 @@ export class Succession {
       lost.removed(id);
       this.retired.add(id);
     }
-    for (const each of made) add(each);
+    for (const each of made) add(each, needsAllVotes);
   }
 }

@@ -182,7 +182,7 @@ export class TabletHost {
       tablets,
       lost: this.#lost,
       forget: (tablet) => this.#forget(tablet),
-      add: (made) => this.#addNew(made),
+      add: (made, needsAllVotes) => this.#addNew(made, needsAllVotes),
     });
     this.#room = new DiskRoom({
       ...options,
@@ -313,8 +313,10 @@ export class TabletHost {
     for (const each of made) this.#addNew(each);
   }
 
-  #addNew({ id, replica, state, meta }: LoggedReplica): void {
-    this.markDirty(this.#add(id, replica, state, meta));
+  #addNew({ id, replica, state, meta }: LoggedReplica, needsAllVotes = false): void {
+    const tablet = this.#add(id, replica, state, meta);
+    tablet.raft.needsAllVotes = needsAllVotes;
+    this.markDirty(tablet);
     const early = this.#early.take(id);
     if (early !== undefined) this.#receive(nodeOf(early.from), id, early);
   }
@@ -329,7 +331,7 @@ export class TabletHost {
   }
 
   /** Removes a replica with its data, lost or not. `rangesOf`: by the metadata that says so, since a later one may lack the tablet. */
-  async remove(id: number, rangesOf = this.#options.rangesOf): Promise<void> {
+  async remove(id: number, rangesOf = this.#options.rangesOf, afterPart?: () => Promise<void>): Promise<void> {
     const tablet = this.#tablets.get(id);
     const isLost = this.lost.has(id);
     if (tablet === undefined && !isLost) return;
@@ -340,7 +342,7 @@ export class TabletHost {
     await this.#turns.whenDurable(wal.flush());
     const ranges = await this.#storeQueue.run(async () => rangesOf(id, store));
     assert(ranges !== null, 'a replica is removed because the metadata says so');
-    await wipe(store, this.#storeQueue, ranges);
+    await wipe(store, this.#storeQueue, ranges, { afterPart });
     await this.#storeQueue.run(() => store.write([], [], [[metaKey(id), null]]));
     this.#lost.removed(id);
     if (isLost) this.#snapshots.expectRebuild(id);

@@ -100,6 +100,7 @@ export class LeaderTransaction implements Transaction {
   }
 
   deleteRange(lo: ByteKey, hi: ByteKey): void {
+    assert(hi <= this.#endOfSlots(lo), 'a tablet removes keys of its own slots');
     this.#writable(lo).deleteRange(lo, hi);
   }
 
@@ -113,6 +114,12 @@ export class LeaderTransaction implements Transaction {
 
   keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
     return this.#overlay.keyAt(lo, hi, index, true);
+  }
+
+  /** Behind the tablet's keys in the space of `key`. */
+  #endOfSlots(key: ByteKey): ByteKey {
+    const slot = this.slotLast + 1;
+    return slot > 0xffff ? '\u0100' : key.slice(0, 4) + String.fromCharCode(slot >>> 8, slot & 0xff);
   }
 
   #writable(key: ByteKey): PendingBatch {

@@ -13,6 +13,7 @@ import type { ClusterSecret } from '../transport/cluster-secret.ts';
 import type { JoinRequest } from './cluster-messages.ts';
 import type { RecoverSections } from './recovery/recovered-metadata.ts';
 import type { Spares } from './recovery/spare-keeper.ts';
+import type { DivideOffline } from './recovery/successors.ts';
 import type { SecretSource } from './secret-watch.ts';
 
 export interface ClusterOptions {
@@ -31,6 +32,7 @@ export interface ClusterOptions {
   /** `canRebuild`: a store that is unusable may be put aside for an empty one, since other nodes are known. */
   readonly openStorage: (canRebuild: boolean) => Promise<OpenedStorage>;
   readonly recoverSections?: RecoverSections;
+  readonly divideOffline?: DivideOffline;
   readonly spares?: Spares;
   readonly folder: string;
   /** Where the peer port is opened, when that is no address under which others find the node, such as 0.0.0.0. */

@@ -26,7 +26,7 @@ export class LocalReplicas {
     this.#queued = true;
     this.#tail = this.#tail.then(() => {
       this.#queued = false;
-      return this.#run(host, self, metadata(), changed).catch((error: unknown) => {
+      return this.#run(host, self, metadata, changed).catch((error: unknown) => {
         if (!gaveUpWaitingForRoom(error)) this.#failed(error instanceof Error ? error : new Error(String(error)));
       });
     });
@@ -36,14 +36,28 @@ export class LocalReplicas {
     return this.#tail;
   }
 
-  async #run(host: TabletHost, self: NodeId, metadata: Metadata, changed: () => void): Promise<void> {
+  async #run(host: TabletHost, self: NodeId, newest: () => Metadata, changed: () => void): Promise<void> {
     // Metadata that has gone back at a restart names replicas that are no more, and does not name some that are here: what was
     // done once would be undone and done again, under ids that have voted.
     if (host.get(METADATA_TABLET)?.isCurrent !== true) return;
+    const metadata = newest();
+    let isOvertaken = false;
+    // A tablet that is split is frozen until its successors are here, and a wipe may take minutes.
+    const afterPart = async (): Promise<void> => {
+      if (this.#queued && (await new RetiredReplicas(host, self, newest()).inherit(changed))) isOvertaken = true;
+    };
     const retired = new RetiredReplicas(host, self, metadata);
     await retired.replace(changed);
-    await retired.clear();
-    const removed = (await this.#removeLost(host, metadata)) + (await this.#removeMoved(host, metadata));
+    await retired.clear(afterPart);
+    const unwanted = this.#unwanted(host, metadata);
+    for (const id of unwanted) {
+      if (isOvertaken) break;
+      const what = host.lost.has(id) ? 'what is left of a lost replica' : 'a replica that has moved elsewhere';
+      this.#log.info({ tablet: id }, `removing ${what}`);
+      await host.remove(id, (_, content) => rangesOf(metadata, id, content), afterPart);
+    }
+    // The replicas are ahead of this metadata now. The run that is queued does the rest.
+    if (isOvertaken) return changed();
     const missing: NewReplica[] = [];
     const campaigns: number[] = [];
     for (const record of metadata.tablets.values()) {
@@ -66,36 +80,20 @@ export class LocalReplicas {
       tablet.raft.priority = position < 0 ? record.replicas.length : position;
       if (record.attempt !== undefined) void host.flushEarly(record.id);
     }
-    if (missing.length > 0 || removed > 0) changed();
+    if (missing.length > 0 || unwanted.length > 0) changed();
   }
 
-  async #removeMoved(host: TabletHost, metadata: Metadata): Promise<number> {
-    let removed = 0;
-    for (const tablet of [...host.all()]) {
-      if (tablet.id === METADATA_TABLET) continue;
-      const record = metadata.tablets.get(tablet.id);
-      // Until the leader has confirmed that it works without this replica, it may still be needed for a quorum.
-      if (record === undefined || isWanted(record, tablet.replica)) continue;
-      this.#log.info({ tablet: tablet.id }, 'removing a replica that has moved elsewhere');
-      await host.remove(tablet.id, (id, content) => rangesOf(metadata, id, content));
-      removed += 1;
-    }
-    return removed;
-  }
-
-  /** A lost replica's data is kept until the group works without it: if too much is damaged, it may be all that is left. */
-  async #removeLost(host: TabletHost, metadata: Metadata): Promise<number> {
-    let removed = 0;
-    for (const [id, { replica }] of [...host.lost]) {
+  /**
+   * Until the leader has confirmed that a group works without a replica, it may still be needed for a quorum; and if too much is
+   * damaged, a lost one may be all that is left. Of a lost replica 0 it is not known yet which one it was (rebuild.ts).
+   */
+  #unwanted(host: TabletHost, metadata: Metadata): number[] {
+    const lost = [...host.lost].map(([id, { replica }]) => ({ id, replica }));
+    const isUnwanted = ({ id, replica }: { id: number; replica: ReplicaId }): boolean => {
       const record = metadata.tablets.get(id);
-      if (record === undefined) continue;
-      // 0: not known yet which one it was (rebuild.ts).
-      if (replica === 0 || isWanted(record, replica)) continue;
-      this.#log.info({ tablet: id }, 'removing what is left of a lost replica');
-      await host.remove(id, (_, content) => rangesOf(metadata, id, content));
-      removed += 1;
-    }
-    return removed;
+      return record !== undefined && replica !== 0 && !isWanted(record, replica);
+    };
+    return [...lost, ...host.all()].filter(isUnwanted).map(({ id }) => id);
   }
 }
 

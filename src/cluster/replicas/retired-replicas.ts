@@ -10,7 +10,7 @@ import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { METADATA_TABLET, type Metadata, type Origin, type TabletRecord } from '../metadata/metadata.ts';
 import { slotRanges } from '../routing/key-spaces.ts';
-import { type NodeId, SLOT_COUNT, type SlotSpan, type TabletId } from '../view.ts';
+import { type NodeId, SLOT_COUNT, type TabletId } from '../view.ts';
 
 /** The replica of a tablet that this node is to make if it has none. */
 export function replicaToMake(metadata: Metadata, record: TabletRecord, self: NodeId): ReplicaId | undefined {
@@ -22,7 +22,7 @@ export function replicaToMake(metadata: Metadata, record: TabletRecord, self: No
 
 export class RetiredReplicas {
   /** Slots of lost sources, which are kept until their successors work without this node. */
-  readonly kept: SlotSpan[] = [];
+  readonly kept: Origin['sources'][number][] = [];
   readonly #host: TabletHost;
   readonly #self: NodeId;
   readonly #metadata: Metadata;
@@ -35,17 +35,25 @@ export class RetiredReplicas {
     this.#founder = replicaId(self, 1);
   }
 
+  /** Hands their state on where it is whole, and says whether there was any. Nothing else is touched. */
+  async inherit(changed: () => void): Promise<boolean> {
+    let hasInherited = false;
+    for (const records of this.#successorsOf(this.#retiredHere())) {
+      if (!(await this.#inherit(records))) continue;
+      hasInherited = true;
+      changed();
+    }
+    return hasInherited;
+  }
+
   /** Hands their state on, or retires them. `changed` is called after each step. */
   async replace(changed: () => void): Promise<void> {
-    const { cluster, tablets } = this.#metadata;
-    const isRetired = (id: TabletId): boolean =>
-      id !== METADATA_TABLET && id < (cluster?.nextTablet ?? 0) && !tablets.has(id);
-    const left = new Set([...[...this.#host.all()].map(({ id }) => id), ...this.#host.lost.keys()].filter(isRetired));
-    if (left.size === 0) return;
+    await this.inherit(changed);
+    const left = this.#retiredHere();
     for (const successors of this.#successorsOf(left)) {
       const origin = successors[0]?.origin as Origin;
       const here = origin.sources.map(({ id }) => id).filter((id) => left.has(id));
-      if (!(await this.#succeed(origin, here, successors))) continue;
+      if (!(await this.#beginEmpty(origin, here, successors))) continue;
       for (const id of here) left.delete(id);
       changed();
     }
@@ -54,13 +62,29 @@ export class RetiredReplicas {
     changed();
   }
 
-  /** Removes the keys that retired replicas have left to nobody. */
-  async clear(): Promise<void> {
-    if (this.#host.succession.retired.size > 0) await this.#host.succession.clear((store) => this.#unowned(store));
+  /** Removes the keys that retired replicas have left to nobody, once the metadata says whose all others are. */
+  async clear(afterPart: () => Promise<void>): Promise<void> {
+    const { succession } = this.#host;
+    const isKnown = (id: TabletId): boolean =>
+      this.#metadata.tablets.has(id) || this.kept.some((source) => source.id === id);
+    if (succession.retired.size === 0 || !this.#here().every(isKnown)) return;
+    await succession.clear((store) => this.#unowned(store), afterPart);
+  }
+
+  /** Sound or lost. */
+  #here(): TabletId[] {
+    const ids = [...[...this.#host.all()].map(({ id }) => id), ...this.#host.lost.keys()];
+    return ids.filter((id) => id !== METADATA_TABLET);
+  }
+
+  #retiredHere(): Set<TabletId> {
+    const { cluster, tablets } = this.#metadata;
+    return new Set(this.#here().filter((id) => id < (cluster?.nextTablet ?? 0) && !tablets.has(id)));
   }
 
   /** Grouped by the split or merge that they come from; only those that count on the replica which this node founded them with. */
   #successorsOf(retired: ReadonlySet<TabletId>): TabletRecord[][] {
+    if (retired.size === 0) return [];
     const bySource = new Map<TabletId, TabletRecord[]>();
     for (const record of this.#metadata.tablets.values()) {
       const { origin, confirmed } = record;
@@ -72,17 +96,29 @@ export class RetiredReplicas {
     return [...bySource.values()];
   }
 
+  #missing(records: readonly TabletRecord[]): TabletRecord[] {
+    return records.filter(({ id }) => this.#host.get(id) === undefined && !this.#host.lost.has(id));
+  }
+
+  async #inherit(records: readonly TabletRecord[]): Promise<boolean> {
+    const host = this.#host;
+    const origin = records[0]?.origin as Origin;
+    const { sources, founders, term, leader } = origin;
+    const heirs = this.#missing(records).map(({ id }) => ({ id, replica: this.#founder, founders, term }));
+    const hasHeirs = heirs.length > 0 && (await host.succession.inherit(sources, heirs));
+    if (hasHeirs && leader === this.#self) for (const { id } of heirs) host.get(id)?.raft.campaign();
+    return hasHeirs;
+  }
+
   /** False when the sources have no heir here, and need not be kept. */
-  async #succeed(origin: Origin, here: readonly TabletId[], records: readonly TabletRecord[]): Promise<boolean> {
+  async #beginEmpty(
+    { sources }: Origin,
+    here: readonly TabletId[],
+    records: readonly TabletRecord[],
+  ): Promise<boolean> {
     const host = this.#host;
     const replica = this.#founder;
-    const { sources, founders, term } = origin;
-    const missing = records.filter(({ id }) => host.get(id) === undefined && !host.lost.has(id));
-    const heirs = missing.map(({ id }) => ({ id, replica, founders, term }));
-    if (heirs.length > 0 && (await host.succession.inherit(sources, heirs))) {
-      if (origin.leader === this.#self) for (const { id } of heirs) host.get(id)?.raft.campaign();
-      return true;
-    }
+    const missing = this.#missing(records);
     const empty = missing.filter((record) => replicaToMake(this.#metadata, record, this.#self) === replica);
     if (empty.length > 0) {
       await host.succession.retire(

@@ -25,12 +25,14 @@ import type { LeaderTable } from '../routing/leader-table.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import { isAtRest, isOnSameNodes, type Reshape, successorsOf } from './records.ts';
-import { FREEZE, FREEZE_TIMEOUT_MS, PREPARE, PREPARE_WAIT_MS } from './source-leaders.ts';
+import { FREEZE, FREEZE_TIMEOUT_MS, PREPARE, PREPARE_WAIT_MS, Preparation } from './source-leaders.ts';
 
 const ALIGN_POLL_MS = 50;
 const CALL_MARGIN_MS = 500;
 /** A flush of the whole tablet is a part of preparing. */
 const PREPARE_TIMEOUT_MS = PREPARE_WAIT_MS + 10_000;
+/** No other tablet is split while an attempt waits for a follower. */
+const LAG_TIMEOUT_MS = 30_000;
 
 export interface AttemptOptions {
   readonly clock: Clock;
@@ -38,6 +40,7 @@ export interface AttemptOptions {
   readonly metadata: MetadataGroup;
   readonly leaders: LeaderTable;
   readonly isAlive: (node: NodeId) => boolean;
+  readonly isFull: (node: NodeId) => boolean;
   readonly isStopped: () => boolean;
 }
 
@@ -118,13 +121,15 @@ export class Attempt {
   }
 
   async #prepare(tablet: TabletId, leader: NodeId): Promise<void> {
-    const { rpc, metadata } = this.#options;
-    for (;;) {
+    const { clock, rpc, metadata } = this.#options;
+    for (let since_ms = clock.monotonic_ms(); clock.monotonic_ms() - since_ms < LAG_TIMEOUT_MS; ) {
       this.#recordsAtRest(metadata.state);
-      const isReady = await rpc.call(leader, PREPARE, this.#request(tablet), PREPARE_TIMEOUT_MS);
-      if (isReady === null) throw notNow(`the leader of tablet ${tablet} has changed`);
-      if (isReady) return;
+      const preparation = await rpc.call(leader, PREPARE, this.#request(tablet), PREPARE_TIMEOUT_MS);
+      if (preparation === null) throw notNow(`the leader of tablet ${tablet} has changed`);
+      if (preparation === Preparation.ready) return;
+      if (preparation === Preparation.dividing) since_ms = clock.monotonic_ms();
     }
+    throw notNow(`a replica of tablet ${tablet} does not catch up`);
   }
 
   #commit(transaction: Transaction, state: Metadata, ends: readonly Source[]): TabletRecord[] {
@@ -165,13 +170,15 @@ export class Attempt {
 
   /** Throws unless the attempt can go on. */
   #records({ tablets, nodes }: Metadata): TabletRecord[] {
-    const { metadata, isAlive, isStopped } = this.#options;
+    const { metadata, isAlive, isFull, isStopped } = this.#options;
     if (!metadata.leading || isStopped()) throw notNow('the leader of the metadata has changed');
     return this.reshape.sources.map((id) => {
       const record = tablets.get(id);
       if (record === undefined) throw notNow(`tablet ${id} is gone`);
-      const dead = record.replicas.map(nodeOf).find((node) => !isAlive(node));
-      if (dead !== undefined) throw notNow(`${nodes.get(dead)?.name}, which has a replica of tablet ${id}, is down`);
+      for (const node of record.replicas.map(nodeOf)) {
+        const trouble = isAlive(node) ? isFull(node) && 'has a full disk' : 'is down';
+        if (trouble) throw notNow(`${nodes.get(node)?.name}, which has a replica of tablet ${id}, ${trouble}`);
+      }
       return record;
     });
   }

@@ -7,7 +7,7 @@
  * aborted. Successors inherit the key, and see that it is not about them.
  */
 import type { Clock } from '../../base/clock.ts';
-import { count, flag, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
+import { count, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
 import { Outcome } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
@@ -29,8 +29,10 @@ const PREPARE_POLL_MS = 5;
 const request = recordOf({ tablet: count, attempt: count, at: orNull(count) });
 type Request = TypeOf<typeof request>;
 
-/** False: not ready yet. No result: this node cannot carry the attempt out. */
-export const PREPARE = { name: 'reshape.prepare', since: ClusterVersion.v0_3, argument: request, result: flag };
+export const Preparation = { ready: 0, dividing: 1, lagging: 2 } as const;
+
+/** The result is a `Preparation`. None: this node cannot carry the attempt out. */
+export const PREPARE = { name: 'reshape.prepare', since: ClusterVersion.v0_3, argument: request, result: count };
 
 /** The result is an entry that all replicas have, after which no key changes. */
 export const FREEZE = {
@@ -110,9 +112,10 @@ export class SourceLeaders {
     return record.attempt.term === tablet.raft.term ? { tablet, record } : undefined;
   }
 
-  async #prepare({ tablet: id, attempt, at }: Request): Promise<boolean | null> {
+  async #prepare({ tablet: id, attempt, at }: Request): Promise<number | null> {
     const { clock, metadata, host } = this.#options;
     const end_ms = clock.monotonic_ms() + PREPARE_WAIT_MS;
+    let isDivided = true;
     for (; clock.monotonic_ms() < end_ms; await delay(clock, PREPARE_POLL_MS)) {
       const source = this.#source(id, attempt);
       if (source === undefined) {
@@ -121,13 +124,13 @@ export class SourceLeaders {
         continue;
       }
       const { tablet, record } = source;
-      const isDivided = this.#divisionOf(tablet, record, attempt, at)?.isCopied ?? true;
+      isDivided = this.#divisionOf(tablet, record, attempt, at)?.isCopied ?? true;
       if (!isDivided || !record.replicas.every((replica) => isCaughtUp(tablet.raft, replica))) continue;
       // What is flushed now need not be while the tablet is frozen. The followers do the same (local-replicas.ts).
       await host()?.flushEarly(id);
-      return true;
+      return Preparation.ready;
     }
-    return false;
+    return isDivided ? Preparation.lagging : Preparation.dividing;
   }
 
   #divisionOf(tablet: Tablet, record: TabletRecord, attempt: number, at: number | null): Division | undefined {

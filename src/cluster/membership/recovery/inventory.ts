@@ -12,12 +12,18 @@ import { isPorts } from '../node-ports.ts';
 
 const origin = recordOf({ term: count, sources: listOf(recordOf({ id: count, term: count, index: count })) });
 
+/** The first slot of each section, and the last slot of all. */
+const layout = recordOf({ starts: listOf(count), slotLast: count });
+export type Layout = TypeOf<typeof layout>;
+
 export const inventory = recordOf({
   node: recordOf({ id: count, redisId: text, name: text, host: text, zone: text, ports: isPorts, token: text }),
-  /** The sound replicas, that of the metadata group included, with the last entry of each. */
-  replicas: listOf(recordOf({ tablet: count, term: count, index: count })),
+  /** The sound replicas, that of the metadata group included, with the last entry of each and, if it is in use, the layout of its data. */
+  replicas: listOf(recordOf({ tablet: count, term: count, index: count, layout: orNull(layout) })),
   /** Of all tablets, by id. */
-  slots: listOf(recordOf({ tablet: count, slotFirst: count, slotLast: count, origin: orNull(origin) })),
+  slots: listOf(
+    recordOf({ tablet: count, slotFirst: count, slotLast: count, sections: listOf(count), origin: orNull(origin) }),
+  ),
   /** The highest catalog version and key space that the data rests on: the surviving metadata may be older. */
   fence: count,
   lastSpace: count,
@@ -64,7 +70,7 @@ export function surveyStorage(storage: OfflineStorage, spareStore: OrderedStore 
       'Nothing was changed. Recover from the other surviving folders without this one, or restore a backup.',
     );
   }
-  const replicas = [lastEntryOf(METADATA_TABLET, metadataReplica)];
+  const replicas = [lastEntryOf(METADATA_TABLET, metadataReplica, null)];
   let fence = 0;
   let lastSpace = 0;
   const records = [...metadata.tablets.values()];
@@ -72,22 +78,30 @@ export function surveyStorage(storage: OfflineStorage, spareStore: OrderedStore 
   const sources = new Map(
     records.flatMap((record) => record.origin?.sources.map((each) => [each.id, each] as const) ?? []),
   );
+  const sections = records.flatMap((record) => record.sections ?? []).sort((a, b) => a - b);
   for (const tablet of [...records, ...sources.values()]) {
     const replica = find(tablet.id, tablet);
     if (replica === undefined) continue;
-    replicas.push(lastEntryOf(tablet.id, replica));
+    const { id, slotFirst, slotLast } = tablet;
+    const starts = [slotFirst, ...sections.filter((slot) => slotFirst < slot && slot <= slotLast)];
+    replicas.push(lastEntryOf(id, replica, replica.store === storage.store ? { starts, slotLast } : null));
     fence = Math.max(fence, readFence(replica.state, tablet));
     lastSpace = Math.max(lastSpace, lastSpaceIn(replica.overlay));
   }
-  const slots = records.map(({ id, slotFirst, slotLast, origin = null }) => ({
+  const slots = records.map(({ id, slotFirst, slotLast, sections = [], origin = null }) => ({
     tablet: id,
     slotFirst,
     slotLast,
+    sections,
     origin: origin && { term: origin.term, sources: origin.sources },
   }));
   return { metadata, metadataReplica, inventory: { node, replicas, slots, fence, lastSpace } };
 }
 
-function lastEntryOf(tablet: number, { term, overlay }: OfflineReplica): Inventory['replicas'][number] {
-  return { tablet, term, index: overlay.appliedIndex };
+function lastEntryOf(
+  tablet: number,
+  { term, overlay }: OfflineReplica,
+  layout: Layout | null,
+): Inventory['replicas'][number] {
+  return { tablet, term, index: overlay.appliedIndex, layout };
 }

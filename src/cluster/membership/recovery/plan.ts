@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { assert } from '../../../base/assert.ts';
 import { METADATA_TABLET } from '../../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../../view.ts';
-import type { Inventory } from './inventory.ts';
+import type { Inventory, Layout } from './inventory.ts';
 
 /** Doors order what a tablet did by its terms, and the lost replicas may have seen later ones than any survivor. */
 const TERMS_SKIPPED = 100_000;
@@ -16,6 +16,8 @@ export interface RecoveryPlan {
   readonly sources: ReadonlyMap<TabletId, NodeId>;
   /** Tablets of which no survivor has a sound replica. */
   readonly emptied: readonly TabletId[];
+  /** Tablets that begin with what a survivor has of those that they were split or merged from, however long ago. */
+  readonly fromAncestors: readonly TabletId[];
   readonly term: number;
   /** The same for all survivors that go by the same inventories. */
   readonly digest: string;
@@ -26,8 +28,10 @@ export function planRecovery(given: readonly Inventory[]): RecoveryPlan {
   assert(inventories[0] !== undefined, 'a recovery has a survivor');
   const sources = new Map<TabletId, NodeId>();
   const emptied: TabletId[] = [];
+  const fromAncestors: TabletId[] = [];
   let term = 0;
-  const choose = (tablet: TabletId, origin: Origin | null): Inventory => {
+  const choose = (tablet: TabletId, slots?: TabletSlots): Inventory => {
+    const origin = slots?.origin ?? null;
     // Ties go round the survivors.
     const turn = tablet % inventories.length;
     const order = [...inventories.slice(turn), ...inventories.slice(0, turn)];
@@ -40,23 +44,43 @@ export function planRecovery(given: readonly Inventory[]): RecoveryPlan {
         return last === undefined ? [] : [{ inventory, ...last }];
       })
       .sort((a, b) => b.term - a.term || b.index - a.index);
-    if (best === undefined) emptied.push(tablet);
-    const source = best?.inventory ?? (order[0] as Inventory);
+    const older = best === undefined && slots !== undefined ? withMostAncestry(order, slots) : undefined;
+    if (older !== undefined) fromAncestors.push(tablet);
+    else if (best === undefined) emptied.push(tablet);
+    const source = best?.inventory ?? older ?? (order[0] as Inventory);
     sources.set(tablet, source.node.id);
     term = Math.max(term, best?.term ?? 0, origin?.term ?? 0);
     return source;
   };
-  const tablets = choose(METADATA_TABLET, null).slots;
-  for (const { tablet, origin } of tablets) choose(tablet, origin);
+  const tablets = choose(METADATA_TABLET).slots;
+  for (const slots of tablets) choose(slots.tablet, slots);
   const digest = createHash('sha256').update(JSON.stringify(inventories)).digest('hex');
-  return { inventories, tablets, sources, emptied, term: term + TERMS_SKIPPED, digest };
+  return { inventories, tablets, sources, emptied, fromAncestors, term: term + TERMS_SKIPPED, digest };
 }
 
-type Origin = NonNullable<Inventory['slots'][number]['origin']>;
+export type TabletSlots = Inventory['slots'][number];
+type Origin = NonNullable<TabletSlots['origin']>;
 
 /** Whether the folder has the state that a tablet began with: the last one of those that were split or merged into it. */
 export function hasSources({ replicas }: Inventory, { sources }: Origin): boolean {
   return sources.every(({ id, term, index }) =>
     replicas.some((last) => last.tablet === id && last.term >= term && last.index >= index),
   );
+}
+
+/** The folder's replicas of other tablets that have any of these slots. */
+export function ancestorsOf({ replicas }: Inventory, slots: TabletSlots): { tablet: TabletId; layout: Layout }[] {
+  return replicas.flatMap(({ tablet, layout }) =>
+    layout !== null && tablet !== slots.tablet && slotsInCommon(layout, slots) > 0 ? [{ tablet, layout }] : [],
+  );
+}
+
+function withMostAncestry(inventories: readonly Inventory[], slots: TabletSlots): Inventory | undefined {
+  const covered = (inventory: Inventory): number =>
+    ancestorsOf(inventory, slots).reduce((sum, { layout }) => sum + slotsInCommon(layout, slots), 0);
+  return inventories.filter((inventory) => covered(inventory) > 0).sort((a, b) => covered(b) - covered(a))[0];
+}
+
+function slotsInCommon({ starts: [first = 0], slotLast }: Layout, slots: TabletSlots): number {
+  return Math.min(slotLast, slots.slotLast) - Math.max(first, slots.slotFirst) + 1;
 }

@@ -78,13 +78,13 @@ class Folder {
   }
 
   /** It has got so far with merging both tablets into tablet 4: its metadata knows, and it has no replica of that one. */
-  static async withMergedMetadata(node: number): Promise<Folder> {
+  static async withMergedMetadata(node: number, index = 2): Promise<Folder> {
     const folder = await Folder.of(node);
     const storage = await folder.#open();
     const replica = new OfflineReplica(folder.store);
     replica.change(0, (transaction) => {
       const sources = TABLETS.map((id) => readMetadata(transaction).tablets.get(id) as TabletRecord);
-      const ends = TABLETS.map((id) => ({ id, index: 2, term: 5 }));
+      const ends = TABLETS.map((id) => ({ id, index, term: 5 }));
       const ending = { attempt: 4, ends, leader: 1, catalogVersion: 0, now_ms: 0 };
       for (const id of TABLETS) deleteTablet(transaction, id);
       for (const merged of successorsOf(sources, undefined, ending)) putTablet(transaction, merged);
@@ -190,9 +190,12 @@ test('a survivor that dies at any write goes on by the same plan', async () => {
   }
 });
 
-test('a survivor that has not heard of a merge gives the merged tablet its data, whenever it dies', async () => {
+test.each([
+  ['has not heard of a merge', 2],
+  ['has the last copy, from long before a merge,', 9],
+])('a survivor that %s gives the merged tablet its data, whenever it dies', async (_what, index) => {
   for (let writes = 0, hasCrashed = true; hasCrashed; writes += 1) {
-    const pair = await Promise.all([Folder.of(1), Folder.withMergedMetadata(2)]);
+    const pair = await Promise.all([Folder.of(1), Folder.withMergedMetadata(2, index)]);
     for (const folder of pair) await folder.mark(1, 2);
     hasCrashed = await crashes(pair[0].start(answersOf(...pair), writes));
     for (const folder of pair) await folder.start(answersOf(...pair));

@@ -26,7 +26,7 @@ const POLL_MS = 200;
 const WARN_INTERVAL_MS = 5_000;
 
 export interface RecoveryStartOptions
-  extends Pick<ClusterOptions, 'clock' | 'logger' | 'openStorage' | 'recoverSections' | 'spares'> {
+  extends Pick<ClusterOptions, 'clock' | 'logger' | 'openStorage' | 'recoverSections' | 'divideOffline' | 'spares'> {
   readonly identity: IdentityKeeper;
   readonly place: HostPort;
   /** Where other members may be. */
@@ -54,7 +54,10 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
   }
   const adopting = await openStorage(false);
   try {
-    await adoptTablets(adopting, recovery.inventory, plan, () => durable(adopting));
+    await adoptTablets(adopting, recovery.inventory, plan, {
+      durable: () => durable(adopting),
+      divide: options.divideOffline,
+    });
   } finally {
     await adopting.wal.close();
     await adopting.store.close();

@@ -4,19 +4,29 @@
  */
 
 import { OfflineReplica, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
+import type { Transaction } from '../../../tablet/operation.ts';
 import { replicaId } from '../../../tablet/replica-id.ts';
 import { encodeTabletMeta, metaKey, RETIRED_META } from '../../../tablet/tablet-meta.ts';
+import { type CatalogRecords, TransactionRecords } from '../../catalog/catalog-store.ts';
 import { METADATA_TABLET } from '../../metadata/metadata.ts';
+import type { Slot, SlotSpan } from '../../view.ts';
 import type { OpenedStorage } from '../cluster-options.ts';
-import type { Inventory } from './inventory.ts';
-import { hasSources, type RecoveryPlan } from './plan.ts';
+import type { Inventory, Layout } from './inventory.ts';
+import { ancestorsOf, hasSources, type RecoveryPlan } from './plan.ts';
+
+/** Gives each slot of `starts` what a section that begins there needs. It is done in pieces; true when there are more. */
+export type DivideOffline = (
+  open: (section: string) => CatalogRecords,
+  section: SlotSpan,
+  starts: readonly Slot[],
+) => (transaction: Transaction) => boolean;
 
 /** `durable` resolves when the log is. After a crash it is done again: the sources are retired last. */
 export async function adoptTablets(
   storage: OpenedStorage,
   inventory: Inventory,
-  { tablets }: RecoveryPlan,
-  durable: () => Promise<void>,
+  { tablets, sources, fromAncestors }: RecoveryPlan,
+  { durable, divide }: { readonly durable: () => Promise<void>; readonly divide: DivideOffline | undefined },
 ): Promise<void> {
   const { store, wal } = storage;
   const here = OfflineReplica.readAll({ ...storage, lastBatch: wal.durableBatch });
@@ -24,16 +34,51 @@ export async function adoptTablets(
     (id) => id !== METADATA_TABLET && !tablets.some(({ tablet }) => tablet === id),
   );
   if (retired.length === 0) return;
+  const found = (tablet: number, term: number): Promise<void> =>
+    new ReplicaRewriter(storage).found(tablet, replicaId(inventory.node.id, 1), new OfflineReplica(store), term);
   for (const { tablet, origin } of tablets) {
     if (origin === null || !hasSources(inventory, origin) || !origin.sources.every(({ id }) => here.get(id))) continue;
     for (const { id } of origin.sources) await here.get(id)?.flush();
-    const replica = replicaId(inventory.node.id, 1);
-    await new ReplicaRewriter(storage).found(tablet, replica, new OfflineReplica(store), origin.term);
+    await found(tablet, origin.term);
   }
+  const heirs = tablets.filter(
+    ({ tablet }) => fromAncestors.includes(tablet) && sources.get(tablet) === inventory.node.id,
+  );
+  const starts = tablets.flatMap(({ slotFirst, sections }) => [slotFirst, ...sections]).sort((a, b) => a - b);
+  const catalog = here.get(METADATA_TABLET)?.state;
+  const ancestors = new Map(
+    heirs.flatMap((heir) => ancestorsOf(inventory, heir).map(({ tablet, layout }) => [tablet, layout])),
+  );
+  for (const [id, layout] of ancestors) {
+    const replica = here.get(id);
+    await replica?.flush();
+    if (!replica || catalog === undefined || divide === undefined) continue;
+    for (const section of sectionsOf(layout)) {
+      const within = starts.filter((slot) => section.slotFirst < slot && slot <= section.slotLast);
+      if (within.length > 0)
+        await inPieces(
+          replica,
+          divide((name) => new TransactionRecords(catalog, name), section, within),
+        );
+    }
+  }
+  for (const { tablet } of heirs) await found(tablet, 1);
   await durable();
   await store.write(
     [],
     [],
     retired.map((id) => [metaKey(id), encodeTabletMeta(RETIRED_META)]),
   );
+}
+
+function sectionsOf({ starts, slotLast }: Layout): SlotSpan[] {
+  return starts.map((slotFirst, at) => ({ slotFirst, slotLast: (starts[at + 1] ?? slotLast + 1) - 1 }));
+}
+
+async function inPieces(replica: OfflineReplica, piece: (transaction: Transaction) => boolean): Promise<void> {
+  for (let hasMore = true; hasMore; await replica.flush()) {
+    replica.change(0, (transaction) => {
+      hasMore = piece(transaction);
+    });
+  }
 }

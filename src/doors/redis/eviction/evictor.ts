@@ -73,12 +73,7 @@ export class Evictor {
     const slotOfNode = new Map(tablets.filter(topology.isLed).map(({ leader, slotFirst }) => [leader, slotFirst]));
     slotOfNode.delete(self);
     const collect = async (slot: number): Promise<void> => {
-      for (const [first = 0, bytes = 0, volatileBytes = 0] of integerRows(
-        await askLeader(this.#door, slot, '@USAGE'),
-      )) {
-        const segment = meter.segmentOf(first);
-        if (!meter.leads(first) && segment.first === first) segment.reset(bytes, volatileBytes);
-      }
+      for (const row of integerRows(await askLeader(this.#door, slot, '@USAGE'))) meter.takeReport(row);
     };
     await Promise.all([...slotOfNode.values()].map(collect));
   }

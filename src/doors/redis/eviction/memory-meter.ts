@@ -55,7 +55,7 @@ export class MemoryMeter {
     return this.#segments;
   }
 
-  /** What the segment of a split or merged tablet held is shared out by slots, until the successors have been counted. */
+  /** A merged tablet has the sum of its sources. Halves begin empty: an estimate that is too high would have keys evicted. */
   #followTablets(): void {
     const topology = this.#topology;
     this.#layout = topology.layout;
@@ -68,10 +68,8 @@ export class MemoryMeter {
       const { first, last, bytes, volatileBytes } = segment;
       segment.set(0, 0);
       this.#pools.delete(segment);
-      for (const { slotFirst, slotLast } of topology.view().tablets) {
-        const share = (Math.min(last, slotLast) - Math.max(first, slotFirst) + 1) / (last - first + 1);
-        if (share > 0) this.segmentOf(slotFirst).add(Math.round(bytes * share), Math.round(volatileBytes * share));
-      }
+      const successor = this.segmentOf(first);
+      if (successor.last >= last) successor.add(bytes, volatileBytes);
     }
   }
 
@@ -107,6 +105,13 @@ export class MemoryMeter {
       this.segments.set(first, segment);
     }
     return segment;
+  }
+
+  /** A row of `@USAGE`. It may be about a tablet from before or after a split or merge; older nodes name no last slot. */
+  takeReport([first = 0, bytes = 0, volatileBytes = 0, last]: readonly number[]): void {
+    const segment = this.segmentOf(first);
+    const isOfSegment = segment.first === first && segment.last === (last ?? segment.last);
+    if (isOfSegment && !this.leads(first)) segment.reset(bytes, volatileBytes);
   }
 
   leads(slot: number): boolean {

@@ -8,7 +8,7 @@ const shared = { group: 'server', since: '7.2.0', internal: true, arity: 2, flag
 /** A cold segment gives more than its share, so it has to offer more. */
 const offerFor = (count: number): number => 4 * count + 16;
 
-/** @USAGE: first slot, bytes and volatile bytes of each segment that the node leads. */
+/** @USAGE: first slot, bytes, volatile bytes and last slot of each segment that the node leads. */
 export const usageStep = {
   ...shared,
   name: '@USAGE',
@@ -18,7 +18,7 @@ export const usageStep = {
     const led = meter === undefined ? [] : [...meter.segments.values()].filter(({ first }) => meter.leads(first));
     writeTree(
       reply,
-      led.map(({ first, bytes, volatileBytes }) => [first, bytes, volatileBytes]),
+      led.map(({ first, bytes, volatileBytes, last }) => [first, bytes, volatileBytes, last]),
     );
   },
 } as const satisfies CommandSpec;

@@ -1,8 +1,11 @@
 /** Node 1 publishes and dies, node 2 has the subscriber, node 3 looks on. */
+
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, type RawClient } from '../raw-client.test-support.ts';
+import { spanCode } from './newest-terms.ts';
+import { PubSub } from './pubsub.ts';
 
 let doors: TestDoors;
 let publisher: RawClient;
@@ -127,4 +130,16 @@ test("a new leader's messages wait for those of a former one that lives", { time
   resume();
   await answer;
   expect([await nextEvent(), await nextEvent()].flat()).toEqual('message c earlier message c later'.split(' '));
+});
+
+test('the messages of a tablet that was split leave before those of its successor on the same node', async () => {
+  const pubsub = new PubSub(doors.cluster.routers[2] as RigRouter, doors.clock, 'life');
+  const left: number[] = [];
+  const stampOf = (slotLast: number, term: number) => ({ tablet: spanCode({ slotFirst: 0, slotLast }), term });
+  const [source, successor] = [pubsub.reserve([], stampOf(99, 3)), pubsub.reserve([], stampOf(49, 103))];
+  for (const publication of [successor, source]) {
+    const finish = (): void => void left.push(publication.term);
+    pubsub.publications.commit(publication, { finish, finishInDoubt: finish });
+  }
+  await expect.poll(() => left).toEqual([3, 103]);
 });

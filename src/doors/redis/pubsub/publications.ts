@@ -37,17 +37,17 @@ export class Publications {
     return this.#last.size === 0;
   }
 
-  /** Of the tablet or one that it comes from: a last publication that has not left, and is of an earlier term. */
-  openBefore({ tablet, term }: Stamp): Stamp | undefined {
-    return [...this.#last.values()].find(
+  /** Of the tablet and those that it comes from: the last publications that have not left, and are of an earlier term. */
+  openBefore({ tablet, term }: Stamp): Publication[] {
+    return [...this.#last.values()].filter(
       (last) => last.tablet !== 0 && last.term < term && overlap(last.tablet, tablet),
     );
   }
 
   /** Called during the evaluation; one of `commit`, `cancel` and `doubt` has to follow. It also leaves behind `before`. */
-  reserve(messages: readonly Message[], { tablet, term }: Stamp, before?: Publication): Publication {
+  reserve(messages: readonly Message[], { tablet, term }: Stamp, ...before: (Publication | undefined)[]): Publication {
     const publication = { messages, tablet, term, awaited: 1, followers: [], isInDoubt: false, sender: undefined };
-    for (const earlier of [this.#last.get(tablet), before]) {
+    for (const earlier of [this.#last.get(tablet), ...before]) {
       if (earlier === undefined || earlier.awaited === 0) continue;
       earlier.followers.push(publication);
       publication.awaited += 1;

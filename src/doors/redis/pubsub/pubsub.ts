@@ -106,7 +106,7 @@ export class PubSub {
   /** The term's messages wait until those of earlier leaders are delivered, or known to be lost. */
   #beginTerm(stamp: Stamp): void {
     this.#terms.set(stamp.tablet, stamp.term);
-    const barrier = this.publications.reserve([], stamp);
+    const barrier = this.publications.reserve([], stamp, ...this.publications.openBefore(stamp));
     this.#witness.askDebtors(stamp, () => this.publications.commit(barrier));
   }
 
@@ -119,7 +119,7 @@ export class PubSub {
       const sender = { finish: () => respond(SETTLED), finishInDoubt: () => respond(DONE) };
       const finish = (): void => {
         // A later term of this node may be waiting for the witness. A merged tablet comes from two.
-        const open = this.publications.openBefore({ tablet, term });
+        const [open] = this.publications.openBefore({ tablet, term });
         if (open !== undefined) {
           this.publications.commit(this.publications.reserve([], open), { ...sender, finish });
           return;

@@ -16,7 +16,7 @@ import type { TablesBySpace } from '../tables.ts';
 import type { Section } from '../tablet-slots.ts';
 import { filledQueues, oldestParcels, type QueueName } from '../views/queue.ts';
 import { Mirror } from './mirror.ts';
-import { Owner, ownerOf, SectionState } from './section-state.ts';
+import { copyPiece, SectionState } from './section-state.ts';
 import { noteDivision, tidy } from './tidy.ts';
 
 const RETRY_MS = 20;
@@ -106,13 +106,7 @@ export class SectionDivision implements Division, TabletOperation {
   }
 
   #copy(transaction: Transaction): void {
-    const { tables } = this.#context;
-    const second = new SectionState(transaction, this.#at, tables);
-    const { entries, next } = new SectionState(transaction, this.#section.slotFirst, tables).walk(this.#at, this.#from);
-    for (const [key, value] of entries) {
-      const owner = ownerOf(key, value, tables);
-      if (owner === Owner.both || owner >= this.#at) second.keys.put(second.moved(key), Buffer.from(value));
-    }
+    const next = copyPiece(transaction, this.#section.slotFirst, this.#at, this.#from, this.#context.tables);
     this.#next = next === undefined ? { phase: 'copied' } : { phase: 'copying', from: next };
   }
 

@@ -6,21 +6,30 @@ const SECTIONS_A_PIECE = 4;
 
 export class InTurns implements Sweep {
   readonly freesSpace: boolean | undefined;
-  /** Those whose turn it is come first. */
-  #sweeps: readonly Sweep[];
+  /** Those that had more to do, and the others. In both, those whose turn it is come first. */
+  readonly #busy: Sweep[] = [];
+  readonly #idle: Sweep[];
+  #piece: readonly Sweep[];
 
   constructor(sweeps: readonly Sweep[]) {
-    this.#sweeps = sweeps;
+    this.#idle = [...sweeps];
+    this.#piece = this.#takePiece();
     this.freesSpace = sweeps[0]?.freesSpace;
   }
 
   run(transaction: Transaction): void {
-    for (const sweep of this.#sweeps.slice(0, SECTIONS_A_PIECE)) sweep.run(transaction);
+    for (const sweep of this.#piece) sweep.run(transaction);
   }
 
   settle(done: boolean): boolean {
-    const ran = this.#sweeps.slice(0, SECTIONS_A_PIECE);
-    this.#sweeps = [...this.#sweeps.slice(SECTIONS_A_PIECE), ...ran];
-    return ran.filter((sweep) => sweep.settle(done)).length > 0;
+    for (const sweep of this.#piece) (sweep.settle(done) ? this.#busy : this.#idle).push(sweep);
+    const hasMore = this.#busy.length > 0;
+    this.#piece = this.#takePiece();
+    return hasMore;
+  }
+
+  #takePiece(): Sweep[] {
+    const busy = this.#busy.splice(0, SECTIONS_A_PIECE - 1);
+    return [...busy, ...this.#idle.splice(0, SECTIONS_A_PIECE - busy.length)];
   }
 }

@@ -83,6 +83,23 @@ export class SectionState {
   }
 }
 
+/** Copies the next entries of the second half from `from` on to its anchor `at`. Returns where to go on; undefined after the last. */
+export function copyPiece(
+  transaction: Transaction,
+  anchor: number,
+  at: number,
+  from: ByteKey,
+  tables: TablesBySpace,
+): ByteKey | undefined {
+  const second = new SectionState(transaction, at, tables);
+  const { entries, next } = new SectionState(transaction, anchor, tables).walk(at, from);
+  for (const [key, value] of entries) {
+    const owner = ownerOf(key, value, tables);
+    if (owner === Owner.both || owner >= at) second.keys.put(second.moved(key), Buffer.from(value));
+  }
+  return next;
+}
+
 export function isOfRow(key: ByteKey, tables: TablesBySpace): boolean {
   const space = spaceOfKey(key);
   return space >= TABLE_SPACE_FIRST && tables.indexOfSpace(space) === undefined;

@@ -31,6 +31,7 @@ export function tidy(transaction: Transaction, { slotFirst, slotLast }: TabletRa
 }
 
 export class TidySweep implements Sweep {
+  readonly freesSpace = true;
   readonly #section: TabletRange;
   readonly #tables: TablesBySpace;
   readonly #isDividing: () => boolean;

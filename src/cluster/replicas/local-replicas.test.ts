@@ -1,0 +1,106 @@
+import { expect, test } from 'vitest';
+import { silentLogger } from '../../base/log.ts';
+import { put, Rig } from '../../tablet/host-rig.test-support.ts';
+import { replicaId } from '../../tablet/replica-id.ts';
+import type { Tablet } from '../../tablet/tablet.ts';
+import {
+  type ClusterRecord,
+  EMPTY_METADATA,
+  METADATA_TABLET,
+  type Metadata,
+  type TabletRecord,
+} from '../metadata/metadata.ts';
+import { successorsOf } from '../reshape/records.ts';
+import { slotKey, TABLE_SPACE_FIRST } from '../routing/key-spaces.ts';
+import { LocalReplicas } from './local-replicas.ts';
+
+const HERE = [replicaId(1, 1)];
+const SPACES = [0, 1, 2, 3].map((table) => TABLE_SPACE_FIRST + table);
+
+const recordOf = (id: number, replicas = HERE): TabletRecord => ({
+  id,
+  slotFirst: 10 * id,
+  slotLast: 10 * id + 9,
+  founders: [],
+  replicas,
+  confirmed: replicas,
+  generations: {},
+});
+
+const metadataOf = (...records: TabletRecord[]): Metadata => ({
+  ...EMPTY_METADATA,
+  cluster: { nextTablet: 10 } as ClusterRecord,
+  tablets: new Map(records.map((record) => [record.id, record])),
+});
+
+/** One node with the tablets 2 and 3, each with a key in every one of SPACES. */
+async function startNode() {
+  const rig = new Rig(1);
+  await rig.found([]);
+  const { host, store } = rig.station(1);
+  const finish = async (work: Promise<void>): Promise<void> => {
+    let isDone = false;
+    await Promise.all([work.finally(() => (isDone = true)), rig.until(() => isDone)]);
+  };
+  await finish(host.create([METADATA_TABLET, 2, 3].map((id) => ({ id, replica: replicaId(1, 1), founders: HERE }))));
+  for (const id of [2, 3]) {
+    const tablet = host.get(id) as Tablet;
+    await rig.until(() => tablet.serving);
+    for (const space of SPACES) tablet.submit(put(slotKey(space, 10 * id), 'kept'));
+  }
+  const keysOf = (id: number): number => SPACES.filter((space) => store.get(slotKey(space, 10 * id))).length;
+  await rig.until(() => keysOf(2) + keysOf(3) === 2 * SPACES.length);
+  const replicas = new LocalReplicas(silentLogger, (error) => expect.fail(error.stack));
+  let newest = EMPTY_METADATA;
+  const hear = (metadata: Metadata): void => {
+    newest = metadata;
+    replicas.sync(
+      host,
+      1,
+      () => newest,
+      () => undefined,
+    );
+  };
+  return { host, store, keysOf, hear, finish, settle: () => finish(replicas.idle()) };
+}
+
+test('what a retired replica has left is not removed by metadata that does not know the other replicas', async () => {
+  const { host, keysOf, hear, finish, settle } = await startNode();
+  await finish(host.succession.retire([3], []));
+  hear(EMPTY_METADATA);
+  await settle();
+  expect(keysOf(2)).toBe(SPACES.length);
+  hear(metadataOf(recordOf(2)));
+  await settle();
+  expect([keysOf(2), keysOf(3)]).toEqual([SPACES.length, 0]);
+});
+
+test('a split does not wait until another replica is removed', async () => {
+  const { host, store, keysOf, hear, settle } = await startNode();
+  const moved = recordOf(3, [replicaId(2, 1)]);
+  const { lastIndex: index, term } = (host.get(2) as Tablet).raft;
+  const ending = { attempt: 4, ends: [{ id: 2, index, term }], leader: 1, catalogVersion: 0, now_ms: 0 };
+  const halves = successorsOf([recordOf(2)], 25, ending);
+  const wasSplit: boolean[] = [];
+  const write = store.write.bind(store);
+  store.write = (ranges, ...rest) => {
+    if (ranges.length > 0 && wasSplit.push(host.get(4) !== undefined) === 1) hear(metadataOf(...halves, moved));
+    return write(ranges, ...rest);
+  };
+  hear(metadataOf(recordOf(2), moved));
+  await settle();
+  await settle();
+  expect(wasSplit.slice(0, 2)).toEqual([false, true]);
+  expect([...host.all()].map(({ id }) => id)).toEqual([METADATA_TABLET, 4, 5]);
+  expect([keysOf(2), keysOf(3)]).toEqual([SPACES.length, 0]);
+});
+
+test('the successors of a replica that needs all votes need them too', async () => {
+  const { host, finish } = await startNode();
+  const { raft } = host.get(2) as Tablet;
+  const sources = [{ id: 2, index: raft.lastIndex, term: raft.term }];
+  Object.defineProperty(raft, 'needsAllVotes', { get: () => true, set: () => undefined });
+  const heir = { id: 4, replica: replicaId(1, 1), founders: [...HERE, replicaId(2, 1), replicaId(3, 1)], term: 100 };
+  await finish(host.succession.inherit(sources, [heir]).then(() => undefined));
+  expect(host.get(4)?.raft.needsAllVotes).toBe(true);
+});

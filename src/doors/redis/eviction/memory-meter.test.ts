@@ -1,0 +1,38 @@
+import { expect, test } from 'vitest';
+import { Prng } from '../../../base/prng.ts';
+import type { Topology } from '../execution/topology.ts';
+import { EMPTY_BYTES, MemoryMeter } from './memory-meter.ts';
+import type { EvictionPolicy } from './policy.ts';
+
+/** On a node that leads nothing. */
+function meterOf(...spans: [number, number][]) {
+  const topology = {
+    layout: spans,
+    view: () => ({ self: 1, tablets: topology.layout.map(([slotFirst, slotLast]) => ({ slotFirst, slotLast })) }),
+    tabletOf: (slot: number) => topology.view().tablets.findLast(({ slotFirst }) => slotFirst <= slot),
+  };
+  const meter = new MemoryMeter({ eviction: {} as EvictionPolicy }, topology as unknown as Topology, new Prng(1));
+  return { meter, topology, used: () => meter.segments && meter.usedBytes - EMPTY_BYTES };
+}
+
+test('no byte counts twice while the halves of a tablet are reported one by one, or its old size comes late', () => {
+  const { meter, topology, used } = meterOf([0, 99]);
+  meter.takeReport([0, 1_000, 0, 99]);
+  topology.layout = [
+    [0, 49],
+    [50, 99],
+  ];
+  meter.takeReport([50, 900, 0, 99]);
+  meter.takeReport([0, 1_000, 0, 99]);
+  expect(used()).toBe(900);
+  meter.takeReport([0, 100, 0, 49]);
+  expect(used()).toBe(1_000);
+  topology.layout = [[0, 99]];
+  expect(used()).toBe(1_000);
+});
+
+test('a report of an older node names no last slot', () => {
+  const { meter, used } = meterOf([0, 99]);
+  meter.takeReport([0, 1_000, 0]);
+  expect(used()).toBe(1_000);
+});
