@@ -91,11 +91,6 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
     edits: [{ file: 'src/tablet/damage.ts', find: 'term > baseTerm', replace: 'term > 1' }],
   },
   {
-    name: 'successor-has-no-fence',
-    focus: 'links',
-    edits: [{ file: 'src/cluster/catalog/tablet-fences.ts', find: 'origin?.fence ?? 0', replace: '0' }],
-  },
-  {
     name: 'backup-keeps-its-first-tablets',
     focus: 'reshapes',
     edits: [

@@ -14,7 +14,7 @@ import type { World } from '../cluster/world.ts';
 import { Violation } from '../oracles/violation.ts';
 import { ClientMachine } from './client-machine.ts';
 import { DOOR_PORTS } from './make-door.ts';
-import { type Scan, scanMasters, scanSingleEndpoint, scanTable } from './scans.ts';
+import { listKeys, readKeys, type Scan, scanMasters, scanSingleEndpoint, scanTable } from './scans.ts';
 
 /** Workloads that wait on the real clock are not among them. `fresh` writes the keys that scans look for. */
 const PROTOCOLS = {
@@ -22,13 +22,13 @@ const PROTOCOLS = {
     fresh: 'once',
     hot: ['register', 'counter', 'append', 'transactions', 'list', 'set', 'zset', 'hash'],
     always: ['pipeline', 'pipeline'],
-    scans: [scanSingleEndpoint, scanMasters, scanMasters],
+    scans: [scanSingleEndpoint, scanMasters, scanMasters, listKeys, readKeys],
   },
   cql: {
     fresh: 'cqlonce',
     hot: ['cqlregister', 'cqlcounter', 'cqllist', 'cqlbatch', 'cqllogged'],
     always: [],
-    scans: [scanTable],
+    scans: [scanTable, scanTable],
   },
 } as const;
 
@@ -139,7 +139,7 @@ export class DoorLoad {
   async #checkScan(scan: Scan): Promise<void> {
     const begin_ms = this.#world.scheduler.now_ms;
     const missing = new Set(this.#acknowledgedKeys);
-    for (const key of await scan(this.#machine)) missing.delete(key);
+    for (const key of await scan(this.#machine, [...missing])) missing.delete(key);
     if (missing.size > 0)
       this.#world.fail('scan-incomplete', `${scan.name} from ${begin_ms} ms on misses ${[...missing].join(', ')}`);
   }

@@ -9,7 +9,7 @@ import { REGISTERS } from '../../src/testing/torture/workloads/cql-tables.ts';
 import type { ClientMachine } from './client-machine.ts';
 import { DOOR_PORTS } from './make-door.ts';
 
-export type Scan = (client: ClientMachine) => Promise<string[]>;
+export type Scan = (client: ClientMachine, expected: readonly string[]) => Promise<string[]>;
 
 type Step = readonly [cursor: string, keys: readonly string[]];
 type SlotRange = readonly [first: number, last: number, master: readonly [host: string]];
@@ -28,6 +28,19 @@ export function scanSingleEndpoint(client: ClientMachine): Promise<string[]> {
   const session = client.redisSession(DOOR_PORTS.redisSingle);
   const step = (cursor: string): Promise<RespValue> => session.command(cursor, ...scanFrom(cursor));
   return toTheEnd(client, step).finally(() => session.close());
+}
+
+/** One command, which the node splits by tablets. */
+export async function listKeys(client: ClientMachine): Promise<string[]> {
+  const session = client.redisSession(DOOR_PORTS.redisSingle);
+  return (await session.command('', 'KEYS', '*').finally(() => session.close())) as string[];
+}
+
+export async function readKeys(client: ClientMachine, keys: readonly string[]): Promise<string[]> {
+  if (keys.length === 0) return [];
+  const session = client.redisSession(DOOR_PORTS.redisSingle);
+  const values = (await session.command('', 'MGET', ...keys).finally(() => session.close())) as RespValue[];
+  return keys.filter((_, at) => values[at] !== null);
 }
 
 /** One master after the other, as cluster clients do it. A node that restarts forgets its share (doors/redis/scan-shares.ts). */

@@ -17,6 +17,7 @@ import { FIRST_DATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
 import { slotsOf } from '../../src/cluster/metadata/placement.ts';
 import type { ByteKey } from '../../src/storage/ordered-store.ts';
 import type { SimWorld } from '../cluster/sim-world.ts';
+import { focusNameOf } from '../focus.ts';
 import { checkSeal } from '../oracles/one-moment.ts';
 import { TabletModel } from '../oracles/tablet-model.ts';
 import { Violation } from '../oracles/violation.ts';
@@ -29,9 +30,9 @@ const PATIENCE_MS = 1_500;
 /** Of the seals, so many are followed by a new full backup. */
 const NEW_CHAIN_SHARE = 0.05;
 
-/** A share of the seeds of every focus. */
+/** A share of the seeds of every focus, and half of those in which the tablets change most. */
 export function hasBackup(seed: number): boolean {
-  return seed % 11 === 2;
+  return seed % 11 === 2 || (seed % 2 === 0 && focusNameOf(seed) === 'reshapes');
 }
 
 export class BackupLoad implements Asker {

@@ -51,3 +51,16 @@ test('a cluster that is written to while the backup is read is left alone', asyn
   await expect(restore({ ...options, selection: { kind: 'whole' } })).rejects.toThrow('not empty');
   expect(asked).not.toContain('restore-begin');
 });
+
+test('a backup goes by the tablets of now, not by those of the time when its command began', async () => {
+  const { answers, options } = await emptyCluster();
+  const link = Object.assign(options.link, { tablets: [{ ...TABLET, id: 9 }] });
+  link.refresh = async () => void Object.assign(link, { tablets: [TABLET] });
+  const copied: number[] = [];
+  answers['base'] = ({ tablet }) => {
+    copied.push(tablet);
+    return { start: cutOf(tablet), next: null };
+  };
+  await backUp(options);
+  expect(copied.sort()).toEqual([METADATA_TABLET, TABLET.id]);
+});
