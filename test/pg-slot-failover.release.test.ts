@@ -1,6 +1,7 @@
-/** Logical slots over changes of the primary, with the newest PostgreSQL. */
+/** Logical consumers: over changes of the primary with the newest PostgreSQL, and as a subscription. */
 import { createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import { RealServer } from '../src/doors/postgres/real-servers.test-support.ts';
 import { folkmoot } from './support/command.ts';
 import { LogicalConsumer, useLogicalDecoding } from './support/logical-consumer.ts';
 import {
@@ -11,7 +12,7 @@ import {
   runSql,
   untilGroup,
 } from './support/postgres-load.ts';
-import { NEWEST_POSTGRES_BIN } from './support/probes.ts';
+import { hasPostgres, NEWEST_POSTGRES_BIN, needsPostgres } from './support/probes.ts';
 import { needs } from './support/programs.ts';
 
 const SETTLE_MS = 240_000;
@@ -59,3 +60,29 @@ test.skipIf(!hasNewest)(
     expect((await groupOf(cluster)).lostSlots).toEqual([]);
   },
 );
+
+test.skipIf(!hasPostgres)(`a subscriber outside copies a table and follows it${needsPostgres}`, async () => {
+  const cluster = await createCluster({
+    nodes: 1,
+    tablets: 1,
+    options: { postgres: 'on' },
+    startTimeout_ms: SETTLE_MS,
+  });
+  onTestFinished(() => cluster.close());
+  await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+  const primary = await useLogicalDecoding(cluster);
+  const outside = await RealServer.primary(1);
+  onTestFinished(() => outside.stop());
+  await runSql(primary, 'CREATE TABLE published (id int PRIMARY KEY); INSERT INTO published VALUES (1)');
+  await runSql(primary, 'CREATE PUBLICATION p FOR TABLE published');
+  const source = `host=${primary.host} port=${primary.ports.postgres} user=postgres password=postgres dbname=postgres`;
+  outside.sql(
+    `CREATE TABLE published (id int PRIMARY KEY); CREATE SUBSCRIPTION s CONNECTION '${source}' PUBLICATION p`,
+  );
+  await expect
+    .poll(() => outside.sql('SELECT srsubstate FROM pg_subscription_rel'), { timeout: SETTLE_MS })
+    .toMatch(/^[sr]$/);
+  await runSql(primary, 'INSERT INTO published VALUES (2)');
+  await expect.poll(() => outside.sql('SELECT sum(id) FROM published'), { timeout: SETTLE_MS }).toBe('3');
+  outside.sql('DROP SUBSCRIPTION s');
+});
