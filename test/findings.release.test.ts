@@ -110,7 +110,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
   });
 
   test('see a slow disk, slow requests, and a node that is cut off', async () => {
-    const { cluster, nodes, finds, alerts } = await watched({ options: { 'request-timeout-ms': 3_000 } });
+    const { cluster, nodes, alerts } = await watched({ options: { 'request-timeout-ms': 3_000 } });
     const [first] = nodes;
     const redis = redisAt(first);
     const afterWrite = async (): Promise<string[]> => {
@@ -123,12 +123,18 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     await expect.poll(afterWrite, POLL).toContain('FolkmootSlowRequests');
     for (const node of nodes) await cluster.slowDisk(node, 0);
     await cluster.partition([first], nodes.slice(1));
-    await finds('catalog-behind');
     const afterErrors = async (): Promise<string[]> => {
       await Promise.all(Array.from({ length: 30 }, () => redis.send('GET', 'key')));
       return await alerts();
     };
     await expect.poll(afterErrors, POLL).toContain('FolkmootRequestErrors');
+  });
+
+  test('see a node that starts alone', async () => {
+    const { cluster, nodes, finds } = await watched({});
+    for (const node of nodes) await cluster.kill(node);
+    await cluster.start(nodes[0], { ready: false });
+    await finds('catalog-behind');
   });
 
   test('see an election that does not end', async () => {
