@@ -248,6 +248,6 @@ test('folkmoot demo loses nothing', async () => {
   expect(stdout).toMatch(/redis +[\d,]+ +0 +\d+/);
   expect(stdout).toMatch(/cql +[\d,]+ +0 +\d+/);
   expect(stdout).toMatch(/redis, silent node +[\d,]+ +0 +\d+/);
-  expect(stdout).toContain('16 tablets, of which the nodes lead 4, 4, 4, 4');
+  expect(stdout).toMatch(/were split and moved under load: 16 tablets, of which the nodes lead [3-7](, [3-7]){3}\n/);
   expect(code).toBe(0);
 });

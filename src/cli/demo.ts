@@ -164,9 +164,13 @@ class Demo {
     await startAll([node]);
     this.say(`${node.name} has joined`);
     const deadline_ms = performance.now() + GROWTH_TIMEOUT_MS;
-    const isEven = async (): Promise<boolean> => hasItsShare(await this.#status(), node.name);
-    while (!(await isEven()) && performance.now() < deadline_ms) await sleep(200);
-    this.say(`tablets were split and moved while they were written to: ${describeShares(await this.#status())}`);
+    let status = await this.#status();
+    while (!hasItsShare(status, node.name) && performance.now() < deadline_ms) {
+      await sleep(200);
+      status = await this.#status();
+    }
+    const how = hasItsShare(status, node.name) ? 'were split and moved' : 'are still being split and moved';
+    this.say(`tablets ${how} under load: ${describeShares(status)}`);
     await Promise.all(doors.map(({ writers }) => writers.stop().then(() => writers.abandon())));
     await this.#readBack(doors);
     return doors;

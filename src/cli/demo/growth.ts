@@ -15,12 +15,13 @@ export async function joiningNode(nodes: readonly ChildNode[]): Promise<ChildNod
   return new ChildNode({ ...options, ...address, name, flags, dataFolder: join(dirname(options.dataFolder), name) });
 }
 
-/** Whether the node leads its share, and nothing is on its way any more. */
+/** Whether the node has joined, each leads about its share, and nothing is on its way any more. */
 export function hasItsShare({ nodes, tablets }: ClusterStatus, name: string): boolean {
-  const id = nodes.find((node) => node.name === name)?.id;
   const isAtRest = tablets.every(({ leader, rebuilding, leaving }) => leader !== 0 && !rebuilding?.length && !leaving);
-  const led = tablets.filter(({ leader }) => leader === id).length;
-  return isAtRest && tablets.length >= TABLETS_A_NODE * nodes.length && led >= TABLETS_A_NODE;
+  const isEven = nodes.every(({ id }) => tablets.filter(({ leader }) => leader === id).length >= TABLETS_A_NODE - 1);
+  return (
+    nodes.some((node) => node.name === name) && isAtRest && isEven && tablets.length >= TABLETS_A_NODE * nodes.length
+  );
 }
 
 export function describeShares({ nodes, tablets }: ClusterStatus): string {
