@@ -22,7 +22,8 @@ const visit = { ...shared, lastSlotArgument: 2 } as const;
 function watch({ keyspace, slot, effects }: CommandContext, key: string): string {
   const value = keyspace.find(slot, key);
   if (value !== undefined) return stampOf(value);
-  return effects.audience.absentKeys?.watch(slot, key, keyspace.transaction.term) ?? STAMP_ABSENT;
+  const { term, now_ms } = keyspace.transaction;
+  return effects.audience.absentKeys?.watch(slot, key, term, now_ms) ?? STAMP_ABSENT;
 }
 
 function isUnchanged({ keyspace, slot, effects }: CommandContext, key: string, stamp: string): boolean {

@@ -7,6 +7,8 @@ import { STAMP_ABSENT } from './value.ts';
 /** Of the keys, with an allowance for each entry. Beyond it the older half is forgotten. */
 const BYTES_MAX = 32 * 1_048_576;
 const ENTRY_BYTES = 150;
+/** A mark lasts at least so long, unless memory is short. Without any, new keys cost nothing. */
+export const MARK_MS = 600_000;
 
 interface Mark {
   readonly term: number;
@@ -18,11 +20,12 @@ export class AbsentKeys {
   #older = new Map<string, Mark>();
   #bytes = 0;
   #count = 0;
+  #newerSince_ms = 0;
 
-  watch(slot: number, key: string, term: number): string {
+  watch(slot: number, key: string, term: number, now_ms: number): string {
     const name = `${slot} ${key}`;
     const text = this.markOf(slot, key, term) ?? `${STAMP_ABSENT}${term} ${++this.#count}`;
-    if (this.#bytes > BYTES_MAX / 2) [this.#older, this.#newer, this.#bytes] = [this.#newer, new Map(), 0];
+    if (this.#bytes > BYTES_MAX / 2 || now_ms - this.#newerSince_ms >= MARK_MS) this.#forgetOlder(now_ms);
     if (!this.#newer.has(name)) this.#bytes += name.length + ENTRY_BYTES;
     this.#newer.set(name, { term, text });
     return text;
@@ -34,10 +37,18 @@ export class AbsentKeys {
     return mark?.term === term ? mark.text : undefined;
   }
 
-  created(slot: number, key: string): void {
+  created(slot: number, key: string, now_ms: number): void {
     if (this.#newer.size + this.#older.size === 0) return;
+    if (now_ms - this.#newerSince_ms >= MARK_MS) this.#forgetOlder(now_ms);
     const name = `${slot} ${key}`;
     if (this.#newer.delete(name)) this.#bytes -= name.length + ENTRY_BYTES;
     this.#older.delete(name);
+  }
+
+  #forgetOlder(now_ms: number): void {
+    this.#older = this.#newer;
+    this.#newer = new Map();
+    this.#bytes = 0;
+    this.#newerSince_ms = now_ms;
   }
 }

@@ -8,7 +8,7 @@ import type { MemoryMeter } from '../eviction/memory-meter.ts';
 import type { AbsentKeys } from '../keys/absent-keys.ts';
 import { databaseOf } from '../keys/databases.ts';
 import type { KeyObserver } from '../keys/keyspace.ts';
-import { expireOf } from '../keys/value.ts';
+import { expireOf, hasFlag, ValueFlag } from '../keys/value.ts';
 import type { Requester } from '../protocol/pending-reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { CHANGED_KEYS, changedBy, FLUSHED, type Message, type MessageKind, memoryOf } from '../pubsub/kinds.ts';
@@ -70,13 +70,15 @@ export class Effects implements KeyObserver {
     const { blocking, configuration, pubsub, meter } = this.audience;
     meter?.keyChanged(slot, key, stored, after, this.#now_ms);
     blocking.queues.keyChanged(slot, key);
-    if (after !== undefined) this.audience.absentKeys?.created(slot, key);
+    const hasExpired = stored !== undefined && expireOf(stored) !== 0 && expireOf(stored) <= this.#now_ms;
+    // A hash is also absent when all its fields have expired.
+    if (after !== undefined && (stored === undefined || hasExpired || hasFlag(stored, ValueFlag.fieldsExpire)))
+      this.audience.absentKeys?.created(slot, key, this.#now_ms);
     if (pubsub.isTracked) {
       const { node = blocking.self, noLoopId = 0 } = this.author ?? {};
       this.publish('tracking', noLoopId === 0 ? CHANGED_KEYS : changedBy(node, noLoopId), Buffer.from(key, 'latin1'));
     }
     if (configuration.eventClasses === '') return;
-    const hasExpired = stored !== undefined && expireOf(stored) !== 0 && expireOf(stored) <= this.#now_ms;
     if (hasExpired) this.notify('x', 'expired', slot, key);
     const before = hasExpired ? undefined : stored;
     if (before === undefined && after === undefined) return;
