@@ -122,7 +122,7 @@ async function fullBackup(run: Run, goesOn: boolean): Promise<void> {
 
 async function prune({ writer, retention, report }: Run): Promise<void> {
   if (retention === undefined) return;
-  for (const name of await writer.prune(retention)) report(`deleted the backup ${name}`);
+  for (const name of await writer.prune(retention, report)) report(`deleted the backup ${name}`);
 }
 
 async function savedProgress({ writer }: Run): Promise<{ name: string; saved: TabletsPart } | null> {

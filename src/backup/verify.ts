@@ -27,11 +27,11 @@ export async function chainsOf(repository: Repository): Promise<Map<string, Seal
   return chains;
 }
 
-export async function verifyChain(
-  repository: Repository,
-  refs: readonly SealRef[],
-  report: Report,
-): Promise<ChainVerdict> {
+export function verifyChain(repository: Repository, refs: readonly SealRef[], report: Report): Promise<ChainVerdict> {
+  return repository.whileReading(refs[0]?.chain ?? '', () => readChain(repository, refs, report));
+}
+
+async function readChain(repository: Repository, refs: readonly SealRef[], report: Report): Promise<ChainVerdict> {
   const problems: string[] = [];
   const note = (error: unknown): null => {
     if (!(error instanceof FolkmootError && ['BACKUP_DAMAGED', 'BACKUP_WRONG_KEY'].includes(error.code))) throw error;

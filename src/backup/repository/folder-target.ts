@@ -43,8 +43,17 @@ export class FolderTarget implements Target {
 
   async remove(name: string): Promise<void> {
     await this.#unlessMissing(rm(join(this.location, name)));
-    // Succeeds only with the folder's last file.
-    if (name.includes('/')) await rmdir(dirname(join(this.location, name))).catch(() => undefined);
+    // Succeeds only with the folder's last file. Folders at the top stay, with their owner.
+    if (dirname(name).includes('/')) await rmdir(dirname(join(this.location, name))).catch(() => undefined);
+  }
+
+  async makeFolder(folder: string): Promise<void> {
+    const path = join(this.location, folder);
+    // One of another account is replaced if it is empty.
+    await readdir(path).catch(() => rmdir(path).catch(() => undefined));
+    await makeFolder(path).catch((error: unknown) => {
+      throw this.#explained(error);
+    });
   }
 
   #unlessMissing<Result>(work: Promise<Result>): Promise<Result | null> {

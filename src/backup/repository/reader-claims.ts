@@ -1,5 +1,5 @@
 /**
- * Keeps `--keep` from deleting a chain that is being restored. A restore may have no right to write, and goes on without a claim then.
+ * Keeps `--keep` from deleting a chain that is being restored or verified. A restore may have no right to write, and goes on without a claim then.
  * The name of a claim says it all: `readers/CHAIN.TIME.RANDOM`.
  */
 import { randomBytes } from 'node:crypto';
@@ -10,6 +10,7 @@ const RENEW_MS = 60_000;
 /** Far beyond the renewal, since the clocks of two machines are compared. */
 const CLAIM_MS = 900_000;
 
+/** When the work fails its claim is left to run out, since a restore is resumed with the same chain. */
 export async function whileClaimed<Result>(
   target: Target,
   chain: string,
@@ -30,18 +31,22 @@ export async function whileClaimed<Result>(
   const timer = setInterval(() => {
     renewing = renewing.then(renew).catch(() => undefined);
   }, RENEW_MS).unref();
-  try {
-    return await work();
-  } finally {
+  const result = await work().finally(() => {
     clearInterval(timer);
-    await renewing;
-    await release(name);
-  }
+    return renewing;
+  });
+  await release(name);
+  return result;
 }
 
-/** Also removes the claims that have run out. One of another account may be beyond reach, and must not stop backups. */
+/** By the writer, who could not look into a folder that a restore has made under another account. */
+export function prepareClaims(target: Target): Promise<void> {
+  return target.makeFolder(FOLDER);
+}
+
+/** Also removes the claims that have run out. */
 export async function claimedChains(target: Target): Promise<string[]> {
-  const names = await target.list(FOLDER).catch(() => new Map<string, number>());
+  const names = await target.list(FOLDER);
   const chains: string[] = [];
   for (const name of names.keys()) {
     const [, chain, time] = /^readers\/([\w-]+)\.(\d+)\.[0-9a-f]+$/.exec(name) ?? [];

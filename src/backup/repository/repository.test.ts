@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { hasS3, RCLONE } from '../../../test/support/probes.ts';
 import { needs } from '../../../test/support/programs.ts';
+import { verifyChain } from '../verify.ts';
 import { objectsOf, openRepository } from './repository.ts';
 import { keptChains, parseRetention } from './retention.ts';
 import type { RepositoryOptions, S3Options, Seal } from './types.ts';
@@ -157,6 +158,44 @@ describe('a folder', () => {
     const prune = () => writer.prune(parseRetention('within=0,last=1'));
     expect(await repository.whileReading(chain, prune)).toEqual([]);
     expect(await prune()).toEqual([chain]);
+  });
+
+  test('keeps the chain of a restore that has failed, until its claim runs out', async () => {
+    const { repository, writer } = await filled({ target: newFolder() }, [10], [20]);
+    const { chain } = await repository.findSeal(10);
+    const prune = () => writer.prune(parseRetention('within=0,last=1'));
+    await expect(repository.whileReading(chain, () => Promise.reject(new Error('stopped')))).rejects.toThrow('stopped');
+    expect(await prune()).toEqual([]);
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 900_000 });
+    onTestFinished(() => void vi.useRealTimers());
+    expect(await prune()).toEqual([chain]);
+  });
+
+  test('has a folder for claims that the writer has made, and that stays', async () => {
+    const target = newFolder();
+    const { repository } = await filled({ target }, [10]);
+    expect(readdirSync(target)).toContain('readers');
+    await repository.whileReading('chain', () => Promise.resolve());
+    expect(readdirSync(target)).toContain('readers');
+  });
+
+  test('deletes nothing, and warns, when the claims cannot be listed', async () => {
+    const target = newFolder();
+    const { writer } = await filled({ target }, [10], [20]);
+    rmSync(join(target, 'readers'), { recursive: true, force: true });
+    writeFileSync(join(target, 'readers'), '');
+    const warnings: string[] = [];
+    expect(await writer.prune(parseRetention('within=0,last=1'), (text) => warnings.push(text))).toEqual([]);
+    expect(warnings).toEqual([expect.stringContaining('readers')]);
+  });
+
+  test('keeps a chain while it is being verified', async () => {
+    const { repository, writer } = await filled({ target: newFolder() }, [10], [20]);
+    const readSeal = async (): Promise<Seal> => {
+      throw new Error(`pruned ${(await writer.prune(parseRetention('within=0,last=1'))).length}`);
+    };
+    const verdict = verifyChain({ ...repository, readSeal }, [await repository.findSeal(10)], () => undefined);
+    await expect(verdict).rejects.toThrow('pruned 0');
   });
 
   test('has one writer, of one cluster', async () => {

@@ -56,6 +56,11 @@ export class S3Target implements Target {
     return sizes;
   }
 
+  /** A bucket has no folders. */
+  makeFolder(): Promise<void> {
+    return Promise.resolve();
+  }
+
   async remove(name: string): Promise<void> {
     await this.#requests.send({ method: 'DELETE', key: this.#prefix + name });
   }

@@ -8,6 +8,8 @@ export interface Target {
   /** The names and sizes of all files below a folder. */
   list(folder: string): Promise<Map<string, number>>;
   remove(name: string): Promise<void>;
+  /** Where folders have owners: makes one at the top for this account, unless it is there. */
+  makeFolder(folder: string): Promise<void>;
 }
 
 const REQUESTS_MAX = 16;

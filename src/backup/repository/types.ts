@@ -98,7 +98,7 @@ export interface Repository {
   checkPresent(lineage: readonly Seal[]): Promise<void>;
   /** What the objects of a chain take on the target. */
   storedBytes(chain: string): Promise<number>;
-  /** The chain is not pruned meanwhile, provided that the target can be written. */
+  /** The chain is not pruned meanwhile, nor for about 15 minutes after a failure, provided that the target can be written. */
   whileReading<Result>(chain: string, work: () => Promise<Result>): Promise<Result>;
   /** Throws WRONG_CLUSTER when the backups here are another cluster's, and BACKUP_IN_USE while another writer is alive. */
   openWriter(clusterId: string): Promise<RepositoryWriter>;
@@ -114,7 +114,7 @@ export interface RepositoryWriter {
   loadProgress(): Promise<{ readonly chain: string; readonly progress: unknown } | null>;
   /** Deletes what attempts at a full backup have stored, except the objects with which one is to go on. */
   removeUnsealed(kept: readonly ObjectRef[]): Promise<void>;
-  /** Deletes the chains that the rule does not keep, and abandoned ones. Gives their names. Throws BACKUP_DAMAGED instead if the newest full backup is not whole. */
-  prune(rule: RetentionRule): Promise<string[]>;
+  /** Deletes the chains that the rule does not keep, and abandoned ones. Gives their names. Throws BACKUP_DAMAGED instead if the newest full backup is not whole. Only warns if the claims of readers cannot be listed. */
+  prune(rule: RetentionRule, warn?: (text: string) => void): Promise<string[]>;
   close(): Promise<void>;
 }

@@ -3,7 +3,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import { VERSION } from '../../base/package.ts';
 import { damaged } from './envelope.ts';
 import { chainName, type Files, sealName } from './files.ts';
-import { claimedChains } from './reader-claims.ts';
+import { claimedChains, prepareClaims } from './reader-claims.ts';
 import { keptChains } from './retention.ts';
 import { inBatches } from './target.ts';
 import type { NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal, SealRef } from './types.ts';
@@ -33,6 +33,7 @@ export class Writer implements RepositoryWriter {
         'Give each cluster, a restored one too, a folder or prefix of its own.',
       );
     }
+    await prepareClaims(files.target);
     const writer = new Writer(files, clusterId);
     await writer.#lease.take();
     return writer;
@@ -119,13 +120,19 @@ export class Writer implements RepositoryWriter {
     await inBatches(doomed, (name) => target.remove(name));
   }
 
-  async prune(rule: RetentionRule): Promise<string[]> {
+  async prune(rule: RetentionRule, warn?: (text: string) => void): Promise<string[]> {
     const { target } = this.#files;
     const objects = await this.#listObjects();
     const seals = await this.#files.seals();
     const kept = keptChains(seals, rule).add(this.#newChain);
     kept.add((await this.loadProgress())?.chain ?? '');
-    for (const chain of await claimedChains(target)) kept.add(chain);
+    try {
+      for (const chain of await claimedChains(target)) kept.add(chain);
+    } catch (error) {
+      const cure = 'Let this user read the folder readers, or delete it while no restore runs.';
+      warn?.(`warning: no old backup is deleted, since one may be in use: ${(error as Error).message}. ${cure}`);
+      return [];
+    }
     // Seals go first, and the newest of them first: after a break, those that are left can still be restored.
     const lists = [seals.map(({ name }) => name).reverse(), objects];
     const doomed = lists.map((names) => names.filter((name) => isOfOtherChain(name, kept)));
