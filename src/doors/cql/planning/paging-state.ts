@@ -6,15 +6,29 @@
  *   seal 8 bytes | version u8 | rows left u32 | read u32 | partition rows i32 | row
  */
 import { createHmac } from 'node:crypto';
-import { CqlError, ErrorCode } from '../errors.ts';
+import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { RowRead } from '../rows/commands.ts';
-import { HEAD_BYTES, ROW_AREA, SPACE_BYTES, STATIC_AREA, slotOfKey, spaceBytes, tokenOfKey } from '../rows/layout.ts';
+import {
+  clusteringKey,
+  clusteringValues,
+  HEAD_BYTES,
+  partitionEnd,
+  ROW_AREA,
+  rowKey,
+  SPACE_BYTES,
+  STATIC_AREA,
+  slotOfKey,
+  spaceBytes,
+  tokenOfKey,
+} from '../rows/layout.ts';
 import type { Table } from '../schema/model.ts';
 import { KeyReader } from '../types/key-format.ts';
 import { slotOfToken } from '../types/token.ts';
 
 const VERSION = 1;
+/** The same fields, of a table whose decimals have been given other keys (routing/decimal-migration.ts). */
+const VERSION_MIGRATED = 2;
 const SEAL_BYTES = 8;
 const STATE_HEAD_BYTES = SEAL_BYTES + 1 + 4 + 4 + 4;
 const NO_ROW = -2;
@@ -26,10 +40,10 @@ export interface PagingState {
 }
 
 /** `key`: what all nodes of the cluster know and clients do not. */
-export function encodePagingState({ position, left }: PagingState, key: string): Buffer {
+export function encodePagingState({ position, left }: PagingState, key: string, table: Table): Buffer {
   const row = position.after?.row ?? '';
   const bytes = Buffer.allocUnsafe(STATE_HEAD_BYTES + row.length);
-  bytes[SEAL_BYTES] = VERSION;
+  bytes[SEAL_BYTES] = versionOf(table);
   bytes.writeUInt32BE(Math.min(left, 0xffffffff), SEAL_BYTES + 1);
   bytes.writeUInt32BE(position.read, SEAL_BYTES + 5);
   bytes.writeInt32BE(position.after === null ? NO_ROW : position.after.partitionRows, SEAL_BYTES + 9);
@@ -38,10 +52,11 @@ export function encodePagingState({ position, left }: PagingState, key: string):
   return bytes;
 }
 
-export function decodePagingState(bytes: Buffer, key: string): PagingState {
+export function decodePagingState(bytes: Buffer, key: string, table: Table): PagingState {
+  const version = bytes[SEAL_BYTES];
   if (
     bytes.length < STATE_HEAD_BYTES ||
-    bytes[SEAL_BYTES] !== VERSION ||
+    (version !== VERSION && version !== VERSION_MIGRATED) ||
     sealOf(bytes, key).compare(bytes, 0, SEAL_BYTES) !== 0
   ) {
     throw invalidState();
@@ -49,8 +64,39 @@ export function decodePagingState(bytes: Buffer, key: string): PagingState {
   const left = bytes.readUInt32BE(SEAL_BYTES + 1);
   const read = bytes.readUInt32BE(SEAL_BYTES + 5);
   const partitionRows = bytes.readInt32BE(SEAL_BYTES + 9);
-  const after = partitionRows === NO_ROW ? null : { row: bytes.latin1Slice(STATE_HEAD_BYTES), partitionRows };
-  return { position: { read, after }, left };
+  if (partitionRows === NO_ROW) return { position: { read, after: null }, left };
+  const written = bytes.latin1Slice(STATE_HEAD_BYTES);
+  const row = version === versionOf(table) ? written : presentRow(table, written);
+  return { position: { read, after: { row, partitionRows } }, left };
+}
+
+function versionOf({ unmigrated }: Table): number {
+  return unmigrated === undefined ? VERSION : VERSION_MIGRATED;
+}
+
+/**
+ * For a position from the other side of the migration. Rows keep their order only if nothing follows a decimal in their keys:
+ * (1.5, 2) was before (1.50, 1), and is behind it now.
+ */
+function presentRow(table: Table, row: string): string {
+  const key = spaceBytes(table.space) + row;
+  if (!isRowOf(table, key)) throw invalidState();
+  const at = partitionEnd(table, key);
+  if (key[at] === STATIC_AREA) return row;
+  const first = table.clustering.find(({ isKeyedByValue }) => isKeyedByValue);
+  if (first?.type.kind !== 'native' || first !== table.clustering.at(-1)) throw migratedMeanwhile(table);
+  try {
+    return rowKey(key.slice(SPACE_BYTES, at), clusteringKey(table, clusteringValues(table, key, at + 1)));
+  } catch {
+    // A page may also end at the start of a slice.
+    throw migratedMeanwhile(table);
+  }
+}
+
+function migratedMeanwhile({ name }: Table): CqlError {
+  return invalidRequest(
+    `The decimal keys of table ${name} were migrated between two pages, which may change the order of rows; run the query again from its first page`,
+  );
 }
 
 /** Throws when a statement with these reads cannot have ended a page there. */

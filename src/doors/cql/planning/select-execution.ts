@@ -92,7 +92,7 @@ export class SelectExecution {
     const { pagingState, key } = this.#options;
 
     if (pagingState !== null && !this.#isWhole) {
-      const state = decodePagingState(pagingState, key);
+      const state = decodePagingState(pagingState, key, this.#plan.table);
       if (state.position.read === BEHIND_ALL.read) {
         this.#sink.rows(this.#plan.selection.columns, 0, Buffer.alloc(0), null);
         return;
@@ -203,7 +203,10 @@ export class SelectExecution {
       this.#readOn(next);
       return;
     }
-    const state = next === null ? null : encodePagingState({ position: next, left: this.#left }, this.#options.key);
+    const state =
+      next === null
+        ? null
+        : encodePagingState({ position: next, left: this.#left }, this.#options.key, this.#plan.table);
     if (selection.isPlain) {
       const rows = this.#plain.length === 1 ? (this.#plain[0] as Buffer) : Buffer.concat(this.#plain);
       this.#sink.rows(selection.columns, this.#plainRows, rows, state);
@@ -267,7 +270,9 @@ export class SelectExecution {
     for (const { values } of this.#sorted.slice(0, this.#left)) this.#writer.row(values);
     const { rowCount } = this.#writer;
     const state =
-      next === null ? null : encodePagingState({ position: next, left: this.#left - rowCount }, this.#options.key);
+      next === null
+        ? null
+        : encodePagingState({ position: next, left: this.#left - rowCount }, this.#options.key, this.#plan.table);
     this.#sink.rows(selection.columns, rowCount, this.#writer.take(), state);
   }
 }
