@@ -23,6 +23,7 @@ import {
   STATIC_AREA,
   spellingOf,
 } from './layout.ts';
+import { freePlace, placeKey } from './list-places.ts';
 import { elementMapKey, elementStamp, elementValue, RowEncoder, StoredRow } from './row-value.ts';
 import type { RowPlace } from './upsert.ts';
 
@@ -72,8 +73,26 @@ function moveRow(transaction: Transaction, from: ByteKey, to: RowPlace, spelling
   moveExpiryEntry(transaction, to, other.entry_ms, entry_ms);
   transaction.delete(from + ROW_VALUE);
   transaction.put(to.key + ROW_VALUE, encoder.finish(one.mayHaveElements || other.mayHaveElements, entry_ms));
+  for (const { id, type } of to.table.regulars) {
+    if (there !== undefined && type.kind === 'list' && !type.frozen) joinLists(transaction, from, to.key, id);
+  }
   for (const [key, value] of elementsOf(transaction, from + ELEMENT, from + ROW_END))
     moveElement(transaction, key, to.key + key.slice(from.length), value);
+}
+
+/** All lists begin at the same place, so the elements get new ones: the list that was begun earlier comes first. */
+function joinLists(transaction: Transaction, from: ByteKey, to: ByteKey, column: number): void {
+  const [start, end] = [elementPrefix(column), elementPrefix(column + 1)];
+  const moved = elementsOf(transaction, from + start, from + end);
+  const kept = elementsOf(transaction, to + start, to + end);
+  if (moved.length === 0 || kept.length === 0) return;
+  const first = freePlace(transaction, to, column, earliestStamp(moved) >= earliestStamp(kept), moved.length);
+  for (const [i, [key, value]] of moved.entries())
+    moveElement(transaction, key, to + start + placeKey(first + i), value);
+}
+
+function earliestStamp(elements: readonly [ByteKey, Buffer][]): Stamp {
+  return elements.map(([, value]) => elementStamp(value)).toSorted((a, b) => (a < b ? -1 : 1))[0] as Stamp;
 }
 
 /** The cell is as late as the row's latest write, and lasts as long as anything in the row. */
