@@ -3,7 +3,7 @@
  *
  *  1. The schema says that the table is keyed by value, and that all its slots are `unmigrated`. Plans use the new keys from then on.
  *  2. No command is evaluated on a slot before its rows have been moved (rows/renew-keys.ts). A command that comes before the
- *     background does a piece of that work itself, and is tried again while there is more.
+ *     background does a piece of that work itself, and is tried again while there is more; a read gives what it has by then.
  *  3. A command that was planned with the old keys is planned again; a part of a logged batch gets the new ones (rows/older-parts.ts).
  *
  * So a slot that is done stays done, whoever leads it. What a node has done it remembers only in memory, until the schema knows.
@@ -12,12 +12,14 @@ import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
-import type { RowCommand, RowRead, RowWrite } from '../rows/commands.ts';
-import { headOfToken, slotOfKey } from '../rows/layout.ts';
+import type { RowCommand, RowPage, RowRead, RowWrite } from '../rows/commands.ts';
+import { headOfToken, slotOfKey, spaceBytes } from '../rows/layout.ts';
+import { readRows } from '../rows/read.ts';
 import { hasOlderKey, renewRow } from '../rows/renew-keys.ts';
 import { tabletHead } from '../rows/tablet-keys.ts';
 import type { Table } from '../schema/model.ts';
 import { touchesSlots } from '../schema/slot-ranges.ts';
+import { firstTokenOf } from '../types/token.ts';
 import { walkRows } from './row-walk.ts';
 import type { News } from './schema-news.ts';
 import type { TablesBySpace } from './tables.ts';
@@ -98,6 +100,21 @@ export class DecimalMigration {
   forget(): void {
     this.#bySpace.clear();
   }
+}
+
+/**
+ * The rows of the slots that are done with this piece, if any, as a page that has more behind it. So a scan waits for no more than its
+ * page needs, and no deadline passes while pieces are committed.
+ */
+export function readMigrated(transaction: Transaction, read: RowRead, { end }: Piece, slotFirst: number): RowPage {
+  const { source, after, table } = read;
+  const begun = slotOfKey(end);
+  const first = after === null ? needOfRead(read)[1] : slotOfKey(spaceBytes(table.space) + after.row);
+  const possible: RowRead =
+    source.kind === 'partition' || first >= begun
+      ? { ...read, limit: 0 }
+      : { ...read, source: { ...source, last: firstTokenOf(begun) - 1n } };
+  return { ...readRows(transaction, possible, slotFirst), more: true };
 }
 
 function needsOf(command: RowCommand): Need[] {

@@ -15,7 +15,7 @@ import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
 import { writeRows } from '../rows/write.ts';
 import { beginBatch, doPart, endBatch } from './batch-log.ts';
-import type { Piece } from './decimal-migration.ts';
+import { type Piece, readMigrated } from './decimal-migration.ts';
 import {
   type BatchDone,
   Ending,
@@ -133,6 +133,10 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
         queuing?.finish();
       }
       if (!this.#lags) this.#evaluate(queuing ?? keys, command, slotFirst);
+      else if (command.kind === 'read') {
+        this.#lags = false;
+        this.page = readMigrated(keys, this.#services.renewed(command), this.#migrated[0] as Piece, slotFirst);
+      }
       if (queuing !== null) this.#queued = queuing.finish();
     } catch (error) {
       if (error instanceof DamagedError) throw error;
