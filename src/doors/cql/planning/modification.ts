@@ -363,7 +363,7 @@ class DeletePlan extends WherePlan {
   override mutations(at: Evaluation): PlannedMutation[] {
     const stamp = stampOf(this.stamp, at);
     const { places, slices } = this.places(at);
-    const changes = this.#changes === null ? deletions(slices, stamp) : this.#upserts(at, stamp);
+    const changes = this.#changes === null ? deletions(this.table, slices, stamp) : this.#upserts(at, stamp);
     const row = this.where.isSingleRows ? (this.where.rowKeys(at)[0] ?? null) : null;
     return places.map((place) => this.planned(place, changes, row, at));
   }
@@ -375,9 +375,11 @@ class DeletePlan extends WherePlan {
   }
 }
 
-function deletions(slices: readonly Slice[] | null, stamp: number | bigint | null): RowChange[] {
+function deletions(table: Table, slices: readonly Slice[] | null, stamp: number | bigint | null): RowChange[] {
   if (slices === null) return [{ kind: 'deletePartition', stamp }];
   return slices.map((slice) =>
-    slice.isRow ? { kind: 'deleteRow', clustering: slice.lo, stamp } : { kind: 'deleteSlice', slice, stamp },
+    slice.isRow
+      ? { kind: 'deleteRow', clustering: slice.lo, stamp }
+      : { kind: 'deleteSlice', slice: table.unmigrated === undefined ? slice : { ...slice, isByValue: true }, stamp },
   );
 }

@@ -98,7 +98,7 @@ export function doPart(
   if (batch.id < open || noted !== undefined) return { applied: (noted?.length ?? 0) === 0, current: null };
   let result: WriteResult | null = null;
   try {
-    result = writeRows(transaction, withPresentKeys(write), slotFirst, age_ms, ceilings);
+    result = writeRows(transaction, withPresentKeys(transaction, write), slotFirst, age_ms, ceilings);
   } finally {
     transaction.put(note, result?.applied === false ? YIELDED : NOTHING);
     if (batch.open > open && countBefore(transaction, notes, notes + batch.open) >= NOTES_KEPT) {

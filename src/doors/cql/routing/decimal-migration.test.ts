@@ -13,7 +13,7 @@ import { writesOf } from '../planning/write-execution.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import type { Evaluation } from '../types/value.ts';
 import { startCluster } from './cluster.test-support.ts';
-import { MigrationSweep } from './decimal-migration.ts';
+import { DecimalMigration, MigrationSweep } from './decimal-migration.ts';
 
 const POLL = { timeout: 20_000 };
 let door: TestDoor;
@@ -114,4 +114,106 @@ test('what was planned with the old keys is planned again, and a part of a batch
   await cluster.node(2).execute({ kind: 'part', batch, index: 1, age_ms: 0, write }, slot);
   const select = new SelectPlan(parse('SELECT c FROM t WHERE p = 1 AND c = 1.5').statement as Select, context());
   expect((await cluster.node(1).read(select.reads(at), null, 10)).rowCount).toBe(1);
+});
+
+async function migrate(): Promise<void> {
+  setUpgrade(undefined);
+  await expect.poll(() => run('SELECT c FROM t WHERE p = 2 AND c = 7.0 LIMIT 1'), POLL).toEqual(['7.00']);
+}
+
+function insertAll(columns: string, rows: readonly string[]): Promise<string[]> {
+  return run(`BEGIN BATCH ${rows.map((row) => `INSERT INTO t (${columns}) VALUES (${row});`).join(' ')} APPLY BATCH`);
+}
+
+const PAGED = ['WHERE p = 2', 'WHERE p = 2 ORDER BY c DESC', '', 'WHERE v = 1'].map((end) => `SELECT c FROM t ${end}`);
+
+test('paging goes on across the migration when the decimal ends the key', async () => {
+  await run('CREATE TABLE t (p int, c decimal, v int, PRIMARY KEY (p, c))', 'CREATE INDEX ON t (v)');
+  await insertAll('p, c, v', ['2, 6.00, 1', '2, 7.00, 1', '2, 8.00, 1']);
+  await expect.poll(() => client.query('SELECT p FROM t WHERE v = 1'), POLL).toHaveLength(4);
+  const pages = await Promise.all(PAGED.map((text) => client.page(text, 2, null)));
+  await migrate();
+  const next = await Promise.all(PAGED.map((text, i) => client.page(text, 2, pages[i]?.pagingState ?? null)));
+  expect(next.map(({ lines }) => lines.slice(1))).toEqual([['= 8.00'], ['= 6.00'], ['= 8.00'], ['= 8.00']]);
+});
+
+test('paging across the migration is refused when rows may have changed their order', async () => {
+  await run('CREATE TABLE t (p int, c decimal, d int, PRIMARY KEY (p, c, d))');
+  await insertAll('p, c, d', ['2, 7, 5', '2, 7.00, 1', '2, 7.00, 2']);
+  const text = 'SELECT d FROM t WHERE p = 2';
+  const states = await Promise.all([1, 2].map(async (size) => (await client.page(text, size, null)).pagingState));
+  await migrate();
+  for (const state of states) expect((await client.page(text, 9, state)).lines.join()).toMatch(/^error 2200 .*migrat/);
+  const { pagingState } = await client.page(text, 1, null);
+  expect((await client.page(text, 9, pagingState)).lines.slice(1)).toEqual(['= 2', '= 5']);
+});
+
+test('the lists of two spellings are joined, the older first', async () => {
+  await run(
+    'CREATE TABLE t (p int, c decimal, l list<int>, PRIMARY KEY (p, c))',
+    'INSERT INTO t (p, c) VALUES (2, 7.00)',
+    'UPDATE t USING TIMESTAMP 1 SET l = l + [1, 2, 3] WHERE p = 1 AND c = 1.5',
+    'UPDATE t USING TIMESTAMP 2 SET l = l + [9] WHERE p = 1 AND c = 1.50',
+    'UPDATE t USING TIMESTAMP 1 SET l = l + [1, 2, 3] WHERE p = 1 AND c = 2.50',
+    'UPDATE t USING TIMESTAMP 2 SET l = l + [9] WHERE p = 1 AND c = 2.5',
+  );
+  await migrate();
+  expect(await run('SELECT l FROM t WHERE p = 1')).toEqual(['[1, 2, 3, 9]', '[1, 2, 3, 9]']);
+});
+
+test('a scan migrates little more than its page needs, and in the end gives every row once', async () => {
+  vi.spyOn(MigrationSweep.prototype, 'run').mockReturnValue();
+  await run('CREATE TABLE t (p int, c decimal, v int, PRIMARY KEY (p, c))', 'CREATE INDEX ON t (v)');
+  const keys = Array.from({ length: 1500 }, (_, p) => p);
+  for (let at = 0; at < keys.length; at += 500) {
+    await insertAll(
+      'p, c, v',
+      keys.slice(at, at + 500).map((p) => `${p}, 7.00, ${p % 2}`),
+    );
+  }
+  await expect.poll(() => client.query('SELECT p FROM t WHERE v = 1'), POLL).toHaveLength(751);
+  await migrate();
+  const committed = vi.spyOn(DecimalMigration.prototype, 'committed');
+  expect((await client.page('SELECT p FROM t', 10, null)).lines).toHaveLength(11);
+  expect(committed).toHaveBeenCalledTimes(1);
+  const numbers = async (text: string): Promise<number[]> => (await run(text)).map(Number).sort((a, b) => a - b);
+  expect(await numbers('SELECT p FROM t WHERE v = 1 AND token(p) > 0')).toEqual(
+    (await numbers('SELECT p FROM t WHERE token(p) > 0')).filter((p) => p % 2 === 1),
+  );
+  expect(await numbers('SELECT p FROM t')).toEqual(keys);
+});
+
+// As keys, the bounds of `< 2.0` before the migration and of `<= 2` after it are the same.
+test.each([
+  ['c = 2.0', 'before', 2],
+  ['c = 2.0 AND d > 1', 'before', 3],
+  ['c < 2.0', 'before', 3],
+  ['c >= 2.0', 'before', 1],
+  ['c > 2.0', 'before', 3],
+  ['c = 5.0', 'before', 4],
+  ['c <= 2', 'after', 1],
+])('a part of a batch deletes %s as planned %s the migration', async (where, when, left) => {
+  const rig = await SchemaRig.withKeyspace();
+  await rig.run('CREATE TABLE t (p int, c decimal, d int, PRIMARY KEY (p, c, d))');
+  const cluster = await startCluster(rig, 2, 1);
+  const at = { bound: [] } as unknown as Evaluation;
+  const context = (): PrepareContext => new PrepareContext(rig.schema, 'ks', []);
+  const plan = (text: string) => {
+    const [planned] = writesOf(planModification(parse(text).statement as Modification, context()).mutations(at));
+    assert(planned !== undefined, 'the statement names a partition');
+    return planned;
+  };
+  const deletion = `DELETE FROM t WHERE p = 1 AND ${where}`;
+  const rows = ['1.0, 1', '2.0, 1', '2.0, 2', '3.0, 1'];
+  const parts = rows.map((row) => plan(`INSERT INTO t (p, c, d) VALUES (1, ${row})`));
+  if (when === 'before') parts.push(plan(deletion));
+  await cluster.settle();
+  if (when === 'after') parts.push(plan(deletion));
+  for (const [i, { write, slot }] of parts.entries()) {
+    const batch = { log: 0, id: String(i).repeat(16), open: '' };
+    const { error } = await cluster.node(2).execute({ kind: 'part', batch, index: 1, age_ms: 0, write }, slot);
+    expect(error).toBeNull();
+  }
+  const select = new SelectPlan(parse('SELECT c FROM t WHERE p = 1').statement as Select, context());
+  expect((await cluster.node(1).read(select.reads(at), null, 10)).rowCount).toBe(left);
 });

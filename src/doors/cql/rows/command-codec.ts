@@ -252,16 +252,17 @@ function takeSource(reader: CommandReader, table: Table): PartitionSource | Toke
   return { kind, index, predicate, partition: reader.bool() ? reader.key() : null, first, last };
 }
 
-function putSlice({ lo, hi, isRow }: Slice): void {
+function putSlice({ lo, hi, isRow, isByValue }: Slice): void {
   writer.key(lo);
-  writer.u8((hi === null ? 0 : 1) | (isRow ? 2 : 0));
+  writer.u8((hi === null ? 0 : 1) | (isRow ? 2 : 0) | (isByValue ? 4 : 0));
   if (hi !== null) writer.key(hi);
 }
 
 function takeSlice(reader: CommandReader): Slice {
   const lo = reader.key();
   const flags = reader.u8();
-  return { lo, hi: (flags & 1) !== 0 ? reader.key() : null, isRow: (flags & 2) !== 0 };
+  const slice = { lo, hi: (flags & 1) !== 0 ? reader.key() : null, isRow: (flags & 2) !== 0 };
+  return (flags & 4) === 0 ? slice : { ...slice, isByValue: true };
 }
 
 function putPredicate({ column, element, operator, values }: Predicate): void {

@@ -84,6 +84,8 @@ export interface Slice {
   readonly hi: ByteKey | null;
   /** The one row `lo`, whatever `hi` says. */
   readonly isRow: boolean;
+  /** Of a deletion in a table with `unmigrated`: it was planned with the new keys, which its bounds do not tell. */
+  readonly isByValue?: true;
 }
 
 /** A row that a page ended with. */

@@ -1,31 +1,89 @@
 /** A batch may have been logged before its tables were keyed by value. The rows that its parts name get their present keys. */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
+import type { Transaction } from '../../../tablet/operation.ts';
 import type { Column, Table } from '../schema/model.ts';
-import type { RowChange, RowWrite } from './commands.ts';
-import { clusteringKey, clusteringValues, spellingOf } from './layout.ts';
+import { splitFields } from '../types/composite.ts';
+import { afterPrefix } from '../types/key-format.ts';
+import type { RowChange, RowWrite, Slice } from './commands.ts';
+import { clusteringKey, clusteringValues, ROW_AREA, ROW_END, ROW_VALUE, spellingOf } from './layout.ts';
+import { isElementValue, StoredRow } from './row-value.ts';
 
-export function withPresentKeys(write: RowWrite): RowWrite {
+const row = new StoredRow();
+
+/** The slots of the write have been migrated. */
+export function withPresentKeys(transaction: Transaction, write: RowWrite): RowWrite {
   if (write.mutations.every(({ table }) => table.unmigrated === undefined)) return write;
   const mutations = write.mutations.map((mutation) => {
-    const { table, changes } = mutation;
-    return table.unmigrated === undefined
-      ? mutation
-      : { ...mutation, changes: changes.map((each) => rekeyed(table, each)) };
+    const { table, partition } = mutation;
+    if (table.unmigrated === undefined) return mutation;
+    let keys: OlderKeys | undefined;
+    const changes = mutation.changes.flatMap((change): RowChange[] => {
+      if (change.kind !== 'deleteSlice' || change.slice.isRow || change.slice.isByValue)
+        return [rekeyed(table, change)];
+      keys ??= olderKeys(transaction, write, table, partition);
+      return presentSlices(keys, change.slice).map((slice) => ({ ...change, slice }));
+    });
+    return { ...mutation, changes };
   });
   return { ...write, mutations };
 }
 
+/** For each row, in their present order: its clustering and the one that it had. Both end with `ROW_VALUE`. */
+type OlderKeys = readonly (readonly [present: ByteKey, older: ByteKey])[];
+
+/** Of the rows that the partition has, and of those that the write adds to it. */
+function olderKeys(transaction: Transaction, { mutations }: RowWrite, table: Table, partition: ByteKey): OlderKeys {
+  const clustering = table.clustering.map(({ isKeyedByValue: _, ...column }) => column);
+  const older = { ...table, clustering };
+  const keys = new Map<ByteKey, ByteKey>();
+  const start = partition + ROW_AREA;
+  transaction.scan(start, afterPrefix(start), false, (key, value) => {
+    if (isElementValue(value)) return true;
+    row.parse(value);
+    const cell = row.columns.slice(0, row.cellCount).indexOf((table.spelling as Column).id);
+    const present = key.slice(start.length);
+    keys.set(
+      present,
+      cell < 0 ? present : clusteringKey(older, splitFields(row.value(cell), clustering.length)) + ROW_VALUE,
+    );
+    return true;
+  });
+  for (const change of mutations.flatMap((each) => (each.partition === partition ? each.changes : []))) {
+    if (change.kind !== 'upsert' || change.clustering === null) continue;
+    keys.set(presentKey(table, change.clustering) + ROW_VALUE, change.clustering + ROW_VALUE);
+  }
+  return [...keys].sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+/** The runs of rows that were within the slice. Its bounds cannot be translated: those of `<= 2` and `< 2.0` are the same key. */
+function presentSlices(keys: OlderKeys, { lo, hi }: Slice): Slice[] {
+  const slices: Slice[] = [];
+  let isInRun = false;
+  for (const [present, older] of keys) {
+    const isWithin = lo <= older && (hi === null || older < hi);
+    if (isWithin) {
+      const first = isInRun ? (slices.pop() as Slice).lo : present;
+      slices.push({ lo: first, hi: present.slice(0, -1) + ROW_END, isRow: false });
+    }
+    isInRun = isWithin;
+  }
+  return slices;
+}
+
+function presentKey(table: Table, clustering: ByteKey): ByteKey {
+  return clusteringKey(table, clusteringValues(table, clustering, 0));
+}
+
 function rekeyed(table: Table, change: RowChange): RowChange {
-  const present = (clustering: ByteKey): ByteKey => clusteringKey(table, clusteringValues(table, clustering, 0));
-  if (change.kind === 'deleteRow') return { ...change, clustering: present(change.clustering) };
+  if (change.kind === 'deleteRow') return { ...change, clustering: presentKey(table, change.clustering) };
   if (change.kind === 'deleteSlice' && change.slice.isRow)
-    return { ...change, slice: { ...change.slice, lo: present(change.slice.lo) } };
+    return { ...change, slice: { ...change.slice, lo: presentKey(table, change.slice.lo) } };
   if (change.kind !== 'upsert' || change.clustering === null) return change;
   const spelling = spellingOf(table, clusteringValues(table, change.clustering, 0));
   if (spelling === undefined) return change;
   return {
     ...change,
-    clustering: present(change.clustering),
+    clustering: presentKey(table, change.clustering),
     columns: [...change.columns, table.spelling as Column],
     values: [...change.values, spelling],
   };
