@@ -2,6 +2,7 @@
  * Clients at a real door: workloads of `folkmoot verify`, with its judge, and scans, which have to return every key that was
  * acknowledged before they began.
  */
+
 import type { Prng } from '../../src/base/prng.ts';
 import { judge } from '../../src/testing/torture/judge.ts';
 import { Load, type LoadClient, type Tally } from '../../src/testing/torture/load.ts';
@@ -15,6 +16,7 @@ import { Violation } from '../oracles/violation.ts';
 import { ClientMachine } from './client-machine.ts';
 import { DOOR_PORTS } from './make-door.ts';
 import { listKeys, readKeys, type Scan, scanMasters, scanSingleEndpoint, scanTable } from './scans.ts';
+import { deleteMany, writeMany } from './wide-writes.ts';
 
 /** Workloads that wait on the real clock are not among them. `fresh` writes the keys that scans look for. */
 const PROTOCOLS = {
@@ -23,12 +25,14 @@ const PROTOCOLS = {
     hot: ['register', 'counter', 'append', 'transactions', 'list', 'set', 'zset', 'hash'],
     always: ['pipeline', 'pipeline'],
     scans: [scanSingleEndpoint, scanMasters, scanMasters, listKeys, readKeys],
+    wide: deleteMany,
   },
   cql: {
     fresh: 'cqlonce',
     hot: ['cqlregister', 'cqlcounter', 'cqllist', 'cqlbatch', 'cqllogged'],
     always: [],
-    scans: [scanTable, scanTable],
+    scans: [scanTable],
+    wide: writeMany,
   },
 } as const;
 
@@ -90,7 +94,7 @@ export class DoorLoad {
 
   async #run(): Promise<void> {
     const machine = this.#machine;
-    const { fresh, hot, always, scans } = PROTOCOLS[this.#protocol];
+    const { fresh, hot, always, scans, wide } = PROTOCOLS[this.#protocol];
     if (this.#protocol === 'cql') {
       const session = machine.cqlSession();
       do await machine.pause(RETRY_MS);
@@ -101,7 +105,8 @@ export class DoorLoad {
       ...names.map((name, index) => this.#work(this.#client(name), index + 1)),
       // Writers are all held up when a tablet is, which is when their order is at stake.
       ...always.map((name, index) => this.#work(this.#client(name), names.length + index + 1, true)),
-      ...scans.map((scan) => this.#keepScanning(scan)),
+      ...scans.map((scan) => this.#repeat(() => this.#checkScan(scan))),
+      this.#repeat(() => wide(machine)),
     ]);
   }
 
@@ -129,10 +134,10 @@ export class DoorLoad {
     }
   }
 
-  async #keepScanning(scan: Scan): Promise<void> {
+  async #repeat(work: () => Promise<void>): Promise<void> {
     while (!this.#world.loadIsOver) {
       await this.#machine.pause(RETRY_MS);
-      await succeeds(this.#checkScan(scan));
+      await succeeds(work());
     }
   }
 
