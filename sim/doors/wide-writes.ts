@@ -4,11 +4,23 @@ import type { ClientMachine } from './client-machine.ts';
 import { DOOR_PORTS } from './make-door.ts';
 
 const KEYS = 12;
-const PAUSE_MS = 60;
+const WAIT_MS = 1_000;
+const POLL_MS = 10;
 
 function newKeys({ world }: ClientMachine): string[] {
   const attempt = world.nextAttempt();
   return Array.from({ length: KEYS }, (_, at) => `wide:${attempt}:${at}`);
+}
+
+/** Or until the wait is over: a split holds commands for too short a time to be met by chance. */
+async function untilFrozen(client: ClientMachine): Promise<void> {
+  const { scheduler, machines } = client.world;
+  const isFrozen = (): boolean =>
+    machines.some(({ process }) =>
+      [...(process?.cluster.host?.all() ?? [])].some((each) => each.isLeading && !each.serving),
+    );
+  for (const end_ms = scheduler.now_ms + WAIT_MS; scheduler.now_ms < end_ms && !isFrozen(); )
+    await client.pause(POLL_MS);
 }
 
 export async function deleteMany(client: ClientMachine): Promise<void> {
@@ -16,12 +28,9 @@ export async function deleteMany(client: ClientMachine): Promise<void> {
   const keys = newKeys(client);
   try {
     for (const key of keys) await session.command(key, 'SET', key, '1');
-    for (const part of [0, 1, 2]) {
-      await client.pause(PAUSE_MS);
-      const some = keys.filter((_, at) => at % 3 === part);
-      const removed = await session.command('', 'DEL', ...some);
-      if (removed !== some.length) client.world.fail('wide-write', `DEL ${some.join(' ')} has removed ${removed} keys`);
-    }
+    await untilFrozen(client);
+    const removed = await session.command('', 'DEL', ...keys);
+    if (removed !== KEYS) client.world.fail('wide-write', `DEL ${keys.join(' ')} has removed ${removed} keys`);
   } finally {
     session.close();
   }
@@ -30,5 +39,10 @@ export async function deleteMany(client: ClientMachine): Promise<void> {
 export async function writeMany(client: ClientMachine): Promise<void> {
   const session = client.cqlSession();
   const deletes = newKeys(client).map((key) => `DELETE FROM ${REGISTERS} WHERE k = '${key}';`);
-  await session.execute(`BEGIN UNLOGGED BATCH ${deletes.join(' ')} APPLY BATCH`).finally(() => session.close());
+  const batch = (): Promise<unknown> => session.execute(`BEGIN UNLOGGED BATCH ${deletes.join(' ')} APPLY BATCH`);
+  // The first one opens the connection.
+  await batch()
+    .then(() => untilFrozen(client))
+    .then(batch)
+    .finally(() => session.close());
 }
