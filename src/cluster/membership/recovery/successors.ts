@@ -3,14 +3,14 @@
  * that the recovered metadata has.
  */
 
-import { OfflineReplica, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
+import type { Wal } from '../../../storage/wal.ts';
+import { OfflineReplica, type OfflineStorage, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { replicaId } from '../../../tablet/replica-id.ts';
 import { encodeTabletMeta, metaKey, RETIRED_META } from '../../../tablet/tablet-meta.ts';
 import { type CatalogRecords, TransactionRecords } from '../../catalog/catalog-store.ts';
 import { METADATA_TABLET } from '../../metadata/metadata.ts';
 import type { Slot, SlotSpan } from '../../view.ts';
-import type { OpenedStorage } from '../cluster-options.ts';
 import type { Inventory, Layout } from './inventory.ts';
 import { ancestorsOf, hasSources, type RecoveryPlan } from './plan.ts';
 
@@ -23,7 +23,7 @@ export type DivideOffline = (
 
 /** `durable` resolves when the log is. After a crash it is done again: the sources are retired last. */
 export async function adoptTablets(
-  storage: OpenedStorage,
+  storage: Omit<OfflineStorage, 'lastBatch'> & { readonly wal: Wal },
   inventory: Inventory,
   { tablets, sources, fromAncestors }: RecoveryPlan,
   { durable, divide }: { readonly durable: () => Promise<void>; readonly divide: DivideOffline | undefined },
