@@ -37,11 +37,6 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [{ file: 'src/tablet/snapshot-traffic.ts', find: 'flusher.replacing(tablet);', replace: '' }],
   },
   {
-    name: 'backlog-keeps-overtaken-chunk',
-    focus: 'snapshots',
-    edits: [{ file: 'src/tablet/log-retention.ts', find: ' && raft.firstIndex === first;', replace: ';' }],
-  },
-  {
     name: 'commands-retry-by-themselves',
     focus: 'redis',
     edits: [

@@ -101,7 +101,11 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
     name: 'split-step-is-not-regrouped',
     focus: 'redis',
     edits: [
-      { file: 'src/doors/redis/execution/operation.ts', find: 'this.#isMisrouted = this.#spansTablets;', replace: '' },
+      {
+        file: 'src/doors/redis/execution/operation.ts',
+        find: 'if (!this.hasManySlots || isDatabaseSlot(this.keySlot)) return false;',
+        replace: 'if (this.slot >= 0) return false;',
+      },
     ],
   },
   {

@@ -7,11 +7,6 @@ const KEYS = 12;
 const WAIT_MS = 1_000;
 const POLL_MS = 10;
 
-function newKeys({ world }: ClientMachine): string[] {
-  const attempt = world.nextAttempt();
-  return Array.from({ length: KEYS }, (_, at) => `wide:${attempt}:${at}`);
-}
-
 /** Or until the wait is over: a split holds commands for too short a time to be met by chance. */
 async function untilFrozen(client: ClientMachine): Promise<void> {
   const { scheduler, machines } = client.world;
@@ -25,7 +20,8 @@ async function untilFrozen(client: ClientMachine): Promise<void> {
 
 export async function deleteMany(client: ClientMachine): Promise<void> {
   const session = client.redisSession(DOOR_PORTS.redisSingle);
-  const keys = newKeys(client);
+  const attempt = client.world.nextAttempt();
+  const keys = Array.from({ length: KEYS }, (_, at) => `wide:${attempt}:${at}`);
   try {
     for (const key of keys) await session.command(key, 'SET', key, '1');
     await untilFrozen(client);
@@ -38,8 +34,8 @@ export async function deleteMany(client: ClientMachine): Promise<void> {
 
 export async function writeMany(client: ClientMachine): Promise<void> {
   const session = client.cqlSession();
-  const deletes = newKeys(client).map((key) => `DELETE FROM ${REGISTERS} WHERE k = '${key}';`);
-  const batch = (): Promise<unknown> => session.execute(`BEGIN UNLOGGED BATCH ${deletes.join(' ')} APPLY BATCH`);
+  const updates = Array.from({ length: KEYS }, (_, at) => `UPDATE ${REGISTERS} SET v = '' WHERE k = 'wide:${at}';`);
+  const batch = (): Promise<unknown> => session.execute(`BEGIN UNLOGGED BATCH ${updates.join(' ')} APPLY BATCH`);
   // The first one opens the connection.
   await batch()
     .then(() => untilFrozen(client))
