@@ -57,7 +57,8 @@ export type GroupRequest =
       readonly fork: string;
       readonly parent: number;
     } & PromotedData)
-  | { readonly type: 'open'; readonly epoch: number; readonly node: NodeId }
+  /** `slots`: the logical ones that it has before any consumer can make one anew. */
+  | { readonly type: 'open'; readonly epoch: number; readonly node: NodeId; readonly slots?: readonly string[] }
   /** From an operator or a node that stops: another primary, the best one for target 0. */
   | { readonly type: 'switchover'; readonly epoch: number; readonly target: NodeId }
   | { readonly type: 'upgrade'; readonly epoch: number; readonly version: number }
@@ -123,7 +124,13 @@ function applied(
       return promoted(record, request);
     case 'open':
       if (record.phase !== 'opening' || request.node !== record.primary) return record;
-      return { ...record, phase: 'serving', hasServed: true, deposed: 0, released: true };
+      return {
+        ...(request.slots ? withSlots(record, request.slots, now_ms) : record),
+        phase: 'serving',
+        hasServed: true,
+        deposed: 0,
+        released: true,
+      };
     case 'switchover':
       return switchover(record, request.target);
     case 'slots':

@@ -45,4 +45,6 @@ test('readers get what a voter of this epoch has, but not one that is on its way
 test('a cluster is recovered from a reader when no voter is left', () => {
   expect(recoveredGroup(RECORD, [4], 0)).toMatchObject({ voters: members(4), readers: [] });
   expect(recoveredGroup(RECORD, [3, 4], 0)).toMatchObject({ voters: members(3), readers: [] });
+  const lowReaders = { ...RECORD, voters: members(4, 5, 6), readers: members(1, 2, 3) };
+  expect(recoveredGroup(lowReaders, [1, 2, 3, 6], 0)).toMatchObject({ voters: members(6) });
 });

@@ -12,6 +12,8 @@ import { type GroupRecord, membersOf } from './group-record.ts';
 import { withSlots } from './slot-rules.ts';
 
 const LOOK_MS = 500;
+/** A standby that gives up its slot connects anew, which commits wait for. But it must not wait for a slot that is gone. */
+const FAILURES_MAX = 3;
 
 export class SlotKeeper {
   /** Its part of the member's report. */
@@ -20,6 +22,8 @@ export class SlotKeeper {
   readonly #link: GroupLink;
   #lookedAt_ms = Number.NEGATIVE_INFINITY;
   #isBusy = false;
+  /** In a row, of keeping the members' slots. */
+  #failures = 0;
 
   constructor(server: LocalServer, link: GroupLink) {
     this.#server = server;
@@ -54,16 +58,19 @@ export class SlotKeeper {
     if (withSlots(record, names, 0) !== record) this.#link.tell({ type: 'slots', epoch: record.epoch, names });
     const others = membersOf(record).flatMap(({ node }) => (node === self ? [] : [node]));
     const canCopy = this.#server.majorVersion >= SLOT_COPIES_SINCE;
-    // If that fails, standbys must not be left waiting for a slot that is gone.
-    const kept = canCopy ? await this.#server.keepMemberSlots(others.map(memberSlot)).catch((): string[] => []) : [];
-    const slotHolders = others.filter((node) => kept.includes(memberSlot(node)));
+    const kept = canCopy ? await this.#server.keepMemberSlots(others.map(memberSlot)).catch(() => null) : [];
+    this.#failures = kept === null ? this.#failures + 1 : 0;
+    const before = this.#failures <= FAILURES_MAX ? (this.report.slotHolders ?? []) : [];
+    const slotHolders = others.filter((node) => kept?.includes(memberSlot(node)) ?? before.includes(node));
     this.report = { ...(slots.length > 0 && { slots }), ...(slotHolders.length > 0 && { slotHolders }) };
   }
 
   async #asStandby({ primary }: GroupRecord): Promise<void> {
     const { self, reports } = this.#link;
     if (this.#server.majorVersion < SLOT_COPIES_SINCE) return;
-    const hasSlot = reports.get(primary)?.slotHolders?.includes(self) === true;
+    const isHolder = reports.get(primary)?.slotHolders?.includes(self) === true;
+    // Early releases of version 17 exit if they are to copy slots before their own restart with that level.
+    const hasSlot = isHolder && (await this.#server.walLevel()) === 'logical';
     await this.#server.copySlots(hasSlot ? memberSlot(self) : '');
     const slots = hasSlot ? await this.#server.slots() : [];
     this.report = slots.length > 0 ? { slots } : {};

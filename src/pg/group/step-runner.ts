@@ -391,6 +391,12 @@ export class StepRunner {
     const followAs = (as: string) => (as === '' ? null : { applicationName: as, socketFolder });
     switch (step.do) {
       case 'tell':
+        if (step.request.type === 'open' && (record.slots?.names.length ?? 0) > 0) {
+          // A locked catalog must not keep the group closed: `SlotKeeper` looks again.
+          const slots = await server.slots().catch(() => null);
+          this.#options.tell({ ...step.request, ...(slots && { slots: slots.map(({ name }) => name) }) });
+          return;
+        }
         this.#options.tell(
           step.request.type === 'promoted'
             ? { ...step.request, version: server.majorVersion, upgradeProblem: this.#upgradeProblem }

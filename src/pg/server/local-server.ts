@@ -206,6 +206,8 @@ export interface LocalServer {
   keepLog(bytes: number, slot_bytes?: number): Promise<void>;
   /** A primary's logical slots, or a standby's complete copies of them. */
   slots(): Promise<readonly Slot[]>;
+  /** The one that it runs with, which may not be that of its settings yet. */
+  walLevel(): Promise<string>;
   /** Gives a primary these physical slots for members, and no others. Resolves with those that it has. */
   keepMemberSlots(names: readonly string[]): Promise<readonly string[]>;
   /** A standby follows through that physical slot and copies the logical ones, until '' or its next start or `follow`. */

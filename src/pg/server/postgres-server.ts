@@ -315,6 +315,12 @@ export class PostgresServer implements LocalServer {
     return logicalSlots(running.sessions);
   }
 
+  async walLevel(): Promise<string> {
+    const running = this.#life.running;
+    if (running === null) throw notReady();
+    return (await running.sessions.look('SHOW wal_level'))[0]?.[0] ?? '';
+  }
+
   async keepMemberSlots(names: readonly string[]): Promise<readonly string[]> {
     return keepMemberSlots(this.#life.mustRunAs('primary').sessions, names);
   }
