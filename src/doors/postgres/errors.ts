@@ -55,6 +55,15 @@ export function replicationRefused(): Failure {
   return failure('FATAL', '0A000', 'replication connections pass the gateway only for logical decoding', '', hint);
 }
 
+export function replicationDenied(user: string): Failure {
+  return failure('FATAL', '42501', `role "${user}" may not stream changes`, '', 'It needs the REPLICATION attribute.');
+}
+
+export function rightsChangeRefused(): Failure {
+  const hint = 'Use an ordinary connection.';
+  return failure('FATAL', '0A000', 'a replication connection cannot change roles or revoke rights', '', hint);
+}
+
 export function standbyNameRefused(name: string): Failure {
   const hint = 'Choose another application_name.';
   return failure('FATAL', '42939', `"${name}" is reserved for the standbys of the cluster`, '', hint);

@@ -1,5 +1,5 @@
 /**
- * One logical replication connection: a WAL sender of the primary for this client alone. PostgreSQL checks REPLICATION.
+ * One logical replication connection: a WAL sender of the primary for this client alone.
  *
  * Invariants:
  * 1. Whatever the server says is passed on only when a quorum has the log behind it. So the consumer sees no change, and
@@ -15,7 +15,9 @@ import {
   connectionEnded,
   type Failure,
   protocolViolation,
+  replicationDenied,
   replicationRefused,
+  rightsChangeRefused,
   settingRefused,
   shuttingDown,
   standbyNameRefused,
@@ -23,11 +25,13 @@ import {
 } from '../errors.ts';
 import { Probe } from '../pool/probe.ts';
 import type { QuorumWait } from '../pool/quorum-wait.ts';
+import type { Rows } from '../pool/server-connection.ts';
 import { Burst } from '../protocol/burst.ts';
 import { Client, Server } from '../protocol/codes.ts';
 import { FrameError, FrameReader, frameSizes } from '../protocol/frame-reader.ts';
 import { errorResponse, query, startup, textAt } from '../protocol/messages.ts';
 import type { SessionContext } from '../session/session-context.ts';
+import { literal } from '../session/settings.ts';
 import type { StartupOptions } from '../session/startup-options.ts';
 import { effectsOf } from '../sql/effects.ts';
 
@@ -53,13 +57,14 @@ const SENDER_TIMEOUT = '60s';
 const SPARE_SENDERS = 4;
 const COUNT_SENDERS = `SELECT current_setting('max_wal_senders'), count(*) FROM pg_stat_activity
   WHERE backend_type = 'walsender' AND datid IS NOT NULL`;
-const FAILOVER_SLOTS_SINCE = 17;
+/** Only from version 17 on. To mark a temporary slot would drop it, and to mark one in use would wait for it. */
+const MARKABLE = '{"failover": false, "temporary": false, "active": false}';
 
 const VOTER_NAME = /^n\d+\.e\d+$/i;
 const STREAMS = /^\s*(?:START_REPLICATION|BASE_BACKUP|UPLOAD_MANIFEST)\b/i;
 const STREAMS_SLOT = /^\s*START_REPLICATION\s+SLOT\s+("\w+"|\w+)\s+LOGICAL\b/i;
 /** A subscriber makes these for one table's first copy, and begins again if they are lost. */
-const TABLE_SYNC_SLOT = /^"?pg_\d+_sync_/;
+const TABLE_SYNC_SLOT = /^pg_\d+_sync_/;
 
 export interface ConsumerStart {
   readonly socket: Socket;
@@ -84,7 +89,7 @@ export class ConsumerSession {
   readonly #fromClient = new FrameReader(CLIENT_SIZES);
   readonly #fromServer = new FrameReader(SERVER_SIZES);
   /** `marking`: the answers are to the gateway's own command. */
-  #state: 'opening' | 'idle' | 'querying' | 'marking' | 'streaming' | 'closed' = 'opening';
+  #state: 'opening' | 'idle' | 'querying' | 'checking' | 'marking' | 'streaming' | 'closed' = 'opening';
   /** The client's command that waits while its slot is marked. */
   #command: Buffer | null = null;
   #batch = new Burst();
@@ -161,7 +166,8 @@ export class ConsumerSession {
     try {
       while (this.#state !== 'closed' && reader.next()) {
         const isQuery = reader.type === Client.query;
-        if (this.#state === 'opening' || this.#state === 'marking' || (isQuery && this.#state !== 'idle')) {
+        const isHeld = this.#state === 'opening' || this.#state === 'checking' || this.#state === 'marking';
+        if (isHeld || (isQuery && this.#state !== 'idle')) {
           reader.unread();
           break;
         }
@@ -188,12 +194,33 @@ export class ConsumerSession {
     else this.#runSql(bytes);
   }
 
+  /** PostgreSQL looks at REPLICATION only when a sender starts. */
   #stream(slot: string, command: Buffer): void {
-    const canCopy = (this.#host.routes.view.majorVersion ?? 0) >= FAILOVER_SLOTS_SINCE && !TABLE_SYNC_SLOT.test(slot);
-    this.#state = canCopy ? 'marking' : 'streaming';
-    this.#command = canCopy ? command : null;
-    // It fails for a temporary slot, and else only where the client's command will.
-    this.#server.write(canCopy ? query(`ALTER_REPLICATION_SLOT ${slot} (FAILOVER true)`) : command);
+    const name = slot.startsWith('"') ? slot.slice(1, -1) : slot.toLowerCase();
+    const question = `SELECT EXISTS (SELECT FROM pg_roles WHERE rolname = ${literal(this.user)} AND (rolreplication OR rolsuper)),
+      EXISTS (SELECT FROM pg_replication_slots s WHERE slot_name = '${name}' AND to_jsonb(s) @> '${MARKABLE}')`;
+    this.#state = 'checking';
+    this.#ask(question, ([mayReplicate, isMarkable]) => {
+      if (mayReplicate !== 't') {
+        this.terminate(replicationDenied(this.user));
+        return;
+      }
+      const marks = isMarkable === 't' && !TABLE_SYNC_SLOT.test(name);
+      this.#state = marks ? 'marking' : 'streaming';
+      this.#command = marks ? command : null;
+      this.#server.write(marks ? query(`ALTER_REPLICATION_SLOT ${slot} (FAILOVER true)`) : command);
+      this.#takeMessages();
+    });
+  }
+
+  /** On another connection. Without an answer the session ends. */
+  #ask(sql: string, done: (row: Rows[number]) => void): void {
+    const probe = new Probe(this.#host, this.node);
+    probe.ask(sql, (rows) => {
+      probe.end();
+      if (rows === null) this.#lost();
+      else if (this.#state !== 'closed') done(rows[0] ?? []);
+    });
   }
 
   #runSql(bytes: Buffer): void {
@@ -201,6 +228,10 @@ export class ConsumerSession {
     const effects = effectsOf(bytes, HEADER_BYTES, bytes.length - 1);
     if (effects !== null && (effects.refused !== '' || (effects.demotesSelf && user === 'postgres'))) {
       this.terminate(settingRefused(effects.refused || 'role'));
+      return;
+    }
+    if (effects?.roles === true || effects?.revokes === true) {
+      this.terminate(rightsChangeRefused());
       return;
     }
     for (const text of effects?.definitions ?? []) {
@@ -249,14 +280,9 @@ export class ConsumerSession {
 
   /** With its own sender among those that are counted, so that two who come together cannot both take the last place. */
   #checkRoom(): void {
-    const probe = new Probe(this.#host, this.node);
-    probe.ask(COUNT_SENDERS, (rows) => {
-      probe.end();
-      if (this.#state === 'closed') return;
-      const [senders_max, consumers] = rows?.[0] ?? [];
+    this.#ask(COUNT_SENDERS, ([senders_max, consumers]) => {
       const max = Number(senders_max) - SPARE_SENDERS - (this.#host.routes.view.servers.length - 1);
-      if (rows === null) this.#lost();
-      else if (Number(consumers) > max) this.terminate(tooManyConsumers(max));
+      if (Number(consumers) > max) this.terminate(tooManyConsumers(max));
       else {
         this.#state = 'idle';
         this.#pass();

@@ -23,6 +23,8 @@ export interface Applicant {
   readonly kind: PoolKind;
   readonly user: string;
   readonly database: string;
+  /** A replication connection needs a primary that serves already. */
+  readonly replicates?: boolean;
   /** Null when the cluster has no servers. */
   answered(admission: Admission | null): void;
 }
@@ -82,7 +84,9 @@ export class Admissions {
     const primary = routes.nextPrimary;
     const hasPrimary = primary !== 0 && !this.#failed.has(primary);
     const node = hasPrimary ? primary : routes.standbyWith(floor);
-    const applicants = [...this.#waiting].filter(({ kind }) => hasPrimary || kind === 'read');
+    const applicants = [...this.#waiting].filter(
+      ({ kind, replicates }) => (hasPrimary || kind === 'read') && !(replicates && routes.isHeld('primary')),
+    );
     if (node === 0 || this.#failed.has(node) || applicants.length === 0) return;
     if (this.#probe?.node !== node) this.#probe?.end();
     if (this.#probe === null || this.#probe.isClosed) this.#probe = new Probe(this.#host, node);

@@ -373,7 +373,7 @@ export class Login {
     if (this.#state !== 'starting') return;
     const { user, database } = options;
     const answered = (admission: Admission | null): void => this.#admit(words, options, admission);
-    this.#applicant = { kind: this.#kind, user, database, answered };
+    this.#applicant = { kind: this.#kind, user, database, replicates: options.replication === 'logical', answered };
     this.#host.admissions.check(this.#applicant);
   }
 
@@ -397,6 +397,10 @@ export class Login {
   #welcomeIt(words: Buffer[], options: StartupOptions, stamp: string): void {
     if (this.#state !== 'starting') return;
     if (options.replication === 'logical') {
+      if (this.#host.routes.isHeld('primary')) {
+        this.#checkCatalogs(words, options);
+        return;
+      }
       this.#socket.write(Buffer.concat(words));
       this.#unlisten();
       this.#done();
