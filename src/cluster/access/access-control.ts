@@ -15,6 +15,7 @@ import { isHashed } from './password-hashes.ts';
 import { type Permission, type Resource, type Role, resourceChain } from './role.ts';
 import { withConsequences } from './role-invariants.ts';
 import { isPasswordOf, makeVerifier, type ScramVerifier } from './scram.ts';
+import { SqlRevocations } from './sql-revocations.ts';
 
 /** `throttled`: too many wrong passwords came from there; this one was not looked at. */
 export type LoginResult = Role | 'wrong' | 'throttled';
@@ -30,6 +31,7 @@ export interface AccessOptions {
 
 export class AccessControl {
   readonly decoySecret: DecoySecret;
+  readonly sqlRevocations: SqlRevocations;
   /** Resolves when PostgreSQL, which checks the rights of its sessions itself, has the roles as they are now. */
   untilEnforced: (() => Promise<void>) | null = null;
   /** Also for the doors; null when no audit log is kept. */
@@ -47,6 +49,7 @@ export class AccessControl {
   constructor(options: AccessOptions) {
     this.#options = options;
     this.decoySecret = new DecoySecret(options.catalog);
+    this.sqlRevocations = new SqlRevocations(options.catalog);
     this.#throttle = new LoginThrottle(options.clock);
     options.catalog.serve(ACCESS_SECTION, exchangeRoles);
   }

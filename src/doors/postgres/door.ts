@@ -34,6 +34,7 @@ import { ServerRoom } from './pool/server-room.ts';
 import { checkTablespace } from './pool/tablespace-check.ts';
 import { errorResponse } from './protocol/messages.ts';
 import { Consumers } from './replication/consumers.ts';
+import { RevocationNews } from './roles/revocation-news.ts';
 import { Revocations } from './roles/revocations.ts';
 import { RoleKeeper } from './roles/role-keeper.ts';
 import { superusersOf } from './roles/role-state.ts';
@@ -115,6 +116,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
   readonly #logins = new Set<Login>();
   readonly #sessions = new Map<number, ClientSession>();
   readonly #users: RoleWatch;
+  readonly #revocationNews: RevocationNews;
   readonly #databaseUse: DatabaseUse;
   readonly #subscriptions: SubscriptionKeeper;
   readonly #quiescing = new Set<() => void>();
@@ -152,6 +154,7 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
         this.admissions.sweep();
       },
     );
+    this.#revocationNews = new RevocationNews(this, router);
     this.#users = new RoleWatch(options.access);
     this.admissions = new Admissions(this);
     this.consumers = new Consumers(this);
@@ -229,11 +232,13 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     const unwatchServers = servers.watch(() => this.#routesChanged());
     this.revocations.rolesChanged();
     const unwatchUsers = this.access.watch(() => this.#usersChanged());
+    const unwatchRevocations = this.access.sqlRevocations.watch(() => this.revocations.revokedBySql());
     this.access.untilEnforced = () => this.roles.untilEnforced();
     this.#unwatch = () => {
       this.access.untilEnforced = null;
       unwatchServers();
       unwatchUsers();
+      unwatchRevocations();
     };
     this.#sweeping = clock.every(SWEEP_MS, () => this.#sweep());
   }
@@ -434,10 +439,9 @@ export class PostgresDoor implements Door, LoginContext, GatewayControl {
     for (const pool of this.#pools.values()) pool.renew();
   }
 
-  rightsRevoked(done: () => void): void {
+  rightsRevoked(done: (isKnown: boolean) => void): void {
     this.revocations.revokedBySql();
-    // Later also without other nodes: the session is in the middle of its answer.
-    askOthers(this.#options.router, Ask.revoked, '', () => this.clock.after(0, done));
+    this.#revocationNews.spread(done);
   }
 
   functionsChanged(database: string): void {

@@ -23,8 +23,7 @@ export interface RevocationContext extends PoolContext {
 }
 
 export class Revocations {
-  /** A position of the log that is behind all revocations; null while that is not known. */
-  floor: bigint | null = null;
+  #floor: bigint | null = null;
   readonly #host: RevocationContext;
   readonly #roles: () => Roles;
   readonly #released: () => void;
@@ -43,6 +42,11 @@ export class Revocations {
     this.#roles = roles;
     this.#released = released;
     this.#granted = rightsOf(roles());
+  }
+
+  /** A position of the log that is behind all revocations; null while that is not known, as without a lease. */
+  get floor(): bigint | null {
+    return this.#host.knowsUsers ? this.#floor : null;
   }
 
   holds(user: string): boolean {
@@ -66,7 +70,7 @@ export class Revocations {
 
   /** A client has committed a REVOKE. */
   revokedBySql(): void {
-    this.floor = null;
+    this.#floor = null;
     this.#generation += 1;
     this.sweep();
   }
@@ -76,12 +80,12 @@ export class Revocations {
     const { routes, knowsUsers, isRestoring } = this.#host;
     if (isRestoring) {
       // The restored log has other positions.
-      this.floor = null;
+      this.#floor = null;
       this.end();
       return;
     }
     if (this.#probe?.epoch !== routes.epoch || this.#probe.node !== routes.primary) this.end();
-    const isDue = this.#revoked.size > 0 || this.floor === null;
+    const isDue = this.#revoked.size > 0 || this.#floor === null;
     if (!isDue || !knowsUsers || this.#probe !== null || routes.isHeld('primary')) return;
     const probe = new Probe(this.#host, routes.primary);
     this.#probe = probe;
@@ -112,8 +116,8 @@ export class Revocations {
     const stillGranted = new Set(rows.map(([at]) => Number(at)));
     const gone = asked.filter(([key, right], at) => !stillGranted.has(at) && this.#revoked.get(key) === right);
     for (const [key] of gone) this.#revoked.delete(key);
-    if (gone.length === 0 && this.floor !== null) return;
-    this.floor = lsn;
+    if (gone.length === 0 && this.#floor !== null) return;
+    this.#floor = lsn;
     this.#findHeld();
     this.#released();
   }

@@ -41,8 +41,8 @@ export interface SessionContext extends PoolContext {
   checkTablespace(folder: string, done: (problem: string) => void): void;
   /** New sessions begin with other settings than before, so no connection of old ones is used for them, on any node. */
   renewConnections(): void;
-  /** A client has committed a REVOKE. `done`: no gateway reads a standby that lacks it. */
-  rightsRevoked(done: () => void): void;
+  /** A client has committed a REVOKE. `done`: no gateway reads a standby that lacks it, unless that could not be had in time. */
+  rightsRevoked(done: (isKnown: boolean) => void): void;
   /** A transaction has ended; for those who wait until none is left. */
   transactionEnded(): void;
   closed(session: { readonly processId: number }): void;

@@ -188,7 +188,8 @@ export class Settling {
     this.#revokes = false;
     session.beginSettling();
     this.#output.hold();
-    this.#host.rightsRevoked(() => {
+    this.#host.rightsRevoked((isKnown) => {
+      if (!isKnown) this.#output.add(errorResponse(rolesNotKnown()));
       this.#output.release();
       if (session.isClosed) session.settled(connection);
       else this.transactionEnded(connection);
