@@ -3,13 +3,15 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { newRole } from '../src/cluster/access/role.ts';
 import type { PostgresDoor } from '../src/doors/postgres/door.ts';
-import { startGateway } from '../src/doors/postgres/gateway.test-support.ts';
+import { startGateway, TestNodes } from '../src/doors/postgres/gateway.test-support.ts';
+import type { ServerConnection } from '../src/doors/postgres/pool/server-connection.ts';
 import {
   hasPostgres,
   needsPostgres,
   RealServer,
   TestServers,
 } from '../src/doors/postgres/real-servers.test-support.ts';
+import { FIND_LOWERING, mayLowerCommits } from '../src/doors/postgres/sql/weak-commits.ts';
 
 const WAIT = { timeout: 60_000, interval: 20 };
 let primary: RealServer;
@@ -44,6 +46,8 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
   const define = (body: string) =>
     `CREATE FUNCTION f(sql text) RETURNS void LANGUAGE plpgsql AS $$BEGIN ${body}; END$$`;
   const LOWER = define('SET LOCAL synchronous_commit = off');
+  const OFF = "set_config('synchronous_commit', 'off', true)";
+  const CALL_OFF = `SELECT f($$${OFF}$$); ${INSERT}`;
   const SESSION = '-c folkmoot.pool_mode=session';
 
   test.each<[string, string, (string | pg.QueryConfig)[], string?]>([
@@ -52,6 +56,25 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     ['a function, for a session', define('SET synchronous_commit = local'), ["SELECT f('')", INSERT], SESSION],
     ['an argument', define('EXECUTE sql'), [`SELECT f('SET LOCAL synchronous_' || 'commit = off'); ${INSERT}`]],
     ['a new function', '', [`${LOWER}; SELECT f(''); ${INSERT}`]],
+    ['a view', `CREATE VIEW v AS SELECT ${OFF}`, [`TABLE v; ${INSERT}`]],
+    ['a default', `ALTER TABLE t ADD c text DEFAULT ${OFF}`, [INSERT]],
+    ['a rule', `CREATE RULE r AS ON INSERT TO t DO ALSO SELECT ${OFF}`, [INSERT]],
+    ['a check', `ALTER TABLE t ADD CHECK (${OFF} <> '')`, [INSERT]],
+    ['a format', define("EXECUTE format('SELECT %s', sql)"), [CALL_OFF]],
+    ['a concatenation', define("EXECUTE 'SELECT ' || sql"), [CALL_OFF]],
+    ['query_to_xml', '', [`SELECT query_to_xml($$SELECT ${OFF}$$, true, true, ''); ${INSERT}`]],
+    [
+      'an explained update',
+      '',
+      ["EXPLAIN ANALYZE UPDATE pg_settings SET setting = 'off' WHERE name LIKE 'synchronous_com%'", INSERT],
+      SESSION,
+    ],
+    [
+      'a dropped function',
+      '',
+      [`BEGIN; ${define('SET synchronous_commit = off')}; SELECT f(''); DROP FUNCTION f; COMMIT`, INSERT],
+      SESSION,
+    ],
     ['a setting of the database', 'ALTER DATABASE # SET synchronous_commit = off', [INSERT], SESSION],
     [
       'a computed name',
@@ -59,12 +82,15 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
       ['BEGIN', { text: 'SELECT set_config($1, $2, true)', values: ['synchronous_commit', 'off'] }, INSERT, 'COMMIT'],
     ],
   ])('a commit waits although synchronous_commit is lowered by %s', async (name, setUp, statements, options) => {
-    const database = name.replaceAll(/\W/g, '_');
+    const database = name.replaceAll(/\W/g, '_').toLowerCase();
     primary.sql(`CREATE DATABASE ${database}`);
     primary.sql(`CREATE TABLE t (n int); ${setUp.replace('#', database)}`, database);
     const client = await open({ database, ...(options && { options }) });
     await client.query('SELECT');
     for (const statement of statements.slice(0, -1)) await client.query(statement);
+    // After a definition all commits wait, until the functions have been read again.
+    const isDoubted = () => door.commits.doubts({ node: 1, database } as ServerConnection);
+    if (name === 'a dropped function') await expect.poll(isDoubted, WAIT).toBe(false);
     const receiver = Number(standby.sql('SELECT pid FROM pg_stat_wal_receiver'));
     process.kill(receiver, 'SIGSTOP');
     let isTold = false;
@@ -104,6 +130,45 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     }
     expect(await outcome).toBe('42501');
     await admin.query('DROP TABLE wages; DROP ROLE anna, staff');
+  });
+
+  test('functions that quote what they execute, and settings of other names, cost no wait', () => {
+    primary.sql('CREATE DATABASE harmless');
+    const body = `EXECUTE format('TABLE %I', lower(sql)); EXECUTE 'TABLE ' || quote_ident(sql);
+      EXECUTE 'SELECT ''a'', $1' INTO sql USING sql; EXECUTE $q$SELECT $1$q$ USING sql`;
+    primary.sql(`${define(body)}; CREATE VIEW v AS SELECT set_config('app.user', 'a', true)`, 'harmless');
+    expect(primary.sql(`SELECT count(*) FROM (${FIND_LOWERING}) found`, 'harmless')).toBe('0');
+    expect(mayLowerCommits(body)).toBe(false);
+  });
+
+  test('a gateway that does not hear of a REVOKE, or has no lease, reads no standby that lacks it', async () => {
+    let hasLease = true;
+    const { access } = door;
+    const cutOff = await startGateway(servers, {
+      access,
+      router: new TestNodes([1, 2]).router(2),
+      knowsUsers: () => hasLease,
+    });
+    onTestFinished(() => cutOff.stop());
+    const other = await startGateway(servers, { access, router: new TestNodes([1, 2]).router(1) });
+    onTestFinished(() => other.stop());
+    const admin = await open({}, other.port);
+    await admin.query('CREATE ROLE carla LOGIN; CREATE TABLE a (); CREATE TABLE b (); GRANT SELECT ON a, b TO carla');
+    const carla = await open({ user: 'carla', options: '-c folkmoot.causal_reads=off' }, cutOff.readPort);
+    const read = (table: string) =>
+      carla.query(`SELECT count(*), pg_is_in_recovery() AS is FROM ${table}`).then(
+        ({ rows }) => rows[0].is,
+        ({ code }) => code,
+      );
+    onTestFinished(() => void standby.sql('SELECT pg_wal_replay_resume()'));
+    await expect.poll(() => read('a'), WAIT).toBe(true);
+    standby.sql('SELECT pg_wal_replay_pause()');
+    hasLease = false;
+    primary.sql('REVOKE SELECT ON a FROM carla');
+    expect(await read('a')).toBe('42501');
+    hasLease = true;
+    await admin.query('REVOKE SELECT ON b FROM carla');
+    expect(await read('b')).toBe('42501');
   });
 
   test('a gateway that starts holds a role whose revocation PostgreSQL has not applied', async () => {

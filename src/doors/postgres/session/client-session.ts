@@ -257,7 +257,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
       });
     }
     if (effects.mayCommit) connection.mayHaveCommitted = true;
-    if (effects.mayLowerCommits || effects.readsSlot) connection.mayCommitAlone = true;
+    // A function may be called and dropped before any survey sees it.
+    if (effects.mayLowerCommits || effects.functions || effects.readsSlot) connection.mayCommitAlone = true;
     if (effects.readsSlot) connection.rowsReportCommits = true;
     if (effects.drawsNumber) connection.mayHaveDrawn = true;
     // Within a transaction it has its connection anyway.

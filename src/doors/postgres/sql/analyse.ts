@@ -5,7 +5,7 @@ import { possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
 import { isOfSubscription } from './subscriptions.ts';
 import { statementsOf, type Token, wordAt } from './tokens.ts';
-import { mayLowerCommits } from './weak-commits.ts';
+import { mayLowerCommits, QUERY_RUNNERS } from './weak-commits.ts';
 
 /** They tell what a statement before has done in this session. */
 const SEQUENCE = /^(lastval|currval)$/;
@@ -47,6 +47,8 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
   if (isDefinition(tokens)) effects.definitions.push(auditTextOf(tokens));
   if (isOfSubscription(tokens)) effects.subscribes = true;
   if (DEFINES_FUNCTIONS.test([0, 1, 2, 3].map((at) => wordAt(tokens, at)).join(' '))) effects.functions = true;
+  // A view or a default does it in other sessions, as a function would.
+  if (effects.mayLowerCommits && /^(create|alter)$/.test(wordAt(tokens, 0))) effects.functions = true;
   const second = tokens[1];
   switch (wordAt(tokens, 0)) {
     case 'set':
@@ -124,7 +126,10 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
 /** The body of a DO. */
 function lookAtBlock(body: string, effects: MutableEffects): void {
   lookForRoles(body, effects);
-  if (mayLowerCommits(body)) effects.mayLowerCommits = true;
+  if (mayLowerCommits(body)) {
+    effects.mayLowerCommits = true;
+    if (/\b(?:create|alter)\b/i.test(body)) effects.functions = true;
+  }
   if (/\b(?:prepare|deallocate)\b/i.test(body)) pin(effects, 'prepare');
   if (DEFINES_FUNCTIONS.test(body)) effects.functions = true;
   const { customSettings, listedSettings, computedSetting, unmovable } = possibleStateOf(body);
@@ -160,11 +165,12 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
     else if (value === 'pg_cancel_backend') effects.signal = 'cancel';
     else if (value === 'pg_terminate_backend') effects.signal ??= 'terminate';
     else if (value === 'unlogged') effects.unlogged ||= isMadeUnlogged(tokens, index);
-    else if (value === 'pg_settings' && wordAt(tokens, 0) === 'update') {
+    else if (value === 'pg_settings' && isUpdated(tokens, index)) {
       effects.settings = true;
       effects.mayLowerCommits = true;
       if (tokens.some((each) => each.value === SYNCHRONOUS_COMMIT)) effects.refused = SYNCHRONOUS_COMMIT;
-    } else if (ADVISORY.test(value)) pin(effects, 'advisory');
+    } else if (QUERY_RUNNERS.includes(value)) effects.mayLowerCommits = true;
+    else if (ADVISORY.test(value)) pin(effects, 'advisory');
     else if (value === 'dblink_connect' || value === 'dblink_connect_u') pin(effects, 'function');
     else if (value === 'pg_temp') pin(effects, 'temporary');
     else if (value.startsWith('pg_logical_slot_')) effects.readsSlot = true;
@@ -172,6 +178,12 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
     else if (SEQUENCE.test(value)) pin(effects, 'sequence');
     else if (value === 'temp' || value === 'temporary') lookAtTemporary(tokens, index, effects);
   }
+}
+
+/** Also behind EXPLAIN, PREPARE or WITH. */
+function isUpdated(tokens: readonly Token[], table: number): boolean {
+  const before = table - (tokens[table - 1]?.value === '.' ? 3 : 1);
+  return wordAt(tokens, wordAt(tokens, before) === 'only' ? before - 1 : before) === 'update';
 }
 
 function isMadeUnlogged(tokens: readonly Token[], index: number): boolean {

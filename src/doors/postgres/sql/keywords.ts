@@ -1,4 +1,5 @@
 /** The words that can begin or give away a statement that does more than its transaction; found by a hash, so that others cost nothing. */
+import { QUERY_RUNNERS } from './weak-commits.ts';
 
 export const Word = {
   /** Looked at wherever it stands. */
@@ -12,6 +13,7 @@ export const Word = {
 const ANYWHERE = [
   'set_config',
   'pg_settings',
+  ...QUERY_RUNNERS,
   'pg_advisory_lock',
   'pg_advisory_lock_shared',
   'pg_try_advisory_lock',

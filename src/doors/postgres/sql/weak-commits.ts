@@ -1,13 +1,24 @@
 /** Code that may lower `synchronous_commit` where the gateway cannot refuse it. The patterns err towards yes. */
 
 const NAMES_IT = /synchronous_commit/;
-const COMPUTES_A_NAME = /\bset_config"?\s*\((?!\s*'[\w.]+'(?:::text)?\s*,)|\bupdate\s+(?:pg_catalog\.)?pg_settings\b/;
+const COMPUTES_A_NAME =
+  /\bset_config"?\s*\((?!\s*'[\w.]+'(?:::text)?\s*,)|\bupdate\s+(?:only\s+)?(?:"?pg_catalog"?\.)?"?pg_settings\b/;
 const BUILDS_A_SET = /['$;]\s*set\s+(?:local\s+|session\s+)?\w*(?:%|'\s*\|\|)/;
-/** EXECUTE of a text that does not begin with a literal. */
-const RUNS_ANY_SQL = /\bexecute\s+(?!\s|e?'|\$\w*\$|format\s*\(\s*(?:e?'|\$\w*\$)|(?:function|procedure|on)\b)/;
+
+const LITERAL = /e?'[^']*(?:''[^']*)*'|\$\w*\$[^$]*(?:\$\d[^$]*)*\$\w*\$/.source;
+/** Without %s. */
+const QUOTING_FORMAT = /e?'[^'%]*(?:(?:''|%(?:\d\$)?[%IL])[^'%]*)*'|\$\w*\$[^$%]*(?:(?:\$\d|%[%IL])[^$%]*)*\$\w*\$/
+  .source;
+const ARGUMENTS = /[^()]*(?:\([^()]*\)[^()]*)*/.source;
+const PIECE = `(?:${LITERAL}|quote_\\w+\\s*\\(${ARGUMENTS}\\)|format\\s*\\(\\s*(?:${QUOTING_FORMAT})\\s*(?:,${ARGUMENTS})?\\))`;
+/** Whatever goes into it is quoted. */
+const FIXED_TEXT = `${PIECE}(?:\\s*\\|\\|\\s*${PIECE})*\\s*(?:;|(?:into|using|loop)\\b)`;
+/** PostgreSQL's own functions that run the query that they are given. */
+export const QUERY_RUNNERS = ['query_to_xml', 'query_to_xml_and_xmlschema', 'ts_stat', 'ts_rewrite'];
+const RUNS_ANY_SQL = `\\bexecute\\b\\s*(?!\\s|${FIXED_TEXT}|(?:function|procedure|on)\\b)|\\b(?:${QUERY_RUNNERS.join('|')})\\b`;
 
 const SETS = [NAMES_IT, COMPUTES_A_NAME, BUILDS_A_SET].map(({ source }) => source).join('|');
-const MAY_LOWER = new RegExp(`${SETS}|${RUNS_ANY_SQL.source}`, 'i');
+const MAY_LOWER = new RegExp(`${SETS}|${RUNS_ANY_SQL}`, 'i');
 
 export function mayLowerCommits(body: string): boolean {
   return MAY_LOWER.test(body);
@@ -15,11 +26,29 @@ export function mayLowerCommits(body: string): boolean {
 
 const asLiteral = (pattern: string): string => `'${pattern.replaceAll('\\b', '\\y').replaceAll("'", "''")}'`;
 
+/** Catalogs with stored expressions: the table, their trees, and how they are shown. */
+const EXPRESSIONS = [
+  ['pg_rewrite', 'ev_qual, ev_action', 'pg_get_ruledef(oid)'],
+  ['pg_attrdef', 'adbin', 'pg_get_expr(adbin, adrelid)'],
+  ['pg_constraint', 'conbin', 'pg_get_constraintdef(oid)'],
+  ['pg_policy', 'polqual, polwithcheck', 'concat(pg_get_expr(polqual, polrelid), pg_get_expr(polwithcheck, polrelid))'],
+  ['pg_trigger', 'tgqual', 'pg_get_triggerdef(oid)'],
+  ['pg_type', 'typdefaultbin', 'typdefault'],
+  ['pg_proc', 'proargdefaults', 'pg_get_function_arguments(oid)'],
+];
+/** To show an expression locks its table, so only those are shown whose tree has one of these. */
+const SUSPECTS = `(SELECT ':funcid (' || string_agg(oid::text, '|') || ') |:relid ' || 'pg_settings'::regclass::oid || ' '
+  FROM pg_proc WHERE proname = ANY ('{set_config,${QUERY_RUNNERS.join(',')}}'))`;
+const IN_EXPRESSIONS = EXPRESSIONS.map(
+  ([table, trees, shown]) => `UNION ALL SELECT FROM ${table} WHERE oid >= 16384
+    AND CASE WHEN concat(${trees}) ~ ${SUSPECTS} THEN ${shown} ~* ${asLiteral(MAY_LOWER.source)} END`,
+).join(' ');
+
 /**
- * Gives a row if the database has such a function. Extensions assemble their statements in variables, and those that
+ * Gives a row if the database has such a function or expression. Extensions assemble their statements in variables, and those that
  * set anything show it in their text. A SET clause of a function is harmless: it ends before the commit.
  */
 export const FIND_LOWERING = `SELECT FROM pg_proc p, coalesce(pg_get_function_sqlbody(p.oid), p.prosrc) body
-  WHERE p.oid >= 16384 AND p.probin IS NULL AND (body ~* ${asLiteral(SETS)} OR body ~* ${asLiteral(RUNS_ANY_SQL.source)}
+  WHERE p.oid >= 16384 AND p.probin IS NULL AND (body ~* ${asLiteral(SETS)} OR body ~* ${asLiteral(RUNS_ANY_SQL)}
     AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_proc'::regclass AND d.objid = p.oid AND d.deptype = 'e'))
-  LIMIT 1`;
+  ${IN_EXPRESSIONS} LIMIT 1`;
