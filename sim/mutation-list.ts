@@ -41,9 +41,9 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'redis',
     edits: [
       {
-        file: 'src/doors/redis/connection/connection.ts',
-        find: 'if (effect === Effect.tablet) this.order.submit(operation);',
-        replace: 'if (effect === Effect.none) this.order.submit(operation);',
+        file: 'src/doors/redis/connection/dispatcher.ts',
+        find: 'if (effect === Effect.tablet) connection.order.submit(operation);',
+        replace: 'if (effect === Effect.none) connection.order.submit(operation);',
       },
     ],
   },
