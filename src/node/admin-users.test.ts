@@ -9,5 +9,5 @@ test.each([
   ['knows the users', { hasIdentity: true, clusterId: 'c1', isCurrent: true }, true],
 ])('whether somebody has to log in at a node that %s', (_what, knowledge, isRequired) => {
   const access = { isRequired: true } as AccessControl;
-  expect(adminUsers(access, () => knowledge).isRequired()).toBe(isRequired);
+  expect(adminUsers(access, () => ({ ...knowledge, peersKey: '' })).isRequired()).toBe(isRequired);
 });

@@ -244,6 +244,7 @@ export class Node implements NodeApi, AdminSource {
         hasIdentity: this.#hasIdentity,
         clusterId: this.#cluster.identity.clusterId,
         isCurrent: this.#hasCurrentUsers,
+        peersKey: certificates?.seal.key ?? secret?.sealKey ?? '',
       })),
       names: new Set(
         [

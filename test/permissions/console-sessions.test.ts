@@ -3,8 +3,9 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { AdminServer } from '../../src/admin/admin-server.ts';
 import type { AdminSource } from '../../src/admin/admin-source.ts';
 import { makeVerifier, verifierText } from '../../src/cluster/access/scram.ts';
-import { issueToken, SESSION_MS } from '../../src/cluster/access/session-tokens.ts';
+import { SESSION_MS } from '../../src/cluster/access/session-tokens.ts';
 import { changeUser } from '../../src/cluster/access/users.ts';
+import { adminUsers } from '../../src/node/admin-users.ts';
 import { openAdmin } from '../pre-auth/doors.test-support.ts';
 import { type TestUsers, withUsers } from '../pre-auth/users.test-support.ts';
 
@@ -22,7 +23,6 @@ async function setPassword(change: 'add' | 'passwd', password: string): Promise<
 
 beforeEach(async () => {
   users = await withUsers('secret');
-  await users.access.decoySecret.agree();
   await setPassword('add', 'first');
   const console = {
     query: async (_door: string, _query: object, user: string) => ({ value: user }),
@@ -67,8 +67,7 @@ test('a token cannot be changed, and is not renewed without the password', async
 });
 
 test('a token ends with its time, its password and its user', async () => {
-  const role = users.access.roles.get('anna');
-  expect(role && (await query(`Session ${issueToken(users.access, role, Date.now() - SESSION_MS)}`))).toBe(401);
+  expect(nodeWith('key', 'c', SESSION_MS).ofToken(await tokenOf(nodeWith('key')))).toBeNull();
   const first = await logIn('anna', 'first');
   await setPassword('passwd', 'second');
   const second = await logIn('anna', 'second');
@@ -88,4 +87,37 @@ test('a node that cannot confirm the users lets them look, and opens no data', a
   });
   expect(await query(admin)).toBe(503);
   expect((await ask('POST', 'login', `Basic ${btoa('admin:guessed')}`)).status).toBe(401);
+});
+
+/** All such nodes have the same catalog, as has whoever reads a backup. */
+function nodeWith(peersKey: string, clusterId = 'c', ahead_ms = 0) {
+  const knowledge = { hasIdentity: true, isCurrent: true, clusterId, peersKey };
+  return adminUsers(
+    users.access,
+    () => knowledge,
+    () => Date.now() + ahead_ms,
+  );
+}
+
+async function tokenOf(node: ReturnType<typeof nodeWith>): Promise<string> {
+  const result = await node.login('anna', 'first', '127.0.0.1');
+  return typeof result === 'object' ? result.newToken() : expect.unreachable(result);
+}
+
+test('a token holds at all nodes of its cluster, and cannot be made from what a backup has', async () => {
+  const token = await tokenOf(nodeWith('key'));
+  expect(nodeWith('key').ofToken(token)?.user).toBe('anna');
+  expect(nodeWith('key').ofToken(await tokenOf(nodeWith('guessed')))).toBeNull();
+  expect(nodeWith('key', 'clone').ofToken(token)).toBeNull();
+});
+
+test('a node that shares no key yet takes only its own tokens', async () => {
+  const node = nodeWith('');
+  expect(node.ofToken(await tokenOf(node))?.user).toBe('anna');
+  expect(node.ofToken(await tokenOf(nodeWith('')))).toBeNull();
+});
+
+test('no token lasts longer than a session, though clocks may differ a little', async () => {
+  expect(nodeWith('key').ofToken(await tokenOf(nodeWith('key', 'c', 10_000)))?.user).toBe('anna');
+  expect(nodeWith('key').ofToken(await tokenOf(nodeWith('key', 'c', SESSION_MS)))).toBeNull();
 });

@@ -58,7 +58,12 @@ export async function openAdmin(
     port: 0,
     faultInjection: true,
     source,
-    users: adminUsers(access, () => ({ hasIdentity: true, clusterId: 'c', isCurrent: catalog.isCurrent })),
+    users: adminUsers(access, () => ({
+      hasIdentity: true,
+      clusterId: 'c',
+      isCurrent: catalog.isCurrent,
+      peersKey: '',
+    })),
     names: new Set(['node-1']),
     logger: silentLogger,
     ...listening,
