@@ -13,6 +13,8 @@ const DAY_MS = 86_400_000;
 const KEPT_DAYS = 7;
 /** A busy day of samples takes 0.7 MB. */
 export const FILE_BYTES_MAX = 1_048_576;
+/** Frequent entries end here; the rest of the file is for the rare ones. */
+const FREQUENT_BYTES_MAX = 0.75 * FILE_BYTES_MAX;
 /** For a disk that hangs. */
 const WAITING_MAX = 1_000;
 /** Clients are served between two such batches. */
@@ -24,16 +26,24 @@ export class DayFiles<Entry extends { readonly at_ms: number }> {
   readonly #name: string;
   readonly #shape: Shape<Entry>;
   readonly #logger: Logger;
+  readonly #isFrequent: (entry: Entry) => boolean;
   #written: Promise<void> = Promise.resolve();
   #waiting = 0;
   /** The file that was last written to without an error. */
-  #open: { readonly path: string; bytes: number } | undefined;
+  #open: { readonly path: string; bytes: number; separator: string } | undefined;
 
-  constructor(folder: string, name: string, shape: Shape<Entry>, logger: Logger) {
+  constructor(
+    folder: string,
+    name: string,
+    shape: Shape<Entry>,
+    logger: Logger,
+    isFrequent = (_entry: Entry) => false,
+  ) {
     this.#folder = folder;
     this.#name = name;
     this.#shape = shape;
     this.#logger = logger;
+    this.#isFrequent = isFrequent;
   }
 
   append(entry: Entry): void {
@@ -74,15 +84,17 @@ export class DayFiles<Entry extends { readonly at_ms: number }> {
 
   async #write(entry: Entry): Promise<void> {
     const path = join(this.#folder, this.#fileOf(entry.at_ms));
-    let line = `${JSON.stringify(entry)}\n`;
     if (this.#open?.path !== path) {
       await this.#prepare(entry.at_ms);
-      this.#open = { path, bytes: (await stat(path).catch(() => undefined))?.size ?? 0 };
+      const bytes = (await stat(path).catch(() => undefined))?.size ?? 0;
       // A crash or a full disk may have left half a line.
-      if (this.#open.bytes > 0) line = `\n${line}`;
+      this.#open = { path, bytes, separator: bytes > 0 ? '\n' : '' };
     }
-    this.#open.bytes += Buffer.byteLength(line);
-    if (this.#open.bytes <= FILE_BYTES_MAX) await appendFile(path, line, { mode: 0o600 });
+    const line = `${this.#open.separator}${JSON.stringify(entry)}\n`;
+    const bytes = this.#open.bytes + Buffer.byteLength(line);
+    if (bytes > (this.#isFrequent(entry) ? FREQUENT_BYTES_MAX : FILE_BYTES_MAX)) return;
+    this.#open = { path, bytes, separator: '' };
+    await appendFile(path, line, { mode: 0o600 });
   }
 
   async #prepare(now_ms: number): Promise<void> {

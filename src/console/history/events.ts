@@ -13,6 +13,22 @@ const BURST_GAP_MS: Partial<Record<EventKind, number>> = {
 /** How far apart two nodes may have seen the same thing. */
 const SAME_EVENT_MS = 15_000;
 
+export function comesInBursts({ kind }: ClusterEvent): boolean {
+  return kind in BURST_GAP_MS;
+}
+
+/** Too many events lose the oldest of their most frequent kinds, so that no flood hides a rare one. */
+export function thinnedTo<Event extends ClusterEvent>(events_max: number, newestFirst: readonly Event[]): Event[] {
+  const counts = new Map<EventKind, number>();
+  const ranked = newestFirst.map((event, index) => {
+    const rank = counts.get(event.kind) ?? 0;
+    counts.set(event.kind, rank + 1);
+    return { event, index, rank };
+  });
+  const kept = ranked.sort((a, b) => a.rank - b.rank).slice(0, events_max);
+  return kept.sort((a, b) => a.index - b.index).map(({ event }) => event);
+}
+
 export function eventsBetween(before: ClusterStatus, after: ClusterStatus, at_ms: number): ClusterEvent[] {
   const events: ClusterEvent[] = [];
   const note = (kind: EventKind, subject: string, count = 1): void => {

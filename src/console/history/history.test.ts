@@ -53,6 +53,14 @@ describe('the files of the history', () => {
     expect(await notesOf(open())).toHaveLength(2);
   });
 
+  test('frequent entries leave room for rare ones', async () => {
+    const shape = recordOf({ at_ms: finite, note: text });
+    const files = new DayFiles(folder, 'notes', shape, silentLogger, ({ note }) => note !== 'rare');
+    for (let count = 0; count < 12; count++) files.append({ at_ms: 1, note: 'x'.repeat(100_000) });
+    files.append({ at_ms: 2, note: 'rare' });
+    expect((await notesOf(files)).map((note) => note.slice(0, 4))).toEqual([...Array(7).fill('xxxx'), 'rare']);
+  });
+
   test('what cannot be written is dropped, and writing goes on when it can', async () => {
     const path = join(folder, 'history');
     await writeFile(path, 'in the way');

@@ -13,7 +13,7 @@ import type { ConsoleNode } from '../console-node.ts';
 import { refreshInterval_ms } from '../live-view.ts';
 import { type Reading, takeReading } from '../readings.ts';
 import { DayFiles } from './day-files.ts';
-import { eventsBetween, mergeEvents, withBurstsJoined } from './events.ts';
+import { comesInBursts, eventsBetween, mergeEvents, thinnedTo, withBurstsJoined } from './events.ts';
 import { pointsOf, type Sample, Steps, sample, sampleBetween } from './samples.ts';
 
 const SAMPLE_MS = 10_000;
@@ -51,7 +51,7 @@ export class Recorder {
     const folder = join(node.dataFolder, 'history');
     this.#node = node;
     this.#samples = new DayFiles(folder, 'samples', sample, node.logger);
-    this.#events = new DayFiles(folder, 'events', event, node.logger);
+    this.#events = new DayFiles(folder, 'events', event, node.logger, comesInBursts);
     this.#reading = this.#minuteReading = takeReading(node);
     node.cluster.rpc.serve(HISTORY, (asked) => (isSensible(asked) ? this.#ownHistory(asked) : null));
   }
@@ -78,7 +78,7 @@ export class Recorder {
     const { answers, missing } = await askAll(cluster, HISTORY, { from_ms, to_ms, step_ms }, TIMEOUT_MS);
     const points = pointsOf(answers.flatMap(({ result }) => result.steps));
     const events = mergeEvents(new Map(answers.map(({ name, result }) => [name, result.events])));
-    return { from_ms, to_ms, step_ms, points, events: events.slice(0, EVENTS_MAX), missing };
+    return { from_ms, to_ms, step_ms, points, events: thinnedTo(EVENTS_MAX, events), missing };
   }
 
   async #ownHistory({ from_ms, to_ms, step_ms }: TypeOf<typeof span>): Promise<TypeOf<typeof ownHistory>> {
@@ -96,7 +96,7 @@ export class Recorder {
     await this.#events.read(from_ms, to_ms, (stored) => {
       if (stored.at_ms >= from_ms) events.push(stored);
     });
-    return { steps: steps.samples, events: withBurstsJoined(events).slice(-EVENTS_MAX) };
+    return { steps: steps.samples, events: thinnedTo(EVENTS_MAX, withBurstsJoined(events).reverse()) };
   }
 
   get #now_ms(): number {
