@@ -100,8 +100,9 @@ function Load({ load: { acknowledged, verified, lost, unknown, longestGap_ms, re
   return (
     <>
       <p class="muted">
-        The load writes up to 100 Redis keys a second for ten minutes, and reads back every write that was acknowledged.
-        Take a node away, and others lead its tablets. Take away a majority, and writes wait.
+        The load writes up to 100 Redis keys a second for ten minutes, and reads back every write that was acknowledged,
+        anew after each failure and at the end. Take a node away, and others lead its tablets. Take away a majority, and
+        writes wait.
       </p>
       <div class="score">
         <Figures

@@ -88,7 +88,8 @@ export class FailureLab {
     return this.#starting.has(node) ? 'starting' : 'running';
   }
 
-  async #change({ do: action, node: name }: LabRequest, asker: ChildNode): Promise<void> {
+  async #change(request: LabRequest, asker: ChildNode): Promise<void> {
+    const action = request.do;
     const { nodes, authority } = this.#options;
     if (this.#isClosed) throw new FolkmootError('DRAINING', 'the cluster is being stopped', 'Start it again.');
     if (action === 'add') return await this.#add();
@@ -101,7 +102,12 @@ export class FailureLab {
       );
       return;
     }
-    const node = nodes.find((candidate) => candidate.name === name);
+    await this.#failOrHeal(request, asker);
+    this.#load?.readAllAgain();
+  }
+
+  async #failOrHeal({ do: action, node: name }: LabRequest, asker: ChildNode): Promise<void> {
+    const node = this.#options.nodes.find((candidate) => candidate.name === name);
     if (node === undefined)
       throw new FolkmootError('NOT_FOUND', `there is no node "${name}"`, 'Name one, such as node-2.');
     if (action === 'heal') return this.#heal(node);

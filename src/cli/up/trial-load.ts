@@ -21,10 +21,11 @@ export class TrialLoad {
   readonly #reader: ClusterClient;
   readonly #writers: Writers;
   readonly #timer: NodeJS.Timeout;
-  /** Acknowledged, and not read back yet. */
+  /** Acknowledged, and not read back in this pass yet. */
   readonly #unread = new Map<string, string>();
   readonly #read: (readonly [key: string, value: string])[] = [];
   readonly #lost = new Set<string>();
+  #pass = 0;
   #nextRepeated = 0;
   #isWriting = true;
   #isClosed = false;
@@ -57,7 +58,7 @@ export class TrialLoad {
     };
   }
 
-  /** Ends the writing; the reader goes on until it has seen every write. */
+  /** Ends the writing; the reader goes on until it has seen every write once more. */
   stop(): void {
     clearTimeout(this.#timer);
     // Without a majority, the last writes would wait for ever.
@@ -66,7 +67,15 @@ export class TrialLoad {
       clearTimeout(deadline);
       this.#writer.close();
       this.#isWriting = false;
+      this.readAllAgain();
     });
+  }
+
+  /** Begins a new pass: what was read before a failure says nothing of what has survived it. */
+  readAllAgain(): void {
+    if (this.#isClosed) return;
+    this.#pass += 1;
+    for (const [key, value] of this.#read.splice(0)) this.#unread.set(key, value);
   }
 
   close(): void {
@@ -94,23 +103,24 @@ export class TrialLoad {
   async #keepReading(): Promise<void> {
     // No longer than the keys are sure to live: one that has expired is not lost.
     const deadline = setTimeout(() => this.close(), (KEY_LIFE_S * 1_000) / 2);
-    while (!this.#isClosed && (this.#isWriting || this.#unread.size > 0)) {
+    while (!this.#isClosed) {
       const fresh = [...this.#unread].slice(0, NEW_READS_MAX);
       if (this.#nextRepeated >= this.#read.length) this.#nextRepeated = 0;
-      const repeated = this.#read.slice(this.#nextRepeated, this.#nextRepeated + REPEATED_READS);
+      const repeats = this.#isWriting ? REPEATED_READS : 0;
+      const repeated = this.#read.slice(this.#nextRepeated, this.#nextRepeated + repeats);
       this.#nextRepeated += repeated.length;
       await Promise.all([...fresh, ...repeated].map(([key, value]) => this.#check(key, value)));
       await sleep(READ_PAUSE_MS);
     }
     clearTimeout(deadline);
-    this.#reader.close();
   }
 
   async #check(key: string, value: string): Promise<void> {
+    const pass = this.#pass;
     const reply = await this.#reader.execute(key, 'GET', key).catch(() => undefined);
     // No answer is no loss, and no proof either: it is asked for again.
     if (reply === undefined || reply instanceof RespError) return;
     if (reply !== value) this.#lost.add(key);
-    if (this.#unread.delete(key)) this.#read.push([key, value]);
+    if (pass === this.#pass && this.#unread.delete(key)) this.#read.push([key, value]);
   }
 }
