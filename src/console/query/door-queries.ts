@@ -13,10 +13,13 @@ import { queryRedis } from './redis-query.ts';
 import { querySql } from './sql-query.ts';
 
 const RUNNING_MAX = 16;
+/** More than one browser has under way. */
+const RUNNING_PER_USER_MAX = 8;
 
 export class DoorQueries {
   readonly #node: ConsoleNode;
-  #running = 0;
+  /** For each command its user, or its address where there are no users. */
+  readonly #running: string[] = [];
 
   constructor(node: ConsoleNode) {
     this.#node = node;
@@ -29,15 +32,18 @@ export class DoorQueries {
       const problem = `the ${name} door of this node is ${door?.state ?? 'closed'}`;
       throw new FolkmootError('NOT_READY', problem, 'Open the console of a node where it serves.');
     }
-    if (this.#running >= RUNNING_MAX) {
-      throw new FolkmootError(
-        'OVERLOADED',
-        `${RUNNING_MAX} commands of consoles are running`,
-        'Try again in a moment.',
-      );
+    const asker = user || from;
+    if (this.#running.length >= RUNNING_MAX) throw overloaded(`${RUNNING_MAX} commands of consoles are running`);
+    if (this.#running.filter((each) => each === asker).length >= RUNNING_PER_USER_MAX) {
+      throw overloaded(`${RUNNING_PER_USER_MAX} of your commands are running`);
     }
-    this.#running += 1;
-    const { client, server } = localSockets(user, from, REPLY_BYTES_MAX);
+    this.#running.push(asker);
+    // `querySql` drops rows, and counts the rest itself.
+    const { client, server } = localSockets(
+      user,
+      from,
+      name === 'postgres' ? Number.POSITIVE_INFINITY : REPLY_BYTES_MAX,
+    );
     let isLate = false;
     const timer = setTimeout(() => {
       isLate = true;
@@ -50,11 +56,15 @@ export class DoorQueries {
     } catch (error) {
       throw error instanceof ConnectionLost ? lostError(isLate, client.errored instanceof ReplyTooLarge, query) : error;
     } finally {
-      this.#running -= 1;
+      this.#running.splice(this.#running.indexOf(asker), 1);
       clearTimeout(timer);
       client.destroy();
     }
   }
+}
+
+function overloaded(cause: string): FolkmootError {
+  return new FolkmootError('OVERLOADED', cause, 'Try again in a moment.');
 }
 
 function lostError(isLate: boolean, isTooLarge: boolean, { write }: Query): FolkmootError {

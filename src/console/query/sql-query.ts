@@ -1,6 +1,7 @@
 /**
  * One statement by the extended protocol, which takes no second one and can stop after some rows. In read-only mode it runs in a
- * read-only transaction that is rolled back.
+ * read-only transaction that is rolled back. Otherwise it runs to its end, since a part of its effects must not be committed, and
+ * the rows beyond the limit are dropped as they come.
  */
 
 import type { Socket } from 'node:net';
@@ -9,17 +10,27 @@ import { ConnectionLost } from '../../clients/connection-lost.ts';
 import { errorOf, messageOf, startup } from '../../clients/postgres/postgres-connection.ts';
 import { ReplyTooLarge } from '../../doors/common/local-socket.ts';
 import { type Message, MessageReader, rowOf, textFields, zeroEnded } from '../../pg/server/wire-messages.ts';
-import { QUERY_TIMEOUT_MS, readOnlyError, rowLimit, statementOf } from './limits.ts';
+import { QUERY_TIMEOUT_MS, REPLY_BYTES_MAX, readOnlyError, rowLimit, statementOf } from './limits.ts';
 
 /** After a column's name in a RowDescription: table, number, type, size, modifier, format. */
 const COLUMN_FIELD_BYTES = 18;
 /** The server is to give up before the console does, which could not say what became of the statement. */
 const STATEMENT_TIMEOUT_MS = QUERY_TIMEOUT_MS - 3_000;
 const READ_ONLY_TRANSACTION = '25006';
+const ALL_ROWS = 0;
+/** Type and length. */
+const MESSAGE_HEAD_BYTES = 5;
+
+interface Answers {
+  readonly messages: Message[];
+  rowCount: number;
+  /** Rows were left out, by the server or here. */
+  hasMore: boolean;
+}
 
 export async function querySql(socket: Socket, query: Query, user: string): Promise<QueryResult> {
   const sql = statementOf(query);
-  const exchange = exchangeOver(socket);
+  const exchange = exchangeOver(socket, rowLimit(query));
   const simple = (text: string): Buffer => messageOf('Q', zeroEnded(text));
   const opening = [
     startup({
@@ -35,7 +46,7 @@ export async function querySql(socket: Socket, query: Query, user: string): Prom
     const result = resultOf(await exchange(message));
     if ('error' in result) return result;
   }
-  const result = resultOf(await exchange(extendedQuery(sql, rowLimit(query))));
+  const result = resultOf(await exchange(extendedQuery(sql, query.write ? ALL_ROWS : rowLimit(query))));
   if (query.write) return result;
   // Left open, the transaction would cost the pool its connection.
   await exchange(simple('ROLLBACK')).catch(() => undefined);
@@ -44,29 +55,42 @@ export async function querySql(socket: Socket, query: Query, user: string): Prom
 }
 
 /** Sends, and resolves with the answers up to ReadyForQuery, or up to an error after which the server has hung up. */
-function exchangeOver(socket: Socket): (sent: Buffer) => Promise<Message[]> {
+function exchangeOver(socket: Socket, rows_max: number): (sent: Buffer) => Promise<Answers> {
   const reader = new MessageReader();
-  let answers: Message[] = [];
+  let answers: Answers = { messages: [], rowCount: 0, hasMore: false };
+  let held_bytes = 0;
+  const take = ({ type, body }: Message): void => {
+    const isDropped = type === 'D' && ++answers.rowCount > rows_max;
+    if (isDropped || type === 's') answers.hasMore = true;
+    if (isDropped) held_bytes -= MESSAGE_HEAD_BYTES + body.length;
+    // A copy, which does not keep the dropped rows of its chunk alive.
+    else answers.messages.push({ type, body: Buffer.from(body) });
+  };
   let finish = (): void => undefined;
   socket.on('error', () => undefined);
   socket.on('close', () => finish());
   socket.on('data', (chunk: Buffer) => {
+    held_bytes += chunk.length;
     try {
-      for (const message of reader.read(chunk)) answers.push(message);
+      for (const message of reader.read(chunk)) take(message);
     } catch {
       // It claims to be longer than any reply that would be taken.
       socket.destroy(new ReplyTooLarge());
     }
+    if (held_bytes > REPLY_BYTES_MAX) socket.destroy(new ReplyTooLarge());
+    if (socket.destroyed) return;
     // CopyInResponse: there is nothing to send it.
-    if (answers.at(-1)?.type === 'G')
+    if (answers.messages.at(-1)?.type === 'G')
       socket.write(Buffer.concat([messageOf('f', zeroEnded('the console sends no data')), SYNC]));
-    if (answers.some(({ type }) => type === 'Z')) finish();
+    if (answers.messages.some(({ type }) => type === 'Z')) finish();
   });
   return (sent) =>
     new Promise((resolve, reject) => {
-      answers = [];
+      answers = { messages: [], rowCount: 0, hasMore: false };
       finish = () =>
-        answers.some(({ type }) => type === 'Z' || type === 'E') ? resolve(answers) : reject(new ConnectionLost(true));
+        answers.messages.some(({ type }) => type === 'Z' || type === 'E')
+          ? resolve(answers)
+          : reject(new ConnectionLost(true));
       if (socket.destroyed) finish();
       else socket.write(sent);
     });
@@ -87,8 +111,8 @@ function extendedQuery(sql: string, rows: number): Buffer {
   ]);
 }
 
-function resultOf(answers: readonly Message[]): QueryResult {
-  const find = (wanted: string): Buffer | undefined => answers.find(({ type }) => type === wanted)?.body;
+function resultOf({ messages, hasMore }: Answers): QueryResult {
+  const find = (wanted: string): Buffer | undefined => messages.find(({ type }) => type === wanted)?.body;
   const failure = find('E');
   if (failure !== undefined) {
     const { sqlstate, text } = errorOf(failure);
@@ -98,8 +122,8 @@ function resultOf(answers: readonly Message[]): QueryResult {
   const completion = find('C');
   return {
     columns: description === undefined ? [] : columnsOf(description),
-    rows: answers.filter(({ type }) => type === 'D').map(({ body }) => rowOf(body)),
-    hasMore: find('s') !== undefined,
+    rows: messages.filter(({ type }) => type === 'D').map(({ body }) => rowOf(body)),
+    hasMore,
     ...(completion && { tag: textFields(completion)[0] ?? '' }),
   };
 }
