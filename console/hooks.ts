@@ -2,6 +2,8 @@ import type { RefObject } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type ApiError, asApiError } from './api.ts';
 
+const RETRY_MS = 3_000;
+
 export interface Loaded<Value> {
   /** The last one that came; it stays when a later request fails. */
   readonly value: Value | undefined;
@@ -9,7 +11,7 @@ export interface Loaded<Value> {
   reload(): void;
 }
 
-/** Loads whenever `key` changes, and again `interval_ms` after each answer. A hidden tab asks for nothing. */
+/** Loads whenever `key` changes, and again `interval_ms` after each answer, or sooner after an error. A hidden tab asks for nothing. */
 export function useLoaded<Value>(key: string, load: () => Promise<Value>, interval_ms?: number): Loaded<Value> {
   const [state, setState] = useState<{ key: string; value?: Value | undefined; error?: ApiError }>({ key });
   const [round, setRound] = useState(0);
@@ -29,7 +31,8 @@ export function useLoaded<Value>(key: string, load: () => Promise<Value>, interv
       );
       if (over.signal.aborted) return;
       setState((before) => ({ key, value: before.key === key ? before.value : undefined, ...outcome }));
-      if (latest.current.interval_ms !== undefined) timer = setTimeout(next, latest.current.interval_ms);
+      const wait_ms = latest.current.interval_ms;
+      if (wait_ms !== undefined) timer = setTimeout(next, 'error' in outcome ? Math.min(wait_ms, RETRY_MS) : wait_ms);
     };
     void next();
     return () => {
