@@ -11,14 +11,13 @@ import { Keys } from './keys.tsx';
 import { query, rowsOf } from './queries.ts';
 import { RowTable } from './results.tsx';
 import { Tables } from './tables.tsx';
+import { wipingVerbOf } from './wiping.ts';
 
 const EXAMPLES: Readonly<Record<DoorName, string>> = {
   redis: 'GET city',
   cql: 'SELECT * FROM system.local',
   postgres: 'SELECT version()',
 };
-/** Commands that remove much with few words. */
-const WIPING = /^\s*(flushall|flushdb|drop|truncate)\b/i;
 const SQL_DATABASES =
   "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn AND NOT datistemplate AND has_database_privilege(oid, 'CONNECT') ORDER BY 1";
 
@@ -127,8 +126,8 @@ function Command({
     event.preventDefault();
     if (task.isBusy || text.trim() === '') return;
     setOutcome(undefined);
-    const confirmation = write ? WIPING.exec(text)?.[1]?.toUpperCase() : undefined;
     task.run(async () => {
+      const confirmation = write ? wipingVerbOf(door, text) : undefined;
       if (confirmation === undefined) return send();
       const effect = 'What it removes comes back only from a backup.';
       return propose({
