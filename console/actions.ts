@@ -2,7 +2,7 @@
 import type { NodeStatus, TabletStatus } from '../src/admin/cluster-status.ts';
 import type { ReshapeProgress } from '../src/cluster/reshape/reshaper.ts';
 import { ApiError, post } from './api.ts';
-import { commandLine } from './format.ts';
+import { commandLine, counted } from './format.ts';
 
 const RESHAPE_MS = 60_000;
 
@@ -57,17 +57,33 @@ export function drain({ id, name, drained = false }: NodeStatus): Action {
     effect:
       'Other nodes take over what it leads, without a gap. Its clients stay connected, and it keeps its replicas.',
     command: () => commandLine('drain', name),
-    button: posting('Drain', path, () => ({}), `${name} is drained.`),
+    button: {
+      verb: 'Drain',
+      run: async () => {
+        const { leads } = await post<{ leads: number }>(path, {});
+        if (leads === 0) return `${name} is drained.`;
+        throw new ApiError(
+          'CONFLICT',
+          `${name} still leads ${counted(leads, 'tablet')}`,
+          'See the overview before you stop it.',
+        );
+      },
+    },
   };
 }
 
-export function removeNode({ id, name }: NodeStatus): Action {
+/** `self` serves this console. */
+export function removeNode({ id, name }: NodeStatus, self: number): Action {
+  const removal = { title: `Remove ${name}`, command: () => commandLine('remove', name) };
+  if (id === self) {
+    const effect = `${name} serves this console, and could not tell of its own end. Use the console of another node, or this command.`;
+    return { ...removal, effect };
+  }
   return {
-    title: `Remove ${name}`,
+    ...removal,
     effect:
       'Its replicas move to other nodes, or are given up where none is free. It then ends, and cannot come back with its data folder.',
     confirmation: name,
-    command: () => commandLine('remove', name),
     button: posting('Remove', `nodes/${id}/remove`, () => ({}), `${name} is leaving; the overview shows the moves.`),
   };
 }

@@ -180,6 +180,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
           moves: [],
           usage: [],
           doors: {},
+          missing: [],
           lastBackup_ms: null,
           hasLab: false,
         };

@@ -104,6 +104,9 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await ui.button(`public.${MARKUP}`).click();
       await ui.button('Load more').click();
       await ui.shows('Rows', /150 rows$/);
+      await ui.run('CREATE SEQUENCE calls');
+      expect(await ui.run("SELECT nextval('calls') FROM generate_series(1, 1234)")).toContain('The first 1,000 rows');
+      expect(await ui.run('SELECT last_value FROM calls')).toContain('1234');
     },
   );
 
@@ -165,6 +168,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.expectAccessible();
     await ui.goTo('Overview');
     await ui.shows('Health', /Nodes up2 of 3Tablets with a leader7 of 7.*node-3 is dead/);
+    await ui.page.getByText('No answer from node-3').waitFor();
   });
 
   test('the history has that failure, and says whose part is missing', async () => {

@@ -46,14 +46,16 @@ export function CausesPage() {
 
 function HotTablets() {
   const { live } = useCluster();
-  const report = useTabletReport(true);
+  const { value: report, error } = useTabletReport(true);
   const busy = report?.tablets.filter(({ requests_per_s }) => requests_per_s > 0);
   const rows = busy?.sort((a, b) => b.requests_per_s - a.requests_per_s).slice(0, HOT_MAX);
   const leaderOf = (tablet: number): number => live.tablets.find(({ id }) => id === tablet)?.leader ?? 0;
   return (
     <Card title="Hot tablets">
+      <Problem error={error} />
+      <Missing names={report?.missing} />
       {rows === undefined ? (
-        <Loading />
+        !error && <Loading />
       ) : (
         <Table
           label="Hot tablets"
@@ -95,7 +97,8 @@ function HotKeys({ causes: { hotKeys } }: { readonly causes: Causes }) {
   );
 }
 
-function Details({ causes: { slow, transactions, clients } }: { readonly causes: Causes }) {
+function Details({ causes: { slow, transactions, clients, missing, missingPostgres } }: { readonly causes: Causes }) {
+  const isPartial = missing.length + missingPostgres.length > 0;
   return (
     <>
       <Card title="Slow requests">
@@ -114,10 +117,11 @@ function Details({ causes: { slow, transactions, clients } }: { readonly causes:
         />
       </Card>
       <Card title="Long SQL transactions">
+        <Missing names={missingPostgres.map((name) => `PostgreSQL on ${name}`)} />
         <Table
           label="Long SQL transactions"
           rows={transactions}
-          empty="None has been open for more than a second."
+          empty={isPartial ? 'None on the servers that have answered.' : 'None has been open for more than a second.'}
           columns={[
             ['Open for', ({ age_ms }) => duration(age_ms), 'number'],
             ['State', ({ state }) => state],

@@ -59,7 +59,9 @@ function Nodes() {
                     action={actions.drain(node)}
                   />
                 )}
-                {!node.leaving && <ActionButton label="Remove" about={node.name} action={actions.removeNode(node)} />}
+                {!node.leaving && (
+                  <ActionButton label="Remove" about={node.name} action={actions.removeNode(node, self)} />
+                )}
               </div>
             ),
             'buttons',

@@ -5,7 +5,7 @@ import type { DoorName } from '../../src/admin/console-api.ts';
 import type { Finding, Severity } from '../../src/admin/doctor/checkup.ts';
 import { healthOf, stateOf, type Tone, useCluster, type WholeLive } from '../cluster.ts';
 import { capitalised, counted, DOOR_TITLES, DOORS, duration, NOTHING, number, percent, rate, size } from '../format.ts';
-import { Badge, Card, Empty, Figures } from '../parts/basics.tsx';
+import { Badge, Card, Empty, Figures, Missing } from '../parts/basics.tsx';
 import { Sparkline } from '../parts/chart.tsx';
 import { Table } from '../parts/table.tsx';
 import { TabletMap } from '../parts/tablet-map.tsx';
@@ -19,12 +19,13 @@ const SEVERITIES: Readonly<Record<Severity, { tone: Tone; text: string }>> = {
 };
 
 export function OverviewPage() {
-  const { status, tablets } = useCluster().live;
+  const { status, tablets, missing } = useCluster().live;
   if (tablets.length === 0) return <Health />;
   const doors = DOORS.filter((door) => status.nodes.some(({ ports }) => ports[door] !== 0));
   return (
     <>
       <Health />
+      <Missing names={missing} />
       <div class="row">
         {doors.map((door) => (
           <DoorCard key={door} door={door} />

@@ -9,8 +9,8 @@ import { merge, moveLeader, split } from '../actions.ts';
 import { get } from '../api.ts';
 import { nameOf, useCluster } from '../cluster.ts';
 import { counted, number, rate, size } from '../format.ts';
-import { useLoaded, useWidth } from '../hooks.ts';
-import { ActionButton, Card, Choice, Missing } from './basics.tsx';
+import { type Loaded, useLoaded, useWidth } from '../hooks.ts';
+import { ActionButton, Card, Choice, Missing, Problem } from './basics.tsx';
 
 const SLOTS = 16_384;
 const LABELLED_NODES_MAX = 24;
@@ -32,10 +32,10 @@ const ROLES = [
   ['leaderless', 'No leader'],
 ] as const;
 
-export function useTabletReport(isWanted: boolean): TabletReport | undefined {
+export function useTabletReport(isWanted: boolean): Loaded<TabletReport | undefined> {
   const { refresh_ms } = useCluster().live;
   const load = async () => (isWanted ? get<TabletReport>('console/tablets') : undefined);
-  return useLoaded(`tablets ${isWanted}`, load, isWanted ? 5 * refresh_ms : undefined).value;
+  return useLoaded(`tablets ${isWanted}`, load, isWanted ? 5 * refresh_ms : undefined);
 }
 
 export function TabletMap() {
@@ -44,7 +44,7 @@ export function TabletMap() {
   const [element, width] = useWidth();
   const [colouring, setColouring] = useState<Colouring>('role');
   const [chosenSlot, setChosenSlot] = useState<number>();
-  const report = useTabletReport(colouring !== 'role' || chosenSlot !== undefined);
+  const { value: report, error } = useTabletReport(colouring !== 'role' || chosenSlot !== undefined);
   const nodes = status.nodes.toSorted((a, b) => (a.zone ?? '').localeCompare(b.zone ?? '') || a.id - b.id);
   const isLabelled = nodes.length <= LABELLED_NODES_MAX;
   const layout: Layout = {
@@ -155,7 +155,8 @@ export function TabletMap() {
           </li>
         )}
       </ul>
-      {heat && <Missing names={report?.missing} />}
+      <Problem error={error} />
+      <Missing names={report?.missing} />
       <div class="map-detail">
         {chosen === undefined ? (
           <p class="muted">Each column is a tablet: a range of keys with its own leader. Choose one for details.</p>

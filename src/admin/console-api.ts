@@ -57,6 +57,8 @@ export interface Live {
   readonly usage: readonly NodeUsage[];
   /** Summed over those nodes; empty until there are two readings. */
   readonly doors: Partial<Record<DoorName, DoorRates & { readonly connections: number }>>;
+  /** Names of the nodes that `usage` and `doors` lack. */
+  readonly missing: readonly string[];
   readonly lastBackup_ms: number | null;
   /** The cluster was started by `folkmoot up`. */
   readonly hasLab: boolean;
@@ -161,6 +163,8 @@ export interface Causes {
   readonly clients: readonly ClientGroup[];
   readonly transactions: readonly SqlTransaction[];
   readonly missing: readonly string[];
+  /** Names of the nodes that have answered, but whose PostgreSQL server has not. */
+  readonly missingPostgres: readonly string[];
 }
 
 export interface Query {
@@ -206,7 +210,7 @@ export type LabNodeState = 'running' | 'starting' | 'ended' | 'paused' | 'cut-of
 export interface LabLoad {
   readonly isRunning: boolean;
   readonly acknowledged: number;
-  /** How many of them have been read back at least once. */
+  /** How many of them have been read back since the last failure, and since the load has stopped. */
   readonly verified: number;
   readonly lost: number;
   /** Writes whose answer never came. */
@@ -229,7 +233,7 @@ export interface ConsoleSource {
   history(span_ms: number): Promise<History>;
   causes(): Promise<Causes>;
   query(door: DoorName, query: Query, user: string, from: string): Promise<QueryResult>;
-  /** As `AdminSource.setDrained`, for any node. */
-  setDrained(node: NodeId, isDrained: boolean): Promise<void>;
+  /** As `AdminSource.setDrained`, for any node. Resolves with the number of tablets that it leads then. */
+  setDrained(node: NodeId, isDrained: boolean): Promise<number>;
   lab(request: LabRequest): Promise<Lab>;
 }

@@ -120,8 +120,7 @@ export const ROUTES: readonly Route[] = [
     summary: 'The same for any node.',
     answer: async (source, request) => {
       const node = nodeIn(source.status(), request);
-      await source.console.setDrained(node, !isUndo(request.body));
-      return json(200, { node });
+      return json(200, { node, leads: await source.console.setDrained(node, !isUndo(request.body)) });
     },
   },
   {

@@ -1,6 +1,6 @@
 /** Who and what keeps the cluster busy: each node tells of its own doors, and the one that was asked adds it up. */
 import type { Causes, ClientGroup } from '../admin/console-api.ts';
-import { count, finite, listOf, recordOf, type TypeOf, text } from '../base/shape.ts';
+import { count, finite, flag, listOf, recordOf, type TypeOf, text } from '../base/shape.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { askAll } from './ask-all.ts';
 import type { ConsoleNode } from './console-node.ts';
@@ -14,6 +14,7 @@ const ownCauses = recordOf({
   transactions: listOf(
     recordOf({ backendPid: count, user: text, database: text, state: text, age_ms: finite, statement: text }),
   ),
+  isPostgresMissing: flag,
 });
 const CAUSES = { name: 'console.causes', since: ClusterVersion.v0_3, argument: recordOf({}), result: ownCauses };
 const TIMEOUT_MS = 2_000;
@@ -28,10 +29,12 @@ const LONG_TRANSACTIONS = `SELECT pid, usename, datname, state, extract(epoch FR
   ORDER BY xact_start LIMIT ${ROWS_MAX}`;
 
 export function serveCauses(node: ConsoleNode): void {
-  // A server that is down or hangs has no transactions to show, and must not keep the other doors' news back.
-  const postgres = new SharedAnswer(node.cluster.clock, () => node.queryPostgres(LONG_TRANSACTIONS).catch(() => []));
+  // A server that fails or hangs must not keep the other doors' news back.
+  const postgres = new SharedAnswer(node.cluster.clock, () =>
+    node.queryPostgres(LONG_TRANSACTIONS).catch(() => undefined),
+  );
   node.cluster.rpc.serve(CAUSES, async (): Promise<TypeOf<typeof ownCauses>> => {
-    const rows = (await postgres.within(POSTGRES_WAIT_MS, POSTGRES_WAIT_MS)) ?? [];
+    const rows = await postgres.within(POSTGRES_WAIT_MS, POSTGRES_WAIT_MS);
     const doors = node.doors.map((door) => ({ door: door.name, ...door.activity() }));
     const clients = doors.flatMap(({ door, clients }) =>
       clients.map((client) => ({
@@ -45,13 +48,14 @@ export function serveCauses(node: ConsoleNode): void {
       hotKeys: doors.flatMap(({ hotKeys }) => hotKeys),
       slow: doors.flatMap(({ door, slow }) => slow.map((entry) => ({ ...entry, door }))),
       clients: grouped(clients),
-      transactions: rows.map(([pid, user, database, state, age_ms, statement]) => ({
+      isPostgresMissing: rows === undefined,
+      transactions: (rows ?? []).map(([pid, user, database, state, age_ms, statement]) => ({
         backendPid: Number(pid),
         user: user ?? '',
         database: database ?? '',
         state: state ?? '',
         age_ms: Number(age_ms),
-        statement: statement ?? '',
+        statement: withoutPasswords(statement ?? ''),
       })),
     };
   });
@@ -74,7 +78,13 @@ export async function gatherCauses({ cluster }: ConsoleNode): Promise<Causes> {
     clients: grouped(answers.flatMap(({ result }) => result.clients)),
     transactions: top(transactions, ({ age_ms }) => age_ms),
     missing,
+    missingPostgres: answers.filter(({ result }) => result.isPostgresMissing).map(({ name }) => name),
   };
+}
+
+/** A password may be quoted in many ways, within other quotes, and cut off: so all is hidden from where one could begin. */
+function withoutPasswords(statement: string): string {
+  return statement.replace(/(password[^'$=]*)['$=].*/is, '$1***').replace(/(:\/\/[^\s:/@]*:)[^\s@]*(?=@|$)/g, '$1***');
 }
 
 function grouped(clients: readonly ClientGroup[]): ClientGroup[] {

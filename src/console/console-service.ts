@@ -11,7 +11,7 @@ import type {
   TabletReport,
 } from '../admin/console-api.ts';
 import { describeError, type ErrorCode, FolkmootError } from '../base/errors.ts';
-import { flag, orNull, recordOf, type Shape, text } from '../base/shape.ts';
+import { count, flag, orNull, recordOf, type Shape, text } from '../base/shape.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { gatherCauses, serveCauses } from './causes.ts';
@@ -25,10 +25,11 @@ const DRAIN = {
   name: 'console.drain',
   since: ClusterVersion.v0_3,
   argument: flag,
-  result: recordOf({ failure: orNull(recordOf({ code: text as Shape<ErrorCode>, text, cure: text })) }),
+  result: recordOf({ leads: count, failure: orNull(recordOf({ code: text as Shape<ErrorCode>, text, cure: text })) }),
 };
 const DRAIN_TIMEOUT_MS = 60_000;
 const CAUSES_AGE_MS = 1_500;
+const HISTORIES_MAX = 8;
 
 export class ConsoleService implements ConsoleSource {
   readonly recorder: Recorder;
@@ -38,6 +39,8 @@ export class ConsoleService implements ConsoleSource {
   readonly #causes: SharedAnswer<Causes>;
   /** Any user may ask, and all nodes read their files for it: one at a time. */
   #lastHistory: Promise<unknown> = Promise.resolve();
+  /** Those that are being made or wait for it, by their span. */
+  readonly #histories = new Map<number, Promise<History>>();
   #lab: LabLink | null = null;
 
   constructor(node: ConsoleNode) {
@@ -49,8 +52,11 @@ export class ConsoleService implements ConsoleSource {
     serveCauses(node);
     node.cluster.rpc.serve(DRAIN, (isDrained) =>
       node.setDrained(isDrained).then(
-        () => ({ failure: null }),
-        (error: unknown) => ({ failure: describeError(error) }),
+        () => {
+          const { self, tablets } = node.status();
+          return { leads: tablets.filter(({ leader }) => leader === self).length, failure: null };
+        },
+        (error: unknown) => ({ leads: 0, failure: describeError(error) }),
       ),
     );
   }
@@ -68,8 +74,16 @@ export class ConsoleService implements ConsoleSource {
     return this.#live.tablets();
   }
 
-  history(span_ms: number): Promise<History> {
-    const history = this.#lastHistory.then(() => this.recorder.gather(span_ms));
+  async history(span_ms: number): Promise<History> {
+    const shared = this.#histories.get(span_ms);
+    if (shared !== undefined) return shared;
+    if (this.#histories.size >= HISTORIES_MAX) {
+      throw new FolkmootError('OVERLOADED', `${HISTORIES_MAX} histories are being read`, 'Try again in a moment.');
+    }
+    const history = this.#lastHistory
+      .then(() => this.recorder.gather(span_ms))
+      .finally(() => this.#histories.delete(span_ms));
+    this.#histories.set(span_ms, history);
     this.#lastHistory = history.catch(() => undefined);
     return history;
   }
@@ -82,13 +96,14 @@ export class ConsoleService implements ConsoleSource {
     return this.#queries.run(door, query, user, from);
   }
 
-  async setDrained(node: NodeId, isDrained: boolean): Promise<void> {
+  async setDrained(node: NodeId, isDrained: boolean): Promise<number> {
     const answer = await this.#node.cluster.rpc.call(node, DRAIN, isDrained, DRAIN_TIMEOUT_MS);
     if (answer === null) {
       const cure = 'It may be dead, or run a release before 0.3; see folkmoot status.';
       throw new FolkmootError('NODE_UNREACHABLE', `node ${node} has not answered`, cure);
     }
     if (answer.failure !== null) throw new FolkmootError(answer.failure.code, answer.failure.text, answer.failure.cure);
+    return answer.leads;
   }
 
   async lab(request: LabRequest): Promise<Lab> {

@@ -27,7 +27,7 @@ const WAIT_MS = 300;
 /** Vitals, moves and sizes are asked for once in so many refreshes. */
 const SLOW_REFRESHES = 5;
 
-type Rates = Pick<Live, 'usage' | 'doors'>;
+type Rates = Pick<Live, 'usage' | 'doors' | 'missing'>;
 
 interface Picture {
   /** `Live` without its tablets and its closing brace. */
@@ -91,11 +91,11 @@ export class LiveView {
     const status = this.#node.status();
     const findings = findingsOf({ now_ms, status, vitals: checkup?.vitals ?? [], lastSeal_ms });
     const rest = { now_ms, refresh_ms, findings, moves, lastBackup_ms: lastSeal_ms, hasLab: this.hasLab };
-    return pictureOf(status, { ...rest, usage: [], doors: {}, ...rates });
+    return pictureOf(status, { ...rest, usage: [], doors: {}, missing: [], ...rates });
   }
 
   async #askForRates(): Promise<Rates> {
-    const { answers } = await askAll(this.#node.cluster, READING, {}, TIMEOUT_MS);
+    const { answers, missing } = await askAll(this.#node.cluster, READING, {}, TIMEOUT_MS);
     const span_ms_max = SLOW_REFRESHES * this.#refresh_ms;
     const connections = new Map<string, number>();
     const usage: NodeUsage[] = [];
@@ -118,7 +118,7 @@ export class LiveView {
       counts.door,
       { ...ratesOf(counts), connections: connections.get(counts.door) },
     ]);
-    return { usage, doors: Object.fromEntries(doors) };
+    return { usage, doors: Object.fromEntries(doors), missing };
   }
 
   async #askForTablets(): Promise<TabletReport> {

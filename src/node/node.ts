@@ -229,7 +229,7 @@ export class Node implements NodeApi, AdminSource {
       disk: () => this.#diskUsage.space,
       setDrained: (isDrained) => this.setDrained(isDrained),
       onlyReadsRedis: (words) => redis.onlyReads(words),
-      queryPostgres: async (sql) => (await this.#local?.server.query(sql)) ?? [],
+      queryPostgres: async (sql) => (await this.#local?.server.inspect(sql)) ?? [],
     });
     this.#admin = new AdminServer({
       host: options.host,

@@ -303,6 +303,11 @@ export class PostgresServer implements LocalServer {
     return running.sessions.work(sql, database);
   }
 
+  /** A question that waits for no other, and holds none up. No rows while the server does not run. */
+  async inspect(sql: string): Promise<readonly Row[]> {
+    return (await this.#life.running?.sessions.inspect(sql)) ?? [];
+  }
+
   async replication(): Promise<readonly Replica[]> {
     const running = this.#life.running;
     if (running === null) throw notReady();

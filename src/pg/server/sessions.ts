@@ -7,7 +7,7 @@
  * - replication: for IDENTIFY_SYSTEM, the only way to learn the timeline of what a standby has replayed. It would be listed among the
  *   standbys of a primary, so it exists only on standbys.
  *
- * Users can lock catalogs, also on standbys, so `look`, `once` and `identify` have a timeout.
+ * Users can lock catalogs, also on standbys, so `look`, `once`, `inspect` and `identify` have a timeout.
  */
 import { connect, type Socket } from 'node:net';
 import { FolkmootError } from '../../base/errors.ts';
@@ -55,6 +55,11 @@ export class Sessions {
   /** In a session that is new: its process has the configuration that the postmaster has now. */
   once(sql: string): Promise<readonly Row[]> {
     return this.#inTime('once', () => this.workAnew(sql));
+  }
+
+  /** As `once`, for the console: one that is overdue refuses none of the group's. */
+  inspect(sql: string): Promise<readonly Row[]> {
+    return this.#inTime('inspect', () => this.workAnew(sql));
   }
 
   /** As `once`, for what may take long. */

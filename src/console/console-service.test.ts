@@ -1,0 +1,101 @@
+/** The console's service on a cluster of one living node and one dead one. */
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import type { Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { silentLogger } from '../base/log.ts';
+import { TestClock } from '../base/test-clock.test-support.ts';
+import type { ConsoleNode } from './console-node.ts';
+import { ConsoleService } from './console-service.ts';
+import { DoorQueries } from './query/door-queries.ts';
+import { largeStatus } from './statuses.test-support.ts';
+
+let dataFolder: string;
+let calls = 0;
+beforeEach(async () => {
+  dataFolder = await mkdtemp(join(tmpdir(), 'folkmoot-console-'));
+  calls = 0;
+});
+afterEach(() => rm(dataFolder, { recursive: true, force: true }));
+
+function serviceWith(parts: Partial<ConsoleNode> = {}): ConsoleService {
+  const handlers = new Map<object, (argument: unknown) => unknown>();
+  const rpc = {
+    serve: (procedure: object, handler: (argument: unknown) => unknown) => handlers.set(procedure, handler),
+    call: async (_node: number, procedure: object, argument: unknown) => {
+      calls += 1;
+      return handlers.get(procedure)?.(argument);
+    },
+  };
+  const nodes = [1, 2].map((id) => ({ id, name: `node-${id}`, alive: id === 1 }));
+  return new ConsoleService({
+    cluster: { clock: new TestClock(), rpc, view: () => ({ nodes, tablets: [] }), backup: {} },
+    doors: [],
+    logger: silentLogger,
+    dataFolder,
+    disk: () => null,
+    status: () => largeStatus(3, 6),
+    checkup: async () => ({ vitals: [] }),
+    moves: async () => [],
+    setDrained: async () => undefined,
+    ...parts,
+  } as unknown as ConsoleNode);
+}
+
+test('those who ask for the same history share an answer, and few different ones may wait', async () => {
+  const service = serviceWith();
+  await Promise.all(Array.from({ length: 50 }, () => service.history(60_000)));
+  expect(calls).toBe(1);
+  const outcomes = await Promise.allSettled(Array.from({ length: 50 }, (_, at) => service.history(60_000 * (at + 1))));
+  expect(outcomes.at(-1)).toMatchObject({ reason: { code: 'OVERLOADED' } });
+  expect((await service.history(60_000)).missing).toEqual(['node-2']);
+});
+
+test('a death is not hidden by hundreds of later refusals', async () => {
+  const start_ms = Date.now() - 86_400_000;
+  const events = Array.from({ length: 601 }, (_, at) =>
+    JSON.stringify({ at_ms: start_ms + at * 20_000, kind: at === 0 ? 'node-down' : 'refused', subject: 'a', count: 1 }),
+  );
+  await mkdir(join(dataFolder, 'history'));
+  const day = new Date(start_ms).toISOString().slice(0, 10);
+  await writeFile(join(dataFolder, 'history', `events-${day}.jsonl`), `${events.join('\n')}\n`);
+  const told = (await serviceWith().history(2 * 86_400_000)).events;
+  expect([told.length, told[0]?.at_ms, told.at(-1)?.kind]).toEqual([500, start_ms + 600 * 20_000, 'node-down']);
+});
+
+test.each([
+  ['fails', () => Promise.reject(new Error('too many clients'))],
+  ['hangs', () => new Promise<never>(() => undefined)],
+])('a PostgreSQL that %s is named as missing', async (_how, queryPostgres) => {
+  expect(await serviceWith({ queryPostgres }).causes()).toMatchObject({ missingPostgres: ['node-1'] });
+});
+
+test.each([
+  ["ALTER ROLE a PASSWORD 'se''cret'", 'ALTER ROLE a PASSWORD ***'],
+  ['create user a password /* new */ $x$secr', 'create user a password /* new */ ***'],
+  ["SELECT dblink('host=a password=secret', '')", "SELECT dblink('host=a password***"],
+  ["SELECT dblink('postgres://a:secret@b/c', '')", "SELECT dblink('postgres://a:***@b/c', '')"],
+  ["SELECT 'plain', password FROM users", "SELECT 'plain', password FROM users"],
+])('the statement %s is shown without passwords', async (statement, shown) => {
+  const service = serviceWith({ queryPostgres: async () => [['1', 'a', 'b', 'active', '2000', statement]] });
+  expect((await service.causes()).transactions[0]?.statement).toBe(shown);
+});
+
+test('the rates of the overview say whose part is missing', async () => {
+  expect(JSON.parse(await serviceWith().live('')).missing).toEqual(['node-2']);
+});
+
+test('a drain tells how many tablets the node still leads', async () => {
+  expect(await serviceWith().setDrained(1, true)).toBe(2);
+});
+
+test("one user's commands leave room for another's", async () => {
+  const sockets: Socket[] = [];
+  const door = { name: 'postgres', state: 'serving', connect: (socket: Socket) => sockets.push(socket) };
+  const queries = new DoorQueries({ doors: [door] } as unknown as ConsoleNode);
+  const run = (user: string) => queries.run('postgres', { text: 'SELECT 1' }, user, '').catch(({ code }) => code);
+  const outcomes = [...Array.from({ length: 16 }, () => run('anna')), run('bert')];
+  for (const socket of sockets) socket.destroy();
+  expect((await Promise.all(outcomes)).slice(-2)).toEqual(['OVERLOADED', 'UNAVAILABLE']);
+});
