@@ -99,3 +99,9 @@ test("one user's commands leave room for another's", async () => {
   for (const socket of sockets) socket.destroy();
   expect((await Promise.all(outcomes)).slice(-2)).toEqual(['OVERLOADED', 'UNAVAILABLE']);
 });
+
+test('a drain waits until the new leaders are heard of', async () => {
+  const statuses = [largeStatus(3, 6)];
+  const service = serviceWith({ status: () => statuses.pop() ?? largeStatus(3, 0) });
+  expect(await service.setDrained(1, true)).toBe(0);
+});

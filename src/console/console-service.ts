@@ -28,6 +28,8 @@ const DRAIN = {
   result: recordOf({ leads: count, failure: orNull(recordOf({ code: text as Shape<ErrorCode>, text, cure: text })) }),
 };
 const DRAIN_TIMEOUT_MS = 60_000;
+const NEW_LEADERS_MS = 3_000;
+const POLL_MS = 100;
 const CAUSES_AGE_MS = 1_500;
 const HISTORIES_MAX = 8;
 
@@ -52,10 +54,7 @@ export class ConsoleService implements ConsoleSource {
     serveCauses(node);
     node.cluster.rpc.serve(DRAIN, (isDrained) =>
       node.setDrained(isDrained).then(
-        () => {
-          const { self, tablets } = node.status();
-          return { leads: tablets.filter(({ leader }) => leader === self).length, failure: null };
-        },
+        async () => ({ leads: await tabletsLedBy(node, isDrained ? NEW_LEADERS_MS : 0), failure: null }),
         (error: unknown) => ({ leads: 0, failure: describeError(error) }),
       ),
     );
@@ -113,5 +112,17 @@ export class ConsoleService implements ConsoleSource {
       'failures can be tried only on a local cluster',
       'Start one with folkmoot up.',
     );
+  }
+}
+
+/** A node that has stepped down is listed as leader until it hears of its successor, which is waited for. */
+async function tabletsLedBy(node: ConsoleNode, wait_ms: number): Promise<number> {
+  const { clock } = node.cluster;
+  const end_ms = clock.monotonic_ms() + wait_ms;
+  for (;;) {
+    const { self, tablets } = node.status();
+    const leads = tablets.filter(({ leader }) => leader === self).length;
+    if (leads === 0 || clock.monotonic_ms() >= end_ms) return leads;
+    await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
   }
 }
