@@ -21,7 +21,7 @@ const isAtRest = ({ tablets }: ClusterStatus): boolean =>
 
 test('a cluster grows and shrinks, and loses nothing', { timeout: 4 * TIMEOUT_MS }, async () => {
   const backups = mkdtempSync(join(tmpdir(), 'folkmoot-growth-'));
-  const cluster = await createCluster({ nodes: 1, tablets: 1, options: OPTIONS });
+  const cluster = await createCluster({ nodes: 1, tablets: 1, options: OPTIONS, startTimeout_ms: TIMEOUT_MS });
   const first = cluster.nodes[0] as ClusterNode;
   const load = await ReshapeLoad.start(cluster, 100);
   onTestFinished(async () => {

@@ -260,3 +260,13 @@ test('a move that is stuck on a full node does not keep leaders from being sprea
   }
   expect(planMoves(state, { ...WELL, isFit: (node) => node !== 4 })).not.toEqual([]);
 });
+
+test('a node that shares no tablet with the one that leads most gets its share by way of a third', () => {
+  const placed = ['629', '628', '384', '875', '415', '916', '754', '293', '137'];
+  const state = clusterOf('aaaaaaaaa', 9, placed.length);
+  for (const [id, tablet] of state.tablets) {
+    const replicas = [...(placed[id] as string)].map((node) => replicaId(Number(node), 1));
+    state.tablets.set(id, { ...tablet, replicas, confirmed: replicas });
+  }
+  expect(settle(state)).toMatchObject({ leaders: placed.map(() => 1), copies: 0 });
+});

@@ -10,8 +10,10 @@
  * A node takes a few replicas at a time, so what comes first in this list comes first in the cluster. No move of 3 and 4 brings a
  * tablet's replicas closer together, and each of 4 and 5 lowers the sum of the squared loads: so they end, and none undoes another.
  */
+
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { NodeId, TabletId } from '../view.ts';
+import { bestHandovers } from './leader-balance.ts';
 import { Loads, nodesBeside, nodesOf, REPLICA_BYTES, type Sizes } from './loads.ts';
 import { canRemove, freeNodes, isConfirmed, moved, rebuildingNodes } from './membership-changes.ts';
 import type { Metadata, NodeRecord, TabletRecord } from './metadata.ts';
@@ -203,23 +205,21 @@ class Plan {
     const add = (node: NodeId, count: number): void => void led.set(node, countOf(node) + count);
     const loadOf = ({ id }: TabletRecord): number => (this.#conditions.sizes?.loads?.get(id)?.rate ?? 0) / LEADER_RATE;
     for (const tablet of this.#state.tablets.values()) add(leaderOf(tablet), 1 + loadOf(tablet));
+    let possible = [...this.#movable].flatMap((tablet) => {
+      const from = leaderOf(tablet);
+      const heirs = tablet.replicas.filter((heir) => nodeOf(heir) !== from && isFit(nodeOf(heir)));
+      return heirs.map((heir) => ({ tablet, from, heir, weight: 1 + loadOf(tablet) }));
+    });
     while (this.changes.size < LEADER_MOVES_MAX) {
-      let best: { tablet: TabletRecord; heir: number; gain: number } | undefined;
-      for (const tablet of this.#movable) {
-        for (const heir of tablet.replicas) {
-          const gap = countOf(leaderOf(tablet)) - countOf(nodeOf(heir));
-          const weight = 1 + loadOf(tablet);
-          // What it takes off the sum of the squares.
-          const gain = gap > GAP_FACTOR * weight ? weight * (gap - weight) : 0;
-          if (gain > (best?.gain ?? 0) && isFit(nodeOf(heir))) best = { tablet, heir, gain };
-        }
+      const handovers = bestHandovers(possible, countOf);
+      if (handovers.length === 0) return;
+      for (const { tablet, from, heir, weight } of handovers) {
+        const replicas = [heir, ...tablet.replicas.filter((replica) => replica !== heir)];
+        add(from, -weight);
+        add(nodeOf(heir), weight);
+        this.#change(tablet, { ...tablet, replicas, confirmed: replicas, chosenLeader: undefined });
       }
-      if (best === undefined) return;
-      const { tablet, heir } = best;
-      const replicas = [heir, ...tablet.replicas.filter((replica) => replica !== heir)];
-      add(leaderOf(tablet), -1 - loadOf(tablet));
-      add(nodeOf(heir), 1 + loadOf(tablet));
-      this.#change(tablet, { ...tablet, replicas, confirmed: replicas, chosenLeader: undefined });
+      possible = possible.filter(({ tablet }) => this.#movable.has(tablet));
     }
   }
 
