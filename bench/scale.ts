@@ -33,6 +33,7 @@ async function capacityTable(rounds: number): Promise<string[]> {
       const bySize: Capacities[] = [];
       for (const nodes of SIZES) {
         bySize.push(await side.measure(nodes));
+        console.error(`round ${round + 1}, ${side.name}, ${nodes} nodes: ${JSON.stringify(bySize.at(-1))}`);
         rmSync(data, { recursive: true, force: true });
       }
       side.rounds.push(bySize);
