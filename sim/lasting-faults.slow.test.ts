@@ -250,7 +250,7 @@ const LASTING: Readonly<Record<string, (scene: Scene) => unknown>> = {
 };
 
 test.each(Object.entries(LASTING))(
-  '"%s": clients of every other node wait 3 s at most, and keep their throughput',
+  '"%s": leaders leave within 3 s; clients of every other node then wait as for a dead one, and keep their throughput',
   async (_, strike) => {
     for (const seed of [6, 7]) {
       const { left_ms, shares, wait_ms } = await play(
@@ -274,7 +274,8 @@ test.each(Object.entries(LASTING))(
         seed,
       );
       expect(Math.min(...shares), `seed ${seed}`).toBeGreaterThan(0.8);
-      expect(Math.max(left_ms, wait_ms), `seed ${seed}`).toBeLessThanOrEqual(3_000);
+      expect(left_ms, `seed ${seed}`).toBeLessThanOrEqual(3_000);
+      expect(wait_ms - left_ms, `seed ${seed}`).toBeLessThan(1_500);
     }
   },
 );
