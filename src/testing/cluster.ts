@@ -138,7 +138,6 @@ const WAIT_TIMEOUT_MS = 15_000;
 const POLL_MS = 20;
 /** Looking costs all nodes a request: who has waited for long looks less often. */
 const POLL_MS_MAX = 100;
-const BLOCK_ATTEMPTS = 5;
 
 /** Starts a cluster; resolves when every node serves every door. */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
@@ -502,16 +501,12 @@ class TestCluster implements Cluster {
   /** A node that cannot be told now is told when it is started or resumed. */
   async #block(node: TestNode): Promise<void> {
     const ids = (nodes: readonly TestNode[]): number[] => nodes.map(({ id }) => id);
-    for (let attempt = 1; node.running && node.listening && !node.paused; attempt++) {
-      try {
-        await node.admin.block(ids(node.blocked), ids(node.deafTo));
-        return;
-      } catch (error) {
-        // It may have been ended meanwhile: that its connections break is seen before that it has ended.
-        if (attempt === BLOCK_ATTEMPTS) throw error;
-        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-      }
-    }
+    // It may end meanwhile, which its connections show first. One that was paused refuses until it has confirmed its users.
+    const isTold = async (): Promise<boolean> => {
+      if (node.running && node.listening && !node.paused) await node.admin.block(ids(node.blocked), ids(node.deafTo));
+      return true;
+    };
+    await poll(isTold, { what: `a change of the links of ${node.name}` });
   }
 
   /** Only a node that says so itself leads; of two that do, the one with the higher term. */
