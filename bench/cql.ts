@@ -1,6 +1,6 @@
 /**
  * The Cassandra door against Apache Cassandra, side by side: `npm run bench:cql -- --cassandra=FOLDER`. Each call adds its rounds to
- * those in the result file, so that a measurement may be made in pieces. The report says how to read it (docs/performance/cql.md).
+ * those of the same build in the result file, so that a measurement may be made in pieces. The report says how to read it (docs/performance/cql.md).
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,7 +32,7 @@ const flags = Flags.parse('Measures the Cassandra door of Folkmoot beside Apache
   'start-seconds': { default: '8', help: 'load of each kind after a start, for the compilers of both' },
   only: { default: '', help: `${CQL_POINTS.join(', ')}; all when left out` },
   side: { default: '', help: 'folkmoot or cassandra; both when left out' },
-  out: { default: '', help: 'the folder of cql.json and cql-tables.md; a new one when left out' },
+  out: { default: '', help: 'the folder of cql-NODES.json and cql-NODES.md; bench/results when left out' },
   root: { default: REPOSITORY, help: 'the built package to measure' },
 });
 
@@ -56,8 +56,10 @@ async function main(): Promise<void> {
   const out = flags.text('out') || join(root, 'bench', 'results');
   const file = join(out, `cql-${nodeCount}.json`);
   const before = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as CqlResults) : undefined;
-  const results: CqlResults = before ?? {
-    machine: describeMachine(root, folder),
+  const machine = describeMachine(root, folder);
+  const isSameBuild = before?.machine.commit === machine.commit && before.machine.node === machine.node;
+  const results: CqlResults = (isSameBuild ? before : undefined) ?? {
+    machine,
     nodes: nodeCount,
     clients: settings.clients,
     seconds: flags.number('seconds'),

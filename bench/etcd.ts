@@ -1,19 +1,19 @@
 /**
- * Writes beside three members of etcd, the one peer with the same guarantee: `npm run bench:etcd -- --etcd=PROGRAM`. Prints the table
- * of docs/performance/redis.md.
+ * Writes beside three members of etcd, the one peer with the same guarantee: `npm run bench:etcd -- --etcd=PROGRAM`.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { RESULTS, saveComparison } from './comparison.ts';
 import { runPuts } from './load/etcd-puts.ts';
-import { makeWorkFolder } from './measure/machine.ts';
+import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
 import { measurePoint, POINTS, VALUE_BYTES } from './measure/points.ts';
 import { cpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { ETCD_CLIENT_PORT, startMembers } from './servers/etcd.ts';
 import { FolkmootCluster } from './servers/folkmoot.ts';
-import { spreadText, sum } from './statistics.ts';
+import { sum } from './statistics.ts';
 
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
 const HOSTS = ['127.0.79.1', '127.0.79.2', '127.0.79.3'];
@@ -25,6 +25,7 @@ const flags = Flags.parse('Writes random keys to three nodes and to three member
   rounds: { default: '3', help: 'rounds, the sides in turn, each on new servers' },
   seconds: { default: '5', help: 'how long a point runs before it is measured, and then is' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
+  out: { default: RESULTS, help: 'where to write etcd.json and etcd.md' },
 });
 const folder = makeWorkFolder(REPOSITORY, flags.text('data') || undefined);
 const data = join(folder, 'data');
@@ -67,6 +68,7 @@ async function measureEtcd(): Promise<Figures[]> {
 }
 
 endServersWithThisProcess(() => rmSync(folder, { recursive: true, force: true }));
+const machine = describeMachine(REPOSITORY, folder);
 const sides = [measureFolkmoot, measureEtcd].map((measure) => ({ measure, rounds: [] as Figures[][] }));
 for (let round = 0; round < flags.number('rounds'); round++) {
   for (const { measure, rounds } of round % 2 === 0 ? sides : sides.toReversed()) {
@@ -74,17 +76,15 @@ for (let round = 0; round < flags.number('rounds'); round++) {
     rmSync(data, { recursive: true, force: true });
   }
 }
-console.log('| | Folkmoot | etcd | Folkmoot / etcd |\n|---|---:|---:|---:|');
-for (const [index, { clients }] of SETS.entries()) {
-  for (const [figure, title] of [
-    ['rate', 'writes a second'],
-    ['cpu_us', 'CPU per write, µs'],
-  ] as const) {
-    const [ours = [], theirs = []] = sides.map(({ rounds }) =>
-      rounds.map((round) => (round[index] as Figures)[figure]),
-    );
-    const ratios = ours.map((value, round) => value / (theirs[round] as number));
-    console.log(`| ${clients} clients, ${title} | ${[ours, theirs, ratios].map(spreadText).join(' | ')} |`);
-  }
-}
+const TITLES = { rate: 'writes a second', cpu_us: 'CPU per write, µs' };
+const rows = SETS.flatMap(({ clients }, index) =>
+  (['rate', 'cpu_us'] as const).map((figure) => ({
+    name: `${figure}-${clients}`,
+    title: `${clients} clients, ${TITLES[figure]}`,
+    rounds: sides.map(({ rounds }) => rounds.map((round) => (round[index] as Figures)[figure])),
+  })),
+);
+const etcd = /Version: (\S+)/.exec(output(flags.text('etcd'), '--version'))?.[1] ?? 'unknown';
+const settings = { keys: keyCount, seconds: flags.number('seconds'), rounds: flags.number('rounds'), etcd };
+saveComparison(flags.text('out'), 'etcd', { machine, settings, sides: ['Folkmoot', 'etcd'], rows });
 process.exit(0);

@@ -8,6 +8,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { RESULTS } from './comparison.ts';
 import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
 import { cpuOf_ms, familyCpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
@@ -30,7 +31,7 @@ const flags = Flags.parse('Measures the gateway of the PostgreSQL door against P
   proxies: { default: 'yes', help: 'no: without PgBouncer and HAProxy' },
   groups: { default: 'no', help: 'yes: instead, compare one group with two in a real cluster' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
-  out: { default: '', help: 'where to write postgres.json and postgres.md' },
+  out: { default: RESULTS, help: 'where to write postgres.json and postgres.md' },
   root: { default: REPOSITORY, help: 'the built package to measure' },
   before: { default: '', help: 'another built package, whose gateway is measured beside this one' },
 });

@@ -23,7 +23,6 @@ import { ReplicatedRedis } from './servers/redis.ts';
 import { folkmootVictims, redisVictims, silentFolkmootVictims, type VictimSet } from './servers/victims.ts';
 
 /** bench/dist/ is two folders below the package. */
-const SETTLE_MS = 12_000;
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
 
 const flags = Flags.parse('Measures Folkmoot against the redis-server of this machine, side by side.', {
@@ -32,6 +31,9 @@ const flags = Flags.parse('Measures Folkmoot against the redis-server of this ma
   seconds: { default: '5', help: 'how long a point is measured' },
   'warmup-seconds': { default: '2', help: 'how long a point runs before' },
   'start-seconds': { default: '10', help: 'load before the first point after a start of Folkmoot, for its compiler' },
+  'settle-seconds': { default: '12', help: 'rest after that load, in which Folkmoot flushes it' },
+  alternate: { default: 'yes', help: 'no: all rounds of one side, then of the other, with one warm-up and no restart' },
+  'redis-benchmark': { default: 'yes', help: 'no: without the second opinion of redis-benchmark' },
   keys: { default: '1000000', help: 'keys of 16 + 64 bytes to begin with' },
   only: { default: '', help: 'beginnings of names: set, get-50, incr, memory, startup, failover; all when left out' },
   'load-processes': { default: '1', help: 'processes that make the load' },
@@ -47,6 +49,7 @@ const root = flags.text('root');
 const suite = flags.text('suite') === 'types' ? 'types' : 'main';
 const suitePoints = suite === 'types' ? TYPE_POINTS : POINTS;
 const keyCount = flags.number('keys');
+const hasWitness = flags.text('redis-benchmark') !== 'no';
 const only = flags.list('only');
 const folder = makeWorkFolder(root, flags.text('data') || undefined);
 const results: Results = {
@@ -58,6 +61,7 @@ const results: Results = {
     seconds: flags.number('seconds'),
     warmupSeconds: flags.number('warmup-seconds'),
     keyCount,
+    alternates: flags.text('alternate') !== 'no',
     loadProcesses: flags.number('load-processes'),
   },
   points: [],
@@ -86,11 +90,6 @@ async function main(): Promise<void> {
 async function measureLoad(): Promise<void> {
   const points = suitePoints.filter(({ name }) => wanted(name));
   if (points.length === 0 && !wantsFootprint()) return;
-  const folkmoot = await FolkmootCluster.create({ root, folder: join(folder, 'folkmoot'), nodeCount: 3 });
-  await prepare(folkmoot, async () => undefined);
-  await folkmoot.stop();
-  const redis = await ReplicatedRedis.create(join(folder, 'redis'));
-  await prepare(redis, () => redis.rewriteLogs());
   for (const point of points) {
     results.points.push({
       point,
@@ -98,10 +97,23 @@ async function measureLoad(): Promise<void> {
       redisBenchmark: { folkmoot: [], redis: [] },
     });
   }
-  for (let round = 0; points.length > 0 && round < results.settings.rounds; round++) {
+  const folkmoot = await FolkmootCluster.create({ root, folder: join(folder, 'folkmoot'), nodeCount: 3 });
+  const rounds = Array.from({ length: points.length > 0 ? results.settings.rounds : 0 }, (_, round) => round);
+  const { alternates } = results.settings;
+  await prepare(folkmoot, async () => undefined);
+  if (!alternates) await measureRounds(folkmoot, points, rounds);
+  await folkmoot.stop();
+  const redis = await ReplicatedRedis.create(join(folder, 'redis'));
+  await prepare(redis, () => redis.rewriteLogs());
+  if (!alternates) await measureRounds(redis, points, rounds);
+  for (const round of alternates ? rounds : []) {
     // Alternating who is first, so that a machine that gets slower favours nobody.
-    const sides = round % 2 === 0 ? [folkmoot, redis] : [redis, folkmoot];
-    for (const side of sides) await measureRound(side, points, round);
+    for (const side of round % 2 === 0 ? [folkmoot, redis] : [redis, folkmoot]) {
+      // Idle nodes use some CPU. An idle Redis uses next to none and stays, since its replicas would need a full copy.
+      if (side === folkmoot) await side.start();
+      await measureRounds(side, points, [round]);
+      if (side === folkmoot) await side.stop();
+    }
   }
   await redis.stop();
 }
@@ -133,20 +145,20 @@ async function prepare(target: Deployment, compact: () => Promise<void>): Promis
     const { seconds } = await fill(target, keyCount);
     say(`${target.side}: ${keyCount} keys in ${seconds.toFixed(1)} s`);
   }
-  if (suitePoints.some(({ name }) => wanted(name))) await fillForRedisBenchmark(target);
+  if (hasWitness && suitePoints.some(({ name }) => wanted(name))) await fillForRedisBenchmark(target);
 }
 
-/**
- * Folkmoot's nodes are stopped while Redis is measured: idle, they use some CPU for heartbeats and ticks. An idle Redis
- * uses next to none and stays, since its replicas would need a full copy after a restart.
- */
+async function measureRounds(target: Deployment, points: readonly Point[], rounds: readonly number[]): Promise<void> {
+  if (rounds.length === 0) return;
+  await warmUp(target, points);
+  // What that has written goes to the store within ten seconds, and is no cost of the first point.
+  if (target.side === 'folkmoot') await pause(flags.number('settle-seconds') * 1_000);
+  for (const round of rounds) await measureRound(target, points, round);
+}
+
 async function measureRound(target: Deployment, points: readonly Point[], round: number): Promise<void> {
   const { settings } = results;
   const times = { warmup_ms: settings.warmupSeconds * 1_000, window_ms: settings.seconds * 1_000 };
-  if (target.side === 'folkmoot') await target.start();
-  await warmUp(target, points);
-  // What that has written goes to the store within ten seconds, and is no cost of the first point.
-  await pause(SETTLE_MS);
   for (const point of points) {
     const result = await measurePoint(target, point, keyCount, times, settings.loadProcesses);
     const kept = results.points.find((each) => each.point === point);
@@ -159,10 +171,9 @@ async function measureRound(target: Deployment, points: readonly Point[], round:
         `  cpu/op ${cpu} client ${result.clientCpu_us.toFixed(1)} us${faults}`,
     );
     const requests = Math.round(result.opsPerSecond * settings.seconds);
-    const witness = await runRedisBenchmark(target, point, requests);
+    const witness = hasWitness ? await runRedisBenchmark(target, point, requests) : undefined;
     if (witness !== undefined) kept?.redisBenchmark[target.side].push(witness);
   }
-  if (target.side === 'folkmoot') await target.stop();
 }
 
 /**

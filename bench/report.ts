@@ -34,7 +34,7 @@ tables like the others.
 * Measured on ${machine.date}: Folkmoot ${machine.folkmoot} (commit ${machine.commit}), Node.js ${machine.node}, Redis ${machine.redis}.
 * ${machine.cores} cores (${machine.processor}), ${machine.memory_gib} GiB, ${machine.kernel}, data on ${machine.filesystem}.
   All servers and the load program share these cores, so what is compared is CPU time as much as anything else.
-* ${settings.rounds} rounds, the sides in turn and each first in every other round; a point runs ${settings.warmupSeconds} s, then is measured for
+* ${settings.rounds} rounds, ${settings.alternates ? 'the sides in turn and each first in every other round' : 'first all of Folkmoot, then all of Redis'}; a point runs ${settings.warmupSeconds} s, then is measured for
   ${settings.seconds} s. Median, and least to most in parentheses. Cores busy before the run: ${machine.coresBusyBefore.toFixed(1)}.
 * ${keys}
 
@@ -96,7 +96,7 @@ the longest delay of an event loop of a Folkmoot node in any round:
 ${table(['', 'median', '99 %', 'longest', 'event loop'], detail)}
 
 CPU time per operation in microseconds: each server, and the load program (its share of one core is beside it: near 100 %,
-the load program may be what limits a row, and the rows of redis-benchmark below say more).
+the load program may be what limits a row).
 
 ${table(['', 'Folkmoot node 1 + 2 + 3', 'Redis primary + replicas', 'load, Folkmoot / Redis', 'share of a core'], cpu)}
 ${witnessSection(points)}`;

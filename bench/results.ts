@@ -29,6 +29,7 @@ export interface Results {
     readonly seconds: number;
     readonly warmupSeconds: number;
     readonly keyCount: number;
+    readonly alternates: boolean;
     readonly loadProcesses: number;
   };
   readonly points: PointResults[];

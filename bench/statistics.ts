@@ -22,6 +22,11 @@ export function spreadText(values: readonly number[]): string {
   return values.length > 1 ? `${text(median)} (${text(min)}–${text(max)})` : text(median);
 }
 
+/** Round by round, as far as both sides have rounds. */
+export function ratiosOf(ours: readonly number[], theirs: readonly number[]): number[] {
+  return ours.slice(0, theirs.length).map((value, round) => value / (theirs[round] as number));
+}
+
 export function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }

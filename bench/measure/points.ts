@@ -24,7 +24,7 @@ export interface Point {
 
 export const VALUE_BYTES = 64;
 export const HOT_KEY = 'counter';
-const FILL_TIMEOUT_MS = 600_000;
+const FILL_TIMEOUT_MS = 3_600_000;
 const VALUE = valueText(VALUE_BYTES);
 
 const pipelineText = (pipeline: number): string => (pipeline > 1 ? `, pipeline ${pipeline}` : '');

@@ -54,6 +54,7 @@ export interface Memory {
   readonly anonymous_bytes: number;
 }
 
+/** Zero for a process that has ended and was not yet waited for. */
 export function memoryOf(pid: number): Memory {
   const text = readFileSync(`/proc/${pid}/status`, 'latin1');
   const field = (name: string): number =>

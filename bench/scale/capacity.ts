@@ -3,7 +3,7 @@
  * a share that all can have at once. Without a cap the figure is operations for each CPU second of the busiest node.
  */
 import { fill, measurePoint, POINTS, type Point } from '../measure/points.ts';
-import { capCpu } from '../servers/cpu-cap.ts';
+import { capCpu } from '../servers/control-group.ts';
 import type { Deployment } from '../servers/deployment.ts';
 import { FolkmootCluster } from '../servers/folkmoot.ts';
 import { RedisCluster } from '../servers/redis-cluster.ts';
@@ -58,6 +58,7 @@ export async function redisCapacity(folder: string, nodes: number, method: Metho
       waitReplicas: 1,
       slots: async () => (await cluster.slots()) ?? [],
       pauses_ms: async () => [],
+      untilStored: async () => undefined,
       stop: () => cluster.stop(),
       start: () => cluster.start(false),
     };

@@ -21,6 +21,8 @@ export interface Deployment {
   slots(): Promise<readonly SlotRange[]>;
   /** Longest delay of each server's event loop since this was asked last; empty where there is no such thing. */
   pauses_ms(): Promise<readonly number[]>;
+  /** Until the servers have written to disk all that they will write for the load so far. */
+  untilStored(): Promise<void>;
   /** Ends the servers in order and keeps their data. */
   stop(): Promise<void>;
   start(): Promise<void>;

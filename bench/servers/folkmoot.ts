@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Endpoint } from '../load/client.ts';
+import { pause } from '../load/run.ts';
 import type { SlotRange } from '../load/slots.ts';
 import { freePorts, loopbackHosts } from './addresses.ts';
 import { ServerProcess } from './child.ts';
@@ -11,6 +12,9 @@ import { type Deployment, slotsOf, waitUntil } from './deployment.ts';
 const READY_TIMEOUT_MS = 60_000;
 const AGREE_TIMEOUT_MS = 20_000;
 const BALANCED_FOR_MS = 1_000;
+const FLUSH_TIMEOUT_MS = 120_000;
+/** An idle node has a few records of its own. */
+const FLUSHED_CELLS_MAX = 1_000;
 
 export interface FolkmootSetup {
   /** The folder of the package: `bin/folkmoot.js` and `dist/` are in it. */
@@ -21,6 +25,8 @@ export interface FolkmootSetup {
   readonly flags?: readonly string[];
   /** Flags of the Node.js that runs node number `index`. */
   readonly runtimeFlags?: (index: number) => readonly string[];
+  /** The command that goes before that Node.js. */
+  readonly launcher?: (index: number) => readonly string[];
 }
 
 export class FolkmootCluster implements Deployment {
@@ -72,10 +78,12 @@ export class FolkmootCluster implements Deployment {
 
   /** Resolves when the node serves; when `ready` is false, once its process runs. */
   async startNode(index: number, ready = true): Promise<void> {
-    const { root, flags = [], runtimeFlags } = this.#setup;
+    const { root, flags = [], runtimeFlags, launcher } = this.#setup;
     const port = this.#port + 4 * this.#step(index);
     const members = this.#hosts.map((host, other) => `${host}:${this.#port + 4 * this.#step(other) + 3}`);
-    const process_ = new ServerProcess(process.execPath, [
+    const [command = process.execPath, ...before] = [...(launcher?.(index) ?? []), process.execPath];
+    const process_ = new ServerProcess(command, [
+      ...before,
       ...(runtimeFlags?.(index) ?? []),
       join(root, 'bin', 'folkmoot.js'),
       'start',
@@ -120,13 +128,24 @@ export class FolkmootCluster implements Deployment {
     return ranges ?? [];
   }
 
-  pauses_ms(): Promise<readonly number[]> {
+  async pauses_ms(): Promise<readonly number[]> {
+    // Collecting the metrics begins a new interval.
+    return (await this.#gauges('nodejs_eventloop_lag_max_seconds')).map((seconds) => seconds * 1_000);
+  }
+
+  untilStored(): Promise<void> {
+    return waitUntil('a flush of all nodes', FLUSH_TIMEOUT_MS, async () => {
+      await pause(250);
+      return (await this.#gauges('folkmoot_overlay_cells')).every((cells) => cells < FLUSHED_CELLS_MAX);
+    });
+  }
+
+  /** One value a node. */
+  #gauges(name: string): Promise<number[]> {
     return Promise.all(
       this.#hosts.map(async (host, index) => {
-        // Collecting the metrics begins a new interval.
         const response = await fetch(`http://${host}:${this.#portOf(index) + 2}/metrics`);
-        const line = /^nodejs_eventloop_lag_max_seconds\S* (\S+)$/m.exec(await response.text());
-        return Number(line?.[1]) * 1_000;
+        return Number(new RegExp(`^${name}\\S* (\\S+)$`, 'm').exec(await response.text())?.[1]);
       }),
     );
   }

@@ -61,7 +61,8 @@ export class ReplicatedRedis implements Deployment {
 
   async start(): Promise<void> {
     this.#processes = this.folders.map((folder, index) => {
-      const replica = index === 0 ? [] : ['--replicaof', `${HOST} ${this.#port}`];
+      // Else the primary waits five seconds for further replicas before it serves the first.
+      const replica = index === 0 ? ['--repl-diskless-sync-delay', '0'] : ['--replicaof', `${HOST} ${this.#port}`];
       const own = ['--bind', HOST, '--port', `${this.#port + index}`, '--dir', folder];
       return new ServerProcess(REDIS_SERVER, [...own, ...REDIS_FLAGS, ...replica]);
     });
@@ -76,6 +77,9 @@ export class ReplicatedRedis implements Deployment {
   async pauses_ms(): Promise<readonly number[]> {
     return [];
   }
+
+  /** Each server syncs its log as it goes. */
+  async untilStored(): Promise<void> {}
 
   async slots(): Promise<readonly SlotRange[]> {
     return [{ first: 0, last: 16_383, node: 0 }];

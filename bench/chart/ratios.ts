@@ -1,0 +1,80 @@
+/** The rows of the chart, from the files of the benchmarks. Each is a ratio of rates: above 1, Folkmoot does more. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Comparison } from '../comparison.ts';
+import { CQL_POINTS, WHAT } from '../cql/load.ts';
+import type { CqlResults } from '../cql/results.ts';
+import type { Machine } from '../measure/machine.ts';
+import type { PostgresResults } from '../postgres-report.ts';
+import type { Results } from '../results.ts';
+import { ratiosOf, type Spread, spreadOf } from '../statistics.ts';
+
+export interface Row {
+  readonly title: string;
+  readonly ratio: Spread;
+}
+
+export interface Group {
+  readonly title: string;
+  readonly machine: Machine;
+  readonly rows: readonly Row[];
+}
+
+const rates = (rounds: readonly { opsPerSecond: number }[] = []): number[] => rounds.map((each) => each.opsPerSecond);
+
+function row(title: string, ours: readonly number[] = [], theirs: readonly number[] = []): Row {
+  return { title, ratio: spreadOf(ratiosOf(ours, theirs)) };
+}
+
+function redisRows({ points }: Results): Row[] {
+  return points.map(({ point, rounds }) =>
+    row(
+      point.title.replace(/\d+/, (count) => `${count} ${count === '1' ? 'client' : 'clients'}`),
+      rates(rounds.folkmoot),
+      rates(rounds.redis),
+    ),
+  );
+}
+
+function sustainedRows({ rows, settings }: Comparison): Row[] {
+  return rows.flatMap(({ name, rounds: [ours, theirs] }) => {
+    // Of times, so the other way round.
+    if (name === 'load_s') return [row('loading a million keys', theirs, ours)];
+    return name === 'rate' ? [row(`overwriting them for ${settings['seconds']} s`, ours, theirs)] : [];
+  });
+}
+
+function etcdRows({ rows }: Comparison): Row[] {
+  return rows.filter(({ name }) => name.startsWith('rate')).map(({ title, rounds }) => row(title, ...rounds));
+}
+
+function cqlRows({ rounds }: CqlResults): Row[] {
+  return CQL_POINTS.map((point) => row(WHAT[point], rates(rounds.folkmoot[point]), rates(rounds.cassandra[point])));
+}
+
+function postgresRows({ rounds }: PostgresResults): Row[] {
+  const through = (way: string, load: string): number[] =>
+    rounds.filter((each) => each.way === way && each.load === load).map((each) => each.transactionsPerSecond);
+  return ['PgBouncer', 'HAProxy + PgBouncer'].flatMap((way) =>
+    ['read', 'TPC-B-like'].map((load) =>
+      row(`${load}, beside ${way}`, through('gateway', `${load}, simple`), through(way, `${load}, simple`)),
+    ),
+  );
+}
+
+export function readGroups(folder: string): Group[] {
+  const group = <T extends { machine: Machine }>(name: string, title: string, of: (results: T) => Row[]): Group[] => {
+    const file = join(folder, `${name}.json`);
+    if (!existsSync(file)) return [];
+    const results = JSON.parse(readFileSync(file, 'utf8')) as T;
+    const rows = of(results).filter(({ ratio }) => ratio.count > 0);
+    return rows.length === 0 ? [] : [{ title, machine: results.machine, rows }];
+  };
+  return [
+    ...group('redis', 'Redis door / Redis with WAIT', redisRows),
+    ...group('sustained-1000000', 'Redis door / Redis, sustained', sustainedRows),
+    ...group('etcd', 'Redis door / etcd', etcdRows),
+    ...group('cql-3', 'Cassandra door / Cassandra', cqlRows),
+    ...group('postgres', 'PostgreSQL gateway / proxies', postgresRows),
+  ];
+}

@@ -1,0 +1,50 @@
+/** Figures of several sides in several rounds, as a table and as files in bench/results/. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Machine } from './measure/machine.ts';
+import { ratiosOf, spreadText } from './statistics.ts';
+
+/** bench/dist/ is beside it. */
+export const RESULTS = fileURLToPath(new URL('../results', import.meta.url));
+
+export interface ComparedRow {
+  readonly name: string;
+  readonly title: string;
+  /** For each side, the figure of each round. */
+  readonly rounds: readonly (readonly number[])[];
+}
+
+export interface Comparison {
+  readonly machine: Machine;
+  readonly settings: Readonly<Record<string, number | string>>;
+  /** The first is compared with the second. */
+  readonly sides: readonly string[];
+  readonly rows: readonly ComparedRow[];
+}
+
+/** Prints the table, and writes NAME.json and NAME.md. */
+export function saveComparison(folder: string, name: string, comparison: Comparison): void {
+  const text = comparisonText(comparison);
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, `${name}.json`), `${JSON.stringify(comparison, null, 1)}\n`);
+  writeFileSync(join(folder, `${name}.md`), text);
+  console.log(`\n${text}\nwritten: ${join(folder, `${name}.md`)}`);
+}
+
+function comparisonText({ machine, settings, sides, rows }: Comparison): string {
+  const hasRatio = sides.length > 1;
+  const head = hasRatio ? [...sides, `${sides[0]} / ${sides[1]}`] : sides;
+  const lines = rows.map(({ title, rounds }) => {
+    const cells = hasRatio ? [...rounds, ratiosOf(rounds[0] ?? [], rounds[1] ?? [])] : rounds;
+    return `| ${title} | ${cells.map(spreadText).join(' | ')} |`;
+  });
+  const given = Object.entries(settings).map(([name, value]) => `${name} ${value}`);
+  return `Measured on ${machine.date}: Folkmoot ${machine.folkmoot} (commit ${machine.commit}), Node.js ${machine.node}, ${machine.cores} cores, of which
+${machine.coresBusyBefore.toFixed(1)} were busy before; ${given.join(', ')}.
+
+| | ${head.join(' | ')} |
+|---|${'---:|'.repeat(head.length)}
+${lines.join('\n')}
+`;
+}
