@@ -162,7 +162,7 @@ function startupSection({ startup }: Results): string {
   ];
   const rows = [
     row(
-      '`folkmoot up --nodes=3`, new folder, until `ready`',
+      '`folkmoot up --nodes=3 --postgres=off`, new folder, until `ready`',
       startup.folkmootUp.map((each) => each.fresh_ms),
     ),
     row(
@@ -170,7 +170,7 @@ function startupSection({ startup }: Results): string {
       startup.folkmootUp.map((each) => each.freshWrite_ms),
     ),
     row(
-      '`folkmoot up --nodes=3`, the same folder again',
+      '`folkmoot up --nodes=3 --postgres=off`, the same folder again',
       startup.folkmootUp.map((each) => each.existing_ms),
     ),
     row(

@@ -10,7 +10,7 @@ import { KEY, valueText } from './load/requests.ts';
 import { pause } from './load/run.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { fillWith, measurePoint, POINTS, type Point } from './measure/points.ts';
-import { cpuOf_ms, diskOf_bytes, memoryOf } from './measure/processes.ts';
+import { cpuOf_ms, diskOf_bytes, memoryOf, readOf_bytes } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { MemoryCap } from './servers/control-group.ts';
@@ -20,15 +20,17 @@ import { sum } from './statistics.ts';
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
 const MIB = 2 ** 20;
 const SAMPLE_MS = 50;
+const PROGRESS_MS = 10_000;
 /** After a start the compiler still works. */
 const REST_MS = 2_000;
 
 const flags = Flags.parse('Loads, overwrites and reads more data than a node has memory.', {
   nodes: { default: '3', help: 'nodes, each with all the data' },
   memory: { default: '512', help: 'MiB for each node, the page cache included' },
-  keys: { default: '1000000', help: 'keys of 16 bytes' },
+  keys: { default: '600000', help: 'keys of 16 bytes' },
   'value-bytes': { default: '1024', help: 'the size of their values' },
   seconds: { default: '20', help: 'how long they are overwritten, and then read' },
+  'limit-seconds': { default: '600', help: 'when loading, overwriting and reading together are given up' },
   'idle-seconds': { default: '5', help: 'how long idle nodes are watched' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
   out: { default: RESULTS, help: 'where to write small-memory.json and small-memory.md' },
@@ -84,6 +86,18 @@ async function whenNodeEnds(cluster: FolkmootCluster): Promise<never> {
   throw new Error(`a node has ended (${child.signalCode ?? child.exitCode}):\n${log}`);
 }
 
+async function whenTimeIsUp(): Promise<never> {
+  await pause(flags.number('limit-seconds') * 1_000);
+  throw new Error('the load has not ended within --limit-seconds');
+}
+
+function tellProgress({ pids: [pid], folders: [own = ''] }: FolkmootCluster): void {
+  if (pid === undefined) return;
+  const sizes = { disk: diskOf_bytes(own), anonymous: memoryOf(pid).anonymous_bytes, read: readOf_bytes(pid) };
+  const words = Object.entries(sizes).map(([name, bytes]) => `${name} ${Math.round(bytes / MIB)}`);
+  console.log(`  ${process.uptime().toFixed(0)} s, first node, MiB: ${words.join(', ')}`);
+}
+
 const caps: MemoryCap[] = [];
 endServersWithThisProcess(() => {
   for (const cap of caps) cap.remove();
@@ -97,9 +111,10 @@ let peak_bytes = 0;
 setInterval(() => {
   for (const pid of cluster.pids) peak_bytes = Math.max(peak_bytes, memoryOf(pid).anonymous_bytes);
 }, SAMPLE_MS);
+setInterval(tellProgress, PROGRESS_MS, cluster);
 try {
   await measureRestart(cluster, 'empty');
-  await Promise.race([measureLoad(cluster), whenNodeEnds(cluster)]);
+  await Promise.race([measureLoad(cluster), whenNodeEnds(cluster), whenTimeIsUp()]);
   await measureRestart(cluster, 'full');
 } catch (error) {
   console.error(error);

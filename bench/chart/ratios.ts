@@ -23,7 +23,8 @@ export interface Group {
 const rates = (rounds: readonly { opsPerSecond: number }[] = []): number[] => rounds.map((each) => each.opsPerSecond);
 
 function row(title: string, ours: readonly number[] = [], theirs: readonly number[] = []): Row {
-  return { title, ratio: spreadOf(ratiosOf(ours, theirs)) };
+  // A round too short for one operation has no place on a logarithmic scale.
+  return { title, ratio: spreadOf(ratiosOf(ours, theirs).filter((ratio) => Number.isFinite(Math.log(ratio)))) };
 }
 
 function redisRows({ points }: Results): Row[] {

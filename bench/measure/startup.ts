@@ -17,7 +17,7 @@ export interface StartupRound {
   readonly existing_ms: number;
 }
 
-/** `folkmoot up --nodes=3`, until it prints its line. */
+/** `folkmoot up --nodes=3` without PostgreSQL, which the Redis Cluster beside it lacks too, until it prints its line. */
 export async function startFolkmoot(root: string, folder: string): Promise<StartupRound> {
   const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
   const port = await freePorts(hosts, 4);
@@ -25,6 +25,7 @@ export async function startFolkmoot(root: string, folder: string): Promise<Start
     (name, index) => `--${name}-port=${port + index}`,
   );
   const args = [join(root, 'bin', 'folkmoot.js'), 'up', '--nodes=3', `--data=${folder}`, ...ports, '--log-level=warn'];
+  args.push('--postgres=off');
   const single = { host: '127.0.0.1', port: port + 1 };
   const run = async (): Promise<[number, number]> => {
     const begun_ms = performance.now();
