@@ -380,3 +380,10 @@ it.each([
     expect(store.count('k', 'l')).toBe(8_000);
   },
 );
+
+it.runIf(process.platform === 'linux')('has the kernel read only the pages that it asks for', () => {
+  open();
+  const maps = readFileSync('/proc/self/smaps', 'latin1');
+  const ofStore = maps.slice(maps.indexOf(join('store', 'data.mdb'), maps.indexOf(folder)));
+  expect(/^VmFlags: (.*)$/m.exec(ofStore)?.[1]?.split(' ')).toContain('rr');
+});

@@ -124,6 +124,7 @@ function freePageBytes(stats: StoreStats): number {
 /** Options that lmdb-js has and its type file leaves out. */
 interface UntypedOptions {
   readonly safeRestore: boolean;
+  readonly noReadAhead: boolean;
   readonly maxFreeSpaceToLoad: number;
   readonly maxFreeSpaceToRetain: number;
 }
@@ -187,6 +188,8 @@ export class LmdbStore implements OrderedStore {
       maxFreeSpaceToRetain: 32_000,
       // Data of other keys in unused parts of a page is no secret from those who may read the file.
       noMemInit: true,
+      // Neighbours in the file are not neighbours in the tree. Beyond memory, reading them along evicts the pages in use.
+      noReadAhead: true,
       noSubdir: false,
       // Transactions are what `batch` says, never what one turn of the event loop happens to hold.
       eventTurnBatching: false,
