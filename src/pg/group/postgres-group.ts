@@ -37,6 +37,8 @@ export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
 }
 
 const TICK_MS = 25;
+/** While the cluster has no PostgreSQL. */
+const UNUSED_TICK_MS = 250;
 const QUIESCE_MS = 5_000;
 const TUNNEL = 'postgres';
 /** For standbys: leads on only to a server that is no standby itself. */
@@ -53,6 +55,7 @@ export class PostgresGroup {
   readonly #listeners = new Set<() => void>();
   readonly #tunnels = new GatewayTunnels();
   #timer: Timer | undefined;
+  #tick_ms = 0;
   #local: LocalOptions | null = null;
   #member: LocalMember | null = null;
   #isOff: boolean;
@@ -106,11 +109,10 @@ export class PostgresGroup {
 
   /** The node belongs to a cluster. Without `local` it only helps to decide. `isOff`: its door is closed. */
   async start(local: LocalOptions | null, isOff = local === null): Promise<void> {
-    const { cluster, clock } = this.#options;
+    const { cluster } = this.#options;
     this.#isOff = isOff;
     await this.use(local);
     this.#unwatch = cluster.catalog.watch(GROUP_SECTION, () => this.#changed());
-    this.#timer = clock.every(TICK_MS, () => this.#tick());
     this.#changed();
   }
 
@@ -253,6 +255,12 @@ export class PostgresGroup {
   }
 
   #changed(): void {
+    const tick_ms = this.#isOff && this.record === null ? UNUSED_TICK_MS : TICK_MS;
+    if (tick_ms !== this.#tick_ms) {
+      this.#tick_ms = tick_ms;
+      this.#timer?.cancel();
+      this.#timer = this.#options.clock.every(tick_ms, () => this.#tick());
+    }
     this.#member?.recordChanged();
     this.#repaint();
   }

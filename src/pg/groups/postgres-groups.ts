@@ -137,10 +137,9 @@ export class PostgresGroups {
   }
 
   async start(servers: LocalServers): Promise<void> {
-    const { cluster, clock } = this.#options;
+    const { cluster } = this.#options;
     this.#servers = servers;
     this.#unwatch = cluster.catalog.watch(GROUP_SECTION, () => this.#changed());
-    this.#timer = clock.every(TICK_MS, () => this.#keep());
     this.#start(this.first, servers);
     this.#changed();
     await this.#work;
@@ -230,6 +229,7 @@ export class PostgresGroups {
         await servers.remove(id);
       });
     }
+    if (this.first.record !== null) this.#timer ??= this.#options.clock.every(TICK_MS, () => this.#keep());
     for (const listener of this.#listeners) listener();
     this.#keep();
   }
