@@ -2,7 +2,7 @@
 
 import { optionsOf } from '../../src/base/options.ts';
 import { type Command, usageOf } from '../../src/cli/command.ts';
-import { COMMANDS } from '../../src/cli/program.ts';
+import { COMMANDS } from '../../src/cli/commands.ts';
 import { code, fenced, page, paragraph, table } from './markdown.ts';
 
 export function commandsPage(): string {

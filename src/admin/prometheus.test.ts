@@ -1,3 +1,4 @@
+import { createHistogram } from 'node:perf_hooks';
 import { describe, expect, test } from 'vitest';
 import { AssertionError } from '../base/assert.ts';
 import { Histogram } from '../base/metrics.ts';
@@ -50,10 +51,12 @@ describe('metrics in the text format of Prometheus', () => {
   });
 
   test('heap, event loop and process come by themselves', async () => {
-    const text = await new PrometheusMetrics().text();
+    const delays_ns = createHistogram();
+    delays_ns.record(1_000);
+    const text = await new PrometheusMetrics({}, () => delays_ns).text();
     for (const name of [
       'nodejs_heap_size_used_bytes',
-      'nodejs_eventloop_lag_p99_seconds',
+      'nodejs_eventloop_lag_p99_seconds 0.000001',
       'process_cpu_seconds_total',
     ]) {
       expect(text).toContain(name);

@@ -1,5 +1,6 @@
-/** `Metrics` over prom-client: instruments are read at the scrape, so that nothing is paid for between two of them. */
-import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
+/** `Metrics` over prom-client: instruments are read at the scrape, so that nothing is paid for between two of them, or before the first. */
+import type { Histogram as Delays } from 'node:perf_hooks';
+import type { Metric, Registry } from 'prom-client';
 import { assert } from '../base/assert.ts';
 import { Histogram, type Metrics, type Sample } from '../base/metrics.ts';
 
@@ -11,22 +12,63 @@ interface PromValue {
 
 type Kind = 'counter' | 'gauge' | 'histogram';
 
+/** In place of prom-client's own, under its names. */
+const DELAY_FIGURES: Readonly<Record<string, (delays: Delays) => number>> = {
+  min: ({ min }) => min,
+  max: ({ max }) => max,
+  mean: ({ mean }) => mean,
+  stddev: ({ stddev }) => stddev,
+  p50: (delays) => delays.percentile(50),
+  p90: (delays) => delays.percentile(90),
+  p99: (delays) => delays.percentile(99),
+};
+/** prom-client's timer cannot be turned off. */
+const NEVER_MS = 2 ** 31 - 1;
+
 export class PrometheusMetrics implements Metrics {
-  readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
-  readonly #registry = new Registry();
+  readonly contentType: string = 'text/plain; version=0.0.4; charset=utf-8';
+  readonly #labels: Readonly<Record<string, string>>;
+  readonly #takeDelays_ns: (() => Delays) | undefined;
+  readonly #metrics = new Map<string, Metric>();
+  #registry: Promise<Registry> | undefined;
+  #delays_ns: Delays | undefined;
   /** By name: histograms that differ in their labels are one metric to Prometheus. */
   readonly #histograms = new Map<string, { labels: Readonly<Record<string, string>>; histogram: Histogram }[]>();
   readonly #counters = new Map<string, (() => Iterable<Sample>)[]>();
 
-  /** `labels` are added to every line. Process, heap, GC and event-loop delay metrics come by themselves. */
-  constructor(labels: Readonly<Record<string, string>> = {}) {
-    this.#registry.setDefaultLabels(labels);
-    collectDefaultMetrics({ register: this.#registry });
+  /** `labels` are added to every line. Process, heap and GC metrics come by themselves. */
+  constructor(labels: Readonly<Record<string, string>> = {}, takeDelays_ns?: () => Delays) {
+    this.#labels = labels;
+    this.#takeDelays_ns = takeDelays_ns;
+    for (const [figure, read] of Object.entries(DELAY_FIGURES)) {
+      this.#add(
+        'gauge',
+        `nodejs_eventloop_lag_${figure}_seconds`,
+        `Event loop delay since the last scrape: ${figure}`,
+        () => (this.#delays_ns === undefined ? [] : [{ labels: {}, value: read(this.#delays_ns) / 1e9 }]),
+      );
+    }
   }
 
   /** What `/metrics` answers with. */
-  text(): Promise<string> {
-    return this.#registry.metrics();
+  async text(): Promise<string> {
+    this.#registry ??= this.#loadRegistry();
+    const registry = await this.#registry;
+    for (const [name, metric] of this.#metrics) {
+      if (registry.getSingleMetric(name) === metric) continue;
+      registry.removeSingleMetric(name);
+      registry.registerMetric(metric);
+    }
+    this.#delays_ns = this.#takeDelays_ns?.();
+    return registry.metrics();
+  }
+
+  async #loadRegistry(): Promise<Registry> {
+    const { collectDefaultMetrics, Registry } = await import('prom-client');
+    const registry = new Registry();
+    registry.setDefaultLabels(this.#labels);
+    collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
+    return registry;
   }
 
   counter(name: string, help: string, read: () => number): void {
@@ -71,10 +113,14 @@ export class PrometheusMetrics implements Metrics {
   #register(type: Kind, name: string, help: string, values: () => PromValue[]): void {
     assert(/^folkmoot_[a-z][a-z0-9_]*[a-z0-9]$/.test(name), 'metric names are folkmoot_ and words in lower case');
     assert(type !== 'counter' || name.endsWith('_total'), 'names of counters end in _total');
-    assert(this.#registry.getSingleMetric(name) === undefined, 'a metric is registered once');
+    assert(!this.#metrics.has(name), 'a metric is registered once');
+    this.#add(type, name, help, values);
+  }
+
+  #add(type: Kind, name: string, help: string, values: () => PromValue[]): void {
     // The registry asks its metrics for `get()` only; prom-client's classes would keep a second copy of every number.
     const metric = { name, help, type, aggregator: 'sum', get: async () => ({ name, help, type, values: values() }) };
-    this.#registry.registerMetric(metric as unknown as Metric);
+    this.#metrics.set(name, metric as unknown as Metric);
   }
 }
 

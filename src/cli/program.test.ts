@@ -2,9 +2,10 @@ import { describe, expect, test } from 'vitest';
 import { FolkmootError } from '../base/errors.ts';
 import { VERSION } from '../base/package.ts';
 import type { Command, CommandContext } from './command.ts';
-import { COMMANDS, runCommandLine } from './program.ts';
+import { COMMANDS } from './commands.ts';
+import { runCommandLine } from './program.ts';
 
-async function run(args: string[], environment: Record<string, string> = {}, commands: readonly Command[] = COMMANDS) {
+async function run(args: string[], environment: Record<string, string> = {}, commands?: readonly Command[]) {
   let out = '';
   let err = '';
   const code = await runCommandLine(

@@ -10,9 +10,6 @@ import type { OptionSpec } from '../base/options/option-spec.ts';
 import { defaultOf, environmentName, type OptionName, optionsOf } from '../base/options.ts';
 import { VERSION } from '../base/package.ts';
 import { loadOptions } from '../node/options.ts';
-import { backupCommand } from './backup.ts';
-import { certCommand } from './cert.ts';
-import { cloneCommand } from './clone.ts';
 import {
   type Command,
   type CommandContext,
@@ -21,48 +18,6 @@ import {
   type SingleCommand,
   usageOf,
 } from './command.ts';
-import { compactCommand } from './compact.ts';
-import { demoCommand } from './demo.ts';
-import { doctorCommand } from './doctor.ts';
-import { drainCommand } from './drain.ts';
-import { exportCommand } from './export.ts';
-import { importCommand } from './import.ts';
-import { initCommand } from './init.ts';
-import { pgCommand } from './pg.ts';
-import { recoverCommand } from './recover.ts';
-import { removeCommand } from './remove.ts';
-import { replicationFactorCommand } from './replication-factor.ts';
-import { restoreCommand } from './restore.ts';
-import { startCommand } from './start.ts';
-import { statusCommand } from './status.ts';
-import { tabletsCommand } from './tablets.ts';
-import { upCommand } from './up.ts';
-import { userCommand } from './user.ts';
-import { verifyCommand } from './verify.ts';
-
-export const COMMANDS: readonly Command[] = [
-  demoCommand,
-  verifyCommand,
-  upCommand,
-  startCommand,
-  initCommand,
-  statusCommand,
-  doctorCommand,
-  tabletsCommand,
-  drainCommand,
-  compactCommand,
-  removeCommand,
-  replicationFactorCommand,
-  cloneCommand,
-  recoverCommand,
-  pgCommand,
-  userCommand,
-  certCommand,
-  backupCommand,
-  restoreCommand,
-  importCommand,
-  exportCommand,
-];
 
 export interface Output {
   out(text: string): void;
@@ -75,8 +30,9 @@ export async function runCommandLine(
   args: readonly string[],
   environment: Environment,
   output: Output,
-  commands: readonly Command[] = COMMANDS,
+  given?: readonly Command[],
 ): Promise<ExitCode> {
+  const commands = given ?? (await commandsFor(args[0]));
   let exitCode: ExitCode = ExitCode.ok;
   const program = new CommanderCommand('folkmoot')
     .description(
@@ -107,6 +63,13 @@ export async function runCommandLine(
     if (error.code !== 'commander.help') output.err(usageLines(error.message, helpOf(args[0], commands)));
     return ExitCode.usage;
   }
+}
+
+/** A node starts without the code of the other commands, and `up` without that of a node. */
+async function commandsFor(word: string | undefined): Promise<readonly Command[]> {
+  if (word === 'start') return [(await import('./start.ts')).startCommand];
+  if (word === 'up') return [(await import('./up.ts')).upCommand];
+  return (await import('./commands.ts')).COMMANDS;
 }
 
 function helpOf(word: string | undefined, commands: readonly Command[]): string {

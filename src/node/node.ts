@@ -47,6 +47,7 @@ import { DiskUsage } from './disk-usage.ts';
 import { makeDoors } from './doors.ts';
 import { decideAccess } from './first-access.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
+import { LoopDelay } from './loop-delay.ts';
 import { LossyNetwork } from './lossy-network.ts';
 import { clientBuffer_bytes_max, clientFiles_max } from './machine-limits.ts';
 import type { NodeApi, NodeOptions } from './node-api.ts';
@@ -87,6 +88,7 @@ export class Node implements NodeApi, AdminSource {
   readonly #options: NodeOptions;
   readonly #log: Logger;
   readonly #clock = new RealClock();
+  readonly #loopDelay = new LoopDelay(this.#clock, worked_ms);
   readonly #startedAt_ms: number;
   readonly #certificates: CertificateFiles | null;
   readonly #secretFile: SecretFile;
@@ -131,7 +133,7 @@ export class Node implements NodeApi, AdminSource {
     const seed = randomBytes(4).readUInt32LE(0);
     const clock = this.#clock;
     const logger = options.logger;
-    this.#metrics = new PrometheusMetrics({ node: nameOf(options) });
+    this.#metrics = new PrometheusMetrics({ node: nameOf(options) }, () => this.#loopDelay.take());
     this.#certificates = options.tlsFolder === undefined ? null : new CertificateFiles(options.tlsFolder, logger);
     const certificates = this.#certificates;
     const { peerTls = 'require' } = options;
@@ -333,6 +335,7 @@ export class Node implements NodeApi, AdminSource {
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
+    this.#loopDelay.stop();
     this.#sickPrimary?.cancel();
     await this.console.recorder.stop();
     for (const door of this.#doors) await door.stop();
@@ -497,6 +500,7 @@ export class Node implements NodeApi, AdminSource {
     try {
       await closeToOthers(dataFolder, this.#log);
       await this.#audit?.open();
+      this.#loopDelay.start();
       this.#diskUsage.refresh();
       this.#diskUsageTimer = this.#clock.every(DISK_USAGE_INTERVAL_MS, () => this.#diskUsage.refresh());
       for (const door of this.#doors) await door.start();
