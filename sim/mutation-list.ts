@@ -479,7 +479,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'aborted-flush-forgotten',
     focus: 'disks',
-    edits: [{ file: 'src/storage/overlay.ts', find: 'this.#cells.thaw();', replace: 'this.#cells.forgetFrozen();' }],
+    edits: [{ file: 'src/storage/overlay.ts', find: 'this.#young.absorb(this.#frozen as Generation);', replace: '' }],
   },
   {
     name: 'needed-segment-recycled',

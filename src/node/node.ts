@@ -16,6 +16,7 @@ import type { Timer } from '../base/clock.ts';
 import { describeError, FolkmootError, folderError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { AddressError } from '../base/network.ts';
+import { BUSY_FLUSH_INTERVAL_MS, FLUSH_INTERVAL_MS } from '../base/options/timing-options.ts';
 import { NO_PORTS } from '../base/ports.ts';
 import { Prng } from '../base/prng.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
@@ -173,6 +174,7 @@ export class Node implements NodeApi, AdminSource {
       tick_ms: options.tick_ms,
       electionTicks: options.electionTicks,
       flushInterval_ms: options.flushInterval_ms,
+      busyFlushInterval_ms: options.flushInterval_ms === FLUSH_INTERVAL_MS ? BUSY_FLUSH_INTERVAL_MS : undefined,
       requestTimeout_ms: options.requestTimeout_ms,
       inFlightBytesMax: options.inflight_bytes_max,
       overlayBytesMax: options.unflushed_bytes_max,

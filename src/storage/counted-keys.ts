@@ -13,15 +13,15 @@ const PROBED_INDEX_MIN = 256;
 export class CountedKeys {
   readonly #store: OrderedStore;
   readonly #hidden: RangeSet | null;
-  readonly #cells: MergedCells | null;
+  readonly #cells: MergedCells;
   readonly #lo: ByteKey;
   readonly #hi: ByteKey;
 
-  /** `cells` are those of the range, ascending; null when there are none. */
+  /** `cells` are those of the range, ascending. */
   constructor(
     store: OrderedStore,
     hidden: RangeSet | null,
-    cells: MergedCells | null,
+    cells: MergedCells,
     { lo, hi }: { readonly lo: ByteKey; readonly hi: ByteKey },
   ) {
     this.#store = store;
@@ -35,9 +35,8 @@ export class CountedKeys {
     let count = 0;
     for (const { lo, hi } of this.#shown(this.#lo, this.#hi)) count += this.#store.count(lo, hi);
     const cells = this.#cells;
-    for (let key = cells?.nextKey() ?? null; cells !== null && key !== null; key = cells.nextKey()) {
-      const seen = cells.take(key);
-      if (seen !== undefined) count += (seen === null ? 0 : 1) - (this.#isBelow(key) ? 1 : 0);
+    for (let key = cells.nextKey(); key !== null; key = cells.nextKey()) {
+      count += (cells.take(key) === null ? 0 : 1) - (this.#isBelow(key) ? 1 : 0);
     }
     return count;
   }
@@ -47,14 +46,13 @@ export class CountedKeys {
     const cells = this.#cells;
     let left = index;
     let from = this.#lo;
-    for (let key = cells?.nextKey() ?? null; cells !== null && key !== null; key = cells.nextKey()) {
+    for (let key = cells.nextKey(); key !== null; key = cells.nextKey()) {
       for (const { lo, hi } of this.#shown(from, key)) {
         const count = this.#countBeyond(lo, hi, left);
         if (left < count) return this.#store.keyAt(lo, hi, left);
         left -= count;
       }
-      const seen = cells.take(key);
-      if (seen === undefined ? this.#isBelow(key) : seen !== null) {
+      if (cells.take(key) !== null) {
         if (left === 0) return key;
         left -= 1;
       }

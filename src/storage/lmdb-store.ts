@@ -36,7 +36,6 @@ import {
   type Visitor,
   type WhenFull,
 } from './ordered-store.ts';
-import { SortedChanges } from './sorted-changes.ts';
 import { TransactionSize } from './transaction-size.ts';
 
 export interface LmdbStoreOptions {
@@ -44,7 +43,7 @@ export interface LmdbStoreOptions {
   readonly path: string;
   /** Address space, not memory nor disk: the data file grows as needed up to this. */
   readonly mapBytes?: number;
-  /** Resolves when the event loop has come round: large flushes are sorted in parts. Default: does not wait. */
+  /** Resolves when the event loop has come round: large values are packed in parts. Default: does not wait. */
   readonly nextTurn?: () => Promise<void>;
   /** A monotonic clock, to tell a slow disk. Default: every disk counts as fast. */
   readonly now_ms?: () => number;
@@ -346,13 +345,19 @@ export class LmdbStore implements OrderedStore {
     changes_max: number,
     whenFull: WhenFull | undefined,
   ): Promise<void> {
-    // In key order neighbouring keys share a transaction and so the pages that it copies: 30 % less CPU at 10,000
-    // random keys, for a sort that costs less than 1 us a key.
-    const changes = await SortedChanges.of(entries, this.#nextTurn);
-    do {
-      const part = changes.take(changes_max, STORE_TRANSACTION_BYTES);
-      await this.#commit(part, changes.left > 0 ? [] : trailer, whenFull?.inSteps === true, whenFull);
-    } while (changes.left > 0);
+    const maySplit = whenFull?.inSteps === true;
+    let part: StoreChange[] = [];
+    let bytes = 0;
+    for (const change of entries) {
+      if (part.length >= changes_max || bytes >= STORE_TRANSACTION_BYTES) {
+        await this.#commit(part, [], maySplit, whenFull);
+        part = [];
+        bytes = 0;
+      }
+      part.push(change);
+      bytes += change.to - change.from;
+    }
+    await this.#commit(part, trailer, maySplit, whenFull);
   }
 
   async #removeRange(range: KeyRange, changes_max: number, whenFull: WhenFull | undefined): Promise<void> {

@@ -1,71 +1,80 @@
-/** The cells of a range, of both generations, in order. A young cell stands before the frozen one of its key. */
-import { appliedOf, type Cell, type CellCursor, type OrderedCells } from './ordered-cells.ts';
+/** The cells of a range, of all layers of an overlay, in order. Of the layers that say something about a key the newest counts. */
+import type { ListedCell } from './cell-order.ts';
+import type { Generation } from './generation.ts';
 import type { ByteKey } from './ordered-store.ts';
+import type { PendingCell, PendingCells } from './pending-cells.ts';
+import type { RangeSet } from './range-set.ts';
 
 export interface CellRange {
   readonly lo: ByteKey;
   readonly hi: ByteKey;
   readonly reverse: boolean;
-  /** Writes in flight count. */
-  readonly newest: boolean;
 }
 
-export class MergedCells {
-  /** Told of each write in flight that was met. */
-  readonly #rests: { dependsOn: number };
-  readonly #range: CellRange;
-  readonly #young: CellCursor;
-  readonly #frozen: CellCursor | null;
-  #youngHead: Cell | null;
-  #frozenHead: Cell | null;
+/** Writes in flight, for a read that sees them. */
+export interface InFlight {
+  readonly cells: PendingCells;
+  readonly ranges: RangeSet | null;
+  /** Told of each write that was met. */
+  readonly rests: { dependsOn: number };
+}
 
-  constructor(rests: { dependsOn: number }, young: OrderedCells, frozen: OrderedCells | null, range: CellRange) {
-    const from = range.reverse ? range.hi : range.lo;
-    this.#rests = rests;
-    this.#range = range;
-    this.#young = young.seek(from);
-    this.#frozen = frozen === null ? null : frozen.seek(from);
-    this.#youngHead = this.#pull(this.#young);
-    this.#frozenHead = this.#pull(this.#frozen);
+interface Applied {
+  readonly generation: Generation;
+  readonly next: () => ListedCell | null;
+  head: ListedCell | null;
+}
+
+const none = (): null => null;
+
+export class MergedCells {
+  readonly #reverse: boolean;
+  readonly #inFlight: InFlight | null;
+  readonly #nextPending: () => PendingCell | null;
+  #pending: PendingCell | null;
+  readonly #applied: Applied[] = [];
+
+  /** `generations`: newest first. */
+  constructor(inFlight: InFlight | null, generations: readonly Generation[], { lo, hi, reverse }: CellRange) {
+    this.#reverse = reverse;
+    this.#inFlight = inFlight;
+    this.#nextPending = inFlight === null || inFlight.cells.size === 0 ? none : inFlight.cells.cursor(lo, hi, reverse);
+    this.#pending = this.#nextPending();
+    for (const generation of generations) {
+      const next = generation.table.size === 0 ? none : generation.order.cursor(lo, hi, reverse);
+      this.#applied.push({ generation, next, head: next() });
+    }
   }
 
   /** Null at the end. */
   nextKey(): ByteKey | null {
-    const young = this.#youngHead;
-    const frozen = this.#frozenHead;
-    if (frozen === null) return young === null ? null : young.key;
-    if (young === null) return frozen.key;
-    const youngFirst = this.#range.reverse ? young.key >= frozen.key : young.key <= frozen.key;
-    return youngFirst ? young.key : frozen.key;
-  }
-
-  /** What the cells say about `key`, the next one, and moves on: null when it is deleted, undefined when they say nothing. */
-  take(key: ByteKey): Buffer | null | undefined {
-    const young = this.#youngHead;
-    const frozen = this.#frozenHead;
-    let seen: Buffer | null | undefined;
-    if (young !== null && young.key === key) {
-      seen = this.#seenValue(young);
-      this.#youngHead = this.#pull(this.#young);
+    let key = this.#pending === null ? null : this.#pending.key;
+    for (const { head } of this.#applied) {
+      if (head !== null && (key === null || (this.#reverse ? head.key > key : head.key < key))) key = head.key;
     }
-    if (frozen !== null && frozen.key === key) {
-      if (seen === undefined) seen = appliedOf(frozen);
-      this.#frozenHead = this.#pull(this.#frozen);
+    return key;
+  }
+
+  /** The value of `key`, the next one, and moves on; null when it is deleted. */
+  take(key: ByteKey): Buffer | null {
+    let seen = this.#takePending(key);
+    for (const layer of this.#applied) {
+      const { head, generation } = layer;
+      if (head !== null && head.key === key) {
+        if (seen === undefined) seen = generation.table.value(head.cell);
+        layer.head = layer.next();
+      } else if (seen === undefined && generation.ranges?.has(key) === true) seen = null;
     }
-    return seen;
+    return seen ?? null;
   }
 
-  #pull(cursor: CellCursor | null): Cell | null {
-    if (cursor === null) return null;
-    const { reverse, lo, hi } = this.#range;
-    const cell = reverse ? cursor.previous() : cursor.next();
-    if (cell === null) return null;
-    return (reverse ? cell.key >= lo : cell.key < hi) ? cell : null;
-  }
-
-  #seenValue(cell: Cell): Buffer | null | undefined {
-    if (!this.#range.newest || cell.pendingSequence === 0) return appliedOf(cell);
-    if (cell.pendingSequence > this.#rests.dependsOn) this.#rests.dependsOn = cell.pendingSequence;
-    return cell.pending;
+  #takePending(key: ByteKey): Buffer | null | undefined {
+    if (this.#inFlight === null) return undefined;
+    const { rests, ranges } = this.#inFlight;
+    const cell = this.#pending;
+    if (cell === null || cell.key !== key) return ranges?.has(key) === true ? null : undefined;
+    this.#pending = this.#nextPending();
+    if (cell.sequence > rests.dependsOn) rests.dependsOn = cell.sequence;
+    return cell.value;
   }
 }

@@ -1,65 +1,28 @@
 /**
- * Cells in key order: a list of sorted arrays of bounded length (a B+tree of two levels). New cells wait in a list and
- * dead ones stay where they are until the next scan calls `settle`, so that writes between scans cost one push each.
+ * Cells in key order: a list of sorted arrays of bounded length (a B+tree of two levels). New cells wait in a list until the next scan
+ * calls `settle`, so that writes between scans cost one push each.
  *
- * Invariants after `settle`: no chunk is empty, chunks and their cells ascend, all cells are live.
+ * Invariants after `settle`: no chunk is empty, chunks and their cells ascend.
  */
 import type { ByteKey } from './ordered-store.ts';
 
-export interface Cell {
+interface Keyed {
   readonly key: ByteKey;
-  /**
-   * Committed, not in the store yet: the value is source[from, to); null when deleted, undefined when there is none. It is cut
-   * out when somebody reads it, because most are only written to the store.
-   */
-  source: Buffer | null | undefined;
-  from: number;
-  to: number;
-  view: Buffer | null;
-  /** The newest write in flight, likewise; meaningful when `pendingSequence` is not 0. */
-  pending: Buffer | null | undefined;
-  /** The batch that `pending` comes from, and the place of the key in it. */
-  pendingSequence: number;
-  pendingSlot: number;
-  /** False once it is no longer in the map. */
-  live: boolean;
-}
-
-/** The applied value. */
-export function appliedOf(cell: Cell): Buffer | null | undefined {
-  if (cell.view !== null) return cell.view;
-  const { source } = cell;
-  if (source === null || source === undefined) return source;
-  cell.view = source.subarray(cell.from, cell.to);
-  return cell.view;
 }
 
 /** Splits at twice this. Moving 512 pointers costs less than a cache miss or two. */
 const CHUNK_CELLS = 256;
 
-export class OrderedCells {
+export class OrderedCells<Cell extends Keyed> {
   #chunks: Cell[][] = [];
   #size = 0;
   #waiting: Cell[] = [];
-  #dead = 0;
-
-  /** The cells of several lists, whose keys ascend from list to list; all settled. Not to be changed. */
-  static joined(lists: readonly OrderedCells[]): OrderedCells {
-    const joined = new OrderedCells();
-    joined.#chunks = lists.flatMap((list) => list.#chunks);
-    return joined;
-  }
 
   add(cell: Cell): void {
     this.#waiting.push(cell);
   }
 
-  noteDead(): void {
-    this.#dead += 1;
-  }
-
   settle(): void {
-    if (this.#dead > 0) this.#dropDead();
     if (this.#waiting.length === 0) return;
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -72,7 +35,7 @@ export class OrderedCells {
   }
 
   /** A cursor before the first cell with key >= `key`. */
-  seek(key: ByteKey): CellCursor {
+  seek(key: ByteKey): CellCursor<Cell> {
     const chunkAt = this.#chunkFor(key);
     const chunk = this.#chunks[chunkAt];
     return new CellCursor(this.#chunks, chunkAt, chunk === undefined ? 0 : lowerBound(chunk, key));
@@ -124,22 +87,22 @@ export class OrderedCells {
     else last.push(cell);
   }
 
-  #dropDead(): void {
-    this.#dead = 0;
+  /** Drops the other cells. */
+  keep(isLive: (cell: Cell) => boolean): void {
     this.#size = 0;
     const kept: Cell[][] = [];
     for (const chunk of this.#chunks) {
-      const live = chunk.filter((cell) => cell.live);
+      const live = chunk.filter(isLive);
       this.#size += live.length;
       if (live.length > 0) kept.push(live);
     }
     this.#chunks = kept;
-    this.#waiting = this.#waiting.filter((cell) => cell.live);
+    this.#waiting = this.#waiting.filter(isLive);
   }
 }
 
 /** Stands between two cells. */
-export class CellCursor {
+export class CellCursor<Cell> {
   readonly #chunks: readonly (readonly Cell[])[];
   #chunkAt: number;
   #at: number;
@@ -148,6 +111,10 @@ export class CellCursor {
     this.#chunks = chunks;
     this.#chunkAt = chunkAt;
     this.#at = at;
+  }
+
+  step(reverse: boolean): Cell | null {
+    return reverse ? this.previous() : this.next();
   }
 
   /** The cell after the cursor, which moves behind it; null at the end. */
@@ -176,17 +143,17 @@ export class CellCursor {
   }
 }
 
-function lowerBound(chunk: readonly Cell[], key: ByteKey): number {
+function lowerBound(chunk: readonly Keyed[], key: ByteKey): number {
   let low = 0;
   let high = chunk.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((chunk[middle] as Cell).key < key) low = middle + 1;
+    if ((chunk[middle] as Keyed).key < key) low = middle + 1;
     else high = middle;
   }
   return low;
 }
 
-function byKey(a: Cell, b: Cell): number {
+function byKey(a: Keyed, b: Keyed): number {
   return a.key < b.key ? -1 : 1;
 }

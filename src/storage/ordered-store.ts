@@ -55,7 +55,8 @@ export interface OrderedStore extends KeyFinder {
   keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined;
   /**
    * Removes `ranges`, then writes `entries`, then writes `trailer` in the same transaction as the last
-   * entries. Split into transactions of `STORE_TRANSACTION_CHANGES_MAX` and `STORE_TRANSACTION_BYTES`: a crash may leave a
+   * entries. In key order they are cheapest: neighbours share a transaction, and so the pages that it copies.
+   * Split into transactions of `STORE_TRANSACTION_CHANGES_MAX` and `STORE_TRANSACTION_BYTES`: a crash may leave a
    * prefix, never the trailer without the rest. Resolves when everything is durable. Calls do not overlap; the caller awaits one before the next.
    */
   write(

@@ -300,7 +300,7 @@ function encode(fill: (batch: PendingBatch) => void): Buffer {
 }
 
 /** No cache, one that holds two or three entries, one that holds all. */
-const CACHE_BYTES = [0, 1_000, 1_000_000];
+const CACHE_BYTES = [0, 330, 1_000_000];
 
 /** The overlay next to plain sorted maps: one for what is applied, one per batch in flight on top of it. */
 class Model {
@@ -504,7 +504,8 @@ class Model {
   }
 }
 
-const KEYS = ['a', 'aa', 'b', 'ba', 'c', 'd', 'e', 'f', 'g\0', 'g'];
+/** Some begin with the same six bytes, which makes them one group (cell-order.ts). */
+const KEYS = ['a', 'aa', 'b', 'bbbbbba', 'bbbbbbb', 'bbbbbbc', 'c', 'd', 'g\0', 'g'];
 const keyArbitrary = fc.constantFrom(...KEYS);
 const commandArbitrary = fc.oneof(
   { weight: 6, arbitrary: fc.record({ kind: fc.constant('put' as const), key: keyArbitrary }) },

@@ -7,9 +7,8 @@
 
 import { assert } from '../base/assert.ts';
 import type { Slab } from '../base/slab.ts';
-import type { CellGenerations } from './cell-generations.ts';
-import type { Cell } from './ordered-cells.ts';
 import { type ByteKey, KEY_BYTES_MAX } from './ordered-store.ts';
+import type { PendingCell, PendingCells } from './pending-cells.ts';
 import { RangeSet } from './range-set.ts';
 import { encodeWriteBatch } from './write-batch.ts';
 
@@ -21,22 +20,21 @@ const ENTRY_BYTES = 6;
 
 export class PendingBatch {
   readonly sequence: number;
-  /** Slots: one per key, with its final value. Read by the overlay when the batch is committed, and moved by a flush. */
-  readonly cells: Cell[] = [];
-  readonly values: (Buffer | null)[] = [];
-  /** The encoding, once it is sealed, and where in it each value begins. */
+  /** Slots: one per key, with its final value. */
+  readonly cells: PendingCell[] = [];
+  readonly #values: (Buffer | null)[] = [];
+  /** The encoding, once it is sealed. */
   data: Buffer = noData;
-  readonly starts: number[] = [];
   /** Null while nothing was range-deleted, which is the rule. */
   ranges: RangeSet | null = null;
   /** Approximate size of the encoding. */
   bytes = 0;
-  readonly #cells: CellGenerations;
+  readonly #cells: PendingCells;
   readonly #onRange: (batch: PendingBatch) => void;
   readonly #slab: Slab;
   #state: number = State.open;
 
-  constructor(sequence: number, cells: CellGenerations, slab: Slab, onFirstRange: (batch: PendingBatch) => void) {
+  constructor(sequence: number, cells: PendingCells, slab: Slab, onFirstRange: (batch: PendingBatch) => void) {
     this.sequence = sequence;
     this.#cells = cells;
     this.#slab = slab;
@@ -75,7 +73,8 @@ export class PendingBatch {
     }
     this.ranges.add(lo, hi);
     this.bytes += lo.length + hi.length + ENTRY_BYTES;
-    this.#cells.eachInRange(lo, hi, (cell) => this.#setCell(cell, null));
+    const next = this.#cells.cursor(lo, hi, false);
+    for (let cell = next(); cell !== null; cell = next()) this.#setCell(cell, null);
   }
 
   /** Ends the batch and gives the log entry's data. */
@@ -88,12 +87,12 @@ export class PendingBatch {
 
   #encode(): Buffer {
     const ranges = this.ranges;
-    if (ranges === null) return encodeWriteBatch([], this.cells, this.values, this.starts, this.#slab);
+    if (ranges === null) return encodeWriteBatch([], this.cells, this.#values, this.#slab);
     // A key that was only removed by a range of this batch needs no entry of its own: the range says it all.
-    const values = this.values.map((value, i) =>
-      value === null && ranges.has((this.cells[i] as Cell).key) ? undefined : value,
+    const values = this.#values.map((value, i) =>
+      value === null && ranges.has((this.cells[i] as PendingCell).key) ? undefined : value,
     );
-    return encodeWriteBatch(ranges.toArray(), this.cells, values, this.starts, this.#slab);
+    return encodeWriteBatch(ranges.toArray(), this.cells, values, this.#slab);
   }
 
   /** The overlay says that it was committed or discarded. */
@@ -107,19 +106,19 @@ export class PendingBatch {
     this.#setCell(this.#cells.obtain(key), value);
   }
 
-  #setCell(cell: Cell, value: Buffer | null): void {
+  #setCell(cell: PendingCell, value: Buffer | null): void {
     const length = value === null ? 0 : value.length;
-    if (cell.pendingSequence === this.sequence) {
-      const slot = cell.pendingSlot;
-      this.bytes += length - (this.values[slot]?.length ?? 0);
-      this.values[slot] = value;
+    if (cell.sequence === this.sequence) {
+      const slot = cell.slot;
+      this.bytes += length - (this.#values[slot]?.length ?? 0);
+      this.#values[slot] = value;
     } else {
-      cell.pendingSequence = this.sequence;
-      cell.pendingSlot = this.cells.length;
+      cell.sequence = this.sequence;
+      cell.slot = this.cells.length;
       this.cells.push(cell);
-      this.values.push(value);
+      this.#values.push(value);
       this.bytes += cell.key.length + length + ENTRY_BYTES;
     }
-    cell.pending = value;
+    cell.value = value;
   }
 }

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { hashOfKey } from './key-table.ts';
 import { MemoryStore } from './memory-store.test-support.ts';
 import { RangeSet } from './range-set.ts';
 import { type ReadCache, ReadCachePool } from './read-cache.ts';
@@ -8,20 +9,20 @@ const value = Buffer.from('value');
 
 describe('a read cache', () => {
   it('keeps what is read again and forgets what is not', () => {
-    const cache = new ReadCachePool(10_000).open();
+    const cache = new ReadCachePool(3_400).open();
     cache.add('hot', value);
     for (let i = 0; i < 1_000; i++) {
       cache.add(`cold${i}`, value);
       expect(cache.get('hot')).toEqual(value);
     }
     expect(cache.get('cold0')).toBeUndefined();
-    // 10,000 bytes hold about 50 entries of 200 bytes.
+    // 3,400 bytes hold about 50 entries of 68 bytes.
     expect(cache.size).toBeGreaterThan(20);
     expect(cache.size).toBeLessThan(60);
   });
 
   it('takes a key at its first reading while there is room, and at its second when something was forgotten for it', () => {
-    const cache = new ReadCachePool(10_000).open();
+    const cache = new ReadCachePool(3_400).open();
     cache.add('first', value);
     expect(cache.get('first')).toEqual(value);
     for (let i = 0; i < 200; i++) cache.add(`cold${i}`, value);
@@ -37,7 +38,7 @@ describe('a read cache', () => {
   });
 
   it('shares its memory with the others of the pool, and leaves it to them when it is not read or closed', () => {
-    const pool = new ReadCachePool(10_000);
+    const pool = new ReadCachePool(3_400);
     const [read, idle, closed] = [pool.open(), pool.open(), pool.open()];
     for (let i = 0; i < 15; i++) for (const cache of [read, idle, closed]) cache.add(`a${i}`, value);
     expect(read.size + idle.size + closed.size).toBe(45);
@@ -56,10 +57,9 @@ describe('a read cache', () => {
   });
 
   it('forgets keys and ranges that the store changes, in both generations', () => {
-    const cache = new ReadCachePool(1_200).open();
+    const cache = new ReadCachePool(400).open();
     for (const key of ['a', 'b', 'c', 'd', 'e']) cache.add(key, value);
-    cache.delete('a');
-    cache.delete('e');
+    for (const key of ['a', 'e']) cache.delete(Buffer.from(key), 0, 1, hashOfKey(key));
     const ranges = new RangeSet();
     ranges.add('b', 'c');
     ranges.add('d', 'e');

@@ -14,13 +14,16 @@
  *
  * A cache has what the store has: whoever changes the store says so here (`delete`, `deleteRanges`, `flushed`, `clear`).
  */
-import { Slab } from '../base/slab.ts';
+import { copyBytes } from '../base/copy-bytes.ts';
+import { hashOfKey, KeyTable, NO_CELL } from './key-table.ts';
 import type { ByteKey, OrderedStore, Visitor } from './ordered-store.ts';
 import type { RangeSet } from './range-set.ts';
 import { RunCache, type RunMemory } from './run-cache.ts';
 
-/** A Map entry, the head of a key string and of a Buffer. */
-const ENTRY_BYTES = 180;
+/** A slot and a record of a table, with the room that it keeps for growing. */
+const ENTRY_BYTES = 56;
+const BLOCK_BYTES = 8 * 1024;
+const NO_BLOCK = Buffer.alloc(0);
 /** Larger values cost little more from the store, for what they would push out. */
 const VALUE_BYTES_MAX = 16 * 1024;
 /** Bits that remember keys which were asked for once, by hash; emptied when a quarter of them may be set. */
@@ -29,10 +32,11 @@ const SEEN_MAX = SEEN_BITS / 4;
 
 export class ReadCache {
   readonly #pool: ReadCachePool;
-  #young = new Map<ByteKey, Buffer>();
-  #old = new Map<ByteKey, Buffer>();
-  /** Values are copied into their generation, so that it holds nothing else. */
-  #slab = new Slab();
+  #young = new KeyTable();
+  #old = new KeyTable();
+  /** Values are copied into blocks of their generation, so that it holds nothing else. */
+  #block: Buffer = NO_BLOCK;
+  #blockUsed = 0;
   readonly #ascending: RunCache;
   readonly #descending: RunCache;
 
@@ -43,26 +47,26 @@ export class ReadCache {
     this.#descending = new RunCache(pool, true);
   }
 
-  /** Keys, and runs of keys. */
+  /** Keys, also those whose value was deleted, and runs of keys. */
   get size(): number {
     return this.#young.size + this.#old.size + this.#ascending.size + this.#descending.size;
   }
 
   /** Shared with every other reader: not to be changed. */
-  get(key: ByteKey): Buffer | undefined {
-    const young = this.#young.get(key);
-    if (young !== undefined) return young;
-    if (this.#old.size === 0) return undefined;
-    const old = this.#old.get(key);
-    if (old === undefined) return undefined;
-    this.#old.delete(key);
-    this.#add(key, old);
-    return old;
+  get(key: ByteKey, hash = hashOfKey(key)): Buffer | undefined {
+    const young = this.#young.find(key, hash);
+    if (young !== NO_CELL) return this.#young.value(young) ?? undefined;
+    const old = this.#old.find(key, hash);
+    const value = old === NO_CELL ? null : this.#old.value(old);
+    if (value === null) return undefined;
+    this.#old.set(old, null, 0, 0);
+    this.#add(key, value, hash);
+    return value;
   }
 
   /** `value` is what the store has for `key`, which the cache does not have. */
-  add(key: ByteKey, value: Buffer): void {
-    if (value.length <= VALUE_BYTES_MAX && this.#pool.admits(key)) this.#add(key, value);
+  add(key: ByteKey, value: Buffer, hash = hashOfKey(key)): void {
+    if (value.length <= VALUE_BYTES_MAX && this.#pool.admits(key, hash)) this.#add(key, value, hash);
   }
 
   /** As `scan` of the store, without the cells above it. Values are shared: not to be changed. */
@@ -76,23 +80,25 @@ export class ReadCache {
     this.#descending.clear();
   }
 
-  /** The store has another value for `key` from now on, or none. */
-  delete(key: ByteKey): void {
-    // The bytes of a deleted entry count until the generation changes: an estimate on the safe side.
-    if (this.#young.size > 0) this.#young.delete(key);
-    if (this.#old.size > 0) this.#old.delete(key);
+  /** The store has another value for the key data[from, to) from now on, or none. */
+  delete(data: Uint8Array, from: number, to: number, hash: number): void {
+    // The bytes of a deleted entry count until the generation changes.
+    const young = this.#young.findBytes(data, from, to, hash);
+    if (young !== NO_CELL) this.#young.set(young, null, 0, 0);
+    const old = this.#old.findBytes(data, from, to, hash);
+    if (old !== NO_CELL) this.#old.set(old, null, 0, 0);
   }
 
   /** The store has nothing left in these ranges. */
   deleteRanges(ranges: RangeSet): void {
-    for (const generation of [this.#young, this.#old]) {
-      for (const key of generation.keys()) if (ranges.has(key)) generation.delete(key);
+    for (const table of [this.#young, this.#old]) {
+      for (let cell = 0; cell < table.size; cell += 1) if (ranges.has(table.key(cell))) table.set(cell, null, 0, 0);
     }
   }
 
   clear(): void {
-    this.#young = new Map();
-    this.#old = new Map();
+    this.#old = new KeyTable();
+    this.#beginGeneration();
     this.flushed();
   }
 
@@ -106,13 +112,32 @@ export class ReadCache {
   turn(): boolean {
     const forgotten = [this.#old.size > 0, this.#ascending.turn(), this.#descending.turn()];
     this.#old = this.#young;
-    this.#slab = new Slab();
-    this.#young = new Map();
+    this.#beginGeneration();
     return forgotten.includes(true);
   }
 
-  #add(key: ByteKey, value: Buffer): void {
-    if (this.#pool.claim(ENTRY_BYTES + key.length + value.length)) this.#young.set(key, this.#slab.copyOf(value));
+  #beginGeneration(): void {
+    this.#young = new KeyTable();
+    this.#block = NO_BLOCK;
+    this.#blockUsed = 0;
+  }
+
+  #add(key: ByteKey, value: Buffer, hash: number): void {
+    if (!this.#pool.claim(ENTRY_BYTES + key.length + value.length)) return;
+    const found = this.#young.find(key, hash);
+    const cell = found === NO_CELL ? this.#young.add(key, hash) : found;
+    if (value.length > BLOCK_BYTES / 4) {
+      const own = Buffer.allocUnsafeSlow(value.length);
+      this.#young.set(cell, own, 0, value.copy(own));
+      return;
+    }
+    if (this.#blockUsed + value.length > this.#block.length) {
+      this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+      this.#blockUsed = 0;
+    }
+    const from = this.#blockUsed;
+    this.#blockUsed = copyBytes(value, 0, value.length, this.#block, from);
+    this.#young.set(cell, this.#block, from, this.#blockUsed);
   }
 }
 
@@ -142,11 +167,11 @@ export class ReadCachePool implements RunMemory {
   }
 
   /** Whether the value of `key`, which was read, is worth keeping; it is remembered that it was asked for. */
-  admits(key: ByteKey): boolean {
+  admits(key: ByteKey, keyHash = hashOfKey(key)): boolean {
     if (this.#generationBytes === 0) return false;
     const seen = this.#seen;
     if (seen === null) return true;
-    const hash = hashOf(key) % SEEN_BITS;
+    const hash = keyHash % SEEN_BITS;
     const word = seen[hash >>> 5] as number;
     const bit = 1 << (hash & 31);
     if ((word & bit) !== 0) return true;
@@ -179,11 +204,4 @@ export class ReadCachePool implements RunMemory {
     for (const cache of this.#caches) if (cache.turn()) forgotten = true;
     if (forgotten) this.#seen ??= new Uint32Array(SEEN_BITS / 32);
   }
-}
-
-/** FNV-1a; keys differ most in their last bytes. */
-function hashOf(key: ByteKey): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
-  return (hash ^ (hash >>> 15)) >>> 0;
 }

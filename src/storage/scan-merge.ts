@@ -1,5 +1,5 @@
 /**
- * The ordered merge of the store's entries, which are pushed at it, with the cells of both generations, which it pulls.
+ * The ordered merge of the store's entries, which are pushed at it, with the cells of the overlay, which it pulls.
  * A cell stands before the store's entry of its key.
  */
 import type { MergedCells } from './merged-cells.ts';
@@ -24,11 +24,7 @@ export class ScanMerge {
     for (let next = cells.nextKey(); next !== null; next = cells.nextKey()) {
       if (this.#reverse ? next < key : next > key) break;
       const seen = cells.take(next);
-      if (next === key) {
-        // Undefined: the cells have nothing at this layer, the store's value stands.
-        if (seen === undefined) break;
-        return seen === null || this.#give(key, seen);
-      }
+      if (next === key) return seen === null || this.#give(key, seen);
       if (seen && !this.#give(next, seen)) return false;
     }
     return this.#give(key, value);

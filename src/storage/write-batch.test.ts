@@ -77,8 +77,7 @@ describe('a write batch', () => {
     const large = memory.subarray(ROOM_BYTES);
     const entries = [{ key: 'count' }, { key: 'gone' }, { key: 'large' }, { key: 'left' }, { key: 'z' }];
     const values = [Buffer.from('1'), null, large, undefined, Buffer.from('2')];
-    const starts: number[] = [];
-    const data = encodeWriteBatch([{ lo: 'a', hi: 'b' }], entries, values, starts);
+    const data = encodeWriteBatch([{ lo: 'a', hi: 'b' }], entries, values);
     expect(data.buffer).toBe(memory.buffer);
     expect(decode(data)).toEqual({
       ranges: [{ lo: 'a', hi: 'b' }],
@@ -89,11 +88,6 @@ describe('a write batch', () => {
         ['large', 'v'.repeat(1_000_000)],
       ],
     });
-    for (const index of [0, 2, 4]) {
-      const value = values[index] as Buffer;
-      // Not by `toEqual`, which looks at a million numbers one by one.
-      expect(data.subarray(starts[index], (starts[index] as number) + value.length).equals(value)).toBe(true);
-    }
     // The room has been used: what is encoded later is a copy, and the first one stays what it was.
     const again = encodeWriteBatch([], entries, values);
     expect(again.buffer).not.toBe(memory.buffer);

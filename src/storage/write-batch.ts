@@ -30,15 +30,21 @@ export interface WriteBatchVisitor {
   delete(key: ByteKey): void;
 }
 
+/** As `WriteBatchVisitor`, without a string for each key. */
+export interface WriteBatchPlaces {
+  range(lo: ByteKey, hi: ByteKey): void;
+  /** The key is data[keyFrom, keyTo), and the value of a put data[from, to). */
+  entry(data: Buffer, keyFrom: number, keyTo: number, isPut: boolean, from: number, to: number): void;
+}
+
 /**
- * Encodes entries[i].key = values[i], leaving out those whose value is undefined. `starts[i]` is set to where the value of
- * entries[i] begins, when it has one. A large value that has room before it stays where it is: all else is put in front of it.
+ * Encodes entries[i].key = values[i], leaving out those whose value is undefined. A large value that has room before it stays where it
+ * is: all else is put in front of it.
  */
 export function encodeWriteBatch(
   ranges: readonly KeyRange[],
   entries: readonly { readonly key: ByteKey }[],
   values: readonly (Uint8Array | null | undefined)[],
-  starts: number[] = [],
   slab?: Slab,
 ): Buffer {
   let size = 1;
@@ -70,14 +76,13 @@ export function encodeWriteBatch(
       at += 1;
     } else {
       at = putVarint(out, at, value.length + 1);
-      starts[i] = at;
       copyBytes(value, 0, value.length, out, at);
       at += value.length;
     }
   }
   if (inPlace === null) return out;
   at = putKey(out, at, (entries[last] as { readonly key: ByteKey }).key);
-  starts[last] = putVarint(out, at, (values[last] as Uint8Array).length + 1);
+  putVarint(out, at, (values[last] as Uint8Array).length + 1);
   return out;
 }
 
@@ -90,6 +95,18 @@ function isLarge(value: Uint8Array | null | undefined): boolean {
  * visitor may then have seen a part of it, so callers for whom that matters validate first (`validateWriteBatch`).
  */
 export function decodeWriteBatch(data: Uint8Array, visitor: WriteBatchVisitor): void {
+  walkWriteBatch(data, {
+    range: (lo, hi) => visitor.range(lo, hi),
+    entry: (bytes, keyFrom, keyTo, isPut, from, to) => {
+      const key = bytes.latin1Slice(keyFrom, keyTo);
+      if (isPut) visitor.put(key, bytes, from, to);
+      else visitor.delete(key);
+    },
+  });
+}
+
+/** As `decodeWriteBatch`. */
+export function walkWriteBatch(data: Uint8Array, visitor: WriteBatchPlaces): void {
   const bytes = Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   const end = bytes.length;
   if (end < 3) damaged('too short');
@@ -105,17 +122,14 @@ export function decodeWriteBatch(data: Uint8Array, visitor: WriteBatchVisitor): 
     visitor.range(lo, hi);
   }
   for (let i = 0; i < entries; i += 1) {
-    const key = getKey(bytes, cursor, end);
+    const keyFrom = skipKey(bytes, cursor, end);
+    const keyTo = cursor.at;
     const marked = getCount(bytes, cursor, end);
-    if (marked === 0) {
-      visitor.delete(key);
-      continue;
-    }
     const from = cursor.at;
-    const to = from + marked - 1;
+    const to = from + Math.max(marked - 1, 0);
     if (to > end) damaged('cut off in a value');
     cursor.at = to;
-    visitor.put(key, bytes, from, to);
+    visitor.entry(bytes, keyFrom, keyTo, marked !== 0, from, to);
   }
   if (cursor.at !== end) damaged('bytes are left over');
 }
@@ -127,22 +141,24 @@ function getCount(bytes: Buffer, cursor: ByteCursor, end: number): number {
 }
 
 function getKey(bytes: Buffer, cursor: ByteCursor, end: number): ByteKey {
+  const from = skipKey(bytes, cursor, end);
+  return bytes.latin1Slice(from, cursor.at);
+}
+
+/** Returns where the key's bytes begin. */
+function skipKey(bytes: Buffer, cursor: ByteCursor, end: number): number {
   const length = getCount(bytes, cursor, end);
   if (length > KEY_BYTES_MAX || length > end - cursor.at) damaged('a key is too long');
   const from = cursor.at;
   cursor.at = from + length;
-  return bytes.latin1Slice(from, from + length);
+  return from;
 }
 
-const blindVisitor: WriteBatchVisitor = {
-  range: () => undefined,
-  put: () => undefined,
-  delete: () => undefined,
-};
+const blindVisitor: WriteBatchPlaces = { range: () => undefined, entry: () => undefined };
 
 /** Throws `DamagedError` unless `data` is a whole write batch. */
 export function validateWriteBatch(data: Uint8Array): void {
-  decodeWriteBatch(data, blindVisitor);
+  walkWriteBatch(data, blindVisitor);
 }
 
 function damaged(detail: string): never {

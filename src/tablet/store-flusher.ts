@@ -1,9 +1,8 @@
 /**
  * Moves what is applied from the overlays into the store, and lets go of the log that is not needed any more.
  *
- * Tablets take turns: those that have waited for `flushInterval_ms` and those with many changes. One tablet's keys are
- * neighbours in the store, so a tablet that is flushed rarely and with many changes copies far fewer pages for each than all
- * tablets flushed together and often. What one round takes is bounded, because it is work of the main thread between two turns.
+ * Tablets take turns (flush-schedule.ts). One tablet's keys are neighbours in the store, so a tablet that is flushed rarely and with
+ * many changes copies far fewer pages for each than all tablets flushed together and often.
  *
  * A flush that finds no room gives way to one of all tablets, in steps, removals first. That one waits for room, until something
  * newer is applied: it may be the removal that makes some.
@@ -21,32 +20,26 @@ import {
 } from '../storage/ordered-store.ts';
 import type { FlushSet } from '../storage/overlay.ts';
 import type { Wal } from '../storage/wal.ts';
+import { FlushSchedule, type FlushScheduleOptions } from './flush-schedule.ts';
 import type { LogRetention } from './log-retention.ts';
 import type { StoreQueue } from './store-queue.ts';
-import type { Tablet, TabletLimits } from './tablet.ts';
+import type { Tablet } from './tablet.ts';
 import type { HostCounters } from './tablet-host-options.ts';
 import { encodeTabletMeta, logWitness, metaKey, metaOf, type TabletMeta } from './tablet-meta.ts';
 import { NODE_TABLETS, WritePace } from './write-pace.ts';
 
-/** In so many parts of the flush interval is looked which tablets are due. */
-const FLUSH_ROUNDS = 20;
-/** A short interval has fewer rounds, down to two: an idle node is not to wake hundreds of times a second. */
-const ROUND_MS_MIN = 50;
-/** A tablet with so much of its limit is flushed: a few large values are many bytes and few changes. Below what slows writers down. */
-const LARGE_PART = 1 / 8;
+/** What the last flush takes, so that a node stops within seconds. The rest is replayed from the log, which is quicker. */
+const LAST_FLUSH_CHANGES_MAX = 200_000;
 const PACE_INTERVAL_MS = 100;
 
-export interface StoreFlusherOptions {
+export interface StoreFlusherOptions extends FlushScheduleOptions {
   readonly clock: Clock;
   readonly wal: Wal;
   readonly store: OrderedStore;
   readonly queue: StoreQueue;
   readonly tablets: ReadonlyMap<number, Tablet>;
   readonly counters: HostCounters;
-  readonly flushInterval_ms: number;
-  readonly flushChangesMax: number;
   readonly retention: LogRetention;
-  readonly limits: Pick<TabletLimits, 'overlayBytesMax'>;
   /** True for the tablet that has the metadata, which is small and must go on. */
   readonly isWaitedFor: (tablet: number) => boolean;
   readonly whenDurable: (walBatch: number) => Promise<void>;
@@ -57,7 +50,7 @@ export class StoreFlusher {
   readonly #options: StoreFlusherOptions;
   /** What the store holds of each replica. */
   readonly #flushedMeta = new Map<number, TabletMeta>();
-  readonly #flushedAt_ms = new Map<number, number>();
+  readonly #schedule: FlushSchedule;
   /** Tablets that may hold something for the store. */
   readonly #unflushed = new Set<Tablet>();
   readonly #pace: WritePace;
@@ -75,15 +68,18 @@ export class StoreFlusher {
 
   constructor(options: StoreFlusherOptions) {
     this.#options = options;
+    this.#schedule = new FlushSchedule(options);
     this.#pace = new WritePace(options.limits.overlayBytesMax);
   }
 
   start(): Timer {
-    const { clock, wal, flushInterval_ms } = this.#options;
+    const { clock, wal } = this.#options;
     // The WAL may not have recorded the last releases, and an idle tablet has no flush that would repeat them.
     for (const [tablet, meta] of this.#flushedMeta) if (!meta.installing) wal.releaseThrough(tablet, meta.appliedIndex);
-    const round_ms = Math.max(flushInterval_ms / FLUSH_ROUNDS, Math.min(ROUND_MS_MIN, flushInterval_ms / 2));
-    const flushes = clock.every(round_ms, () => this.#flushInBackground());
+    const flushes = clock.every(this.#schedule.round_ms, () => {
+      this.#schedule.noteRound(this.#unflushed);
+      this.#flushInBackground();
+    });
     const paces = clock.every(PACE_INTERVAL_MS, () => this.#setPace());
     return {
       cancel: () => {
@@ -125,23 +121,14 @@ export class StoreFlusher {
   changed(tablet: Tablet): void {
     if (this.#unflushed.has(tablet)) return;
     this.#unflushed.add(tablet);
-    // It keeps its place in the interval, however long it had nothing to flush.
-    const { clock, flushInterval_ms } = this.#options;
-    const now_ms = clock.monotonic_ms();
-    this.#flushedAt_ms.set(
-      tablet.id,
-      now_ms - ((now_ms - (this.#flushedAt_ms.get(tablet.id) ?? 0)) % flushInterval_ms),
-    );
+    this.#schedule.changed(tablet);
   }
 
   /** A replica is there from now on; the store says `meta` of it. */
   add(tablet: Tablet, meta: TabletMeta): void {
-    const { clock, flushInterval_ms, retention } = this.#options;
-    retention.flushed(tablet, tablet.raft.appliedIndex);
+    this.#options.retention.flushed(tablet, tablet.raft.appliedIndex);
     this.#tellPace(tablet);
-    // Spread over the interval, so that the tablets take their turns.
-    const age_ms = ((tablet.id % FLUSH_ROUNDS) / FLUSH_ROUNDS) * flushInterval_ms;
-    this.#flushedAt_ms.set(tablet.id, clock.monotonic_ms() - age_ms);
+    this.#schedule.add(tablet);
     this.#flushedMeta.set(tablet.id, meta);
   }
 
@@ -149,7 +136,7 @@ export class StoreFlusher {
     for (const each of this.#unflushed) if (each.id === tablet) this.#unflushed.delete(each);
     this.#options.retention.forget(tablet);
     this.#flushedMeta.delete(tablet);
-    this.#flushedAt_ms.delete(tablet);
+    this.#schedule.remove(tablet);
   }
 
   /** A snapshot has replaced the replica's state, and is about to move its log. */
@@ -164,24 +151,9 @@ export class StoreFlusher {
 
   #flushInBackground(): void {
     if (this.#flushing || this.#isStopped) return;
-    const { clock, flushInterval_ms, flushChangesMax, limits, queue, failed } = this.#options;
-    const now_ms = clock.monotonic_ms();
+    const { queue, failed } = this.#options;
     const due: Tablet[] = [];
-    let changes = 0;
-    // Many tablets with a little each fill the memory, too.
-    const isPressed = this.heldBytes >= limits.overlayBytesMax;
-    // Those with the most first: under a load that never ends the others would not get their turn.
-    const bySize = [...this.#unflushed].sort((a, b) => b.overlay.heldBytes - a.overlay.heldBytes);
-    for (const tablet of bySize) {
-      // A flush passes it over, so it would be due again at once, and for ever.
-      if (tablet.installing) continue;
-      const count = tablet.overlay.cellCount;
-      const since_ms = this.#flushedAt_ms.get(tablet.id) ?? 0;
-      const isLarge = count >= flushChangesMax || tablet.overlay.heldBytes >= limits.overlayBytesMax * LARGE_PART;
-      if (now_ms - since_ms < flushInterval_ms && !isLarge && !isPressed) continue;
-      if (due.length > 0 && changes + count > flushChangesMax) continue;
-      changes += count;
-      this.#flushedAt_ms.set(tablet.id, now_ms);
+    for (const tablet of this.#schedule.takeDue(this.#unflushed, this.heldBytes)) {
       if (tablet.raft.appliedIndex !== this.#flushedMeta.get(tablet.id)?.appliedIndex) due.push(tablet);
       else if (tablet.overlay.heldBytes === 0) this.#unflushed.delete(tablet);
     }
@@ -208,7 +180,10 @@ export class StoreFlusher {
 
   /** Flushes these tablets before their turn. */
   flushNow(tablets: readonly Tablet[]): Promise<void> {
-    return this.#options.queue.run(() => (this.#isStopped ? Promise.resolve() : this.#flushOrMakeRoom(tablets)));
+    return this.#options.queue.run(async () => {
+      if (!this.#isStopped) await this.#flushOrMakeRoom(tablets);
+      this.#schedule.keepStoreFree();
+    });
   }
 
   /** The last flush of a node that stops. There is none after one that has failed: the log has what is missing. */
@@ -216,7 +191,14 @@ export class StoreFlusher {
     const { queue, tablets } = this.#options;
     this.#isStopped = true;
     await queue.run(async () => {
-      if (!this.#flushing) await this.#flush(tablets.values(), false);
+      if (this.#flushing) return;
+      let changes = 0;
+      const last: Tablet[] = [];
+      for (const tablet of [...tablets.values()].sort((a, b) => a.overlay.cellCount - b.overlay.cellCount)) {
+        changes += tablet.overlay.cellCount;
+        if (changes <= LAST_FLUSH_CHANGES_MAX) last.push(tablet);
+      }
+      await this.#flush(last, false);
     });
   }
 

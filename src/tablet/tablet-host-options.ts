@@ -41,7 +41,9 @@ export interface TabletHostOptions {
   readonly isWaitedFor: (tablet: number) => boolean;
   /** How long what is applied may wait in memory before it is written into the store. */
   readonly flushInterval_ms: number;
-  /** A tablet is flushed earlier when this many changes wait; also the most that one round takes together. */
+  /** In place of that for a tablet that is written without a pause. Default: the same. */
+  readonly busyFlushInterval_ms?: number | undefined;
+  /** A tablet is flushed earlier when this many changes of one slot wait; also the most that tablets of one round have together. */
   readonly flushChangesMax: number;
   /** Memory for log entries that the store already holds, for the whole node. */
   readonly retainedLogBytes: number;

@@ -144,6 +144,7 @@ export class TabletHost {
     this.#flusher = new StoreFlusher({
       ...options,
       retention: this.#retention,
+      freeBytes: () => this.#room.spareBytes,
       queue,
       tablets,
       counters,
@@ -202,7 +203,7 @@ export class TabletHost {
     for (const tablet of this.#tablets.values()) this.markDirty(tablet);
   }
 
-  /** Ends ticking, writes everything applied into the store, and tells what is still open that its outcome is unknown. */
+  /** Ends ticking, writes what is applied into the store, and tells what is still open that its outcome is unknown. */
   async stop(): Promise<void> {
     this.#turns.stop();
     for (const timer of this.#timers) timer.cancel();

@@ -1,6 +1,9 @@
 /** Intervals and patience. */
 import { LOCAL, type OptionSpec } from './option-spec.ts';
 
+export const FLUSH_INTERVAL_MS = 10_000;
+export const BUSY_FLUSH_INTERVAL_MS = 60_000;
+
 export const TIMING_OPTIONS = {
   'heartbeat-interval-ms': {
     group: 'Timing',
@@ -51,11 +54,12 @@ export const TIMING_OPTIONS = {
   'flush-interval-ms': {
     group: 'Timing',
     type: 'integer',
-    default: 10_000,
+    default: FLUSH_INTERVAL_MS,
     min: 10,
     max: 60_000,
     placeholder: 'MS',
-    description: 'Longest time before changes are flushed to the store. Durability rests on the WAL, not on this.',
+    description:
+      'Longest time before changes are flushed to the store; at the default, a minute under sustained writes. Durability rests on the WAL.',
     commands: LOCAL,
     reloadable: false,
   },

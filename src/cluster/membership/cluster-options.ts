@@ -50,6 +50,7 @@ export interface ClusterOptions {
   readonly worked_ms?: () => number;
   readonly electionTicks: number;
   readonly flushInterval_ms: number;
+  readonly busyFlushInterval_ms?: number | undefined;
   readonly requestTimeout_ms: number;
   readonly inFlightBytesMax: number;
   readonly readCacheBytes: number;

@@ -15,7 +15,7 @@ import { openSnapshot } from './snapshot-link.ts';
 
 /** Raft's own heartbeats only carry what was lost on the way; liveness has a stream of its own. */
 const RAFT_HEARTBEAT_TICKS = 10;
-/** Memory for what is not flushed yet, and the main thread's time for one flush (docs/internals/design.md). */
+/** A scan that has to sort so many takes 40 ms of the main thread. */
 const FLUSH_CHANGES_MAX = 32_000;
 /** For one tablet: past it writes are refused with TRYAGAIN until the store has caught up. */
 const OVERLAY_BYTES_MAX = 256 * 1024 * 1024;
@@ -81,6 +81,7 @@ export function makeHost(from: {
     heartbeatTicks: RAFT_HEARTBEAT_TICKS,
     isWaitedFor: (tablet) => tablet === METADATA_TABLET,
     flushInterval_ms: options.flushInterval_ms,
+    busyFlushInterval_ms: options.busyFlushInterval_ms,
     flushChangesMax: FLUSH_CHANGES_MAX,
     retainedLogBytes: options.retainedLogBytes ?? overlayBytesMax / 4,
     backlog: {

@@ -1,0 +1,68 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { CellOrder } from './cell-order.ts';
+import { hashOfBytes, hashOfKey, KeyTable, NO_CELL } from './key-table.ts';
+
+const byte = fc.constantFrom('\0', 'a', 'b', '\xff');
+const keyArbitrary = fc
+  .tuple(fc.constantFrom('', 'aaaa', 'aaaaaa', '\xff\xff\xff\xff\xff'), fc.string({ unit: byte, maxLength: 6 }))
+  .map(([head, tail]) => head + tail);
+
+function drained(next: () => { key: string } | null) {
+  const keys = [];
+  for (let cell = next(); cell !== null; cell = next()) keys.push(cell.key);
+  return keys;
+}
+
+it('finds and orders keys as a sorted list does, while more are added', () => {
+  const step = fc.tuple(fc.array(keyArbitrary, { maxLength: 300, size: 'max' }), keyArbitrary, keyArbitrary);
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 5 }), (steps) => {
+      const table = new KeyTable();
+      const order = new CellOrder(table);
+      const all = [];
+      for (const [keys, lo, hi] of steps) {
+        for (const key of keys) {
+          const bytes = Buffer.from(`..${key}.`, 'latin1');
+          const place = [bytes, 2, 2 + key.length, hashOfBytes(bytes, 2, 2 + key.length)] as const;
+          const cell = all.indexOf(key);
+          expect([table.find(key, hashOfKey(key)), table.findBytes(...place)]).toEqual([cell, cell]);
+          if (cell !== NO_CELL) continue;
+          if (all.push(key) % 2 === 0) table.add(key, hashOfKey(key));
+          else table.addBytes(...place);
+        }
+        const within = all.filter((key) => lo <= key && key < hi).sort();
+        const visited: string[] = [];
+        order.each(lo, hi, (cell) => visited.push(table.key(cell)));
+        expect(visited.sort()).toEqual(within);
+        expect(drained(order.cursor(lo, hi, false))).toEqual(within);
+        expect(drained(order.cursor(lo, hi, true))).toEqual(within.toReversed());
+      }
+      expect([...order.ascending()].map((cell) => table.key(cell))).toEqual(all.sort());
+    }),
+    { numRuns: 60 },
+  );
+});
+
+it('tells keys of the same hash apart', () => {
+  const table = new KeyTable();
+  const keys = Array.from({ length: 100 }, (_, index) => String(index));
+  for (const key of keys) table.add(key, 7);
+  expect(keys.map((key) => table.find(key, 7))).toEqual(keys.map(Number));
+  expect(keys.map((key) => table.findBytes(Buffer.from(key), 0, key.length, 7))).toEqual(keys.map(Number));
+  expect(table.find('100', 7)).toBe(NO_CELL);
+});
+
+it('compares only a few times for each key before a large group gives its first', () => {
+  const table = new KeyTable();
+  for (let index = 0; index < 50_000; index++) table.add(`prefix${index}`, hashOfKey(`prefix${index}`));
+  let comparisons = 0;
+  const isBefore = table.isBefore.bind(table);
+  table.isBefore = (...both) => {
+    comparisons += 1;
+    return isBefore(...both);
+  };
+  expect(table.key(new CellOrder(table).ascending().next().value)).toBe('prefix0');
+  // Twice the keys on average; sorting all takes about twenty times.
+  expect(comparisons).toBeLessThan(12 * table.size);
+});
