@@ -479,7 +479,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'aborted-flush-forgotten',
     focus: 'disks',
-    edits: [{ file: 'src/storage/overlay.ts', find: 'this.#young.absorb(this.#frozen as Generation);', replace: '' }],
+    edits: [{ file: 'src/storage/overlay.ts', find: 'this.#young = frozen;', replace: '' }],
   },
   {
     name: 'needed-segment-recycled',

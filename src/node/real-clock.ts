@@ -6,6 +6,7 @@
  * Timers keep the process alive until they are cancelled: a node that has work planned must not end by itself.
  */
 import { uptime } from 'node:os';
+import { performance } from 'node:perf_hooks';
 import type { Clock, Timer } from '../base/clock.ts';
 import { BEAT_MS, Metronome } from './metronome.ts';
 

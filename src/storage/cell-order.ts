@@ -3,7 +3,7 @@
  * slot), and a group is sorted when a scan or a flush reaches it. So writes of single keys never pay for order, and a scan pays for what
  * it passes.
  */
-import type { KeyTable } from './key-table.ts';
+import { hashOfNumber, type KeyTable } from './key-table.ts';
 import { type CellCursor, OrderedCells } from './ordered-cells.ts';
 import type { ByteKey } from './ordered-store.ts';
 
@@ -92,8 +92,8 @@ export class CellOrder {
 
   /** Moves a cell of cells[from, to) to its place, with the smaller ones before it, and returns that place. */
   #partition(cells: number[], from: number, to: number): number {
-    // By chance, so that no order of writes makes it quadratic. The outcome does not depend on it.
-    const chosen = from + Math.floor(Math.random() * (to - from));
+    // By the secret hash, so that no order of writes makes it quadratic.
+    const chosen = from + (hashOfNumber(from + to) % (to - from));
     const pivot = cells[chosen] as number;
     cells[chosen] = cells[to - 1] as number;
     let place = from;

@@ -26,6 +26,7 @@ export class Generation implements WriteBatchPlaces {
   logBytes = 0;
   /** What the store has to take, rather more than less. */
   bytes = 0;
+  tombstones = 0;
   readonly #cache: ReadCache;
 
   constructor(cache: ReadCache) {
@@ -56,25 +57,26 @@ export class Generation implements WriteBatchPlaces {
     if (cell === NO_CELL) {
       this.#cache.delete(data, keyFrom, keyTo, hash);
       cell = this.table.addBytes(data, keyFrom, keyTo, hash);
-      this.bytes += STORED_CELL_BYTES + keyTo - keyFrom;
+      this.#added(keyTo - keyFrom);
     }
     this.#set(cell, isPut ? data : null, from, to);
   }
 
-  /** Takes in the generation before it, as far as that was not overwritten since. */
-  absorb(older: Generation): void {
-    const { table } = older;
+  /** Takes in the generation after it. */
+  absorb(newer: Generation): void {
+    for (const { lo, hi } of newer.ranges?.toArray() ?? []) this.range(lo, hi);
+    const { table } = newer;
     for (let cell = 0; cell < table.size; cell += 1) {
       const key = table.key(cell);
       const hash = hashOfKey(key);
-      if (this.get(key, hash) !== undefined) continue;
-      this.#set(this.table.add(key, hash), table.source(cell), table.from(cell), table.to(cell));
-      this.bytes += STORED_CELL_BYTES + key.length;
+      let own = this.table.find(key, hash);
+      if (own === NO_CELL) {
+        own = this.table.add(key, hash);
+        this.#added(key.length);
+      }
+      this.#set(own, table.source(cell), table.from(cell), table.to(cell));
     }
-    this.logBytes += older.logBytes;
-    if (older.ranges === null) return;
-    this.ranges ??= new RangeSet();
-    this.ranges.addAll(older.ranges);
+    this.logBytes += newer.logBytes;
   }
 
   /** Keys and values, ascending, of a generation that changes no more. Tombstones that `ranges` says already are left out. */
@@ -88,9 +90,16 @@ export class Generation implements WriteBatchPlaces {
     }
   }
 
+  /** A new cell is a tombstone until it is set. */
+  #added(keyBytes: number): void {
+    this.bytes += STORED_CELL_BYTES + keyBytes;
+    this.tombstones += 1;
+  }
+
   #set(cell: number, source: Buffer | null, from: number, to: number): void {
     const { table } = this;
     this.bytes += to - from - (table.to(cell) - table.from(cell));
+    this.tombstones += (source === null ? 1 : 0) - (table.hasValue(cell) ? 0 : 1);
     table.set(cell, source, from, to);
   }
 }

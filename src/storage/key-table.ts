@@ -21,7 +21,7 @@ const NO_SOURCE = -1;
 const CAPACITY_MIN = 6;
 const KEY_BYTES_MIN = 256;
 const POINTER_BYTES = 8;
-/** Clients choose the keys, and must not know which of them collide. */
+/** Clients choose the keys, and must not know which of them collide. Only time may depend on it: the simulator replays by its own seed. */
 const SEED = randomInt(2 ** 30);
 
 // Most tablets are idle, and their tables empty.
@@ -86,6 +86,10 @@ export class KeyTable {
     this.#records[at + SOURCE] = source === null ? NO_SOURCE : sources.length - 1;
     this.#records[at + FROM] = from;
     this.#records[at + TO] = to;
+  }
+
+  hasValue(cell: number): boolean {
+    return this.#records[cell * RECORD_WORDS + SOURCE] !== NO_SOURCE;
   }
 
   /** Null when the key has none. */
@@ -207,6 +211,10 @@ export function hashOfBytes(data: Uint8Array, from: number, to: number): number 
   let hash = SEED;
   for (let at = from; at < to; at += 1) hash = mixed(hash, data[at] as number);
   return finished(hash);
+}
+
+export function hashOfNumber(value: number): number {
+  return finished(mixed(mixed(SEED, value), 0));
 }
 
 function mixed(hash: number, byte: number): number {

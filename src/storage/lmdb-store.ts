@@ -18,6 +18,7 @@ import { type Database, open, type RootDatabase, type RootDatabaseOptions } from
 import { arrivalChecksumOf } from '../base/arrival-checksums.ts';
 import { AssertionError, assert } from '../base/assert.ts';
 import { combineCrc32 } from '../base/crc32-combine.ts';
+import { collectChanges } from './collect-changes.ts';
 import { DamagedError, StoreDamagedError, StoreFullError, StoreOpenError, StoreWriteError } from './errors.ts';
 import { freeSpace, isPretendedFull } from './free-space.ts';
 import { type Reading, readInBackground } from './lmdb-pages.ts';
@@ -319,7 +320,7 @@ export class LmdbStore implements OrderedStore {
       for (const range of ranges) await this.#removeRange(range, changes_max, whenFull);
       const last = trailer.map(([key, value]) => storeChange(key, value));
       if (whenFull?.inSteps) {
-        const all = [...entries];
+        const all = await collectChanges(entries, this.#nextTurn);
         const [removals, puts] = [
           all.filter(({ source }) => source === null),
           all.filter(({ source }) => source !== null),

@@ -7,6 +7,7 @@ import { rmSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import { bytesText } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
+import { collectChanges } from './collect-changes.ts';
 import { FILE_NAME, LmdbStore, type LmdbStoreOptions } from './lmdb-store.ts';
 import {
   type ByteKey,
@@ -85,7 +86,7 @@ export class NodeStore implements OrderedStore {
       if (this.#failure !== null) throw this.#failure;
       const copy = this.#copy;
       if (copy === null) return await this.#current.write(ranges, entries, trailer, whenFull);
-      const changes = [...entries];
+      const changes = await collectChanges(entries, this.#options.nextTurn);
       const givesWay = (): boolean => {
         // The compaction cannot end by itself while this write waits for the room that its copy has.
         copy.error ??= new FolkmootError('CONFLICT', 'the disk has become full while compacting', MAKE_ROOM);

@@ -84,9 +84,9 @@ export class Overlay {
     return this.#pending.size + this.#young.table.size + (this.#frozen?.table.size ?? 0);
   }
 
-  /** The most keys that a scan may have to sort at once, of those that the next flush would take. */
-  get largestGroup(): number {
-    return this.#young.order.largestGroup;
+  /** The most young cells that a scan may have to sort or pass over before its visitor can end it. */
+  get scanWork(): number {
+    return Math.max(this.#young.order.largestGroup, this.#young.tombstones);
   }
 
   /** What the store has yet to take, rather more than less. */
@@ -299,7 +299,9 @@ export class Overlay {
   abortFlush(set: FlushSet): void {
     if (this.#flushing !== set) return;
     this.#flushing = null;
-    this.#young.absorb(this.#frozen as Generation);
+    const frozen = this.#frozen as Generation;
+    frozen.absorb(this.#young);
+    this.#young = frozen;
     this.#frozen = null;
   }
 

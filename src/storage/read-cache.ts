@@ -66,7 +66,7 @@ export class ReadCache {
 
   /** `value` is what the store has for `key`, which the cache does not have. */
   add(key: ByteKey, value: Buffer, hash = hashOfKey(key)): void {
-    if (value.length <= VALUE_BYTES_MAX && this.#pool.admits(key, hash)) this.#add(key, value, hash);
+    if (value.length <= VALUE_BYTES_MAX && this.#pool.admits(key)) this.#add(key, value, hash);
   }
 
   /** As `scan` of the store, without the cells above it. Values are shared: not to be changed. */
@@ -167,11 +167,11 @@ export class ReadCachePool implements RunMemory {
   }
 
   /** Whether the value of `key`, which was read, is worth keeping; it is remembered that it was asked for. */
-  admits(key: ByteKey, keyHash = hashOfKey(key)): boolean {
+  admits(key: ByteKey): boolean {
     if (this.#generationBytes === 0) return false;
     const seen = this.#seen;
     if (seen === null) return true;
-    const hash = keyHash % SEEN_BITS;
+    const hash = hashOf(key) % SEEN_BITS;
     const word = seen[hash >>> 5] as number;
     const bit = 1 << (hash & 31);
     if ((word & bit) !== 0) return true;
@@ -204,4 +204,11 @@ export class ReadCachePool implements RunMemory {
     for (const cache of this.#caches) if (cache.turn()) forgotten = true;
     if (forgotten) this.#seen ??= new Uint32Array(SEEN_BITS / 32);
   }
+}
+
+/** FNV-1a, which unlike the tables' hash is the same in every process: what is cached decides what a simulation reads. */
+function hashOf(key: ByteKey): number {
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
+  return (hash ^ (hash >>> 15)) >>> 0;
 }

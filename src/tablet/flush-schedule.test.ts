@@ -8,6 +8,7 @@ import { FlushSchedule } from './flush-schedule.ts';
 function scheduled({
   free_bytes = 2 ** 40,
   overlayBytesMax = 2 ** 28,
+  isDelete = false,
   keyOf = (n: number) => `${n % 997}:::::${n}`,
 } = {}) {
   let now_ms = 0;
@@ -28,7 +29,7 @@ function scheduled({
     do {
       now_ms += schedule.round_ms;
       const entries = Array.from({ length: changesAt(now_ms / 1_000) }, () => ({ key: keyOf(keys++) }));
-      const values = entries.map(() => Buffer.alloc(8));
+      const values = entries.map(() => (isDelete ? null : Buffer.alloc(8)));
       if (entries.length > 0) overlay.applyEncoded(encodeWriteBatch([], entries, values), overlay.appliedIndex + 1);
       schedule.noteRound([tablet]);
     } while (schedule.takeDue([tablet], overlay.heldBytes).length === 0);
@@ -43,17 +44,19 @@ it('lets a tablet that is written without a pause wait longer, until it pauses',
   expect(scheduled().dueAt(() => 1)).toBe(10);
 });
 
-it('does not wait longer on a small disk, with little memory, or with many changes in one slot', () => {
+it('does not wait longer on a small disk, with little memory, or with many changes that a scan would stall on', () => {
   expect(scheduled({ free_bytes: 2 ** 30 }).dueAt(() => 100)).toBe(10);
   expect(scheduled({ overlayBytesMax: 2 ** 20 }).dueAt(() => 100)).toBeLessThan(10);
   expect(scheduled({ keyOf: (n) => `oneset${n}` }).dueAt(() => 100)).toBe(25);
+  expect(scheduled({ isDelete: true }).dueAt(() => 100)).toBe(25);
+  expect(scheduled().dueAt(() => 1_000)).toBe(12.5);
 });
 
 it('begins no long flush between the two flushes of a split', () => {
-  const { schedule, dueAt } = scheduled({ free_bytes: 0 });
+  const { schedule, dueAt } = scheduled();
   const changesAt = (second: number) => {
     if (second === 9.5) schedule.keepStoreFree();
-    return 500;
+    return second < 10 ? 500 : 0;
   };
   expect(dueAt(changesAt)).toBe(11.5);
 });

@@ -13,6 +13,10 @@ const FLUSH_ROUNDS = 20;
 const ROUND_MS_MIN = 50;
 /** A tablet with so much of its limit is flushed. Below what slows writers down. */
 const LARGE_PART = 1 / 8;
+/** The same for all tablets together. */
+const PRESSED_PART = 3 / 4;
+/** Times `flushChangesMax`: a flush holds the store for a second or two. */
+const BUSY_CHANGES_FACTOR = 5;
 /** Fewer changes are not worth waiting for more. */
 const BUSY_CHANGES_MIN = 1_000;
 /** The log grows for as long as a tablet waits. */
@@ -90,7 +94,7 @@ export class FlushSchedule {
     const { clock, flushChangesMax, limits } = this.#options;
     const now_ms = clock.monotonic_ms();
     // Many tablets with a little each fill the memory, too.
-    const isPressed = heldBytes >= limits.overlayBytesMax;
+    const isPressed = heldBytes >= limits.overlayBytesMax * PRESSED_PART;
     const due: T[] = [];
     let changes = 0;
     // Those with the most first: under a load that never ends the others would not get their turn.
@@ -111,12 +115,14 @@ export class FlushSchedule {
   #isDue({ overlay }: Scheduled, turn: Turn, now_ms: number): boolean {
     const { flushInterval_ms, busyFlushInterval_ms = flushInterval_ms, flushChangesMax, limits } = this.#options;
     if (overlay.heldBytes >= limits.overlayBytesMax * LARGE_PART) return true;
-    if (overlay.cellCount >= flushChangesMax) {
-      if (overlay.largestGroup >= flushChangesMax) return true;
+    const { cellCount } = overlay;
+    const hasRoom = this.#options.freeBytes() >= BUSY_FREE_BYTES_MIN;
+    if (cellCount >= flushChangesMax) {
+      if (!hasRoom || cellCount >= BUSY_CHANGES_FACTOR * flushChangesMax) return true;
+      if (overlay.scanWork >= flushChangesMax) return true;
       if (now_ms < this.#keptFreeUntil_ms) return false;
     }
-    const isBusy =
-      turn.isWritten && overlay.cellCount >= BUSY_CHANGES_MIN && this.#options.freeBytes() >= BUSY_FREE_BYTES_MIN;
+    const isBusy = turn.isWritten && hasRoom && cellCount >= BUSY_CHANGES_MIN;
     return now_ms - turn.flushedAt_ms >= (isBusy ? busyFlushInterval_ms : flushInterval_ms);
   }
 }

@@ -58,6 +58,8 @@ export class StoreFlusher {
   #told = { delay_ms: 0, hasMemory: true };
   /** Stays true when a flush has failed. */
   #flushing = false;
+  /** Calls of `flushNow` that have not ended. No other flush queues behind them, as another such call may follow at once. */
+  #urgent = 0;
   #isStopped = false;
   /** What the store has yet to take, as of the last look. */
   waitingBytes = 0;
@@ -150,7 +152,7 @@ export class StoreFlusher {
   }
 
   #flushInBackground(): void {
-    if (this.#flushing || this.#isStopped) return;
+    if (this.#flushing || this.#urgent > 0 || this.#isStopped) return;
     const { queue, failed } = this.#options;
     const due: Tablet[] = [];
     for (const tablet of this.#schedule.takeDue(this.#unflushed, this.heldBytes)) {
@@ -179,11 +181,14 @@ export class StoreFlusher {
   }
 
   /** Flushes these tablets before their turn. */
-  flushNow(tablets: readonly Tablet[]): Promise<void> {
-    return this.#options.queue.run(async () => {
-      if (!this.#isStopped) await this.#flushOrMakeRoom(tablets);
+  async flushNow(tablets: readonly Tablet[]): Promise<void> {
+    this.#urgent += 1;
+    try {
+      await this.#options.queue.run(() => (this.#isStopped ? Promise.resolve() : this.#flushOrMakeRoom(tablets)));
+    } finally {
+      this.#urgent -= 1;
       this.#schedule.keepStoreFree();
-    });
+    }
   }
 
   /** The last flush of a node that stops. There is none after one that has failed: the log has what is missing. */

@@ -43,7 +43,7 @@ export interface TabletHostOptions {
   readonly flushInterval_ms: number;
   /** In place of that for a tablet that is written without a pause. Default: the same. */
   readonly busyFlushInterval_ms?: number | undefined;
-  /** A tablet is flushed earlier when this many changes of one slot wait; also the most that tablets of one round have together. */
+  /** A tablet is flushed earlier when a scan would stall on this many changes; also the most that tablets of one round have together. */
   readonly flushChangesMax: number;
   /** Memory for log entries that the store already holds, for the whole node. */
   readonly retainedLogBytes: number;

@@ -1,0 +1,14 @@
+import type { StoreChange } from './ordered-store.ts';
+
+/** About 3 ms of sorting. */
+const CHANGES_PER_TURN = 4_096;
+
+/** For who needs the changes of a flush twice. They are sorted as they are taken, so the event loop turns in between. */
+export async function collectChanges(
+  entries: Iterable<StoreChange>,
+  nextTurn: (() => Promise<void>) | undefined,
+): Promise<StoreChange[]> {
+  const changes: StoreChange[] = [];
+  for (const change of entries) if (changes.push(change) % CHANGES_PER_TURN === 0) await nextTurn?.();
+  return changes;
+}
