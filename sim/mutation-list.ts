@@ -2,6 +2,7 @@
 import type { Mutation } from './mutation.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 
+const GENERATION = 'src/storage/generation.ts';
 const TURN = 'src/tablet/turn-driver.ts';
 const RECOVERED = 'src/tablet/recovered-state.ts';
 const SEAL = 'src/cluster/backup/seal.ts';
@@ -12,6 +13,27 @@ const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
   ...RESHAPE_MUTATIONS,
+  {
+    name: 'cache-keeps-a-written-key',
+    focus: 'disks',
+    edits: [{ file: GENERATION, find: 'this.#cache.delete(data, keyFrom, keyTo, hash);', replace: '' }],
+  },
+  {
+    name: 'frozen-generation-is-not-read',
+    focus: 'disks',
+    edits: [
+      {
+        file: 'src/storage/overlay.ts',
+        find: 'if (seen === undefined) seen = this.#frozen?.get(key, hash);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'commit-ends-later-writes',
+    focus: 'disks',
+    edits: [{ file: 'src/storage/pending-cells.ts', find: 'if (cell.sequence !== sequence) continue;', replace: '' }],
+  },
   {
     name: 'sleepers-miss-a-change-of-support',
     focus: 'leaders',
