@@ -31,17 +31,13 @@ const NO_KEYS = Buffer.alloc(0);
 
 export class KeyTable {
   size = 0;
+  /** Without the sources. */
+  memoryBytes = 0;
   #capacity = 0;
   #slots = NO_SLOTS;
   #records = NO_RECORDS;
   #keys = NO_KEYS;
   readonly #sources: Buffer[] = [];
-
-  /** Without the sources. */
-  get memoryBytes(): number {
-    if (this.size === 0) return 0;
-    return this.#slots.byteLength + this.#records.byteLength + this.#keys.length + this.#sources.length * POINTER_BYTES;
-  }
 
   /** The number of the key, whose `hashOfKey` is `hash`. */
   find(key: ByteKey, hash: number): number {
@@ -81,7 +77,10 @@ export class KeyTable {
   /** The value is source[from, to), which nobody changes any more. The table holds every source that it has ever had. */
   set(cell: number, source: Buffer | null, from: number, to: number): void {
     const sources = this.#sources;
-    if (source !== null && (sources.length === 0 || sources[sources.length - 1] !== source)) sources.push(source);
+    if (source !== null && (sources.length === 0 || sources[sources.length - 1] !== source)) {
+      sources.push(source);
+      this.memoryBytes += POINTER_BYTES;
+    }
     const at = cell * RECORD_WORDS;
     this.#records[at + SOURCE] = source === null ? NO_SOURCE : sources.length - 1;
     this.#records[at + FROM] = from;
@@ -168,6 +167,7 @@ export class KeyTable {
     if (at + keyBytes > this.#keys.length) {
       const keys = Buffer.allocUnsafeSlow(Math.max(KEY_BYTES_MIN, Math.ceil((at + keyBytes) * 1.5)));
       this.#keys.copy(keys, 0, 0, at);
+      this.memoryBytes += keys.length - this.#keys.length;
       this.#keys = keys;
     }
     this.size += 1;
@@ -177,18 +177,24 @@ export class KeyTable {
     return at;
   }
 
-  /** At most three of four slots are taken, and their number is a power of two. */
   #grow(): void {
-    this.#capacity = Math.max(CAPACITY_MIN, this.#capacity * 2);
+    const more = Math.max(CAPACITY_MIN, this.#capacity);
+    this.#capacity += more;
+    this.memoryBytes += (more * RECORD_WORDS + slotWords(more)) * Int32Array.BYTES_PER_ELEMENT;
     const records = new Int32Array((this.#capacity + 1) * RECORD_WORDS);
     records.set(this.#records);
     this.#records = records;
     const old = this.#slots;
-    this.#slots = new Int32Array((this.#capacity / 3) * 4 * SLOT_WORDS);
+    this.#slots = new Int32Array(slotWords(this.#capacity));
     for (let at = 0; at < old.length; at += SLOT_WORDS) {
       if (old[at + 1] !== 0) place(this.#slots, old[at] as number, old[at + 1] as number);
     }
   }
+}
+
+/** At most three of four slots are taken, and their number is a power of two. */
+function slotWords(capacity: number): number {
+  return (capacity / 3) * 4 * SLOT_WORDS;
 }
 
 function place(slots: Int32Array, hash: number, mark: number): void {
