@@ -68,11 +68,11 @@ async function measureOverwriting(target: Deployment): Promise<Figures> {
   const { pids } = target;
   const before = { bytes: deviceBytesWritten(folder), cpu_ms: sum(pids.map(cpuOf_ms)) };
   const result = await measurePoint(target, POINT, keyCount, { warmup_ms: 0, window_ms: seconds * 1_000 });
-  if (result.errors > 0) throw new Error(`${target.side} refused ${result.errors} writes`);
-  const cpu_ms = sum(pids.map(cpuOf_ms)) - before.cpu_ms;
+  if (result.errors > 0) throw new Error(`${target.side} refused ${result.errors} writes: ${result.errorSamples[0]}`);
   const heap_bytes = meanMemory(target, 'anonymous_bytes');
   // What is still in memory is written now, and belongs to these writes.
-  await target.stop();
+  await target.untilStored();
+  const cpu_ms = sum(pids.map(cpuOf_ms)) - before.cpu_ms;
   return {
     rate: result.opsPerSecond,
     cpu_us: (cpu_ms * 1_000) / result.operations,
