@@ -147,6 +147,31 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, { timeout: 2 * S
     },
   );
 
+  test.skipIf(NEWEST_POSTGRES_BIN === '')(
+    'what a function does to roles right after an upgrade holds in all groups (needs NEWEST_POSTGRES_BIN)',
+    async () => {
+      const old = dirname(postgresProgram('postgres'));
+      const [, node] = await startCluster(1, { 'postgres-bin': `${old}:${NEWEST_POSTGRES_BIN}` });
+      expect(await commandAt(node, 'pg', 'groups', 'add')).toMatchObject({ code: 0 });
+      await valueIn(node, 'postgres', 'CREATE ROLE anna');
+      const run = 'CREATE FUNCTION run(sql text) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE sql; END$$';
+      await valueIn(node, 'postgres@2', run);
+      // No copy of the roles can be made meanwhile.
+      const holder = await connectTo(node, 'postgres');
+      await holder.query('BEGIN; LOCK pg_shdescription');
+      expect(await commandAt(node, 'pg', 'upgrade', '18', '--group=2')).toMatchObject({ code: 0 });
+      const limitIn = (database: string) =>
+        valueIn(node, database, "SELECT rolconnlimit FROM pg_roles WHERE rolname = 'anna'");
+      const change = valueIn(node, 'postgres@2', "SELECT run('ALTER ROLE anna CONNECTION LIMIT 2')");
+      const server = await connectToServer(node, 2, 'postgres');
+      const isChanged = async () => (await server.query('SELECT FROM pg_roles WHERE rolconnlimit = 2')).rowCount;
+      await expect.poll(isChanged, WAIT).toBe(1);
+      await Promise.all([holder.end(), server.end(), change]);
+      await valueIn(node, 'postgres', 'CREATE ROLE later');
+      expect([await limitIn('postgres'), await limitIn('postgres@2')]).toEqual([2, 2]);
+    },
+  );
+
   test('a backup has one moment for all groups, and a restore makes the groups', async () => {
     const target = await mkdtemp(join(tmpdir(), 'folkmoot-groups-'));
     onTestFinished(() => rm(target, { recursive: true, force: true }));

@@ -34,6 +34,7 @@ import { errorResponse } from './protocol/messages.ts';
 import type { ConsumerSession } from './replication/consumer-session.ts';
 import { RevocationNews } from './roles/revocation-news.ts';
 import { RoleSync } from './roles/role-keeper.ts';
+import { WRITE_FIRST_NOTE } from './roles/role-notes.ts';
 import { superusersOf } from './roles/role-state.ts';
 import { RoleWatch } from './roles/role-watch.ts';
 import {
@@ -263,6 +264,8 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   }
 
   // --- GatewayControl
+
+  readonly noteRolesSql = WRITE_FIRST_NOTE;
 
   async quiesce(patience_ms: number, group = FIRST_GROUP, database?: string): Promise<number> {
     const { clock } = this.#options;

@@ -76,4 +76,6 @@ export interface GatewayControl {
   quiesce(patience_ms: number, group?: GroupId, database?: string): Promise<number>;
   /** On the node of a group's primary. Resolves when that has the roles as they are now. */
   updateRoles(group: GroupId): Promise<void>;
+  /** What the primary of a further group runs before it serves, so that every change of its roles is seen. */
+  readonly noteRolesSql: string;
 }

@@ -41,6 +41,8 @@ export interface MemberParts extends Pick<GroupOptions, 'supportFrom' | 'support
   readonly guestReports: () => readonly (MemberReport | null)[];
   /** Asked again and again when this server is ready to serve as primary. */
   readonly mayOpen: () => boolean;
+  /** For its note in `status`: why it may not, or what else is wrong with its databases. */
+  readonly remark: () => string;
 }
 
 const REPORT_MS = 100;
@@ -55,6 +57,7 @@ export class LocalMember {
   readonly #link: GroupLink;
   readonly #view: () => GroupPicture;
   readonly #guestReports: MemberParts['guestReports'];
+  readonly #remark: () => string;
   readonly #server: LocalServer;
   readonly #runner: StepRunner;
   readonly #socket: StandbySocket;
@@ -117,7 +120,7 @@ export class LocalMember {
   }
 
   private constructor(
-    { link, view, guestReports }: MemberParts,
+    { link, view, guestReports, remark }: MemberParts,
     { server, folder }: LocalOptions,
     runner: StepRunner,
     socket: StandbySocket,
@@ -126,6 +129,7 @@ export class LocalMember {
     this.#link = link;
     this.#view = view;
     this.#guestReports = guestReports;
+    this.#remark = remark;
     this.#server = server;
     this.#runner = runner;
     this.#socket = socket;
@@ -187,8 +191,11 @@ export class LocalMember {
     const { isFull } = this.#diskGuard;
     const { isStalled } = this.#stallWatch;
     const { readers } = this.streams;
+    const report = this.#runner.report();
+    const remark = this.#remark();
     return {
-      ...this.#runner.report(),
+      ...report,
+      ...(remark !== '' && { note: `${report.note}; ${remark}` }),
       ...(isFull && { isFull }),
       ...(isStalled && { isStalled }),
       ...(readers.length > 0 && { readers }),

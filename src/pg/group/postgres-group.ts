@@ -30,6 +30,7 @@ export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
   readonly source: () => PostgresGroup;
   readonly guestReports: MemberParts['guestReports'];
   readonly mayOpen: MemberParts['mayOpen'];
+  readonly remark: MemberParts['remark'];
   /** Resolves when this node's clients have no transaction on the primary, or after that time with how many they have. */
   readonly quiesce: (patience_ms: number) => Promise<number>;
   /** Calls about databases. */

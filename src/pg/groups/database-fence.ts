@@ -20,10 +20,16 @@ const CANCEL_WAITERS = `SET LOCAL synchronous_commit = off; DO $$BEGIN LOOP
     PERFORM pg_sleep(0.002);
   END LOOP; END$$`;
 
+const WAIT_UNTIL_CLOSED = "SET LOCAL lock_timeout = 0; SET LOCAL client_connection_check_interval = '50ms'";
+
+const rename = (name: string): string => `ALTER DATABASE ${quotedName(name)} RENAME TO ${LEAVING}`;
+
 export class DatabaseFence {
   readonly #session: LastingClient;
   /** Has the transaction, unless it was lost. */
   #holder: WireClient | null = null;
+  /** Waits for the lock, and everybody else behind it. */
+  #queued: WireClient | null = null;
 
   constructor(open: () => Promise<WireClient>) {
     this.#session = new LastingClient(open);
@@ -33,15 +39,45 @@ export class DatabaseFence {
     return this.#holder?.isOpen === true;
   }
 
+  get isQueued(): boolean {
+    return this.#queued?.isOpen === true;
+  }
+
   /** Of a database without backends. Waits for the transactions that have altered it. */
   async raise(name: string): Promise<void> {
     if (this.#isUp || name === LEAVING) return;
-    this.#holder = await this.#run(`BEGIN; ALTER DATABASE ${quotedName(name)} RENAME TO ${LEAVING}; ${AWAIT_SETTINGS}`);
+    if (this.isQueued) throw new Error(`a transaction has locked the database "${name}"`);
+    this.#holder = await this.#run(`BEGIN; ${rename(name)}; ${AWAIT_SETTINGS}`);
+  }
+
+  /**
+   * On a new primary. A prepared transaction may be in the way, which nobody can end before the group serves. So it is enough
+   * to have asked for the lock: no backend of the database starts then. `query`: of another session.
+   */
+  async resume(name: string, query: (sql: string) => Promise<readonly unknown[]>): Promise<void> {
+    if (this.#isUp || this.isQueued || name === LEAVING) return;
+    const client = await this.#session.get();
+    const [[pid] = []] = await client.query('SELECT pg_backend_pid()');
+    const raised = this.#run(`BEGIN; ${WAIT_UNTIL_CLOSED}; ${rename(name)}; SET LOCAL lock_timeout TO DEFAULT`).then(
+      () => {
+        this.#holder = client;
+        this.#queued = null;
+        return true;
+      },
+    );
+    const isQueued = `SELECT FROM pg_locks WHERE pid = ${pid} AND classid = 'pg_database'::regclass
+      AND mode = 'AccessExclusiveLock' AND cardinality(pg_blocking_pids(pid)) > 0`;
+    while (!(await Promise.race([raised, pause(BLOCKER_LOOK_MS, false)]))) {
+      if ((await query(isQueued)).length === 0) continue;
+      if (!this.#isUp) this.#queued = client;
+      return;
+    }
   }
 
   /** Allows connections before anybody else gets a lock. `query`: of another session, which ends those that have one. */
   async reopen(name: string, query: (sql: string) => Promise<unknown>): Promise<void> {
     const open = `ALTER DATABASE ${quotedName(name)} ALLOW_CONNECTIONS true`;
+    if (this.isQueued) this.end();
     if (this.#isUp) await this.#run(`ALTER DATABASE ${LEAVING} RENAME TO ${quotedName(name)}; ${open}; COMMIT`);
     else {
       const [[pid] = []] = await (await this.#session.get()).query('SELECT pg_backend_pid()');
@@ -61,16 +97,18 @@ export class DatabaseFence {
 
   end(): void {
     this.#holder = null;
+    this.#queued = null;
     this.#session.close();
   }
 
   async #run(sql: string): Promise<WireClient> {
+    const client = await this.#session.get();
     try {
-      const client = await this.#session.get();
       await client.query(sql);
       return client;
     } catch (error) {
-      this.end();
+      // The session may be another one by now.
+      client.close();
       throw error;
     }
   }

@@ -45,6 +45,7 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
         change: async (request) => request.type === 'move-report' && report(request.phase, request.outcome),
         holdClients: async () => undefined,
         updateRoles: async () => undefined,
+        noteRolesSql: () => '',
       };
       const group = { id, record: { primary: 1 }, connect: () => connect(server.socketPath) };
       const keeper = new DatabaseKeeper(parts, group as unknown as PostgresGroup, 1);
@@ -80,7 +81,10 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
       await until(async () => Number(await oneValue(server, waiting)) + ended >= statements.length);
       return ends;
     };
-    return { run, duty, keeperOf, begin };
+    const enter = (database: string) => WireClient.open(connect(server.socketPath), { ...ownParameters(0), database });
+    const reach = (phase: Move['phase']) =>
+      records.set(MOVE_KEY, { ...MOVE, oid, to: 2, attempt: 1, cleaned: [], problem: '', phase });
+    return { run, duty, keeperOf, begin, enter, reach };
   }
 
   test('cleaning drops only copies, however often it is done', async () => {
@@ -134,6 +138,24 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     const { run, duty } = await primary();
     await duty(1, { phase: 'holding', voters: [] });
     await expect(run("SET lock_timeout = '500ms'; COMMENT ON DATABASE shop IS 'ours'")).rejects.toThrow('lock timeout');
+  });
+
+  test('a new primary that has to wait for its lock lets nobody into the old copy, until it is released', async () => {
+    const { run, duty, keeperOf, enter, reach } = await primary();
+    await run('ALTER DATABASE shop ALLOW_CONNECTIONS false');
+    await run("BEGIN; COMMENT ON DATABASE shop IS 'as a prepared transaction would'");
+    reach('splitting');
+    const keeper = keeperOf(1);
+    await until(() => keeper.mayOpen());
+    await run('ALTER DATABASE shop ALLOW_CONNECTIONS true');
+    let isIn = false;
+    const entered = enter('shop').finally(() => (isIn = true));
+    const waiting = "SELECT pid FROM pg_locks WHERE NOT granted AND mode = 'RowExclusiveLock'";
+    await until(async () => isIn || (await run(waiting)) !== undefined);
+    expect(isIn).toBe(false);
+    expect(keeper.remark).toMatch(/"shop" is not locked: .*pg_prepared_xacts/);
+    await duty(keeper, { phase: 'releasing' });
+    (await entered).close();
   });
 
   test('a grant after the closing does not delay the release, nor after a failover', async () => {

@@ -5,7 +5,7 @@
 import { describeError } from '../../base/errors.ts';
 import type { ChangeOptions } from '../../cluster/catalog/catalog.ts';
 import type { GroupOptions } from '../group/group-link.ts';
-import { guestName, voterName } from '../group/group-record.ts';
+import { FIRST_GROUP, guestName, voterName } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import type { Replica } from '../server/local-server.ts';
 import { DatabaseSql, type FoundDatabase } from './database-sql.ts';
@@ -18,6 +18,7 @@ export interface KeeperParts extends Pick<GroupOptions, 'clock' | 'logger'> {
   readonly change: (request: DirectoryRequest, options?: ChangeOptions) => Promise<unknown>;
   readonly holdClients: (move: Move) => Promise<void>;
   readonly updateRoles: (group: number) => Promise<void>;
+  readonly noteRolesSql: () => string;
 }
 
 const LIST_MS = 500;
@@ -31,6 +32,8 @@ const LOOK_MS = 2;
 /** DROP DATABASE makes a checkpoint, which would keep the disks from the clients that have waited. */
 const DROP_AFTER_MS = 500;
 
+const notLocked = ({ database }: Move, why: string): string => `the old copy of "${database}" is not locked: ${why}`;
+
 export class DatabaseKeeper {
   readonly epoch: number;
   readonly #parts: KeeperParts;
@@ -41,6 +44,9 @@ export class DatabaseKeeper {
   #isBusy = false;
   #isEnded = false;
   #mayOpen = false;
+  /** Why it may not. */
+  #obstacle = '';
+  #openAt_ms = 0;
   #stage = '';
   #stageSince_ms = 0;
   #due_ms = 0;
@@ -53,22 +59,49 @@ export class DatabaseKeeper {
     this.#sql = new DatabaseSql(group, group.record?.primary ?? 0);
   }
 
-  /** Asked until it is true: a new primary serves nobody before it has the fence of the one before. */
+  /** For `status`; empty when all is well. */
+  get remark(): string {
+    const move = openMove(this.#parts.records());
+    if (move === null || !this.#sql.fence.isQueued) return this.#obstacle;
+    return notLocked(move, 'it stays closed, and waits for a transaction; see pg_prepared_xacts');
+  }
+
+  /** Asked until it is true: a new primary serves nobody before it has the fence of the one before, and a note of its roles. */
   mayOpen(): boolean {
-    const { records, logger } = this.#parts;
+    const { records, logger, clock } = this.#parts;
+    const { id, member } = this.#group;
     const move = openMove(records());
-    if (this.#mayOpen || move === null || !hasHandedOver(move, this.#group.id)) return true;
-    if (this.#isBusy) return false;
+    const left = move !== null && hasHandedOver(move, id) ? move : null;
+    if (left === null && id === FIRST_GROUP) this.#obstacle = '';
+    if (this.#mayOpen || (left === null && id === FIRST_GROUP)) return true;
+    if (this.#isBusy || clock.monotonic_ms() < this.#openAt_ms) return false;
     this.#isBusy = true;
-    void this.#siteOf(move)
-      .fence()
-      // The group's other databases must not stay closed for it.
-      .catch((error: unknown) => logger.warn({ error }, 'the old copy of a moving database is not locked yet'))
-      .then(() => {
-        this.#isBusy = false;
-        this.#mayOpen = true;
-      });
+    void this.#prepareToOpen(left).then((obstacle) => {
+      if (obstacle !== this.#obstacle && obstacle !== '' && !this.#isEnded)
+        logger.warn({ obstacle }, 'a primary does not serve yet; trying again');
+      this.#obstacle = obstacle;
+      this.#isBusy = false;
+      this.#mayOpen = obstacle === '';
+      this.#openAt_ms = clock.monotonic_ms() + RETRY_MS;
+      member?.recordChanged();
+    });
     return false;
+  }
+
+  /** Resolves with the obstacle. `left`: a move that has taken a database away. */
+  async #prepareToOpen(left: Move | null): Promise<string> {
+    try {
+      if (this.#group.id !== FIRST_GROUP) await this.#current.run(this.#parts.noteRolesSql());
+    } catch (error) {
+      return `the roles are not noted: ${describeError(error).text}`;
+    }
+    if (left === null || left.keepsCopies) return '';
+    try {
+      await this.#current.resumeFence(left.oid);
+      return '';
+    } catch (error) {
+      return notLocked(left, describeError(error).text);
+    }
   }
 
   /** Often, and when the catalog has changed. */

@@ -103,6 +103,16 @@ export class DatabaseSql {
     if (databases.length > 0) await this.#query(databases.map(alter).join('; '));
   }
 
+  /** The fence of an earlier primary. */
+  async resumeFence(oid: string): Promise<void> {
+    const found = (await this.list()).find((each) => each.oid === oid);
+    if (found !== undefined) await this.fence.resume(found.name, (sql) => this.#query(sql));
+  }
+
+  async run(sql: string): Promise<void> {
+    await this.#query(sql);
+  }
+
   async reopen({ name, isOpen }: FoundDatabase): Promise<void> {
     if (isOpen) this.fence.end();
     else await this.fence.reopen(name, (sql) => this.#query(sql));

@@ -91,22 +91,24 @@ describe.skipIf(needsPostgres !== '')(`the source of a move${needsPostgres}`, PA
     expect(await kept).toBe(8 * 2 ** 30);
   });
 
-  test('has locked the old copy when a new primary begins to serve', async () => {
+  /** `before`: what the primary finds. Resolves with what came of `sql` at the moment when the group opened. */
+  async function atOpening(before: string, sql: string) {
     const catalog = new TestCatalog();
     catalog.edit((records) => records.delete(GROUP_KEY));
     catalog.change({ type: 'form', voters: VOTERS.slice(1, 2) });
     const server = await rig.server('one');
     const handOver = async (): Promise<void> => {
       await server.query('CREATE DATABASE shop ALLOW_CONNECTIONS false');
+      await server.query(before);
       const oid = (await oneValue(server, "SELECT oid FROM pg_database WHERE datname = 'shop'")) ?? '';
       catalog.change({ type: 'begin-move', ...MOVE, oid });
       catalog.edit((records) => records.put(MOVE_KEY, { ...lastMove(records), phase: 'opening' }));
     };
-    const alter = "SET lock_timeout = '50ms'; COMMENT ON DATABASE shop IS 'ours'";
+    const alter = `SET lock_timeout = '50ms'; ${sql}`;
     let handedOver: Promise<void> | undefined;
     let altered: Promise<string> | undefined;
     const local = { server, folder: join(rig.folder, 'one'), socketFolder: join(rig.folder, 'to'), user: systemUser };
-    await groupsOn(
+    const { groups } = await groupsOn(
       catalog,
       async (id) => (id === 1 ? local : null),
       (type) => {
@@ -115,8 +117,25 @@ describe.skipIf(needsPostgres !== '')(`the source of a move${needsPostgres}`, PA
         return altered ?? handedOver;
       },
     );
-    await until(() => altered !== undefined);
-    expect(await altered).toContain('lock timeout');
+    const outcome = async () => {
+      await until(() => altered !== undefined);
+      return altered;
+    };
+    return { server, outcome, note: () => groups.first.member?.report().note };
+  }
+
+  const COMMENT = "COMMENT ON DATABASE shop IS 'ours'";
+
+  test('has locked the old copy when a new primary begins to serve', async () => {
+    const { outcome } = await atOpening('SELECT', COMMENT);
+    expect(await outcome()).toContain('lock timeout');
+  });
+
+  test('does not serve while it cannot lock it, and says why', async () => {
+    const { server, outcome, note } = await atOpening('CREATE DATABASE folkmoot_moved_database', COMMENT);
+    await expect.poll(note, { timeout: 30_000 }).toMatch(/old copy of "shop" is not locked: .*already exists/);
+    await server.query('DROP DATABASE folkmoot_moved_database');
+    expect(await outcome()).toContain('lock timeout');
   });
 });
 

@@ -23,6 +23,7 @@ import { asGuests, guestsOf } from './move-rules.ts';
 export interface Gateway {
   quiesce(patience_ms: number, group: GroupId, database?: string): Promise<number>;
   updateRoles(group: GroupId): Promise<void>;
+  readonly noteRolesSql: string;
 }
 
 /** The servers of this node. */
@@ -70,6 +71,7 @@ export class PostgresGroups {
       change: (request, how) => this.change(request, how),
       holdClients: (move) => this.#holdClients(move),
       updateRoles: async (group) => this.gateway?.updateRoles(group),
+      noteRolesSql: () => this.gateway?.noteRolesSql ?? '',
     };
     cluster.catalog.serve(GROUP_SECTION, (request, records) => changeDirectory(request as DirectoryRequest, records));
     serveGroupCalls(cluster, async (group, from, call) => (await this.#groups.get(group)?.answer(from, call)) ?? {});
@@ -170,7 +172,8 @@ export class PostgresGroups {
           this.all.flatMap((each) => (each.id === id ? [] : (each.record ?? []))),
         ),
       quiesce: async (patience_ms) => (await this.gateway?.quiesce(patience_ms, id)) ?? 0,
-      mayOpen: () => this.move === null || this.#keeperOf(group).mayOpen(),
+      mayOpen: () => this.#keeperOf(group).mayOpen(),
+      remark: () => this.#keepers.get(id)?.remark ?? '',
       answerOthers: (call) => this.#answer(id, call),
     });
     this.#groups.set(id, group);
@@ -243,7 +246,9 @@ export class PostgresGroups {
     }
     if (this.#groups.size === 1 && this.move === null) return;
     for (const group of this.#groups.values()) {
-      const { availability, primary } = group.view();
+      const { availability, primary, upcoming } = group.view();
+      // While it waits for its standbys.
+      if (upcoming === self) this.#keeperOf(group).mayOpen();
       if (availability !== 'serving' || primary !== self || this.#options.cluster.backup.isRestoring) continue;
       this.#keeperOf(group).look();
     }

@@ -41,7 +41,7 @@ function keysBy<T>(kind: string, all: readonly Entries[], by: (key: string, valu
   return keys;
 }
 
-/** `noted` and `first` have stamps. */
+/** `first` has stamps, and so has `noted` from the first copy on. */
 export function merge(noted: Entries, found: Entries, first: Entries): Merge {
   const isLeftOver = (key: string): boolean => key.startsWith('role ') && !noted.has(key) && isRemoved(key, found);
   const taken = new Set(
@@ -50,6 +50,7 @@ export function merge(noted: Entries, found: Entries, first: Entries): Merge {
       return first.get(key) !== found.get(key);
     }),
   );
+  const witness = [...noted.keys()].some((key) => key.startsWith(STAMP)) ? STAMP : '';
   const refused = new Map<string, string | null>();
   const merged = (key: string): string | undefined => (taken.has(key) ? found : first).get(key);
   const holders = keysBy('role ', [first, found], (_, role) => nameOf(role));
@@ -67,7 +68,7 @@ export function merge(noted: Entries, found: Entries, first: Entries): Merge {
   function conflictOf(key: string): string | null {
     const isRole = key.startsWith('role ');
     if (isRole && !noted.has(key) && first.has(key)) return 'has given its oid to another role';
-    if (first.get(STAMP + key) !== noted.get(STAMP + key)) return 'has changed it, too';
+    if (first.get(witness + key) !== noted.get(witness + key)) return 'has changed it, too';
     if (rolesOf(key).some((role) => refused.has(role))) return 'has changed it, too';
     if (!found.has(key)) return null;
     if (rolesOf(key).some((role) => merged(role) === undefined)) return 'has dropped it';

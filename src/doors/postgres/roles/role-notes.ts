@@ -49,6 +49,13 @@ export const writeNote = (of: GroupId, head: string, body: string, condition = '
   INSERT INTO pg_shdescription SELECT ${of}, 0, ${head} || ${body}::text
     WHERE NOT EXISTS (SELECT FROM pg_shdescription WHERE ${isNote(of)})`;
 
+/**
+ * A new group has no note, and pg_upgrade drops it. Without one no change would be seen, so a primary runs this before it
+ * serves. The note has no stamps. Every client's commit is behind it in the log, so it needs no standby.
+ */
+export const WRITE_FIRST_NOTE = `${ONE_MOMENT}; SET LOCAL synchronous_commit = local;
+  ${writeNote(OWN, VERSION, `(SELECT jsonb_object_agg(key, value) FROM (${ENTRIES}) e (key, value))`, 'false')}`;
+
 export const NOTE_ID = `(SELECT md5(xmin::text || description) FROM pg_shdescription WHERE ${isNote(OWN)})`;
 /** Names what has changed in a further group since the last copy; null for nothing. */
 const CHANGE = `(SELECT md5(xmin::text || version) FROM pg_shdescription, ${VERSION} now (version)
