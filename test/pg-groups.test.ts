@@ -48,6 +48,7 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     await expect(valueIn(one, 'blog', 'CREATE ROLE local')).rejects.toMatchObject({ code: '0A000' });
     await expect.soft(valueIn(one, 'blog', LOCK_OUT)).rejects.toMatchObject({ code: '0A000' });
     await expect.soft(valueIn(one, 'blog', 'CREATE DATABASE "template1@7"')).rejects.toMatchObject({ code: '42939' });
+    await valueIn(one, 'postgres@2', 'CREATE EXTENSION dblink');
   });
 
   test('what is taken from a role is gone in all groups when that is acknowledged', async () => {
@@ -89,6 +90,19 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     expect(await valueIn(one, 'blog', limit)).toBe(2);
     await holder.query('COMMIT');
     expect([await valueIn(one, 'shop', limit), await valueIn(one, 'blog', limit)]).toEqual([1, 1]);
+  });
+
+  test('nor is one that a function in C makes', { timeout: SETTLE_MS }, async () => {
+    const client = await connectTo(two, 'postgres@2');
+    onTestFinished(() => client.end());
+    const holder = await connectTo(two, 'shop');
+    onTestFinished(() => holder.end());
+    await holder.query('BEGIN; ALTER ROLE carl CONNECTION LIMIT 3');
+    const change = client.query(
+      "SELECT dblink_exec(format('host=%s user=postgres', current_setting('unix_socket_directories')), $1)",
+      ['ALTER ROLE carl CONNECTION LIMIT 4'],
+    );
+    await expect(change).rejects.toMatchObject({ code: '08007', detail: expect.stringContaining('group 1') });
   });
 
   test('commands take a group, and doctor sees two primaries on one node', async () => {

@@ -29,12 +29,14 @@ interface Finding {
 export class CommitGuard {
   readonly #host: GuardContext;
   readonly #quorum: QuorumWait;
+  readonly #survey: string;
   readonly #findings = new Map<string, Finding>();
   /** With their deadlines. */
   readonly #probes = new Map<Probe, number>();
 
   constructor(host: GuardContext, aftermath: Aftermath | null) {
     this.#host = host;
+    this.#survey = aftermath === null ? FIND_LOWERING : `${FIND_LOWERING}; ${aftermath.survey}`;
     this.#quorum = new QuorumWait(host, 'committed', aftermath);
   }
 
@@ -94,7 +96,7 @@ export class CommitGuard {
     finding.waiting = waiting;
     const probe = new Probe(this.#host, node, database);
     this.#probes.set(probe, now_ms + ASK_TIMEOUT_MS);
-    probe.ask(`SET statement_timeout = ${ASK_TIMEOUT_MS}; ${FIND_LOWERING}`, (rows) => {
+    probe.ask(`SET statement_timeout = ${ASK_TIMEOUT_MS}; ${this.#survey}`, (rows) => {
       probe.end();
       this.#probes.delete(probe);
       finding.lowers = rows?.length !== 0;

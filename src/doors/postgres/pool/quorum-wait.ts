@@ -28,6 +28,8 @@ export type QuorumDone = (isSafe: boolean, remarks?: readonly Remark[]) => void;
 
 /** What else commits wait for. The last of `rows` answers `question`; `probe` is free until `done`. */
 export interface Aftermath {
+  /** Gives a row in a database whose commits need it. */
+  readonly survey: string;
   readonly question: string;
   settle(rows: Rows, probe: Probe, done: QuorumDone): void;
 }

@@ -8,6 +8,7 @@ import type { PoolContext } from '../pool/pool-context.ts';
 import type { Probe } from '../pool/probe.ts';
 import type { Aftermath, QuorumDone, Remark } from '../pool/quorum-wait.ts';
 import type { Rows } from '../pool/server-connection.ts';
+import { FIND_ROLE_CHANGERS } from '../sql/roles.ts';
 import { RoleSync } from './role-keeper.ts';
 import { FIND_UNCARRIED, writeDoubt } from './role-notes.ts';
 
@@ -19,6 +20,7 @@ export interface CarryContext extends Pick<PoolContext, 'clock' | 'routes'> {
 }
 
 export class CarryWait implements Aftermath {
+  readonly survey = FIND_ROLE_CHANGERS;
   readonly question = FIND_UNCARRIED;
   readonly #host: CarryContext;
   readonly #first: Pick<PoolContext, 'routes'>;

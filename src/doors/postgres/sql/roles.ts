@@ -1,13 +1,29 @@
 /** Statements that make, change and drop roles: the cluster has to know of them before their client is told that they are done. */
 import { changesRoles, ROLE_CHANGE } from '../../../base/postgres-role-changes.ts';
 import { type MutableEffects, OWN_ROLE } from './statement-effects.ts';
+import { IS_USERS_FUNCTION } from './subscriptions.ts';
 import type { Token } from './tokens.ts';
+import { asLiteral, RUNS_ANY_SQL } from './weak-commits.ts';
 
 const ROLES_HIDDEN = /\b(?:create|alter|drop)\s+(?:role|user|group)\b|\b(?:grant|revoke)\b/i;
 const LOSS_HIDDEN = /\balter\s+(?:role|user)\s+"?postgres"?\s[^;]{0,200}\b(?:nologin|nosuperuser|rename)\b/i;
 const SELF = /^(?:current_user|current_role|session_user)$/;
 /** They would keep the nodes out. */
 const LOSES = new Set(['nologin', 'nosuperuser', 'rename']);
+
+/** Of PostgreSQL's own extensions: those with volatile functions, none of which runs a statement. */
+const HARMLESS_LIBRARIES =
+  'pgcrypto,uuid-ossp,pg_stat_statements,pg_trgm,pg_buffercache,pg_prewarm,pgstattuple,amcheck';
+
+/**
+ * Gives a row if a function of the database may change roles: by its text, an extension's too, or because it has none that can be
+ * read, as in C. Those are left out that are immutable, or that only PostgreSQL can call.
+ */
+export const FIND_ROLE_CHANGERS = `SELECT FROM pg_proc p JOIN pg_language l ON l.oid = prolang
+  WHERE ${IS_USERS_FUNCTION} AND CASE WHEN lanname IN ('sql', 'plpgsql', 'internal')
+    THEN prosrc ~* ${asLiteral(`${ROLES_HIDDEN.source}|${RUNS_ANY_SQL}`)}
+    ELSE provolatile <> 'i' AND NOT 'internal'::regtype = ANY (proargtypes)
+      AND replace(coalesce(probin, ''), '$libdir/', '') <> ALL ('{${HARMLESS_LIBRARIES}}') END LIMIT 1`;
 
 /** CREATE, ALTER, DROP ROLE, USER and GROUP. */
 export function lookAtRole(tokens: readonly Token[], effects: MutableEffects): void {

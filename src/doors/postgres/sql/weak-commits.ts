@@ -23,7 +23,7 @@ const PIECE = `(?:${LITERAL}|quote_\\w+\\s*\\(${ARGUMENTS}\\)|format\\s*\\(\\s*(
 const FIXED_TEXT = `${PIECE}(?:\\s*\\|\\|\\s*${PIECE})*\\s*(?:;|(?:into|using|loop)\\b)`;
 /** PostgreSQL's own functions that run the query that they are given. */
 export const QUERY_RUNNERS = ['query_to_xml', 'query_to_xml_and_xmlschema', 'ts_stat', 'ts_rewrite'];
-const RUNS_ANY_SQL = `\\bexecute\\b\\s*(?!\\s|${FIXED_TEXT}|(?:function|procedure|on)\\b)|\\b(?:${QUERY_RUNNERS.join('|')})\\b`;
+export const RUNS_ANY_SQL = `\\bexecute\\b\\s*(?!\\s|${FIXED_TEXT}|(?:function|procedure|on)\\b)|\\b(?:${QUERY_RUNNERS.join('|')})\\b`;
 
 const SETS = [NAMES_IT, COMPUTES_A_NAME, BUILDS_A_SET].map(({ source }) => source).join('|');
 const MAY_LOWER = new RegExp(`${SETS}|${RUNS_ANY_SQL}`, 'i');
@@ -35,7 +35,7 @@ export function mayLowerCommits(body: string): boolean {
   return MAY_LOWER.test(body);
 }
 
-const asLiteral = (pattern: string): string => `'${pattern.replaceAll('\\b', '\\y').replaceAll("'", "''")}'`;
+export const asLiteral = (pattern: string): string => `'${pattern.replaceAll('\\b', '\\y').replaceAll("'", "''")}'`;
 
 /** Catalogs with stored expressions: the table, their trees, and how they are shown. */
 const EXPRESSIONS = [
