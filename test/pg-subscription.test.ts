@@ -4,6 +4,7 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, needsPostgres, RealServer } from '../src/doors/postgres/real-servers.test-support.ts';
 import { FIND_LOWERING } from '../src/doors/postgres/sql/weak-commits.ts';
+import { connectTo } from './support/postgres-groups.ts';
 import { connectPostgres, isWhole, runSql, untilGroup } from './support/postgres-load.ts';
 
 const SETTLE_MS = 240_000;
@@ -38,13 +39,15 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
     const client = await connectPostgres(primary);
     const mode = async () => (await client.query('SELECT subsynccommit FROM pg_subscription')).rows[0].subsynccommit;
     await client.query(`BEGIN; CREATE SUBSCRIPTION idle ${source} WITH (connect = false, slot_name = NONE)`);
+    expect(await mode()).toBe('off');
+    await client.query("ALTER SUBSCRIPTION idle SET (slot_name = 'idle'); ALTER SUBSCRIPTION idle ENABLE");
     expect(await mode()).toBe('on');
     await client.query("ALTER SUBSCRIPTION idle SET (synchronous_commit = 'off', binary = true)");
     expect(await mode()).toBe('on');
     const weaken = 'BEGIN ALTER SUBSCRIPTION idle SET (synchronous_commit = local); END';
     await client.query(`DO '${weaken}' -- in a block`);
     expect(await mode()).toBe('on');
-    const create = `CREATE SUBSCRIPTION made ${source} WITH (connect = false, slot_name = NONE)`;
+    const create = `CREATE SUBSCRIPTION made ${source} WITH (connect = false); ALTER SUBSCRIPTION made ENABLE`;
     const text = `DO LANGUAGE plpgsql $folkmoot$ BEGIN EXECUTE $$${create}$$; END $folkmoot$`;
     expect((await client.query({ name: 'create', text })).command).toBe('DO');
     expect((await client.query('SELECT subsynccommit FROM pg_subscription')).rows).toEqual([
@@ -52,12 +55,25 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
       { subsynccommit: 'on' },
     ]);
     await client.query('COMMIT');
+    const detach = (name: string) =>
+      client.query(`ALTER SUBSCRIPTION ${name} DISABLE; ALTER SUBSCRIPTION ${name} SET (slot_name = NONE)`);
+    await detach('made');
     await client.query("DO 'BEGIN ALTER SUBSCRIPTION made SET (binary = true); COMMIT; DROP SUBSCRIPTION made; END'");
     await client.query(`CREATE FUNCTION weaken() RETURNS void LANGUAGE plpgsql AS '${weaken}'; SELECT weaken()`);
     await client.query('BEGIN; SELECT weaken()');
     expect(await mode()).toBe('on');
     await client.query('COMMIT');
+    await detach('idle');
     await client.query('DROP SUBSCRIPTION idle; DROP FUNCTION weaken');
+    await client.end();
+  });
+
+  test('so it does in a database that has no trigger', async () => {
+    await runSql(primary, 'CREATE DATABASE bare TEMPLATE template0');
+    const client = await connectTo(primary, 'bare');
+    await client.query(`BEGIN; CREATE SUBSCRIPTION early ${source} WITH (connect = false)`);
+    await client.query('ALTER SUBSCRIPTION early ENABLE');
+    expect((await client.query('SELECT subsynccommit FROM pg_subscription')).rows).toEqual([{ subsynccommit: 'on' }]);
     await client.end();
   });
 

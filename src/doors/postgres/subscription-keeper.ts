@@ -1,9 +1,10 @@
 /**
  * The workers of a subscription write without passing a gateway. By default they tell their publisher that rows are safe
  * which only the primary has, and a failover then loses those. No setting of the server overrides theirs, so each database
- * gets an event trigger that corrects a subscription in the transaction that makes or alters it, whatever code runs the
- * statement. New databases inherit it from their template. For one made from template0, until it has its trigger, statements
- * are rewritten (sql/subscriptions.ts); and what earlier versions let pass is corrected at each look.
+ * gets an event trigger that corrects an enabled subscription in the transaction that makes or alters it, whatever code runs the
+ * statement. New databases inherit it from their template. One made from template0 gets it at the next look, or before a
+ * statement about subscriptions. An open transaction may notice that one statement late, so CREATE and DO are also rewritten
+ * (sql/subscriptions.ts). What earlier versions let pass is corrected at each look.
  */
 import type { NodeId } from '../../cluster/view.ts';
 import type { PoolContext } from './pool/pool-context.ts';
@@ -12,7 +13,7 @@ import { CORRECT_OWN, GUARD } from './sql/subscriptions.ts';
 
 /** ALTER SUBSCRIPTION would need a connection to each database. Workers notice this just as well. */
 const CORRECT = `UPDATE pg_catalog.pg_subscription SET subsynccommit = 'on'
-  WHERE subsynccommit OPERATOR(pg_catalog.<>) ALL ('{on,remote_apply}'::pg_catalog.text[])`;
+  WHERE subenabled AND subsynccommit OPERATOR(pg_catalog.<>) ALL ('{on,remote_apply}'::pg_catalog.text[])`;
 /** -2 marks a database whose DROP was interrupted. */
 const LOOK = `${CORRECT}; SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2`;
 /** As members of a built-in extension they are in no dump. The role `replica` keeps users' event triggers from firing. */
@@ -28,6 +29,25 @@ const INSTALL = `SET session_replication_role = replica; SET lock_timeout = '200
 END $install$`;
 const EVERY_MS = 500;
 const RETRY_MS = 10_000;
+const INSTALL_MS = 5_000;
+const INSTALL_TRIES = 3;
+
+/** Resolves with whether the database has its trigger. */
+export async function ensureTrigger(host: PoolContext, database: string): Promise<boolean> {
+  const install = (): Promise<boolean> =>
+    new Promise((resolve) => {
+      const probe = new Probe(host, host.routes.primary, database);
+      const timeout = host.clock.after(INSTALL_MS, () => probe.end());
+      probe.ask(INSTALL, (rows) => {
+        timeout.cancel();
+        probe.end();
+        resolve(rows !== null);
+      });
+    });
+  // The keeper may be at it, too.
+  for (let tries = 0; tries < INSTALL_TRIES && host.routes.primary !== 0; tries += 1) if (await install()) return true;
+  return false;
+}
 
 export class SubscriptionKeeper {
   readonly #host: PoolContext;

@@ -141,8 +141,8 @@ export abstract class GatewayContext implements SessionContext {
     return subjectOf(this.door.directory, effects);
   }
 
-  vet(effects: Effects, done: (refusal: string | null) => void): void {
-    void vet(this, this.door.directory, this.groupId, effects).then(done);
+  vet(database: string, effects: Effects, done: (refusal: string | null) => void): void {
+    void vet(this, this.door.directory, this.groupId, database, effects).then(done);
   }
 
   rolesCommitted(done: (result: RoleSync) => void): void {

@@ -1,4 +1,4 @@
-/** Statements that are sent only when others have been asked: those that make a tablespace, or name a database of any group. */
+/** Statements that are sent only when others have been asked: those that make a tablespace or a subscription, or name a database of any group. */
 import { GROUP_DATABASE } from '../../../base/postgres-names.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { checkTablespace } from '../pool/tablespace-check.ts';
@@ -10,16 +10,19 @@ import {
   nameOfGroup,
   nameTaken,
   noTablespace,
+  noTrigger,
 } from '../session/refusals.ts';
 import type { Effects } from '../sql/statement-effects.ts';
+import { ensureTrigger } from '../subscription-keeper.ts';
 
 const STANDARD = /^(postgres|template[01])$/;
 
 /** What has to be asked about, as a text that tells it from other questions; null for nothing. */
 export function subjectOf(directory: PostgresDirectory | null, effects: Effects): string | null {
-  const { tablespace, databases, newDatabases } = effects;
+  const { tablespace, databases, newDatabases, subscribes, needsTrigger } = effects;
   const namesDatabase = databases.length + newDatabases.length > 0 && hasGroups(directory);
-  return tablespace !== null || namesDatabase ? JSON.stringify([tablespace, databases, newDatabases]) : null;
+  if (tablespace === null && !namesDatabase && !subscribes) return null;
+  return JSON.stringify([tablespace, databases, newDatabases, subscribes, needsTrigger]);
 }
 
 /** Resolves with the statement that fails in its place; null when it may run. */
@@ -27,8 +30,10 @@ export async function vet(
   host: PoolContext,
   directory: PostgresDirectory | null,
   group: GroupId,
-  { tablespace, databases, newDatabases }: Effects,
+  database: string,
+  { tablespace, databases, newDatabases, subscribes, needsTrigger }: Effects,
 ): Promise<string | null> {
+  if (subscribes && !(await ensureTrigger(host, database)) && needsTrigger) return noTrigger();
   if (tablespace !== null) {
     if (directory?.moving) return noTablespace('a database is being moved');
     const problem = await new Promise<string>((done) => checkTablespace(host, tablespace, hasGroups(directory), done));

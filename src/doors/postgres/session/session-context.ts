@@ -47,7 +47,7 @@ export interface SessionContext extends PoolContext {
   /** What others have to be asked about before such a statement is sent; null for nothing. */
   subjectOf(effects: Effects): string | null;
   /** Asks them. `done` gets the statement that fails in its place, or null. */
-  vet(effects: Effects, done: (refusal: string | null) => void): void;
+  vet(database: string, effects: Effects, done: (refusal: string | null) => void): void;
   /** New sessions begin with other settings than before, so no connection of old ones is used for them, on any node. */
   renewConnections(): void;
   /** A client has committed a REVOKE. `done`: no gateway reads a standby that lacks it, unless that could not be had in time. */

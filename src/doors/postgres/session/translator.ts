@@ -257,7 +257,7 @@ export class Translator {
     const subject = effects && this.#host.subjectOf(effects);
     if (effects === null || subject === null || this.#verdict?.subject === subject) return false;
     this.#isChecking = true;
-    this.#host.vet(effects, (refusal) => {
+    this.#host.vet(this.#session.pool.database, effects, (refusal) => {
       this.#verdict = { subject, refusal };
       this.#isChecking = false;
       this.#goOn();

@@ -63,6 +63,8 @@ export interface Effects {
   readonly functions: boolean;
   /** It makes or alters a subscription. */
   readonly subscribes: boolean;
+  /** It may leave a running one that waits for no standby, unless the database has its trigger. */
+  readonly needsTrigger: boolean;
   /** Nobody may be connected to this database for it; null for none. */
   readonly leaves: string | null;
   /** Databases that it alters, drops, copies or gives rights in, and the names that it gives. */
@@ -106,6 +108,7 @@ export function noEffects(): MutableEffects {
     definesRoles: false,
     functions: false,
     subscribes: false,
+    needsTrigger: false,
     leaves: null,
     databases: [],
     newDatabases: [],
