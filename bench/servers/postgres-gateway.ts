@@ -16,6 +16,7 @@ const load = async (path: string): Promise<Record<string, new (options?: unknown
   import(pathToFileURL(join(root, 'dist', path)).href);
 const { PostgresDoor } = await load('doors/postgres/door.js');
 const { RealClock } = await load('node/real-clock.js');
+const { newRole } = await import(pathToFileURL(join(root, 'dist', 'cluster/access/role.js')).href);
 if (PostgresDoor === undefined || RealClock === undefined) throw new Error('the package has to be built');
 
 const nothing = (): void => undefined;
@@ -55,7 +56,8 @@ const door = new PostgresDoor({
   router: { view: () => ({ self: 1, nodes: [{ id: 1, alive: true }] }), serve: nothing, call: nothing },
   access: {
     isRequired: false,
-    roles: new Map(),
+    // Without it, a second gateway would take the superuser for revoked, and ask the primary ten times a second.
+    roles: new Map([['postgres', newRole('postgres', { superuser: true, login: true })]]),
     version: 1,
     mayTry: () => true,
     isSuperuser: () => false,
