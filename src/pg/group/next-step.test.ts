@@ -311,6 +311,11 @@ describe('a handover', () => {
     const asked = view({ self: 2, server, state, preparesFor: 7 });
     expect(nextStep(asked)).toEqual(nextStep(next));
     expect(nextStep({ ...asked, preparesFor: 6 })).toMatchObject({ do: 'nothing', why: 'following' });
+    const guests = [2, 3, 1].map((node) => ({ node, name: '' }));
+    const source: GroupRecord = { ...SERVING, primary: -1, voters: [{ node: -1, name: '' }], isForeign: true };
+    const guest = view({ self: 2, record: { ...source, readers: guests }, server, state });
+    expect(nextStep(guest)).toEqual(nextStep(next));
+    expect(nextStep({ ...guest, record: { ...source, readers: VOTERS } })).toMatchObject({ why: 'following' });
   });
 
   test('has the new primary promoted when it has replayed the last record, without a cut', () => {

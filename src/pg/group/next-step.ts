@@ -21,6 +21,7 @@ import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { type DurableState, dataEpoch } from './durable-state.ts';
 import {
+  acknowledgersOf,
   afterChange,
   currentStart,
   type EpochStart,
@@ -456,10 +457,13 @@ function asStandby(view: MemberView): Step {
 }
 
 function asFollower({ self, record, server, preparesFor }: MemberView): Step {
-  const isNext = record.phase === 'switching' && record.target === self;
+  // In a move, the first of the new group's servers is to be its primary.
+  const guests = record.isForeign && record.readers?.[0]?.node === self ? record.readers : null;
+  const isNext = guests !== null || (record.phase === 'switching' && record.target === self);
   if (!isNext && preparesFor !== record.epoch) return nothing('following');
   // The rule of the epoch that will be its own, while the primary of this one still serves: on a standby a rule has no effect.
-  const next = ruleFor({ ...record, epoch: record.epoch + 1, primary: self });
+  const own = guests && { voters: [...guests].sort((a, b) => a.node - b.node), k: acknowledgersOf(guests.length) };
+  const next = ruleFor({ ...record, ...own, epoch: record.epoch + 1, primary: self });
   return hasRule(server, next) ? nothing('about to take over') : next;
 }
 

@@ -43,6 +43,11 @@ export class DatabaseFence {
     return this.#queued?.isOpen === true;
   }
 
+  /** Before clients wait for it. */
+  async connect(): Promise<void> {
+    await this.#session.get();
+  }
+
   /** Of a database without backends. Waits for the transactions that have altered it. */
   async raise(name: string): Promise<void> {
     if (this.#isUp || name === LEAVING) return;

@@ -193,13 +193,8 @@ export class DatabaseKeeper {
         await Promise.all([holdClients(move), change({ type: 'announce-move' }, { isFenced: true })]);
       },
       close: async (which) => {
-        if (which === 'others') await this.#current.forgetSubscriptions();
         const databases = await find(which);
-        // A user's transaction may have the row of one that needs no change.
-        await this.#current.setOpen(
-          databases.filter(({ isOpen }) => isOpen),
-          false,
-        );
+        await this.#current.close(databases, which === 'others');
         await this.#current.endBackends(databases);
       },
       fence: async () => {
@@ -228,23 +223,25 @@ export class DatabaseKeeper {
   async #areCopiesNear({ voters }: Move): Promise<boolean> {
     const end = BigInt(this.#group.member?.report().replayed ?? 0);
     if (!(await this.#allAre(voters, ({ replayed }) => replayed > 0n && end - replayed <= LAG_BYTES_MAX))) return false;
-    await this.#current.switchLog();
-    return this.#reach(voters);
+    await Promise.all([this.#current.switchLog(), this.#current.fence.connect()]);
+    return this.#reach(voters, await this.#current.mark());
   }
 
-  /** The election goes to the longest log, so the one that is to be primary gets a little more than the others. */
+  /**
+   * The election goes to the longest log, so the one that is to be primary gets no less than the others. Those that have the
+   * same follow it ahead of its promotion.
+   */
   async #handOverLog({ voters }: Move): Promise<boolean> {
     const streams = this.#group.member?.streams;
     streams?.stopGuests([]);
-    if (!(await this.#reach(voters))) return false;
+    if (!(await this.#reach(voters, await this.#current.mark()))) return false;
     streams?.stopGuests(voters.slice(1).map(({ node }) => node));
-    return this.#reach(voters.slice(0, 1));
+    return this.#reach(voters.slice(0, 1), await this.#current.flushed());
   }
 
-  /** Whether they have flushed, in time, all that was written before the call. */
-  async #reach(voters: Move['voters']): Promise<boolean> {
+  /** Whether they have flushed so far, in time. */
+  async #reach(voters: Move['voters'], lsn: bigint): Promise<boolean> {
     const { clock } = this.#parts;
-    const lsn = await this.#current.mark();
     const end_ms = clock.monotonic_ms() + REACH_MS;
     while (!(await this.#allAre(voters, ({ flushed }) => flushed >= lsn))) {
       if (clock.monotonic_ms() > end_ms) return false;

@@ -35,6 +35,13 @@ const obstacles = (oid: string): string => `SELECT problem FROM (VALUES
 const MAY_CHANGE_ROLES = `SELECT proname, prosrc FROM pg_proc
   WHERE oid >= 16384 AND prosrc ~* 'grant|revoke|(create|alter|drop)[[:space:]]+(role|user|group)'`;
 
+/** In a copy of a group. Their workers would take changes away from the group that has them. */
+const FORGET_SUBSCRIPTIONS = `DELETE FROM pg_subscription;
+  DELETE FROM pg_shdepend WHERE classid = 'pg_subscription'::regclass`;
+
+const allowConnections = ({ name }: FoundDatabase, isOpen: boolean): string =>
+  `ALTER DATABASE ${quotedName(name)} ALLOW_CONNECTIONS ${isOpen}`;
+
 export class DatabaseSql {
   readonly fence = new DatabaseFence(() => this.#open('postgres'));
   readonly #open: (database: string) => Promise<WireClient>;
@@ -98,9 +105,15 @@ export class DatabaseSql {
     await this.#query('SELECT pg_switch_wal()');
   }
 
-  async setOpen(databases: readonly FoundDatabase[], isOpen: boolean): Promise<void> {
-    const alter = ({ name }: FoundDatabase): string => `ALTER DATABASE ${quotedName(name)} ALLOW_CONNECTIONS ${isOpen}`;
-    if (databases.length > 0) await this.#query(databases.map(alter).join('; '));
+  async flushed(): Promise<bigint> {
+    return BigInt((await this.#query("SELECT pg_current_wal_flush_lsn() - '0/0'"))[0]?.[0] ?? 0);
+  }
+
+  /** In one commit, since clients wait. `isCopy`: of another group. */
+  async close(databases: readonly FoundDatabase[], isCopy: boolean): Promise<void> {
+    // A user's transaction may have the row of one that needs no change.
+    const closings = databases.filter(({ isOpen }) => isOpen).map((database) => allowConnections(database, false));
+    await this.#query([...(isCopy ? [FORGET_SUBSCRIPTIONS] : []), ...closings].join('; '));
   }
 
   /** The fence of an earlier primary. */
@@ -130,18 +143,12 @@ export class DatabaseSql {
     }
   }
 
-  /** In a copy of a group. Their workers would take changes away from the group that has them. */
-  async forgetSubscriptions(): Promise<void> {
-    await this.#query(`DELETE FROM pg_subscription;
-      DELETE FROM pg_shdepend WHERE classid = 'pg_subscription'::regclass`);
-  }
-
   async drop(database: FoundDatabase): Promise<void> {
     const name = quotedName(database.name);
     const rollbacks = await this.#query(`SELECT format('ROLLBACK PREPARED %L', gid)
       FROM pg_prepared_xacts x JOIN pg_database d ON d.datname = x.database WHERE d.oid = ${database.oid}`);
     if (rollbacks.length > 0) {
-      await this.setOpen([database], true);
+      await this.#query(allowConnections(database, true));
       const client = await this.#open(database.name);
       try {
         for (const [sql] of rollbacks) await client.query(sql ?? '');
