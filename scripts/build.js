@@ -74,7 +74,7 @@ function copyTypes(entries) {
     for (const [, path] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.[jt]s['"]/g)) {
       found.add(join(dirname(file), `${path}.d.ts`));
     }
-    const lines = text.replace(/\n\/\/# sourceMappingURL=.*/, '');
+    const lines = text.replace(/\n\/\/# sourceMappingURL=.*/, '').replaceAll(/^ +/gm, '');
     const required = file.replace(/\.d\.ts$/, '.d.cts');
     write(join(dist, 'types-cjs', required), lines.replace(/(['"]\.[^'"]+)\.[jt]s(['"])/g, '$1.cjs$2'));
   }
