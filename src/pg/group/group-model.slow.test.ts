@@ -36,19 +36,20 @@ describe('a group of simulated servers with faults', () => {
 /** Rules broken on purpose, each with the first seed that shows it. Some rules are guarded by another one: then both are broken. */
 const BROKEN: readonly [readonly Sabotage[], number, RegExp][] = [
   [['too-few-pledges'], 2, /opens without \d+ acknowledged/],
-  [['no-wait-for-lease'], 97, /two primaries serve/],
+  [['no-wait-for-lease'], 117, /two primaries serve/],
   [['restart-in-place'], 27, /does not serve|entries that were read/],
-  [['diverged-follows'], 37, /opens without \d+/],
+  [['diverged-follows'], 1, /another history/],
+  [['forgets-choices'], 313, /another history/],
   [['opens-alone'], 14, /entries that were read/],
   [['connects-before-verified', 'no-epoch-in-names'], 9, /opens without \d+ acknowledged/],
-  [['takes-over-without-the-last-record'], 88, /opens without \d+ acknowledged/],
-  [['pledges-after-a-restart'], 1, /two primaries serve|entries that were read/],
+  [['takes-over-without-the-last-record'], 163, /opens without \d+ acknowledged/],
+  [['pledges-after-a-restart'], 44, /two primaries serve|entries that were read/],
   [['ends-long-replays'], 1, /does not serve/],
-  [['waits-for-log-that-is-gone'], 1, /does not serve/],
-  [['keeps-silent-without-the-rest-of-a-copy'], 1, /does not serve/],
+  [['waits-for-log-that-is-gone'], 13, /does not serve/],
+  [['keeps-silent-without-the-rest-of-a-copy'], 22, /does not serve/],
   [['is-read-while-it-replays'], 1, /an old read/],
-  [['waits-for-a-process-that-stands-still'], 1, /does not serve/],
-  [['tells-before-it-has-replayed'], 1, /opens without \d+ acknowledged/],
+  [['waits-for-a-process-that-stands-still'], 80, /does not serve/],
+  [['tells-before-it-has-replayed'], 128, /opens without \d+ acknowledged/],
 ];
 /** Every change of what is done when moves the seeds: others are tried before somebody has to look for one. */
 const SEEDS_MAX = 300;
@@ -107,7 +108,7 @@ describe('with operators who add, remove and lose machines, load in bulk and res
     ['completes-without-the-barrier', 7, /an election could miss/],
     ['completes-under-the-old-rule', 2, /an election could miss/],
     ['keeps-the-lease-of-the-old-voters', 183, /serves without the support/],
-    ['takes-late-changes', 266, /an election could miss|does not serve/],
+    ['takes-late-changes', 389, /an election could miss|does not serve/],
     ['leaves-as-a-voter', 4, /does not serve/],
     ['removes-any-node', 1, /does not serve/],
   ])('the mistake %s is noticed', (sabotage, first, violation) => {
@@ -127,7 +128,7 @@ describe('with readers', () => {
 
   test.each<[Sabotage, number]>([
     ['sends-readers-everything', 1],
-    ['reads-a-fresh-copy', 1],
+    ['reads-a-fresh-copy', 54],
   ])('the mistake %s is noticed', (sabotage, first) => {
     expect(isNoticed(first, (seed) => run(seed, [sabotage]), /entries that were read/)).toBe(true);
   });
@@ -151,16 +152,16 @@ describe('with operators who also change settings and upgrade', () => {
     ['sets-without-a-trial', 3, /no server starts/],
     ['sets-without-a-primary', 3, /no server starts/],
     ['resets-only-with-a-primary', 1, /cannot be reset/],
-    ['keeps-bad-settings', 13, /keeps failing/],
+    ['keeps-bad-settings', 86, /keeps failing/],
     ['ignores-the-control-file', 3, /keeps failing/],
     ['forgets-what-the-failed-start-had', 178, /keeps failing/],
     ['never-lowers', 1, /more than users have set/],
-    ['lowers-again-and-again', 45, /keeps failing/],
-    ['upgrades-without-asking', 45, /keeps failing/],
+    ['lowers-again-and-again', 87, /keeps failing/],
+    ['upgrades-without-asking', 65, /keeps failing/],
     ['upgrades-in-every-epoch', 1, /tried twice/],
     ['keeps-the-history-of-old-data', 4, /rewound to another system/],
     ['takes-the-new-identifier', 3, /does not serve/],
-    ['drops-old-data-before-the-clone', 11, /an election could miss/],
+    ['drops-old-data-before-the-clone', 85, /an election could miss/],
   ])('the mistake %s is noticed', (sabotage, first, violation) => {
     expect(isNoticed(first, (seed) => run(seed, [sabotage]), violation)).toBe(true);
   });

@@ -13,7 +13,7 @@
  * Only `serving` (and `switching`, for what has begun) lets anybody write.
  *
  * Version log: 1, fixed voters. 2 adds `learners`, `change` and `revision`, all optional, so version 1 is read as it is.
- * 3 adds `readers`, `readersWanted`, `slots` and `lostSlots`, likewise.
+ * 3 adds `readers`, `readersWanted`, `slots`, `lostSlots` and `choices`, likewise.
  */
 import type { NodeId } from '../../cluster/view.ts';
 
@@ -43,8 +43,16 @@ export interface Voter {
 /** One primary's time: on which timeline it wrote, and where that forked off the epoch before it in the list. */
 export interface EpochStart {
   readonly epoch: number;
+  /** 0 for an epoch that is known only from its choice. */
   readonly timeline: number;
   /** An LSN as a decimal number: JSON has no 64-bit integers. */
+  readonly fork: string;
+}
+
+/** Where a server stood when it was chosen as primary of `epoch`: at `fork` (decimal LSN), with data of `parent`. */
+export interface Choice {
+  readonly epoch: number;
+  readonly parent: number;
   readonly fork: string;
 }
 
@@ -105,6 +113,8 @@ export interface GroupRecord {
   readonly revision?: number;
   /** The epochs that today's data comes from, oldest first. */
   readonly chain: readonly EpochStart[];
+  /** Those since the group last served (choices.ts). */
+  readonly choices?: readonly Choice[];
   /** Whether anybody could ever write: before that nothing can be lost. */
   readonly hasServed: boolean;
   readonly systemIdentifier: string;

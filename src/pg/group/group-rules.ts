@@ -12,6 +12,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { chainUpTo, withChoice } from './choices.ts';
 import {
   acknowledgersOf,
   CHAIN_MAX,
@@ -129,6 +130,7 @@ function applied(
       return {
         ...(request.slots ? withSlots(record, request.slots, now_ms) : record),
         phase: 'serving',
+        ...(record.choices && { choices: [] }),
         hasServed: true,
         deposed: 0,
         released: true,
@@ -242,7 +244,7 @@ function withBest(record: GroupRecord): GroupRecord {
   const best = [...record.pledges].sort((a, b) => comparePledges(record, a, b))[0];
   // Servers without data make no database.
   if (best === undefined || best.dataEpoch === 0) return record;
-  return { ...record, phase: 'promoting', primary: best.node, target: 0 };
+  return withChoice({ ...record, phase: 'promoting', primary: best.node, target: 0 }, best);
 }
 
 /** Who has most comes first; of equals the wanted one, then one that has not just failed. */
@@ -260,8 +262,7 @@ function promoted(record: GroupRecord, request: GroupRequest & { readonly type: 
   if (!isExpected || node !== record.primary) return record;
   const next = withData(record, request);
   // Epochs that nobody's data comes from (promoted, and lost before anybody followed) are no part of the history.
-  const ancestors = next.chain.filter((start) => start.epoch <= parent);
-  const chain = [...ancestors, { epoch, timeline, fork }].slice(-CHAIN_MAX);
+  const chain = [...chainUpTo(next, parent), { epoch, timeline, fork }].slice(-CHAIN_MAX);
   return { ...next, phase: 'opening', lastRecord: '', chain };
 }
 

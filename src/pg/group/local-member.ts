@@ -6,6 +6,7 @@ import type { Timer } from '../../base/clock.ts';
 import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
+import { currentChoice, earlyFollowers } from './choices.ts';
 import { CommitWatch } from './commit-watch.ts';
 import { DiskGuard } from './disk-guard.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
@@ -17,6 +18,7 @@ import { LogRetention } from './log-retention.ts';
 import { PrimaryLease } from './primary-lease.ts';
 import { SlotKeeper } from './slot-keeper.ts';
 import { StallWatch } from './stall-watch.ts';
+import { StandbyAdmission } from './standby-admission.ts';
 import { StandbySocket } from './standby-socket.ts';
 import { StandbyStreams } from './standby-streams.ts';
 import { StepRunner } from './step-runner.ts';
@@ -34,7 +36,7 @@ export interface MemberParts extends Pick<GroupOptions, 'supportFrom' | 'support
   readonly link: GroupLink;
   readonly view: () => GroupPicture;
   readonly connect: (node: NodeId) => Duplex;
-  /** Leads on only to a server that is no standby itself. */
+  /** Leads on when that node's `StandbyAdmission` allows it. */
   readonly connectAsStandby: (node: NodeId) => Duplex;
   readonly quiesce: (record: GroupRecord) => Promise<void>;
   /** Of the servers of a move that follow this group; null for one that was not heard of. */
@@ -54,6 +56,7 @@ const WITNESS_MS = 250;
 export class LocalMember {
   /** Of the standbys that follow this server. */
   readonly streams: StandbyStreams;
+  readonly admission: StandbyAdmission;
   readonly #link: GroupLink;
   readonly #view: () => GroupPicture;
   readonly #guestReports: MemberParts['guestReports'];
@@ -67,6 +70,7 @@ export class LocalMember {
   readonly #diskGuard: DiskGuard;
   readonly #slots: SlotKeeper;
   readonly #timers: Timer[];
+  readonly #unwatch: () => void;
   #witnessedLsn = '0';
 
   static async start(parts: MemberParts, local: LocalOptions): Promise<LocalMember> {
@@ -86,6 +90,7 @@ export class LocalMember {
       ask: (node, epoch, answer) =>
         link.calls.ask(node, { type: 'stands', epoch }, (reply) => answer(reply?.yes === true)),
     });
+    const streams = new StandbyStreams(() => link.record);
     const runner = await StepRunner.open({
       clock,
       logger: log,
@@ -110,12 +115,13 @@ export class LocalMember {
       demand: (node, epoch) => link.demand(node, epoch),
       isHeldElsewhere: (record, held) => isHeldElsewhere(record, link.self, held, (node) => link.reportOf(node)),
       quiesce: parts.quiesce,
+      standbys: () => streams.standbys,
       hasFollowed: () => {
         socket.dropWaiting();
         member.#leadStandby();
       },
     });
-    const member: LocalMember = new LocalMember(parts, local, runner, socket);
+    const member: LocalMember = new LocalMember(parts, local, runner, socket, streams);
     return member;
   }
 
@@ -124,6 +130,7 @@ export class LocalMember {
     { server, folder }: LocalOptions,
     runner: StepRunner,
     socket: StandbySocket,
+    streams: StandbyStreams,
   ) {
     const { clock, log } = link;
     this.#link = link;
@@ -133,7 +140,12 @@ export class LocalMember {
     this.#server = server;
     this.#runner = runner;
     this.#socket = socket;
-    this.streams = new StandbyStreams(() => link.record);
+    this.streams = streams;
+    streams.onConfirmed = () => {
+      if (link.record?.phase === 'opening') runner.wake();
+    };
+    this.admission = new StandbyAdmission(server, (node) => this.#mayCascade(node));
+    this.#unwatch = server.watch(() => this.admission.look());
     this.#retention = new LogRetention(server, log);
     this.#diskGuard = new DiskGuard(server, folder, log);
     this.#commitWatch = new CommitWatch(server);
@@ -149,11 +161,13 @@ export class LocalMember {
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.cancel();
     await this.#runner.stop();
+    this.#unwatch();
     await this.#socket.stop();
   }
 
   recordChanged(): void {
     this.#leadStandby();
+    this.admission.look();
     this.streams.recordChanged();
     this.#runner.wake();
   }
@@ -218,6 +232,24 @@ export class LocalMember {
       if (connected) this.#link.calls.ask(id, { type: 'report', report }, () => undefined);
       else this.#prepareToReplace(id);
     }
+    this.#runner.notePrimaryLost(this.#epochOfLostPrimary());
+  }
+
+  /** 0 while this node or its standby has a connection to the primary. */
+  #epochOfLostPrimary(): number {
+    const { record, self, cluster } = this.#link;
+    if (record?.phase !== 'serving' || record.primary === self || !hasNode(record.voters, self)) return 0;
+    const isConnected = cluster.view().nodes.some(({ id, connected }) => id === record.primary && connected);
+    return isConnected || this.#socket.isConnected ? 0 : record.epoch;
+  }
+
+  /** Whether that node's standby may follow this server before its promotion is complete. */
+  #mayCascade(node: NodeId): boolean {
+    const { record, self } = this.#link;
+    if (record?.primary !== self) return false;
+    const choice = currentChoice(record);
+    const isFollower = earlyFollowers(record).some((pledge) => pledge.node === node);
+    return choice !== null && isFollower && this.#runner.endsAt(BigInt(choice.fork));
   }
 
   /** A node that has closed its connections is probably dead. The time until its lease ends is used for what is harmless if it is not. */
@@ -270,11 +302,9 @@ export class LocalMember {
     const { epoch, primary, chain } = record;
     const isOpen = chain.at(-1)?.epoch === epoch;
     // One that follows before the new primary can be connected to waits there.
-    // After an election others may be beyond the fork, and have to find it in the chain: until then it gets no log.
-    const isAhead = lastRecordOf(record) !== null;
-    const isReady = isOpen || (isAhead && this.#runner.follows(epoch));
+    const isReady = isOpen || this.#runner.follows(epoch);
     if (isReady && primary !== this.#link.self) socket.lead(primary);
-    else if (isAhead) socket.letEnd();
+    else if (lastRecordOf(record) !== null) socket.letEnd();
     else socket.lead(0);
   }
 }

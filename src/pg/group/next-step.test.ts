@@ -68,6 +68,7 @@ function view(
     holdsLease: true,
     holdsNextLease: true,
     preparesFor: 0,
+    hasLostPrimary: false,
     mayFollowAhead: true,
     ...changes,
     server: { ...SERVER, ...changes.server },
@@ -398,15 +399,13 @@ test('an epoch that nobody follows from is no part of the history', () => {
 });
 
 describe('during the promotion after an election', () => {
-  const pledge = (node: number, lsn: string) => ({ node, dataEpoch: 7, lsn });
-  const promoting = (ownLsn: string): GroupRecord => ({
-    ...SERVING,
-    epoch: 8,
-    phase: 'promoting',
-    primary: 2,
-    deposed: 1,
-    pledges: [pledge(2, '1200'), pledge(3, ownLsn)],
-  });
+  const promoting = (lsn: string, dataEpoch = 7): GroupRecord =>
+    change(
+      SERVING,
+      { type: 'suspect', epoch: 7, node: 1, successor: 0 },
+      { type: 'pledge', epoch: 8, node: 2, dataEpoch: 7, lsn: '1200' },
+      { type: 'pledge', epoch: 8, node: 3, dataEpoch, lsn },
+    );
   const state = { pledged: 8, base: 4, branch: { epoch: 7, fork: '1000' }, voted: 7 };
   const equal = { record: promoting('1200'), state, server: { replayed: 1200n } };
 
@@ -416,9 +415,32 @@ describe('during the promotion after an election', () => {
     expect(nextStep(view({ ...equal, state: branched }))).toEqual({ do: 'follow', as: voterName(3, 8) });
   });
 
-  test('one that has less waits, and so does one beside older software', () => {
-    expect(nextStep(view({ record: promoting('1100'), state, server: { replayed: 1100n } })).do).toBe('nothing');
+  test('so does one that has less of the same epoch, which goes on up to the fork', () => {
+    const step = nextStep(view({ record: promoting('1100'), state, server: { replayed: 1100n } }));
+    expect(step).toMatchObject({ do: 'remember', state: { base: 7, branch: { epoch: 8, fork: '1200' } } });
+  });
+
+  test('one of an older epoch waits, and so does one beside older software', () => {
+    const older = { ...state, branch: { epoch: 4, fork: '500' } };
+    const behind = view({ record: promoting('1100', 4), state: older, server: { replayed: 1100n } });
+    expect(nextStep(behind).do).toBe('nothing');
+    expect(nextStep(view({ ...equal, record: { ...equal.record, choices: [] } })).do).toBe('nothing');
     expect(nextStep(view({ ...equal, mayFollowAhead: false })).do).toBe('nothing');
+  });
+
+  test('if the chosen one dies unreported and its follower wins, a server beyond the lost fork is rewound', () => {
+    const record = change(
+      equal.record,
+      { type: 'suspect', epoch: 8, node: 2, successor: 0 },
+      { type: 'pledge', epoch: 9, node: 1, dataEpoch: 7, lsn: '1250' },
+      { type: 'pledge', epoch: 9, node: 3, dataEpoch: 8, lsn: '1300' },
+      { type: 'promoted', epoch: 9, node: 3, timeline: 5, fork: '1300', parent: 8, systemIdentifier: '42' },
+      { type: 'open', epoch: 9, node: 3 },
+    );
+    const step = nextStep(view({ self: 1, record, state: { ...state, pledged: 9 }, server: { replayed: 1250n } }));
+    expect(step).toMatchObject({ do: 'remember', state: { rebuild: { by: 'rewind' } } });
+    expect(record.chain.map(({ fork }) => fork)).toEqual(['500', '1000', '1200', '1300']);
+    expect(record.choices).toEqual([]);
   });
 
   test('the chosen one gives up when it is not where it has pledged', () => {

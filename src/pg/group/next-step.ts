@@ -14,11 +14,12 @@
  *     answers no election until it has the copy. Nor does one whose folder was put back to a snapshot.
  *  7. The primary completes a change of voters only when its commits and its lease depend on the new voters, and enough of them have a
  *     barrier: a record written after the last commit under the old rule.
- *  8. A standby that has pledged the same as the chosen one follows it before its promotion. So that one begins its epoch exactly
- *     where it has pledged, or not at all.
+ *  8. A standby that has pledged data of the same epoch as the chosen one follows it before its promotion. So that one begins its
+ *     epoch exactly where it has pledged, or not at all.
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { currentChoice, earlyFollowers } from './choices.ts';
 import { type DurableState, dataEpoch } from './durable-state.ts';
 import {
   acknowledgersOf,
@@ -32,14 +33,11 @@ import {
   learnerName,
   membersOf,
   openChange,
-  type Pledge,
   synchronousNames,
   voterName,
 } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 import { seenOf } from './membership-rules.ts';
-import { isRestoreDue } from './restore.ts';
-import { upgradeDue } from './upgrade.ts';
 
 export interface MemberView {
   readonly self: NodeId;
@@ -62,6 +60,8 @@ export interface MemberView {
   readonly holdsNextLease: boolean;
   /** The epoch after which this node is to be primary, for all that its operator knows; 0 for none. */
   readonly preparesFor: number;
+  /** It has followed the record's primary, and has no connection to that node any more. */
+  readonly hasLostPrimary: boolean;
   /** Every node has software that keeps rule 8. */
   readonly mayFollowAhead: boolean;
 }
@@ -214,7 +214,8 @@ function asPrimary(view: MemberView): Step {
     if (server.is !== 'standby' || state.pledged < epoch) return down(view);
     if (last === null && server.follows !== '') return { do: 'cut' };
     if (state.branch?.epoch !== epoch) {
-      if (equalsOfChosen(record).some(({ lsn }) => BigInt(lsn) !== server.replayed)) return down(view);
+      const isFollowed = earlyFollowers(record).length > 0;
+      if (isFollowed && currentChoice(record)?.fork !== String(server.replayed)) return down(view);
       const remember: Step = { do: 'remember', state: branched(state, epoch, server.replayed) };
       return isRuled ? remember : { do: 'together', steps: [remember, synchronous] };
     }
@@ -278,26 +279,19 @@ function followOn(view: MemberView, last: bigint): Step | null {
   return server.follows !== '' && phaseFor_ms < ARRIVAL_MS ? nothing(LAST_RECORD) : null;
 }
 
-/** Rule 8: its receiver starts during the promotion, and waits at its socket until the chain has the epoch. Null when it has to wait for that. */
+/** Rule 8: its receiver starts and connects during the promotion. Null when it has to wait for that. */
 function followAhead({ self, record, server, state, mayFollowAhead }: MemberView): Step | null {
   const { epoch } = record;
-  const pledge = equalsOfChosen(record).find(({ node }) => node === self);
-  if (pledge === undefined || !mayFollowAhead || server.is !== 'standby') return null;
+  const choice = currentChoice(record);
+  const pledge = earlyFollowers(record).find(({ node }) => node === self);
+  if (choice === null || pledge === undefined || !mayFollowAhead || server.is !== 'standby') return null;
   if (state.isCopy || state.rebuild !== null || state.pledged !== epoch) return null;
   if (state.branch?.epoch === epoch) {
     const counts = voterName(self, epoch);
     return server.follows === counts ? nothing('another node is being promoted') : { do: 'follow', as: counts };
   }
   if (server.follows !== '' || server.replayed !== BigInt(pledge.lsn)) return null;
-  return { do: 'remember', state: branched(state, epoch, server.replayed) };
-}
-
-/** The pledges of the others that have what the chosen server has, unless its promotion replaces its data. */
-function equalsOfChosen(record: GroupRecord): readonly Pledge[] {
-  const { phase, pledges, primary } = record;
-  if (phase !== 'promoting' || upgradeDue(record) !== 0 || isRestoreDue(record)) return [];
-  const chosen = pledges.find(({ node }) => node === primary);
-  return pledges.filter((each) => each !== chosen && each.dataEpoch === chosen?.dataEpoch && each.lsn === chosen.lsn);
+  return { do: 'remember', state: followed(state, server.replayed, choice) };
 }
 
 const LAST_RECORD = 'waiting for the last record of the primary that was';
@@ -440,6 +434,7 @@ function asStandby(view: MemberView): Step {
   }
   if (server.isRefused) return decideRebuild(view, 'clone');
   if (server.follows === counts) return asFollower(view);
+  if (view.hasLostPrimary && server.follows === '') return nothing('the node of the primary has disconnected');
   if (state.branch?.epoch === epoch && state.isCopy) {
     if (server.follows !== learner) return { do: 'follow', as: learner };
     // It has streamed past the beginning of the epoch: now it is known to have what the primary has up to there.
@@ -456,19 +451,21 @@ function asStandby(view: MemberView): Step {
   return { do: 'remember', state: followed(state, server.replayed, start) };
 }
 
-function asFollower({ self, record, server, preparesFor }: MemberView): Step {
+function asFollower({ self, record, server, preparesFor, hasLostPrimary }: MemberView): Step {
   // In a move, the first of the new group's servers is to be its primary.
   const guests = record.isForeign && record.readers?.[0]?.node === self ? record.readers : null;
   const isNext = guests !== null || (record.phase === 'switching' && record.target === self);
-  if (!isNext && preparesFor !== record.epoch) return nothing('following');
+  if (!isNext && !hasLostPrimary && preparesFor !== record.epoch) return nothing('following');
   // The rule of the epoch that will be its own, while the primary of this one still serves: on a standby a rule has no effect.
   const own = guests && { voters: [...guests].sort((a, b) => a.node - b.node), k: acknowledgersOf(guests.length) };
   const next = ruleFor({ ...record, ...own, epoch: record.epoch + 1, primary: self });
-  return hasRule(server, next) ? nothing('about to take over') : next;
+  if (!hasRule(server, next)) return next;
+  // The cut that an election needs. It promises nothing: if the primary comes back, it is followed again.
+  return hasLostPrimary ? { do: 'cut' } : nothing('about to take over');
 }
 
 /** Its data up to `lsn` is a beginning of the epoch's. */
-function followed(state: DurableState, lsn: bigint, start: EpochStart): DurableState {
+function followed(state: DurableState, lsn: bigint, start: Pick<EpochStart, 'epoch' | 'fork'>): DurableState {
   const { epoch, fork } = start;
   return { ...state, base: dataEpoch(state, lsn), branch: { epoch, fork }, voted: epoch, isCopy: false };
 }

@@ -23,7 +23,6 @@ import { type GroupPicture, pictureOf } from './group-picture.ts';
 import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, inGroup } from './group-record.ts';
 import { answerOf, LocalMember, type LocalOptions, type MemberParts } from './local-member.ts';
 import { type SlotPicture, slotsOf } from './slot-rules.ts';
-import { whenPrimary } from './standby-socket.ts';
 
 export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
   /** The group that its servers follow while a move makes this one. */
@@ -42,7 +41,7 @@ const TICK_MS = 25;
 const UNUSED_TICK_MS = 250;
 const QUIESCE_MS = 5_000;
 const TUNNEL = 'postgres';
-/** For standbys: leads on only to a server that is no standby itself. */
+/** For standbys: leads on when `StandbyAdmission` allows it. */
 const STANDBY_TUNNEL = 'postgres-standby';
 /** The same for the servers of the group that a move is making. */
 const GUEST_TUNNEL = 'postgres-guest';
@@ -196,7 +195,8 @@ export class PostgresGroup {
     const server = this.#local?.server;
     const member = this.#member;
     if (server === undefined || member === null) stream.destroy();
-    else whenPrimary(stream, server, () => member.streams.join(from, stream, connectSocket(server.socketPath)));
+    else
+      member.admission.admit(from, stream, () => member.streams.join(from, stream, connectSocket(server.socketPath)));
   }
 
   /** Null when there is no answer in time. */

@@ -23,3 +23,11 @@ export function readerLimit(record: GroupRecord, standbys: Iterable<Flushed>): b
   );
   return positions.sort((a, b) => Number(b - a))[next.k - 1] ?? 0n;
 }
+
+/** How many of the record's voters have flushed up to `lsn`; -1 for null. */
+export function flushedBy(record: GroupRecord, standbys: Iterable<Flushed>, lsn: bigint | null): number {
+  if (lsn === null) return -1;
+  const all = [...standbys];
+  return synchronousNames(record).filter((name) => all.some((each) => each.name === name && each.flushed >= lsn))
+    .length;
+}

@@ -5,10 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { RealClock } from '../../node/real-clock.ts';
-import type { LocalServer } from '../server/local-server.ts';
-import { until } from '../server/postgres.test-support.ts';
-import { join as joinStreams } from './connection-stream.ts';
-import { StandbySocket, whenPrimary } from './standby-socket.ts';
+import { StandbySocket } from './standby-socket.ts';
 
 let folder = '';
 let primary: Server;
@@ -117,38 +114,4 @@ test('who waits and is told to follow as somebody else is let go', async () => {
   const dropping = setInterval(() => socket.dropWaiting(), 1);
   await ended;
   clearInterval(dropping);
-});
-
-test('nobody is led to a standby before that is primary', async () => {
-  const listeners = new Set<() => void>();
-  const server = {
-    state: 'standby' as LocalServer['state'],
-    socketPath: join(folder, 'primary'),
-    watch: (listener: () => void) => {
-      listeners.add(listener);
-      return () => listeners.delete(listener);
-    },
-  };
-  const joined: Socket[] = [];
-  const far = createServer((connection) => {
-    joined.push(connection);
-    whenPrimary(connection, server, () => joinStreams(connection, connect(server.socketPath)));
-  });
-  await new Promise<void>((resolve) => far.listen(join(folder, 'far'), resolve));
-  const gone = connect(join(folder, 'far'));
-  await until(() => listeners.size === 1);
-  gone.on('error', () => undefined);
-  joined[0]?.destroy(new Error('the tunnel was lost'));
-  await until(() => listeners.size === 0);
-  const client = connect(join(folder, 'far'));
-  client.write('n2.e8');
-  const reply = answer(client);
-  await until(() => listeners.size === 1);
-  expect(reached).toEqual([]);
-  server.state = 'primary';
-  for (const listener of [...listeners]) listener();
-  expect(await reply).toBe('hello, n2.e8');
-  expect(listeners.size).toBe(0);
-  client.destroy();
-  await new Promise((resolve) => far.close(resolve));
 });

@@ -12,7 +12,6 @@ import type { Duplex } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../../cluster/view.ts';
-import type { LocalServer } from '../server/local-server.ts';
 
 export interface StandbySocketOptions {
   /** Made for it; short enough for the path of a socket. */
@@ -56,6 +55,11 @@ export class StandbySocket {
     if (user === null) return;
     await chown(path, user.uid, user.gid);
     await chown(folder, user.uid, user.gid);
+  }
+
+  /** Whether a primary has answered on a connection that is still open. */
+  get isConnected(): boolean {
+    return [...this.#sockets.values()].some(({ hasAnswered }) => hasAnswered);
   }
 
   /** Whom connections lead to from now on; those to another node end. 0: nobody. */
@@ -112,21 +116,4 @@ export class StandbySocket {
       else clock.after(NOBODY_THERE_MS, () => socket.destroy());
     });
   }
-}
-
-/**
- * The other end, on the node of the primary. A standby of a standby would count for nothing, also when that one is promoted later: so it
- * waits until the server is primary, or gone.
- */
-export function whenPrimary(stream: Duplex, server: Pick<LocalServer, 'state' | 'watch'>, join: () => void): void {
-  const look = (): void => {
-    if (server.state === 'standby') return;
-    unwatch();
-    if (!stream.destroyed) join();
-  };
-  const unwatch = server.watch(look);
-  // Its end is all that matters, however it comes about.
-  stream.on('error', () => undefined);
-  stream.once('close', unwatch);
-  look();
 }

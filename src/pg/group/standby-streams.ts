@@ -8,7 +8,7 @@
 import { type Duplex, Transform, type TransformCallback } from 'node:stream';
 import type { NodeId } from '../../cluster/view.ts';
 import { type GroupRecord, hasNode, learnersOf, readersOf } from './group-record.ts';
-import { readerLimit } from './reader-limit.ts';
+import { type Flushed, readerLimit } from './reader-limit.ts';
 
 const COPY_DATA = 0x64;
 const STATUS_UPDATE = 0x72;
@@ -31,12 +31,17 @@ interface Stream {
 }
 
 export class StandbyStreams {
+  onConfirmed: () => void = () => undefined;
   readonly #record: () => GroupRecord | null;
   readonly #streams = new Set<Stream>();
   #stopped: readonly NodeId[] = [];
 
   constructor(record: () => GroupRecord | null) {
     this.#record = record;
+  }
+
+  get standbys(): Iterable<Flushed> {
+    return this.#streams;
   }
 
   get readers(): NodeId[] {
@@ -62,7 +67,10 @@ export class StandbyStreams {
     this.#update();
     standby.pipe(server);
     (gate === null ? server : server.pipe(gate)).pipe(standby);
-    listenTo(stream, () => this.#update());
+    listenTo(stream, () => {
+      this.#update();
+      this.onConfirmed();
+    });
   }
 
   recordChanged(): void {

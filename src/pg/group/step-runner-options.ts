@@ -8,6 +8,7 @@ import type { FolderHistory } from './folder-history.ts';
 import type { Held } from './group-calls.ts';
 import type { GroupRecord } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
+import type { Flushed } from './reader-limit.ts';
 
 export interface StepRunnerOptions {
   readonly clock: Clock;
@@ -35,6 +36,8 @@ export interface StepRunnerOptions {
   readonly isHeldElsewhere: (record: GroupRecord, held: Held) => boolean;
   /** Resolves when no client's transaction runs on the primary, or the patience for that is over. */
   readonly quiesce: (record: GroupRecord) => Promise<void>;
+  /** What the standbys that follow its server have confirmed. */
+  readonly standbys: () => Iterable<Flushed>;
   /** Its server has been told to follow the primary of this epoch. */
   readonly hasFollowed: () => void;
 }

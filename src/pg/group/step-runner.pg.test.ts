@@ -61,6 +61,7 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
       demand: () => undefined,
       isHeldElsewhere: () => false,
       quiesce: () => Promise.resolve(),
+      standbys: () => [],
       hasFollowed: () => undefined,
     });
     member.wake();

@@ -8,7 +8,7 @@
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
-import { LogMissing, NoRoom } from '../server/local-server.ts';
+import { LogMissing, NoRoom, type Position } from '../server/local-server.ts';
 import { DurableStateFile } from './durable-state-file.ts';
 import { withHistory } from './folder-history.ts';
 import type { GroupAnswer, Held, MemberReport } from './group-calls.ts';
@@ -23,6 +23,7 @@ import {
 } from './group-record.ts';
 import { whyNotReplaced } from './last-copy.ts';
 import { copied, mayAnswerEmpty, mayJoin, nextStep, ruleOf, type ServerView, type Step } from './next-step.ts';
+import { flushedBy } from './reader-limit.ts';
 import { isRestoreDue } from './restore.ts';
 import { hidesWarnings, withSetting } from './setting-rules.ts';
 import type { StepRunnerOptions } from './step-runner-options.ts';
@@ -36,7 +37,7 @@ const RETRY_MS = 200;
 const COPY_RETRY_MS = 5_000;
 const QUICK_COPIES_MAX = 10;
 const NOT_HELD = 'PostgreSQL has data that it does not start with';
-/** How often a new primary looks whether its first record is on the standbys, and a standby for the last one of the primary that was. */
+/** How often a standby looks for the last record of the primary that was. */
 const LOOK_MS = 4;
 
 export class StepRunner {
@@ -86,6 +87,10 @@ export class StepRunner {
   /** An operator has said so. */
   #mayGiveUp = false;
   #preparesFor = 0;
+  /** The epoch whose primary is out of reach, and whether the server has followed it until then. */
+  #lost = { epoch: 0, hasFollowed: false };
+  /** Where a cut has left the standby. It stays there until it follows somebody. */
+  #cutAt: Position | null = null;
   /** Only the first start may be dormant: what keeps a server from starting is found out by the usual one. */
   #hasStarted = false;
   /** Where the log of a dormant server ends. */
@@ -122,6 +127,11 @@ export class StepRunner {
     return this.#follows === voterName(this.#options.self(), epoch);
   }
 
+  /** Whether it was cut at `lsn`, and has not even a part of a record beyond. */
+  endsAt(lsn: bigint): boolean {
+    return this.#cutAt?.replayed === lsn && this.#cutAt.received === lsn;
+  }
+
   /** Whether enough voters stand by this node as primary. */
   holdsLease(record: GroupRecord): boolean {
     return this.#options.holdsLease(recordForLease(record, this.#barrier));
@@ -133,7 +143,7 @@ export class StepRunner {
     const role =
       server.state === 'primary'
         ? 'primary'
-        : server.state === 'standby' && this.#follows !== ''
+        : server.state === 'standby' && (this.#follows !== '' || this.#hasLostPrimary(record))
           ? this.#follows === learnerName(this.#options.self())
             ? 'learner'
             : 'standby'
@@ -175,6 +185,19 @@ export class StepRunner {
   prepare(epoch: number): void {
     this.#preparesFor = epoch;
     this.wake();
+  }
+
+  /** The primary of that epoch is out of reach; 0 when it is not. */
+  notePrimaryLost(epoch: number): void {
+    if (epoch === this.#lost.epoch) return;
+    this.#lost = { epoch, hasFollowed: this.follows(epoch) };
+    // A promotion needs this session, and a new one costs a process.
+    if (this.#lost.hasFollowed) this.#options.server.query('').catch(() => undefined);
+    this.wake();
+  }
+
+  #hasLostPrimary(record: GroupRecord | null): boolean {
+    return this.#lost.hasFollowed && this.#lost.epoch === record?.epoch;
   }
 
   /** Gives the server the record's settings with one changed. They stay until the record's are given to it, which is soon. */
@@ -274,12 +297,12 @@ export class StepRunner {
       holdsLease: this.holdsLease(record),
       holdsNextLease: holdsLease(afterChange(record)),
       preparesFor: this.#preparesFor,
+      hasLostPrimary: this.#hasLostPrimary(record),
       mayFollowAhead: this.#options.mayFollowAhead(),
     });
     this.#note(step, record);
     if (step.do === 'nothing') {
-      const isOpening = record.phase === 'opening' && record.primary === self() && this.#firstRecord !== null;
-      if (isOpening || this.#awaitsLastRecord(record)) this.#wakeSoon();
+      if (this.#awaitsLastRecord(record)) this.#wakeSoon();
       return false;
     }
     await this.#carryOut(step, record);
@@ -298,11 +321,13 @@ export class StepRunner {
   }
 
   async #look(record: GroupRecord): Promise<ServerView> {
-    const { server } = this.#options;
+    const { server, standbys } = this.#options;
     const { state } = server;
     if (state !== 'standby') {
       this.#follows = '';
       this.#dormantAt = null;
+      this.#cutAt = null;
+      this.#lost.hasFollowed = false;
     }
     if (state !== 'primary') {
       this.#primaryEpoch = 0;
@@ -318,7 +343,7 @@ export class StepRunner {
     const isAlone = this.#follows === '';
     const isLearner = this.#follows === learnerName(this.#options.self());
     if (is === 'standby' && (isAlone || isLearner || this.#awaitsLastRecord(record))) {
-      const now = await this.#replayedNow();
+      const now = this.#cutAt?.replayed ?? (await this.#replayedNow());
       if (now === null && isAlone) is = 'busy';
       replayed = now ?? 0n;
     }
@@ -334,10 +359,10 @@ export class StepRunner {
       fork: this.#fork,
       systemIdentifier: this.#systemIdentifier,
       rule: this.#rule,
-      flushedBy: is === 'primary' && !isOpen(record) ? await this.#flushedBy(record, this.#firstRecord) : -1,
+      flushedBy: is === 'primary' && !isOpen(record) ? flushedBy(record, standbys(), this.#firstRecord) : -1,
       barrierFlushedBy:
         barrier !== null && barrier.revision === record.revision
-          ? await this.#flushedBy(afterChange(record), barrier.lsn)
+          ? flushedBy(afterChange(record), standbys(), barrier.lsn)
           : -1,
       failures: this.#failures,
       isPartial: this.#isPartial,
@@ -357,14 +382,6 @@ export class StepRunner {
     } catch {
       return null;
     }
-  }
-
-  async #flushedBy(record: GroupRecord, lsn: bigint | null): Promise<number> {
-    if (lsn === null) return -1;
-    const names = new Set(record.voters.map(({ node }) => voterName(node, record.epoch)));
-    const replicas = await this.#options.server.replication();
-    const have = replicas.filter(({ applicationName, flushed }) => names.has(applicationName) && flushed >= lsn);
-    return new Set(have.map(({ applicationName }) => applicationName)).size;
   }
 
   async #carryOut(step: Step, record: GroupRecord): Promise<void> {
@@ -439,6 +456,7 @@ export class StepRunner {
       case 'follow':
         this.#isRefused = false;
         this.#dormantAt = null;
+        this.#cutAt = null;
         await server.follow(followAs(step.as));
         this.#follows = step.as;
         this.#options.hasFollowed();
@@ -446,6 +464,7 @@ export class StepRunner {
       case 'cut':
         await server.follow(null);
         this.#follows = '';
+        this.#cutAt = await server.position().catch(() => null);
         return;
       case 'rebuild':
         return this.#rebuild(step.by, record);

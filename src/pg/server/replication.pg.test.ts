@@ -271,6 +271,22 @@ describe.skipIf(binaries === null)(`replication of real PostgreSQL servers${need
     await insert;
   });
 
+  test('a standby that follows another before its promotion counts for commits after it', async () => {
+    const primary = await rig.primary('a');
+    const [next, other] = [await rig.standby('b', primary), await rig.standby('c', primary)];
+    await primary.query('CREATE TABLE t (n int)');
+    await hasReplayed(next, primary);
+    await other.follow(null);
+    await primary.fence();
+    await next.follow(null);
+    await next.setSynchronous(['c.e2'], 1);
+    await other.follow({ applicationName: 'c.e2', socketFolder: next.socketFolder });
+    await until(async () => (await next.replication()).length === 1);
+    await next.promote();
+    await next.query('INSERT INTO t VALUES (1)');
+    expect((await other.position()).received).toBeGreaterThan(await next.forkOf(2));
+  });
+
   const waits = `SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'`;
 
   /** `query` is one at a time, and the one before waits. */

@@ -38,6 +38,7 @@ export type Sabotage =
   | 'no-wait-for-lease'
   | 'restart-in-place'
   | 'diverged-follows'
+  | 'forgets-choices'
   | 'opens-alone'
   | 'connects-before-verified'
   | 'takes-over-without-the-last-record'
@@ -70,6 +71,9 @@ export class BrokenRules {
     const { now_ms } = this.#clock;
     if (this.has('takes-over-without-the-last-record') && request.type === 'down' && request.lastRecord !== '') {
       return changeGroup(before, { ...request, lastRecord: '0' }, now_ms) as GroupRecord | string;
+    }
+    if (this.has('forgets-choices') && request.type === 'promoted') {
+      return changeGroup({ ...before, choices: [] }, request, now_ms) as GroupRecord;
     }
     if (this.has('changes-voters-at-once') && request.type === 'begin-change') {
       return afterChange(changeGroup(before, request, now_ms) as GroupRecord);

@@ -2,7 +2,7 @@
  * What must not be: an acknowledged entry that is missing from a primary that opens, or one that a client has seen; two primaries that
  * serve at once; a server that settings or versions keep from starting.
  */
-import { type GroupRecord, hasNode } from '../group-record.ts';
+import { type GroupRecord, hasNode, voterName } from '../group-record.ts';
 import { fitsInto, MEMORY_GB } from './sim-installation.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';
 import { type Entry, hasAtLeast, type SimServer } from './sim-server.test-support.ts';
@@ -87,6 +87,12 @@ export class Oracles {
   checkSameSystem(node: SimNode, source: SimNode): void {
     if (node.server.systemIdentifier === source.server.systemIdentifier) return;
     this.violations.push(`node ${node.id} is rewound to another system`);
+  }
+
+  /** For a standby whose log has left the primary's. */
+  checkDiverged({ id, server }: SimNode, primary: SimServer): void {
+    if (server.follows === voterName(id, primary.primaryEpoch))
+      this.violations.push(`node ${id} counts in epoch ${primary.primaryEpoch} with another history`);
   }
 
   /** `open`: those who serve clients now. */

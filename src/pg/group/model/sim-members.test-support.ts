@@ -107,6 +107,8 @@ export class SimMembers {
       holdsLease: this.#holdsLease(node, record),
       holdsNextLease: liveness.holdsLease(node, afterChange(record)),
       preparesFor: node.id % 2 === 0 ? record.epoch : 0,
+      hasLostPrimary:
+        node.known.epoch === record.epoch && record.phase === 'serving' && nodes[record.primary - 1]?.isUp === false,
       mayFollowAhead: true,
     });
     this.#carryOut(node, step, record);

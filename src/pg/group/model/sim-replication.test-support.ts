@@ -2,10 +2,11 @@
  * Streams from primaries to standbys. A standby reports what it has flushed as soon as it is connected, whatever that is; what is under
  * way when it leaves still arrives.
  */
-import { hasNode, lastRecordOf, learnersOf, voterName } from '../group-record.ts';
+import { hasNode, learnersOf, voterName } from '../group-record.ts';
 import { readerLimit } from '../reader-limit.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
+import type { Oracles } from './oracles.test-support.ts';
 import type { SimMetadata } from './sim-metadata.test-support.ts';
 import type { SimNetwork } from './sim-network.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';
@@ -15,6 +16,7 @@ export interface SimReplicationOptions {
   readonly clock: ModelClock;
   readonly network: SimNetwork;
   readonly metadata: SimMetadata;
+  readonly oracles: Oracles;
   readonly rules: BrokenRules;
   readonly nodes: readonly SimNode[];
 }
@@ -41,8 +43,7 @@ export class SimReplication {
     const { server } = node;
     const record = metadata.recordOf(node);
     const primary = nodes[record.primary - 1];
-    const isHeld = record.phase === 'promoting' && lastRecordOf(record) === null;
-    const isWanted = server.is === 'standby' && server.follows !== '' && !isHeld;
+    const isWanted = server.is === 'standby' && server.follows !== '';
     if (node.upstream !== null && (!isWanted || node.upstream !== primary)) this.disconnect(node);
     if (!isWanted || primary === undefined || primary === node || !network.reaches(node, primary)) {
       this.disconnect(node);
@@ -94,6 +95,7 @@ export class SimReplication {
   #connect(node: SimNode, primary: SimNode): void {
     const { server } = node;
     node.upstream = primary;
+    if (!isBeginning(server.log, primary.server.log)) this.#options.oracles.checkDiverged(node, primary.server);
     // As PostgreSQL does: what it has flushed, before anybody has compared histories.
     node.replica = { name: this.#options.rules.named(server.follows), flushed: server.log.length };
     primary.server.replicas.add(node.replica);

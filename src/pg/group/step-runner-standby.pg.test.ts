@@ -10,10 +10,11 @@ import type { GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
 import { StepRunner } from './step-runner.ts';
 
-describe.skipIf(needsPostgres !== '')(`a standby that has to be copied anew${needsPostgres}`, PATIENCE, () => {
+describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
 
-  test('keeps what it has while there is no room for both, and nobody else has it', async () => {
+  /** Node 2, once it follows the primary of epoch 1. */
+  async function following(isHeldElsewhere: (held: Held) => boolean = () => false) {
     const primary = await rig.primary('one');
     const systemIdentifier = (await primary.systemIdentifier()) ?? '';
     const requests: GroupRequest[] = [
@@ -26,8 +27,6 @@ describe.skipIf(needsPostgres !== '')(`a standby that has to be copied anew${nee
       null,
     ) as GroupRecord;
     const server = await rig.server('two');
-    const asked: Held[] = [];
-    let isElsewhere = false;
     const member = await StepRunner.open({
       clock: new RealClock(),
       logger: silentLogger,
@@ -47,19 +46,56 @@ describe.skipIf(needsPostgres !== '')(`a standby that has to be copied anew${nee
       holdsLease: () => false,
       tell: () => undefined,
       demand: () => undefined,
-      isHeldElsewhere: (_record, held) => {
-        asked.push(held);
-        return isElsewhere;
-      },
+      isHeldElsewhere: (_record, held) => isHeldElsewhere(held),
       quiesce: () => Promise.resolve(),
+      standbys: () => [],
       hasFollowed: () => undefined,
     });
+    member.wake();
+    await until(async () => {
+      await primary.query("SELECT pg_logical_emit_message(true, 'test', '')");
+      return member.report().role === 'standby';
+    });
+    return { primary, server, member };
+  }
+
+  test('is cut while the primary is out of reach, knows whether its log ends in a record, and follows again', async () => {
+    const { primary, server, member } = await following();
+    const endsWhole = async (): Promise<boolean> => {
+      member.notePrimaryLost(1);
+      await until(() => member.report().note.includes('disconnected'));
+      await until(async () => (await primary.replication()).length === 0);
+      expect(member.report().role).toBe('standby');
+      const { received, replayed } = await server.position();
+      expect(member.endsAt(replayed)).toBe(received === replayed);
+      member.notePrimaryLost(0);
+      await until(() => member.follows(1));
+      expect(member.endsAt(replayed)).toBe(false);
+      return received === replayed;
+    };
     try {
-      member.wake();
+      await until(endsWhole);
+      // Of an open transaction only whole pages are flushed, until something else is.
+      await primary.query('BEGIN');
       await until(async () => {
-        await primary.query("SELECT pg_logical_emit_message(true, 'test', '')");
-        return member.report().role === 'standby';
+        await primary.query("SELECT pg_logical_emit_message(true, 'test', repeat('x', 2000000))");
+        const { received } = await primary.position();
+        await until(async () => (await server.position()).received >= received);
+        return !(await endsWhole());
       });
+    } finally {
+      await member.stop();
+    }
+  });
+
+  test('keeps what it has while there is no room for a copy beside it, and nobody else has it', async () => {
+    const asked: Held[] = [];
+    let isElsewhere = false;
+    const { primary, server, member } = await following((held) => {
+      asked.push(held);
+      return isElsewhere;
+    });
+    try {
       // More than any disk has free, though nothing of it is there.
       const large = await open(join(rig.folder, 'one', 'data', 'base', 'large'), 'w');
       await large.truncate(8 * 1024 ** 4);
