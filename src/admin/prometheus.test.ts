@@ -50,6 +50,13 @@ describe('metrics in the text format of Prometheus', () => {
     ]);
   });
 
+  test('the first scrape has the CPU time from before it', async () => {
+    const before_s = process.cpuUsage().user / 1e6;
+    const metrics = new PrometheusMetrics();
+    for (const text of [await metrics.text(), await metrics.text()])
+      expect(Number(/^process_cpu_user_seconds_total (\S+)$/m.exec(text)?.[1])).toBeGreaterThanOrEqual(before_s);
+  });
+
   test('heap, event loop and process come by themselves', async () => {
     const delays_ns = createHistogram();
     delays_ns.record(1_000);

@@ -22,6 +22,12 @@ const DELAY_FIGURES: Readonly<Record<string, (delays: Delays) => number>> = {
   p90: (delays) => delays.percentile(90),
   p99: (delays) => delays.percentile(99),
 };
+/** Likewise: its own would count from the first scrape. */
+const CPU_PARTS: Readonly<Record<string, (usage: NodeJS.CpuUsage) => number>> = {
+  user_seconds: ({ user }) => user,
+  system_seconds: ({ system }) => system,
+  seconds: ({ user, system }) => user + system,
+};
 /** prom-client's timer cannot be turned off. */
 const NEVER_MS = 2 ** 31 - 1;
 
@@ -40,6 +46,11 @@ export class PrometheusMetrics implements Metrics {
   constructor(labels: Readonly<Record<string, string>> = {}, takeDelays_ns?: () => Delays) {
     this.#labels = labels;
     this.#takeDelays_ns = takeDelays_ns;
+    for (const [part, read] of Object.entries(CPU_PARTS)) {
+      this.#add('counter', `process_cpu_${part}_total`, 'CPU time of the process', () => [
+        { labels: {}, value: read(process.cpuUsage()) / 1e6 },
+      ]);
+    }
     for (const [figure, read] of Object.entries(DELAY_FIGURES)) {
       this.#add(
         'gauge',

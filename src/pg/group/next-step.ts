@@ -39,6 +39,9 @@ import {
 import type { GroupRequest } from './group-rules.ts';
 import { seenOf } from './membership-rules.ts';
 
+/** What a server follows whose cut has begun and is not known to be complete. */
+export const CUTTING = 'cutting';
+
 export interface MemberView {
   readonly self: NodeId;
   readonly record: GroupRecord;
@@ -116,6 +119,7 @@ export type Step =
   | { readonly do: 'start'; readonly as: string }
   | { readonly do: 'follow'; readonly as: string }
   | { readonly do: 'cut' }
+  | { readonly do: 'try-cut' }
   | { readonly do: 'synchronous'; readonly names: readonly string[]; readonly k: number }
   | { readonly do: 'promote'; readonly epoch: number }
   /** Writes the epoch's first record and makes the roles. */
@@ -434,7 +438,8 @@ function asStandby(view: MemberView): Step {
   }
   if (server.isRefused) return decideRebuild(view, 'clone');
   if (server.follows === counts) return asFollower(view);
-  if (view.hasLostPrimary && server.follows === '') return nothing('the node of the primary has disconnected');
+  if (view.hasLostPrimary && (server.follows === '' || server.follows === CUTTING))
+    return nothing('the node of the primary has disconnected');
   if (state.branch?.epoch === epoch && state.isCopy) {
     if (server.follows !== learner) return { do: 'follow', as: learner };
     // It has streamed past the beginning of the epoch: now it is known to have what the primary has up to there.
@@ -461,7 +466,7 @@ function asFollower({ self, record, server, preparesFor, hasLostPrimary }: Membe
   const next = ruleFor({ ...record, ...own, epoch: record.epoch + 1, primary: self });
   if (!hasRule(server, next)) return next;
   // The cut that an election needs. It promises nothing: if the primary comes back, it is followed again.
-  return hasLostPrimary ? { do: 'cut' } : nothing('about to take over');
+  return hasLostPrimary ? { do: 'try-cut' } : nothing('about to take over');
 }
 
 /** Its data up to `lsn` is a beginning of the epoch's. */

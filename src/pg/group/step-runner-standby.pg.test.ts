@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { RealClock } from '../../node/real-clock.ts';
 import { needsPostgres, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';
+import { WireClient } from '../server/wire-client.ts';
 import type { Held } from './group-calls.ts';
 import type { GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
@@ -61,6 +62,8 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
 
   test('is cut while the primary is out of reach, knows whether its log ends in a record, and follows again', async () => {
     const { primary, server, member } = await following();
+    // However slow this machine is.
+    server.tryCut = () => server.follow(null).then(() => true);
     const endsWhole = async (): Promise<boolean> => {
       member.notePrimaryLost(1);
       await until(() => member.report().note.includes('disconnected'));
@@ -84,6 +87,28 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
         return !(await endsWhole());
       });
     } finally {
+      await member.stop();
+    }
+  });
+
+  test('keeps its readers through a false alarm, and follows again though its cut was never complete', async () => {
+    const { primary, server, member } = await following();
+    const reader = await WireClient.open(connect(server.socketPath), { user: 'postgres', database: 'postgres' });
+    try {
+      await primary.query('CREATE TABLE read (n int)');
+      await until(() => reader.query('SELECT * FROM read').then(Boolean, () => false));
+      // The replay waits for this reader.
+      await reader.query('BEGIN; SELECT * FROM read');
+      await primary.query('DROP TABLE read');
+      const { received } = await primary.position();
+      await until(async () => (await server.position()).received >= received);
+      member.notePrimaryLost(1);
+      await until(() => member.report().note.includes('disconnected'));
+      await reader.query('COMMIT');
+      member.notePrimaryLost(0);
+      await until(async () => member.follows(1) && (await primary.replication()).length === 1);
+    } finally {
+      reader.close();
       await member.stop();
     }
   });

@@ -22,7 +22,7 @@ import {
   voterName,
 } from './group-record.ts';
 import { whyNotReplaced } from './last-copy.ts';
-import { copied, mayAnswerEmpty, mayJoin, nextStep, ruleOf, type ServerView, type Step } from './next-step.ts';
+import { CUTTING, copied, mayAnswerEmpty, mayJoin, nextStep, ruleOf, type ServerView, type Step } from './next-step.ts';
 import { flushedBy } from './reader-limit.ts';
 import { isRestoreDue } from './restore.ts';
 import { hidesWarnings, withSetting } from './setting-rules.ts';
@@ -462,7 +462,10 @@ export class StepRunner {
         this.#options.hasFollowed();
         return;
       case 'cut':
-        await server.follow(null);
+      case 'try-cut':
+        this.#follows = CUTTING;
+        if (step.do === 'cut') await server.follow(null);
+        else if (!(await server.tryCut())) return;
         this.#follows = '';
         this.#cutAt = await server.position().catch(() => null);
         return;

@@ -139,6 +139,8 @@ export interface LocalServer {
    * received has been replayed. One that is not consistent yet is ended instead, with NOT_READY.
    */
   follow(follow: Follow | null): Promise<void>;
+  /** A cut that ends neither a session nor the server. False: it is not complete, and `follow` has to say what comes next. */
+  tryCut(): Promise<boolean>;
   /**
    * Whether this standby has asked its primary for a while for log that that one does not have (any more): it can only be copied anew. To be
    * called a few times a second.

@@ -30,7 +30,7 @@ import { asNotReady, notReady } from './server-errors.ts';
 import { ServerLife } from './server-life.ts';
 import { ServerSettings } from './server-settings.ts';
 import { DROP_SLOTS, keepMemberSlots, logicalSlots } from './slots.ts';
-import { REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
+import { isCutSoon, REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
 import type { SystemUser } from './system-user.ts';
 
 /** How often a server that is being shut down is looked at. */
@@ -252,6 +252,18 @@ export class PostgresServer implements LocalServer {
       } catch (error) {
         throw asNotReady(error);
       }
+    });
+  }
+
+  tryCut(): Promise<boolean> {
+    return this.#life.operations.run(async (signal) => {
+      if (this.#life.mute !== null) return false;
+      const { postmaster, sessions } = this.#life.mustRunAs('standby');
+      if (!(await postmaster.isReady())) return false;
+      await this.#life.configuration.setFollow(null);
+      await postmaster.followsAnew();
+      await this.#life.signalReload();
+      return await isCutSoon(sessions, signal);
     });
   }
 

@@ -41,7 +41,11 @@ export async function standbyPosition(sessions: Sessions): Promise<Position> {
  * process has not looked at when its wait begins. So either it has replayed to the very end of what was received, or it is seen
  * waiting twice, with a whole cycle between and at the same place.
  */
-export async function replayIsComplete(sessions: Sessions, signal: AbortSignal): Promise<void> {
+export async function replayIsComplete(
+  sessions: Sessions,
+  signal: AbortSignal,
+  hurryAfter_ms = REPLAY_PATIENCE_MS,
+): Promise<void> {
   const began_ms = performance.now();
   let seen: { place: string | null; at_ms: number } | null = null;
   let isHurried = false;
@@ -60,7 +64,7 @@ export async function replayIsComplete(sessions: Sessions, signal: AbortSignal):
         if (seen === null || seen.place !== replayed) seen = { place: replayed ?? null, at_ms: now_ms };
         else if (now_ms - seen.at_ms > RETRY_CYCLE_MS) return true;
       }
-      if (!isHurried && now_ms - began_ms > REPLAY_PATIENCE_MS) {
+      if (!isHurried && now_ms - began_ms > hurryAfter_ms) {
         isHurried = true;
         await endConflicts(sessions);
       }

@@ -1,4 +1,5 @@
 /** Watches a server that starts or is cut off until it can be used, or is known to take no connections. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { LogMissing } from './local-server.ts';
 import { untilSome } from './operations.ts';
 import type { Postmaster } from './postmaster.ts';
@@ -8,6 +9,8 @@ import type { Sessions } from './sessions.ts';
 
 /** A standby that has replayed all that it has takes connections at once, or never. */
 const MUTE_MS = 4_000;
+/** Over before an election can begin. */
+const SOON_MS = 400;
 /** Twice the setting wal_retrieve_retry_interval and more, so that it has looked for log again. */
 export const REPLAYED_MS = 250;
 
@@ -39,6 +42,19 @@ export function untilCut(postmaster: Postmaster, sessions: Sessions, signal: Abo
       await replayIsComplete(sessions, either);
     }, either),
   );
+}
+
+/** As `untilCut`, but ends no session, and says false when it takes longer than a moment. */
+export async function isCutSoon(sessions: Sessions, signal: AbortSignal): Promise<boolean> {
+  const decided = new AbortController();
+  const either = AbortSignal.any([signal, decided.signal]);
+  const cut = async (): Promise<boolean> => {
+    await settingIsRead(sessions, 'primary_conninfo', '', either);
+    await replayIsComplete(sessions, either, Number.POSITIVE_INFINITY);
+    return true;
+  };
+  const answers = [cut(), sleep(SOON_MS, false, { signal: either })].map((answer) => answer.catch(() => false));
+  return await Promise.race(answers).finally(() => decided.abort());
 }
 
 /** A replay may take any time, so the timeout of `ask` begins when the server's log says that it is over. */

@@ -10,7 +10,7 @@ import {
   synchronousNames,
   voterName,
 } from '../group-record.ts';
-import { copied, nextStep, ruleOf, type ServerView, type Step } from '../next-step.ts';
+import { CUTTING, copied, nextStep, ruleOf, type ServerView, type Step } from '../next-step.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { Oracles } from './oracles.test-support.ts';
@@ -107,8 +107,7 @@ export class SimMembers {
       holdsLease: this.#holdsLease(node, record),
       holdsNextLease: liveness.holdsLease(node, afterChange(record)),
       preparesFor: node.id % 2 === 0 ? record.epoch : 0,
-      hasLostPrimary:
-        node.known.epoch === record.epoch && record.phase === 'serving' && nodes[record.primary - 1]?.isUp === false,
+      hasLostPrimary: this.#hasLostPrimary(node, record),
       mayFollowAhead: true,
     });
     this.#carryOut(node, step, record);
@@ -156,6 +155,12 @@ export class SimMembers {
     return server.flushedBy(new Set(synchronousNames(next)), barrier.lsn);
   }
 
+  #hasLostPrimary(node: SimNode, { epoch, phase, primary }: GroupRecord): boolean {
+    const { nodes, network } = this.#options;
+    const other = nodes[primary - 1];
+    return node.known.epoch === epoch && phase === 'serving' && other !== undefined && !network.reaches(node, other);
+  }
+
   #carryOut(node: SimNode, step: Step, record: GroupRecord): void {
     const { clock, metadata, replication, rules } = this.#options;
     const { server } = node;
@@ -185,7 +190,7 @@ export class SimMembers {
     const duration_ms = isSlow ? clock.between(50, 1_500) : clock.between(2, 60);
     node.busyUntil_ms = clock.now_ms + duration_ms;
     const { life } = node;
-    if (step.do === 'cut') replication.disconnect(node);
+    if (step.do === 'cut' || step.do === 'try-cut') replication.disconnect(node);
     if (step.do === 'promote' || step.do === 'found-start') server.primaryEpoch = step.epoch;
     // The process may end between this and the end of the promotion.
     if (step.do === 'promote' && server.is === 'standby') server.beginTimeline(step.epoch);
@@ -231,6 +236,10 @@ export class SimMembers {
       case 'follow':
         replication.disconnect(node);
         server.follows = step.as;
+        return;
+      case 'try-cut':
+        if (server.isConsistent && node.id % 2 === 0) server.cut();
+        else server.follows = CUTTING;
         return;
       case 'cut':
         if (server.isConsistent) server.cut();

@@ -2,7 +2,9 @@
  * Streams from primaries to standbys. A standby reports what it has flushed as soon as it is connected, whatever that is; what is under
  * way when it leaves still arrives.
  */
+
 import { hasNode, learnersOf, voterName } from '../group-record.ts';
+import { CUTTING } from '../next-step.ts';
 import { readerLimit } from '../reader-limit.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
@@ -43,7 +45,7 @@ export class SimReplication {
     const { server } = node;
     const record = metadata.recordOf(node);
     const primary = nodes[record.primary - 1];
-    const isWanted = server.is === 'standby' && server.follows !== '';
+    const isWanted = server.is === 'standby' && server.follows !== '' && server.follows !== CUTTING;
     if (node.upstream !== null && (!isWanted || node.upstream !== primary)) this.disconnect(node);
     if (!isWanted || primary === undefined || primary === node || !network.reaches(node, primary)) {
       this.disconnect(node);
