@@ -5,6 +5,9 @@ const NAME_BYTES_MAX = 63;
 /** Every group has these databases. While there are several, a suffix says whose is meant. */
 export const GROUP_DATABASE = /^(postgres|template1)@([1-9]\d*)$/;
 
+/** What the old copy of a database is called at the end of a move. */
+export const LEAVING = 'folkmoot_moved_database';
+
 /** As PostgreSQL cuts a name that is too long: between characters. */
 export function truncatedName(name: string): string {
   const { read } = new TextEncoder().encodeInto(name, new Uint8Array(NAME_BYTES_MAX));

@@ -158,6 +158,50 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     (await entered).close();
   });
 
+  test('nor when the transaction that it waits for opens the database', async () => {
+    const { run, duty, keeperOf, enter, reach } = await primary();
+    await run('ALTER DATABASE shop ALLOW_CONNECTIONS false');
+    const prepared = await enter('postgres');
+    onTestFinished(() => prepared.close());
+    await prepared.query('BEGIN; ALTER DATABASE shop ALLOW_CONNECTIONS true');
+    reach('splitting');
+    const keeper = keeperOf(1);
+    await until(() => keeper.mayOpen());
+    let isIn = false;
+    const entered = enter('shop').then(
+      () => (isIn = true),
+      () => false,
+    );
+    await until(
+      async () => (await run("SELECT 1 FROM pg_locks WHERE NOT granted AND mode = 'RowExclusiveLock'")) === '1',
+    );
+    await prepared.query('COMMIT');
+    await until(async () => isIn || (keeper.remark === '' && (await run(FENCE)) !== undefined));
+    expect(isIn).toBe(false);
+    await duty(keeper, { phase: 'cleaning' });
+    expect([await entered, await run(NAMES)]).toEqual([false, 'blog postgres']);
+  });
+
+  test('an old copy that was entered without a fence is closed again', async () => {
+    const { run, keeperOf, enter, reach } = await primary();
+    const inside = await enter('shop');
+    reach('opening');
+    const keeper = keeperOf(1);
+    const isInside = (): boolean => {
+      keeper.look();
+      return inside.isOpen;
+    };
+    await expect.poll(isInside, { timeout: 30_000 }).toBe(false);
+    expect(await run("SELECT datallowconn FROM pg_database WHERE datname = 'shop'")).toBe('f');
+  });
+
+  test('no move goes on while a database has the name that its old copy would get', async () => {
+    const { run, duty } = await primary();
+    await run('ALTER DATABASE blog RENAME TO folkmoot_moved_database');
+    const problem = expect.stringContaining('a name that moves need');
+    expect(await duty(1, { phase: 'holding', voters: [] })).toMatchObject({ is: 'failed', problem });
+  });
+
   test('a grant after the closing does not delay the release, nor after a failover', async () => {
     const { run, duty, keeperOf, begin } = await primary();
     const keeper = keeperOf(1);

@@ -198,7 +198,7 @@ export class DatabaseKeeper {
         await this.#current.endBackends(databases);
       },
       fence: async () => {
-        if (!move.keepsCopies) for (const { name } of await find('moving')) await this.#current.fence.raise(name);
+        if (!move.keepsCopies) for (const database of await find('moving')) await this.#current.raiseFence(database);
       },
       open: async () => {
         for (const database of await find('moving')) await this.#current.reopen(database);
@@ -211,7 +211,10 @@ export class DatabaseKeeper {
         if (left_ms > 0) await new Promise<void>((resolve) => clock.after(left_ms, resolve));
         const oids = which === 'moving' ? [move.oid] : (move.copies ?? []);
         if (move.keepsCopies) return this.#current.setAside(oids, this.#group.id);
-        if (which === 'moving') for (const { name } of await find(which)) await this.#current.fence.giveUp(name);
+        for (const database of which === 'moving' ? await find(which) : []) {
+          await this.#current.raiseFence(database);
+          await this.#current.fence.giveUp();
+        }
         for (const database of await find(which)) if (oids.includes(database.oid)) await this.#current.drop(database);
         if (oids.includes(await this.#current.ownOid())) await this.#current.emptyOwnDatabase();
       },

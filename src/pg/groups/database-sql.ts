@@ -1,5 +1,6 @@
 /** The databases of one primary, as moves read and change them. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { LEAVING } from '../../base/postgres-names.ts';
 import { ownParameters } from '../../base/postgres-own-session.ts';
 import { changesRoles } from '../../base/postgres-role-changes.ts';
 import type { NodeId } from '../../cluster/view.ts';
@@ -26,6 +27,7 @@ const FORMER = 'folkmoot_former_postgres';
 const obstacles = (oid: string): string => `SELECT problem FROM (VALUES
   (EXISTS (SELECT FROM pg_subscription), 'its group has a subscription, which would run in both groups'),
   (EXISTS (SELECT FROM pg_tablespace WHERE oid >= 16384), 'its group has a tablespace'),
+  (EXISTS (SELECT FROM pg_database WHERE datname = '${LEAVING}'), 'its group has a database ${LEAVING}, a name that moves need'),
   (EXISTS (SELECT FROM pg_replication_slots WHERE datoid = ${oid}), 'it has a replication slot, which would be lost'),
   (EXISTS (SELECT FROM pg_prepared_xacts x JOIN pg_database d ON d.datname = x.database WHERE d.oid = ${oid}),
     'it has a prepared transaction'),
@@ -116,9 +118,19 @@ export class DatabaseSql {
     await this.#query([...(isCopy ? [FORGET_SUBSCRIPTIONS] : []), ...closings].join('; '));
   }
 
+  /** Without a fence, a transaction may have opened the database again. */
+  async raiseFence(database: FoundDatabase): Promise<void> {
+    if (!this.fence.isUp && !this.fence.isQueued) {
+      if (database.isOpen) await this.close([database], false);
+      await this.endBackends([database]);
+    }
+    await this.fence.raise(database.name);
+  }
+
   /** The fence of an earlier primary. */
   async resumeFence(oid: string): Promise<void> {
     const found = (await this.list()).find((each) => each.oid === oid);
+    if (found?.isOpen) await this.endBackends([found]);
     if (found !== undefined) await this.fence.resume(found.name, (sql) => this.#query(sql));
   }
 

@@ -1,5 +1,5 @@
 /** Statements that are sent only when others have been asked: those that make a tablespace or a subscription, or name a database of any group. */
-import { GROUP_DATABASE } from '../../../base/postgres-names.ts';
+import { GROUP_DATABASE, LEAVING } from '../../../base/postgres-names.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { checkTablespace } from '../pool/tablespace-check.ts';
 import type { GroupId, PostgresDirectory } from '../servers.ts';
@@ -8,6 +8,7 @@ import {
   databaseMoves,
   nameNotReserved,
   nameOfGroup,
+  nameOfMove,
   nameTaken,
   noTablespace,
   noTrigger,
@@ -47,6 +48,7 @@ export async function vet(
   }
   for (const name of newDatabases.filter((each) => !STANDARD.test(each))) {
     if (GROUP_DATABASE.test(name)) return nameOfGroup();
+    if (name === LEAVING) return nameOfMove();
     const owner = await directory.reserve(name, group).catch(() => null);
     if (owner !== group) return owner === null ? nameNotReserved() : nameTaken(owner);
   }

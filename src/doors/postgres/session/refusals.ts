@@ -73,6 +73,10 @@ export function nameOfGroup(): string {
   );
 }
 
+export function nameOfMove(): string {
+  return raise('42939', 'that name is reserved for moves of databases', 'Choose another name.');
+}
+
 export function nameNotReserved(): string {
   return raise('57P03', 'the name of the database could not be reserved', 'See folkmoot status, and try again.');
 }
