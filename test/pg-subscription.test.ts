@@ -39,7 +39,7 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
     const client = await connectPostgres(primary);
     const mode = async () => (await client.query('SELECT subsynccommit FROM pg_subscription')).rows[0].subsynccommit;
     await client.query(`BEGIN; CREATE SUBSCRIPTION idle ${source} WITH (connect = false, slot_name = NONE)`);
-    expect(await mode()).toBe('off');
+    expect(await mode()).toBe('on');
     await client.query("ALTER SUBSCRIPTION idle SET (slot_name = 'idle'); ALTER SUBSCRIPTION idle ENABLE");
     expect(await mode()).toBe('on');
     await client.query("ALTER SUBSCRIPTION idle SET (synchronous_commit = 'off', binary = true)");
@@ -74,6 +74,21 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
     await client.query(`BEGIN; CREATE SUBSCRIPTION early ${source} WITH (connect = false)`);
     await client.query('ALTER SUBSCRIPTION early ENABLE');
     expect((await client.query('SELECT subsynccommit FROM pg_subscription')).rows).toEqual([{ subsynccommit: 'on' }]);
+    await client.end();
+  });
+
+  test('and where the trigger does not fire, which is enabled again', async () => {
+    const client = await connectPostgres(primary);
+    const mode = "SELECT subsynccommit FROM pg_subscription WHERE subname = 'unseen'";
+    const disable = 'ALTER EVENT TRIGGER folkmoot_synchronous_subscriptions DISABLE';
+    await client.query(`BEGIN; ${disable}; CREATE SUBSCRIPTION unseen ${source} WITH (connect = false)`);
+    for (const change of ['ENABLE', 'SET (synchronous_commit = off)']) {
+      await client.query(`ALTER SUBSCRIPTION unseen ${change}`);
+      expect.soft((await client.query(mode)).rows).toEqual([{ subsynccommit: 'on' }]);
+    }
+    await client.query(`ROLLBACK; ${disable}`);
+    await client.query(`BEGIN; CREATE SUBSCRIPTION unseen ${source} WITH (connect = false); ROLLBACK`);
+    expect((await client.query('SELECT evtenabled FROM pg_event_trigger')).rows).toEqual([{ evtenabled: 'A' }]);
     await client.end();
   });
 

@@ -1,10 +1,10 @@
 /**
  * The workers of a subscription write without passing a gateway. By default they tell their publisher that rows are safe
  * which only the primary has, and a failover then loses those. No setting of the server overrides theirs, so each database
- * gets an event trigger that corrects an enabled subscription in the transaction that makes or alters it, whatever code runs the
+ * gets an event trigger that corrects a subscription in the transaction that makes or alters it, whatever code runs the
  * statement. New databases inherit it from their template. One made from template0 gets it at the next look, or before a
- * statement about subscriptions. An open transaction may notice that one statement late, so CREATE and DO are also rewritten
- * (sql/subscriptions.ts). What earlier versions let pass is corrected at each look.
+ * statement about subscriptions. An open transaction may notice that one statement late, and a superuser can turn triggers off, so
+ * the statements are also rewritten (sql/subscriptions.ts). What has passed both is corrected at each look.
  */
 import type { NodeId } from '../../cluster/view.ts';
 import type { PoolContext } from './pool/pool-context.ts';
@@ -13,11 +13,14 @@ import { CORRECT_OWN, GUARD } from './sql/subscriptions.ts';
 
 /** ALTER SUBSCRIPTION would need a connection to each database. Workers notice this just as well. */
 const CORRECT = `UPDATE pg_catalog.pg_subscription SET subsynccommit = 'on'
-  WHERE subenabled AND subsynccommit OPERATOR(pg_catalog.<>) ALL ('{on,remote_apply}'::pg_catalog.text[])`;
+  WHERE subsynccommit OPERATOR(pg_catalog.<>) ALL ('{on,remote_apply}'::pg_catalog.text[])`;
 /** -2 marks a database whose DROP was interrupted. */
 const LOOK = `${CORRECT}; SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2`;
 /** As members of a built-in extension they are in no dump. The role `replica` keeps users' event triggers from firing. */
 const INSTALL = `SET session_replication_role = replica; SET lock_timeout = '200ms'; DO $install$ BEGIN
+  IF EXISTS (SELECT FROM pg_event_trigger WHERE evtname = '${GUARD}' AND evtenabled <> 'A') THEN
+    ALTER EVENT TRIGGER ${GUARD} ENABLE ALWAYS;
+  END IF;
   IF EXISTS (SELECT FROM pg_event_trigger WHERE evtname = '${GUARD}') THEN RETURN; END IF;
   CREATE OR REPLACE FUNCTION pg_catalog.${GUARD}() RETURNS event_trigger LANGUAGE plpgsql
     SET search_path = pg_catalog AS $body$ ${CORRECT_OWN} $body$;

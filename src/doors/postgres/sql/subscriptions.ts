@@ -7,14 +7,13 @@ export const GUARD = 'folkmoot_synchronous_subscriptions';
 export const IS_USERS_FUNCTION = `p.oid >= 16384 AND NOT (p.pronamespace = 11 AND p.proname = '${GUARD}')`;
 
 const OPTION = 'synchronous_commit';
-const OFF = /^(?:off|false|0)$/i;
 const WEAKER = /^(?:off|false|no|0|local|remote_write)$/i;
 
 const IN_BLOCK = /\b(?:create|alter)\s+subscription\b/i;
 /** For PL/pgSQL, with the rights of the client. */
 export const CORRECT_OWN = `DECLARE weak pg_catalog.name; BEGIN FOR weak IN
   SELECT subname FROM pg_catalog.pg_subscription s JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
-    WHERE datname = pg_catalog.current_database() AND subenabled AND subsynccommit NOT IN ('on', 'remote_apply')
+    WHERE datname = pg_catalog.current_database() AND subsynccommit NOT IN ('on', 'remote_apply')
       AND pg_catalog.pg_has_role(subowner, 'USAGE')
   LOOP EXECUTE pg_catalog.format('ALTER SUBSCRIPTION %I SET (${OPTION} = on)', weak); END LOOP; END`;
 
@@ -25,13 +24,15 @@ export function isOfSubscription(tokens: readonly Token[]): boolean {
   return /^(?:create|alter)$/.test(first?.value ?? '') && second?.kind === 'word' && second.value === 'subscription';
 }
 
-/** Of such a statement. Whether an ALTER needs correction depends on what is there, so only the trigger can tell. */
+/** Of such a statement: it starts a subscription with whatever value that has, so no rewriting helps. */
 export function needsTrigger(tokens: readonly Token[]): boolean {
-  const isRisky = ({ kind, value }: Token): boolean => kind !== 'text' && (value === 'enable' || value === OPTION);
-  return tokens[0]?.value === 'alter' && tokens.slice(3).some(isRisky);
+  return tokens[0]?.value === 'alter' && tokens[3]?.kind === 'word' && tokens[3].value === 'enable';
 }
 
-/** The text with new subscriptions that wait for standbys. All other bytes stay, whatever their encoding. */
+/**
+ * The text with subscriptions that wait for standbys. Disabled ones too, since the session that enables them may have turned
+ * event triggers off. All other bytes stay, whatever their encoding.
+ */
 export function withSynchronousSubscriptions(text: Buffer): Buffer {
   let sql = text.toString('latin1');
   for (const tokens of statementsOf(sql).filter(isOfSubscription).reverse()) sql = corrected(sql, tokens);
@@ -45,18 +46,16 @@ function corrected(sql: string, tokens: readonly Token[]): string {
   if (first === undefined || last === undefined) return sql;
   if (first.value === 'do') return splice(first.start, last.end, correctedBlock(sql.slice(first.start, last.end)));
   const open = tokens.findIndex((token) => isSymbol(token, '('));
-  const find = (name: string): number =>
-    tokens.findIndex(({ kind, value }, at) => open >= 0 && at > open && kind !== 'text' && value === name);
-  const isOff = (name: string): boolean => find(name) >= 0 && OFF.test(tokens[find(name) + 2]?.value ?? '');
-  if (first.value !== 'create' || isOff('connect') || isOff('enabled')) return sql;
-  const option = find(OPTION);
+  const option = tokens.findIndex(
+    ({ kind, value }, at) => open >= 0 && at > open && kind !== 'text' && value === OPTION,
+  );
   if (option >= 0) {
     const value = tokens[option + 2];
     return value !== undefined && WEAKER.test(value.value) ? splice(value.start, value.end, 'on') : sql;
   }
   // What is added to an incomplete statement would show in its syntax error.
   const isComplete = tokens.slice(3, -1).some(({ kind, value }) => kind === 'word' && value === 'publication');
-  if (!isComplete) return sql;
+  if (first.value !== 'create' || !isComplete) return sql;
   return isSymbol(last, ')')
     ? splice(last.start, last.start, `, ${OPTION} = on`)
     : splice(last.end, last.end, ` WITH (${OPTION} = on)`);
