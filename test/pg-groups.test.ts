@@ -48,7 +48,8 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     await expect(valueIn(one, 'blog', 'CREATE ROLE local')).rejects.toMatchObject({ code: '0A000' });
     await expect.soft(valueIn(one, 'blog', LOCK_OUT)).rejects.toMatchObject({ code: '0A000' });
     await expect.soft(valueIn(one, 'blog', 'CREATE DATABASE "template1@7"')).rejects.toMatchObject({ code: '42939' });
-    await valueIn(one, 'postgres@2', 'CREATE EXTENSION dblink');
+    const reserved = valueIn(one, 'blog', 'CREATE DATABASE folkmoot_moved_database');
+    await expect.soft(reserved).rejects.toMatchObject({ code: '42939' });
   });
 
   test('what is taken from a role is gone in all groups when that is acknowledged', async () => {
@@ -92,17 +93,23 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     expect([await valueIn(one, 'shop', limit), await valueIn(one, 'blog', limit)]).toEqual([1, 1]);
   });
 
-  test('nor is one that a function in C makes', { timeout: SETTLE_MS }, async () => {
-    const client = await connectTo(two, 'postgres@2');
-    onTestFinished(() => client.end());
+  test('nor is one that a function in C makes, or a block composes', { timeout: SETTLE_MS }, async () => {
+    await valueIn(one, 'postgres@2', 'CREATE EXTENSION dblink');
+    await valueIn(one, 'shop', 'CREATE ROLE dora; CREATE ROLE emil');
     const holder = await connectTo(two, 'shop');
     onTestFinished(() => holder.end());
-    await holder.query('BEGIN; ALTER ROLE carl CONNECTION LIMIT 3');
-    const change = client.query(
-      "SELECT dblink_exec(format('host=%s user=postgres', current_setting('unix_socket_directories')), $1)",
-      ['ALTER ROLE carl CONNECTION LIMIT 4'],
-    );
-    await expect(change).rejects.toMatchObject({ code: '08007', detail: expect.stringContaining('group 1') });
+    await holder.query('BEGIN; ALTER ROLE dora CONNECTION LIMIT 3; ALTER ROLE emil CONNECTION LIMIT 3');
+    const client = await connectTo(two, 'postgres@2');
+    onTestFinished(() => client.end());
+    const changes = [
+      client.query(
+        "SELECT dblink_exec(format('host=%s user=postgres', current_setting('unix_socket_directories')), $1)",
+        ['ALTER ROLE dora CONNECTION LIMIT 4'],
+      ),
+      valueIn(two, 'template1@2', "DO $$BEGIN EXECUTE 'ALTER ' || 'ROLE emil CONNECTION LIMIT 4'; END$$"),
+    ];
+    const doubted = { reason: { code: '08007', detail: expect.stringContaining('group 1') } };
+    expect(await Promise.allSettled(changes)).toMatchObject([doubted, doubted]);
   });
 
   test('commands take a group, and doctor sees two primaries on one node', async () => {

@@ -26,9 +26,9 @@ export const WITHOUT_RIGHTS = `rolsuper = false, rolcreaterole = false, rolcreat
 
 const READ_OWN = `${ONE_MOMENT}; SELECT 'version', ${VERSION}, ${NOTE_ID}, NULL
   UNION ALL ${readNote(OWN)} UNION ALL SELECT 'found', key, value::text, password FROM (${ENTRIES}) e (key, value, password)`;
-const READ_FIRST = `${ONE_MOMENT}; SELECT 'version', ${VERSION}, NULL
-  UNION ALL SELECT 'found', key, value::text FROM (${ENTRIES}) e (key, value)
-  UNION ALL SELECT 'found', key, value::text FROM (${STAMPS}) s (key, value)`;
+const READ_FIRST = `${ONE_MOMENT}; SELECT 'version', ${VERSION}, NULL, NULL
+  UNION ALL SELECT 'found', key, value::text, password FROM (${ENTRIES}) e (key, value, password)
+  UNION ALL SELECT 'found', key, value::text, NULL FROM (${STAMPS}) s (key, value)`;
 
 type RoleRow = Readonly<Record<string, unknown>>;
 
@@ -71,9 +71,9 @@ export async function carryChanges(
     await untilKnown();
     const rowsOfFirst = await first(READ_FIRST);
     const ofFirst = entriesOf(rowsOfFirst, 'found');
-    const { taken, refused } = merge(noted, found, ofFirst);
+    const [passwords, passwordsOfFirst] = [passwordsOf(rows), passwordsOf(rowsOfFirst)];
+    const { taken, refused } = merge(noted, found, ofFirst, (key) => passwords.get(key) === passwordsOfFirst.get(key));
     if (taken.length === 0) return refused;
-    const passwords = new Map(rows.flatMap(([kind, key, , password]) => (kind === 'found' ? [[key, password]] : [])));
     const changes = changesOf(taken, noted, found, (key) => passwords.get(key) ?? null);
     // What was refused, and what the further group has not seen of the first, stays as it was noted.
     const unseen = [...ofFirst.keys(), ...noted.keys()].filter(
@@ -103,6 +103,10 @@ function jsonOf(entries: Iterable<readonly [string, string]>): string {
 
 export function entriesOf(rows: Rows, kind: string): Entries {
   return new Map(rows.flatMap(([each, key, value]) => (each === kind ? [[key ?? '', value ?? '']] : [])));
+}
+
+function passwordsOf(rows: Rows): ReadonlyMap<string, string | null> {
+  return new Map(rows.flatMap(([kind, key, , password]) => (kind === 'found' ? [[key ?? '', password ?? null]] : [])));
 }
 
 /** Statements for the first group. None may fail for good, or no copy would be made any more. */

@@ -13,6 +13,10 @@ export interface Merge {
 
 const FIRST_OID_OF_USERS = 16_384;
 
+/** For an MD5 hash, an entry has the id of a transaction, which is another one in each group. */
+const withoutMd5 = (role: string | undefined): string | undefined =>
+  role?.replace(/"rolpassword": "\d{1,10}"/, '"rolpassword": "md5"');
+
 const nameOf = (role: string | undefined): string | undefined =>
   role === undefined ? undefined : JSON.parse(role).rolname;
 
@@ -42,7 +46,12 @@ function keysBy<T>(kind: string, all: readonly Entries[], by: (key: string, valu
 }
 
 /** `first` has stamps, and so has `noted` from the first copy on. */
-export function merge(noted: Entries, found: Entries, first: Entries): Merge {
+export function merge(
+  noted: Entries,
+  found: Entries,
+  first: Entries,
+  hasSamePassword: (key: string) => boolean,
+): Merge {
   const isLeftOver = (key: string): boolean => key.startsWith('role ') && !noted.has(key) && isRemoved(key, found);
   const taken = new Set(
     changedKeys(noted, found).filter((key) => {
@@ -50,7 +59,7 @@ export function merge(noted: Entries, found: Entries, first: Entries): Merge {
       return first.get(key) !== found.get(key);
     }),
   );
-  const witness = [...noted.keys()].some((key) => key.startsWith(STAMP)) ? STAMP : '';
+  const hasStamps = [...noted.keys()].some((key) => key.startsWith(STAMP));
   const refused = new Map<string, string | null>();
   const merged = (key: string): string | undefined => (taken.has(key) ? found : first).get(key);
   const holders = keysBy('role ', [first, found], (_, role) => nameOf(role));
@@ -65,10 +74,16 @@ export function merge(noted: Entries, found: Entries, first: Entries): Merge {
     return above.has(member);
   }
 
+  function hasFirstChanged(key: string): boolean {
+    if (hasStamps) return first.get(STAMP + key) !== noted.get(STAMP + key);
+    if (found.has(key) && !hasSamePassword(key)) return first.get(key) !== noted.get(key);
+    return withoutMd5(first.get(key)) !== withoutMd5(noted.get(key));
+  }
+
   function conflictOf(key: string): string | null {
     const isRole = key.startsWith('role ');
     if (isRole && !noted.has(key) && first.has(key)) return 'has given its oid to another role';
-    if (first.get(witness + key) !== noted.get(witness + key)) return 'has changed it, too';
+    if (hasFirstChanged(key)) return 'has changed it, too';
     if (rolesOf(key).some((role) => refused.has(role))) return 'has changed it, too';
     if (!found.has(key)) return null;
     if (rolesOf(key).some((role) => merged(role) === undefined)) return 'has dropped it';

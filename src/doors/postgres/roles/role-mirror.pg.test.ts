@@ -6,9 +6,10 @@ import type { Remark } from '../pool/quorum-wait.ts';
 import { type Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { hasPostgres, needsPostgres, RealServer } from '../real-servers.test-support.ts';
+import { FIND_ROLE_CHANGERS } from '../sql/roles.ts';
 import { type CarryContext, CarryWait } from './carry-wait.ts';
 import { copyRoles } from './role-mirror.ts';
-import { FIND_UNCARRIED } from './role-notes.ts';
+import { FIND_UNCARRIED, WRITE_FIRST_NOTE } from './role-notes.ts';
 import type { Query } from './role-statements.ts';
 
 const ROLES = `SELECT concat_ws(' ', rolname, rolcanlogin, rolconnlimit, rolconfig,
@@ -23,6 +24,12 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
   async function start(node: number): Promise<Query> {
     const server = await RealServer.primary(node);
     servers.push(server);
+    if (node === 2) {
+      server.sql('ALTER SYSTEM SET max_prepared_transactions = 1');
+      server.signal('SIGINT');
+      await server.ended();
+      await server.start();
+    }
     const place = { node, epoch: 1, user: 'postgres', database: 'postgres' };
     const atStart = new Map(Object.entries(ownParameters(0)));
     const connection = await new Promise<ServerConnection>((opened, failed) => {
@@ -38,6 +45,12 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
 
   const copy = (meanwhile: () => Promise<unknown> = async () => undefined) =>
     copyRoles(2, own, first, async () => void (await meanwhile()));
+
+  /** As pg_upgrade and the next primary do. */
+  async function upgrade(): Promise<void> {
+    await own('DELETE FROM pg_shdescription WHERE classoid = 0 AND objoid = 0');
+    await own(WRITE_FIRST_NOTE);
+  }
 
   const uncarried = async () => (await own(FIND_UNCARRIED))[0]?.[1];
   const doubt = async () => (await own(FIND_UNCARRIED))[0]?.[3];
@@ -124,7 +137,8 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
     await own('CREATE ROLE gus ROLE carl; CREATE TABLE public.secrets (); ALTER TABLE public.secrets OWNER TO gus');
     await first('CREATE ROLE hedy LOGIN ROLE dora');
     const owner = "SELECT tableowner FROM pg_tables WHERE tablename = 'secrets'";
-    for (const _ of [1, 2]) {
+    for (const isUpgraded of [false, false, true]) {
+      if (isUpgraded) await upgrade();
       const withheld = await copy();
       expect((await own(owner)).join()).toMatch(/^removed_\d+_gus$/);
       expect(withheld).toEqual([expect.stringContaining('hedy')]);
@@ -133,6 +147,37 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
     await own('ALTER TABLE public.secrets OWNER TO carl');
     expect(await copy()).toEqual([]);
     expect(await roles()).toEqual(expect.arrayContaining(['hedy t -1', 'carl f -1', 'dora t -1 {app.x=y} hedy']));
+  });
+
+  test('are taken after an upgrade, unless the first group has another MD5 password', async () => {
+    const md5 = (digit: string) => `PASSWORD 'md5${digit.repeat(32)}'`;
+    await alignOids();
+    await first(`CREATE ROLE ida ${md5('1')}; CREATE ROLE jan ${md5('1')}`);
+    await copy();
+    await upgrade();
+    await first(`ALTER ROLE jan ${md5('2')}`);
+    await own('ALTER ROLE ida LOGIN; ALTER ROLE jan LOGIN');
+    await copy();
+    expect(await roles()).toEqual(expect.arrayContaining(['ida t -1', 'jan f -1']));
+  });
+
+  test.each(['SHARE', 'ACCESS EXCLUSIVE'])('a prepared %s lock on the notes keeps no primary closed', async (mode) => {
+    await own(`BEGIN; LOCK pg_shdescription IN ${mode} MODE; PREPARE TRANSACTION 'locked'`);
+    const noting = own(`SET LOCAL lock_timeout = '1s'; ${WRITE_FIRST_NOTE}`);
+    await expect.soft(noting).resolves.toEqual([]);
+    await own("ROLLBACK PREPARED 'locked'");
+  });
+
+  test.each([
+    [
+      "CREATE FUNCTION public.f() RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'ALTER ' || 'ROLE a LOGIN'; END$$",
+      1,
+    ],
+    ["CREATE FUNCTION public.f(text) RETURNS text IMMUTABLE LANGUAGE c AS '$libdir/dblink', 'dblink_exec'", 1],
+    ['CREATE EXTENSION dblink SCHEMA public', 1],
+    ['CREATE EXTENSION pg_trgm SCHEMA public', 0],
+  ])('are looked for, or not, after %s', async (sql, count) => {
+    expect(await own(`BEGIN; ${sql}; ${FIND_ROLE_CHANGERS}; ROLLBACK`)).toHaveLength(count);
   });
 
   test('are doubted while the first group has no primary, and later commits are not', async () => {

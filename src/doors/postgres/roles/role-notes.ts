@@ -49,12 +49,22 @@ export const writeNote = (of: GroupId, head: string, body: string, condition = '
   INSERT INTO pg_shdescription SELECT ${of}, 0, ${head} || ${body}::text
     WHERE NOT EXISTS (SELECT FROM pg_shdescription WHERE ${isNote(of)})`;
 
+/** A removed role may have the oid of one that is withheld, and would become that one if it were noted. */
+const FIRST_ENTRIES = `(SELECT jsonb_object_agg(key, value) FROM (${ENTRIES}) e (key, value)
+  WHERE starts_with(value ->> 'rolname', format('removed_%s_', value ->> 'oid')) IS NOT TRUE)`;
+/** Nobody can end such a transaction before the group serves. It is a client's, so it came after the note. */
+const IS_LOCKED = `EXISTS (SELECT FROM pg_locks
+  WHERE pid IS NULL AND relation = 'pg_shdescription'::regclass AND mode = 'AccessExclusiveLock')`;
+
 /**
  * A new group has no note, and pg_upgrade drops it. Without one no change would be seen, so a primary runs this before it
  * serves. The note has no stamps. Every client's commit is behind it in the log, so it needs no standby.
  */
-export const WRITE_FIRST_NOTE = `${ONE_MOMENT}; SET LOCAL synchronous_commit = local;
-  ${writeNote(OWN, VERSION, `(SELECT jsonb_object_agg(key, value) FROM (${ENTRIES}) e (key, value))`, 'false')}`;
+export const WRITE_FIRST_NOTE = `${ONE_MOMENT}; SET LOCAL synchronous_commit = local; DO $note$ BEGIN
+  IF ${IS_LOCKED} THEN RETURN; END IF;
+  IF EXISTS (SELECT FROM pg_shdescription WHERE ${isNote(OWN)}) THEN RETURN; END IF;
+  ${writeNote(OWN, VERSION, FIRST_ENTRIES)};
+END $note$`;
 
 export const NOTE_ID = `(SELECT md5(xmin::text || description) FROM pg_shdescription WHERE ${isNote(OWN)})`;
 /** Names what has changed in a further group since the last copy; null for nothing. */

@@ -3,9 +3,11 @@ import { changesRoles, ROLE_CHANGE } from '../../../base/postgres-role-changes.t
 import { type MutableEffects, OWN_ROLE } from './statement-effects.ts';
 import { IS_USERS_FUNCTION } from './subscriptions.ts';
 import type { Token } from './tokens.ts';
-import { asLiteral, RUNS_ANY_SQL } from './weak-commits.ts';
+import { asLiteral, QUERY_RUNNERS } from './weak-commits.ts';
 
 const ROLES_HIDDEN = /\b(?:create|alter|drop)\s+(?:role|user|group)\b|\b(?:grant|revoke)\b/i;
+/** Even of constant pieces, a statement can be made that no pattern finds. */
+const DYNAMIC = new RegExp(`\\b(?:execute|${QUERY_RUNNERS.join('|')})\\b`, 'i');
 const LOSS_HIDDEN = /\balter\s+(?:role|user)\s+"?postgres"?\s[^;]{0,200}\b(?:nologin|nosuperuser|rename)\b/i;
 const SELF = /^(?:current_user|current_role|session_user)$/;
 /** They would keep the nodes out. */
@@ -17,11 +19,13 @@ const HARMLESS_LIBRARIES =
 
 /**
  * Gives a row if a function of the database may change roles: by its text, an extension's too, or because it has none that can be
- * read, as in C. Those are left out that are immutable, or that only PostgreSQL can call.
+ * read, as in C. Of extensions' functions in C, those are left out that are immutable, or that only PostgreSQL can call.
  */
 export const FIND_ROLE_CHANGERS = `SELECT FROM pg_proc p JOIN pg_language l ON l.oid = prolang
   WHERE ${IS_USERS_FUNCTION} AND CASE WHEN lanname IN ('sql', 'plpgsql', 'internal')
-    THEN prosrc ~* ${asLiteral(`${ROLES_HIDDEN.source}|${RUNS_ANY_SQL}`)}
+    THEN prosrc ~* ${asLiteral(`${ROLES_HIDDEN.source}|${DYNAMIC.source}`)}
+    WHEN lanname <> 'c' OR NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_proc'::regclass AND objid = p.oid AND deptype = 'e')
+    THEN true
     ELSE provolatile <> 'i' AND NOT 'internal'::regtype = ANY (proargtypes)
       AND replace(coalesce(probin, ''), '$libdir/', '') <> ALL ('{${HARMLESS_LIBRARIES}}') END LIMIT 1`;
 
@@ -52,6 +56,7 @@ export function lookAtGrant(tokens: readonly Token[], effects: MutableEffects): 
 /** In the body of a DO. */
 export function lookForRoles(body: string, effects: MutableEffects): void {
   if (ROLES_HIDDEN.test(body)) effects.roles = true;
+  if (DYNAMIC.test(body)) effects.runsDynamicSql = true;
   if (ROLE_CHANGE.test(body)) effects.definesRoles = true;
   if (/\brevoke\b/i.test(body)) effects.revokes = true;
   if (LOSS_HIDDEN.test(body)) effects.refused = OWN_ROLE;

@@ -47,6 +47,8 @@ export interface Effects {
   readonly weakensCommits: boolean;
   /** It may lower `synchronous_commit` itself, in a way that cannot be refused, or hide warnings. */
   readonly mayLowerCommits: boolean;
+  /** A block that composes statements, and so may change roles. */
+  readonly runsDynamicSql: boolean;
   /** Its rows are changes from a logical slot, which no standby need have yet. */
   readonly readsSlot: boolean;
   /** It may take a right away. */
@@ -99,6 +101,7 @@ export function noEffects(): MutableEffects {
     drawsNumber: false,
     weakensCommits: false,
     mayLowerCommits: false,
+    runsDynamicSql: false,
     readsSlot: false,
     revokes: false,
     signal: null,
