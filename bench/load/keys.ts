@@ -28,6 +28,7 @@ export class KeySpace {
   readonly #nodeOfSlot = new Uint8Array(SLOT_COUNT);
   #keysOfNode: Uint32Array[] = [];
   readonly #nodeCount: number;
+  #hasMoved = false;
 
   constructor(count: number, nodeCount: number, ranges: readonly SlotRange[]) {
     this.count = count;
@@ -58,10 +59,12 @@ export class KeySpace {
   /** The slot is elsewhere; the lists follow at the next `refresh`. */
   move(slot: number, node: number): void {
     this.#nodeOfSlot[slot] = node;
+    this.#hasMoved = true;
   }
 
   refresh(): void {
-    this.#sort();
+    if (this.#hasMoved) this.#sort();
+    this.#hasMoved = false;
   }
 
   #sort(): void {

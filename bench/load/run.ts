@@ -92,6 +92,8 @@ export async function fillKeys(plan: LoadPlan, timeout_ms: number): Promise<{ se
     const all = (await Promise.all(counts)).map((message) => message.counts);
     const errors = all.reduce((sum, count) => sum + count.errors, 0);
     if (errors > 0) console.warn(`fill: ${errors} errors, first: ${all[0]?.errorSamples[0]}`);
+    const moved = all.reduce((sum, count) => sum + count.moved, 0);
+    if (moved > 0) console.warn(`fill: a leader has changed, and ${moved} keys were sent one by one`);
     return { seconds, errors };
   } finally {
     closeWorkers(workers);

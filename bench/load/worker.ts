@@ -47,6 +47,8 @@ class LoadProcess {
 
   async #open(plan: LoadPlan): Promise<void> {
     const keys = new KeySpace(plan.keyCount, plan.nodes.length, plan.slots);
+    // A fill goes through the lists as they were.
+    if (!plan.fill) setInterval(() => keys.refresh(), 500).unref();
     const filled = plan.nodes.map(() => 0);
     const shared = { ...plan, keys, tally: this.#tally, filled, onIdle: () => this.#onIdle() };
     this.#clients = Array.from(

@@ -11,7 +11,8 @@ import { type Deployment, slotsOf, waitUntil } from './deployment.ts';
 
 const READY_TIMEOUT_MS = 60_000;
 const AGREE_TIMEOUT_MS = 20_000;
-const BALANCED_FOR_MS = 1_000;
+/** Longer than a node must be alive before it is given its tablets back. */
+const BALANCED_FOR_MS = 3_000;
 const FLUSH_TIMEOUT_MS = 120_000;
 /** An idle node has a few records of its own. */
 const FLUSHED_CELLS_MAX = 1_000;

@@ -64,7 +64,6 @@ import { SourceLeaders } from './reshape/source-leaders.ts';
 import { LeaderTable } from './routing/leader-table.ts';
 import { LeadershipNews } from './routing/leadership-news.ts';
 import { PeerWatch } from './routing/peer-watch.ts';
-import { LOAD_WINDOW_MS } from './routing/slot-load.ts';
 import { SlotRouter } from './routing/slot-router.ts';
 import { rangesOf, SlotTable } from './routing/slot-table.ts';
 import { StreamWatch } from './routing/stream-watch.ts';
@@ -73,7 +72,16 @@ import type { HostPort } from './transport/peer-addresses.ts';
 import { Rpc } from './transport/rpc.ts';
 import { Transport } from './transport/transport.ts';
 import { Channel, defaultTransportOptions } from './transport/types.ts';
-import type { ClusterView, NodeId, RoutedOperation, Router, SectionDivider, Slot, TabletId } from './view.ts';
+import {
+  type ClusterView,
+  LOAD_WINDOW_MS,
+  type NodeId,
+  type RoutedOperation,
+  type Router,
+  type SectionDivider,
+  type Slot,
+  type TabletId,
+} from './view.ts';
 import { buildView } from './view-builder.ts';
 
 export type { ClusterOptions, Self } from './membership/cluster-options.ts';

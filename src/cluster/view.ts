@@ -174,3 +174,6 @@ export const Service = {
   clock: 12,
   backup: 31,
 } as const;
+
+/** Each node counts the requests to its slots in windows of this length. */
+export const LOAD_WINDOW_MS = 15_000;

@@ -280,3 +280,13 @@ test('with as many tablets as nodes every node leads one, however long the way f
   }
   expect(settle(state).leaders).toEqual(Array(9).fill(1));
 });
+
+test('leaders move for a load that was uneven before too, not for one that some nodes have yet to report', () => {
+  const state = clusterOf('aaa', 3);
+  const ofFirst = [...state.tablets.values()].filter((tablet) => nodesOf(tablet)[0] === 1);
+  const loads = new Map(ofFirst.map(({ id }) => [id, { rate: 3_000, medianSlot: 0 }]));
+  const moves = (earlierLoads: typeof loads) =>
+    planMoves(state, { ...WELL, sizes: { tablets: new Map(), free: new Map(), loads, earlierLoads } }).length;
+  expect(moves(new Map())).toBe(0);
+  expect(moves(loads)).toBeGreaterThan(0);
+});

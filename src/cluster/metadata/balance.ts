@@ -13,8 +13,8 @@
 
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { NodeId, TabletId } from '../view.ts';
-import { bestHandovers } from './leader-balance.ts';
-import { Loads, nodesBeside, nodesOf, REPLICA_BYTES, type Sizes } from './loads.ts';
+import { bestHandovers, LeaderLoads } from './leader-balance.ts';
+import { Loads, NO_SIZES, nodesBeside, nodesOf, REPLICA_BYTES, type Sizes } from './loads.ts';
 import { canRemove, freeNodes, isConfirmed, moved, rebuildingNodes } from './membership-changes.ts';
 import type { Metadata, NodeRecord, TabletRecord } from './metadata.ts';
 import { closeness, crowding, type Location, spread } from './placement.ts';
@@ -25,8 +25,6 @@ const LEADER_MOVES_MAX = 16;
 /** Sizes are estimates: a move must close a gap of so many times what it moves, and of this part of a node's data on top. */
 const GAP_FACTOR = 1.5;
 const GAP_PART = 0.1;
-/** So many requests a second weigh on a leader as much as a tablet by itself. */
-const LEADER_RATE = 500;
 
 export interface Conditions {
   readonly isAlive: (node: NodeId) => boolean;
@@ -86,6 +84,8 @@ export function pinned(state: Metadata, tablet: TabletRecord): TabletRecord {
 export function preferredLeader({ replicas, chosenLeader }: TabletRecord): number | undefined {
   return replicas.find((replica) => nodeOf(replica) === chosenLeader) ?? replicas[0];
 }
+
+const leaderOf = (tablet: TabletRecord): NodeId => nodeOf(preferredLeader(tablet) ?? 0);
 
 /** A replica that may move, with where the tablet's other ones are. */
 interface Held {
@@ -199,24 +199,23 @@ class Plan {
     const { isFit } = this.#conditions;
     const nodes = [...this.#state.nodes.keys()];
     if (nodes.some((node) => isFit(node) && this.#loads.incoming(node) > 0)) return;
-    const led = new Map(nodes.map((node) => [node, 0]));
-    const leaderOf = (tablet: TabletRecord): NodeId => nodeOf(preferredLeader(tablet) ?? 0);
-    const countOf = (node: NodeId): number => led.get(node) ?? 0;
-    const add = (node: NodeId, count: number): void => void led.set(node, countOf(node) + count);
-    const loadOf = ({ id }: TabletRecord): number => (this.#conditions.sizes?.loads?.get(id)?.rate ?? 0) / LEADER_RATE;
-    for (const tablet of this.#state.tablets.values()) add(leaderOf(tablet), 1 + loadOf(tablet));
+    const { loads, earlierLoads = loads } = this.#conditions.sizes ?? NO_SIZES;
+    const now = new LeaderLoads(this.#state.tablets.values(), leaderOf, loads);
+    const earlier = new LeaderLoads(this.#state.tablets.values(), leaderOf, earlierLoads);
     let possible = [...this.#movable].flatMap((tablet) => {
       const from = leaderOf(tablet);
       const heirs = tablet.replicas.filter((heir) => nodeOf(heir) !== from && isFit(nodeOf(heir)));
-      return heirs.map((heir) => ({ tablet, from, heir, weight: 1 + loadOf(tablet) }));
+      return heirs.map((heir) => ({ tablet, from, heir, weight: now.weightOf(tablet) }));
     });
     while (this.changes.size < LEADER_MOVES_MAX) {
-      const handovers = bestHandovers(possible, countOf);
-      if (handovers.length === 0) return;
-      for (const { tablet, from, heir, weight } of handovers) {
+      const handovers = bestHandovers(possible, now.of);
+      // Nodes count in windows of their own, so a load that has just begun or ended seems uneven.
+      if (!earlier.gainsBy(handovers)) return;
+      for (const handover of handovers) {
+        const { tablet, heir } = handover;
         const replicas = [heir, ...tablet.replicas.filter((replica) => replica !== heir)];
-        add(from, -weight);
-        add(nodeOf(heir), weight);
+        now.move(handover);
+        earlier.move(handover);
         this.#change(tablet, { ...tablet, replicas, confirmed: replicas, chosenLeader: undefined });
       }
       possible = possible.filter(({ tablet }) => this.#movable.has(tablet));

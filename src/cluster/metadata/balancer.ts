@@ -1,7 +1,7 @@
 /** Carries out the plans of `balance.ts` on the leader of the metadata group. Every node keeps track of how the others have been. */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
-import type { NodeId, TabletId } from '../view.ts';
+import { LOAD_WINDOW_MS, type NodeId, type TabletId } from '../view.ts';
 import { type Conditions, membershipVersion, planMoves } from './balance.ts';
 import type { MetadataGroup } from './group.ts';
 import { NO_SIZES, nodesOf, type Sizes } from './loads.ts';
@@ -36,6 +36,8 @@ export class Balancer {
   readonly #states = new Map<NodeId, { readonly state: NodeState; readonly since_ms: number }>();
   #members = { version: 0, since_ms: 0 };
   #surveyedAt_ms = Number.NEGATIVE_INFINITY;
+  /** Oldest first, from the last one that is two windows old. */
+  readonly #surveys: { readonly at_ms: number; readonly loads: Sizes['loads'] }[] = [{ at_ms: 0, loads: new Map() }];
   /** What was last found to need no move. */
   #settled: readonly unknown[] = [];
   #isBusy = false;
@@ -111,12 +113,16 @@ export class Balancer {
     const { tablets, free, loads = [] } = await this.#options.survey();
     const exists = ([id]: readonly [TabletId, unknown]): boolean => this.#options.metadata.state.tablets.has(id);
     // A tablet whose leader has not answered has not become empty.
+    const now_ms = this.#options.clock.monotonic_ms();
+    while (now_ms - (this.#surveys[1]?.at_ms ?? now_ms) >= 2 * LOAD_WINDOW_MS) this.#surveys.shift();
     this.sizes = {
       tablets: new Map([...this.sizes.tablets, ...tablets].filter(exists)),
       loads: new Map([...(this.sizes.loads ?? []), ...loads].filter(exists)),
+      earlierLoads: this.#surveys[0]?.loads,
       free,
     };
-    this.#surveyedAt_ms = this.#options.clock.monotonic_ms();
+    this.#surveys.push({ at_ms: now_ms, loads: this.sizes.loads });
+    this.#surveyedAt_ms = now_ms;
   }
 
   async #write(conditions: Conditions): Promise<void> {

@@ -2,10 +2,13 @@
 import type { ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { NodeId } from '../view.ts';
+import type { Sizes } from './loads.ts';
 import type { TabletRecord } from './metadata.ts';
 
 /** Loads are estimates: a handover must close a gap of so many times what it moves. */
 const GAP_FACTOR = 1.5;
+/** So many requests a second weigh on a leader as much as a tablet by itself. */
+const LEADER_RATE = 500;
 
 export interface Handover {
   readonly tablet: TabletRecord;
@@ -17,6 +20,40 @@ export interface Handover {
 /** Handovers of which each begins at the node where the one before it ends. */
 type Chain = readonly [Handover, ...Handover[]];
 type LoadOf = (node: NodeId) => number;
+
+/** How much each node leads, by one survey. */
+export class LeaderLoads {
+  readonly #loads: Sizes['loads'];
+  readonly #led = new Map<NodeId, number>();
+
+  constructor(tablets: Iterable<TabletRecord>, leaderOf: (tablet: TabletRecord) => NodeId, loads: Sizes['loads']) {
+    this.#loads = loads;
+    for (const tablet of tablets) this.#add(leaderOf(tablet), this.weightOf(tablet));
+  }
+
+  readonly of: LoadOf = (node) => this.#led.get(node) ?? 0;
+
+  weightOf({ id }: TabletRecord): number {
+    return 1 + (this.#loads?.get(id)?.rate ?? 0) / LEADER_RATE;
+  }
+
+  /** Whether the chain narrows the gap between its ends. */
+  gainsBy(chain: readonly Handover[]): boolean {
+    const [first, last] = [chain[0], chain.at(-1)];
+    if (first === undefined || last === undefined) return false;
+    const weight = Math.max(this.weightOf(first.tablet), this.weightOf(last.tablet));
+    return this.of(first.from) - this.of(nodeOf(last.heir)) > weight;
+  }
+
+  move({ tablet, from, heir }: Handover): void {
+    this.#add(from, -this.weightOf(tablet));
+    this.#add(nodeOf(heir), this.weightOf(tablet));
+  }
+
+  #add(node: NodeId, weight: number): void {
+    this.#led.set(node, this.of(node) + weight);
+  }
+}
 
 /**
  * The best handover; or else a chain of them, as short as can be, since a busy node and an idle one may share no tablet. None when

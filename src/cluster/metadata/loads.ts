@@ -11,6 +11,8 @@ export interface Sizes {
   readonly free: ReadonlyMap<NodeId, number>;
   /** Requests a second, and the slot before which half of them fall. */
   readonly loads?: ReadonlyMap<TabletId, { readonly rate: number; readonly medianSlot: number }>;
+  /** The same, from before any node began the window that it reports now. Default: no other. */
+  readonly earlierLoads?: Sizes['loads'];
 }
 
 export const NO_SIZES: Sizes = { tablets: new Map(), free: new Map() };

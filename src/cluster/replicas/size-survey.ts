@@ -9,9 +9,9 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import type { Sizes } from '../metadata/loads.ts';
 import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
-import { LOAD_WINDOW_MS, type SlotLoad } from '../routing/slot-load.ts';
+import type { SlotLoad } from '../routing/slot-load.ts';
 import type { Rpc } from '../transport/rpc.ts';
-import type { NodeId, TabletId } from '../view.ts';
+import { LOAD_WINDOW_MS, type NodeId, type TabletId } from '../view.ts';
 
 const TIMEOUT_MS = 2_000;
 /** Estimates that are not made within this are made for a later survey. */

@@ -1,7 +1,5 @@
 /** How many operations each slot has had lately on this node: in the current window and the one before. */
-import { SLOT_COUNT, type Slot, type SlotSpan } from '../view.ts';
-
-export const LOAD_WINDOW_MS = 15_000;
+import { LOAD_WINDOW_MS, SLOT_COUNT, type Slot, type SlotSpan } from '../view.ts';
 
 export class SlotLoad {
   #current = new Uint32Array(SLOT_COUNT);
