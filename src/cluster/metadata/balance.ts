@@ -209,8 +209,14 @@ class Plan {
     });
     while (this.changes.size < LEADER_MOVES_MAX) {
       const handovers = bestHandovers(possible, now.of);
+      const [first] = handovers;
+      if (first === undefined) return;
       // Nodes count in windows of their own, so a load that has just begun or ended seems uneven.
-      if (!earlier.gainsBy(handovers)) return;
+      if (!earlier.gainsBy(handovers)) {
+        const heir = nodeOf(first.heir);
+        possible = possible.filter((other) => other.from !== first.from || nodeOf(other.heir) !== heir);
+        continue;
+      }
       for (const handover of handovers) {
         const { tablet, heir } = handover;
         const replicas = [heir, ...tablet.replicas.filter((replica) => replica !== heir)];

@@ -37,12 +37,12 @@ export class LeaderLoads {
     return 1 + (this.#loads?.get(id)?.rate ?? 0) / LEADER_RATE;
   }
 
-  /** Whether the chain narrows the gap between its ends. */
+  /** Whether the gap between the ends of the chain is wide enough for it. */
   gainsBy(chain: readonly Handover[]): boolean {
     const [first, last] = [chain[0], chain.at(-1)];
     if (first === undefined || last === undefined) return false;
     const weight = Math.max(this.weightOf(first.tablet), this.weightOf(last.tablet));
-    return this.of(first.from) - this.of(nodeOf(last.heir)) > weight;
+    return this.of(first.from) - this.of(nodeOf(last.heir)) > GAP_FACTOR * weight;
   }
 
   move({ tablet, from, heir }: Handover): void {

@@ -34,7 +34,7 @@ import { errorResponse } from './protocol/messages.ts';
 import type { ConsumerSession } from './replication/consumer-session.ts';
 import { RevocationNews } from './roles/revocation-news.ts';
 import { RoleSync } from './roles/role-keeper.ts';
-import { WRITE_FIRST_NOTE } from './roles/role-notes.ts';
+import { writeFirstNote } from './roles/role-notes.ts';
 import { superusersOf } from './roles/role-state.ts';
 import { RoleWatch } from './roles/role-watch.ts';
 import {
@@ -265,7 +265,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
 
   // --- GatewayControl
 
-  readonly noteRolesSql = WRITE_FIRST_NOTE;
+  readonly noteRoles = writeFirstNote;
 
   async quiesce(patience_ms: number, group = FIRST_GROUP, database?: string): Promise<number> {
     const { clock } = this.#options;

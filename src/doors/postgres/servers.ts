@@ -77,5 +77,5 @@ export interface GatewayControl {
   /** On the node of a group's primary. Resolves when that has the roles as they are now. */
   updateRoles(group: GroupId): Promise<void>;
   /** What the primary of a further group runs before it serves, so that every change of its roles is seen. */
-  readonly noteRolesSql: string;
+  readonly noteRoles: (query: (sql: string) => Promise<readonly unknown[]>) => Promise<void>;
 }

@@ -95,6 +95,7 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
     const { primary, server, member } = await following();
     const reader = await WireClient.open(connect(server.socketPath), { user: 'postgres', database: 'postgres' });
     try {
+      await server.setSettings({ max_standby_streaming_delay: '-1' });
       await primary.query('CREATE TABLE read (n int)');
       await until(() => reader.query('SELECT * FROM read').then(Boolean, () => false));
       // The replay waits for this reader.
@@ -107,6 +108,7 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
       await reader.query('COMMIT');
       member.notePrimaryLost(0);
       await until(async () => member.follows(1) && (await primary.replication()).length === 1);
+      await until(() => server.tryCut());
     } finally {
       reader.close();
       await member.stop();

@@ -45,7 +45,7 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
         change: async (request) => request.type === 'move-report' && report(request.phase, request.outcome),
         holdClients: async () => undefined,
         updateRoles: async () => undefined,
-        noteRolesSql: () => '',
+        noteRoles: async () => undefined,
       };
       const group = { id, record: { primary: 1 }, connect: () => connect(server.socketPath) };
       const keeper = new DatabaseKeeper(parts, group as unknown as PostgresGroup, 1);
@@ -182,9 +182,11 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     expect([await entered, await run(NAMES)]).toEqual([false, 'blog postgres']);
   });
 
-  test('an old copy that was entered without a fence is closed again', async () => {
+  test.each([false, true])('an old copy that was entered is closed again; its row is held: %s', async (isHeld) => {
     const { run, keeperOf, enter, reach } = await primary();
-    const inside = await enter('shop');
+    const [inside, holder] = [await enter('shop'), await enter('postgres')];
+    onTestFinished(() => holder.close());
+    if (isHeld) await holder.query('BEGIN; ALTER DATABASE shop CONNECTION LIMIT 5');
     reach('opening');
     const keeper = keeperOf(1);
     const isInside = (): boolean => {
@@ -192,7 +194,8 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
       return inside.isOpen;
     };
     await expect.poll(isInside, { timeout: 30_000 }).toBe(false);
-    expect(await run("SELECT datallowconn FROM pg_database WHERE datname = 'shop'")).toBe('f');
+    if (isHeld) await until(async () => (await run(FENCE)) !== undefined);
+    else expect(await run("SELECT datallowconn FROM pg_database WHERE datname = 'shop'")).toBe('f');
   });
 
   test('no move goes on while a database has the name that its old copy would get', async () => {

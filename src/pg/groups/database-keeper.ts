@@ -18,7 +18,7 @@ export interface KeeperParts extends Pick<GroupOptions, 'clock' | 'logger'> {
   readonly change: (request: DirectoryRequest, options?: ChangeOptions) => Promise<unknown>;
   readonly holdClients: (move: Move) => Promise<void>;
   readonly updateRoles: (group: number) => Promise<void>;
-  readonly noteRolesSql: () => string;
+  readonly noteRoles: (query: (sql: string) => Promise<readonly unknown[]>) => Promise<void>;
 }
 
 const LIST_MS = 500;
@@ -91,7 +91,7 @@ export class DatabaseKeeper {
   /** Resolves with the obstacle. `left`: a move that has taken a database away. */
   async #prepareToOpen(left: Move | null): Promise<string> {
     try {
-      if (this.#group.id !== FIRST_GROUP) await this.#current.run(this.#parts.noteRolesSql());
+      if (this.#group.id !== FIRST_GROUP) await this.#parts.noteRoles((sql) => this.#current.run(sql));
     } catch (error) {
       return `the roles are not noted: ${describeError(error).text}`;
     }

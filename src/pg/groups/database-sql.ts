@@ -121,7 +121,13 @@ export class DatabaseSql {
   /** Without a fence, a transaction may have opened the database again. */
   async raiseFence(database: FoundDatabase): Promise<void> {
     if (!this.fence.isUp && !this.fence.isQueued) {
-      if (database.isOpen) await this.close([database], false);
+      try {
+        if (database.isOpen) await this.close([database], false);
+      } catch (error) {
+        // A transaction has its row. To queue for the lock keeps clients out, too.
+        await this.resumeFence(database.oid);
+        throw error;
+      }
       await this.endBackends([database]);
     }
     await this.fence.raise(database.name);
@@ -134,8 +140,8 @@ export class DatabaseSql {
     if (found !== undefined) await this.fence.resume(found.name, (sql) => this.#query(sql));
   }
 
-  async run(sql: string): Promise<void> {
-    await this.#query(sql);
+  run(sql: string): Promise<readonly Row[]> {
+    return this.#query(sql);
   }
 
   async reopen({ name, isOpen }: FoundDatabase): Promise<void> {

@@ -23,7 +23,7 @@ import { asGuests, guestsOf } from './move-rules.ts';
 export interface Gateway {
   quiesce(patience_ms: number, group: GroupId, database?: string): Promise<number>;
   updateRoles(group: GroupId): Promise<void>;
-  readonly noteRolesSql: string;
+  readonly noteRoles: (query: (sql: string) => Promise<readonly unknown[]>) => Promise<void>;
 }
 
 /** The servers of this node. */
@@ -71,7 +71,7 @@ export class PostgresGroups {
       change: (request, how) => this.change(request, how),
       holdClients: (move) => this.#holdClients(move),
       updateRoles: async (group) => this.gateway?.updateRoles(group),
-      noteRolesSql: () => this.gateway?.noteRolesSql ?? '',
+      noteRoles: async (query) => this.gateway?.noteRoles(query),
     };
     cluster.catalog.serve(GROUP_SECTION, (request, records) => changeDirectory(request as DirectoryRequest, records));
     serveGroupCalls(cluster, async (group, from, call) => (await this.#groups.get(group)?.answer(from, call)) ?? {});

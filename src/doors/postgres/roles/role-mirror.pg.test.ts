@@ -9,7 +9,7 @@ import { hasPostgres, needsPostgres, RealServer } from '../real-servers.test-sup
 import { FIND_ROLE_CHANGERS } from '../sql/roles.ts';
 import { type CarryContext, CarryWait } from './carry-wait.ts';
 import { copyRoles } from './role-mirror.ts';
-import { FIND_UNCARRIED, WRITE_FIRST_NOTE } from './role-notes.ts';
+import { FIND_UNCARRIED, writeFirstNote } from './role-notes.ts';
 import type { Query } from './role-statements.ts';
 
 const ROLES = `SELECT concat_ws(' ', rolname, rolcanlogin, rolconnlimit, rolconfig,
@@ -49,7 +49,7 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
   /** As pg_upgrade and the next primary do. */
   async function upgrade(): Promise<void> {
     await own('DELETE FROM pg_shdescription WHERE classoid = 0 AND objoid = 0');
-    await own(WRITE_FIRST_NOTE);
+    await writeFirstNote(own);
   }
 
   const uncarried = async () => (await own(FIND_UNCARRIED))[0]?.[1];
@@ -163,8 +163,8 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
 
   test.each(['SHARE', 'ACCESS EXCLUSIVE'])('a prepared %s lock on the notes keeps no primary closed', async (mode) => {
     await own(`BEGIN; LOCK pg_shdescription IN ${mode} MODE; PREPARE TRANSACTION 'locked'`);
-    const noting = own(`SET LOCAL lock_timeout = '1s'; ${WRITE_FIRST_NOTE}`);
-    await expect.soft(noting).resolves.toEqual([]);
+    const noting = writeFirstNote((sql) => own(`SET LOCAL lock_timeout = '1s'; ${sql}`));
+    await expect.soft(noting).resolves.toBeUndefined();
     await own("ROLLBACK PREPARED 'locked'");
   });
 
@@ -201,5 +201,11 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
       await copy();
       expect(await roles()).toContain('dora t -1 {app.x=y} hedy');
     }
+  });
+
+  test('a primary without PL/pgSQL writes its first note', async () => {
+    await own('DROP EXTENSION plpgsql CASCADE');
+    await upgrade();
+    expect(await own('SELECT 1 FROM pg_shdescription WHERE classoid = 0 AND objoid = 0')).toHaveLength(1);
   });
 });

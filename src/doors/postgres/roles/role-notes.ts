@@ -53,18 +53,21 @@ export const writeNote = (of: GroupId, head: string, body: string, condition = '
 const FIRST_ENTRIES = `(SELECT jsonb_object_agg(key, value) FROM (${ENTRIES}) e (key, value)
   WHERE starts_with(value ->> 'rolname', format('removed_%s_', value ->> 'oid')) IS NOT TRUE)`;
 /** Nobody can end such a transaction before the group serves. It is a client's, so it came after the note. */
-const IS_LOCKED = `EXISTS (SELECT FROM pg_locks
-  WHERE pid IS NULL AND relation = 'pg_shdescription'::regclass AND mode = 'AccessExclusiveLock')`;
+const FIND_LOCK = `SELECT 1 FROM pg_locks
+  WHERE pid IS NULL AND relation = 'pg_shdescription'::regclass AND mode = 'AccessExclusiveLock'`;
 
 /**
  * A new group has no note, and pg_upgrade drops it. Without one no change would be seen, so a primary runs this before it
  * serves. The note has no stamps. Every client's commit is behind it in the log, so it needs no standby.
  */
-export const WRITE_FIRST_NOTE = `${ONE_MOMENT}; SET LOCAL synchronous_commit = local; DO $note$ BEGIN
-  IF ${IS_LOCKED} THEN RETURN; END IF;
-  IF EXISTS (SELECT FROM pg_shdescription WHERE ${isNote(OWN)}) THEN RETURN; END IF;
-  ${writeNote(OWN, VERSION, FIRST_ENTRIES)};
-END $note$`;
+export async function writeFirstNote(query: (sql: string) => Promise<readonly unknown[]>): Promise<void> {
+  // One by one, since a statement waits for the lock before it runs; and a user may have dropped PL/pgSQL.
+  if ((await query(FIND_LOCK)).length > 0) return;
+  if ((await query(`SELECT 1 FROM pg_shdescription WHERE ${isNote(OWN)}`)).length > 0) return;
+  await query(
+    `${ONE_MOMENT}; SET LOCAL synchronous_commit = local; ${writeNote(OWN, VERSION, FIRST_ENTRIES, 'false')}`,
+  );
+}
 
 export const NOTE_ID = `(SELECT md5(xmin::text || description) FROM pg_shdescription WHERE ${isNote(OWN)})`;
 /** Names what has changed in a further group since the last copy; null for nothing. */
