@@ -444,7 +444,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'flushes-after-a-failed-flush',
     focus: 'disks',
-    edits: [{ file: 'src/tablet/store-flusher.ts', find: 'if (!this.#flushing) await', replace: 'await' }],
+    edits: [{ file: 'src/tablet/store-flusher.ts', find: '      if (this.#flushing) return;', replace: '' }],
   },
   {
     name: 'snapshot-keeps-old-keys',

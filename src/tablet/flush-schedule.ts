@@ -69,9 +69,10 @@ export class FlushSchedule {
   /** The tablet has something to flush again. It keeps its place in the interval, however long it had nothing. */
   changed(tablet: Scheduled): void {
     const turn = this.#turns.get(tablet.id);
-    const now_ms = this.#options.clock.monotonic_ms();
-    if (turn !== undefined)
-      turn.flushedAt_ms = now_ms - ((now_ms - turn.flushedAt_ms) % this.#options.flushInterval_ms);
+    const { clock, flushInterval_ms } = this.#options;
+    if (turn === undefined || flushInterval_ms === 0) return;
+    const now_ms = clock.monotonic_ms();
+    turn.flushedAt_ms = now_ms - ((now_ms - turn.flushedAt_ms) % flushInterval_ms);
   }
 
   /** To be called every `round_ms`. */
