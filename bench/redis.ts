@@ -160,6 +160,8 @@ async function measureRound(target: Deployment, points: readonly Point[], round:
   const { settings } = results;
   const times = { warmup_ms: settings.warmupSeconds * 1_000, window_ms: settings.seconds * 1_000 };
   for (const point of points) {
+    // The flush of what the points before have written is no cost of a read.
+    if (!point.isWrite) await target.untilStored();
     const result = await measurePoint(target, point, keyCount, times, settings.loadProcesses);
     const kept = results.points.find((each) => each.point === point);
     kept?.rounds[target.side].push(result);
