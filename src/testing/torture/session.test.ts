@@ -54,7 +54,12 @@ describe('a command', () => {
     expect([other.seen.length, leader.seen.length]).toEqual([1, 3]);
   });
 
-  test.each(['CLUSTERDOWN no leader', 'TRYAGAIN later', 'LOADING'])('refused with %s was not done', async (text) => {
+  test.each([
+    'CLUSTERDOWN no leader',
+    'TRYAGAIN later',
+    'LOADING',
+    'ERR nothing was changed: node-8 cannot be reached',
+  ])('refused with %s was not done', async (text) => {
     const session = sessionTo(await node({ SET: `-${text}\r\n` }));
     await expect(session.command('k', 'SET', 'k', 'v')).rejects.toBeInstanceOf(NotDone);
   });

@@ -131,7 +131,8 @@ export class Session {
         continue;
       }
       this.#homes.delete(key);
-      if (REFUSED.has(reply.prefix)) throw new NotDone(reply.text);
+      // A change of users has no prefix of its own for that.
+      if (REFUSED.has(reply.prefix) || reply.text.includes('nothing was changed')) throw new NotDone(reply.text);
       if (UNKNOWN.has(reply.prefix)) throw new OutcomeOpen(reply.text);
       throw new WrongReply(reply.text);
     }
