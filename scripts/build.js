@@ -12,6 +12,8 @@ const MINIFY = {
   mangle: { toplevel: true, keepNames: true },
   codegen: { removeWhitespace: true },
 };
+/** Declarations that the public ones only lead to. No editor shows their comments to a user, so the package leaves those out. */
+const INTERNAL_TYPES = /^(cluster\/(?!view\.)|console|doors|pg|raft|storage|tablet)/;
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = join(root, 'dist');
@@ -75,8 +77,9 @@ function copyTypes(entries) {
       found.add(join(dirname(file), `${path}.d.ts`));
     }
     const lines = text.replace(/\n\/\/# sourceMappingURL=.*/, '').replaceAll(/^ +/gm, '');
+    const kept = INTERNAL_TYPES.test(file) ? lines.replaceAll(/^\/\*\*[\s\S]*?\*\/\n?/gm, '') : lines;
     const required = file.replace(/\.d\.ts$/, '.d.cts');
-    write(join(dist, 'types-cjs', required), lines.replace(/(['"]\.[^'"]+)\.[jt]s(['"])/g, '$1.cjs$2'));
+    write(join(dist, 'types-cjs', required), kept.replace(/(['"]\.[^'"]+)\.[jt]s(['"])/g, '$1.cjs$2'));
   }
 }
 
