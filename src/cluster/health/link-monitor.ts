@@ -5,17 +5,26 @@ import type { NodeId } from '../view.ts';
 /** So many heartbeats without an answer within the window: about one in ten. */
 const LOST_MIN = 3;
 const WINDOW_MS = 3_000;
+/** Scattered loss shows sooner in the gaps of both directions. One short outage makes two. */
+const GAPS_MIN = 3;
+const GAPS_WINDOW_MS = 2_000;
 /** Loss comes in runs, and stays reported between them. */
 const LOSSY_FOR_MS = 5_000;
 export const LOSS_REPORTED_MS = WINDOW_MS + LOSSY_FOR_MS;
 /** Links to a node that starts come up at different moments; that makes none of its peers better than another. */
 const SETTLE_MS = 2_000;
 
+/** The counters at one look. */
+interface Sample {
+  readonly at_ms: number;
+  readonly unanswered: number;
+  readonly sequenceGaps: number;
+}
+
 interface Link {
   downAt_ms: number;
   lossyUntil_ms: number;
-  /** Heartbeats without an answer so far, by the time of the look. */
-  samples: { readonly at_ms: number; readonly unanswered: number }[];
+  samples: Sample[];
 }
 
 export class LinkMonitor {
@@ -40,13 +49,13 @@ export class LinkMonitor {
       return { downAt_ms: now_ms, lossyUntil_ms: link?.lossyUntil_ms ?? 0, samples: [] };
     };
     this.#links = new Map(peers.map((node) => [node, current(node)]));
-    for (const { node, heartbeatsSent, answersReceived } of this.#liveness.stats().peers) {
+    for (const { node, heartbeatsSent, answersReceived, sequenceGaps } of this.#liveness.stats().peers) {
       const link = this.#links.get(node);
       // The counters are a little old: what was lost while the link was down must be in them first.
       if (link === undefined || now_ms - link.downAt_ms < SETTLE_MS) continue;
-      const unanswered = heartbeatsSent - answersReceived;
-      link.samples = [...link.samples.filter(({ at_ms }) => now_ms - at_ms < WINDOW_MS), { at_ms: now_ms, unanswered }];
-      if (unanswered - (link.samples[0]?.unanswered ?? 0) >= LOST_MIN) link.lossyUntil_ms = now_ms + LOSSY_FOR_MS;
+      const latest = { at_ms: now_ms, unanswered: heartbeatsSent - answersReceived, sequenceGaps };
+      link.samples = [...link.samples.filter(({ at_ms }) => now_ms - at_ms < WINDOW_MS), latest];
+      if (showsLoss(link.samples, latest)) link.lossyUntil_ms = now_ms + LOSSY_FOR_MS;
     }
     const where = (holds: (link: Link) => boolean): NodeId[] =>
       peers.filter((node) => holds(this.#links.get(node) as Link));
@@ -54,4 +63,12 @@ export class LinkMonitor {
     this.unsettled = where(({ downAt_ms }) => now_ms - downAt_ms < SETTLE_MS);
     this.lossy = where(({ lossyUntil_ms }) => now_ms < lossyUntil_ms);
   }
+}
+
+function showsLoss(samples: readonly Sample[], latest: Sample): boolean {
+  const first = (window_ms: number): Sample => samples.find(({ at_ms }) => latest.at_ms - at_ms < window_ms) ?? latest;
+  return (
+    latest.unanswered - first(WINDOW_MS).unanswered >= LOST_MIN ||
+    latest.sequenceGaps - first(GAPS_WINDOW_MS).sequenceGaps >= GAPS_MIN
+  );
 }

@@ -75,6 +75,7 @@ class PeerState {
   gap_ms_worst = 0;
   heartbeatsReceived = 0;
   answersReceived = 0;
+  sequenceGaps = 0;
   refused = 0;
 
   constructor(node: NodeId, slot: number) {
@@ -238,6 +239,7 @@ export class LivenessCore {
         heartbeatsSent: peer.sequence,
         heartbeatsReceived: peer.heartbeatsReceived,
         answersReceived: peer.answersReceived,
+        sequenceGaps: peer.sequenceGaps,
         refused: peer.refused,
       });
       peer.rtt_ms_max = 0;
@@ -277,6 +279,7 @@ export class LivenessCore {
       return;
     }
     const now_ms = this.#world.now_ms();
+    if (datagram.sequence > peer.heartbeatSeen + 1) peer.sequenceGaps++;
     peer.heartbeatSeen = datagram.sequence;
     this.#noteGap(peer, now_ms);
     // The end of a sync is not noticed either while the loop is busy.
@@ -329,6 +332,7 @@ export class LivenessCore {
       this.#malformed++;
       return;
     }
+    if (datagram.sequence > peer.answerSeen + 1) peer.sequenceGaps++;
     peer.answerSeen = datagram.sequence;
     peer.answersReceived++;
     peer.rtt_ms = now_ms - sentAt_ms;

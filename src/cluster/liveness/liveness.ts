@@ -100,6 +100,8 @@ export interface LivenessPeerStats {
   readonly heartbeatsSent: number;
   readonly heartbeatsReceived: number;
   readonly answersReceived: number;
+  /** How often the node's heartbeats or answers skipped a number. An outage of any length counts once for each. */
+  readonly sequenceGaps: number;
   /** Heartbeats without an answer because the node said that it is stuck. */
   readonly refused: number;
 }
