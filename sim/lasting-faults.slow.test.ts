@@ -216,6 +216,18 @@ test.each(Object.entries(SICKNESSES))(
   },
 );
 
+test('random packet loss moves leaders within 3 s, whichever packets it takes', async () => {
+  const times_ms: number[] = [];
+  for (let seed = 1; seed <= 30; seed++) {
+    const act = ({ world, leader }: Scene): number => {
+      world.links.packetLoss.set(leader.number, 0.1);
+      return timeUntil_ms(world, () => leads(leader) === 0, 10_000);
+    };
+    times_ms.push(await play(act, {}, seed));
+  }
+  expect(Math.max(...times_ms)).toBeLessThanOrEqual(3_000);
+});
+
 /** A client that writes to all tablets in turn, asks `machine` who leads, and gives up on a silent node after 200 ms. */
 function startWriter(world: SimWorld, machine: Machine): number[] {
   const { scheduler, slots } = world;
@@ -362,7 +374,7 @@ test('a node that returns to an idle cluster becomes ready', async () => {
     follower.crash(false);
     world.restartLater(follower, 3_000);
     world.run(world.scheduler.now_ms + 10_000);
-    return timeUntil_ms(world, () => follower.process?.cluster.whyNotServing().length === 0, 20_000);
+    return timeUntil_ms(world, () => follower.process?.cluster.readiness.whyNotServing().length === 0, 20_000);
   });
   expect(ready_ms).toBeLessThan(1_000);
 });
@@ -374,9 +386,12 @@ test('a node that returns is not ready before it has caught up', async () => {
       world.restartLater(follower, 20_000);
       world.run(world.scheduler.now_ms + 19_990);
       follower.disk.slowness = 100;
-      world.run(world.scheduler.now_ms + 10_000, () => follower.process?.cluster.whyNotServing().length === 0);
+      world.run(
+        world.scheduler.now_ms + 10_000,
+        () => follower.process?.cluster.readiness.whyNotServing().length === 0,
+      );
       const { cluster } = follower.process as NodeProcess;
-      expect(cluster.whyNotServing()).toEqual([]);
+      expect(cluster.readiness.whyNotServing()).toEqual([]);
       return [...(cluster.host?.all() ?? [])].map((tablet) => tablet.hasCaughtUp);
     },
     { ...BUSY, think_ms: 10, valueBytes: 100 },

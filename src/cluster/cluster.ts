@@ -29,7 +29,7 @@ import type { TabletFences } from './catalog/tablet-fences.ts';
 import { ClusterClock } from './cluster-clock.ts';
 import { ClusterVersion } from './cluster-version.ts';
 import { NodeHealth } from './health/node-health.ts';
-import { Administration, isSameNode } from './membership/administration.ts';
+import { Administration } from './membership/administration.ts';
 import type { Seed } from './membership/cluster-messages.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
 import { CopyGuard } from './membership/copy-guard.ts';
@@ -38,6 +38,7 @@ import { FormingVotes } from './membership/forming-votes.ts';
 import type { Identity } from './membership/identity.ts';
 import { IdentityKeeper } from './membership/identity-keeper.ts';
 import { Joining, type Membership } from './membership/joining.ts';
+import { MemberAddresses } from './membership/member-addresses.ts';
 import { MemberSearch } from './membership/member-search.ts';
 import { finishRecovery } from './membership/recovery/recovery-start.ts';
 import { SpareKeeper } from './membership/recovery/spare-keeper.ts';
@@ -47,9 +48,8 @@ import { VersionWatch } from './membership/version-watch.ts';
 import { BALANCE_AFTER_MS, Balancer, HEAL_AFTER_MS, type NodeState } from './metadata/balancer.ts';
 import { MetadataController } from './metadata/controller.ts';
 import { MetadataGroup } from './metadata/group.ts';
-import { rebuildingNodes } from './metadata/membership-changes.ts';
 import { EMPTY_METADATA, FIRST_NODE, METADATA_FOUNDERS, METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
-import { voterCount } from './metadata/voters.ts';
+import { Readiness } from './readiness.ts';
 import { LocalReplicas } from './replicas/local-replicas.ts';
 import { makeHost } from './replicas/make-host.ts';
 import { Rebuild, type RebuildOptions, refuseAlone, refuseStrangers } from './replicas/rebuild.ts';
@@ -120,6 +120,7 @@ export class Cluster implements Router {
   readonly backup: BackupService;
   readonly version: VersionWatch;
   readonly health: NodeHealth;
+  readonly readiness: Readiness;
   readonly sizes: SizeSurvey;
   readonly reshaper: Reshaper;
   readonly #sources: SourceLeaders;
@@ -140,6 +141,7 @@ export class Cluster implements Router {
   readonly #news: LeadershipNews;
   readonly #identity: IdentityKeeper;
   readonly #removal: RemovalWatch;
+  readonly #addresses: MemberAddresses;
   readonly #search: MemberSearch;
   readonly #secrets: SecretWatch;
   readonly #copies: CopyGuard;
@@ -154,7 +156,6 @@ export class Cluster implements Router {
   #viewVersion = 1;
   readonly #tunnels = new Map<string, TunnelHandler>();
   #onEntered: (() => void)[] = [];
-  #hasCaughtUp = false;
   #stopped = false;
 
   constructor(options: ClusterOptions) {
@@ -187,6 +188,14 @@ export class Cluster implements Router {
       },
     );
     this.#calls = new PeerCalls(this.#transport, logger);
+    this.#addresses = new MemberAddresses({
+      transport: this.#transport,
+      identity: this.#identity,
+      listenHost: options.listenHost,
+      self: () => this.#self,
+      metadata: () => this.metadata,
+      configured: () => this.#joining.otherSeeds(),
+    });
     const peers = (): NodeId[] => this.#transport.peers().map(({ node }) => node);
     this.clock = new ClusterClock({
       machine: clock,
@@ -217,6 +226,15 @@ export class Cluster implements Router {
       reachable: (node) => this.#watch.isReachable(node),
       mayServe: () => this.#mayServe,
       patience_ms: options.requestTimeout_ms,
+    });
+    this.readiness = new Readiness({
+      leaders,
+      node: self,
+      host,
+      self: () => this.#self,
+      metadata: () => this.metadata,
+      isAlive: (node) => this.isAlive(node),
+      mayServe: () => this.#mayServe,
     });
     const rpc = new Rpc({ clock, calls: this.#calls, self, versionOf: (node) => this.#transport.versionOf(node) });
     this.rpc = rpc;
@@ -300,9 +318,9 @@ export class Cluster implements Router {
       identify: (request) => this.#copies.check.answer(request),
       vote: (request) => votes.answer(request),
       calls: this.#calls,
-      seeds: () => this.#seeds(),
+      seeds: () => this.#addresses.seeds(),
       hasUsers,
-      hosts: () => this.#hosts(),
+      hosts: () => this.#addresses.hosts(),
       logger,
     });
     this.#duties = new TabletDuties({
@@ -347,9 +365,9 @@ export class Cluster implements Router {
     this.#search = new MemberSearch({
       clusterId: () => this.#identity.current.clusterId,
       self: () => this.#identity.current.node,
-      addresses: () => [...this.#transport.peers(), ...this.#others()],
+      addresses: () => [...this.#transport.peers(), ...this.#addresses.others()],
       ask: (seed) => ask(seed, { type: 'hello' }),
-      found: (members) => this.#connect([...this.#listed(), ...members]),
+      found: (members) => this.#connect([...this.#addresses.listed(), ...members]),
       foundOther: (place) => this.#copies.askAgain(place),
     });
     this.#rebuild = new Rebuild({
@@ -358,7 +376,7 @@ export class Cluster implements Router {
       host,
       metadata: () => this.metadata,
       administration: this.#administration,
-      others: () => this.#others(),
+      others: () => this.#addresses.others(),
       lostNamed: () => this.#syncReplicas(),
       discardDamaged: () => this.#storage?.discardDamaged() ?? Promise.resolve(),
       ask,
@@ -366,8 +384,8 @@ export class Cluster implements Router {
     this.#secrets = new SecretWatch({
       ...options,
       identity: this.#identity,
-      hosts: () => this.#hosts(),
-      members: () => this.#seeds(),
+      hosts: () => this.#addresses.hosts(),
+      members: () => this.#addresses.seeds(),
       hasUsers,
       ask: (place) => ask(place, { type: 'hello' }),
       sealChanged: () => this.#tellLiveness(),
@@ -398,16 +416,16 @@ export class Cluster implements Router {
     this.#transport.requireVersion(this.version.current);
     await this.#secrets.begin(this.#identity.current);
     this.#self = { ...this.#self, token: this.#identity.current.token };
-    await this.#copies.checkIdentity(this.#others());
+    await this.#copies.checkIdentity(this.#addresses.others());
     await finishRecovery({
       ...this.#options,
       identity: this.#identity,
       place: { host: self.host, port: this.#self.ports.peer },
-      others: this.#others(),
+      others: this.#addresses.others(),
       ask: (place, request) => this.#administration.ask(this.#transport, place, request),
       isStopped: () => this.#stopped,
     });
-    this.#storage = await this.#options.openStorage(this.#others().length > 0);
+    this.#storage = await this.#options.openStorage(this.#addresses.others().length > 0);
     if (this.#identity.current.node !== 0) await this.#enter();
     else this.#joining.lookForCluster();
   }
@@ -468,60 +486,6 @@ export class Cluster implements Router {
 
   get storage(): { wal: Wal; store: OrderedStore } | null {
     return this.#storage;
-  }
-
-  /** Whether this node's record, catalog and clock are right, and every slot has a leader that this node knows to be alive. */
-  get serving(): boolean {
-    const { tablets, nodes } = this.metadata;
-    const record = nodes.get(this.#identity.current.node);
-    if (tablets.size === 0 || record === undefined || !isSameNode(record, this.#self)) return false;
-    if (!this.#mayServe) return false;
-    for (const id of tablets.keys()) {
-      const leader = this.#leaders.get(id)?.node ?? 0;
-      if (leader === 0 || !this.isAlive(leader)) return false;
-      if (leader === this.#identity.current.node && !this.#host?.get(id)?.serving) return false;
-    }
-    return true;
-  }
-
-  /**
-   * Whether the metadata has the voters that it can have with the nodes that live. A new cluster begins with one, and would
-   * stand still if that one died.
-   */
-  get hasMetadataVoters(): boolean {
-    const group = this.#host?.get(METADATA_TABLET);
-    // Without a leader nobody can add one, and what else serves need not wait for that.
-    const leader = this.#leaders.get(METADATA_TABLET)?.node ?? 0;
-    if (group === undefined || leader === 0 || !this.isAlive(leader)) return true;
-    const { voters, votersOutgoing } = group.confState;
-    const nodes = [...this.metadata.nodes.values()].filter(({ id, leaving }) => leaving !== true && this.isAlive(id));
-    return (
-      votersOutgoing.length === 0 &&
-      voters.length >=
-        Math.min(voterCount(nodes), voterCount([...this.metadata.nodes.values()].filter(({ leaving }) => !leaving)))
-    );
-  }
-
-  /** What keeps this node itself from serving; the state of other nodes and their tablets does not count. */
-  whyNotServing(): string[] {
-    const record = this.metadata.nodes.get(this.#identity.current.node);
-    if (record === undefined || !this.isComplete) return ['this node has not joined a formed cluster yet'];
-    // Once is enough: lag under load must not take one node after the other from a load balancer.
-    const tablets = [...(this.#host?.all() ?? [])];
-    this.#hasCaughtUp ||= this.#mayServe && tablets.every((tablet) => tablet.hasCaughtUp);
-    const isCurrent = this.#hasCaughtUp || !tablets.some((tablet) => this.#lags(tablet));
-    const isRebuilt = [...this.metadata.tablets.values()].some((tablet) => rebuildingNodes(tablet).includes(record.id));
-    return [
-      ...(this.#mayServe ? [] : ['this node cannot confirm its users, schemas and time']),
-      ...(isSameNode(record, this.#self) ? [] : ['the new address of this node is not recorded yet']),
-      ...(isCurrent && !(isRebuilt && this.#host?.counters.replicasLost) ? [] : ['this node is catching up']),
-    ];
-  }
-
-  /** A tablet without a leader has nothing to catch up with. */
-  #lags(tablet: Tablet): boolean {
-    const leader = this.#leaders.get(tablet.id)?.node ?? 0;
-    return leader !== 0 && this.isAlive(leader) && !tablet.hasCaughtUp;
   }
 
   get #mayServe(): boolean {
@@ -739,7 +703,7 @@ export class Cluster implements Router {
     // What the log held is in the replicas now.
     this.#storage = { ...storage, recovery: { groups: new Map(), damage: [], tornTail: false } };
     refuseStrangers(host, node);
-    if (this.#others().length === 0) refuseAlone(host, storage.store);
+    if (this.#addresses.others().length === 0) refuseAlone(host, storage.store);
     // Peers dial a newcomer as soon as the metadata names it: it must know them before it does anything slow.
     this.#metadata.refresh();
     this.#search.learn(seeds);
@@ -788,36 +752,6 @@ export class Cluster implements Router {
     for (const entered of this.#onEntered.splice(0)) entered();
   }
 
-  /** The members, and where the metadata says that they are. */
-  #listed(): Seed[] {
-    return [...this.metadata.nodes.values()].map(({ id, host, ports }) => ({ node: id, host, port: ports.peer }));
-  }
-
-  /** The members, and where they are: for newcomers, for those that look for them, and for this node's next life. */
-  #seeds(): Seed[] {
-    const { host, ports } = this.#self;
-    const found = new Map(
-      this.#transport.peers().flatMap((peer) => (this.#transport.connected(peer.node) ? [[peer.node, peer]] : [])),
-    );
-    found.set(this.#identity.current.node, { node: this.#identity.current.node, host, port: ports.peer });
-    return this.#listed().map((seed) => found.get(seed.node) ?? seed);
-  }
-
-  /** Where other members may be: those of the last life, and those that this node was told of. */
-  #others(): { host: string; port: number }[] {
-    const known = this.#identity.others;
-    const told = this.#joining.otherSeeds();
-    return [
-      ...known,
-      ...told.filter(({ host, port }) => !known.some((seed) => seed.host === host && seed.port === port)),
-    ];
-  }
-
-  /** Where this node listens, and where others find it. */
-  #hosts(): string[] {
-    return [this.#options.listenHost ?? this.#self.host, this.#self.host];
-  }
-
   #connect(seeds: readonly Seed[]): void {
     const self = this.#identity.current.node;
     // Who asks around for members (MemberSearch) also hears of those that are none any more.
@@ -840,9 +774,9 @@ export class Cluster implements Router {
   // Following the metadata.
 
   #metadataChanged(state: Metadata): void {
-    if (state.nodes.size > 0) this.#connect(this.#listed());
+    if (state.nodes.size > 0) this.#connect(this.#addresses.listed());
     const voters = this.#host?.get(METADATA_TABLET)?.confState.voters ?? [];
-    this.#identity.rememberMembers(this.#seeds(), voters.map(nodeOf), this.version.current);
+    this.#identity.rememberMembers(this.#addresses.seeds(), voters.map(nodeOf), this.version.current);
     this.#transport.requireVersion(this.version.current);
     if (state.cluster !== null) this.#identity.forgetFirstAccess();
     this.#removal.metadataChanged(state);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { NO_PORTS } from '../base/ports.ts';
 import { ClusterCatalog } from '../cluster/catalog/catalog.ts';
-import { Cluster } from '../cluster/cluster.ts';
+import { Readiness } from '../cluster/readiness.ts';
 import { Node } from './node.ts';
 import { completeNodeOptions } from './options.ts';
 import { WorkerLiveness } from './worker-liveness.ts';
@@ -21,7 +21,7 @@ test('a node that is stopped while it catches up with the users ends its start',
   vi.spyOn(WorkerLiveness.prototype, 'start').mockResolvedValue({ port: 1 });
   // As on a replica that never gets the entries which its leader has named.
   const catchUp = vi.spyOn(ClusterCatalog.prototype, 'catchUp').mockReturnValue(new Promise(() => undefined));
-  const hasVoters = vi.spyOn(Cluster.prototype, 'hasMetadataVoters', 'get');
+  const hasVoters = vi.spyOn(Readiness.prototype, 'hasMetadataVoters', 'get');
   const started = node.start().catch((error: unknown) => error);
   await vi.waitFor(() => {
     expect(catchUp).toHaveBeenCalled();

@@ -274,7 +274,7 @@ export class Node implements NodeApi, AdminSource {
     if (this.#options.join.length === 0) await this.#formAlone();
     else if (this.#options.autoInit) await this.#formWhenAllAreThere();
     await this.#cluster.whenEntered();
-    while (!this.#cluster.serving || !this.#cluster.hasMetadataVoters || this.#isLearningUsers) {
+    while (!this.#cluster.readiness.serving || !this.#cluster.readiness.hasMetadataVoters || this.#isLearningUsers) {
       if (this.#failure !== null) throw this.#failure;
       if (this.#removal !== null) throw this.#removal;
       if (this.#stopped)
@@ -378,7 +378,11 @@ export class Node implements NodeApi, AdminSource {
   ready(): boolean {
     const isLeaving = this.#draining || this.#cluster.isDrained(this.#cluster.identity.node);
     return (
-      this.#ready && !isLeaving && !this.#hasExpired() && this.#cluster.serving && !this.#cluster.backup.isRestoring
+      this.#ready &&
+      !isLeaving &&
+      !this.#hasExpired() &&
+      this.#cluster.readiness.serving &&
+      !this.#cluster.backup.isRestoring
     );
   }
 
@@ -388,7 +392,7 @@ export class Node implements NodeApi, AdminSource {
     if (cluster.backup.isRestoring) return ['a restore is not complete'];
     if (this.#hasExpired())
       return ['the certificate of this node has expired: run `folkmoot cert` again in its folder'];
-    const reasons = [...this.healthy().reasons, ...cluster.whyNotServing()];
+    const reasons = [...this.healthy().reasons, ...cluster.readiness.whyNotServing()];
     const isStarting = this.#doors.some(({ state }) => state === 'starting');
     return reasons.length === 0 && isStarting ? ['this node is starting'] : reasons;
   }
