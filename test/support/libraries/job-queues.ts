@@ -83,7 +83,7 @@ export const lettuce: Scenario = {
   async begin(site) {
     const [{ host, ports }] = site.survivors;
     const java = ['-XX:TieredStopAtLevel=1', '-cp', `${JARS}/*`, here('StreamJobs.java')];
-    const program = site.start('java', ...java, `redis://${host}:${ports.redis}`, `${site.tag}lettuce`);
+    const program = site.start('java', ...java, `redis://${host}:${ports.redis}?timeout=10s`, `${site.tag}lettuce`);
     await program.printed(/working/);
     return async () => {
       program.send('finish');
