@@ -112,6 +112,21 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     expect(await Promise.allSettled(changes)).toMatchObject([doubted, doubted]);
   });
 
+  test('a function that a block has composed is heard of at once', async () => {
+    const caller = await connectTo(one, 'template1@2', { options: '-c folkmoot.pool_mode=session' });
+    const first = await connectTo(one, 'shop');
+    onTestFinished(() => void Promise.all([caller.end(), first.end()]));
+    await caller.query('SELECT');
+    await valueIn(
+      one,
+      'template1@2',
+      `DO $$BEGIN EXECUTE 'CRE' || 'ATE FUNCTION made() RETURNS void LANGUAGE sql AS ''ALT' || 'ER ROLE emil LOGIN'''; END$$`,
+    );
+    await caller.query('SELECT made()');
+    expect((await first.query("SELECT FROM pg_roles WHERE rolname = 'emil' AND rolcanlogin")).rowCount).toBe(1);
+    await caller.query('DROP FUNCTION made');
+  });
+
   test('commands take a group, and doctor sees two primaries on one node', async () => {
     const findings = async (): Promise<string> => {
       await commandAt(one, 'pg', 'switchover', String((await cluster.status()).postgres?.primary), '--group=2');

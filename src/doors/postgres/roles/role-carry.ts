@@ -9,10 +9,13 @@ import { literal } from '../session/settings.ts';
 import { changedKeys, type Entries, merge } from './role-conflicts.ts';
 import {
   ENTRIES,
+  FORGET_SECRET,
+  md5StampOf,
   NOTE_ID,
   ONE_MOMENT,
   OWN,
   readNote,
+  SECRET,
   STAMP,
   STAMPS,
   VERSION,
@@ -24,7 +27,7 @@ import { MARK_REMOVED, type Query } from './role-statements.ts';
 export const WITHOUT_RIGHTS = `rolsuper = false, rolcreaterole = false, rolcreatedb = false, rolcanlogin = false,
   rolreplication = false, rolbypassrls = false, rolconnlimit = -1, rolpassword = NULL, rolvaliduntil = NULL`;
 
-const READ_OWN = `${ONE_MOMENT}; SELECT 'version', ${VERSION}, ${NOTE_ID}, NULL
+const READ_OWN = `${ONE_MOMENT}; SELECT 'version', ${VERSION}, ${NOTE_ID}, ${SECRET}
   UNION ALL ${readNote(OWN)} UNION ALL SELECT 'found', key, value::text, password FROM (${ENTRIES}) e (key, value, password)`;
 const READ_FIRST = `${ONE_MOMENT}; SELECT 'version', ${VERSION}, NULL, NULL
   UNION ALL SELECT 'found', key, value::text, password FROM (${ENTRIES}) e (key, value, password)
@@ -47,7 +50,7 @@ export async function carryChanges(
   untilKnown: () => Promise<void>,
 ): Promise<Carried> {
   const rows = await own(READ_OWN);
-  const [, , noteId] = rows.find(([kind]) => kind === 'version') ?? [];
+  const [, , noteId, secret] = rows.find(([kind]) => kind === 'version') ?? [];
   const found = entriesOf(rows, 'found');
   const carried = entriesOf(await first(readNote(group, `starts_with(description, '${noteId}')`)), 'noted');
   const noted = carried.size > 0 ? carried : entriesOf(rows, 'noted');
@@ -62,7 +65,7 @@ export async function carryChanges(
         WHERE CASE WHEN starts_with(key, 'role ') THEN substr(key, 6)::oid IN (${copiedOids}) ELSE true END) || ${jsonOf(stamps)})`;
       const isDue = carried.size > 0 ? 'true' : `description <> ${VERSION} || ${entries}::text`;
       const doubt = cause === null ? [] : [writeDoubt(cause)];
-      return [beginAt(rows), ...doubt, copy, writeNote(OWN, VERSION, entries, isDue)].join('; ');
+      return [beginAt(rows), ...doubt, copy, FORGET_SECRET, writeNote(OWN, VERSION, entries, isDue)].join('; ');
     },
   };
 
@@ -72,7 +75,9 @@ export async function carryChanges(
     const rowsOfFirst = await first(READ_FIRST);
     const ofFirst = entriesOf(rowsOfFirst, 'found');
     const [passwords, passwordsOfFirst] = [passwordsOf(rows), passwordsOf(rowsOfFirst)];
-    const { taken, refused } = merge(noted, found, ofFirst, (key) => passwords.get(key) === passwordsOfFirst.get(key));
+    const { taken, refused } = merge(noted, found, ofFirst, (key) =>
+      md5StampOf(secret ?? '', passwordsOfFirst.get(key) ?? ''),
+    );
     if (taken.length === 0) return refused;
     const changes = changesOf(taken, noted, found, (key) => passwords.get(key) ?? null);
     // What was refused, and what the further group has not seen of the first, stays as it was noted.
@@ -93,8 +98,8 @@ export async function carryChanges(
 /** Begins a transaction that fails unless the roles are as they were read. */
 function beginAt(rows: Rows): string {
   const [, version] = rows.find(([kind]) => kind === 'version') ?? [];
-  const check = `BEGIN IF ${VERSION} <> '${version}' THEN RAISE 'roles have changed meanwhile'; END IF; END`;
-  return `${ONE_MOMENT}; DO ${literal(check)}`;
+  // The cast fails. A user may have dropped PL/pgSQL.
+  return `${ONE_MOMENT}; SELECT WHERE (CASE WHEN ${VERSION} <> '${version}' THEN 'roles have changed meanwhile' END)::boolean`;
 }
 
 function jsonOf(entries: Iterable<readonly [string, string]>): string {

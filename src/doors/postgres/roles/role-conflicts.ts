@@ -1,5 +1,5 @@
 /** Which changes of a further group's roles collide with what the first group has done since the last copy. The first group wins. */
-import { STAMP } from './role-notes.ts';
+import { MD5_STAMP, STAMP } from './role-notes.ts';
 
 /** JSON by key (role-notes.ts). */
 export type Entries = ReadonlyMap<string, string>;
@@ -45,13 +45,8 @@ function keysBy<T>(kind: string, all: readonly Entries[], by: (key: string, valu
   return keys;
 }
 
-/** `first` has stamps, and so has `noted` from the first copy on. */
-export function merge(
-  noted: Entries,
-  found: Entries,
-  first: Entries,
-  hasSamePassword: (key: string) => boolean,
-): Merge {
+/** `first` has stamps, and so has `noted` from the first copy on. `md5Stamp`: of a role in `first`. */
+export function merge(noted: Entries, found: Entries, first: Entries, md5Stamp: (key: string) => string): Merge {
   const isLeftOver = (key: string): boolean => key.startsWith('role ') && !noted.has(key) && isRemoved(key, found);
   const taken = new Set(
     changedKeys(noted, found).filter((key) => {
@@ -59,7 +54,7 @@ export function merge(
       return first.get(key) !== found.get(key);
     }),
   );
-  const hasStamps = [...noted.keys()].some((key) => key.startsWith(STAMP));
+  const hasStamps = noted.has(`${STAMP}role 10`);
   const refused = new Map<string, string | null>();
   const merged = (key: string): string | undefined => (taken.has(key) ? found : first).get(key);
   const holders = keysBy('role ', [first, found], (_, role) => nameOf(role));
@@ -75,8 +70,8 @@ export function merge(
   }
 
   function hasFirstChanged(key: string): boolean {
-    if (hasStamps) return first.get(STAMP + key) !== noted.get(STAMP + key);
-    if (found.has(key) && !hasSamePassword(key)) return first.get(key) !== noted.get(key);
+    if (hasStamps || noted.has(STAMP + key)) return first.get(STAMP + key) !== noted.get(STAMP + key);
+    if (noted.has(MD5_STAMP + key) && noted.get(MD5_STAMP + key) !== md5Stamp(key)) return true;
     return withoutMd5(first.get(key)) !== withoutMd5(noted.get(key));
   }
 

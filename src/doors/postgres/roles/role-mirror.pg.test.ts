@@ -152,13 +152,16 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
   test('are taken after an upgrade, unless the first group has another MD5 password', async () => {
     const md5 = (digit: string) => `PASSWORD 'md5${digit.repeat(32)}'`;
     await alignOids();
-    await first(`CREATE ROLE ida ${md5('1')}; CREATE ROLE jan ${md5('1')}`);
+    for (const name of ['ida', 'jan', 'kai', 'lea']) await first(`CREATE ROLE ${name} ${md5('1')}`);
     await copy();
     await upgrade();
     await first(`ALTER ROLE jan ${md5('2')}`);
-    await own('ALTER ROLE ida LOGIN; ALTER ROLE jan LOGIN');
+    await own(`ALTER ROLE ida LOGIN; ALTER ROLE jan LOGIN; ALTER ROLE kai ${md5('3')}; ALTER ROLE lea PASSWORD NULL`);
     await copy();
     expect(await roles()).toEqual(expect.arrayContaining(['ida t -1', 'jan f -1']));
+    const hashes =
+      "SELECT right(rolpassword, 1) FROM pg_authid WHERE rolname IN ('jan', 'kai', 'lea') ORDER BY rolname";
+    expect((await first(hashes)).flat()).toEqual(['2', '3', null]);
   });
 
   test.each(['SHARE', 'ACCESS EXCLUSIVE'])('a prepared %s lock on the notes keeps no primary closed', async (mode) => {
@@ -175,6 +178,12 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
     ],
     ["CREATE FUNCTION public.f(text) RETURNS text IMMUTABLE LANGUAGE c AS '$libdir/dblink', 'dblink_exec'", 1],
     ['CREATE EXTENSION dblink SCHEMA public', 1],
+    ["CREATE FUNCTION public.f() RETURNS void LANGUAGE sql AS 'CREATE EXTENSION dblink'", 1],
+    [
+      `CREATE PROCEDURE public.p() LANGUAGE plpgsql AS $$BEGIN
+        CREATE OR REPLACE FUNCTION public.f(text) RETURNS text LANGUAGE c AS '$libdir/dblink', 'dblink_exec'; END$$`,
+      1,
+    ],
     ['CREATE EXTENSION pg_trgm SCHEMA public', 0],
   ])('are looked for, or not, after %s', async (sql, count) => {
     expect(await own(`BEGIN; ${sql}; ${FIND_ROLE_CHANGERS}; ROLLBACK`)).toHaveLength(count);
@@ -203,9 +212,13 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
     }
   });
 
-  test('a primary without PL/pgSQL writes its first note', async () => {
+  test('a primary without PL/pgSQL writes its first note, and its roles are carried and copied', async () => {
     await own('DROP EXTENSION plpgsql CASCADE');
     await upgrade();
     expect(await own('SELECT 1 FROM pg_shdescription WHERE classoid = 0 AND objoid = 0')).toHaveLength(1);
+    await own('ALTER ROLE kai LOGIN');
+    await first('ALTER ROLE lea LOGIN');
+    await copy();
+    expect(await roles()).toEqual(expect.arrayContaining(['kai t -1', 'lea t -1']));
   });
 });

@@ -6,6 +6,7 @@
  * one as of its last copy. The first group has one as of the last change that it took from there, which counts while the former
  * is the same; so nothing is carried twice. The *doubt* of a further group says when a change was last found not to be carried.
  */
+import { createHash } from 'node:crypto';
 import type { GroupId } from '../servers.ts';
 import { literal } from '../session/settings.ts';
 
@@ -35,6 +36,24 @@ export const STAMPS = `SELECT '${STAMP}role ' || oid, to_jsonb(xmin::text) FROM 
   UNION ALL SELECT format('${STAMP}setting %s %s', setrole, split_part(setting, '=', 1)), to_jsonb(s.xmin::text)
     FROM pg_db_role_setting s, unnest(setconfig) setting WHERE setdatabase = 0`;
 
+/**
+ * The first note has no stamps, and its entries do not tell one MD5 hash from another. So it has a digest of each, under a secret.
+ * Until the first copy, that is the password of pg_signal_backend, which cannot log in and is neither copied nor dumped.
+ */
+export const MD5_STAMP = `${STAMP}md5 `;
+export const SECRET = '(SELECT rolpassword FROM pg_authid WHERE oid = 4200)';
+export const FORGET_SECRET = 'UPDATE pg_authid SET rolpassword = NULL WHERE oid = 4200 AND rolpassword IS NOT NULL';
+const MD5_ROLES = `pg_authid WHERE ${isCopied('oid')} AND starts_with(rolpassword, 'md5')`;
+const MAKE_SECRET = `UPDATE pg_authid SET rolpassword = gen_random_uuid() WHERE oid = 4200 AND EXISTS (SELECT FROM ${MD5_ROLES})`;
+const MD5_STAMPS = `SELECT '${MD5_STAMP}role ' || oid,
+  to_jsonb(encode(sha256(convert_to(${SECRET} || rolpassword, 'UTF8')), 'hex')), NULL FROM ${MD5_ROLES}`;
+export const md5StampOf = (secret: string, password: string): string =>
+  JSON.stringify(
+    createHash('sha256')
+      .update(secret + password)
+      .digest('hex'),
+  );
+
 /** In place of a group's id: the notes that a further group has of itself. */
 export const OWN = 0;
 const DOUBT = 2 ** 31 - 1;
@@ -50,7 +69,7 @@ export const writeNote = (of: GroupId, head: string, body: string, condition = '
     WHERE NOT EXISTS (SELECT FROM pg_shdescription WHERE ${isNote(of)})`;
 
 /** A removed role may have the oid of one that is withheld, and would become that one if it were noted. */
-const FIRST_ENTRIES = `(SELECT jsonb_object_agg(key, value) FROM (${ENTRIES}) e (key, value)
+const FIRST_ENTRIES = `(SELECT jsonb_object_agg(key, value) FROM (${ENTRIES} UNION ALL ${MD5_STAMPS}) e (key, value)
   WHERE starts_with(value ->> 'rolname', format('removed_%s_', value ->> 'oid')) IS NOT TRUE)`;
 /** Nobody can end such a transaction before the group serves. It is a client's, so it came after the note. */
 const FIND_LOCK = `SELECT 1 FROM pg_locks
@@ -58,15 +77,14 @@ const FIND_LOCK = `SELECT 1 FROM pg_locks
 
 /**
  * A new group has no note, and pg_upgrade drops it. Without one no change would be seen, so a primary runs this before it
- * serves. The note has no stamps. Every client's commit is behind it in the log, so it needs no standby.
+ * serves. Every client's commit is behind it in the log, so it needs no standby.
  */
 export async function writeFirstNote(query: (sql: string) => Promise<readonly unknown[]>): Promise<void> {
   // One by one, since a statement waits for the lock before it runs; and a user may have dropped PL/pgSQL.
   if ((await query(FIND_LOCK)).length > 0) return;
   if ((await query(`SELECT 1 FROM pg_shdescription WHERE ${isNote(OWN)}`)).length > 0) return;
-  await query(
-    `${ONE_MOMENT}; SET LOCAL synchronous_commit = local; ${writeNote(OWN, VERSION, FIRST_ENTRIES, 'false')}`,
-  );
+  const note = writeNote(OWN, VERSION, FIRST_ENTRIES, 'false');
+  await query(`${ONE_MOMENT}; SET LOCAL synchronous_commit = local; ${MAKE_SECRET}; ${note}`);
 }
 
 export const NOTE_ID = `(SELECT md5(xmin::text || description) FROM pg_shdescription WHERE ${isNote(OWN)})`;

@@ -110,9 +110,11 @@ export class Settling {
     if (effects.renews) this.#renews = true;
     if (effects.roles) this.#changesRoles = true;
     if (effects.revokes) this.#revokes = true;
+    // What a block composes may be a function that changes roles.
+    const defines = effects.functions || (effects.runsDynamicSql && !this.#host.ownsRoles);
     // Also now: the word at the end may reach another node later than a client that has heard of the commit.
-    if (effects.functions && !this.#definesFunctions) this.#host.functionsChanged(this.#session.database);
-    if (effects.functions) this.#definesFunctions = true;
+    if (defines && !this.#definesFunctions) this.#host.functionsChanged(this.#session.database);
+    if (defines) this.#definesFunctions = true;
     for (const name of effects.custom) this.#custom.add(name);
     if (effects.discardAll) this.#discards = true;
     if (effects.listen.length > 0 && !this.#session.keepsConnection) this.#listens = true;

@@ -8,6 +8,7 @@ import { asLiteral, QUERY_RUNNERS } from './weak-commits.ts';
 const ROLES_HIDDEN = /\b(?:create|alter|drop)\s+(?:role|user|group)\b|\b(?:grant|revoke)\b/i;
 /** Even of constant pieces, a statement can be made that no pattern finds. */
 const DYNAMIC = new RegExp(`\\b(?:execute|${QUERY_RUNNERS.join('|')})\\b`, 'i');
+export const DEFINES_FUNCTIONS = /\b(?:create|alter)\s+(?:or\s+replace\s+)?(?:function|procedure|extension)\b/i;
 const LOSS_HIDDEN = /\balter\s+(?:role|user)\s+"?postgres"?\s[^;]{0,200}\b(?:nologin|nosuperuser|rename)\b/i;
 const SELF = /^(?:current_user|current_role|session_user)$/;
 /** They would keep the nodes out. */
@@ -19,11 +20,12 @@ const HARMLESS_LIBRARIES =
 
 /**
  * Gives a row if a function of the database may change roles: by its text, an extension's too, or because it has none that can be
- * read, as in C. Of extensions' functions in C, those are left out that are immutable, or that only PostgreSQL can call.
+ * read, as in C. One that defines functions counts as what those may be, since no gateway hears of them.
+ * Of extensions' functions in C, those are left out that are immutable, or that only PostgreSQL can call.
  */
 export const FIND_ROLE_CHANGERS = `SELECT FROM pg_proc p JOIN pg_language l ON l.oid = prolang
   WHERE ${IS_USERS_FUNCTION} AND CASE WHEN lanname IN ('sql', 'plpgsql', 'internal')
-    THEN prosrc ~* ${asLiteral(`${ROLES_HIDDEN.source}|${DYNAMIC.source}`)}
+    THEN prosrc ~* ${asLiteral(`${ROLES_HIDDEN.source}|${DYNAMIC.source}|${DEFINES_FUNCTIONS.source}`)}
     WHEN lanname <> 'c' OR NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_proc'::regclass AND objid = p.oid AND deptype = 'e')
     THEN true
     ELSE provolatile <> 'i' AND NOT 'internal'::regtype = ANY (proargtypes)
