@@ -13,7 +13,9 @@ const RELEASE = '{src,sim,test}/**/*.release.test.ts';
 
 /** The programs of the newest PostgreSQL that comes with its clients. The gateway's tests run a second time with them, or are skipped. */
 const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';
-const GATEWAY = ['test/postgres-{failover,functions,pooling,session-state,sharing,statements,users}.test.ts'];
+const GATEWAY = [
+  'test/postgres-{failover,functions,pooling,session-state,sharing,statements,subscription-guard,users}.test.ts',
+];
 
 /** A slow machine needs longer than vitest's second to reach a state. */
 const expect = { poll: { timeout: 30_000 } };

@@ -39,7 +39,6 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
     const client = await connectPostgres(primary);
     const mode = async () => (await client.query('SELECT subsynccommit FROM pg_subscription')).rows[0].subsynccommit;
     await client.query(`BEGIN; CREATE SUBSCRIPTION idle ${source} WITH (connect = false, slot_name = NONE)`);
-    expect(await mode()).toBe('on');
     await client.query("ALTER SUBSCRIPTION idle SET (slot_name = 'idle'); ALTER SUBSCRIPTION idle ENABLE");
     expect(await mode()).toBe('on');
     await client.query("ALTER SUBSCRIPTION idle SET (synchronous_commit = 'off', binary = true)");

@@ -1,26 +1,24 @@
 /**
  * The workers of a subscription write without passing a gateway. By default they tell their publisher that rows are safe
  * which only the primary has, and a failover then loses those. No setting of the server overrides theirs, so each database
- * gets an event trigger that corrects a subscription in the transaction that makes or alters it, whatever code runs the
+ * gets an event trigger that corrects an enabled subscription in the transaction that makes or alters it, whatever code runs the
  * statement. New databases inherit it from their template. One made from template0 gets it at the next look, or before a
  * statement about subscriptions. An open transaction may notice that one statement late, and a superuser can turn triggers off, so
- * the statements are also rewritten (sql/subscriptions.ts). What has passed both is corrected at each look.
+ * the gateway corrects, too (session/corrections.ts). What has passed both is corrected at each look.
  */
 import type { NodeId } from '../../cluster/view.ts';
 import type { PoolContext } from './pool/pool-context.ts';
 import { Probe } from './pool/probe.ts';
-import { CORRECT_OWN, GUARD } from './sql/subscriptions.ts';
+import { CORRECT_OWN, ENABLE_GUARD, GUARD } from './sql/subscriptions.ts';
 
 /** ALTER SUBSCRIPTION would need a connection to each database. Workers notice this just as well. */
 const CORRECT = `UPDATE pg_catalog.pg_subscription SET subsynccommit = 'on'
-  WHERE subsynccommit OPERATOR(pg_catalog.<>) ALL ('{on,remote_apply}'::pg_catalog.text[])`;
+  WHERE subenabled AND subsynccommit OPERATOR(pg_catalog.<>) ALL ('{on,remote_apply}'::pg_catalog.text[])`;
 /** -2 marks a database whose DROP was interrupted. */
 const LOOK = `${CORRECT}; SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2`;
 /** As members of a built-in extension they are in no dump. The role `replica` keeps users' event triggers from firing. */
 const INSTALL = `SET session_replication_role = replica; SET lock_timeout = '200ms'; DO $install$ BEGIN
-  IF EXISTS (SELECT FROM pg_event_trigger WHERE evtname = '${GUARD}' AND evtenabled <> 'A') THEN
-    ALTER EVENT TRIGGER ${GUARD} ENABLE ALWAYS;
-  END IF;
+  ${ENABLE_GUARD};
   IF EXISTS (SELECT FROM pg_event_trigger WHERE evtname = '${GUARD}') THEN RETURN; END IF;
   CREATE OR REPLACE FUNCTION pg_catalog.${GUARD}() RETURNS event_trigger LANGUAGE plpgsql
     SET search_path = pg_catalog AS $body$ ${CORRECT_OWN} $body$;
@@ -35,8 +33,8 @@ const RETRY_MS = 10_000;
 const INSTALL_MS = 5_000;
 const INSTALL_TRIES = 3;
 
-/** Resolves with whether the database has its trigger. */
-export async function ensureTrigger(host: PoolContext, database: string): Promise<boolean> {
+/** Gives up where the catalogs stay locked. */
+export async function ensureTrigger(host: PoolContext, database: string): Promise<void> {
   const install = (): Promise<boolean> =>
     new Promise((resolve) => {
       const probe = new Probe(host, host.routes.primary, database);
@@ -48,8 +46,7 @@ export async function ensureTrigger(host: PoolContext, database: string): Promis
       });
     });
   // The keeper may be at it, too.
-  for (let tries = 0; tries < INSTALL_TRIES && host.routes.primary !== 0; tries += 1) if (await install()) return true;
-  return false;
+  for (let tries = 0; tries < INSTALL_TRIES && host.routes.primary !== 0; tries += 1) if (await install()) return;
 }
 
 export class SubscriptionKeeper {

@@ -11,7 +11,6 @@ import {
   nameOfMove,
   nameTaken,
   noTablespace,
-  noTrigger,
 } from '../session/refusals.ts';
 import type { Effects } from '../sql/statement-effects.ts';
 import { ensureTrigger } from '../subscription-keeper.ts';
@@ -20,10 +19,10 @@ const STANDARD = /^(postgres|template[01])$/;
 
 /** What has to be asked about, as a text that tells it from other questions; null for nothing. */
 export function subjectOf(directory: PostgresDirectory | null, effects: Effects): string | null {
-  const { tablespace, databases, newDatabases, subscribes, needsTrigger } = effects;
+  const { tablespace, databases, newDatabases, subscribes } = effects;
   const namesDatabase = databases.length + newDatabases.length > 0 && hasGroups(directory);
   if (tablespace === null && !namesDatabase && !subscribes) return null;
-  return JSON.stringify([tablespace, databases, newDatabases, subscribes, needsTrigger]);
+  return JSON.stringify([tablespace, databases, newDatabases, subscribes]);
 }
 
 /** Resolves with the statement that fails in its place; null when it may run. */
@@ -32,9 +31,9 @@ export async function vet(
   directory: PostgresDirectory | null,
   group: GroupId,
   database: string,
-  { tablespace, databases, newDatabases, subscribes, needsTrigger }: Effects,
+  { tablespace, databases, newDatabases, subscribes }: Effects,
 ): Promise<string | null> {
-  if (subscribes && !(await ensureTrigger(host, database)) && needsTrigger) return noTrigger();
+  if (subscribes) await ensureTrigger(host, database);
   if (tablespace !== null) {
     if (directory?.moving) return noTablespace('a database is being moved');
     const problem = await new Promise<string>((done) => checkTablespace(host, tablespace, hasGroups(directory), done));

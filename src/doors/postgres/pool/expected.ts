@@ -23,6 +23,8 @@ export const Expect = {
   description: 7,
   /** No answer: here the client has ended a copy that PostgreSQL has not yet said to have begun. */
   copyEnd: 8,
+  /** ParseComplete and BindComplete that the client does not know of. */
+  parseAndBindUnseen: 9,
 } as const;
 
 /** ParseComplete of a named statement. */
@@ -54,4 +56,8 @@ export type Expected = number | ExpectedParse | ExpectedClose | ExpectedDescript
 /** Whether it is the end of a request. */
 export function isEnd(answer: Expected): boolean {
   return typeof answer === 'number' && answer <= Expect.syncUnseen;
+}
+
+export function isUnseenAnswer(answer: Expected): boolean {
+  return answer === Expect.closeUnseen || answer === Expect.parseUnseen || answer === Expect.parseAndBindUnseen;
 }

@@ -7,7 +7,7 @@
  */
 import { fieldOf } from '../protocol/messages.ts';
 import { dottedNamesIn, type PossibleState, possibleStateOf } from '../sql/session-state.ts';
-import { IS_USERS_FUNCTION } from '../sql/subscriptions.ts';
+import { IS_USERS_FUNCTION, STOPS_TRIGGERS } from '../sql/subscriptions.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { Rows, ServerConnection } from './server-connection.ts';
 
@@ -22,6 +22,7 @@ const OVERLAP_CHARS = 4_000;
 interface Routine extends PossibleState {
   readonly name: string;
   readonly dottedNames: readonly string[];
+  readonly stopsTriggers: boolean;
   /** Null but for a function of that extension. */
   readonly dblinkSchema: string | null;
 }
@@ -34,6 +35,8 @@ export class FunctionSurvey {
   blindSetters: RegExp | null = null;
   /** Where the extension is; null without it. */
   dblinkSchema: string | null = null;
+  /** A function may turn event triggers off. */
+  stopsTriggers = false;
   readonly #host: PoolContext;
   #byVersion = new Map<string, readonly Routine[]>();
   /** When the last survey began. */
@@ -95,6 +98,7 @@ export class FunctionSurvey {
     };
     const words = setters.map(({ name }) => name.replaceAll(/\W/g, '.{1,4}'));
     this.blindSetters = words.length === 0 ? null : new RegExp(`(?<!\\w)(?:${words.join('|')})"?\\s*\\(`, 'i');
+    this.stopsTriggers = routines.some(({ stopsTriggers }) => stopsTriggers);
     this.dblinkSchema = routines.find(({ dblinkSchema }) => dblinkSchema !== null)?.dblinkSchema ?? null;
   }
 }
@@ -104,7 +108,8 @@ function bodiesQuery(versions: readonly string[]): string {
   const ascii = (text: string): string =>
     `pg_catalog.regexp_replace(${text}, '[^ -~' || pg_catalog.chr(10) || ']', ' ', 'g')`;
   return `SET LOCAL statement_timeout = 0; SELECT p.xmin, ${ascii('p.proname::pg_catalog.text')}, ${ascii(`pg_catalog.substr(body, at, ${PIECE_CHARS + OVERLAP_CHARS})`)},
-      CASE WHEN p.prosrc = 'dblink_get_connections' THEN pg_catalog.encode(pg_catalog.convert_to(n.nspname, 'UTF8'), 'hex') END
+      CASE WHEN p.prosrc = 'dblink_get_connections' THEN pg_catalog.encode(pg_catalog.convert_to(n.nspname, 'UTF8'), 'hex') END,
+      ${ascii('p.proconfig::pg_catalog.text')}
     FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace,
       coalesce(pg_catalog.pg_get_function_sqlbody(p.oid), p.prosrc) body,
       pg_catalog.generate_series(1, pg_catalog.length(body), ${PIECE_CHARS}) at
@@ -114,13 +119,14 @@ function bodiesQuery(versions: readonly string[]): string {
 
 function withRoutines(byVersion: Map<string, readonly Routine[]>, rows: Rows): Map<string, readonly Routine[]> {
   const found = new Map<string, Routine[]>();
-  for (const [version, name, body, schema] of rows) {
+  for (const [version, name, body, schema, settings] of rows) {
     const routines = found.get(version ?? '') ?? [];
     found.set(version ?? '', routines);
     routines.push({
       ...possibleStateOf(body ?? ''),
       name: name ?? '',
       dottedNames: dottedNamesIn(body ?? ''),
+      stopsTriggers: STOPS_TRIGGERS.test(`${body} ${settings}`),
       dblinkSchema: typeof schema === 'string' ? Buffer.from(schema, 'hex').toString() : null,
     });
   }

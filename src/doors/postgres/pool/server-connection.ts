@@ -28,7 +28,8 @@ import {
 } from '../protocol/messages.ts';
 import { learn, type Prepared } from '../session/prepared-statements.ts';
 import { MAKE_CLEAN, SessionSettings } from '../session/settings.ts';
-import { Expect, type Expected, type ExpectedDescription, isEnd } from './expected.ts';
+import { CORRECTED } from '../sql/subscriptions.ts';
+import { Expect, type Expected, type ExpectedDescription, isEnd, isUnseenAnswer } from './expected.ts';
 import { ServerStatements } from './server-statements.ts';
 
 /** Whole in any case: what is read here. Everything else is passed on in pieces as it comes. */
@@ -183,6 +184,11 @@ export class ServerConnection {
   rowsReportCommits = false;
   /** Its role, database or server has a lower `synchronous_commit`, or hides warnings. */
   beganWeak = false;
+  /** Event triggers may be off (corrections.ts): from its start, and now. */
+  beganWithoutTriggers = false;
+  mayLackTriggers = false;
+  /** The type of a coming message that the client does not know of; null for none. */
+  #unseen: number | null = null;
   /** COPY FROM STDIN goes on: PostgreSQL passes over each Sync until its end. */
   isCopyingIn = false;
   /** Statements are being deallocated by the client. */
@@ -289,6 +295,7 @@ export class ServerConnection {
     this.hasRun = false;
     this.mayHaveDrawn = false;
     this.mayCommitAlone = this.beganWeak;
+    this.mayLackTriggers = this.beganWithoutTriggers;
     this.rowsReportCommits = false;
   }
 
@@ -406,6 +413,10 @@ export class ServerConnection {
   // --- while it serves
 
   #relay(session: Served, type: number, chunk: Buffer, start: number, end: number): void {
+    if (type === this.#unseen) {
+      this.#unseen = null;
+      return;
+    }
     switch (type) {
       case CONTINUATION:
         if (!this.#dropRest) session.pass(chunk, start, end);
@@ -423,6 +434,7 @@ export class ServerConnection {
         return;
       case Server.notice:
         if (this.#isCommittedAlone(chunk, start, end)) session.committedAlone(this);
+        else if (fieldOf(chunk, start, end, 'C') === CORRECTED) this.#unseen = Server.commandComplete;
         else session.passNotice(chunk, start, end);
         break;
       case Server.parameterStatus: {
@@ -514,7 +526,8 @@ export class ServerConnection {
     if (answer !== undefined && !isEnd(answer)) {
       this.#expected.shift();
       const isUnseen = typeof answer === 'object' && (answer.kind !== 'parse' || answer.name === null);
-      if (isUnseen || answer === Expect.closeUnseen || answer === Expect.parseUnseen) return;
+      if (answer === Expect.parseAndBindUnseen) this.#unseen = Server.bindComplete;
+      if (isUnseen || isUnseenAnswer(answer)) return;
     }
     session.pass(chunk, start, end);
   }
@@ -544,6 +557,7 @@ export class ServerConnection {
 
   #relayError(session: Served, chunk: Buffer, start: number, end: number): void {
     this.isCopyingIn = false;
+    this.#unseen = null;
     let isAwaited = this.#describing?.use === 'awaited';
     this.#describing = null;
     // Nothing up to the next Sync will be answered any more.

@@ -47,11 +47,6 @@ export function noTablespace(problem: string): string {
   );
 }
 
-export function noTrigger(): string {
-  const message = 'the event trigger that makes subscriptions wait for standbys could not be installed';
-  return raise('55000', message, 'End transactions that lock the catalogs of this database, and try again.');
-}
-
 export function databaseElsewhere(group: number): string {
   const hint = `Run the statement in the database postgres@${group}.`;
   return raise('0A000', `the database is in group ${group} of servers, and this session is not`, hint);

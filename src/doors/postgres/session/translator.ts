@@ -10,7 +10,6 @@ import type { Failure } from '../errors.ts';
 import { tooManyStatements } from '../errors.ts';
 import { Expect } from '../pool/expected.ts';
 import type { PoolMode } from '../pool/kinds.ts';
-import type { Pool } from '../pool/pool.ts';
 import { CHANGED_NAME, type ServerConnection } from '../pool/server-connection.ts';
 import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
@@ -18,6 +17,7 @@ import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages
 import { effectsOf } from '../sql/effects.ts';
 import { type Effects, forgets, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
 import { withSynchronousSubscriptions } from '../sql/subscriptions.ts';
+import { type CorrectedSession, Corrections, isRunning } from './corrections.ts';
 import type { LastStatement } from './last-statement.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { ROLES_ELSEWHERE, refusal } from './refusals.ts';
@@ -46,9 +46,8 @@ export const Taken = {
 } as const;
 export type Taken = (typeof Taken)[keyof typeof Taken];
 
-export interface TranslatedSession {
+export interface TranslatedSession extends CorrectedSession {
   readonly mode: PoolMode;
-  readonly pool: Pool;
   readonly processId: number;
   readonly lastStatement: LastStatement;
   /** What it has set; null while it may have other settings than are known. */
@@ -75,10 +74,13 @@ export class Translator {
   readonly #host: SessionContext;
   readonly #out: Burst;
   readonly #goOn: () => void;
+  readonly #corrections: Corrections;
   /** By the client's name, a character for each of its bytes. */
   readonly #prepared = new Map<string, Prepared>();
   /** The effects of named statements that PostgreSQL has under the client's own names, where they have any. */
   readonly #effectsByName = new Map<string, Effects>();
+  /** Of the named statements that PostgreSQL has under the client's own names: those that may run functions. */
+  readonly #running = new Set<string>();
   /** By portal: effects that wait for its Execute. */
   readonly #bound = new Map<string, Effects>();
   #unnamed: Unnamed | null = null;
@@ -101,6 +103,7 @@ export class Translator {
     this.#session = session;
     this.#host = host;
     this.#out = out;
+    this.#corrections = new Corrections(session, out);
   }
 
   /** Nothing is taken until PostgreSQL has described a statement. */
@@ -133,6 +136,7 @@ export class Translator {
     if (to.status === Status.idle) to.mayHaveCommitted = true;
     // Portals end with their transaction.
     if (this.#bound.size > 0 && to.isQuiet) this.#bound.clear();
+    if (this.#corrections.hasPortals && to.isQuiet) this.#corrections.transactionEnded();
     switch (type) {
       case Client.query:
         return this.#query(to, chunk, start, end, rest);
@@ -153,7 +157,10 @@ export class Translator {
         to.isUnsynced = true;
         to.hasRun = true;
         if (this.#bound.size > 0) this.#executes(to, portalAt(chunk, start + HEADER_BYTES));
-        break;
+        this.#out.add(chunk, start, end);
+        if (this.#corrections.hasPortals && rest === 0)
+          this.#corrections.executed(portalAt(chunk, start + HEADER_BYTES), to);
+        return Taken.whole;
       case Client.sync:
         if (to.isCopyingIn) break;
         to.isUnsynced = false;
@@ -203,6 +210,7 @@ export class Translator {
     for (const prepared of this.#prepared.values()) this.#host.prepared.drop(prepared);
     this.#prepared.clear();
     this.#effectsByName.clear();
+    this.#running.clear();
   }
 
   get #renames(): boolean {
@@ -225,11 +233,10 @@ export class Translator {
     else if (effects !== null && other === null) this.#runs(effects, to);
     this.#syncUnseen(to);
     to.expect(Expect.query);
+    const text = rest > 0 ? null : this.#corrections.ofQuery(effects, to, chunk, start + HEADER_BYTES, end - 1);
     if (other !== null) this.#out.addWhole(query(other));
-    else if (effects?.subscribes && rest === 0) {
-      const text = withSynchronousSubscriptions(chunk.subarray(start + HEADER_BYTES, end - 1));
-      this.#out.addWhole(message(Client.query, text, END_OF_TEXT));
-    } else this.#out.add(chunk, start, end);
+    else if (text !== null) this.#out.addWhole(message(Client.query, text, END_OF_TEXT));
+    else this.#out.add(chunk, start, end);
     return Taken.whole;
   }
 
@@ -352,6 +359,7 @@ export class Translator {
     const textEnd = chunk.indexOf(0, nameEnd + 1);
     const effects = textEnd < 0 ? null : effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end));
     if (this.#mustCheck(effects)) return Taken.not;
+    this.#corrections.parsed(effects);
     const other = effects === null ? null : this.#replacement(effects, to);
     this.#pinForSetters(chunk, nameEnd + 1, end);
     if (other !== null) {
@@ -383,6 +391,9 @@ export class Translator {
     } else if (effects === null) this.#effectsByName.delete(name);
     else if (this.#effectsByName.size < this.#host.limits.statements_max) this.#effectsByName.set(name, effects);
     else this.#session.fail(tooManyStatements(this.#host.limits.statements_max));
+    if (name !== '') this.#running.delete(name);
+    if (name !== '' && this.#running.size < this.#host.limits.statements_max && isRunning(chunk, nameEnd + 1, end))
+      this.#running.add(name);
     to.expect(Expect.parse);
     this.#out.add(chunk, start, end);
   }
@@ -454,6 +465,7 @@ export class Translator {
     const nameEnd = portalEnd < 0 ? -1 : chunk.indexOf(0, portalEnd + 1);
     const isCut = nameEnd < 0 || nameEnd >= end;
     if (this.#bound.size > 0) this.#bound.delete(portalAt(chunk, start + HEADER_BYTES));
+    if (!isCut) this.#noteCorrection(to, chunk, start, portalEnd, nameEnd);
     if (!isCut && nameEnd === portalEnd + 1) {
       const taken = this.#admit(this.#unnamed?.effects, to, chunk, start) ?? this.#useUnnamed(to);
       if (taken !== Taken.whole) return taken;
@@ -471,6 +483,17 @@ export class Translator {
     }
     this.#out.add(chunk, start, end);
     return Taken.whole;
+  }
+
+  #noteCorrection(to: ServerConnection, chunk: Buffer, start: number, portalEnd: number, nameEnd: number): void {
+    if (!this.#corrections.looksAtBinds(to)) return;
+    const name = chunk.latin1Slice(portalEnd + 1, nameEnd);
+    const text = this.#prepared.get(name)?.text;
+    const unnamed = name === '' ? this.#unnamed : null;
+    const body = unnamed?.message.subarray(HEADER_BYTES + 1) ?? text?.body;
+    const runs = body === undefined ? this.#running.has(name) : isRunning(body, 0, body.length);
+    const effects = unnamed?.effects ?? text?.effects ?? this.#effectsByName.get(name);
+    this.#corrections.bound(portalAt(chunk, start + HEADER_BYTES), effects, runs, to);
   }
 
   /**
@@ -552,6 +575,7 @@ export class Translator {
     } else if (isStatement) {
       const name = chunk.latin1Slice(nameStart, end - 1);
       this.#effectsByName.delete(name);
+      this.#running.delete(name);
       const prepared = this.#prepared.get(name);
       if (prepared !== undefined) {
         // It is closed there, and on other connections, when there is something else to be prepared.

@@ -2,17 +2,16 @@
 import { truncatedName } from '../../../base/postgres-names.ts';
 import { auditTextOf, isDefinition } from './audit-text.ts';
 import { databasesNamedIn } from './database-names.ts';
-import { lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
+import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
 import { possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
-import { isOfSubscription, needsTrigger } from './subscriptions.ts';
+import { isOfSubscription, needsCorrection, stopsTriggers } from './subscriptions.ts';
 import { statementsOf, type Token, wordAt } from './tokens.ts';
 import { hidesWarnings, mayLowerCommits, QUERY_RUNNERS } from './weak-commits.ts';
 
 /** They tell what a statement before has done in this session. */
 const SEQUENCE = /^(lastval|currval)$/;
 const ADVISORY = /^pg_(try_)?advisory_lock(_shared)?$/;
-const DEFINES_FUNCTIONS = /\b(?:create|alter)\s+(?:or\s+replace\s+)?(?:function|procedure|extension)\b/i;
 const NAMES_DATABASES = /^(?:grant|revoke|alter|comment|security|do)$/;
 /** A session must not have less of it: every commit waits for the standbys. */
 const SYNCHRONOUS_COMMIT = 'synchronous_commit';
@@ -50,7 +49,8 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
   lookAnywhere(tokens, effects);
   if (isDefinition(tokens)) effects.definitions.push(auditTextOf(tokens));
   if (isOfSubscription(tokens)) effects.subscribes = true;
-  if (isOfSubscription(tokens) && needsTrigger(tokens)) effects.needsTrigger = true;
+  if (needsCorrection(tokens)) effects.needsCorrection = true;
+  if (stopsTriggers(tokens)) effects.stopsTriggers = true;
   if (DEFINES_FUNCTIONS.test([0, 1, 2, 3].map((at) => wordAt(tokens, at)).join(' '))) {
     effects.functions = true;
     lookAtRoutine(tokens, effects);

@@ -65,8 +65,10 @@ export interface Effects {
   readonly functions: boolean;
   /** It makes or alters a subscription. */
   readonly subscribes: boolean;
-  /** It may leave a running one that waits for no standby, unless the database has its trigger. */
-  readonly needsTrigger: boolean;
+  /** It may leave a running one that waits for no standby, or disable the trigger that guards them. */
+  readonly needsCorrection: boolean;
+  /** It may turn event triggers off. */
+  readonly stopsTriggers: boolean;
   /** Nobody may be connected to this database for it; null for none. */
   readonly leaves: string | null;
   /** Databases that it alters, drops, copies or gives rights in, and the names that it gives. */
@@ -111,7 +113,8 @@ export function noEffects(): MutableEffects {
     definesRoles: false,
     functions: false,
     subscribes: false,
-    needsTrigger: false,
+    needsCorrection: false,
+    stopsTriggers: false,
     leaves: null,
     databases: [],
     newDatabases: [],

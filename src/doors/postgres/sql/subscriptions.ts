@@ -1,71 +1,144 @@
 /** A subscription has a `synchronous_commit` of its own, which is off by default (subscription-keeper.ts). */
-import { statementsOf, type Token } from './tokens.ts';
+import { statementsOf, type Token, wordAt } from './tokens.ts';
 
 /** The event trigger, and its function in `pg_catalog`. */
 export const GUARD = 'folkmoot_synchronous_subscriptions';
 /** For a row `p` of pg_proc: neither PostgreSQL's, whose oids are low, nor the guard. */
 export const IS_USERS_FUNCTION = `p.oid >= 16384 AND NOT (p.pronamespace = 11 AND p.proname = '${GUARD}')`;
+/** From PostgreSQL 17 on, this setting turns all event triggers off. */
+export const TRIGGERS_SETTING = 'event_triggers';
+/** In the body of a function or block, or among its settings. Applications have tables of that name. */
+export const STOPS_TRIGGERS =
+  /\b(?:set\s+(?:local\s+|session\s+)?"?|set_config\W+)event_triggers\b|\bevent_triggers=|\balter\s+event\s+trigger\b/i;
 
 const OPTION = 'synchronous_commit';
+const OFF = /^(?:off|false|0)$/i;
 const WEAKER = /^(?:off|false|no|0|local|remote_write)$/i;
-
 const IN_BLOCK = /\b(?:create|alter)\s+subscription\b/i;
-/** For PL/pgSQL, with the rights of the client. */
+/** First words of statements that run functions, and that any other one may follow in their transaction. */
+const RUNS_FUNCTIONS = /^(?:select|with|values|table|insert|update|delete|merge|execute|fetch|explain|\()$/;
+
+/** For PL/pgSQL, with the rights of the client. A disabled subscription confirms nothing, and stays as it was told. */
 export const CORRECT_OWN = `DECLARE weak pg_catalog.name; BEGIN FOR weak IN
   SELECT subname FROM pg_catalog.pg_subscription s JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
-    WHERE datname = pg_catalog.current_database() AND subsynccommit NOT IN ('on', 'remote_apply')
+    WHERE datname = pg_catalog.current_database() AND subenabled AND subsynccommit NOT IN ('on', 'remote_apply')
       AND pg_catalog.pg_has_role(subowner, 'USAGE')
   LOOP EXECUTE pg_catalog.format('ALTER SUBSCRIPTION %I SET (${OPTION} = on)', weak); END LOOP; END`;
+/** For PL/pgSQL. */
+export const ENABLE_GUARD = `IF pg_catalog.current_setting('is_superuser') = 'on'
+    AND pg_catalog.current_setting('transaction_read_only') = 'off'
+    AND EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = '${GUARD}' AND evtenabled <> 'A')
+  THEN ALTER EVENT TRIGGER ${GUARD} ENABLE ALWAYS; END IF`;
+
+/** The SQLSTATE of the notice that comes before the CommandComplete of `CORRECTION`. The client gets neither. */
+export const CORRECTED = 'FM001';
+/** Runs behind a client's statement, in its transaction. */
+export const CORRECTION = `DO $folkmoot$ BEGIN ${ENABLE_GUARD}; ${CORRECT_OWN}; RAISE INFO SQLSTATE '${CORRECTED}'; END $folkmoot$`;
 
 /** CREATE or ALTER SUBSCRIPTION, or a DO that has one in it. */
 export function isOfSubscription(tokens: readonly Token[]): boolean {
-  const [first, second] = tokens;
-  if (first?.value === 'do') return tokens.some(({ kind, value }) => kind === 'text' && IN_BLOCK.test(value));
-  return /^(?:create|alter)$/.test(first?.value ?? '') && second?.kind === 'word' && second.value === 'subscription';
+  return isBlockWith(IN_BLOCK, tokens) || /^(?:create|alter) subscription$/.test(headOf(tokens));
 }
 
-/** Of such a statement: it starts a subscription with whatever value that has, so no rewriting helps. */
-export function needsTrigger(tokens: readonly Token[]): boolean {
-  return tokens[0]?.value === 'alter' && tokens[3]?.kind === 'word' && tokens[3].value === 'enable';
+/** Other statements may run without event triggers after it. */
+export function stopsTriggers(tokens: readonly Token[]): boolean {
+  const isSetting = ({ kind, value }: Token): boolean =>
+    (kind === 'text' || wordAt(tokens, 0) === 'set') && value.toLowerCase() === TRIGGERS_SETTING;
+  return isBlockWith(STOPS_TRIGGERS, tokens) || tokens.some(isSetting);
 }
 
-/**
- * The text with subscriptions that wait for standbys. Disabled ones too, since the session that enables them may have turned
- * event triggers off. All other bytes stay, whatever their encoding.
- */
+/** It may leave a running subscription that waits for no standby, or a guard that does not fire. */
+export function needsCorrection(tokens: readonly Token[]): boolean {
+  const head = headOf(tokens);
+  if (head !== 'alter subscription') return head === 'alter event' || isBlockWith(STOPS_TRIGGERS, tokens);
+  // Only a disabled one takes these, and only in a transaction of its own.
+  if (optionAt(tokens, 'failover') >= 0 || optionAt(tokens, 'two_phase') >= 0) return false;
+  return wordAt(tokens, 3) === 'enable' || (wordAt(tokens, 3) === 'set' && optionAt(tokens, OPTION) >= 0);
+}
+
+/** For the extended protocol, where even a procedure that commits can be followed. */
+export function runsFunctions(sql: string): boolean {
+  const first = statementsOf(sql)[0]?.[0]?.value ?? '';
+  return RUNS_FUNCTIONS.test(first) || first === 'call' || first === 'do';
+}
+
+/** The text of a Parse with subscriptions that wait for standbys. All other bytes stay, whatever their encoding. */
 export function withSynchronousSubscriptions(text: Buffer): Buffer {
+  return rewritten(text, (statement, tokens) => (isOfSubscription(tokens) ? corrected(statement, tokens) : statement));
+}
+
+/** The same for a simple query, which has room for `CORRECTION`. `lacksTriggers`: any function may need it. */
+export function withCorrections(text: Buffer, lacksTriggers: boolean): Buffer {
+  return rewritten(text, (statement, tokens) => {
+    const first = tokens[0]?.value ?? '';
+    const isDue = needsCorrection(tokens) || (lacksTriggers && (RUNS_FUNCTIONS.test(first) || first === 'do'));
+    if (isDue && first !== 'do') return `${statement}; ${CORRECTION}`;
+    return isDue || isOfSubscription(tokens) ? corrected(statement, tokens) : statement;
+  });
+}
+
+function rewritten(text: Buffer, change: (statement: string, tokens: readonly Token[]) => string): Buffer {
   let sql = text.toString('latin1');
-  for (const tokens of statementsOf(sql).filter(isOfSubscription).reverse()) sql = corrected(sql, tokens);
+  for (const tokens of outermost(statementsOf(sql)).reverse()) {
+    const [start, end] = [tokens[0]?.start ?? 0, tokens.at(-1)?.end ?? 0];
+    sql = sql.slice(0, start) + change(sql.slice(start, end), tokens) + sql.slice(end);
+  }
   return Buffer.from(sql, 'latin1');
 }
 
-function corrected(sql: string, tokens: readonly Token[]): string {
-  const splice = (start: number, end: number, text: string): string => sql.slice(0, start) + text + sql.slice(end);
+/** Without the statements in a rule or after BEGIN ATOMIC. */
+function outermost(statements: readonly Token[][]): Token[][] {
+  let depth = 0;
+  let isAtomic = false;
+  return statements.filter((tokens) => {
+    const isInner = depth > 0 || isAtomic;
+    if (wordAt(tokens, 0) === 'end') isAtomic = false;
+    for (const [at, token] of tokens.entries()) {
+      depth += Number(isSymbol(token, '(')) - Number(isSymbol(token, ')'));
+      if (headOf(tokens.slice(at, at + 2)) === 'begin atomic') isAtomic = wordAt(tokens, at + 2) !== 'end';
+    }
+    return !isInner;
+  });
+}
+
+/** Nothing can follow these in their transaction: a block may commit, and a CREATE may make a slot. */
+function corrected(statement: string, tokens: readonly Token[]): string {
   const [first] = tokens;
   const last = tokens.at(-1);
-  if (first === undefined || last === undefined) return sql;
-  if (first.value === 'do') return splice(first.start, last.end, correctedBlock(sql.slice(first.start, last.end)));
-  const open = tokens.findIndex((token) => isSymbol(token, '('));
-  const option = tokens.findIndex(
-    ({ kind, value }, at) => open >= 0 && at > open && kind !== 'text' && value === OPTION,
-  );
-  if (option >= 0) {
-    const value = tokens[option + 2];
-    return value !== undefined && WEAKER.test(value.value) ? splice(value.start, value.end, 'on') : sql;
+  if (first?.value === 'do') return correctedBlock(statement);
+  const given = (name: string): Token | undefined => tokens[optionAt(tokens, name) + 2];
+  const isOff = (name: string): boolean => optionAt(tokens, name) >= 0 && OFF.test(given(name)?.value ?? '');
+  if (first?.value !== 'create' || last === undefined || isOff('connect') || isOff('enabled')) return statement;
+  const splice = (start: number, end: number, text: string): string =>
+    statement.slice(0, start - first.start) + text + statement.slice(end - first.start);
+  if (optionAt(tokens, OPTION) >= 0) {
+    const value = given(OPTION);
+    return value !== undefined && WEAKER.test(value.value) ? splice(value.start, value.end, 'on') : statement;
   }
   // What is added to an incomplete statement would show in its syntax error.
-  const isComplete = tokens.slice(3, -1).some(({ kind, value }) => kind === 'word' && value === 'publication');
-  if (first.value !== 'create' || !isComplete) return sql;
+  if (!tokens.slice(3, -1).some(({ kind, value }) => kind === 'word' && value === 'publication')) return statement;
   return isSymbol(last, ')')
     ? splice(last.start, last.start, `, ${OPTION} = on`)
-    : splice(last.end, last.end, ` WITH (${OPTION} = on)`);
+    : `${statement} WITH (${OPTION} = on)`;
 }
 
 /** A block may compose its statements, so it is run as it is, within one that corrects the result before the commit. */
 function correctedBlock(block: string): string {
   let quote = '$folkmoot$';
   while (block.includes(quote)) quote = `$_${quote.slice(1)}`;
-  return `DO ${quote} BEGIN ${block}; ${CORRECT_OWN}; END ${quote}`;
+  return `DO ${quote} BEGIN ${block}; ${ENABLE_GUARD}; ${CORRECT_OWN}; END ${quote}`;
+}
+
+const headOf = (tokens: readonly Token[]): string => `${wordAt(tokens, 0)} ${wordAt(tokens, 1)}`;
+
+function isBlockWith(pattern: RegExp, tokens: readonly Token[]): boolean {
+  return wordAt(tokens, 0) === 'do' && tokens.some(({ kind, value }) => kind === 'text' && pattern.test(value));
+}
+
+/** -1 where it is not given. */
+function optionAt(tokens: readonly Token[], name: string): number {
+  const open = tokens.findIndex((token) => isSymbol(token, '('));
+  return tokens.findIndex(({ kind, value }, at) => open >= 0 && at > open && kind !== 'text' && value === name);
 }
 
 function isSymbol({ kind, value }: Token, symbol: string): boolean {

@@ -1,0 +1,129 @@
+/** No transaction commits a running subscription that waits for no standby, also where event triggers do not fire. */
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { PostgresDoor } from '../src/doors/postgres/door.ts';
+import { startGateway } from '../src/doors/postgres/gateway.test-support.ts';
+import {
+  hasPostgres,
+  needsPostgres,
+  RealServer,
+  TestServers,
+} from '../src/doors/postgres/real-servers.test-support.ts';
+import { GUARD } from '../src/doors/postgres/sql/subscriptions.ts';
+
+const SOURCE = "CONNECTION 'port=-1' PUBLICATION p WITH (connect = false)";
+const WEAKEN = 'ALTER SUBSCRIPTION s SET (synchronous_commit = off)';
+const DISABLE = `ALTER EVENT TRIGGER ${GUARD} DISABLE`;
+const SESSION = '-c folkmoot.pool_mode=session';
+/** With the transaction that has written it, which is not the keeper's. */
+const STATE =
+  "SELECT subsynccommit, xmin::text = (SELECT xmin::text FROM marks) AS is_own FROM pg_subscription WHERE subname = 's'";
+
+describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () => {
+  let primary: RealServer;
+  let servers: TestServers;
+  let door: PostgresDoor;
+  let hasSetting = false;
+
+  async function open(config: pg.ClientConfig = {}): Promise<pg.Client> {
+    const client = new pg.Client({
+      host: '127.0.0.1',
+      port: door.port,
+      user: 'postgres',
+      database: 'postgres',
+      ...config,
+    });
+    client.on('notice', (notice) => expect.soft(notice.severity).not.toBe('INFO'));
+    await client.connect();
+    onTestFinished(() => client.end());
+    return client;
+  }
+
+  const define = (name: string, body: string) =>
+    `CREATE FUNCTION ${name}(n int) RETURNS int LANGUAGE plpgsql AS $$BEGIN ${body}; UPDATE marks SET id = n; RETURN n; END$$`;
+
+  /** Each in a transaction of its own, which is committed at once. */
+  async function expectCorrected(client: pg.Client, name = 'weaken'): Promise<void> {
+    const text = `SELECT ${name}($1) AS n`;
+    for (const query of [{ text: text.replace('$1', '1') }, { text, values: [1] }, { name, text, values: [1] }]) {
+      expect(await client.query(query)).toMatchObject({ command: 'SELECT', rows: [{ n: 1 }] });
+      expect(primary.sql(STATE)).toBe('on|t');
+    }
+  }
+
+  beforeAll(async () => {
+    primary = await RealServer.primary(1);
+    hasSetting = primary.sql("SELECT current_setting('event_triggers', true)") !== '';
+    primary.sql(`CREATE TABLE marks AS SELECT 0 AS id; ${define('weaken', WEAKEN)}`);
+    primary.sql(`CREATE SUBSCRIPTION s ${SOURCE}; ALTER SUBSCRIPTION s ENABLE`);
+    servers = new TestServers([primary]);
+    door = await startGateway(servers, { authentication: false });
+    await vi.waitUntil(() => primary.sql('SELECT evtname FROM pg_event_trigger') === GUARD, 60_000);
+  }, 120_000);
+
+  afterAll(async () => {
+    await door?.stop();
+    await servers?.stop();
+  });
+
+  test.each(['simple', 'extended'])(
+    'leaves a disabled one as it was told, until a %s query enables it',
+    async (queryMode) => {
+      const client = await open();
+      const run = (text: string) => client.query({ text, queryMode } as pg.QueryConfig);
+      const mode = async () =>
+        (await run("SELECT subsynccommit FROM pg_subscription WHERE subname = 'd'")).rows[0].subsynccommit;
+      await client.query(`BEGIN; CREATE SUBSCRIPTION d ${SOURCE}; ALTER EXTENSION plpgsql DROP EVENT TRIGGER ${GUARD}`);
+      await run(`DROP EVENT TRIGGER ${GUARD}`);
+      expect(await mode()).toBe('off');
+      for (const change of ['ENABLE', 'SET (synchronous_commit = local)']) {
+        expect(await run(`ALTER SUBSCRIPTION d ${change} -- now`)).toMatchObject({ command: 'ALTER' });
+        expect(await mode()).toBe('on');
+      }
+      await expect(run('ALTER SUBSCRIPTION none ENABLE')).rejects.toMatchObject({ code: '42704', where: undefined });
+      expect(await run('ROLLBACK')).toMatchObject({ command: 'ROLLBACK' });
+    },
+  );
+
+  test.each([DISABLE, `DO $$BEGIN EXECUTE format('ALTER EVENT TRIGGER %I DISABLE', '${GUARD}'); END$$`])(
+    'holds for a function after %s',
+    async (disable) => {
+      await (await open()).query(disable);
+      await expectCorrected(await open({ options: SESSION }));
+    },
+  );
+
+  test('holds for a function that disables it', async () => {
+    const client = await open();
+    await client.query(define('unguarded', `${DISABLE}; ${WEAKEN}`));
+    await expectCorrected(client, 'unguarded');
+    await client.query('DROP FUNCTION unguarded');
+  });
+
+  test.each(['', SESSION])('holds in a session that turns event triggers off (%s)', async (options) => {
+    const client = await open({ options });
+    // Older servers take the statement for one that does.
+    await client.query(
+      hasSetting ? 'SET event_triggers = off' : "SELECT 'event_triggers', set_config('a.b', '', false)",
+    );
+    await expectCorrected(client);
+    await client.query(`CREATE FUNCTION pg_temp.f() RETURNS int BEGIN ATOMIC SELECT 1; SELECT 2; END;
+      CREATE TEMP TABLE t (); CREATE RULE r AS ON INSERT TO t DO (SELECT 1; SELECT 2; SELECT 3)`);
+    await client.query('VACUUM marks');
+  });
+
+  test('and for a role that begins so, where the server has that setting', async () => {
+    if (!hasSetting) return;
+    primary.sql('CREATE ROLE quiet SUPERUSER LOGIN; ALTER ROLE quiet SET event_triggers = off');
+    await expectCorrected(await open({ options: '-c event_triggers=off' }));
+    await expect
+      .poll(() =>
+        open({ user: 'quiet' }).then(
+          () => true,
+          () => false,
+        ),
+      )
+      .toBe(true);
+    await expectCorrected(await open({ user: 'quiet' }));
+  });
+});
