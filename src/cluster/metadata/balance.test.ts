@@ -290,3 +290,15 @@ test('leaders move for a load that was uneven before too, not for one that some 
   expect(moves(new Map())).toBe(0);
   expect(moves(loads)).toBeGreaterThan(0);
 });
+
+test('a load that has just begun on one node does not keep the others from evening out their leaders', () => {
+  const state = clusterOf('aaa', 3, 12);
+  for (const [id, leader] of [...'111222222333'].map(Number).entries()) {
+    const replicas = [leader, ...[1, 2, 3].filter((node) => node !== leader)].map((node) => replicaId(node, 1));
+    state.tablets.set(id, { ...(state.tablets.get(id) as TabletRecord), replicas, confirmed: replicas });
+  }
+  const loads = new Map([0, 1, 2].map((id) => [id, { rate: 3_000, medianSlot: 0 }]));
+  const sizes = { tablets: new Map(), free: new Map(), loads, earlierLoads: new Map() };
+  const moved = planMoves(state, { ...WELL, sizes });
+  expect(moved.map(({ id }) => nodesOf(state.tablets.get(id) as TabletRecord)[0])).toEqual([2]);
+});
