@@ -2,6 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DOOR_NAMES } from '#built/cli/verify/run';
+import { ClusterClient } from '#built/clients/redis/cluster-client';
+import { RespConnection } from '#built/clients/redis/resp-connection';
 import type { NodeAddress } from '#built/node/launch/addresses';
 import { type Cluster, createCluster } from '#built/testing/cluster';
 import type { ClusterNode } from '#built/testing/cluster-node';
@@ -9,6 +11,8 @@ import { chooseVictim, sessionsAt } from '#built/testing/torture/failover-gaps';
 import { REGISTERS as CQL_TABLE, makeTables } from '#built/testing/torture/workloads/cql-tables';
 import { makePostgresTables, REGISTERS as SQL_TABLE } from '#built/testing/torture/workloads/postgres-tables';
 import type { Subject, Writer } from './subject.ts';
+
+const CLUSTER_CLIENT_TIMEOUT_MS = 200;
 
 export async function startFolkmoot(
   addresses: readonly NodeAddress[] | undefined,
@@ -46,8 +50,8 @@ export async function startFolkmoot(
 }
 
 function doorsAt(node: ClusterNode): Map<string, () => Writer> {
-  const redis = (port: 'cluster' | 'single') => (): Writer => {
-    const session = sessionsAt(node)[port];
+  const single = (): Writer => {
+    const session = sessionsAt(node).single;
     return { write: (key, value) => session.command(key, 'SET', key, value), close: () => session.close() };
   };
   const cql = (): Writer => {
@@ -64,11 +68,29 @@ function doorsAt(node: ClusterNode): Map<string, () => Writer> {
     return { write, close: () => session.close() };
   };
   return new Map([
-    [DOOR_NAMES.cluster, redis('cluster')],
-    [DOOR_NAMES.single, redis('single')],
+    [DOOR_NAMES.cluster, () => clusterWriter(node)],
+    [DOOR_NAMES.single, single],
     [DOOR_NAMES.cql, cql],
     [DOOR_NAMES.postgres, postgres],
   ]);
+}
+
+/** After a timeout it reads the slot map anew, as drivers do. */
+function clusterWriter({ host, ports }: ClusterNode): Writer {
+  const open = (): ClusterClient =>
+    new ClusterClient(
+      [{ host, port: ports.redis }],
+      (to) => new RespConnection(to.host, to.port, { timeout_ms: CLUSTER_CLIENT_TIMEOUT_MS }),
+    );
+  let client = open();
+  const write = async (key: string, value: string): Promise<void> => {
+    const reply = await client.execute(key, 'SET', key, value).catch(() => 'no reply');
+    if (reply === 'OK') return;
+    client.close();
+    client = open();
+    throw new Error(`SET was not acknowledged: ${String(reply)}`);
+  };
+  return { write, close: () => client.close() };
 }
 
 function postgresProcesses({ dataFolder }: ClusterNode): number[] {
