@@ -12,24 +12,28 @@ import type { WireClient } from '../server/wire-client.ts';
 const BLOCKER_LOOK_MS = 20;
 /** ALTER DATABASE ... SET keeps no lock on the database, only this table's. */
 const AWAIT_SETTINGS = 'SAVEPOINT locked; LOCK pg_db_role_setting IN SHARE MODE; ROLLBACK TO locked';
-/** Some wait behind each other. Nobody is to join them during the commit, so it is quick; that of the DROP is durable. */
-const CANCEL_WAITERS = `SET LOCAL synchronous_commit = off; DO $$BEGIN LOOP
-    PERFORM pg_cancel_backend(pid) FROM pg_locks WHERE NOT granted
-      AND (pg_backend_pid() = ANY (pg_blocking_pids(pid)) OR locktype = 'tuple' AND relation = 'pg_database'::regclass);
-    EXIT WHEN NOT FOUND;
-    PERFORM pg_sleep(0.002);
-  END LOOP; END$$`;
+/** Some wait behind each other. */
+const CANCEL_WAITERS = `SELECT pg_cancel_backend(pid) FROM pg_locks WHERE NOT granted
+  AND (pg_backend_pid() = ANY (pg_blocking_pids(pid)) OR locktype = 'tuple' AND relation = 'pg_database'::regclass)`;
+const WAITER_LOOK_MS = 2;
 
 const WAIT_UNTIL_CLOSED = "SET LOCAL lock_timeout = 0; SET LOCAL client_connection_check_interval = '50ms'";
 
 const rename = (name: string): string => `ALTER DATABASE ${quotedName(name)} RENAME TO ${LEAVING}`;
+/** The weakest lock on a database. */
+const pin = (name: string): string =>
+  `SELECT pg_get_object_address('database', ARRAY['${name.replaceAll("'", "''")}'], '{}')`;
+
+const locked = (name: string): Error => new Error(`a transaction has locked the database "${name}"`);
+
+type Query = (sql: string) => Promise<readonly unknown[]>;
 
 export class DatabaseFence {
   readonly #open: () => Promise<WireClient>;
   readonly #session: LastingClient;
   /** Has the transaction, unless it was lost. */
   #holder: WireClient | null = null;
-  /** They wait for the lock, and everybody else behind them. */
+  /** Those of `resume`, until one has the lock. */
   #queued: WireClient[] = [];
 
   constructor(open: () => Promise<WireClient>) {
@@ -42,7 +46,7 @@ export class DatabaseFence {
   }
 
   get isQueued(): boolean {
-    return this.#queued.some(({ isOpen }) => isOpen);
+    return this.#queued.length > 0 && this.#queued.every(({ isOpen }) => isOpen);
   }
 
   /** Before clients wait for it. */
@@ -53,32 +57,53 @@ export class DatabaseFence {
   /** Of a database without backends. Waits for the transactions that have altered it. */
   async raise(name: string): Promise<void> {
     if (this.isUp || name === LEAVING) return;
-    if (this.isQueued) throw new Error(`a transaction has locked the database "${name}"`);
+    if (this.isQueued) throw locked(name);
     this.#holder = await this.#run(`BEGIN; ${rename(name)}; ${AWAIT_SETTINGS}`);
   }
 
   /**
-   * On a new primary. A prepared transaction may be in the way, which nobody can end before the group serves. So it is enough
-   * to have asked for the lock: no backend of the database starts then. `query`: of another session.
+   * After the fence was lost, as on a new primary. A prepared transaction may be in the way, which nobody can end before the
+   * group serves, and which may open the database and make the renaming fail. So one session pins the database, and a second
+   * waits for it to let go. No backend of the database starts behind that one, while the first may try as often as it needs.
+   *
+   * `query`: of another session. `clear`: is called when nobody gets in any more.
    */
-  async resume(name: string, query: (sql: string) => Promise<readonly unknown[]>): Promise<void> {
+  async resume(name: string, query: Query, clear: () => Promise<void>): Promise<void> {
     if (this.isUp || this.isQueued || name === LEAVING) return;
+    const before = this.#queued;
+    const queued: WireClient[] = [];
+    this.#queued = queued;
     try {
-      // The first fails if it waits for the database's row and that is changed. Its lock then goes to the second.
-      for (const _ of [1, 2]) if (!this.isUp) await this.#queue(name, query);
+      queued.push(await this.#open());
+      queued.push(await this.#open());
+      const [first, second] = queued as [WireClient, WireClient];
+      const [firstPid, secondPid] = [await pidOf(first), await pidOf(second)];
+      const begin = `BEGIN; ${WAIT_UNTIL_CLOSED}`;
+      await untilDoneOrBlocked(this.#run(`${begin}; ${pin(name)}; SAVEPOINT pinned`, first), firstPid, query);
+      const barring = this.#run(`${begin}; ${rename(name)}`, second).then(() => this.#take(second));
+      await untilDoneOrBlocked(barring, secondPid, query);
+      for (const client of before) client.close();
+      await clear();
+      const trying = first.query(rename(name));
+      this.#insist(name, first, trying).catch(() => first.close());
+      await untilDoneOrBlocked(
+        trying.catch(() => undefined),
+        firstPid,
+        query,
+      );
     } catch (error) {
-      this.end();
+      for (const client of [...before, ...queued]) client.close();
       throw error;
     }
   }
 
   /** Allows connections before anybody else gets a lock. `query`: of another session, which ends those that have one. */
-  async reopen(name: string, query: (sql: string) => Promise<unknown>): Promise<void> {
+  async reopen(name: string, query: Query): Promise<void> {
     const open = `ALTER DATABASE ${quotedName(name)} ALLOW_CONNECTIONS true`;
-    if (this.isQueued) this.end();
+    if (this.#queued.length > 0) this.end();
     if (this.isUp) await this.#run(`ALTER DATABASE ${LEAVING} RENAME TO ${quotedName(name)}; ${open}; COMMIT`);
     else {
-      const [[pid] = []] = await (await this.#session.get()).query('SELECT pg_backend_pid()');
+      const pid = await pidOf(await this.#session.get());
       const opened = this.#run(open);
       while ((await Promise.race([opened, pause(BLOCKER_LOOK_MS, null)])) === null)
         await query(`SELECT pg_terminate_backend(unnest(pg_blocking_pids(${pid})))`);
@@ -86,9 +111,20 @@ export class DatabaseFence {
     this.end();
   }
 
-  /** After `raise`, before the database is dropped: it loses its name. */
-  async giveUp(): Promise<void> {
-    if (this.isUp) await this.#run(`${CANCEL_WAITERS}; COMMIT`);
+  /** Before the database is dropped: it loses its name. */
+  async giveUp(name: string): Promise<void> {
+    const holder = this.isUp ? this.#holder : null;
+    if (holder === null && name !== LEAVING) throw locked(name);
+    if (holder !== null) {
+      try {
+        while ((await holder.query(CANCEL_WAITERS)).length > 0) await pause(WAITER_LOOK_MS);
+      } catch (error) {
+        holder.close();
+        throw error;
+      }
+      // Nobody is to join them during the commit, so it is quick; that of the DROP is durable.
+      await this.#run(`SET LOCAL synchronous_commit = off; ${CANCEL_WAITERS}; COMMIT`, holder);
+    }
     this.end();
   }
 
@@ -99,23 +135,20 @@ export class DatabaseFence {
     this.#session.close();
   }
 
-  /** Resolves when a further session has the fence or waits for it. */
-  async #queue(name: string, query: (sql: string) => Promise<readonly unknown[]>): Promise<void> {
-    const client = await this.#open();
-    this.#queued.push(client);
-    if (this.isUp) return client.close();
-    const [[pid] = []] = await client.query('SELECT pg_backend_pid()');
-    const sql = `BEGIN; ${WAIT_UNTIL_CLOSED}; ${rename(name)}; SET LOCAL lock_timeout TO DEFAULT`;
-    const raised = this.#run(sql, client).then(() => {
-      this.#holder = client;
-      for (const other of this.#queued.splice(0)) if (other !== client) other.close();
-      return true;
-    });
-    const isQueued = `SELECT FROM pg_locks WHERE pid = ${pid} AND classid = 'pg_database'::regclass
-      AND mode = 'AccessExclusiveLock' AND cardinality(pg_blocking_pids(pid)) > 0`;
-    while (!(await Promise.race([raised, pause(BLOCKER_LOOK_MS, false)]))) {
-      if ((await query(isQueued)).length > 0) return;
+  /** Rejects when the session is lost. */
+  async #insist(name: string, client: WireClient, first: Promise<unknown>): Promise<void> {
+    for (let trying = first; (await trying.catch(() => null)) === null; trying = client.query(rename(name))) {
+      await client.query('ROLLBACK TO pinned');
+      await pause(BLOCKER_LOOK_MS);
     }
+    await this.#take(client);
+  }
+
+  async #take(client: WireClient): Promise<void> {
+    if (!this.#queued.includes(client)) return client.close();
+    this.#holder = client;
+    for (const other of this.#queued.splice(0)) if (other !== client) other.close();
+    await this.#run('SET LOCAL lock_timeout TO DEFAULT', client);
   }
 
   async #run(sql: string, on = this.isUp ? this.#holder : null): Promise<WireClient> {
@@ -128,5 +161,19 @@ export class DatabaseFence {
       client.close();
       throw error;
     }
+  }
+}
+
+async function pidOf(client: WireClient): Promise<string> {
+  return (await client.query('SELECT pg_backend_pid()'))[0]?.[0] ?? '';
+}
+
+/** `work`: of the backend `pid`. */
+async function untilDoneOrBlocked(work: Promise<unknown>, pid: string, query: Query): Promise<void> {
+  const done = work.then(() => true);
+  const isBlocked = `SELECT FROM pg_locks WHERE pid = ${pid} AND classid = 'pg_database'::regclass
+    AND cardinality(pg_blocking_pids(pid)) > 0`;
+  while (!(await Promise.race([done, pause(BLOCKER_LOOK_MS, false)]))) {
+    if ((await query(isBlocked)).length > 0) return;
   }
 }

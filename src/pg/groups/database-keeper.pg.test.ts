@@ -158,12 +158,13 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     (await entered).close();
   });
 
-  test('nor when the transaction that it waits for opens the database', async () => {
+  test.each([false, true])('nor when that transaction opens the database; every renaming fails: %s', async (fails) => {
     const { run, duty, keeperOf, enter, reach } = await primary();
     await run('ALTER DATABASE shop ALLOW_CONNECTIONS false');
     const prepared = await enter('postgres');
     onTestFinished(() => prepared.close());
     await prepared.query('BEGIN; ALTER DATABASE shop ALLOW_CONNECTIONS true');
+    if (fails) await prepared.query('ALTER DATABASE blog RENAME TO folkmoot_moved_database');
     reach('splitting');
     const keeper = keeperOf(1);
     await until(() => keeper.mayOpen());
@@ -176,6 +177,13 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
       async () => (await run("SELECT 1 FROM pg_locks WHERE NOT granted AND mode = 'RowExclusiveLock'")) === '1',
     );
     await prepared.query('COMMIT');
+    if (fails) {
+      const tries = new Set<unknown>();
+      const lastTry = "SELECT query_start FROM pg_stat_activity WHERE query = 'ROLLBACK TO pinned'";
+      await until(async () => isIn || tries.add(await run(lastTry)).size > 3);
+      expect(isIn).toBe(false);
+      await run('ALTER DATABASE folkmoot_moved_database RENAME TO blog');
+    }
     await until(async () => isIn || (keeper.remark === '' && (await run(FENCE)) !== undefined));
     expect(isIn).toBe(false);
     await duty(keeper, { phase: 'cleaning' });
@@ -196,6 +204,13 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     await expect.poll(isInside, { timeout: 30_000 }).toBe(false);
     if (isHeld) await until(async () => (await run(FENCE)) !== undefined);
     else expect(await run("SELECT datallowconn FROM pg_database WHERE datname = 'shop'")).toBe('f');
+  });
+
+  test('the old copy is dropped without PL/pgSQL', async () => {
+    const { run, duty } = await primary();
+    await run('DROP EXTENSION plpgsql');
+    await duty(1, { phase: 'cleaning' });
+    expect(await run(NAMES)).toBe('blog postgres');
   });
 
   test('no move goes on while a database has the name that its old copy would get', async () => {

@@ -198,7 +198,9 @@ export class DatabaseKeeper {
         await this.#current.endBackends(databases);
       },
       fence: async () => {
-        if (!move.keepsCopies) for (const database of await find('moving')) await this.#current.raiseFence(database);
+        if (move.keepsCopies) return;
+        if (move.phase !== 'holding') return this.#current.resumeFence(move.oid);
+        for (const database of await find('moving')) await this.#current.raiseFence(database);
       },
       open: async () => {
         for (const database of await find('moving')) await this.#current.reopen(database);
@@ -212,8 +214,8 @@ export class DatabaseKeeper {
         const oids = which === 'moving' ? [move.oid] : (move.copies ?? []);
         if (move.keepsCopies) return this.#current.setAside(oids, this.#group.id);
         for (const database of which === 'moving' ? await find(which) : []) {
-          await this.#current.raiseFence(database);
-          await this.#current.fence.giveUp();
+          await this.#current.resumeFence(database.oid);
+          await this.#current.fence.giveUp(database.name);
         }
         for (const database of await find(which)) if (oids.includes(database.oid)) await this.#current.drop(database);
         if (oids.includes(await this.#current.ownOid())) await this.#current.emptyOwnDatabase();

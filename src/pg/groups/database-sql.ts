@@ -118,26 +118,26 @@ export class DatabaseSql {
     await this.#query([...(isCopy ? [FORGET_SUBSCRIPTIONS] : []), ...closings].join('; '));
   }
 
-  /** Without a fence, a transaction may have opened the database again. */
+  /** Before the log is handed over. A transaction may have opened the database again. */
   async raiseFence(database: FoundDatabase): Promise<void> {
-    if (!this.fence.isUp && !this.fence.isQueued) {
-      try {
-        if (database.isOpen) await this.close([database], false);
-      } catch (error) {
-        // A transaction has its row. To queue for the lock keeps clients out, too.
-        await this.resumeFence(database.oid);
-        throw error;
-      }
+    if (!this.fence.isUp) {
+      if (database.isOpen) await this.close([database], false);
       await this.endBackends([database]);
     }
     await this.fence.raise(database.name);
   }
 
-  /** The fence of an earlier primary. */
+  /** Afterwards: the fence of an earlier primary, or one whose session was lost. */
   async resumeFence(oid: string): Promise<void> {
+    if (this.fence.isUp || this.fence.isQueued) return;
     const found = (await this.list()).find((each) => each.oid === oid);
-    if (found?.isOpen) await this.endBackends([found]);
-    if (found !== undefined) await this.fence.resume(found.name, (sql) => this.#query(sql));
+    if (found === undefined) return;
+    const clear = async (): Promise<void> => {
+      await this.endBackends([found]);
+      // A transaction may have its row. The fence keeps clients out all the same.
+      if (found.isOpen) await this.close([found], false).catch(() => undefined);
+    };
+    await this.fence.resume(found.name, (sql) => this.#query(sql), clear);
   }
 
   run(sql: string): Promise<readonly Row[]> {
