@@ -32,6 +32,8 @@ const execute = promisify(execFile);
 const DATABASES = ['first', 'second'];
 const LOADS = { 'read, simple': ['-S'], 'TPC-B-like, simple': [] };
 const SETTLE_MS = 240_000;
+const COMMIT = `UPDATE pgbench_branches SET bbalance = bbalance WHERE bid = 1
+  RETURNING pg_postmaster_start_time()::text AS server`;
 
 /** Resolves with the report, as Markdown. */
 export async function measureGroups(settings: GroupsSettings): Promise<string> {
@@ -48,31 +50,43 @@ export async function measureGroups(settings: GroupsSettings): Promise<string> {
       await pgbench(node, database, ['-i', '-q', '-s', String(settings.scale)]);
     }
     await client.end();
+    // Neither hold is to be the first promotion in a node's process. The last one is to where the first primary was.
+    const { postgres } = await settled(cluster);
+    const isPrimary = ({ id }: ClusterNode): number => Number(id === postgres?.primary);
+    for (const { name } of cluster.nodes.toSorted((a, b) => isPrimary(a) - isPrimary(b))) {
+      await command('switchover', name);
+      await settled(cluster);
+    }
     const rows = await measure(cluster, settings);
-    const move_ms = await longestWait(node, () => command('move', 'second'));
+    const move = await waitsDuring(node, () => command('move', 'second'));
     rows.push(...(await measure(cluster, settings)));
-    const switchover_ms = await longestWait(node, () => command('switchover', '--group=2'));
+    const switchover = await waitsDuring(node, () => command('switchover', '--group=2'));
     return [
       '| groups | load | transactions/s | CPU a transaction, us | of which |',
       '| --- | --- | --- | --- | --- |',
       ...rows,
       '',
-      `The longest wait for a commit: ${move_ms.toFixed(0)} ms during the move, ${switchover_ms.toFixed(0)} ms during a switchover.`,
+      `Commits were held for ${move.hold_ms.toFixed(0)} ms by the move, and for ${switchover.hold_ms.toFixed(0)} ms by a switchover.`,
+      `The longest other wait for one: ${move.other_ms.toFixed(0)} ms and ${switchover.other_ms.toFixed(0)} ms.`,
     ].join('\n');
   } finally {
     await cluster.close();
   }
 }
 
-/** Each database is used through the node of its primary. */
-async function measure(cluster: Cluster, { rounds, seconds, clients }: GroupsSettings): Promise<string[]> {
-  const { postgres, postgresGroups } = await cluster.waitFor(
+function settled(cluster: Cluster): ReturnType<Cluster['waitFor']> {
+  return cluster.waitFor(
     (status) =>
       (status.postgresGroups ?? [status.postgres]).every((group) =>
         group?.servers.every(({ role }) => /primary|standby/.test(role)),
       ),
     { timeout_ms: SETTLE_MS },
   );
+}
+
+/** Each database is used through the node of its primary. */
+async function measure(cluster: Cluster, { rounds, seconds, clients }: GroupsSettings): Promise<string[]> {
+  const { postgres, postgresGroups } = await settled(cluster);
   const primaries = (postgresGroups ?? [postgres]).map((group) => group?.primary);
   const parts = cluster.nodes.flatMap((node) => partsOf(node, primaries));
   const gatewayOf = (at: number) =>
@@ -107,19 +121,24 @@ function partsOf({ id, name, pid = 0, dataFolder }: ClusterNode, primaries: read
   return [{ name, cpu_ms: () => cpuOf_ms(pid) }, ...servers];
 }
 
-async function longestWait(node: ClusterNode, work: () => Promise<unknown>): Promise<number> {
+/** The hold is the wait for the first commit of another server. Others wait for the disk, which all servers here share. */
+async function waitsDuring(node: ClusterNode, work: () => Promise<unknown>) {
   const client = await connect(node, 'second');
+  const commit = async (): Promise<string> => (await client.query(COMMIT)).rows[0].server;
+  const before = await commit();
   let isDone = false;
   const working = work().finally(() => (isDone = true));
   working.catch(() => undefined);
-  let longest_ms = 0;
+  const waits = { hold_ms: 0, other_ms: 0 };
   while (!isDone) {
     const began_ms = performance.now();
-    await client.query('UPDATE pgbench_branches SET bbalance = bbalance WHERE bid = 1');
-    longest_ms = Math.max(longest_ms, performance.now() - began_ms);
+    const server = await commit();
+    const wait_ms = performance.now() - began_ms;
+    if (server !== before && waits.hold_ms === 0) waits.hold_ms = wait_ms;
+    else waits.other_ms = Math.max(waits.other_ms, wait_ms);
   }
   await Promise.all([working, client.end()]);
-  return longest_ms;
+  return waits;
 }
 
 async function connect({ host, ports }: ClusterNode, database: string): Promise<pg.Client> {

@@ -111,6 +111,9 @@ export class LocalMember {
       holdsLease: (record) => lease.holds(record.epoch, link.othersOf(record), record.k),
       tell: (request) => {
         if (request.type !== 'open' || (link.record?.epoch === request.epoch && parts.mayOpen())) link.tell(request);
+        // What it needs for that is done while the record changes and the standbys come. Sessions go by the record's version.
+        const { epoch, version } = link.record ?? {};
+        if (request.type === 'promoted' && request.epoch === epoch && request.version === version) parts.mayOpen();
       },
       demand: (node, epoch) => link.demand(node, epoch),
       isHeldElsewhere: (record, held) => isHeldElsewhere(record, link.self, held, (node) => link.reportOf(node)),

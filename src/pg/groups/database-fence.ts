@@ -35,6 +35,8 @@ export class DatabaseFence {
   #holder: WireClient | null = null;
   /** Those of `resume`, until one has the lock. */
   #queued: WireClient[] = [];
+  /** The last try of the first of them. */
+  #trying: { readonly pid: string; readonly done: Promise<unknown> } | null = null;
 
   constructor(open: () => Promise<WireClient>) {
     this.#open = open;
@@ -66,35 +68,12 @@ export class DatabaseFence {
    * group serves, and which may open the database and make the renaming fail. So one session pins the database, and a second
    * waits for it to let go. No backend of the database starts behind that one, while the first may try as often as it needs.
    *
-   * `query`: of another session. `clear`: is called when nobody gets in any more.
+   * Rejects while the tries fail, rather than wait. `query`: of another session. `clear`: is called when nobody gets in any more.
    */
   async resume(name: string, query: Query, clear: () => Promise<void>): Promise<void> {
-    if (this.isUp || this.isQueued || name === LEAVING) return;
-    const before = this.#queued;
-    const queued: WireClient[] = [];
-    this.#queued = queued;
-    try {
-      queued.push(await this.#open());
-      queued.push(await this.#open());
-      const [first, second] = queued as [WireClient, WireClient];
-      const [firstPid, secondPid] = [await pidOf(first), await pidOf(second)];
-      const begin = `BEGIN; ${WAIT_UNTIL_CLOSED}`;
-      await untilDoneOrBlocked(this.#run(`${begin}; ${pin(name)}; SAVEPOINT pinned`, first), firstPid, query);
-      const barring = this.#run(`${begin}; ${rename(name)}`, second).then(() => this.#take(second));
-      await untilDoneOrBlocked(barring, secondPid, query);
-      for (const client of before) client.close();
-      await clear();
-      const trying = first.query(rename(name));
-      this.#insist(name, first, trying).catch(() => first.close());
-      await untilDoneOrBlocked(
-        trying.catch(() => undefined),
-        firstPid,
-        query,
-      );
-    } catch (error) {
-      for (const client of [...before, ...queued]) client.close();
-      throw error;
-    }
+    if (this.isUp || name === LEAVING) return;
+    if (!this.isQueued) await this.#queue(name, query, clear);
+    if (!this.isUp && this.#trying !== null) await untilDoneOrBlocked(this.#trying.done, this.#trying.pid, query);
   }
 
   /** Allows connections before anybody else gets a lock. `query`: of another session, which ends those that have one. */
@@ -135,13 +114,37 @@ export class DatabaseFence {
     this.#session.close();
   }
 
+  async #queue(name: string, query: Query, clear: () => Promise<void>): Promise<void> {
+    const before = this.#queued;
+    const queued: WireClient[] = [];
+    this.#queued = queued;
+    try {
+      queued.push(await this.#open());
+      queued.push(await this.#open());
+      const [first, second] = queued as [WireClient, WireClient];
+      const [firstPid, secondPid] = [await pidOf(first), await pidOf(second)];
+      const begin = `BEGIN; ${WAIT_UNTIL_CLOSED}`;
+      await untilDoneOrBlocked(this.#run(`${begin}; ${pin(name)}; SAVEPOINT pinned`, first), firstPid, query);
+      const barring = this.#run(`${begin}; ${rename(name)}`, second).then(() => this.#take(second));
+      await untilDoneOrBlocked(barring, secondPid, query);
+      for (const client of before) client.close();
+      await clear();
+      this.#insist(name, first, firstPid).catch(() => first.close());
+    } catch (error) {
+      for (const client of [...before, ...queued]) client.close();
+      throw error;
+    }
+  }
+
   /** Rejects when the session is lost. */
-  async #insist(name: string, client: WireClient, first: Promise<unknown>): Promise<void> {
-    for (let trying = first; (await trying.catch(() => null)) === null; trying = client.query(rename(name))) {
+  async #insist(name: string, client: WireClient, pid: string): Promise<void> {
+    for (;;) {
+      const renamed = client.query(rename(name));
+      this.#trying = { pid, done: renamed.then(() => this.#take(client)) };
+      if ((await this.#trying.done.catch(() => null)) !== null) return;
       await client.query('ROLLBACK TO pinned');
       await pause(BLOCKER_LOOK_MS);
     }
-    await this.#take(client);
   }
 
   async #take(client: WireClient): Promise<void> {

@@ -8,15 +8,18 @@ import type { GroupOptions } from '../group/group-link.ts';
 import { FIRST_GROUP, guestName, voterName } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import type { Replica } from '../server/local-server.ts';
+import type { WireClient } from '../server/wire-client.ts';
 import { DatabaseSql, type FoundDatabase } from './database-sql.ts';
 import { hasHandedOver, type ListedRecords, type Move, openMove, readDatabases, readGroups } from './directory.ts';
 import type { DirectoryRequest, Seen } from './directory-rules.ts';
 import { doDuty, type MoveSite } from './move-duties.ts';
+import type { MoveOutcome } from './move-rules.ts';
 
 export interface KeeperParts extends Pick<GroupOptions, 'clock' | 'logger'> {
   readonly records: () => ListedRecords;
   readonly change: (request: DirectoryRequest, options?: ChangeOptions) => Promise<unknown>;
   readonly holdClients: (move: Move) => Promise<void>;
+  readonly spareSession?: (group: number) => WireClient | undefined;
   readonly updateRoles: (group: number) => Promise<void>;
   readonly noteRoles: (query: (sql: string) => Promise<readonly unknown[]>) => Promise<void>;
 }
@@ -32,6 +35,7 @@ const LOOK_MS = 2;
 /** DROP DATABASE makes a checkpoint, which would keep the disks from the clients that have waited. */
 const DROP_AFTER_MS = 500;
 
+const stageOf = (move: Move | null): string => (move === null ? '' : `${move.to} ${move.phase} ${move.attempt}`);
 const notLocked = ({ database }: Move, why: string): string => `the old copy of "${database}" is not locked: ${why}`;
 
 export class DatabaseKeeper {
@@ -51,18 +55,24 @@ export class DatabaseKeeper {
   #stageSince_ms = 0;
   #due_ms = 0;
   #listAt_ms = 0;
+  /** Ends the wait for the answer to a report. */
+  #stageChanged: () => void = () => undefined;
+  /** The report that begins that stage, and whether no node acts on an earlier one any more. */
+  #announced: { readonly stage: string; readonly isDone: Promise<boolean> } | null = null;
+  /** Of the other databases, begun before the new group serves: whether it was done. */
+  #earlyClosing: Promise<boolean> | null = null;
 
   constructor(parts: KeeperParts, group: PostgresGroup, epoch: number) {
     this.#parts = parts;
     this.#group = group;
     this.epoch = epoch;
-    this.#sql = new DatabaseSql(group, group.record?.primary ?? 0);
+    this.#sql = new DatabaseSql(group, group.record?.primary ?? 0, () => parts.spareSession?.(group.id));
   }
 
   /** For `status`; empty when all is well. */
   get remark(): string {
     const move = openMove(this.#parts.records());
-    if (move === null || !this.#sql.fence.isQueued) return this.#obstacle;
+    if (move === null || this.#obstacle !== '' || !this.#sql.fence.isQueued) return this.#obstacle;
     return notLocked(move, 'it stays closed, and waits for a transaction; see pg_prepared_xacts');
   }
 
@@ -95,6 +105,12 @@ export class DatabaseKeeper {
     } catch (error) {
       return `the roles are not noted: ${describeError(error).text}`;
     }
+    const move = openMove(this.#parts.records());
+    if (move?.to === this.#group.id && move.phase === 'splitting')
+      this.#earlyClosing ??= this.#close(move, 'others').then(
+        () => true,
+        () => false,
+      );
     if (left === null || left.keepsCopies) return '';
     try {
       await this.#current.resumeFence(left.oid);
@@ -106,11 +122,12 @@ export class DatabaseKeeper {
 
   /** Often, and when the catalog has changed. */
   look(): void {
-    if (this.#isBusy || this.#isEnded) return;
     const { clock, records, logger } = this.#parts;
-    const now_ms = clock.monotonic_ms();
     const move = openMove(records());
-    const stage = move === null ? '' : `${move.to} ${move.phase} ${move.attempt}`;
+    const stage = stageOf(move);
+    if (stage !== this.#stage) this.#stageChanged();
+    if (this.#isBusy || this.#isEnded) return;
+    const now_ms = clock.monotonic_ms();
     if (stage !== this.#stage) {
       this.#stage = stage;
       this.#stageSince_ms = now_ms;
@@ -162,18 +179,52 @@ export class DatabaseKeeper {
   }
 
   async #work(move: Move | null): Promise<void> {
-    const { change, clock, records } = this.#parts;
-    const { epoch } = this;
+    const { clock, records } = this.#parts;
     const group = this.#group.id;
     if (move?.from !== group || move.phase === 'copying') this.#sql.fence.end();
     const outcome = move && (await doDuty(move, group, this.#siteOf(move)));
     if (move !== null && outcome !== null) {
-      const { to, phase, attempt } = move;
-      await change({ type: 'move-report', to, phase, attempt, group, epoch, outcome });
+      await this.#report(move, outcome);
     } else if (clock.monotonic_ms() >= this.#listAt_ms && (move !== null || readGroups(records()).length > 1)) {
       this.#listAt_ms = clock.monotonic_ms() + LIST_MS;
       await this.list();
     }
+  }
+
+  /** The answer comes when all nodes know of it. The next duty begins as soon as this one does. */
+  async #report(move: Move, outcome: MoveOutcome): Promise<void> {
+    const { to, phase, attempt } = move;
+    const isFenced = phase === 'copying' && outcome.is === 'done';
+    const report = {
+      type: 'move-report',
+      to,
+      phase,
+      attempt,
+      group: this.#group.id,
+      epoch: this.epoch,
+      outcome,
+    } as const;
+    const answer = this.#parts.change(report, { isFenced });
+    if (isFenced) {
+      const stage = stageOf({ ...move, phase: 'holding', attempt: attempt + 1 });
+      this.#announced = { stage, isDone: answer.then(() => true).catch(() => false) };
+    }
+    await Promise.race([answer, new Promise<void>((resolve) => (this.#stageChanged = resolve))]);
+  }
+
+  async #announce(move: Move): Promise<void> {
+    if (this.#announced?.stage === stageOf(move) && (await this.#announced.isDone)) return;
+    await this.#parts.change({ type: 'announce-move' }, { isFenced: true });
+  }
+
+  async #find({ oid }: Move, which: 'moving' | 'others'): Promise<FoundDatabase[]> {
+    return (await this.#current.list()).filter((found) => (found.oid === oid) === (which === 'moving'));
+  }
+
+  async #close(move: Move, which: 'moving' | 'others'): Promise<void> {
+    const databases = await this.#find(move, which);
+    await this.#current.close(databases, which === 'others');
+    await this.#current.endBackends(databases);
   }
 
   /** A duty of an earlier epoch must not reach the server when that is primary again. */
@@ -183,19 +234,18 @@ export class DatabaseKeeper {
   }
 
   #siteOf(move: Move): MoveSite {
-    const { clock, change, holdClients, updateRoles } = this.#parts;
-    const find = async (which: 'moving' | 'others'): Promise<FoundDatabase[]> =>
-      (await this.#current.list()).filter(({ oid }) => (oid === move.oid) === (which === 'moving'));
+    const { clock, holdClients, updateRoles } = this.#parts;
+    const find = (which: 'moving' | 'others'): Promise<FoundDatabase[]> => this.#find(move, which);
     return {
       obstacle: () => this.#current.obstacle(move),
       areCopiesNear: () => this.#areCopiesNear(move),
       holdClients: async () => {
-        await Promise.all([holdClients(move), change({ type: 'announce-move' }, { isFenced: true })]);
+        await Promise.all([holdClients(move), this.#announce(move)]);
       },
       close: async (which) => {
-        const databases = await find(which);
-        await this.#current.close(databases, which === 'others');
-        await this.#current.endBackends(databases);
+        const early = which === 'others' ? this.#earlyClosing : null;
+        this.#earlyClosing = null;
+        if (!(await early)) await this.#close(move, which);
       },
       fence: async () => {
         if (move.keepsCopies) return;

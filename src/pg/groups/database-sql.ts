@@ -44,14 +44,28 @@ const FORGET_SUBSCRIPTIONS = `DELETE FROM pg_subscription;
 const allowConnections = ({ name }: FoundDatabase, isOpen: boolean): string =>
   `ALTER DATABASE ${quotedName(name)} ALLOW_CONNECTIONS ${isOpen}`;
 
+/** Loads what the statements of a move look into. */
+export const WARM_UP = `SELECT FROM pg_database, pg_subscription; SELECT FROM pg_locks; SELECT FROM pg_stat_activity`;
+
+export function openSession(
+  group: PostgresGroup,
+  node: NodeId,
+  version: number,
+  database: string,
+): Promise<WireClient> {
+  return WireClient.open(group.connect(node), { ...ownParameters(version), lock_timeout: LOCK_TIMEOUT, database });
+}
+
 export class DatabaseSql {
   readonly fence = new DatabaseFence(() => this.#open('postgres'));
   readonly #open: (database: string) => Promise<WireClient>;
   readonly #session: LastingClient;
 
-  constructor(group: PostgresGroup, primary: NodeId) {
-    const parameters = { ...ownParameters(group.record?.version ?? 0), lock_timeout: LOCK_TIMEOUT };
-    this.#open = (database) => WireClient.open(group.connect(primary), { ...parameters, database });
+  /** `spare`: a session in `postgres` that is open already. */
+  constructor(group: PostgresGroup, primary: NodeId, spare?: () => WireClient | undefined) {
+    const version = group.record?.version ?? 0;
+    this.#open = async (database) =>
+      (database === 'postgres' ? spare?.() : undefined) ?? openSession(group, primary, version, database);
     this.#session = new LastingClient(() => this.#open('postgres'));
   }
 
@@ -129,7 +143,7 @@ export class DatabaseSql {
 
   /** Afterwards: the fence of an earlier primary, or one whose session was lost. */
   async resumeFence(oid: string): Promise<void> {
-    if (this.fence.isUp || this.fence.isQueued) return;
+    if (this.fence.isUp) return;
     const found = (await this.list()).find((each) => each.oid === oid);
     if (found === undefined) return;
     const clear = async (): Promise<void> => {

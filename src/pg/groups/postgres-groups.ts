@@ -7,6 +7,7 @@
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
+import type { NodeId } from '../../cluster/view.ts';
 import { type GroupAnswer, type GroupCall, type MemberReport, serveGroupCalls } from '../group/group-calls.ts';
 import { changeSection, type GroupOptions } from '../group/group-link.ts';
 import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, readGroup } from '../group/group-record.ts';
@@ -18,6 +19,7 @@ import { changeDirectory, type DirectoryRequest } from './directory-rules.ts';
 import { byServers } from './group-placement.ts';
 import { GroupsOperations } from './groups-operations.ts';
 import { asGuests, guestsOf } from './move-rules.ts';
+import { WarmSessions } from './warm-sessions.ts';
 
 /** A part of the gateway of this node: see `GatewayControl` in doors/postgres/servers.ts. */
 export interface Gateway {
@@ -56,6 +58,7 @@ export class PostgresGroups {
   #work: Promise<unknown> = Promise.resolve();
   #servers: LocalServers | null = null;
   #guests: { readonly source: GroupRecord; readonly to: GroupId; readonly record: GroupRecord } | null = null;
+  #warm: { readonly to: GroupId; readonly sessions: WarmSessions } | null = null;
   #timer: Timer | undefined;
   #unwatch: () => void = () => undefined;
 
@@ -70,7 +73,10 @@ export class PostgresGroups {
       records: () => this.records,
       change: (request, how) => this.change(request, how),
       holdClients: (move) => this.#holdClients(move),
-      updateRoles: async (group) => this.gateway?.updateRoles(group),
+      spareSession: (group) => this.#warmFor(group)?.take(),
+      updateRoles: async (group) => {
+        if (!(await this.#warmFor(group)?.hasCurrentRoles())) await this.gateway?.updateRoles(group);
+      },
       noteRoles: async (query) => this.gateway?.noteRoles(query),
     };
     cluster.catalog.serve(GROUP_SECTION, (request, records) => changeDirectory(request as DirectoryRequest, records));
@@ -152,6 +158,7 @@ export class PostgresGroups {
     this.#unwatch();
     this.#timer?.cancel();
     for (const keeper of this.#keepers.values()) keeper.end();
+    this.#warm?.sessions.end();
     await this.#work;
     for (const timer of this.#reopenings.values()) timer.cancel();
     await Promise.all([...this.#groups.values()].map((group) => group.stop()));
@@ -234,7 +241,8 @@ export class PostgresGroups {
     }
     if (this.first.record !== null) this.#timer ??= this.#options.clock.every(TICK_MS, () => this.#keep());
     for (const listener of this.#listeners) listener();
-    this.#keep();
+    // After the groups, which watch the catalog too.
+    queueMicrotask(() => this.#servers !== null && this.#keep());
   }
 
   #keep(): void {
@@ -244,6 +252,7 @@ export class PostgresGroups {
       keeper.end();
       this.#keepers.delete(id);
     }
+    this.#keepWarm(self);
     if (this.#groups.size === 1 && this.move === null) return;
     for (const group of this.#groups.values()) {
       const { availability, primary, upcoming } = group.view();
@@ -252,6 +261,22 @@ export class PostgresGroups {
       if (availability !== 'serving' || primary !== self || this.#options.cluster.backup.isRestoring) continue;
       this.#keeperOf(group).look();
     }
+  }
+
+  #keepWarm(self: NodeId): void {
+    const { move } = this;
+    if (this.#warm !== null && (this.#warm.to !== move?.to || move.phase === 'cleaning')) {
+      this.#warm.sessions.end();
+      this.#warm = null;
+    }
+    if (this.#warm !== null || move?.phase !== 'copying' || move.voters[0]?.node !== self) return;
+    const group = this.#groups.get(move.to);
+    if (group?.server?.state !== 'standby') return;
+    this.#warm = { to: move.to, sessions: new WarmSessions(group, this.first, self, group.server.majorVersion) };
+  }
+
+  #warmFor(group: GroupId): WarmSessions | undefined {
+    return this.#warm?.to === group ? this.#warm.sessions : undefined;
   }
 
   /** Of a group whose primary is on this node. */

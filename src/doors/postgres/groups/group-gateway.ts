@@ -18,6 +18,9 @@ import { Listeners } from '../session/listeners.ts';
 import { SubscriptionKeeper } from '../subscription-keeper.ts';
 import { GatewayContext, type SharedGateway } from './gateway-context.ts';
 
+/** For the clients that have waited to get their backends. */
+const AFTER_MOVE_MS = 200;
+
 export class GroupGateway extends GatewayContext {
   readonly groupId: GroupId;
   readonly servers: PostgresServers;
@@ -34,6 +37,7 @@ export class GroupGateway extends GatewayContext {
   readonly pools = new Map<string, Pool>();
   readonly sessions = new Map<number, ClientSession>();
   readonly #subscriptions: SubscriptionKeeper;
+  #quietUntil_ms = Number.NEGATIVE_INFINITY;
   #unwatch: () => void = () => undefined;
 
   /** `first`: the group that it has its roles from; null for that one itself. */
@@ -110,9 +114,17 @@ export class GroupGateway extends GatewayContext {
     this.commits.sweep();
     this.consumers.sweep();
     this.listeners.sweep();
-    this.roles.sweep();
+    const mayLook = this.#mayLookAround();
+    this.roles.sweep(mayLook);
     this.revocations.sweep();
     this.admissions.sweep();
-    this.#subscriptions.sweep();
+    if (mayLook) this.#subscriptions.sweep();
+  }
+
+  /** Each look starts backends, which a move's clients would wait for. The move sees to the roles, and brings no subscription. */
+  #mayLookAround(): boolean {
+    const moving = this.door.directory?.moving;
+    if (moving?.to === this.groupId && moving.isHeld) this.#quietUntil_ms = this.now_ms + AFTER_MOVE_MS;
+    return this.now_ms >= this.#quietUntil_ms;
   }
 }

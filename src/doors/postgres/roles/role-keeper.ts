@@ -68,15 +68,15 @@ export class RoleKeeper {
     this.#router = router;
   }
 
-  /** Ten times a second, and when roles have moved or changed. */
-  sweep(): void {
+  /** Ten times a second, and when roles have moved or changed. `mayLook`: also without being asked. */
+  sweep(mayLook = true): void {
     const { access, now_ms, routes } = this.#host;
     this.#mirror?.sweep();
     if (!this.#isHere) {
       this.#connection?.destroy();
       return;
     }
-    if (this.#isLooking || now_ms < this.#notBefore_ms || this.#mirror?.isPossible === false) return;
+    if (!mayLook || this.#isLooking || now_ms < this.#notBefore_ms || this.#mirror?.isPossible === false) return;
     if (this.#epoch !== routes.epoch || this.#version !== access.version) this.look(() => undefined);
     else if (now_ms >= this.#countAt_ms) void this.#count();
   }
@@ -184,6 +184,7 @@ export class RoleKeeper {
       await (routes.view.hasLostRoles ? query(LOCK_OUT) : this.#mirror.copy(this.#host.groupId, query));
       this.#epoch = epoch;
       this.#version = version;
+      this.#countAt_ms = this.#host.now_ms + COUNT_EVERY_MS;
       return;
     }
     const refused = (statement: string, error: unknown): void =>
