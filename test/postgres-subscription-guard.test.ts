@@ -9,11 +9,13 @@ import {
   RealServer,
   TestServers,
 } from '../src/doors/postgres/real-servers.test-support.ts';
-import { GUARD } from '../src/doors/postgres/sql/subscriptions.ts';
+import { CORRECTED, GUARD } from '../src/doors/postgres/sql/subscriptions.ts';
 
 const SOURCE = "CONNECTION 'port=-1' PUBLICATION p WITH (connect = false)";
 const WEAKEN = 'ALTER SUBSCRIPTION s SET (synchronous_commit = off)';
 const DISABLE = `ALTER EVENT TRIGGER ${GUARD} DISABLE`;
+/** Older servers, which lack the setting, take this for a statement that does it. */
+const TURN_OFF = "SELECT set_config('event_triggers', 'off', false) FROM pg_settings WHERE name = 'event_triggers'";
 const SESSION = '-c folkmoot.pool_mode=session';
 /** With the transaction that has written it, which is not the keeper's. */
 const STATE =
@@ -102,14 +104,34 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
 
   test.each(['', SESSION])('holds in a session that turns event triggers off (%s)', async (options) => {
     const client = await open({ options });
-    // Older servers take the statement for one that does.
-    await client.query(
-      hasSetting ? 'SET event_triggers = off' : "SELECT 'event_triggers', set_config('a.b', '', false)",
-    );
+    await client.query(TURN_OFF);
     await expectCorrected(client);
     await client.query(`CREATE FUNCTION pg_temp.f() RETURNS int BEGIN ATOMIC SELECT 1; SELECT 2; END;
       CREATE TEMP TABLE t (); CREATE RULE r AS ON INSERT TO t DO (SELECT 1; SELECT 2; SELECT 3)`);
     await client.query('VACUUM marks');
+  });
+
+  test('lets a read-only transaction see a weak one', async () => {
+    const client = await open();
+    await client.query(TURN_OFF);
+    const weak = "UPDATE pg_subscription SET subsynccommit = 'off'";
+    await client.query(`BEGIN; COPY (${weak} RETURNING 1) TO STDOUT; SET TRANSACTION READ ONLY`);
+    expect((await client.query('SELECT subsynccommit FROM pg_subscription')).rows).toEqual([{ subsynccommit: 'off' }]);
+    await client.query('ROLLBACK');
+  });
+
+  test('adds nothing to the queries of a session that only names the setting', async () => {
+    const client = await open({ options: SESSION });
+    await client.query("CREATE TEMP VIEW v AS SELECT 1 FROM pg_class WHERE relname = 'event_triggers'");
+    expect((await client.query('SELECT current_query() AS q')).rows).toEqual([{ q: 'SELECT current_query() AS q' }]);
+  });
+
+  test("takes no notice of a client's for its own", async () => {
+    const client = await open();
+    const notice = new Promise((resolve) => client.once('notice', resolve));
+    const result = await client.query(`DO $$BEGIN RAISE NOTICE 'mine' USING ERRCODE = '${CORRECTED}'; END$$`);
+    expect(result.command).toBe('DO');
+    expect(await notice).toMatchObject({ message: 'mine' });
   });
 
   test('and for a role that begins so, where the server has that setting', async () => {

@@ -28,7 +28,7 @@ import {
 } from '../protocol/messages.ts';
 import { learn, type Prepared } from '../session/prepared-statements.ts';
 import { MAKE_CLEAN, SessionSettings } from '../session/settings.ts';
-import { CORRECTED } from '../sql/subscriptions.ts';
+import { CORRECTED, GUARD } from '../sql/subscriptions.ts';
 import { Expect, type Expected, type ExpectedDescription, isEnd, isUnseenAnswer } from './expected.ts';
 import { ServerStatements } from './server-statements.ts';
 
@@ -423,6 +423,7 @@ export class ServerConnection {
         return;
       case Server.readyForQuery:
         this.status = chunk[start + 5] as number;
+        this.#unseen = null;
         this.#requestEnded(session, chunk, start, end);
         return;
       case Server.parseComplete:
@@ -434,7 +435,7 @@ export class ServerConnection {
         return;
       case Server.notice:
         if (this.#isCommittedAlone(chunk, start, end)) session.committedAlone(this);
-        else if (fieldOf(chunk, start, end, 'C') === CORRECTED) this.#unseen = Server.commandComplete;
+        else if (endsCorrection(chunk, start, end)) this.#unseen = Server.commandComplete;
         else session.passNotice(chunk, start, end);
         break;
       case Server.parameterStatus: {
@@ -693,4 +694,8 @@ function mayReportCommit({ type, chunk, start }: FrameReader, status: number): b
   if (type !== Server.commandComplete) return false;
   const tag = chunk.readUInt32BE(start + 4) & TAG_MASK;
   return status === Status.idle ? tag !== BEGIN : tag === COMMIT || tag === PREPARE;
+}
+
+function endsCorrection(chunk: Buffer, start: number, end: number): boolean {
+  return fieldOf(chunk, start, end, 'C') === CORRECTED && fieldOf(chunk, start, end, 'M') === GUARD;
 }

@@ -81,8 +81,9 @@ export async function carryChanges(
     if (taken.length === 0) return refused;
     const changes = changesOf(taken, noted, found, (key) => passwords.get(key) ?? null);
     // What was refused, and what the further group has not seen of the first, stays as it was noted.
+    const restamped = new Set(taken.map((key) => STAMP + key));
     const unseen = [...ofFirst.keys(), ...noted.keys()].filter(
-      (key) => key.startsWith(STAMP) && ofFirst.get(key) !== noted.get(key),
+      (key) => key.startsWith(STAMP) && !restamped.has(key) && ofFirst.get(key) !== noted.get(key),
     );
     const kept = new Set([...refused.keys(), ...unseen]);
     const note = `(((SELECT jsonb_object_agg(key, value) FROM (${STAMPS}) s (key, value)) || ${jsonOf(found)})

@@ -164,6 +164,17 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
     expect((await first(hashes)).flat()).toEqual(['2', '3', null]);
   });
 
+  test('a role whose MD5 password was taken before the first copy can be changed again', async () => {
+    await alignOids();
+    await first(`CREATE ROLE mia PASSWORD 'md5${'1'.repeat(32)}'`);
+    await copy();
+    await upgrade();
+    await own(`ALTER ROLE mia PASSWORD 'md5${'2'.repeat(32)}'`);
+    await expect(copy(() => own('ALTER ROLE mia LOGIN'))).rejects.toThrow('roles have changed meanwhile');
+    await copy();
+    expect(await roles()).toContain('mia t -1');
+  });
+
   test.each(['SHARE', 'ACCESS EXCLUSIVE'])('a prepared %s lock on the notes keeps no primary closed', async (mode) => {
     await own(`BEGIN; LOCK pg_shdescription IN ${mode} MODE; PREPARE TRANSACTION 'locked'`);
     const noting = writeFirstNote((sql) => own(`SET LOCAL lock_timeout = '1s'; ${sql}`));

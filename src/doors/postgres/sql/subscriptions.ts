@@ -14,6 +14,7 @@ export const STOPS_TRIGGERS =
 const OPTION = 'synchronous_commit';
 const OFF = /^(?:off|false|0)$/i;
 const WEAKER = /^(?:off|false|no|0|local|remote_write)$/i;
+const SETTERS = /^(?:set_config|pg_settings)$/;
 const IN_BLOCK = /\b(?:create|alter)\s+subscription\b/i;
 /** First words of statements that run functions, and that any other one may follow in their transaction. */
 const RUNS_FUNCTIONS = /^(?:select|with|values|table|insert|update|delete|merge|execute|fetch|explain|\()$/;
@@ -22,7 +23,7 @@ const RUNS_FUNCTIONS = /^(?:select|with|values|table|insert|update|delete|merge|
 export const CORRECT_OWN = `DECLARE weak pg_catalog.name; BEGIN FOR weak IN
   SELECT subname FROM pg_catalog.pg_subscription s JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
     WHERE datname = pg_catalog.current_database() AND subenabled AND subsynccommit NOT IN ('on', 'remote_apply')
-      AND pg_catalog.pg_has_role(subowner, 'USAGE')
+      AND pg_catalog.pg_has_role(subowner, 'USAGE') AND pg_catalog.current_setting('transaction_read_only') = 'off'
   LOOP EXECUTE pg_catalog.format('ALTER SUBSCRIPTION %I SET (${OPTION} = on)', weak); END LOOP; END`;
 /** For PL/pgSQL. */
 export const ENABLE_GUARD = `IF pg_catalog.current_setting('is_superuser') = 'on'
@@ -30,10 +31,10 @@ export const ENABLE_GUARD = `IF pg_catalog.current_setting('is_superuser') = 'on
     AND EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = '${GUARD}' AND evtenabled <> 'A')
   THEN ALTER EVENT TRIGGER ${GUARD} ENABLE ALWAYS; END IF`;
 
-/** The SQLSTATE of the notice that comes before the CommandComplete of `CORRECTION`. The client gets neither. */
+/** The SQLSTATE of the notice, with `GUARD` for a message, that comes before the CommandComplete of `CORRECTION`. The client gets neither. */
 export const CORRECTED = 'FM001';
-/** Runs behind a client's statement, in its transaction. */
-export const CORRECTION = `DO $folkmoot$ BEGIN ${ENABLE_GUARD}; ${CORRECT_OWN}; RAISE INFO SQLSTATE '${CORRECTED}'; END $folkmoot$`;
+/** Runs behind a client's statement, in its transaction. So a deferred constraint fails after that statement's tag. */
+export const CORRECTION = `DO $folkmoot$ BEGIN ${ENABLE_GUARD}; ${CORRECT_OWN}; RAISE INFO '${GUARD}' USING ERRCODE = '${CORRECTED}'; END $folkmoot$`;
 
 /** CREATE or ALTER SUBSCRIPTION, or a DO that has one in it. */
 export function isOfSubscription(tokens: readonly Token[]): boolean {
@@ -42,9 +43,12 @@ export function isOfSubscription(tokens: readonly Token[]): boolean {
 
 /** Other statements may run without event triggers after it. */
 export function stopsTriggers(tokens: readonly Token[]): boolean {
-  const isSetting = ({ kind, value }: Token): boolean =>
-    (kind === 'text' || wordAt(tokens, 0) === 'set') && value.toLowerCase() === TRIGGERS_SETTING;
-  return isBlockWith(STOPS_TRIGGERS, tokens) || tokens.some(isSetting);
+  const isName = ({ value }: Token): boolean => value.toLowerCase() === TRIGGERS_SETTING;
+  if (wordAt(tokens, 0) === 'set') return tokens.slice(1, 3).some(isName);
+  const sets = tokens.some(({ kind, value }) => kind !== 'text' && SETTERS.test(value));
+  return (
+    isBlockWith(STOPS_TRIGGERS, tokens) || (sets && tokens.some((token) => token.kind === 'text' && isName(token)))
+  );
 }
 
 /** It may leave a running subscription that waits for no standby, or a guard that does not fire. */
@@ -78,12 +82,15 @@ export function withCorrections(text: Buffer, lacksTriggers: boolean): Buffer {
 }
 
 function rewritten(text: Buffer, change: (statement: string, tokens: readonly Token[]) => string): Buffer {
-  let sql = text.toString('latin1');
-  for (const tokens of outermost(statementsOf(sql)).reverse()) {
-    const [start, end] = [tokens[0]?.start ?? 0, tokens.at(-1)?.end ?? 0];
-    sql = sql.slice(0, start) + change(sql.slice(start, end), tokens) + sql.slice(end);
+  const sql = text.toString('latin1');
+  const pieces: string[] = [];
+  let done = 0;
+  for (const tokens of outermost(statementsOf(sql))) {
+    const [start, end] = [tokens[0]?.start ?? done, tokens.at(-1)?.end ?? done];
+    pieces.push(sql.slice(done, start), change(sql.slice(start, end), tokens));
+    done = end;
   }
-  return Buffer.from(sql, 'latin1');
+  return Buffer.from(pieces.join('') + sql.slice(done), 'latin1');
 }
 
 /** Without the statements in a rule or after BEGIN ATOMIC. */
