@@ -206,6 +206,19 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     else expect(await run("SELECT datallowconn FROM pg_database WHERE datname = 'shop'")).toBe('f');
   });
 
+  test('a new primary serves while the name for the old copy is taken, so that it can be freed', async () => {
+    const { run, duty, keeperOf, reach } = await primary();
+    await run('ALTER DATABASE shop ALLOW_CONNECTIONS false');
+    await run('ALTER DATABASE blog RENAME TO folkmoot_moved_database');
+    reach('opening');
+    const keeper = keeperOf(1);
+    await until(() => keeper.mayOpen() || keeper.remark.includes('already exists'));
+    expect(keeper.mayOpen()).toBe(true);
+    await run('ALTER DATABASE folkmoot_moved_database RENAME TO blog');
+    await duty(keeper, { phase: 'cleaning' });
+    expect(await run(NAMES)).toBe('blog postgres');
+  });
+
   test('the old copy is dropped without PL/pgSQL', async () => {
     const { run, duty } = await primary();
     await run('DROP EXTENSION plpgsql');

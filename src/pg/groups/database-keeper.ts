@@ -116,7 +116,8 @@ export class DatabaseKeeper {
       await this.#current.resumeFence(left.oid);
       return '';
     } catch (error) {
-      return notLocked(left, describeError(error).text);
+      // Its queue keeps clients out, and only a client can remove what makes it fail.
+      return this.#current.fence.isQueued ? '' : notLocked(left, describeError(error).text);
     }
   }
 

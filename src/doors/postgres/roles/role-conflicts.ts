@@ -54,7 +54,6 @@ export function merge(noted: Entries, found: Entries, first: Entries, md5Stamp: 
       return first.get(key) !== found.get(key);
     }),
   );
-  const hasStamps = noted.has(`${STAMP}role 10`);
   const refused = new Map<string, string | null>();
   const merged = (key: string): string | undefined => (taken.has(key) ? found : first).get(key);
   const holders = keysBy('role ', [first, found], (_, role) => nameOf(role));
@@ -70,7 +69,7 @@ export function merge(noted: Entries, found: Entries, first: Entries, md5Stamp: 
   }
 
   function hasFirstChanged(key: string): boolean {
-    if (hasStamps || noted.has(STAMP + key)) return first.get(STAMP + key) !== noted.get(STAMP + key);
+    if (noted.has(STAMP + key)) return first.get(STAMP + key) !== noted.get(STAMP + key);
     if (noted.has(MD5_STAMP + key) && noted.get(MD5_STAMP + key) !== md5Stamp(key)) return true;
     return withoutMd5(first.get(key)) !== withoutMd5(noted.get(key));
   }

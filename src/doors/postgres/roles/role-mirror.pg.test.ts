@@ -175,6 +175,16 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
     expect(await roles()).toContain('mia t -1');
   });
 
+  test('a revocation is taken after a change of postgres, both before the first copy', async () => {
+    await first('GRANT ida TO mia');
+    await copy();
+    await upgrade();
+    await own('ALTER ROLE postgres CONNECTION LIMIT 90');
+    await expect(copy(() => own('REVOKE ida FROM mia'))).rejects.toThrow('roles have changed meanwhile');
+    await copy();
+    expect(await roles()).toContain('mia t -1');
+  });
+
   test.each(['SHARE', 'ACCESS EXCLUSIVE'])('a prepared %s lock on the notes keeps no primary closed', async (mode) => {
     await own(`BEGIN; LOCK pg_shdescription IN ${mode} MODE; PREPARE TRANSACTION 'locked'`);
     const noting = writeFirstNote((sql) => own(`SET LOCAL lock_timeout = '1s'; ${sql}`));
