@@ -24,12 +24,15 @@ export function rollBack(injector: Injection, machine: Machine, fault: Fault): v
     const forgotten = acknowledgedAfter(world, machine, lastIndexes);
     // A node that meets no witness cannot know (docs/internals/copies.md).
     if (forgotten.length === 0 || !injector.isQuiet || !mayDamage(world)) return;
+    const witnessed = forgotten.filter(({ tablet }) =>
+      isWitnessed(world, machine, tablet, lastIndexes.get(tablet) ?? 0),
+    );
     injector.stayCalm(CALM_MS);
     machine.damaged = true;
     machine.wasDamaged = true;
     machine.crash(true);
     machine.restore(snapshot);
-    machine.forgotten.push(...forgotten);
+    machine.forgotten.push(...witnessed);
     world.restartLater(machine, DOWN_MS);
     // Then the leader that knows what was acknowledged is gone, and only a follower is left to tell.
     const leader = world.leaderOf(forgotten[0]?.tablet ?? 0)?.machine;
@@ -51,6 +54,16 @@ function acknowledgedAfter(
       world.leaderOf(tablet)?.machine !== machine || progress.every(({ match }) => match > lastIndex);
     return own !== undefined && own.match > lastIndex && isKnownToPeers ? [{ tablet, replica: own.id }] : [];
   });
+}
+
+/**
+ * A leader sends an entry before its own copy is durable, so followers hear of that copy only with a later frame. Until then
+ * its loss looks like a crash before the sync, and the replica may go on; the other oracles see to it that the entry stays.
+ */
+function isWitnessed(world: SimWorld, machine: Machine, tablet: number, lastIndex: number): boolean {
+  if (world.leaderOf(tablet)?.machine !== machine) return true;
+  const commitAt = (other: Machine): number => other.process?.cluster.host?.get(tablet)?.raft.status().commitIndex ?? 0;
+  return world.machines.some((other) => other !== machine && commitAt(other) > lastIndex);
 }
 
 /** The copy has to end by itself, without having entered the cluster. */
