@@ -214,9 +214,23 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     const keeper = keeperOf(1);
     await until(() => keeper.mayOpen() || keeper.remark.includes('already exists'));
     expect(keeper.mayOpen()).toBe(true);
+    const remark = () => {
+      keeper.look();
+      return keeper.remark;
+    };
+    await expect.poll(remark).toContain('already exists');
     await run('ALTER DATABASE folkmoot_moved_database RENAME TO blog');
     await duty(keeper, { phase: 'cleaning' });
     expect(await run(NAMES)).toBe('blog postgres');
+  });
+
+  test('a primary that is deposed while it takes the fence says so, and throws nothing', async () => {
+    const { keeperOf, reach } = await primary();
+    reach('opening');
+    const keeper = keeperOf(1);
+    expect(keeper.mayOpen()).toBe(false);
+    keeper.end();
+    await expect.poll(() => keeper.remark).toContain('is not locked');
   });
 
   test('the old copy is dropped without PL/pgSQL', async () => {

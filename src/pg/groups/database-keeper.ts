@@ -73,7 +73,10 @@ export class DatabaseKeeper {
   get remark(): string {
     const move = openMove(this.#parts.records());
     if (move === null || this.#obstacle !== '' || !this.#sql.fence.isQueued) return this.#obstacle;
-    return notLocked(move, 'it stays closed, and waits for a transaction; see pg_prepared_xacts');
+    return notLocked(
+      move,
+      `it stays closed; ${this.#problem || 'it waits for a transaction'}; see pg_prepared_xacts and pg_database`,
+    );
   }
 
   /** Asked until it is true: a new primary serves nobody before it has the fence of the one before, and a note of its roles. */
@@ -117,7 +120,7 @@ export class DatabaseKeeper {
       return '';
     } catch (error) {
       // Its queue keeps clients out, and only a client can remove what makes it fail.
-      return this.#current.fence.isQueued ? '' : notLocked(left, describeError(error).text);
+      return !this.#isEnded && this.#sql.fence.isQueued ? '' : notLocked(left, describeError(error).text);
     }
   }
 
