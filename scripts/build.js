@@ -12,7 +12,7 @@ const MINIFY = {
   mangle: { toplevel: true, keepNames: true },
   codegen: { removeWhitespace: true },
 };
-/** Declarations that the public ones only lead to. No editor shows their comments to a user, so the package leaves those out. */
+/** Declarations that the public ones only lead to. The package leaves their comments out. */
 const INTERNAL_TYPES = /^(cluster\/(?!view\.)|console|doors|pg|raft|storage|tablet)/;
 
 const root = fileURLToPath(new URL('..', import.meta.url));

@@ -134,8 +134,11 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
     expect(await notice).toMatchObject({ message: 'mine' });
   });
 
-  test('and for a role that begins so, where the server has that setting', async () => {
-    if (!hasSetting) return;
+  test('and for a role that begins so; older servers refuse the setting', async () => {
+    if (!hasSetting) {
+      const used = open({ options: '-c event_triggers=off' }).then((client) => client.query('SELECT 1'));
+      return expect(used).rejects.toThrow('event_triggers');
+    }
     primary.sql('CREATE ROLE quiet SUPERUSER LOGIN; ALTER ROLE quiet SET event_triggers = off');
     await expectCorrected(await open({ options: '-c event_triggers=off' }));
     await expect
