@@ -19,14 +19,14 @@ export function rollBack(injector: Injection, machine: Machine, fault: Fault): v
   const replicas = [...(machine.process?.cluster.host?.all() ?? [])];
   if (replicas.length === 0) return;
   const snapshot = machine.snapshot();
+  const batch = machine.process?.cluster.storage?.wal.durableBatch ?? 0;
   const lastIndexes = new Map(replicas.map(({ id, raft }) => [id, raft.lastIndex]));
   injector.step(fault.for_ms, () => {
     const forgotten = acknowledgedAfter(world, machine, lastIndexes);
     // A node that meets no witness cannot know (docs/internals/copies.md).
     if (forgotten.length === 0 || !injector.isQuiet || !mayDamage(world)) return;
-    const witnessed = forgotten.filter(({ tablet }) =>
-      isWitnessed(world, machine, tablet, lastIndexes.get(tablet) ?? 0),
-    );
+    const isHeard = hasBeenHeard(world, machine, batch);
+    const witnessed = forgotten.filter(({ tablet }) => isHeard || world.leaderOf(tablet)?.machine !== machine);
     injector.stayCalm(CALM_MS);
     machine.damaged = true;
     machine.wasDamaged = true;
@@ -57,13 +57,12 @@ function acknowledgedAfter(
 }
 
 /**
- * A leader sends an entry before its own copy is durable, so followers hear of that copy only with a later frame. Until then
- * its loss looks like a crash before the sync, and the replica may go on; the other oracles see to it that the entry stays.
+ * Whether a peer knows of a batch after `batch`. A follower's goes ahead of its acknowledgement, but a leader sends an entry before
+ * its own copy is durable, and tells of that copy only with a later frame.
  */
-function isWitnessed(world: SimWorld, machine: Machine, tablet: number, lastIndex: number): boolean {
-  if (world.leaderOf(tablet)?.machine !== machine) return true;
-  const commitAt = (other: Machine): number => other.process?.cluster.host?.get(tablet)?.raft.status().commitIndex ?? 0;
-  return world.machines.some((other) => other !== machine && commitAt(other) > lastIndex);
+function hasBeenHeard(world: SimWorld, { nodeId }: Machine, batch: number): boolean {
+  const remembered = world.machines.flatMap(({ process }) => process?.cluster.peerLineages ?? []);
+  return remembered.some(({ node, lineage }) => node === nodeId && lineage.batch > batch);
 }
 
 /** The copy has to end by itself, without having entered the cluster. */

@@ -38,6 +38,7 @@ import { FormingVotes } from './membership/forming-votes.ts';
 import type { Identity } from './membership/identity.ts';
 import { IdentityKeeper } from './membership/identity-keeper.ts';
 import { Joining, type Membership } from './membership/joining.ts';
+import type { PeerLineages } from './membership/lineage.ts';
 import { MemberAddresses } from './membership/member-addresses.ts';
 import { MemberSearch } from './membership/member-search.ts';
 import { finishRecovery } from './membership/recovery/recovery-start.ts';
@@ -454,6 +455,11 @@ export class Cluster implements Router {
   get folderHistory(): { clusterId: string; origin: string; rolledBack: number } {
     const { clusterId, cloning } = this.#identity.current;
     return { clusterId, origin: cloning?.origin ?? clusterId, rolledBack: this.#copies.lineage.rolledBackGeneration };
+  }
+
+  /** What this node remembers of its peers' folders. */
+  get peerLineages(): PeerLineages {
+    return this.#copies.lineage.remembered;
   }
 
   /** For data outside the log. Peers remember the log's last batch, so one without effect is written. */
