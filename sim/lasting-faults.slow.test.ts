@@ -4,6 +4,7 @@ import { Prng } from '../src/base/prng.ts';
 import { METADATA_TABLET } from '../src/cluster/metadata/metadata.ts';
 import { Service } from '../src/cluster/view.ts';
 import { Outcome } from '../src/tablet/operation.ts';
+import type { Tablet } from '../src/tablet/tablet.ts';
 import type { Machine, NodeProcess } from './cluster/machine.ts';
 import { SimWorld } from './cluster/sim-world.ts';
 import { ClientAttempt } from './load/client.ts';
@@ -419,3 +420,48 @@ test('the last two nodes of three serve again after a short break of their link'
   );
   expect(served_ms).toBeLessThan(3_000);
 });
+
+function firstTablet(world: SimWorld): Tablet {
+  return world.leaderOf(METADATA_TABLET + 1)?.cluster.host?.get(METADATA_TABLET + 1) as Tablet;
+}
+
+/** The leader acknowledges a write that one follower lacks, and is back at once on disks from just before it. */
+function rollBackLastWrite({ world, leader }: Scene, lagging: Machine): { index: number; term: number } {
+  const { links, scheduler, slots } = world;
+  const { raft } = firstTablet(world);
+  const snapshot = leader.snapshot();
+  links.clog(leader.number, lagging.number);
+  let isDone = false;
+  new ClientAttempt(world, slots[0] as number, WRITE, leader.number, 1_000, (outcome) => {
+    isDone = outcome === Outcome.done;
+  });
+  world.run(scheduler.now_ms + 1_000, () => isDone);
+  expect(isDone).toBe(true);
+  const acknowledged = { index: raft.commitIndex, term: raft.term };
+  leader.wasDamaged = true;
+  leader.crash(true);
+  world.network.breakConnections(leader.number, lagging.number);
+  links.unclog(leader.number, lagging.number);
+  leader.restore(snapshot);
+  world.restartLater(leader, 10);
+  return acknowledged;
+}
+
+test.each([0, 1])(
+  'a leader that is put back by one write, which no peer can notice, does not elect follower %i without it',
+  async (which) => {
+    const seen = await play((scene) => {
+      const { world, leader } = scene;
+      const followers = world.machines.filter((other) => other !== leader);
+      const [lagging, witness] = (which === 0 ? followers : followers.reverse()) as [Machine, Machine];
+      world.links.block(lagging.number, witness.number);
+      world.links.block(witness.number, lagging.number);
+      const { index, term } = rollBackLastWrite(scene, lagging);
+      const gap_ms = writeGap_ms(world);
+      const { raft } = firstTablet(world);
+      return { gap_ms, isKept: raft.termAt(index) === term, rebuilt: leader.process?.cluster.folderHistory.rolledBack };
+    });
+    expect(seen).toMatchObject({ isKept: true, rebuilt: 0 });
+    expect(seen.gap_ms).toBeLessThan(2_000);
+  },
+);

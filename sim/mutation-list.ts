@@ -673,6 +673,11 @@ export const MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'witnesses-are-not-heard',
+    lasting: 'put back by one write',
+    edits: [{ file: 'src/raft/raft.ts', find: 'noteWitness(this.#core, end);', replace: 'void end;' }],
+  },
+  {
     name: 'busy-loop-is-a-slow-disk',
     lasting: 'a busy node',
     edits: [{ file: 'src/cluster/health/disk-monitor.ts', find: 'TURNS_PER_SYNC = 3', replace: 'TURNS_PER_SYNC = 0' }],

@@ -11,7 +11,7 @@ export interface Mutation {
   readonly name: string;
   /** To save time only the seeds that are about this are tried. */
   readonly focus?: FocusName;
-  /** In place of seeds: the tests of `lasting-faults.slow.test.ts` whose names match, as the mistake costs time and not data. */
+  /** In place of seeds: the tests of `lasting-faults.slow.test.ts` whose names match, for a mistake that costs only time, or that seeds rarely meet. */
   readonly lasting?: string;
   readonly edits: readonly Edit[];
 }

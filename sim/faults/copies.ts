@@ -50,9 +50,7 @@ function acknowledgedAfter(
   return [...lastIndexes].flatMap(([tablet, lastIndex]) => {
     const progress = world.leaderOf(tablet)?.cluster.host?.get(tablet)?.raft.status().progress ?? [];
     const own = progress.find(({ id }) => nodeOf(id) === machine.nodeId);
-    const isKnownToPeers =
-      world.leaderOf(tablet)?.machine !== machine || progress.every(({ match }) => match > lastIndex);
-    return own !== undefined && own.match > lastIndex && isKnownToPeers ? [{ tablet, replica: own.id }] : [];
+    return own !== undefined && own.match > lastIndex ? [{ tablet, replica: own.id }] : [];
   });
 }
 

@@ -23,6 +23,7 @@ import {
   type SoftState,
   type Term,
 } from './types.ts';
+import type { Witness } from './witnesses.ts';
 
 /** A read that waits at the leader (reads.ts). */
 export interface PendingRead {
@@ -49,6 +50,7 @@ export class RaftCore {
   priority = 0;
   votesWithheld = false;
   needsAllVotes = false;
+  witnesses: Witness[] = [];
 
   /** Follower, candidate: ticks since a leader or a granted vote. Leader: since the last CheckQuorum. */
   electionElapsed = 0;

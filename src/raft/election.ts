@@ -7,6 +7,7 @@ import { VoteResult } from './quorum.ts';
 import { noteOwnStable } from './replication.ts';
 import { askForPromises, dropPromise, quorumSupports, standsByLeader, transferCampaign } from './support.ts';
 import { EntryType, type LogIndex, type Message, MessageType, Role, type Term } from './types.ts';
+import { isBehindWitness, tickWitnesses } from './witnesses.ts';
 
 const DOUBLINGS_MAX = 4;
 
@@ -16,6 +17,7 @@ export function tickElection(core: RaftCore): void {
     core.electionElapsed = 0;
     return;
   }
+  tickWitnesses(core);
   // Nobody has heard of the vote yet.
   if (core.isVoteUnstable) {
     core.voteSyncTicks++;
@@ -68,7 +70,7 @@ export function renewLeadership(core: RaftCore): void {
 }
 
 function mayCampaign(core: RaftCore): boolean {
-  return !core.isLeader && isFit(core);
+  return !core.isLeader && isFit(core) && !isBehindWitness(core, core.id, core.log.lastIndex, core.log.lastTerm);
 }
 
 function isFit(core: RaftCore): boolean {
@@ -148,7 +150,8 @@ export function handleVoteRequest(core: RaftCore, message: Message): void {
     core.vote === message.from || (core.vote === 0 && core.leader === 0) || (preVote && message.term > core.term);
   // Also a replica that takes itself for a learner votes when asked: it may have missed its own promotion, and the
   // candidate could not win without it.
-  const granted = free && core.log.isUpToDate(message.index, message.logTerm);
+  const { from, index, logTerm } = message;
+  const granted = free && core.log.isUpToDate(index, logTerm) && !isBehindWitness(core, from, index, logTerm);
   const responseType = preVote ? MessageType.preVoteResponse : MessageType.voteResponse;
   // A granted pre-vote is answered in the term that was asked for, or the pre-candidate would take it for an old one.
   const response = newMessage(responseType, core.id, message.from, granted ? message.term : core.term);

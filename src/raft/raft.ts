@@ -52,6 +52,7 @@ import {
   type ConfState,
   type Entry,
   EntryType,
+  type LogEnd,
   type LogIndex,
   type Message,
   type ReplicaId,
@@ -59,6 +60,7 @@ import {
   type SnapshotMeta,
   type Term,
 } from './types.ts';
+import { noteWitness } from './witnesses.ts';
 
 /** Long enough for the word to arrive after a few retransmissions, and for an election. */
 const ABDICATION_TIMEOUTS = 20;
@@ -167,6 +169,16 @@ export class Raft {
 
   set needsAllVotes(value: boolean) {
     this.#core.needsAllVotes = value;
+  }
+
+  get logEnd(): LogEnd {
+    const { id, log } = this.#core;
+    return { replica: id, index: log.lastIndex, term: log.lastTerm };
+  }
+
+  /** Before the first message after a start: where the log of another replica ended (witnesses.ts). */
+  noteWitness(end: LogEnd): void {
+    noteWitness(this.#core, end);
   }
 
   /** Leader: gives up without an heir, and lets the others campaign first. For one whose handovers do not get through. */

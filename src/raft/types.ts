@@ -47,6 +47,13 @@ export interface SnapshotMeta {
   readonly confState: ConfState;
 }
 
+/** The last entry in the log of a replica. */
+export interface LogEnd {
+  readonly replica: ReplicaId;
+  readonly index: LogIndex;
+  readonly term: Term;
+}
+
 export const MessageType = {
   append: 1,
   appendResponse: 2,

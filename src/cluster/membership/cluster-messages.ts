@@ -4,7 +4,7 @@
  */
 
 import { ERRORS, type ErrorCode, FolkmootError } from '../../base/errors.ts';
-import { count, flag, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
+import { count, flag, listOf, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
 import { isReplicationFactor } from '../metadata/replication-factor.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../view.ts';
 import { lineage, type PeerLineages, peerLineages } from './lineage.ts';
@@ -133,6 +133,10 @@ export interface InventoryRequest {
 /** Another process as that node: its epoch, or 0, and whether it is alive. `lineage` is the answering node's own. */
 const seen = recordOf({ epoch: count, isAlive: flag, lineage: orNull(lineage) });
 
+/** Where the logs of the answering node's replicas end. */
+const logEnds = listOf(recordOf({ tablet: count, replica: count, index: count, term: count }));
+export type LogEnds = TypeOf<typeof logEnds>;
+
 export type ClusterRequest =
   | IdentifyRequest
   | InventoryRequest
@@ -169,6 +173,8 @@ export interface ClusterReply {
   readonly seen?: TypeOf<typeof seen>;
   /** identify. */
   readonly remembered?: PeerLineages;
+  /** identify. */
+  readonly logEnds?: LogEnds;
   readonly inventory?: Inventory;
   /** inventory: as `Recovery.plan`. */
   readonly plan?: string | undefined;
@@ -282,6 +288,7 @@ export function decodeReply(bytes: Buffer): ClusterReply | null {
   if (!Number.isSafeInteger(value['node']) || !Array.isArray(value['seeds'])) return null;
   if (value['seen'] !== undefined && !seen(value['seen'])) return null;
   if (value['remembered'] !== undefined && !peerLineages(value['remembered'])) return null;
+  if (value['logEnds'] !== undefined && !logEnds(value['logEnds'])) return null;
   if (value['plan'] !== undefined && !isText(value, ['plan'])) return null;
   if (value['inventory'] !== undefined && !inventory(value['inventory'])) return null;
   return reply(value as Partial<ClusterReply>);

@@ -11,6 +11,7 @@ import type { PeerCalls } from '../transport/calls.ts';
 import { Verdict } from '../transport/handshake.ts';
 import type { HostPort } from '../transport/peer-addresses.ts';
 import type { Transport } from '../transport/transport.ts';
+import type { LogEnds } from './cluster-messages.ts';
 import type { ClusterOptions } from './cluster-options.ts';
 import { diverged, IdentityCheck, type IdentityCheckOptions } from './identity-check.ts';
 import type { IdentityKeeper } from './identity-keeper.ts';
@@ -35,6 +36,7 @@ export class CopyGuard {
   readonly #log: Logger;
   #isOutdated = false;
   #isChecking = false;
+  #logEnds: LogEnds = [];
 
   constructor(options: CopyGuardOptions) {
     this.#options = options;
@@ -54,7 +56,8 @@ export class CopyGuard {
     const { identity } = this.#options;
     await this.lineage.load();
     if (identity.current.node === 0) return;
-    const seen = await this.check.run(others);
+    const { epoch: seen, logEnds } = await this.check.run(others);
+    this.#logEnds = logEnds;
     if (seen < identity.current.epoch) return;
     this.#isOutdated = true;
     await identity.change({ epoch: seen + 1 });
@@ -62,6 +65,8 @@ export class CopyGuard {
 
   /** When the replicas have been read, before the first link. */
   async enter(firstBatch: number): Promise<void> {
+    for (const end of this.#logEnds) this.#options.host()?.get(end.tablet)?.raft.noteWitness(end);
+    this.#logEnds = [];
     const generation = this.#generation;
     if (generation !== 0 && this.#isOutdated) await this.lineage.noteRolledBack(generation);
     await this.lineage.begin(this.#options.identity.current.epoch, firstBatch);
@@ -98,7 +103,7 @@ export class CopyGuard {
 
   async #recheck(place: HostPort): Promise<void> {
     const { identity, transport } = this.#options;
-    const seen = await this.check.run([place]);
+    const { epoch: seen } = await this.check.run([place]);
     if (seen < (transport.identity?.epoch ?? 0)) return;
     // An epoch lasts as long as its process.
     if (this.#generation !== 0) await this.lineage.noteRolledBack(this.#generation);

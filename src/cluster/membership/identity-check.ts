@@ -1,10 +1,11 @@
 /**
  * Asks the other members, as a guest, what they know of this node: whether another process is alive under its identity,
- * and at which epoch it was last seen (docs/internals/copies.md). Asked before the node enters, so that a copy leaves no
- * trace, and again when a peer refuses its epoch.
+ * at which epoch it was last seen, and where their logs end (docs/internals/copies.md). Asked before the node enters, so that a
+ * copy leaves no trace, and again when a peer refuses its epoch.
  */
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Metadata } from '../metadata/metadata.ts';
 import type { PeerCalls } from '../transport/calls.ts';
 import type { HostPort } from '../transport/peer-addresses.ts';
@@ -17,6 +18,7 @@ import {
   errorOf,
   errorReply,
   type IdentifyRequest,
+  type LogEnds,
   reply,
 } from './cluster-messages.ts';
 import type { Identity } from './identity.ts';
@@ -33,7 +35,14 @@ export interface IdentityCheckOptions {
   readonly lineage: LineageWatch;
   readonly identity: () => Identity;
   readonly metadata: () => Metadata;
+  readonly host: () => TabletHost | null;
   readonly ask: (address: HostPort, request: ClusterRequest) => Promise<ClusterReply | null>;
+}
+
+export interface Testimony {
+  /** The highest at which another process was seen as this node; 0 when none is known. */
+  readonly epoch: number;
+  readonly logEnds: LogEnds;
 }
 
 export class IdentityCheck {
@@ -43,11 +52,8 @@ export class IdentityCheck {
     this.#options = options;
   }
 
-  /**
-   * Resolves with the highest epoch at which another process was seen as this node; 0 when none is known. Rejects with
-   * FOLDER_COPIED or HISTORY_DIVERGED, or because the cluster was recovered without this folder.
-   */
-  async run(addresses: readonly HostPort[]): Promise<number> {
+  /** Rejects with FOLDER_COPIED or HISTORY_DIVERGED, or because the cluster was recovered without this folder. */
+  async run(addresses: readonly HostPort[]): Promise<Testimony> {
     const { clock, transport, lineage, identity, ask } = this.#options;
     const { clusterId, node } = identity();
     const { epoch } = transport.identity ?? identity();
@@ -73,11 +79,14 @@ export class IdentityCheck {
     // The rolled-back node itself may be down or slow.
     const reported = answers.flatMap(({ remembered = [] }) => remembered).find((each) => lineage.hasDiverged(each));
     if (reported !== undefined) throw diverged(`node ${reported.node}`);
-    return Math.max(0, ...answers.map(({ seen }) => seen?.epoch ?? 0));
+    return {
+      epoch: Math.max(0, ...answers.map(({ seen }) => seen?.epoch ?? 0)),
+      logEnds: answers.flatMap(({ logEnds = [] }) => logEnds),
+    };
   }
 
   async answer(request: IdentifyRequest): Promise<ClusterReply> {
-    const { transport, lineage, identity, metadata } = this.#options;
+    const { transport, lineage, identity, metadata, host } = this.#options;
     const { clusterId, node } = identity();
     const refusal = oldMemberError(request, identity(), metadata());
     if (refusal !== null) return { ...errorReply(refusal), clusterId: request.clusterId };
@@ -90,7 +99,8 @@ export class IdentityCheck {
     const remembered = last !== undefined && isOther(last.epoch, last.id) ? last.epoch : 0;
     const isAlive = linked > 0 && (await this.#answers(request.node));
     const seen = { epoch: Math.max(linked, remembered), isAlive, lineage: transport.identity && lineage.own };
-    return reply({ clusterId, node, seen, remembered: lineage.remembered });
+    const logEnds = [...(host()?.all() ?? [])].map(({ id, raft }) => ({ tablet: id, ...raft.logEnd }));
+    return reply({ clusterId, node, seen, remembered: lineage.remembered, logEnds });
   }
 
   /** A reply on the open link was made after the asking process began, so there are two. No timeout has to be guessed. */
