@@ -65,6 +65,7 @@ function view(
     mayVote: true,
     phaseFor_ms: 0,
     othersSuffice: false,
+    hasTakenPart: false,
     holdsLease: true,
     holdsNextLease: true,
     preparesFor: 0,
@@ -372,6 +373,28 @@ describe('a handover', () => {
     expect(nextStep(view({ record, server: behind, state, phaseFor_ms: 101 }))).toMatchObject({
       steps: [{ do: 'remember', state: { pledged: 8, branch: { epoch: 7 } } }, { do: 'cut' }],
     });
+  });
+
+  test('a primary whose node has restarted answers only when the others cannot elect, as it may lack its last commits', () => {
+    const recruiting: GroupRecord = { ...record, phase: 'recruiting', primary: 0, lastRecord: '', released: true };
+    const restarted = view({
+      self: 1,
+      record: recruiting,
+      server: { follows: '', replayed: 1_200n },
+      state: { pledged: 8 },
+      othersSuffice: true,
+      phaseFor_ms: 9_000,
+    });
+    expect(nextStep(restarted)).toMatchObject({ do: 'nothing' });
+    const exceptions = [
+      { othersSuffice: false },
+      { phaseFor_ms: 11_000 },
+      { hasTakenPart: true },
+      { state: { ...restarted.state, isClone: true } },
+    ];
+    for (const exception of exceptions) {
+      expect(nextStep({ ...restarted, ...exception })).toMatchObject({ do: 'tell', request: { type: 'pledge' } });
+    }
   });
 
   test('leaves the primary that was alone until the group serves', () => {

@@ -16,6 +16,8 @@
  *     barrier: a record written after the last commit under the old rule.
  *  8. A standby that has pledged data of the same epoch as the chosen one follows it before its promotion. So that one begins its
  *     epoch exactly where it has pledged, or not at all.
+ *  9. A primary whose node has restarted leaves the election to the others while they can hold it: its folder may be a snapshot
+ *     of its last moments, which no peer can tell from a current one.
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
@@ -57,6 +59,8 @@ export interface MemberView {
   readonly phaseFor_ms: number;
   /** So many other voters are alive that they can find every acknowledged transaction without this one. */
   readonly othersSuffice: boolean;
+  /** Its server has been a primary, or has followed one, since this node's process began. */
+  readonly hasTakenPart: boolean;
   /** Enough voters stand by this node as primary. */
   readonly holdsLease: boolean;
   /** The same among the voters that an open change leads to. */
@@ -138,6 +142,8 @@ export type Step =
 const STUCK_MS = 2_000;
 /** The last record of a primary that was shut down cleanly needs no longer to a standby that is not held up. */
 const ARRIVAL_MS = 100;
+/** Rule 9: voters that live and have not answered by then are taken for dead. */
+const ABSTAIN_MS = 10_000;
 /** How often a standby may fail to start, or a rewind, before the server is cloned. */
 const FAILURES_MAX = 2;
 
@@ -387,6 +393,7 @@ function inElection(view: MemberView): Step {
   if (!hasNode(record.voters, self)) return nothing('the voters elect a primary');
   if (!record.released && (supportsFormerPrimary || !mayVote)) return { do: 'demand', of: record.deposed };
   if (record.pledges.some(({ node }) => node === self)) return nothing('waiting for the answers of the others');
+  if (abstains(view)) return nothing('the other voters elect a primary');
   const lsn = isEmpty ? 0n : server.replayed;
   const epochOfData = isEmpty ? 0 : dataEpoch(state, lsn);
   const pledge = { node: self, dataEpoch: epochOfData, lsn: String(lsn), ...(state.isClone && { needsAll: true }) };
@@ -398,6 +405,11 @@ const UNHURRIED = 'the others can do without it until the group serves';
 /** The start of the primary that was would only take disk and processor from the others, who may be on this machine. */
 function isUnhurried({ self, record, othersSuffice, phaseFor_ms }: MemberView): boolean {
   return record.deposed === self && othersSuffice && phaseFor_ms <= STUCK_MS;
+}
+
+/** Rule 9. A clone's election needs all answers. */
+function abstains({ self, record, state, hasTakenPart, othersSuffice, phaseFor_ms }: MemberView): boolean {
+  return record.deposed === self && !hasTakenPart && !state.isClone && othersSuffice && phaseFor_ms <= ABSTAIN_MS;
 }
 
 /** No data, or none that could be used: the primary that it was copied from took the rest of it along. */

@@ -56,6 +56,7 @@ export class StepRunner {
   #isFencing = false;
   #follows = '';
   #primaryEpoch = 0;
+  #hasTakenPart = false;
   #timeline = 0;
   #fork = 0n;
   #systemIdentifier = '';
@@ -284,6 +285,7 @@ export class StepRunner {
   async #doNext(record: GroupRecord): Promise<boolean> {
     const { self, supports, mayVote, othersSuffice, holdsLease } = this.#options;
     const server = await this.#look(record);
+    this.#hasTakenPart ||= server.is === 'primary' || server.follows !== '';
     const step = nextStep({
       self: self(),
       record,
@@ -294,6 +296,7 @@ export class StepRunner {
       mayVote: mayVote(),
       phaseFor_ms: this.#phaseFor(record),
       othersSuffice: othersSuffice(record),
+      hasTakenPart: this.#hasTakenPart,
       holdsLease: this.holdsLease(record),
       holdsNextLease: holdsLease(afterChange(record)),
       preparesFor: this.#preparesFor,

@@ -61,6 +61,7 @@ export class SimLiveness {
   restarted(node: SimNode): void {
     node.lease = this.newLease(node);
     node.supportUntil_ms.clear();
+    node.hasTakenPart = false;
     node.mayVoteAt_ms = this.#clock.now_ms + this.promise_ms;
   }
 

@@ -92,6 +92,7 @@ export class SimMembers {
       node.stage = stage;
       node.stageSince_ms = clock.now_ms;
     }
+    node.hasTakenPart ||= node.server.is === 'primary' || node.server.follows !== '';
     const step = nextStep({
       self: node.id,
       record,
@@ -104,6 +105,7 @@ export class SimMembers {
       othersSuffice:
         nodes.filter((other) => other !== node && other.isUp && hasNode(record.voters, other.id)).length >=
         pledgesNeeded(record),
+      hasTakenPart: node.hasTakenPart,
       holdsLease: this.#holdsLease(node, record),
       holdsNextLease: liveness.holdsLease(node, afterChange(record)),
       preparesFor: node.id % 2 === 0 ? record.epoch : 0,

@@ -28,6 +28,7 @@ export class SimNode {
   /** Ends of steps that are under way are void when this has changed. */
   life = 0;
   busyUntil_ms = 0;
+  hasTakenPart = false;
   stage = '';
   stageSince_ms = 0;
   /** Whom its server is connected to as a standby, and as what. */
