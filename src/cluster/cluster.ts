@@ -586,6 +586,10 @@ export class Cluster implements Router {
     }
   }
 
+  endSupport(node: NodeId): void {
+    this.#streams.endSupport(node);
+  }
+
   /** Fault injection: exchanges nothing with `nodes` from now on, and hears nothing of `deafTo`; empty lists heal. */
   block(nodes: readonly NodeId[], deafTo: readonly NodeId[] = []): void {
     this.#transport.block(nodes, deafTo);

@@ -1,6 +1,6 @@
 /**
  * Takes the primary of PostgreSQL off a sick node by an ordinary switchover. A standby on a well node asks for it, since the sick
- * one may not get a word through.
+ * one may not get a word through. If that takes long, or the node's network is bad, the others elect without it (pg/group/suspicion.ts).
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -10,7 +10,7 @@ import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 
 const LOOK_INTERVAL_MS = 250;
-/** A switchover ends open transactions, so a hiccup is not enough for one. */
+/** By then the metadata group has left the node, too. */
 const SICK_FOR_MS = 750;
 const SWITCHOVER_TIMEOUT_MS = 1_000;
 const RETRY_MS = 5_000;

@@ -77,8 +77,17 @@ export class NodeHealth {
 
   /** The word of a node that loses packets comes late, so what this node sees of it counts too. */
   isWell(node: NodeId): boolean {
+    return this.sicknessOf(node) === '' && this.#isHeardWell(node);
+  }
+
+  /** A sick peer with which every exchange may take seconds. */
+  isHardToReach(node: NodeId): boolean {
+    return node !== this.#options.self() && this.sicknessOf(node) !== '' && !this.#isHeardWell(node);
+  }
+
+  #isHeardWell(node: NodeId): boolean {
     const silent_ms = this.#options.clock.monotonic_ms() - (this.#reports.get(node)?.at_ms ?? Number.POSITIVE_INFINITY);
-    return this.sicknessOf(node) === '' && silent_ms < REPORT_VALID_MS && !this.#links.lossy.includes(node);
+    return silent_ms < REPORT_VALID_MS && !this.#links.lossy.includes(node);
   }
 
   /** This node is sick with most of its links bad, or has reached nobody at two looks in a row. */

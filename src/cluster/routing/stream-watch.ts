@@ -28,6 +28,8 @@ export class StreamWatch {
   readonly #unreported_ms_max: number;
   readonly #streams = new Map<NodeId, { received_bytes: number; unheard_ms: number }>();
   readonly #ignored = new Set<NodeId>();
+  /** The generation of support that is to run out, by node. */
+  readonly #ending = new Map<NodeId, number>();
   readonly #supportDuration_ms: number;
   #muted_ms = 0;
   #blocked: readonly NodeId[] = [];
@@ -46,6 +48,11 @@ export class StreamWatch {
   step(interval_ms: number): void {
     if (this.#muted_ms > 0) {
       this.#muted_ms -= interval_ms;
+      this.#tellLiveness();
+    }
+    for (const [node, generation] of this.#ending) {
+      if (this.#liveness.supportFor(node) === generation) continue;
+      this.#ending.delete(node);
       this.#tellLiveness();
     }
     for (const { node, received_bytes } of this.#transport.stats().links) {
@@ -74,6 +81,14 @@ export class StreamWatch {
     this.#tellLiveness();
   }
 
+  /** Ignores the node's datagrams until the present promise to it has run out. */
+  endSupport(node: NodeId): void {
+    const generation = this.#liveness.supportFor(node);
+    if (generation === 0 || this.#ending.get(node) === generation) return;
+    this.#ending.set(node, generation);
+    this.#tellLiveness();
+  }
+
   /** Fault injection, as `Liveness.block`. */
   block(nodes: readonly NodeId[], deafTo: readonly NodeId[]): void {
     this.#blocked = nodes;
@@ -83,6 +98,6 @@ export class StreamWatch {
 
   #tellLiveness(): void {
     const blocked = this.#muted_ms > 0 ? this.#transport.stats().links.map(({ node }) => node) : this.#blocked;
-    this.#liveness.block(blocked, [...this.#deafTo, ...this.#ignored]);
+    this.#liveness.block(blocked, [...this.#deafTo, ...this.#ignored, ...this.#ending.keys()]);
   }
 }

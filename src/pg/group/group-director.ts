@@ -23,6 +23,8 @@ export class GroupDirector {
   readonly #suspicion = new Suspicion();
   readonly #observations: Observations = {
     isPresent: (node) => this.#link.isPresent(node),
+    isSick: (node) => this.#link.cluster.health.sicknessOf(node) !== '',
+    isHardToReach: (node) => this.#link.isHardToReach(node),
     report: (node) => this.#link.reportOf(node),
   };
   #isRelieving = false;

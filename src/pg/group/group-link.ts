@@ -5,6 +5,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Connection } from '../../base/network.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
+import type { NodeHealth } from '../../cluster/health/node-health.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
 import type { FolderHistory } from './folder-history.ts';
 import { addressed, type GroupAnswer, type GroupCall, GroupCalls, type MemberReport } from './group-calls.ts';
@@ -16,6 +17,7 @@ export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'> {
   readonly catalog: Catalog;
   readonly access: AccessControl;
   readonly backup: { readonly isRestoring: boolean };
+  readonly health: Pick<NodeHealth, 'sicknessOf' | 'isHardToReach'>;
   /** This node leads the metadata group. */
   readonly leadsMetadata: boolean;
   /** All initial members have joined. */
@@ -25,6 +27,8 @@ export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'> {
   readonly folderHistory: FolderHistory;
   /** Makes the other nodes remember that the folder has changed, so that they know an older copy of it. */
   noteFolderChanged(): void;
+  /** Lets this node's present support for that one run out. */
+  endSupport(node: NodeId): void;
   openTunnel(node: NodeId, name: string): Connection;
   serveTunnel(name: string, handler: (from: NodeId) => ((connection: Connection) => void) | string): void;
 }
@@ -66,6 +70,8 @@ export class GroupLink {
   readonly #options: LinkOptions;
   readonly #answer: Answer;
   readonly #asked = new Map<string, number>();
+  /** Primaries that were dead for a moment, and have not reported since. */
+  readonly #unheard = new Set<NodeId>();
 
   constructor(options: LinkOptions, answer: Answer) {
     this.id = options.id;
@@ -105,6 +111,22 @@ export class GroupLink {
 
   isPresent(node: NodeId): boolean {
     return this.isAlive(node) && this.hasServer(node);
+  }
+
+  /** Nothing should wait for a word of it. A primary that was dead may have fenced itself, and be unable to say so. */
+  isHardToReach(node: NodeId): boolean {
+    return this.#unheard.has(node) || this.cluster.health.isHardToReach(node);
+  }
+
+  /** To be called often, on every node: any may lead the metadata group next. */
+  lookAtPrimary(): void {
+    const primary = this.record?.primary ?? 0;
+    if (this.reports.has(primary) && !this.isAlive(primary)) this.#unheard.add(primary);
+  }
+
+  noteReport(from: NodeId, report: MemberReport): void {
+    this.reports.set(from, report);
+    this.#unheard.delete(from);
   }
 
   gatewayNodes(): NodeId[] {

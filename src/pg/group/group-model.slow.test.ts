@@ -37,6 +37,7 @@ describe('a group of simulated servers with faults', () => {
 const BROKEN: readonly [readonly Sabotage[], number, RegExp][] = [
   [['too-few-pledges'], 2, /opens without \d+ acknowledged/],
   [['no-wait-for-lease'], 117, /two primaries serve/],
+  [['notes-only-the-first-generation'], 117, /two primaries serve/],
   [['restart-in-place'], 27, /does not serve|entries that were read/],
   [['diverged-follows'], 1, /another history/],
   [['forgets-choices'], 313, /another history/],
@@ -81,6 +82,8 @@ describe('with a server that is sick for good under a living node', () => {
     ['trusts-a-stalled-server', 'stalled'],
     ['trusts-a-node-without-a-server', 'absent'],
     ['has-no-deadlines', 'stuck'],
+    ['trusts-a-lossy-node', 'lossy'],
+    ['waits-for-the-answer-to-a-demand', 'lossy'],
   ])('the mistake %s is noticed', (sabotage, sickness) => {
     expect(SEEDS.some((seed) => /does not serve/.test(run(seed, sickness, [sabotage]).join()))).toBe(true);
   });

@@ -14,6 +14,7 @@ import type { GroupLink, GroupOptions } from './group-link.ts';
 import type { GroupPicture } from './group-picture.ts';
 import { afterChange, type GroupRecord, hasNode, lastRecordOf, membersOf, pledgesNeeded } from './group-record.ts';
 import { isHeldElsewhere } from './last-copy.ts';
+import { LeaseSupport } from './lease-support.ts';
 import { LogRetention } from './log-retention.ts';
 import { PrimaryLease } from './primary-lease.ts';
 import { SlotKeeper } from './slot-keeper.ts';
@@ -64,6 +65,7 @@ export class LocalMember {
   readonly #server: LocalServer;
   readonly #runner: StepRunner;
   readonly #socket: StandbySocket;
+  readonly #support: LeaseSupport;
   readonly #retention: LogRetention;
   readonly #commitWatch: CommitWatch;
   readonly #stallWatch: StallWatch;
@@ -90,6 +92,7 @@ export class LocalMember {
       ask: (node, epoch, answer) =>
         link.calls.ask(node, { type: 'stands', epoch }, (reply) => answer(reply?.yes === true)),
     });
+    const support = new LeaseSupport(parts.supportFor);
     const streams = new StandbyStreams(() => link.record);
     const runner = await StepRunner.open({
       clock,
@@ -103,7 +106,7 @@ export class LocalMember {
       isRecordCurrent: () => cluster.hasCurrentCatalog,
       history: () => cluster.folderHistory,
       isServed: ({ phase, primary }) => phase === 'serving' && link.reports.get(primary)?.role === 'primary',
-      supports: (node) => parts.supportFor(node) !== 0,
+      supports: (node) => support.carriesLeaseOf(node),
       mayVote: parts.mayVote,
       mayFollowAhead: () => hasVersion(cluster.view(), ClusterVersion.v0_3),
       othersSuffice: (record) =>
@@ -115,7 +118,10 @@ export class LocalMember {
         const { epoch, version } = link.record ?? {};
         if (request.type === 'promoted' && request.epoch === epoch && request.version === version) parts.mayOpen();
       },
-      demand: (node, epoch) => link.demand(node, epoch),
+      demand: (node, epoch) => {
+        link.demand(node, epoch);
+        if (support.givesUpWaiting(epoch, clock.monotonic_ms(), link.isHardToReach(node))) cluster.endSupport(node);
+      },
       isHeldElsewhere: (record, held) => isHeldElsewhere(record, link.self, held, (node) => link.reportOf(node)),
       quiesce: parts.quiesce,
       standbys: () => streams.standbys,
@@ -124,7 +130,7 @@ export class LocalMember {
         member.#leadStandby();
       },
     });
-    const member: LocalMember = new LocalMember(parts, local, runner, socket, streams);
+    const member: LocalMember = new LocalMember(parts, local, runner, socket, streams, support);
     return member;
   }
 
@@ -134,6 +140,7 @@ export class LocalMember {
     runner: StepRunner,
     socket: StandbySocket,
     streams: StandbyStreams,
+    support: LeaseSupport,
   ) {
     const { clock, log } = link;
     this.#link = link;
@@ -143,6 +150,7 @@ export class LocalMember {
     this.#server = server;
     this.#runner = runner;
     this.#socket = socket;
+    this.#support = support;
     this.streams = streams;
     streams.onConfirmed = () => {
       if (link.record?.phase === 'opening') runner.wake();
@@ -181,12 +189,13 @@ export class LocalMember {
   }
 
   async answer(
+    from: NodeId,
     call: Exclude<GroupCall, { type: 'report' | 'quiesce' | 'hold-database' | 'list-databases' | 'room' }>,
   ): Promise<GroupAnswer> {
     const runner = this.#runner;
     switch (call.type) {
       case 'stands':
-        return { yes: runner.pledged <= call.epoch };
+        return { yes: this.#support.stands(from, call.epoch, runner.pledged) };
       case 'demand':
         await runner.yield(call.epoch);
         return { yes: runner.primaryEpoch === 0 };

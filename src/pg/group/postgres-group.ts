@@ -206,14 +206,14 @@ export class PostgresGroup {
 
   async answer(from: NodeId, call: GroupCall): Promise<GroupAnswer> {
     if (call.type === 'report') {
-      this.#link.reports.set(from, call.report);
+      this.#link.noteReport(from, call.report);
       return {};
     }
     if (call.type === 'quiesce') return { running: await this.#quiesce(call.epoch, call.patience_ms) };
     if (call.type === 'hold-database' || call.type === 'list-databases') return this.#options.answerOthers(call);
     if (call.type === 'room')
       return this.#local === null ? {} : { free_bytes: (await freeSpace(this.#local.folder)).bytes };
-    if (this.#member !== null) return this.#member.answer(call);
+    if (this.#member !== null) return this.#member.answer(from, call);
     // A node without a server leads nobody to one.
     if (call.type === 'demand') return { yes: this.#link.hasOwnServer === false };
     if (call.type === 'reinit') return answerOf('no PostgreSQL runs on the node');
@@ -240,6 +240,7 @@ export class PostgresGroup {
   }
 
   #tick(): void {
+    this.#link.lookAtPrimary();
     if (this.#options.cluster.leadsMetadata) this.#director.direct(this.record);
     if (this.#local === null && !this.#isOff) this.#resign();
     this.#tunnels.endThoseOfDeadNodes((node) => this.#link.isAlive(node));

@@ -2,7 +2,7 @@
  * Whether this node may be the primary at this moment. The lease is the liveness of the nodes (cluster/liveness/liveness.ts): each voter
  * promises its support for a while, and what this node counts on ends before the promise does.
  *
- * A voter pledges itself to a newer epoch only when it supports the primary before no more, so its support then has broken, and comes
+ * A voter pledges itself to a newer epoch only when its support for the primary before has broken (lease-support.ts); it comes
  * back in a new generation. Hence a generation counts here once its giver has been asked, after it began, and knew of no newer epoch.
  * With k of the voters counting, fewer than N - k can have pledged themselves: nobody else has been chosen.
  */

@@ -9,8 +9,8 @@ import { RunningTime } from './running-time.ts';
 /** Far more than one sync takes on a busy disk; and with the failover less than clients wait for a primary by default. */
 export const STALL_MS = 8_000;
 /** For a primary that answers nothing at all. That takes no disk, and no more of the processor than this node has had. */
-export const SILENCE_MS = 2_500;
-const ASK_EVERY_MS = 500;
+export const SILENCE_MS = 2_000;
+const ASK_EVERY_MS = 250;
 
 type WatchedServer = Pick<LocalServer, 'state' | 'makesProgress' | 'fence'>;
 

@@ -24,6 +24,7 @@ export interface StepRunnerOptions {
   readonly history: () => FolderHistory;
   /** The primary of the record has said that it is one. */
   readonly isServed: (record: GroupRecord) => boolean;
+  /** That node's lease as primary may rest on this one. */
   readonly supports: (node: NodeId) => boolean;
   /** False while this node may have promised support in a life before. */
   readonly mayVote: () => boolean;

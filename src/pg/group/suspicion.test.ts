@@ -25,6 +25,8 @@ function changed(record: GroupRecord | null, request: GroupRequest): GroupRecord
 function seeing(isPresent: Observations['isPresent'] = () => true, stalled: readonly number[] = []): Observations {
   return {
     isPresent,
+    isSick: () => false,
+    isHardToReach: () => false,
     report: (node) => ({ role: 'standby', replayed: '1', note: '', isStalled: stalled.includes(node) }),
   };
 }
@@ -58,7 +60,7 @@ test('every phase on the way to a new primary has a deadline, which grows while 
 test('an upgrade, a copy for the opening and a pause of the leader are no reason for an election', () => {
   const upgrading = { ...inPhase('promoting'), upgrade: { epoch: 3, version: 18, problem: '' } };
   expect(timeToSuspect_ms(new Suspicion(), upgrading)).toBeNull();
-  const copying: Observations = { isPresent: () => true, report: () => ({ role: 'down', replayed: '0', note: '' }) };
+  const copying: Observations = { ...seeing(), report: () => ({ role: 'down', replayed: '0', note: '' }) };
   expect(timeToSuspect_ms(new Suspicion(), inPhase('opening'), copying)).toBeNull();
   const suspicion = new Suspicion();
   for (const now_ms of [0, 600_000]) expect(suspicion.look(now_ms, inPhase('switching'), seeing())).toBeNull();
@@ -69,6 +71,20 @@ test('a stalled primary is given up only when the others can elect without it', 
   expect(look(seeing(() => true, [3]))).toMatchObject({ node: 3 });
   expect(look(seeing(() => true, [1, 3]))).toBeNull();
   expect(look(seeing((node) => node !== 1, [3]))).toBeNull();
+});
+
+test('a primary that is hard to reach is given up at once, unless the election would need such a node', () => {
+  const look = (nodes: readonly number[]) =>
+    new Suspicion().look(0, inPhase('serving'), { ...seeing(), isHardToReach: (node) => nodes.includes(node) });
+  expect(look([3])).toMatchObject({ node: 3 });
+  expect(look([1])).toBeNull();
+  expect(look([1, 3])).toBeNull();
+});
+
+test('a switchover from a sick node gets a second', () => {
+  const seen = { ...seeing(), isSick: (node: number) => node === 3 };
+  expect(timeToSuspect_ms(new Suspicion(), inPhase('switching'), seen)).toBe(1_000);
+  expect(timeToSuspect_ms(new Suspicion(), inPhase('serving'), seen)).toBeNull();
 });
 
 test('a wanted primary that lives and does not answer is not waited for without end', () => {
@@ -108,6 +124,6 @@ test('an opening is timed from when its standbys have caught up, though they go 
   const chain = record.chain.map((start) => ({ ...start, fork: '1000' }));
   let replayed = 0;
   const report = () => ({ role: 'standby' as const, replayed: String(Math.floor(replayed++ / 10)), note: '' });
-  const after_ms = timeToSuspect_ms(new Suspicion(), { ...record, chain }, { isPresent: () => true, report });
+  const after_ms = timeToSuspect_ms(new Suspicion(), { ...record, chain }, { ...seeing(), report });
   expect(after_ms ?? 0).toBeGreaterThan(100_000);
 });

@@ -1,7 +1,7 @@
 /**
- * Whom the leader of the metadata group holds for no use to the group of PostgreSQL servers any more: a node that is dead or
- * has no server, a server that has stalled, and one that does not get through a phase in time. An election is always safe,
- * but ends the primary: one that may recover is given up only when the others can elect without it.
+ * Whom the leader of the metadata group holds for no use to the group of PostgreSQL servers any more: a node that is dead, hard
+ * to reach or has no server, a server that has stalled, and one that does not get through a phase in time. An election is always
+ * safe, but ends the primary: one that may recover is given up only when the others can elect without it.
  */
 import type { NodeId } from '../../cluster/view.ts';
 import type { MemberReport } from './group-calls.ts';
@@ -15,12 +15,17 @@ import { upgradeDue } from './upgrade.ts';
 const TARGET_TIMEOUT_MS = 2_000;
 /** Transactions get 5 s to end, and so does the server. */
 const SWITCHING_TIMEOUT_MS = 20_000;
+/** On a sick node they may never get through, while the clients of all nodes are held. */
+const SICK_SWITCHING_TIMEOUT_MS = 1_000;
 /** For a promotion, and for the opening after it. It doubles each time it runs out: a promotion may have to replay much log. */
 const TAKEOVER_TIMEOUT_MS = 30_000;
 
 export interface Observations {
   /** The node lives and has a server. */
   readonly isPresent: (node: NodeId) => boolean;
+  readonly isSick: (node: NodeId) => boolean;
+  /** A switchover would take several exchanges with it; an election takes none. */
+  readonly isHardToReach: (node: NodeId) => boolean;
   readonly report: (node: NodeId) => MemberReport | null;
 }
 
@@ -35,7 +40,8 @@ export class Suspicion {
     const { epoch, phase, target, primary, voters } = record;
     const isOverdue = this.#isOverdue(now_ms, record, seen);
     const node = phase === 'recruiting' ? target : primary;
-    const works = (each: NodeId): boolean => seen.isPresent(each) && seen.report(each)?.isStalled !== true;
+    const works = (each: NodeId): boolean =>
+      seen.isPresent(each) && !seen.isHardToReach(each) && seen.report(each)?.isStalled !== true;
     if (node === 0 || (works(node) && !isOverdue)) return null;
     const others = voters.filter((voter) => voter.node !== node && works(voter.node));
     if (phase !== 'recruiting' && seen.isPresent(node) && others.length < pledgesNeeded(record)) return null;
@@ -57,7 +63,9 @@ export class Suspicion {
       elapsed_ms = 0;
     }
     if (phase === 'recruiting') return elapsed_ms >= TARGET_TIMEOUT_MS;
-    if (phase === 'switching') return elapsed_ms >= SWITCHING_TIMEOUT_MS;
+    if (phase === 'switching') {
+      return elapsed_ms >= (seen.isSick(record.primary) ? SICK_SWITCHING_TIMEOUT_MS : SWITCHING_TIMEOUT_MS);
+    }
     // An upgrade and a restore take as long as the data needs.
     const isPromotion = phase === 'promoting' && upgradeDue(record) === 0 && !isRestoreDue(record);
     const isTimed = isPromotion || (phase === 'opening' && followers.length >= record.k);

@@ -26,6 +26,7 @@ async function groupsOn(
     serve: () => undefined,
     serveTunnel: () => undefined,
     noteFolderChanged: () => undefined,
+    health: { sicknessOf: () => '', isHardToReach: () => false },
     backup: { isRestoring: false },
     folderHistory: { clusterId: 'a', origin: 'a', rolledBack: 0 },
     catalog: {

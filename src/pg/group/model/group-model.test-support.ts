@@ -62,14 +62,14 @@ export class GroupModel {
     const nodes = this.#nodes;
     const clock = new ModelClock(seed);
     const network = new SimNetwork(clock);
-    const liveness = new SimLiveness(clock, network, nodes);
     const rules = new BrokenRules(sabotage, clock, network, nodes);
+    const liveness = new SimLiveness(clock, network, nodes, rules);
     const server = {
       named: (name: string) => rules.named(name),
       acknowledged: oracles.noteAcknowledged.bind(oracles),
     };
     const newNode = (): SimNode => {
-      const made = new SimNode(nodes.length + 1, new SimServer(server), (node) => liveness.newLease(node));
+      const made = new SimNode(nodes.length + 1, new SimServer(server), liveness);
       nodes.push(made);
       return made;
     };
@@ -183,7 +183,7 @@ export class GroupModel {
     for (const primary of this.#nodes.filter((node) => this.#members.isOpen(node))) {
       this.#oracles.checkLease(record, primary, (id) => {
         const voter = this.#nodes[id - 1] as SimNode;
-        return !voter.isUp || !liveness.mayVote(voter) || liveness.supports(voter, primary.id);
+        return !voter.isUp || !liveness.mayVote(voter) || voter.support.carriesLeaseOf(primary.id);
       });
     }
     this.#clock.after(CHECK_MS, () => this.#checkQuorums());

@@ -1,6 +1,8 @@
 /** Heartbeats and promises of support as `cluster/liveness/liveness.ts` has them, and the leases that follow. */
 import type { GroupRecord } from '../group-record.ts';
+import { LeaseSupport } from '../lease-support.ts';
 import { PrimaryLease } from '../primary-lease.ts';
+import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimNetwork } from './sim-network.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';
@@ -14,9 +16,11 @@ export class SimLiveness {
   readonly #clock: ModelClock;
   readonly #network: SimNetwork;
   readonly #nodes: readonly SimNode[];
+  readonly #rules: BrokenRules;
   readonly promise_ms: number;
 
-  constructor(clock: ModelClock, network: SimNetwork, nodes: readonly SimNode[]) {
+  constructor(clock: ModelClock, network: SimNetwork, nodes: readonly SimNode[], rules: BrokenRules) {
+    this.#rules = rules;
     this.#clock = clock;
     this.#network = network;
     this.#nodes = nodes;
@@ -29,13 +33,14 @@ export class SimLiveness {
     for (const to of this.#nodes) {
       if (to === from) continue;
       clock.after(clock.between(1, 20), () => {
-        if (!this.#network.reaches(from, to)) return;
+        if (!this.supports(to, from.id)) to.endsSupportFor.delete(from.id);
+        if (!this.#network.passesHeartbeats(from, to) || to.endsSupportFor.has(from.id)) return;
         if (!this.supports(to, from.id)) beginGeneration(to, from.id);
         to.supportUntil_ms.set(from.id, clock.now_ms + this.promise_ms);
         const generation = to.generation.get(from.id) ?? 0;
         const until_ms = sentAt_ms + this.promise_ms * USED;
         clock.after(clock.between(1, 20), () => {
-          if (this.#network.reaches(from, to)) from.counted.set(to.id, { generation, until_ms });
+          if (this.#network.passesHeartbeats(from, to)) from.counted.set(to.id, { generation, until_ms });
         });
       });
     }
@@ -52,6 +57,10 @@ export class SimLiveness {
     });
   }
 
+  newSupport(node: SimNode): LeaseSupport {
+    return new LeaseSupport((other) => (this.supports(node, other) ? (node.generation.get(other) ?? 0) : 0));
+  }
+
   holdsLease(node: SimNode, record: GroupRecord): boolean {
     const others = record.voters.map((voter) => voter.node).filter((other) => other !== node.id);
     return node.lease.holds(record.epoch, others, record.k);
@@ -60,6 +69,7 @@ export class SimLiveness {
   /** What it promised in its life before it has forgotten; others count on it still. */
   restarted(node: SimNode): void {
     node.lease = this.newLease(node);
+    node.support = this.newSupport(node);
     node.supportUntil_ms.clear();
     node.hasTakenPart = false;
     node.mayVoteAt_ms = this.#clock.now_ms + this.promise_ms;
@@ -79,7 +89,8 @@ export class SimLiveness {
     const to = this.#nodes[other - 1] as SimNode;
     clock.after(clock.between(1, 20), () => {
       if (!this.#network.reaches(from, to)) return answer(false);
-      const stands = to.state.pledged <= epoch;
+      const isUnnoted = this.#rules.has('notes-only-the-first-generation') && to.generation.get(from.id) !== 1;
+      const stands = (isUnnoted ? this.newSupport(to) : to.support).stands(from.id, epoch, to.state.pledged);
       clock.after(clock.between(1, 20), () => answer(stands && this.#network.reaches(from, to)));
     });
   }

@@ -85,7 +85,7 @@ export class SimMembers {
     const record = metadata.recordOf(node);
     this.#fenceWhatIsWrong(node, record);
     if (this.#starts.isOutgrown(node)) this.stopServer(node);
-    if (clock.now_ms < node.busyUntil_ms || node.sickness !== null) return;
+    if (clock.now_ms < node.busyUntil_ms || (node.sickness !== null && node.sickness !== 'lossy')) return;
     this.#starts.applySettings(node, record);
     const stage = `${record.epoch} ${record.phase}`;
     if (stage !== node.stage) {
@@ -98,7 +98,7 @@ export class SimMembers {
       record,
       state: node.state,
       server: this.#viewOf(node, record),
-      supportsFormerPrimary: !rules.has('no-wait-for-lease') && liveness.supports(node, record.deposed),
+      supportsFormerPrimary: !rules.has('no-wait-for-lease') && node.support.carriesLeaseOf(record.deposed),
       isRecordCurrent: true,
       mayVote: rules.has('pledges-after-a-restart') || liveness.mayVote(node),
       phaseFor_ms: clock.now_ms - node.stageSince_ms,
@@ -331,8 +331,11 @@ export class SimMembers {
   }
 
   #demand(from: SimNode, of: number, epoch: number): void {
-    const { clock, network, metadata, nodes } = this.#options;
+    const { clock, network, metadata, nodes, rules } = this.#options;
     const to = nodes[of - 1] as SimNode;
+    // Not every voter has heard that the node is sick.
+    const givesUp = from.support.givesUpWaiting(epoch, clock.now_ms, to.sickness === 'lossy' && from.id % 2 === 0);
+    if (givesUp && !rules.has('waits-for-the-answer-to-a-demand')) from.endsSupportFor.add(of);
     clock.after(clock.between(1, 20), () => {
       if (!network.reaches(from, to)) return;
       if (to.server.is === 'primary' && to.server.primaryEpoch < epoch) this.stopServer(to);

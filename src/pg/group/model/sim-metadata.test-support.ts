@@ -73,9 +73,10 @@ export class SimMetadata {
       (id === node.id || liveness.supports(node, id)) &&
       (nodes[id - 1]?.sickness !== 'absent' || rules.has('trusts-a-node-without-a-server'));
     const report = (id: number) => (isPresent(id) ? this.#reportOf(nodes[id - 1] as SimNode) : null);
+    const isSick = (id: number): boolean => nodes[id - 1]?.sickness === 'lossy' && !rules.has('trusts-a-lossy-node');
     const now_ms = rules.has('has-no-deadlines') ? 0 : clock.now_ms;
     const request =
-      node.suspicion.look(now_ms, this.record, { isPresent, report }) ??
+      node.suspicion.look(now_ms, this.record, { isPresent, isSick, isHardToReach: isSick, report }) ??
       planMembers({
         record: this.record,
         staying: nodes.filter(({ isLeaving }) => !isLeaving).map(({ id }) => ({ node: id, name: `node-${id}` })),

@@ -12,12 +12,16 @@ export class SimNetwork {
   }
 
   reaches(a: SimNode, b: SimNode): boolean {
+    return this.passesHeartbeats(a, b) && (a === b || (a.sickness !== 'lossy' && b.sickness !== 'lossy'));
+  }
+
+  passesHeartbeats(a: SimNode, b: SimNode): boolean {
     return a.isUp && b.isUp && !a.isPaused && !b.isPaused && !this.#cuts.has(pair(a, b));
   }
 
   /** Hears nothing of the metadata group and tells it nothing. */
   isOffline(node: SimNode): boolean {
-    return this.#offline.has(node);
+    return this.#offline.has(node) || node.sickness === 'lossy';
   }
 
   cut(a: SimNode, b: SimNode, for_ms: number): void {

@@ -1,13 +1,22 @@
 /** A node: its process, its server, and what it knows of the others. */
 import { type DurableState, NEW_MEMBER } from '../durable-state.ts';
+import type { LeaseSupport } from '../lease-support.ts';
 import type { PrimaryLease } from '../primary-lease.ts';
 import { Suspicion } from '../suspicion.ts';
 import { SimInstallation } from './sim-installation.test-support.ts';
 import type { Replica, SimServer } from './sim-server.test-support.ts';
 
-/** Of a node that lives. `stalled`: its server does nothing. `absent`: it has none. `stuck`: a step never ends. */
-export const SICKNESSES = ['stalled', 'absent', 'stuck'] as const;
+/**
+ * Of a node that lives. `stalled`: its server does nothing. `absent`: it has none. `stuck`: a step never ends.
+ * `lossy`: only its heartbeats get through.
+ */
+export const SICKNESSES = ['stalled', 'absent', 'stuck', 'lossy'] as const;
 export type Sickness = (typeof SICKNESSES)[number];
+
+interface Leases {
+  newLease(node: SimNode): PrimaryLease;
+  newSupport(node: SimNode): LeaseSupport;
+}
 
 export class SimNode {
   readonly id: number;
@@ -49,11 +58,15 @@ export class SimNode {
   readonly generation = new Map<number, number>();
   /** The support that it was given, by node. */
   readonly counted = new Map<number, { readonly generation: number; readonly until_ms: number }>();
+  /** Nodes whose heartbeats it ignores until its support has run out. */
+  readonly endsSupportFor = new Set<number>();
   lease: PrimaryLease;
+  support: LeaseSupport;
 
-  constructor(id: number, server: SimServer, lease: (node: SimNode) => PrimaryLease) {
+  constructor(id: number, server: SimServer, leases: Leases) {
     this.id = id;
     this.server = server;
-    this.lease = lease(this);
+    this.lease = leases.newLease(this);
+    this.support = leases.newSupport(this);
   }
 }
