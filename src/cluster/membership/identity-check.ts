@@ -25,8 +25,10 @@ import type { Identity } from './identity.ts';
 import type { LineageWatch } from './lineage-watch.ts';
 import { oldMemberError } from './recovery/old-members.ts';
 
-/** Only a member that is paused or unreachable takes so long. Its link makes the same checks later. */
+/** A member that takes so long is paused or unreachable, and is no witness. Its link checks identity and lineage later. */
 const ANSWER_TIMEOUT_MS = 2_000;
+/** The link to a machine without power stays open for longer than the asker waits. */
+const HELLO_TIMEOUT_MS = 1_500;
 
 export interface IdentityCheckOptions {
   readonly clock: Clock;
@@ -98,15 +100,21 @@ export class IdentityCheck {
     const last = lineage.lastIncarnationOf(request.node);
     const remembered = last !== undefined && isOther(last.epoch, last.id) ? last.epoch : 0;
     const isAlive = linked > 0 && (await this.#answers(request.node));
-    const seen = { epoch: Math.max(linked, remembered), isAlive, lineage: transport.identity && lineage.own };
     const logEnds = [...(host()?.all() ?? [])].map(({ id, raft }) => ({ tablet: id, ...raft.logEnd }));
+    if (isAlive === null) return reply({ clusterId, node, logEnds });
+    const seen = { epoch: Math.max(linked, remembered), isAlive, lineage: transport.identity && lineage.own };
     return reply({ clusterId, node, seen, remembered: lineage.remembered, logEnds });
   }
 
-  /** A reply on the open link was made after the asking process began, so there are two. No timeout has to be guessed. */
-  #answers(node: NodeId): Promise<boolean> {
+  /** A reply on the open link was made after the asking process began, so there are two. Null: silence, which proves nothing. */
+  #answers(node: NodeId): Promise<boolean | null> {
+    const { clock, calls } = this.#options;
     return new Promise((resolve) => {
-      this.#options.calls.call(node, Service.cluster, encode({ type: 'hello' }), (bytes) => resolve(bytes !== null));
+      const timer = clock.after(HELLO_TIMEOUT_MS, () => resolve(null));
+      calls.call(node, Service.cluster, encode({ type: 'hello' }), (bytes) => {
+        timer.cancel();
+        resolve(bytes !== null);
+      });
     });
   }
 }
