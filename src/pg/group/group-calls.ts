@@ -32,6 +32,8 @@ export interface MemberReport {
   readonly isFull?: boolean;
   /** Whether it may be taken into the group. Left out by older software, which knows no changes of members. */
   readonly mayJoin?: boolean;
+  /** See `isWitness` in next-step.ts; left out by older software. */
+  readonly isWitness?: boolean;
   /** For a primary: the readers that follow it and have nothing that a failover could lose (standby-streams.ts). */
   readonly readers?: readonly NodeId[];
   /** Its logical slots: a primary's own, or the copies that a standby could go on with. */

@@ -36,8 +36,8 @@ describe('a group of simulated servers with faults', () => {
 /** Rules broken on purpose, each with the first seed that shows it. Some rules are guarded by another one: then both are broken. */
 const BROKEN: readonly [readonly Sabotage[], number, RegExp][] = [
   [['too-few-pledges'], 2, /opens without \d+ acknowledged/],
-  [['no-wait-for-lease'], 117, /two primaries serve/],
-  [['notes-only-the-first-generation'], 117, /two primaries serve/],
+  [['no-wait-for-lease'], 417, /two primaries serve/],
+  [['notes-only-the-first-generation'], 417, /two primaries serve/],
   [['restart-in-place'], 27, /does not serve|entries that were read/],
   [['diverged-follows'], 1, /another history/],
   [['forgets-choices'], 313, /another history/],

@@ -23,6 +23,7 @@ import { StandbyAdmission } from './standby-admission.ts';
 import { StandbySocket } from './standby-socket.ts';
 import { StandbyStreams } from './standby-streams.ts';
 import { StepRunner } from './step-runner.ts';
+import { WitnessWatch } from './witness-watch.ts';
 
 export interface LocalOptions {
   readonly server: LocalServer;
@@ -94,6 +95,7 @@ export class LocalMember {
     });
     const support = new LeaseSupport(parts.supportFor);
     const streams = new StandbyStreams(() => link.record);
+    const witnesses = new WitnessWatch(link);
     const runner = await StepRunner.open({
       clock,
       logger: log,
@@ -111,6 +113,7 @@ export class LocalMember {
       mayFollowAhead: () => hasVersion(cluster.view(), ClusterVersion.v0_3),
       othersSuffice: (record) =>
         link.othersOf(record).filter((node) => link.isPresent(node)).length >= pledgesNeeded(record),
+      witnessesSuffice: (record) => witnesses.suffice(record),
       holdsLease: (record) => lease.holds(record.epoch, link.othersOf(record), record.k),
       tell: (request) => {
         if (request.type !== 'open' || (link.record?.epoch === request.epoch && parts.mayOpen())) link.tell(request);

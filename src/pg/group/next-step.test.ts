@@ -66,6 +66,7 @@ function view(
     phaseFor_ms: 0,
     othersSuffice: false,
     hasTakenPart: false,
+    witnessesSuffice: false,
     holdsLease: true,
     holdsNextLease: true,
     preparesFor: 0,
@@ -375,19 +376,21 @@ describe('a handover', () => {
     });
   });
 
-  test('a primary whose node has restarted answers only when the others cannot elect, as it may lack its last commits', () => {
+  test('a server whose node has restarted answers only when the others cannot elect, as it may lack its last commits', () => {
     const recruiting: GroupRecord = { ...record, phase: 'recruiting', primary: 0, lastRecord: '', released: true };
     const restarted = view({
       self: 1,
       record: recruiting,
       server: { follows: '', replayed: 1_200n },
       state: { pledged: 8 },
-      othersSuffice: true,
+      witnessesSuffice: true,
       phaseFor_ms: 9_000,
     });
     expect(nextStep(restarted)).toMatchObject({ do: 'nothing' });
+    // Also when the one that they chose has failed.
+    expect(nextStep({ ...restarted, record: { ...recruiting, deposed: 2 } })).toMatchObject({ do: 'nothing' });
     const exceptions = [
-      { othersSuffice: false },
+      { witnessesSuffice: false },
       { phaseFor_ms: 11_000 },
       { hasTakenPart: true },
       { state: { ...restarted.state, isClone: true } },

@@ -16,8 +16,8 @@
  *     barrier: a record written after the last commit under the old rule.
  *  8. A standby that has pledged data of the same epoch as the chosen one follows it before its promotion. So that one begins its
  *     epoch exactly where it has pledged, or not at all.
- *  9. A primary whose node has restarted leaves the election to the others while they can hold it: its folder may be a snapshot
- *     of its last moments, which no peer can tell from a current one.
+ *  9. A server whose node has restarted leaves elections to the witnesses while they can hold them, until it has followed a primary:
+ *     its folder may be a snapshot of its last moments, which no peer can tell from a current one.
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
@@ -61,6 +61,8 @@ export interface MemberView {
   readonly othersSuffice: boolean;
   /** Its server has been a primary, or has followed one, since this node's process began. */
   readonly hasTakenPart: boolean;
+  /** So many other voters are witnesses (`isWitness`) that they can elect without this one. */
+  readonly witnessesSuffice: boolean;
   /** Enough voters stand by this node as primary. */
   readonly holdsLease: boolean;
   /** The same among the voters that an open change leads to. */
@@ -408,8 +410,15 @@ function isUnhurried({ self, record, othersSuffice, phaseFor_ms }: MemberView): 
 }
 
 /** Rule 9. A clone's election needs all answers. */
-function abstains({ self, record, state, hasTakenPart, othersSuffice, phaseFor_ms }: MemberView): boolean {
-  return record.deposed === self && !hasTakenPart && !state.isClone && othersSuffice && phaseFor_ms <= ABSTAIN_MS;
+function abstains({ state, hasTakenPart, witnessesSuffice, phaseFor_ms }: MemberView): boolean {
+  return !hasTakenPart && !state.isClone && witnessesSuffice && phaseFor_ms <= ABSTAIN_MS;
+}
+
+/** Its data cannot have been put back unnoticed, and it can answer an election. */
+export function isWitness(view: MemberView): boolean {
+  const { hasTakenPart, state, server } = view;
+  const isWhole = state.isOutdated !== true && state.rebuild === null && !hasNothing(view);
+  return hasTakenPart && isWhole && server.failures <= FAILURES_MAX;
 }
 
 /** No data, or none that could be used: the primary that it was copied from took the rest of it along. */

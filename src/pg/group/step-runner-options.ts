@@ -30,6 +30,7 @@ export interface StepRunnerOptions {
   readonly mayVote: () => boolean;
   readonly mayFollowAhead: () => boolean;
   readonly othersSuffice: (record: GroupRecord) => boolean;
+  readonly witnessesSuffice: (record: GroupRecord) => boolean;
   readonly holdsLease: (record: GroupRecord) => boolean;
   readonly tell: (request: GroupRequest) => void;
   readonly demand: (node: NodeId, epoch: number) => void;

@@ -51,6 +51,7 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
       isServed: () => false,
       supports: () => false,
       mayVote: () => true,
+      witnessesSuffice: () => false,
       mayFollowAhead: () => true,
       othersSuffice: () => {
         looks += 1;

@@ -22,7 +22,18 @@ import {
   voterName,
 } from './group-record.ts';
 import { whyNotReplaced } from './last-copy.ts';
-import { CUTTING, copied, mayAnswerEmpty, mayJoin, nextStep, ruleOf, type ServerView, type Step } from './next-step.ts';
+import {
+  CUTTING,
+  copied,
+  isWitness,
+  type MemberView,
+  mayAnswerEmpty,
+  mayJoin,
+  nextStep,
+  ruleOf,
+  type ServerView,
+  type Step,
+} from './next-step.ts';
 import { flushedBy } from './reader-limit.ts';
 import { isRestoreDue } from './restore.ts';
 import { hidesWarnings, withSetting } from './setting-rules.ts';
@@ -57,6 +68,7 @@ export class StepRunner {
   #follows = '';
   #primaryEpoch = 0;
   #hasTakenPart = false;
+  #isWitness = false;
   #timeline = 0;
   #fork = 0n;
   #systemIdentifier = '';
@@ -155,6 +167,7 @@ export class StepRunner {
       role,
       replayed: String(this.#replayed),
       note,
+      isWitness: this.#isWitness,
       mayJoin: record !== null && mayJoin(record, self(), this.#file.state),
       ...(record?.isForeign && { copied_bytes: this.#copied_bytes }),
     };
@@ -286,7 +299,7 @@ export class StepRunner {
     const { self, supports, mayVote, othersSuffice, holdsLease } = this.#options;
     const server = await this.#look(record);
     this.#hasTakenPart ||= server.is === 'primary' || server.follows !== '';
-    const step = nextStep({
+    const view: MemberView = {
       self: self(),
       record,
       state: this.#file.state,
@@ -297,12 +310,15 @@ export class StepRunner {
       phaseFor_ms: this.#phaseFor(record),
       othersSuffice: othersSuffice(record),
       hasTakenPart: this.#hasTakenPart,
+      witnessesSuffice: !this.#hasTakenPart && this.#options.witnessesSuffice(record),
       holdsLease: this.holdsLease(record),
       holdsNextLease: holdsLease(afterChange(record)),
       preparesFor: this.#preparesFor,
       hasLostPrimary: this.#hasLostPrimary(record),
       mayFollowAhead: this.#options.mayFollowAhead(),
-    });
+    };
+    this.#isWitness = isWitness(view);
+    const step = nextStep(view);
     this.#note(step, record);
     if (step.do === 'nothing') {
       if (this.#awaitsLastRecord(record)) this.#wakeSoon();

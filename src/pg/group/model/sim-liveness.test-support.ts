@@ -72,6 +72,7 @@ export class SimLiveness {
     node.support = this.newSupport(node);
     node.supportUntil_ms.clear();
     node.hasTakenPart = false;
+    node.isWitness = false;
     node.mayVoteAt_ms = this.#clock.now_ms + this.promise_ms;
   }
 

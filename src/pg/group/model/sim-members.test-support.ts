@@ -10,7 +10,16 @@ import {
   synchronousNames,
   voterName,
 } from '../group-record.ts';
-import { CUTTING, copied, nextStep, ruleOf, type ServerView, type Step } from '../next-step.ts';
+import {
+  CUTTING,
+  copied,
+  isWitness,
+  type MemberView,
+  nextStep,
+  ruleOf,
+  type ServerView,
+  type Step,
+} from '../next-step.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { Oracles } from './oracles.test-support.ts';
@@ -92,8 +101,9 @@ export class SimMembers {
       node.stage = stage;
       node.stageSince_ms = clock.now_ms;
     }
+    const others = nodes.filter((other) => other !== node && other.isUp && hasNode(record.voters, other.id));
     node.hasTakenPart ||= node.server.is === 'primary' || node.server.follows !== '';
-    const step = nextStep({
+    const view: MemberView = {
       self: node.id,
       record,
       state: node.state,
@@ -102,16 +112,17 @@ export class SimMembers {
       isRecordCurrent: true,
       mayVote: rules.has('pledges-after-a-restart') || liveness.mayVote(node),
       phaseFor_ms: clock.now_ms - node.stageSince_ms,
-      othersSuffice:
-        nodes.filter((other) => other !== node && other.isUp && hasNode(record.voters, other.id)).length >=
-        pledgesNeeded(record),
+      othersSuffice: others.length >= pledgesNeeded(record),
       hasTakenPart: node.hasTakenPart,
+      witnessesSuffice: others.filter((other) => other.isWitness).length >= pledgesNeeded(record),
       holdsLease: this.#holdsLease(node, record),
       holdsNextLease: liveness.holdsLease(node, afterChange(record)),
       preparesFor: node.id % 2 === 0 ? record.epoch : 0,
       hasLostPrimary: this.#hasLostPrimary(node, record),
       mayFollowAhead: true,
-    });
+    };
+    node.isWitness = isWitness(view);
+    const step = nextStep(view);
     this.#carryOut(node, step, record);
   }
 

@@ -38,6 +38,7 @@ export class SimNode {
   life = 0;
   busyUntil_ms = 0;
   hasTakenPart = false;
+  isWitness = false;
   stage = '';
   stageSince_ms = 0;
   /** Whom its server is connected to as a standby, and as what. */
