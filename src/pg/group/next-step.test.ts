@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { type DurableState, NEW_MEMBER } from './durable-state.ts';
 import { type GroupRecord, voterName } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
-import { type MemberView, nextStep, type ServerView } from './next-step.ts';
+import { type MemberView, nextStep, type ServerView, takesPart } from './next-step.ts';
 
 const VOTERS = [1, 2, 3].map((node) => ({ node, name: `node-${node}` }));
 
@@ -398,6 +398,13 @@ describe('a handover', () => {
     for (const exception of exceptions) {
       expect(nextStep({ ...restarted, ...exception })).toMatchObject({ do: 'tell', request: { type: 'pledge' } });
     }
+  });
+
+  test('a restarted server has taken part once it follows a primary that serves', () => {
+    const following = { ...SERVER, follows: 'somebody' };
+    expect(takesPart({ ...SERVING, phase: 'opening' }, following)).toBe(false);
+    expect(takesPart(SERVING, { ...following, follows: '' })).toBe(false);
+    expect(takesPart(SERVING, following)).toBe(true);
   });
 
   test('leaves the primary that was alone until the group serves', () => {

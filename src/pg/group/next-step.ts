@@ -16,7 +16,7 @@
  *     barrier: a record written after the last commit under the old rule.
  *  8. A standby that has pledged data of the same epoch as the chosen one follows it before its promotion. So that one begins its
  *     epoch exactly where it has pledged, or not at all.
- *  9. A server whose node has restarted leaves elections to the witnesses while they can hold them, until it has followed a primary:
+ *  9. A server whose node has restarted leaves elections to the witnesses while they can hold them, until a primary serves:
  *     its folder may be a snapshot of its last moments, which no peer can tell from a current one.
  */
 import { assert } from '../../base/assert.ts';
@@ -59,7 +59,7 @@ export interface MemberView {
   readonly phaseFor_ms: number;
   /** So many other voters are alive that they can find every acknowledged transaction without this one. */
   readonly othersSuffice: boolean;
-  /** Its server has been a primary, or has followed one, since this node's process began. */
+  /** `takesPart` has held since this node's process began. */
   readonly hasTakenPart: boolean;
   /** So many other voters are witnesses (`isWitness`) that they can elect without this one. */
   readonly witnessesSuffice: boolean;
@@ -412,6 +412,11 @@ function isUnhurried({ self, record, othersSuffice, phaseFor_ms }: MemberView): 
 /** Rule 9. A clone's election needs all answers. */
 function abstains({ state, hasTakenPart, witnessesSuffice, phaseFor_ms }: MemberView): boolean {
   return !hasTakenPart && !state.isClone && witnessesSuffice && phaseFor_ms <= ABSTAIN_MS;
+}
+
+/** Once the group serves, k voters have all that its primary had when it was chosen. */
+export function takesPart({ phase }: GroupRecord, server: Pick<ServerView, 'is' | 'follows'>): boolean {
+  return server.is === 'primary' || (server.follows !== '' && phase === 'serving');
 }
 
 /** Its data cannot have been put back unnoticed, and it can answer an election. */

@@ -33,6 +33,7 @@ import {
   ruleOf,
   type ServerView,
   type Step,
+  takesPart,
 } from './next-step.ts';
 import { flushedBy } from './reader-limit.ts';
 import { isRestoreDue } from './restore.ts';
@@ -298,7 +299,7 @@ export class StepRunner {
   async #doNext(record: GroupRecord): Promise<boolean> {
     const { self, supports, mayVote, othersSuffice, holdsLease } = this.#options;
     const server = await this.#look(record);
-    this.#hasTakenPart ||= server.is === 'primary' || server.follows !== '';
+    this.#hasTakenPart ||= takesPart(record, server);
     const view: MemberView = {
       self: self(),
       record,

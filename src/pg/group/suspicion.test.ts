@@ -81,6 +81,18 @@ test('a primary that is hard to reach is given up at once, unless the election w
   expect(look([1, 3])).toBeNull();
 });
 
+test('a primary that is hard to reach stays while a standby cannot answer an election, which it would win again', () => {
+  const report = (node: number) => ({ role: 'standby' as const, replayed: '1', note: '', isWitness: node !== 1 });
+  const seen = { ...seeing(), report, isHardToReach: (node: number) => node === 3 };
+  for (const phase of ['serving', 'promoting'] as const)
+    expect(new Suspicion().look(0, inPhase(phase), seen)).toBeNull();
+});
+
+test('a stalled primary is given up though a standby is hard to reach', () => {
+  const seen = { ...seeing(() => true, [3]), isHardToReach: (node: number) => node === 1 };
+  expect(new Suspicion().look(0, inPhase('serving'), seen)).toMatchObject({ node: 3, successor: 2 });
+});
+
 test('a switchover from a sick node gets a second', () => {
   const seen = { ...seeing(), isSick: (node: number) => node === 3 };
   expect(timeToSuspect_ms(new Suspicion(), inPhase('switching'), seen)).toBe(1_000);

@@ -40,12 +40,20 @@ export class Suspicion {
     const { epoch, phase, target, primary, voters } = record;
     const isOverdue = this.#isOverdue(now_ms, record, seen);
     const node = phase === 'recruiting' ? target : primary;
-    const works = (each: NodeId): boolean =>
-      seen.isPresent(each) && !seen.isHardToReach(each) && seen.report(each)?.isStalled !== true;
-    if (node === 0 || (works(node) && !isOverdue)) return null;
-    const others = voters.filter((voter) => voter.node !== node && works(voter.node));
-    if (phase !== 'recruiting' && seen.isPresent(node) && others.length < pledgesNeeded(record)) return null;
-    return { type: 'suspect', epoch, node, successor: others[0]?.node ?? 0 };
+    const works = (each: NodeId): boolean => seen.isPresent(each) && seen.report(each)?.isStalled !== true;
+    const hasFailed = !works(node) || isOverdue;
+    if (node === 0 || !(hasFailed || seen.isHardToReach(node))) return null;
+    const others = voters.map((voter) => voter.node).filter((each) => each !== node && works(each));
+    const quick = others.filter((each) => !seen.isHardToReach(each) && seen.report(each)?.isWitness !== false);
+    // A slow election is better than a primary that has failed, and no better than a slow one, which would win it again.
+    const electors = hasFailed ? others : quick;
+    if (phase !== 'recruiting' && seen.isPresent(node) && electors.length < pledgesNeeded(record)) return null;
+    return {
+      type: 'suspect',
+      epoch,
+      node,
+      successor: others.find((each) => !seen.isHardToReach(each)) ?? others[0] ?? 0,
+    };
   }
 
   #isOverdue(now_ms: number, record: GroupRecord, seen: Observations): boolean {

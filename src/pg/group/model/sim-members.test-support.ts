@@ -19,6 +19,7 @@ import {
   ruleOf,
   type ServerView,
   type Step,
+  takesPart,
 } from '../next-step.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
@@ -102,7 +103,7 @@ export class SimMembers {
       node.stageSince_ms = clock.now_ms;
     }
     const others = nodes.filter((other) => other !== node && other.isUp && hasNode(record.voters, other.id));
-    node.hasTakenPart ||= node.server.is === 'primary' || node.server.follows !== '';
+    node.hasTakenPart ||= takesPart(record, node.server);
     const view: MemberView = {
       self: node.id,
       record,
