@@ -60,7 +60,7 @@ import {
   type SnapshotMeta,
   type Term,
 } from './types.ts';
-import { noteWitness } from './witnesses.ts';
+import { noteWitness, tickWitnesses } from './witnesses.ts';
 
 /** Long enough for the word to arrive after a few retransmissions, and for an election. */
 const ABDICATION_TIMEOUTS = 20;
@@ -216,6 +216,11 @@ export class Raft {
       tickFormerLeader(core);
     }
     core.invariants();
+  }
+
+  /** In place of `tick` while a snapshot is installed: the replica does not campaign, but its vote may be needed. */
+  tickWhileInstalling(): void {
+    if (!standsByLeader(this.#core)) tickWitnesses(this.#core);
   }
 
   /** Takes a message from another replica. */

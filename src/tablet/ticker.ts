@@ -106,7 +106,10 @@ export class Ticker implements SupportSource {
     tablet.expire(now_ms);
     if (raft.votesWithheld) raft.votesWithheld = now_ms < tablet.votesWithheldUntil_ms;
     if (raft.needsAllVotes && raft.leader !== 0) raft.needsAllVotes = tablet.appliedTerm !== raft.term;
-    if (tablet.installing) return true;
+    if (tablet.installing) {
+      raft.tickWhileInstalling();
+      return true;
+    }
     raft.tick();
     if (raft.hasReady()) this.#options.markDirty(tablet);
     const isWaiting = raft.votesWithheld || raft.needsAllVotes || !tablet.isIdle;
