@@ -13,6 +13,7 @@ import { RaftLog } from './raft-log.ts';
 import { Tracker } from './tracker.ts';
 import {
   type HardState,
+  type LogEnd,
   type LogIndex,
   type Message,
   MessageType,
@@ -23,7 +24,6 @@ import {
   type SoftState,
   type Term,
 } from './types.ts';
-import type { Witness } from './witnesses.ts';
 
 /** A read that waits at the leader (reads.ts). */
 export interface PendingRead {
@@ -32,6 +32,12 @@ export interface PendingRead {
   index: LogIndex;
   /** The round that confirms this read, 0 while the term has committed nothing. */
   round: number;
+}
+
+/** Where another replica's log ended when this one started (witnesses.ts). */
+export interface Witness extends LogEnd {
+  waitedTicks: number;
+  silentTicks: number;
 }
 
 export class RaftCore {

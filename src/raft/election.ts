@@ -150,8 +150,8 @@ export function handleVoteRequest(core: RaftCore, message: Message): void {
     core.vote === message.from || (core.vote === 0 && core.leader === 0) || (preVote && message.term > core.term);
   // Also a replica that takes itself for a learner votes when asked: it may have missed its own promotion, and the
   // candidate could not win without it.
-  const { from, index, logTerm } = message;
-  const granted = free && core.log.isUpToDate(index, logTerm) && !isBehindWitness(core, from, index, logTerm);
+  const isBehind = isBehindWitness(core, message.from, message.index, message.logTerm);
+  const granted = free && core.log.isUpToDate(message.index, message.logTerm) && !isBehind;
   const responseType = preVote ? MessageType.preVoteResponse : MessageType.voteResponse;
   // A granted pre-vote is answered in the term that was asked for, or the pre-candidate would take it for an old one.
   const response = newMessage(responseType, core.id, message.from, granted ? message.term : core.term);

@@ -11,11 +11,6 @@ import type { LogEnd, LogIndex, ReplicaId, Term } from './types.ts';
 const SILENT_TIMEOUTS_MAX = 4;
 const WAITED_TIMEOUTS_MAX = 64;
 
-export interface Witness extends LogEnd {
-  waitedTicks: number;
-  silentTicks: number;
-}
-
 export function noteWitness(core: RaftCore, { replica, index, term }: LogEnd): void {
   if (isBehind(core.log.lastIndex, core.log.lastTerm, { replica, index, term })) {
     core.witnesses.push({ replica, index, term, waitedTicks: 0, silentTicks: 0 });
