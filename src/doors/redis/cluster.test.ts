@@ -126,8 +126,9 @@ describe('three nodes', () => {
   });
 
   test('a leader that is lost while a client waits for room is waited for, too', async () => {
+    const begin_ms = performance.now();
     let later_ms = 0;
-    vi.spyOn(doors.clock, 'monotonic_ms').mockImplementation(() => performance.now() + later_ms);
+    vi.spyOn(doors.clock, 'monotonic_ms').mockImplementation(() => begin_ms + later_ms);
     const outcomes = [Outcome.notLeader, Outcome.overloaded, Outcome.notLeader];
     const next = (): Outcome | undefined => {
       const outcome = outcomes.shift();
