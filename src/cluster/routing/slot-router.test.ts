@@ -1,4 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
+import { Outcome } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { ManualClock } from '../transport/world.test-support.ts';
 import type { NodeId, RoutedOperation } from '../view.ts';
@@ -9,6 +10,7 @@ const TABLET = 7;
 /** What the router sees of this node's replica. */
 const replica = { serving: false, raft: { term: 5 }, submit: () => told.push('run here') };
 let told: string[];
+let clock: ManualClock;
 let leaders: LeaderTable;
 let router: SlotRouter;
 const operation: RoutedOperation = {
@@ -21,9 +23,10 @@ const operation: RoutedOperation = {
 
 beforeEach(() => {
   told = [];
+  clock = new ManualClock();
   leaders = new LeaderTable((tablet) => router.leaderChanged(tablet));
   router = new SlotRouter({
-    clock: new ManualClock(),
+    clock,
     self: () => 3,
     leaders,
     reachable: () => true,
@@ -59,4 +62,28 @@ it('lets it go on when another node leads in the newer term', () => {
   router.submit(operation);
   leaders.heard(TABLET, 1, 6);
   expect(told).toEqual(['node 1']);
+});
+
+it('runs a waiting request once, though one of another tablet has just set it going', () => {
+  const replicas = [0, 1].map(() => ({
+    serving: false,
+    raft: { term: 5 },
+    submit: (each: RoutedOperation) => each.complete(Outcome.done),
+  }));
+  router.setPlaces(replicas.map((each, slot) => ({ tablet: TABLET + slot, replica: each as unknown as Tablet })));
+  const named = (name: string, slot: number, then?: RoutedOperation): RoutedOperation => ({
+    ...operation,
+    slot,
+    complete: () => {
+      told.push(name);
+      if (then !== undefined) router.submit(then);
+    },
+  });
+  router.submit(named('first', 0, named('its successor', 1)));
+  router.submit(named('second', 1));
+  // Without an event, as after a failed transfer.
+  for (const each of replicas) each.serving = true;
+  clock.advance(500);
+  expect(told).toEqual(['first', 'second', 'its successor']);
+  expect(router.waitingCount).toBe(0);
 });

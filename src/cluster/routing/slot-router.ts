@@ -161,7 +161,9 @@ export class SlotRouter {
       return;
     }
     const now_ms = this.#clock.monotonic_ms();
-    for (const [tablet, list] of [...this.#waiting]) {
+    for (const tablet of [...this.#waiting.keys()]) {
+      // What has run for an earlier tablet may have set this one's list going.
+      const list = this.#waiting.get(tablet) ?? [];
       // A node that was thought dead may be back without a new leader: that is no event, so it is looked at here.
       this.#waiting.delete(tablet);
       this.#waitingCount -= list.length;
