@@ -37,7 +37,7 @@ export class SimLiveness extends LivenessMain {
         port,
         engine: {
           setPeers: (peers) => post(world.worker, () => engine.setPeers(peers)),
-          block: (nodes, deafTo) => post(world.worker, () => engine.block(nodes, deafTo)),
+          block: (nodes, deafTo, unsupported) => post(world.worker, () => engine.block(nodes, deafTo, unsupported)),
           stats: () => engine.stats(),
           stop: () => {
             engine.stop();

@@ -53,7 +53,7 @@ function startWorker(
     let onExit: () => void = () => undefined;
     const engine: EngineHandle = {
       setPeers: (peers, seal) => post({ kind: 'peers', peers, seal }),
-      block: (nodes, deafTo) => post({ kind: 'block', nodes, deafTo }),
+      block: (nodes, deafTo, unsupported) => post({ kind: 'block', nodes, deafTo, unsupported }),
       stats: () => stats,
       stop: () =>
         new Promise((stopped) => {

@@ -100,6 +100,7 @@ export class LivenessCore {
   #peerNodes: ReadonlySet<NodeId> = new Set();
   #blocked: ReadonlySet<NodeId> = new Set();
   #deafTo: ReadonlySet<NodeId> = new Set();
+  #unsupported: ReadonlySet<NodeId> = new Set();
   readonly #in = newDatagram();
   readonly #out = newDatagram();
   #malformed = 0;
@@ -147,9 +148,10 @@ export class LivenessCore {
     this.#isSealRequired = isRequired;
   }
 
-  block(nodes: Iterable<NodeId>, deafTo: Iterable<NodeId> = []): void {
+  block(nodes: Iterable<NodeId>, deafTo: Iterable<NodeId> = [], unsupported: Iterable<NodeId> = []): void {
     this.#blocked = new Set(nodes);
     this.#deafTo = new Set(deafTo);
+    this.#unsupported = new Set(unsupported);
   }
 
   /** Once per heartbeat interval. */
@@ -291,6 +293,7 @@ export class LivenessCore {
       peer.refused++;
       return;
     }
+    if (this.#unsupported.has(peer.node)) return;
     const until_ms = now_ms + this.#options.promise_ms;
     if (!this.#memory.extend(peer.slot, now_ms, until_ms)) {
       peer.stretches++;

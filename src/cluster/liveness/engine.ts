@@ -83,8 +83,8 @@ export class LivenessEngine {
     if (hasNew && this.#socket !== null) this.#core.tick();
   }
 
-  block(nodes: Iterable<NodeId>, deafTo: Iterable<NodeId>): void {
-    this.#core.block(nodes, deafTo);
+  block(nodes: Iterable<NodeId>, deafTo: Iterable<NodeId>, unsupported: Iterable<NodeId>): void {
+    this.#core.block(nodes, deafTo, unsupported);
   }
 
   stats(): LivenessStats {

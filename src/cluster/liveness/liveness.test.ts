@@ -430,6 +430,16 @@ describe('peers and blocks', () => {
     expect(a.liveness.supportFrom(2)).toBe(b.liveness.supportFor(1));
   });
 
+  it('a peer that is to be unsupported loses its support, and goes on giving its own', async () => {
+    const [a, b] = await pair();
+    const received = a.liveness.supportFrom(2);
+    a.liveness.block([], [], [2]);
+    base.advance(1000);
+    expect([a.liveness.supportFor(2), b.liveness.supportFrom(1)]).toEqual([0, 0]);
+    expect(received).toBeGreaterThan(0);
+    expect(a.liveness.supportFrom(2)).toBe(received);
+  });
+
   it('a promise to a removed peer is kept to its end, and not renewed', async () => {
     const [, b] = await pair();
     const generation = b.liveness.supportFor(1);

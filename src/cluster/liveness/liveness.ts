@@ -152,8 +152,11 @@ export interface Liveness {
   syncFinished(): void;
   /** The shortest of the last three, so that one large write does not count; 0 when the last was seconds ago. */
   recentSync_ms(): number;
-  /** Fault injection: datagrams to and from `nodes`, and those from `deafTo`, are dropped, until called with others. */
-  block(nodes: Iterable<NodeId>, deafTo?: Iterable<NodeId>): void;
+  /**
+   * Until called with others: datagrams to and from `nodes`, and those from `deafTo`, are dropped. The heartbeats of `unsupported`
+   * renew no promise, while their answers still count.
+   */
+  block(nodes: Iterable<NodeId>, deafTo?: Iterable<NodeId>, unsupported?: Iterable<NodeId>): void;
   /** As of about a second ago at most. */
   stats(): LivenessStats;
   stop(): Promise<void>;

@@ -13,7 +13,7 @@ export class LocalLiveness extends LivenessMain {
         port,
         engine: {
           setPeers: (peers, seal) => engine.setPeers(peers, seal),
-          block: (nodes, deafTo) => engine.block(nodes, deafTo),
+          block: (nodes, deafTo, unsupported) => engine.block(nodes, deafTo, unsupported),
           stats: () => engine.stats(),
           stop: () => {
             engine.stop();

@@ -37,7 +37,7 @@ interface PeerWords extends ReceivedSupport {
 /** The engine as main reaches it, in this thread or another one. */
 export interface EngineHandle {
   setPeers(peers: readonly EnginePeer[], seal?: Seal): void;
-  block(nodes: readonly NodeId[], deafTo: readonly NodeId[]): void;
+  block(nodes: readonly NodeId[], deafTo: readonly NodeId[], unsupported: readonly NodeId[]): void;
   stats(): LivenessStats;
   stop(): Promise<void>;
 }
@@ -67,6 +67,7 @@ export class LivenessMain implements Liveness {
   #seal: Seal | undefined;
   #blocked: readonly NodeId[] = [];
   #deafTo: readonly NodeId[] = [];
+  #unsupported: readonly NodeId[] = [];
   #ticker: Timer | null = null;
   #self = 0;
   #selfGeneration = 0;
@@ -109,7 +110,7 @@ export class LivenessMain implements Liveness {
     });
     this.#engine = started.engine;
     this.setPeers(this.#peers);
-    this.block(this.#blocked, this.#deafTo);
+    this.block(this.#blocked, this.#deafTo, this.#unsupported);
     return { port: started.port };
   }
 
@@ -185,10 +186,11 @@ export class LivenessMain implements Liveness {
     return this.#clock.monotonic_ms() - this.#syncStartedAt_ms > SYNC_RECENT_MS ? 0 : Math.min(...this.#syncs_ms);
   }
 
-  block(nodes: Iterable<NodeId>, deafTo: Iterable<NodeId> = []): void {
+  block(nodes: Iterable<NodeId>, deafTo: Iterable<NodeId> = [], unsupported: Iterable<NodeId> = []): void {
     this.#blocked = [...nodes];
     this.#deafTo = [...deafTo];
-    this.#engine?.block(this.#blocked, this.#deafTo);
+    this.#unsupported = [...unsupported];
+    this.#engine?.block(this.#blocked, this.#deafTo, this.#unsupported);
   }
 
   stats(): LivenessStats {

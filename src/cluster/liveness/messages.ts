@@ -15,7 +15,12 @@ export interface LivenessWorkerData {
 
 export type ToLivenessWorker =
   | { readonly kind: 'peers'; readonly peers: readonly EnginePeer[]; readonly seal: Seal | undefined }
-  | { readonly kind: 'block'; readonly nodes: readonly NodeId[]; readonly deafTo: readonly NodeId[] }
+  | {
+      readonly kind: 'block';
+      readonly nodes: readonly NodeId[];
+      readonly deafTo: readonly NodeId[];
+      readonly unsupported: readonly NodeId[];
+    }
   | { readonly kind: 'stop' };
 
 export type FromLivenessWorker =

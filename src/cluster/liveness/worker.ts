@@ -120,7 +120,7 @@ function run(): void {
   const reporter = setInterval(() => post({ kind: 'stats', stats: engine.stats() }), STATS_INTERVAL_MS);
   port.on('message', (message: ToLivenessWorker) => {
     if (message.kind === 'peers') engine.setPeers(message.peers, message.seal);
-    else if (message.kind === 'block') engine.block(message.nodes, message.deafTo);
+    else if (message.kind === 'block') engine.block(message.nodes, message.deafTo, message.unsupported);
     else {
       clearInterval(reporter);
       engine.stop();

@@ -26,21 +26,22 @@ test.each([600, 10_000])('only a peer whose support of %i ms is renewed without 
   expect(ignored).toEqual([]);
 });
 
-test('a peer whose support is to end is ignored until that has run out', () => {
+test('a peer whose support is to end is still heard, and unsupported until that has run out', () => {
   let generation = 1;
-  let ignored: number[] = [];
+  let ending: number[] = [];
   const liveness: Partial<Liveness> = {
     supportFor: () => generation,
-    block: (_nodes, deafTo = []) => {
-      ignored = [...deafTo];
+    block: (_nodes, deafTo = [], unsupported = []) => {
+      expect([...deafTo]).toEqual([]);
+      ending = [...unsupported];
     },
   };
   const transport = { stats: () => ({ links: [] }) } as unknown as Transport;
   const watch = new StreamWatch(transport, liveness as Liveness, silentLogger, 600);
   watch.endSupport(2);
   watch.step(250);
-  expect(ignored).toEqual([2]);
+  expect(ending).toEqual([2]);
   generation = 0;
   watch.step(250);
-  expect(ignored).toEqual([]);
+  expect(ending).toEqual([]);
 });

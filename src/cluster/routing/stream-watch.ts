@@ -81,7 +81,7 @@ export class StreamWatch {
     this.#tellLiveness();
   }
 
-  /** Ignores the node's datagrams until the present promise to it has run out. */
+  /** Lets the present promise to the node run out. Its own support for this node goes on. */
   endSupport(node: NodeId): void {
     const generation = this.#liveness.supportFor(node);
     if (generation === 0 || this.#ending.get(node) === generation) return;
@@ -98,6 +98,6 @@ export class StreamWatch {
 
   #tellLiveness(): void {
     const blocked = this.#muted_ms > 0 ? this.#transport.stats().links.map(({ node }) => node) : this.#blocked;
-    this.#liveness.block(blocked, [...this.#deafTo, ...this.#ignored, ...this.#ending.keys()]);
+    this.#liveness.block(blocked, [...this.#deafTo, ...this.#ignored], this.#ending.keys());
   }
 }

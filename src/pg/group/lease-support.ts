@@ -5,7 +5,7 @@
 import type { NodeId } from '../../cluster/view.ts';
 
 /** Fencing a server takes less. To end the support also costs the node the leases of its tablets. */
-const DEMAND_PATIENCE_MS = 1_000;
+const DEMAND_TIMEOUT_MS = 1_000;
 
 export class LeaseSupport {
   readonly #supportFor: (node: NodeId) => number;
@@ -32,6 +32,6 @@ export class LeaseSupport {
   /** Asked with each demand that the primary before `epoch` end: whether to let the support run out, rather than wait for its answer. */
   givesUpWaiting(epoch: number, now_ms: number, isHardToReach: boolean): boolean {
     if (epoch !== this.#demand.epoch) this.#demand = { epoch, since_ms: now_ms };
-    return isHardToReach || now_ms - this.#demand.since_ms >= DEMAND_PATIENCE_MS;
+    return isHardToReach || now_ms - this.#demand.since_ms >= DEMAND_TIMEOUT_MS;
   }
 }
