@@ -91,3 +91,12 @@ it('many sleeping leaders send their heartbeats in turns, and each has its turn'
   while (beats.length < 300) ticker.tick();
   expect(new Set(beats).size).toBe(300);
 });
+
+it('a replica that installs a snapshot gives up a dead witness, and votes', async () => {
+  const rig = await asleep();
+  const { tablet } = rig.station(2);
+  tablet.raft.noteWitness({ ...rig.station(1).tablet.raft.logEnd, index: 1_000 });
+  tablet.installing = true;
+  rig.crash(1);
+  await rig.until(() => rig.station(3).tablet.raft.isLeader);
+});
