@@ -95,7 +95,6 @@ export class LocalMember {
     });
     const support = new LeaseSupport(parts.supportFor);
     const streams = new StandbyStreams(() => link.record);
-    const witnesses = new WitnessWatch(link);
     const runner = await StepRunner.open({
       clock,
       logger: log,
@@ -113,7 +112,7 @@ export class LocalMember {
       mayFollowAhead: () => hasVersion(cluster.view(), ClusterVersion.v0_3),
       othersSuffice: (record) =>
         link.othersOf(record).filter((node) => link.isPresent(node)).length >= pledgesNeeded(record),
-      witnessesSuffice: (record) => witnesses.suffice(record),
+      witnesses: new WitnessWatch(link),
       holdsLease: (record) => lease.holds(record.epoch, link.othersOf(record), record.k),
       tell: (request) => {
         if (request.type !== 'open' || (link.record?.epoch === request.epoch && parts.mayOpen())) link.tell(request);

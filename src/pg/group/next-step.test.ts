@@ -400,11 +400,12 @@ describe('a handover', () => {
     }
   });
 
-  test('a restarted server has taken part once it follows a primary that serves', () => {
+  test('a restarted server has taken part once it has caught up with a primary that serves', () => {
     const following = { ...SERVER, follows: 'somebody' };
-    expect(takesPart({ ...SERVING, phase: 'opening' }, following)).toBe(false);
-    expect(takesPart(SERVING, { ...following, follows: '' })).toBe(false);
-    expect(takesPart(SERVING, following)).toBe(true);
+    expect(takesPart({ ...SERVING, phase: 'opening' }, following, true)).toBe(false);
+    expect(takesPart(SERVING, { ...following, follows: '' }, true)).toBe(false);
+    expect(takesPart(SERVING, following, false)).toBe(false);
+    expect(takesPart(SERVING, following, true)).toBe(true);
   });
 
   test('leaves the primary that was alone until the group serves', () => {

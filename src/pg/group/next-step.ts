@@ -16,7 +16,7 @@
  *     barrier: a record written after the last commit under the old rule.
  *  8. A standby that has pledged data of the same epoch as the chosen one follows it before its promotion. So that one begins its
  *     epoch exactly where it has pledged, or not at all.
- *  9. A server whose node has restarted leaves elections to the witnesses while they can hold them, until a primary serves:
+ *  9. A server whose node has restarted leaves elections to the witnesses while they can hold them, until it has caught up with a primary:
  *     its folder may be a snapshot of its last moments, which no peer can tell from a current one.
  */
 import { assert } from '../../base/assert.ts';
@@ -415,8 +415,12 @@ function abstains({ state, hasTakenPart, witnessesSuffice, phaseFor_ms }: Member
 }
 
 /** Once the group serves, k voters have all that its primary had when it was chosen. */
-export function takesPart({ phase }: GroupRecord, server: Pick<ServerView, 'is' | 'follows'>): boolean {
-  return server.is === 'primary' || (server.follows !== '' && phase === 'serving');
+export function takesPart(
+  { phase }: GroupRecord,
+  server: Pick<ServerView, 'is' | 'follows'>,
+  hasCaughtUp: boolean,
+): boolean {
+  return server.is === 'primary' || (server.follows !== '' && phase === 'serving' && hasCaughtUp);
 }
 
 /** Its data cannot have been put back unnoticed, and it can answer an election. */

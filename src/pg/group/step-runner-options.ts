@@ -9,6 +9,7 @@ import type { Held } from './group-calls.ts';
 import type { GroupRecord } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 import type { Flushed } from './reader-limit.ts';
+import type { WitnessWatch } from './witness-watch.ts';
 
 export interface StepRunnerOptions {
   readonly clock: Clock;
@@ -30,7 +31,7 @@ export interface StepRunnerOptions {
   readonly mayVote: () => boolean;
   readonly mayFollowAhead: () => boolean;
   readonly othersSuffice: (record: GroupRecord) => boolean;
-  readonly witnessesSuffice: (record: GroupRecord) => boolean;
+  readonly witnesses: Pick<WitnessWatch, 'suffice' | 'hasCaughtUp'>;
   readonly holdsLease: (record: GroupRecord) => boolean;
   readonly tell: (request: GroupRequest) => void;
   readonly demand: (node: NodeId, epoch: number) => void;

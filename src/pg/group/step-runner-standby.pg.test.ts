@@ -42,7 +42,7 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
       isServed: () => false,
       supports: () => true,
       mayVote: () => true,
-      witnessesSuffice: () => false,
+      witnesses: { suffice: () => false, hasCaughtUp: () => true },
       mayFollowAhead: () => true,
       othersSuffice: () => true,
       holdsLease: () => false,

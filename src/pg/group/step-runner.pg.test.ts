@@ -51,7 +51,7 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
       isServed: () => false,
       supports: () => false,
       mayVote: () => true,
-      witnessesSuffice: () => false,
+      witnesses: { suffice: () => false, hasCaughtUp: () => true },
       mayFollowAhead: () => true,
       othersSuffice: () => {
         looks += 1;

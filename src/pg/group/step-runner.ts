@@ -299,7 +299,7 @@ export class StepRunner {
   async #doNext(record: GroupRecord): Promise<boolean> {
     const { self, supports, mayVote, othersSuffice, holdsLease } = this.#options;
     const server = await this.#look(record);
-    this.#hasTakenPart ||= takesPart(record, server);
+    this.#hasTakenPart ||= takesPart(record, server, this.#options.witnesses.hasCaughtUp(record, this.#replayed));
     const view: MemberView = {
       self: self(),
       record,
@@ -311,7 +311,7 @@ export class StepRunner {
       phaseFor_ms: this.#phaseFor(record),
       othersSuffice: othersSuffice(record),
       hasTakenPart: this.#hasTakenPart,
-      witnessesSuffice: !this.#hasTakenPart && this.#options.witnessesSuffice(record),
+      witnessesSuffice: !this.#hasTakenPart && this.#options.witnesses.suffice(record),
       holdsLease: this.holdsLease(record),
       holdsNextLease: holdsLease(afterChange(record)),
       preparesFor: this.#preparesFor,

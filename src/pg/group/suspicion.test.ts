@@ -99,6 +99,18 @@ test('a switchover from a sick node gets a second', () => {
   expect(timeToSuspect_ms(new Suspicion(), inPhase('serving'), seen)).toBeNull();
 });
 
+test('a switchover from a sick node keeps its time while a standby cannot answer an election', () => {
+  const report = (node: number) => ({ role: 'standby' as const, replayed: '1', note: '', isWitness: node !== 1 });
+  const seen = { ...seeing(), report, isSick: (node: number) => node === 3 };
+  expect(timeToSuspect_ms(new Suspicion(), inPhase('switching'), seen)).toBe(20_000);
+});
+
+test('a founder that is hard to reach is replaced, though nobody has data yet', () => {
+  const report = () => ({ role: 'down' as const, replayed: '0', note: '', isWitness: false });
+  const seen = { ...seeing(), report, isHardToReach: (node: number) => node === 3 };
+  expect(new Suspicion().look(0, { ...inPhase('forming'), hasServed: false }, seen)).toMatchObject({ node: 3 });
+});
+
 test('a wanted primary that lives and does not answer is not waited for without end', () => {
   let record = electionFor2();
   expect(record).toMatchObject({ phase: 'recruiting', target: 2 });

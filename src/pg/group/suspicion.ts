@@ -34,6 +34,7 @@ export class Suspicion {
   #stage = '';
   #takeoverTimeout_ms = TAKEOVER_TIMEOUT_MS;
   #wasOverdue = false;
+  #elapsed_ms = 0;
 
   /** What has to be asked for; null for nothing. To be called often. */
   look(now_ms: number, record: GroupRecord, seen: Observations): GroupRequest | null {
@@ -42,9 +43,11 @@ export class Suspicion {
     const node = phase === 'recruiting' ? target : primary;
     const works = (each: NodeId): boolean => seen.isPresent(each) && seen.report(each)?.isStalled !== true;
     const hasFailed = !works(node) || isOverdue;
-    if (node === 0 || !(hasFailed || seen.isHardToReach(node))) return null;
+    const isHeldUp = phase === 'switching' && seen.isSick(node) && this.#elapsed_ms >= SICK_SWITCHING_TIMEOUT_MS;
+    if (node === 0 || !(hasFailed || isHeldUp || seen.isHardToReach(node))) return null;
     const others = voters.map((voter) => voter.node).filter((each) => each !== node && works(each));
-    const quick = others.filter((each) => !seen.isHardToReach(each) && seen.report(each)?.isWitness !== false);
+    const mayAnswer = (each: NodeId): boolean => !record.hasServed || seen.report(each)?.isWitness !== false;
+    const quick = others.filter((each) => !seen.isHardToReach(each) && mayAnswer(each));
     // A slow election is better than a primary that has failed, and no better than a slow one, which would win it again.
     const electors = hasFailed ? others : quick;
     if (phase !== 'recruiting' && seen.isPresent(node) && electors.length < pledgesNeeded(record)) return null;
@@ -61,23 +64,21 @@ export class Suspicion {
     // An opening waits for standbys, which may have to be copied or to catch up: it is timed while they follow and stand still.
     const followers = phase === 'opening' ? positionsOfStandbys(record, seen) : [];
     const stage = `${epoch} ${phase} ${followers}`;
-    let elapsed_ms = this.#inStage.advance(now_ms);
+    this.#elapsed_ms = this.#inStage.advance(now_ms);
     if (stage !== this.#stage) {
       if (phase === 'serving') this.#takeoverTimeout_ms = TAKEOVER_TIMEOUT_MS;
       else if (this.#wasOverdue) this.#takeoverTimeout_ms *= 2;
       this.#stage = stage;
       this.#wasOverdue = false;
       this.#inStage.reset();
-      elapsed_ms = 0;
+      this.#elapsed_ms = 0;
     }
-    if (phase === 'recruiting') return elapsed_ms >= TARGET_TIMEOUT_MS;
-    if (phase === 'switching') {
-      return elapsed_ms >= (seen.isSick(record.primary) ? SICK_SWITCHING_TIMEOUT_MS : SWITCHING_TIMEOUT_MS);
-    }
+    if (phase === 'recruiting') return this.#elapsed_ms >= TARGET_TIMEOUT_MS;
+    if (phase === 'switching') return this.#elapsed_ms >= SWITCHING_TIMEOUT_MS;
     // An upgrade and a restore take as long as the data needs.
     const isPromotion = phase === 'promoting' && upgradeDue(record) === 0 && !isRestoreDue(record);
     const isTimed = isPromotion || (phase === 'opening' && followers.length >= record.k);
-    this.#wasOverdue = isTimed && elapsed_ms >= this.#takeoverTimeout_ms;
+    this.#wasOverdue = isTimed && this.#elapsed_ms >= this.#takeoverTimeout_ms;
     return this.#wasOverdue;
   }
 }

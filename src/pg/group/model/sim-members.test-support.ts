@@ -103,7 +103,7 @@ export class SimMembers {
       node.stageSince_ms = clock.now_ms;
     }
     const others = nodes.filter((other) => other !== node && other.isUp && hasNode(record.voters, other.id));
-    node.hasTakenPart ||= takesPart(record, node.server);
+    node.hasTakenPart ||= takesPart(record, node.server, true);
     const view: MemberView = {
       self: node.id,
       record,
