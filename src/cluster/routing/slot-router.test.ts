@@ -87,3 +87,13 @@ it('runs a waiting request once, though one of another tablet has just set it go
   expect(told).toEqual(['first', 'second', 'its successor']);
   expect(router.waitingCount).toBe(0);
 });
+
+it('does not run a request that it refuses as the node stops', () => {
+  router.submit({
+    ...operation,
+    complete: () => told.length === 0 && told.push('refused') && router.submit(operation),
+  });
+  replica.serving = true;
+  router.drain();
+  expect(told).toEqual(['refused', 'run here']);
+});

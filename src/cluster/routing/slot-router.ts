@@ -118,11 +118,10 @@ export class SlotRouter {
     this.#draining = true;
     this.#timer?.cancel();
     this.#timer = null;
-    for (const waiting of this.#waiting.values()) {
-      for (const { operation } of waiting) operation.complete(Outcome.unavailable);
-    }
+    const waiting = [...this.#waiting.values()].flat();
     this.#waiting.clear();
     this.#waitingCount = 0;
+    for (const { operation } of waiting) operation.complete(Outcome.unavailable);
   }
 
   #servesHere({ replica }: Place): boolean {
