@@ -111,7 +111,8 @@ export class LocalMember {
       mayVote: parts.mayVote,
       mayFollowAhead: () => hasVersion(cluster.view(), ClusterVersion.v0_3),
       othersSuffice: (record) =>
-        link.othersOf(record).filter((node) => link.isPresent(node)).length >= pledgesNeeded(record),
+        link.othersOf(record).filter((node) => link.isPresent(node) && link.reports.get(node)?.isWitness !== false)
+          .length >= pledgesNeeded(record),
       witnesses: new WitnessWatch(link),
       holdsLease: (record) => lease.holds(record.epoch, link.othersOf(record), record.k),
       tell: (request) => {

@@ -20,7 +20,7 @@ function started() {
   const watch = new WitnessWatch({
     clock,
     reports,
-    isHardToReach: (node) => lossy.has(node),
+    cluster: { health: { isHardToReach: (node) => lossy.has(node) } },
     othersOf: () => [2, 3],
     isPresent: (node) => present.has(node),
   });
@@ -62,5 +62,13 @@ test('a standby has caught up when it has what the primary first reported, howev
   reports.set(2, { ...REPORT, role: 'primary', replayed: '1000' });
   expect(watch.hasCaughtUp(RECORD, 900n)).toBe(false);
   reports.set(2, { ...REPORT, role: 'primary', replayed: '2000' });
+  expect(watch.hasCaughtUp(RECORD, 1_000n)).toBe(true);
+});
+
+test('a primary whose log was replaced by a shorter one is caught up with', () => {
+  const { watch, reports } = started();
+  reports.set(2, { ...REPORT, role: 'primary', replayed: '2000' });
+  expect(watch.hasCaughtUp(RECORD, 1_000n)).toBe(false);
+  reports.set(2, { ...REPORT, role: 'primary', replayed: '1000' });
   expect(watch.hasCaughtUp(RECORD, 1_000n)).toBe(true);
 });

@@ -1,4 +1,5 @@
 /** Whether the other voters can elect without this node, which has just started, and until when they have to (rule 9 of next-step.ts). */
+import type { NodeHealth } from '../../cluster/health/node-health.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { GroupLink } from './group-link.ts';
 import { type GroupRecord, pledgesNeeded } from './group-record.ts';
@@ -6,7 +7,9 @@ import { type GroupRecord, pledgesNeeded } from './group-record.ts';
 /** A pledge cannot be taken back, so a short lapse of a node's heartbeats does not count, nor that none has come yet. */
 const SILENCE_MS = 1_000;
 
-type Link = Pick<GroupLink, 'clock' | 'othersOf' | 'isPresent' | 'isHardToReach' | 'reports'>;
+type Link = Pick<GroupLink, 'clock' | 'othersOf' | 'isPresent' | 'reports'> & {
+  readonly cluster: { readonly health: Pick<NodeHealth, 'isHardToReach'> };
+};
 
 export class WitnessWatch {
   readonly #link: Link;
@@ -26,9 +29,9 @@ export class WitnessWatch {
   /** Whether this node's standby has all that the primary had at some time since this node began. */
   hasCaughtUp({ epoch, primary }: GroupRecord, replayed: bigint): boolean {
     const report = this.#link.reports.get(primary);
-    if (this.#target?.epoch !== epoch && report?.role === 'primary' && report.replayed !== '0') {
-      this.#target = { epoch, lsn: BigInt(report.replayed) };
-    }
+    const lsn = report?.role === 'primary' ? BigInt(report.replayed) : 0n;
+    // A restore can shorten the log within an epoch.
+    if (lsn > 0n && (this.#target?.epoch !== epoch || lsn < this.#target.lsn)) this.#target = { epoch, lsn };
     return this.#target?.epoch === epoch && replayed >= this.#target.lsn;
   }
 
@@ -37,7 +40,7 @@ export class WitnessWatch {
     if (this.#link.isPresent(node)) this.#presentAt_ms.set(node, now_ms);
     if (now_ms - (this.#presentAt_ms.get(node) ?? this.#startedAt_ms) >= SILENCE_MS) return false;
     const report = this.#link.reports.get(node);
-    if (report?.isStalled === true || this.#link.isHardToReach(node)) return false;
+    if (report?.isStalled === true || this.#link.cluster.health.isHardToReach(node)) return false;
     return report === undefined || report.isWitness === true;
   }
 }
