@@ -89,6 +89,23 @@ describe('with a server that is sick for good under a living node', () => {
   });
 });
 
+describe('with a primary that is put back to a snapshot of its last moments', () => {
+  const violations = (sabotage: readonly Sabotage[]) =>
+    Array.from({ length: 40 }, (_, index) => {
+      const model = new GroupModel(index + 1, sabotage);
+      model.run(0);
+      return model.rollBackPrimary();
+    }).flat();
+
+  test('nothing is lost', () => {
+    expect(violations([])).toEqual([]);
+  });
+
+  test('the mistake does-not-wait-for-witnesses is noticed', () => {
+    expect(violations(['does-not-wait-for-witnesses']).join()).toMatch(/opens without \d+ acknowledged/);
+  });
+});
+
 describe('with operators who add, remove and lose machines, load in bulk and restart', () => {
   const run = (seed: number, sabotage: readonly Sabotage[] = []) =>
     new GroupModel(seed, sabotage, 1 + (seed % 3)).run(FAULTS_MS, { hasOperators: true });

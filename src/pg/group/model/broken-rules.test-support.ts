@@ -46,6 +46,7 @@ export type Sabotage =
   | 'connects-before-verified'
   | 'takes-over-without-the-last-record'
   | 'pledges-after-a-restart'
+  | 'does-not-wait-for-witnesses'
   | 'ends-long-replays'
   | 'is-read-while-it-replays'
   | 'waits-for-a-process-that-stands-still'

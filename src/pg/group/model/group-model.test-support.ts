@@ -139,15 +139,26 @@ export class GroupModel {
 
   /** After `run`: one node falls sick for good. Says what is wrong, unless the others acknowledge writes again in time. */
   sicken(sickness: Sickness): readonly string[] {
+    this.#nemesis.sicken(sickness);
+    return this.#recover(sickness);
+  }
+
+  /** Likewise for `Nemesis.rollBackPrimary`, after some writes. */
+  rollBackPrimary(): readonly string[] {
+    this.#runUntil(this.#clock.now_ms + 1_000);
+    this.#nemesis.rollBackPrimary();
+    return this.#recover('rolled back');
+  }
+
+  #recover(state: string): readonly string[] {
     const clock = this.#clock;
     const oracles = this.#oracles;
-    this.#nemesis.sicken(sickness);
     this.#runUntil(clock.now_ms + 1_000);
     const { acknowledged, violations } = oracles;
     const end_ms = clock.now_ms + HEALING_MS;
     const isOver = (): boolean => oracles.acknowledged > acknowledged + 20 || violations.length > 0;
     while (clock.now_ms < end_ms && !isOver()) this.#runUntil(clock.now_ms + 500);
-    return isOver() ? violations : [`with a server that is ${sickness} it does not serve: ${this.#picture()}`];
+    return isOver() ? violations : [`with a server that is ${state} it does not serve: ${this.#picture()}`];
   }
 
   #start(node: SimNode): void {

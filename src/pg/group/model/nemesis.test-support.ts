@@ -9,6 +9,9 @@ import type { SimNetwork } from './sim-network.test-support.ts';
 import type { Sickness, SimNode } from './sim-node.test-support.ts';
 import type { SimReplication } from './sim-replication.test-support.ts';
 
+/** Until a node tells its peers that its server's log has grown. */
+const UNNOTICED_MS = 250;
+
 export interface NemesisOptions {
   readonly clock: ModelClock;
   readonly network: SimNetwork;
@@ -78,6 +81,23 @@ export class Nemesis {
       node.sickSince_ms = clock.now_ms;
       node.life++;
       if (sickness === 'absent') members.stopServer(node);
+    });
+  }
+
+  /**
+   * The primary is back at once on a snapshot of its last moments, which nobody notices. What it has acknowledged since is on one
+   * standby only, and that one is slow to answer.
+   */
+  rollBackPrimary(): void {
+    const { clock, network, metadata, nodes } = this.#options;
+    const primary = nodes[metadata.record.primary - 1] as SimNode;
+    const [lagging, witness] = nodes.filter((node) => node !== primary) as [SimNode, SimNode];
+    const snapshot = [...primary.server.log];
+    network.cut(primary, lagging, UNNOTICED_MS);
+    clock.after(UNNOTICED_MS, () => {
+      this.kill(primary, clock.between(20, 100));
+      primary.server.log = snapshot;
+      witness.busyUntil_ms = clock.now_ms + clock.between(0, 8_000);
     });
   }
 

@@ -115,7 +115,9 @@ export class SimMembers {
       phaseFor_ms: clock.now_ms - node.stageSince_ms,
       othersSuffice: others.length >= pledgesNeeded(record),
       hasTakenPart: node.hasTakenPart,
-      witnessesSuffice: others.filter((other) => other.isWitness).length >= pledgesNeeded(record),
+      witnessesSuffice:
+        !rules.has('does-not-wait-for-witnesses') &&
+        others.filter((other) => other.isWitness).length >= pledgesNeeded(record),
       holdsLease: this.#holdsLease(node, record),
       holdsNextLease: liveness.holdsLease(node, afterChange(record)),
       preparesFor: node.id % 2 === 0 ? record.epoch : 0,
