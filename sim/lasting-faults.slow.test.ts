@@ -229,6 +229,27 @@ test('random packet loss moves leaders within 3 s, whichever packets it takes', 
   expect(Math.max(...times_ms)).toBeLessThanOrEqual(3_000);
 });
 
+test.each([20, 30])(
+  'at a loss of %i in 100 packets the peers lead everything within 3 s, and keep it',
+  async (percent) => {
+    const act = ({ world, leader }: Scene) => {
+      const peers = world.machines.filter((other) => other !== leader);
+      const led = (machines: readonly Machine[]): number => machines.reduce((sum, each) => sum + leads(each), 0);
+      const all = led(world.machines);
+      world.links.packetLoss.set(leader.number, percent / 100);
+      const isInTime = timeUntil_ms(world, () => led(peers) === all, 3_000) <= 3_000;
+      world.run(world.scheduler.now_ms + 3_000);
+      const named = peers.map(({ process }) => process?.cluster.health.sicknessOf(leader.nodeId));
+      return { isInTime, leads: leads(leader), named };
+    };
+    const symptom = expect.stringContaining('packet loss');
+    for (let seed = 1; seed <= 50; seed++) {
+      const seen = await play(act, { tablets: 3 }, seed);
+      expect(seen, `seed ${seed}`).toEqual({ isInTime: true, leads: 0, named: [symptom, symptom] });
+    }
+  },
+);
+
 /** A client that writes to all tablets in turn, asks `machine` who leads, and gives up on a silent node after 200 ms. */
 function startWriter(world: SimWorld, machine: Machine): number[] {
   const { scheduler, slots } = world;
@@ -293,6 +314,14 @@ test.each(Object.entries(LASTING))(
   },
 );
 
+test('a leader that hears nothing, and cannot say that it has stepped down, is replaced within 2 s', async () => {
+  const gap_ms = await play((scene) => {
+    LASTING['only sends, and its streams fill']?.(scene);
+    return writeGap_ms(scene.world);
+  });
+  expect(gap_ms).toBeLessThan(2_000);
+});
+
 test('each relapse keeps leaders away for longer', async () => {
   const [first = 0, , third = 0] = await play(
     (scene) =>
@@ -310,7 +339,7 @@ test('each relapse keeps leaders away for longer', async () => {
 
 test('a node that dies and returns makes no other one sick', async () => {
   const isAnySick = await play(({ world, leader }) => {
-    const isSick = () => world.machines.some(({ process, nodeId }) => process?.cluster.health.sicknessOf(nodeId));
+    const isSick = () => sicknesses(world).length > 0;
     return [true, false].map((power) => {
       leader.crash(power);
       world.restartLater(leader, 4_000);
@@ -333,8 +362,11 @@ test.each([1, 2])(
   },
 );
 
+/** What any node says of any. */
 function sicknesses({ machines }: SimWorld): string[] {
-  return machines.flatMap(({ process, nodeId }) => process?.cluster.health.sicknessOf(nodeId) || []);
+  return machines.flatMap(({ process }) =>
+    machines.flatMap(({ nodeId }) => process?.cluster.health.sicknessOf(nodeId) || []),
+  );
 }
 
 test('a busy node does not blame its disk', async () => {

@@ -689,8 +689,18 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'resignation-waits-in-a-stream',
-    lasting: 'heavy packet loss',
+    lasting: 'cannot say that it has stepped down',
     edits: [{ file: 'src/cluster/replicas/vacancies.ts', find: 'this.#mute();', replace: '' }],
+  },
+  {
+    name: 'followers-stand-by-a-lossy-leader',
+    lasting: 'the peers lead everything',
+    edits: [{ file: 'src/cluster/replicas/lossy-leaders.ts', find: 'streams.withholdSupport(node);', replace: '' }],
+  },
+  {
+    name: 'late-answers-are-lost-packets',
+    lasting: 'makes no node sick',
+    edits: [{ file: 'src/cluster/health/diagnosis.ts', find: 'if (isDropping && ', replace: 'if (' }],
   },
   {
     name: 'election-timeout-is-fixed',

@@ -52,6 +52,7 @@ import { MetadataGroup } from './metadata/group.ts';
 import { EMPTY_METADATA, FIRST_NODE, METADATA_FOUNDERS, METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
 import { Readiness } from './readiness.ts';
 import { LocalReplicas } from './replicas/local-replicas.ts';
+import { LossyLeaders } from './replicas/lossy-leaders.ts';
 import { makeHost } from './replicas/make-host.ts';
 import { Rebuild, type RebuildOptions, refuseAlone, refuseStrangers } from './replicas/rebuild.ts';
 import { SizeSurvey } from './replicas/size-survey.ts';
@@ -129,6 +130,7 @@ export class Cluster implements Router {
     () => this.health.hasBadNetwork,
     () => this.#streams.mute(),
   );
+  readonly #lossyLeaders: LossyLeaders;
   readonly #metadataController: MetadataController;
   readonly #balancer: Balancer;
   readonly #administration: Administration;
@@ -361,6 +363,7 @@ export class Cluster implements Router {
       },
       isDeaf: (node) => this.#calls.peerSilent(node),
     });
+    this.#lossyLeaders = new LossyLeaders({ health: this.health, watch: this.#watch, streams: this.#streams });
     this.#spares = new SpareKeeper(options.spares, logger);
     this.#removal = new RemovalWatch({ identity: this.#identity, ask, removed: options.removed });
     this.#search = new MemberSearch({
@@ -908,6 +911,7 @@ export class Cluster implements Router {
     this.#fencing.step(this.#catalog.version);
     this.#duties.step();
     this.#vacancies.step(this.#host?.all() ?? [], DUTIES_INTERVAL_MS);
+    this.#lossyLeaders.step(this.#host?.all() ?? [], this.#options.clock.monotonic_ms());
     this.#balancer.step();
     this.reshaper.step();
     this.version.step();

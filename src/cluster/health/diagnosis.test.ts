@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { diagnose, type Vitals } from './diagnosis.ts';
+import { diagnose, findLossyPeers, type Vitals } from './diagnosis.ts';
 
 test('a dead node does not make one lossy link count as two', () => {
   const confirmAfter_ms = (dead: number[]) => {
@@ -13,4 +13,16 @@ test('a dead node does not make one lossy link count as two', () => {
   };
   expect(confirmAfter_ms([])).toBeGreaterThan(0);
   expect(confirmAfter_ms([5])).toBe(confirmAfter_ms([]));
+});
+
+test('a peer is lossy by the word of a majority with good links among them', () => {
+  const drops = (...nodes: number[]) => ({ unreachable: [], lossy: nodes, dropping: nodes });
+  const found = (own: number[], ofSecond: number[], members = 3) => [
+    ...findLossyPeers(1, drops(...own), new Map([[2, drops(...ofSecond)]]), members),
+  ];
+  expect(found([3], [3])).toEqual([[3, [1, 2]]]);
+  expect(found([3], [])).toEqual([]);
+  expect(found([3], [3], 4)).toEqual([]);
+  expect(found([2, 3], [3])).toEqual([]);
+  expect(found([3], [1, 3])).toEqual([]);
 });

@@ -59,6 +59,39 @@ export function diagnose(
   return { text: 'slow disk', witnesses: faster.map(([peer]) => peer), confirmAfter_ms: CONFIRM_AFTER_MS };
 }
 
+export interface Links extends Pick<Vitals, 'unreachable' | 'lossy'> {
+  /** Those of `lossy` where packets were not only late. */
+  readonly dropping: readonly NodeId[];
+}
+
+/**
+ * The peers to which a majority of the `members` lose packets, each with those nodes. The majority is this node and others to which
+ * its link is good, so a node on a bad network blames nobody.
+ */
+export function findLossyPeers(
+  self: NodeId,
+  own: Links,
+  peers: ReadonlyMap<NodeId, Links>,
+  members: number,
+): Map<NodeId, NodeId[]> {
+  const isBad = ({ unreachable, lossy }: Links, node: NodeId): boolean =>
+    unreachable.includes(node) || lossy.includes(node);
+  const found = new Map<NodeId, NodeId[]>();
+  for (const node of own.lossy) {
+    const agreeing = [...peers].filter(
+      ([peer, links]) => isBad(links, node) && !isBad(own, peer) && !isBad(links, self),
+    );
+    const witnesses = new Map(agreeing).set(self, own);
+    const isDropping = [...witnesses.values()].some(({ dropping }) => dropping.includes(node));
+    if (isDropping && 2 * witnesses.size > members)
+      found.set(
+        node,
+        [...witnesses.keys()].sort((a, b) => a - b),
+      );
+  }
+  return found;
+}
+
 /** As either end reports them. */
 function badLinks(node: NodeId, all: ReadonlyMap<NodeId, Vitals>): Set<NodeId> {
   const ends = new Set<NodeId>();

@@ -1,6 +1,7 @@
 /**
  * Keeps leadership off a node that is alive but sick (docs/internals/health.md). Each node judges itself against what its
- * peers report, and tells them the verdict. It only moves leaders: no guarantee rests on it.
+ * peers report, and tells them the verdict. Under packet loss neither may arrive, so there the peers judge too.
+ * It only moves leaders: no guarantee rests on it.
  *
  *   well ── a symptom that a peer's later report bears out ──> sick
  *   sick ── no symptom for a delay that doubles with each relapse, and large packets pass ──> well
@@ -12,11 +13,17 @@ import { ClusterVersion } from '../cluster-version.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId } from '../view.ts';
-import { diagnose, type Symptom } from './diagnosis.ts';
+import { diagnose, findLossyPeers, type Symptom } from './diagnosis.ts';
 import { DiskMonitor } from './disk-monitor.ts';
 import { LinkMonitor } from './link-monitor.ts';
 
-const report = recordOf({ unreachable: listOf(count), lossy: listOf(count), sync_ms: count, sickness: text });
+const report = recordOf({
+  unreachable: listOf(count),
+  lossy: listOf(count),
+  dropping: listOf(count),
+  sync_ms: count,
+  sickness: text,
+});
 type Report = TypeOf<typeof report>;
 const REPORT = { name: 'health.report', since: ClusterVersion.v0_3, argument: report, result: flag };
 
@@ -43,6 +50,8 @@ export interface NodeHealthOptions {
 }
 
 export class NodeHealth {
+  /** Sick by the word of others (`findLossyPeers`), whatever they say themselves. */
+  lossyPeers: ReadonlyMap<NodeId, readonly NodeId[]> = new Map();
   readonly #options: NodeHealthOptions;
   readonly #links: LinkMonitor;
   readonly #disk: DiskMonitor;
@@ -70,9 +79,13 @@ export class NodeHealth {
     });
   }
 
-  /** The symptom for which a node is to lead nothing, as it last said; empty while it is well. */
+  /** The symptom for which a node is to lead nothing, as it last said or its peers see it; empty while it is well. */
   sicknessOf(node: NodeId): string {
-    return node === this.#options.self() ? this.#sickness : (this.#reports.get(node)?.sickness ?? '');
+    const { self, nameOf } = this.#options;
+    if (node === self()) return this.#sickness;
+    const witnesses = this.lossyPeers.get(node);
+    if (witnesses !== undefined) return `packet loss to ${witnesses.map(nameOf).join(', ')}`;
+    return this.#reports.get(node)?.sickness ?? '';
   }
 
   /** The word of a node that loses packets comes late, so what this node sees of it counts too. */
@@ -102,17 +115,18 @@ export class NodeHealth {
     const now_ms = clock.monotonic_ms();
     this.#links.look(peers(), now_ms);
     this.#findDeaf();
-    const { unreachable, unsettled, lossy } = this.#links;
+    const { unreachable, unsettled, lossy, dropping } = this.#links;
     this.#isolatedLooks = unreachable.length > 0 && unreachable.length === peers().length ? this.#isolatedLooks + 1 : 0;
     const sync_ms = Math.ceil(liveness.recentSync_ms());
     const fresh = new Map([...this.#reports].filter(([, { at_ms }]) => now_ms - at_ms < REPORT_VALID_MS));
     const own = { unreachable, lossy, sync_ms: this.#disk.look(sync_ms, now_ms) };
+    this.lossyPeers = findLossyPeers(self(), this.#links, fresh, peers().length + 1);
     // The only member has nobody to hand its tablets to.
     if (peers().length === 0) this.#sickness = '';
     // Without a report to compare with, a sick node shows no symptom; that is no recovery.
     if (fresh.size === 0 && this.#sickness !== '') this.#symptomAt_ms = now_ms;
     else this.#judge(diagnose(self(), own, fresh, nameOf), now_ms);
-    this.#tell({ unreachable: unsettled, lossy, sync_ms, sickness: this.#sickness }, now_ms);
+    this.#tell({ unreachable: unsettled, lossy, dropping, sync_ms, sickness: this.#sickness }, now_ms);
   }
 
   /** Twice in a row, since support is also missing for a moment after this node's own stall. */
@@ -161,7 +175,7 @@ export class NodeHealth {
 
   #tell(own: Report, now_ms: number): void {
     const { rpc, peers } = this.#options;
-    const verdict = JSON.stringify([own.unreachable, own.lossy, own.sickness]);
+    const verdict = JSON.stringify([own.unreachable, own.lossy, own.dropping, own.sickness]);
     if (verdict === this.#sent.verdict && now_ms - this.#sent.at_ms < REPORT_INTERVAL_MS) return;
     this.#sent = { at_ms: now_ms, verdict };
     for (const node of peers()) void rpc.call(node, REPORT, own, REPORT_VALID_MS);

@@ -19,6 +19,8 @@ export const UNHEARD_MS = 4_000;
 const REPORTED_WITHIN_MS = 900;
 /** A heartbeat may be under way, and its receiver needs a tick to see that the promise is over. */
 const MUTE_MARGIN_MS = 100;
+/** Peers come to the same verdict up to a step apart, and then need an election. */
+const WITHHOLD_MARGIN_MS = 400;
 
 export class StreamWatch {
   readonly #transport: Transport;
@@ -30,6 +32,8 @@ export class StreamWatch {
   readonly #ignored = new Set<NodeId>();
   /** The generation of support that is to run out, by node. */
   readonly #ending = new Map<NodeId, number>();
+  /** For how much longer a node gets no support. */
+  readonly #withheld_ms = new Map<NodeId, number>();
   readonly #supportDuration_ms: number;
   #muted_ms = 0;
   #blocked: readonly NodeId[] = [];
@@ -53,6 +57,11 @@ export class StreamWatch {
     for (const [node, generation] of this.#ending) {
       if (this.#liveness.supportFor(node) === generation) continue;
       this.#ending.delete(node);
+      this.#tellLiveness();
+    }
+    for (const [node, left_ms] of this.#withheld_ms) {
+      if (left_ms > interval_ms) this.#withheld_ms.set(node, left_ms - interval_ms);
+      else this.#withheld_ms.delete(node);
       this.#tellLiveness();
     }
     for (const { node, received_bytes } of this.#transport.stats().links) {
@@ -89,6 +98,13 @@ export class StreamWatch {
     this.#tellLiveness();
   }
 
+  /** As `endSupport`, and makes no new promise until the node's followers can have elected others. */
+  withholdSupport(node: NodeId): void {
+    this.#log.warn({ peer: node }, 'most nodes lose packets to this peer, and elect leaders without it');
+    this.#withheld_ms.set(node, this.#supportDuration_ms + WITHHOLD_MARGIN_MS);
+    this.#tellLiveness();
+  }
+
   /** Fault injection, as `Liveness.block`. */
   block(nodes: readonly NodeId[], deafTo: readonly NodeId[]): void {
     this.#blocked = nodes;
@@ -98,6 +114,10 @@ export class StreamWatch {
 
   #tellLiveness(): void {
     const blocked = this.#muted_ms > 0 ? this.#transport.stats().links.map(({ node }) => node) : this.#blocked;
-    this.#liveness.block(blocked, [...this.#deafTo, ...this.#ignored], this.#ending.keys());
+    this.#liveness.block(
+      blocked,
+      [...this.#deafTo, ...this.#ignored],
+      [...this.#ending.keys(), ...this.#withheld_ms.keys()],
+    );
   }
 }

@@ -1,0 +1,46 @@
+/**
+ * A node that loses packets may hear no report for seconds, and so not know that it is sick. Its followers do, and need no word of
+ * it: they withhold their support until they have elected others. That is always safe, as it is no more than a loss of datagrams.
+ */
+import { nodeOf } from '../../tablet/replica-id.ts';
+import type { Tablet } from '../../tablet/tablet.ts';
+import type { NodeHealth } from '../health/node-health.ts';
+import type { PeerWatch } from '../routing/peer-watch.ts';
+import type { StreamWatch } from '../routing/stream-watch.ts';
+import type { NodeId } from '../view.ts';
+
+/** Tablets that need the node stand still meanwhile. */
+const REPEAT_MS = 10_000;
+
+export interface LossyLeadersOptions {
+  readonly health: Pick<NodeHealth, 'lossyPeers' | 'sicknessOf'>;
+  readonly watch: Pick<PeerWatch, 'isAlive'>;
+  readonly streams: Pick<StreamWatch, 'withholdSupport'>;
+}
+
+export class LossyLeaders {
+  readonly #options: LossyLeadersOptions;
+  readonly #notBefore_ms = new Map<NodeId, number>();
+
+  constructor(options: LossyLeadersOptions) {
+    this.#options = options;
+  }
+
+  step(tablets: Iterable<Tablet>, now_ms: number): void {
+    const { health, streams } = this.#options;
+    if (health.lossyPeers.size === 0) return;
+    for (const tablet of tablets) {
+      const node = nodeOf(tablet.raft.leader);
+      const isDue = health.lossyPeers.has(node) && now_ms >= (this.#notBefore_ms.get(node) ?? 0);
+      if (!isDue || !this.#hasWellMajority(tablet)) continue;
+      this.#notBefore_ms.set(node, now_ms + REPEAT_MS);
+      streams.withholdSupport(node);
+    }
+  }
+
+  #hasWellMajority({ confState: { voters, votersOutgoing } }: Tablet): boolean {
+    const { health, watch } = this.#options;
+    const well = voters.map(nodeOf).filter((node) => watch.isAlive(node) && health.sicknessOf(node) === '');
+    return votersOutgoing.length === 0 && 2 * well.length > voters.length;
+  }
+}
