@@ -199,6 +199,7 @@ export class Node implements NodeApi, AdminSource {
       logger,
       supportFrom: (node) => this.#liveness.supportFrom(node),
       supportFor: (node) => this.#liveness.supportFor(node),
+      isSupportEnding: (node) => this.#liveness.isSupportEnding(node),
       mayVote: () => this.#liveness.mayVote(),
     });
     const { doors, redis, gateway } = makeDoors({

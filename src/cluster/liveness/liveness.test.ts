@@ -440,6 +440,19 @@ describe('peers and blocks', () => {
     expect(a.liveness.supportFrom(2)).toBe(received);
   });
 
+  it('support is seen to be ending before it ends, and goes on if heartbeats return', async () => {
+    const [a, b] = await pair();
+    const generation = a.liveness.supportFor(2);
+    b.liveness.block([1]);
+    base.advance(100);
+    expect(a.liveness.isSupportEnding(2)).toBe(false);
+    base.advance(200);
+    expect(a.liveness.isSupportEnding(2)).toBe(true);
+    b.liveness.block([]);
+    base.advance(150);
+    expect([a.liveness.isSupportEnding(2), a.liveness.supportFor(2)]).toEqual([false, generation]);
+  });
+
   it('a promise to a removed peer is kept to its end, and not renewed', async () => {
     const [, b] = await pair();
     const generation = b.liveness.supportFor(1);

@@ -128,6 +128,8 @@ export interface Liveness {
    * generation has begun, so the caller may act against a leader on `node` at once, in the same turn.
    */
   supportFor(node: NodeId): number;
+  /** That support has ended, or will soon unless a heartbeat comes. A hint, on which nothing may rest. */
+  isSupportEnding(node: NodeId): boolean;
   /** The generation of the support that `node` gives to this node now, 0 for none or expired. */
   supportFrom(node: NodeId): number;
   /** Newest incarnation of `node` seen, 0 for none. */

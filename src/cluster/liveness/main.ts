@@ -23,6 +23,9 @@ import { LIVENESS_PEERS_MAX, LivenessMemory, type ReceivedSupport } from './memo
 
 const LOOP_INTERVAL_MS = 50;
 const SYNC_RECENT_MS = 5_000;
+/** What is left of a promise that is ending: by default, two heartbeats are missing then. */
+const ENDING_SHARE = 0.6;
+const ENDING_MS_MAX = 500;
 /** The wall clock and the monotonic one drift apart by less than this between two looks, unless the machine slept. */
 const CLOCK_JUMP_MS_MAX = 50;
 /** Readings of both clocks that are further apart than this do not count. */
@@ -134,6 +137,12 @@ export class LivenessMain implements Liveness {
     if (node === this.#self) return this.#selfGeneration;
     const words = this.#words.get(node);
     return words === undefined ? 0 : this.#memory.supportFor(words.slot, this.#clock.monotonic_ms());
+  }
+
+  isSupportEnding(node: NodeId): boolean {
+    const words = this.#words.get(node);
+    const soon_ms = this.#clock.monotonic_ms() + Math.min(ENDING_MS_MAX, ENDING_SHARE * this.#options.promise_ms);
+    return words !== undefined && !this.#memory.lastsUntil(words.slot, soon_ms);
   }
 
   supportFrom(node: NodeId): number {

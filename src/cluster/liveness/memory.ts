@@ -162,6 +162,12 @@ export class LivenessMemory {
     return 0;
   }
 
+  /** Main: a hint, which withdraws nothing. */
+  lastsUntil(slot: number, at_ms: number): boolean {
+    const word = Atomics.load(this.#words, slot * WORDS_PER_SLOT + GIVEN);
+    return word !== 0 && isAhead(word, at_ms);
+  }
+
   /** Main: the generation of the promise that stands, or 0 after which it is withdrawn for good. */
   supportFor(slot: number, now_ms: number): number {
     const words = this.#words;

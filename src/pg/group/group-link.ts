@@ -41,6 +41,7 @@ export interface GroupOptions {
   readonly supportFrom: (node: NodeId) => number;
   /** The support that this node gives. */
   readonly supportFor: (node: NodeId) => number;
+  readonly isSupportEnding: (node: NodeId) => boolean;
   /** False while promises of this node's life before may run on (`Liveness`). */
   readonly mayVote: () => boolean;
 }
@@ -102,6 +103,10 @@ export class GroupLink {
 
   isAlive(node: NodeId): boolean {
     return node === this.self || this.#options.supportFor(node) !== 0;
+  }
+
+  isSupportEnding(node: NodeId): boolean {
+    return this.#options.isSupportEnding(node);
   }
 
   hasServer(node: NodeId): boolean {

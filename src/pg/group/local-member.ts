@@ -17,6 +17,7 @@ import { isHeldElsewhere } from './last-copy.ts';
 import { LeaseSupport } from './lease-support.ts';
 import { LogRetention } from './log-retention.ts';
 import { PrimaryLease } from './primary-lease.ts';
+import { SilenceWatch } from './silence-watch.ts';
 import { SlotKeeper } from './slot-keeper.ts';
 import { StallWatch } from './stall-watch.ts';
 import { StandbyAdmission } from './standby-admission.ts';
@@ -70,6 +71,7 @@ export class LocalMember {
   readonly #retention: LogRetention;
   readonly #commitWatch: CommitWatch;
   readonly #stallWatch: StallWatch;
+  readonly #silenceWatch = new SilenceWatch();
   readonly #diskGuard: DiskGuard;
   readonly #slots: SlotKeeper;
   readonly #timers: Timer[];
@@ -250,12 +252,13 @@ export class LocalMember {
     this.#runner.notePrimaryLost(this.#epochOfLostPrimary());
   }
 
-  /** 0 while this node or its standby has a connection to the primary. */
+  /** 0 while this node or its standby has a connection to the primary, and that has not fallen silent. */
   #epochOfLostPrimary(): number {
-    const { record, self, cluster } = this.#link;
+    const { record, self, cluster, reports } = this.#link;
     if (record?.phase !== 'serving' || record.primary === self || !hasNode(record.voters, self)) return 0;
     const isConnected = cluster.view().nodes.some(({ id, connected }) => id === record.primary && connected);
-    return isConnected || this.#socket.isConnected ? 0 : record.epoch;
+    const isSilent = this.#silenceWatch.look(reports.get(record.primary), this.#link.isSupportEnding(record.primary));
+    return !isSilent && (isConnected || this.#socket.isConnected) ? 0 : record.epoch;
   }
 
   /** Whether that node's standby may follow this server before its promotion is complete. */

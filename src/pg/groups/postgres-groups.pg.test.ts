@@ -40,7 +40,7 @@ async function groupsOn(
       },
     },
   } as unknown as GroupCluster;
-  const liveness = { supportFrom: () => 1, supportFor: () => 1, mayVote: () => true };
+  const liveness = { supportFrom: () => 1, supportFor: () => 1, isSupportEnding: () => false, mayVote: () => true };
   const groups = new PostgresGroups({ cluster, clock: new RealClock(), logger: silentLogger, ...liveness });
   onTestFinished(() => groups.stop());
   await groups.start({ open, remove: async () => undefined });
