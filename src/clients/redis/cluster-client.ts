@@ -2,6 +2,7 @@
  * A Redis Cluster client as small as it can be: HELLO, CLUSTER SLOTS, MOVED, and another node when one is gone. It tries a
  * command again only when the command certainly had no effect.
  */
+import { SLOT_COUNT } from '../../cluster/view.ts';
 import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { ConnectionLost } from '../connection-lost.ts';
 import { RespConnection, RespError, type RespValue } from './resp-connection.ts';
@@ -115,12 +116,12 @@ export class ClusterClient {
 
 /** CLUSTER SLOTS: [first, last, [host, port, id, ...], replica ...] per range. */
 function slotMap(ranges: readonly RespValue[]): string[] {
-  const slots: string[] = [];
+  const slots = new Array<string>(SLOT_COUNT);
   for (const range of ranges) {
     if (!Array.isArray(range)) continue;
     const [first, last, leader] = range as readonly RespValue[];
     if (!Array.isArray(leader) || typeof leader[0] !== 'string') continue;
-    for (let slot = Number(first); slot <= Number(last); slot++) slots[slot] = `${leader[0]}:${String(leader[1])}`;
+    slots.fill(`${leader[0]}:${String(leader[1])}`, Number(first), Number(last) + 1);
   }
   return slots;
 }
