@@ -402,6 +402,28 @@ test.each(['pause', 'gap'])('one %s of 400 ms makes no node sick', async (fault)
   expect(seen).toEqual([]);
 });
 
+test.each([600, 3_000])(
+  'a node that hands its tablets over after two short gaps keeps its support of %i ms',
+  async (supportDuration_ms) => {
+    const act = ({ world, leader }: Scene): number => {
+      const { links, machines, scheduler } = world;
+      const ways = machines.flatMap(({ number }): [number, number][] => [
+        [number, leader.number],
+        [leader.number, number],
+      ]);
+      for (const calm_ms of [5_000, 800]) {
+        world.run(scheduler.now_ms + calm_ms);
+        for (const way of ways) links.block(...way);
+        world.run(scheduler.now_ms + 120);
+        for (const way of ways) links.restore(...way);
+      }
+      const isDead = (): boolean => machines.some(({ process }) => !process?.cluster.isAlive(leader.nodeId));
+      return timeUntil_ms(world, isDead, 5_000);
+    };
+    expect(await play(act, { tablets: 3, supportDuration_ms })).toBe(Number.POSITIVE_INFINITY);
+  },
+);
+
 test('a node that returns to an idle cluster becomes ready', async () => {
   const ready_ms = await play(({ world, follower }) => {
     follower.crash(false);

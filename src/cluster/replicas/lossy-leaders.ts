@@ -15,12 +15,14 @@ const REPEAT_MS = 10_000;
 export interface LossyLeadersOptions {
   readonly health: Pick<NodeHealth, 'lossyPeers' | 'sicknessOf'>;
   readonly watch: Pick<PeerWatch, 'isAlive'>;
-  readonly streams: Pick<StreamWatch, 'withholdSupport'>;
+  readonly streams: Pick<StreamWatch, 'withholdSupport' | 'resumeSupport'>;
 }
 
 export class LossyLeaders {
   readonly #options: LossyLeadersOptions;
   readonly #notBefore_ms = new Map<NodeId, number>();
+  /** The tablets for whose sake a node gets no support. */
+  readonly #awaited = new Map<NodeId, Tablet[]>();
 
   constructor(options: LossyLeadersOptions) {
     this.#options = options;
@@ -28,14 +30,26 @@ export class LossyLeaders {
 
   step(tablets: Iterable<Tablet>, now_ms: number): void {
     const { health, streams } = this.#options;
+    for (const [node, awaited] of this.#awaited) {
+      if (awaited.some((tablet) => this.#awaitsElection(tablet, node))) continue;
+      this.#awaited.delete(node);
+      streams.resumeSupport(node);
+    }
     if (health.lossyPeers.size === 0) return;
-    for (const tablet of tablets) {
-      const node = nodeOf(tablet.raft.leader);
-      const isDue = health.lossyPeers.has(node) && now_ms >= (this.#notBefore_ms.get(node) ?? 0);
-      if (!isDue || !this.#hasWellMajority(tablet)) continue;
+    const all = [...tablets];
+    for (const node of health.lossyPeers.keys()) {
+      if (now_ms < (this.#notBefore_ms.get(node) ?? 0)) continue;
+      const led = all.filter((tablet) => nodeOf(tablet.raft.leader) === node && this.#hasWellMajority(tablet));
+      if (led.length === 0) continue;
       this.#notBefore_ms.set(node, now_ms + REPEAT_MS);
+      this.#awaited.set(node, led);
       streams.withholdSupport(node);
     }
+  }
+
+  #awaitsElection(tablet: Tablet, node: NodeId): boolean {
+    const { leader } = tablet.raft;
+    return (leader === 0 || nodeOf(leader) === node) && this.#hasWellMajority(tablet);
   }
 
   #hasWellMajority({ confState: { voters, votersOutgoing } }: Tablet): boolean {

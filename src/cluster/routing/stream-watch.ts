@@ -105,6 +105,11 @@ export class StreamWatch {
     this.#tellLiveness();
   }
 
+  /** Ends `withholdSupport` early. */
+  resumeSupport(node: NodeId): void {
+    if (this.#withheld_ms.delete(node)) this.#tellLiveness();
+  }
+
   /** Fault injection, as `Liveness.block`. */
   block(nodes: readonly NodeId[], deafTo: readonly NodeId[]): void {
     this.#blocked = nodes;
