@@ -250,6 +250,17 @@ test.each([20, 30])(
   },
 );
 
+test('a tablet that cannot do without a lossy node is not handed over again and again', async () => {
+  const act = ({ world, leader }: Scene): number => {
+    world.links.packetLoss.set(leader.number, 0.1);
+    world.run(world.scheduler.now_ms + 12_000);
+    return timeUntil_ms(world, () => world.leaderOf(METADATA_TABLET + 1) === undefined, 5_000);
+  };
+  for (const seed of [1, 2, 3]) {
+    expect(await play(act, { tablets: 3, replicationFactor: 2 }, seed), `seed ${seed}`).toBe(Number.POSITIVE_INFINITY);
+  }
+});
+
 /** A client that writes to all tablets in turn, asks `machine` who leads, and gives up on a silent node after 200 ms. */
 function startWriter(world: SimWorld, machine: Machine): number[] {
   const { scheduler, slots } = world;

@@ -134,12 +134,15 @@ export class TabletDuties {
     const able = voters.filter((voter) => heirs.includes(voter) && this.#watch.aliveFor_ms(nodeOf(voter)) > 0);
     const hasFailed =
       this.#clock.monotonic_ms() - (this.#handOverAt_ms.get(tablet) ?? Number.NEGATIVE_INFINITY) < HANDOVER_RETRY_MS;
-    if (hasFailed && votersOutgoing.length === 0 && able.length * 2 > voters.length) {
+    const othersCanElect = votersOutgoing.length === 0 && able.length * 2 > voters.length;
+    if (hasFailed && othersCanElect) {
       tablet.raft.abdicate();
       return true;
     }
     this.#handOverAt_ms.set(tablet, this.#clock.monotonic_ms());
-    return this.#tabletMembers.handOver(tablet, heirs);
+    // An election that needs a vote over a lossy link takes seconds, and commits would still cross that link.
+    const fit = othersCanElect ? heirs : heirs.filter((heir) => this.#isWell(nodeOf(heir)));
+    return this.#tabletMembers.handOver(tablet, fit);
   }
 
   /** In the order of preference. */
