@@ -250,11 +250,11 @@ test.each([20, 30])(
   },
 );
 
-test('a tablet that cannot do without a lossy node is not handed over again and again', async () => {
+test('a tablet that cannot do without a lossy node is not handed over', async () => {
   const act = ({ world, leader }: Scene): number => {
     world.links.packetLoss.set(leader.number, 0.1);
-    world.run(world.scheduler.now_ms + 12_000);
-    return timeUntil_ms(world, () => world.leaderOf(METADATA_TABLET + 1) === undefined, 5_000);
+    const { raft } = firstTablet(world);
+    return timeUntil_ms(world, () => raft.transferee !== 0, 17_000);
   };
   for (const seed of [1, 2, 3]) {
     expect(await play(act, { tablets: 3, replicationFactor: 2 }, seed), `seed ${seed}`).toBe(Number.POSITIVE_INFINITY);
@@ -413,20 +413,58 @@ test.each(['pause', 'gap'])('one %s of 400 ms makes no node sick', async (fault)
   expect(seen).toEqual([]);
 });
 
+/** No packet passes between the machine and those others for so long. */
+function interrupt(world: SimWorld, { number }: Machine, others: readonly Machine[], duration_ms: number): void {
+  const ways = others.flatMap((other): [number, number][] => [
+    [other.number, number],
+    [number, other.number],
+  ]);
+  for (const way of ways) world.links.block(...way);
+  world.run(world.scheduler.now_ms + duration_ms);
+  for (const way of ways) world.links.restore(...way);
+}
+
+test.each<[string, (scene: Scene) => void]>([
+  ['one outage of all its links', ({ world, leader }) => interrupt(world, leader, world.machines, 400)],
+  [
+    'a burst of loss on one link',
+    ({ world, leader, follower }) => {
+      interrupt(world, leader, [follower], 120);
+      world.run(world.scheduler.now_ms + 500);
+      interrupt(world, leader, [follower], 120);
+    },
+  ],
+])('%s makes no node sick', async (_, strike) => {
+  const seen = await play((scene) => {
+    strike(scene);
+    timeUntil_ms(scene.world, () => sicknesses(scene.world).length > 0, 12_000);
+    return sicknesses(scene.world);
+  });
+  expect(seen).toEqual([]);
+});
+
+test('a lossy node keeps its support while a tablet has no majority without it', async () => {
+  const act = ({ world, leader, follower }: Scene): number => {
+    follower.crash(true);
+    world.run(world.scheduler.now_ms + 4_000);
+    world.links.packetLoss.set(leader.number, 0.1);
+    const hasLostSupport = (): boolean =>
+      world.machines.filter(({ process }) => process?.cluster.isAlive(leader.nodeId) === false).length > 1;
+    return timeUntil_ms(world, hasLostSupport, 5_000);
+  };
+  for (const seed of [1, 2, 3]) {
+    expect(await play(act, { nodes: 5, tablets: 10 }, seed), `seed ${seed}`).toBe(Number.POSITIVE_INFINITY);
+  }
+});
+
 test.each([600, 3_000])(
   'a node that hands its tablets over after two short gaps keeps its support of %i ms',
   async (supportDuration_ms) => {
     const act = ({ world, leader }: Scene): number => {
-      const { links, machines, scheduler } = world;
-      const ways = machines.flatMap(({ number }): [number, number][] => [
-        [number, leader.number],
-        [leader.number, number],
-      ]);
+      const { machines, scheduler } = world;
       for (const calm_ms of [5_000, 800]) {
         world.run(scheduler.now_ms + calm_ms);
-        for (const way of ways) links.block(...way);
-        world.run(scheduler.now_ms + 120);
-        for (const way of ways) links.restore(...way);
+        interrupt(world, leader, machines, 120);
       }
       const isDead = (): boolean => machines.some(({ process }) => !process?.cluster.isAlive(leader.nodeId));
       return timeUntil_ms(world, isDead, 5_000);

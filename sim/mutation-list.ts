@@ -698,9 +698,19 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [{ file: 'src/cluster/replicas/lossy-leaders.ts', find: 'streams.withholdSupport(node);', replace: '' }],
   },
   {
-    name: 'late-answers-are-lost-packets',
-    lasting: 'makes no node sick',
-    edits: [{ file: 'src/cluster/health/diagnosis.ts', find: 'if (isDropping && ', replace: 'if (' }],
+    name: 'one-outage-is-packet-loss',
+    lasting: 'all its links makes no node sick',
+    edits: [{ file: 'src/cluster/health/link-monitor.ts', find: 'const GAPS_MIN = 3', replace: 'const GAPS_MIN = 2' }],
+  },
+  {
+    name: 'a-needed-node-loses-its-support',
+    lasting: 'no majority without it',
+    edits: [{ file: 'src/cluster/replicas/quorum-needs.ts', find: 'return true;', replace: 'return false;' }],
+  },
+  {
+    name: 'handover-over-a-lossy-link',
+    lasting: 'cannot do without a lossy node',
+    edits: [{ file: 'src/cluster/replicas/tablet-duties.ts', find: 'othersCanElect ? heirs', replace: 'true ? heirs' }],
   },
   {
     name: 'election-timeout-is-fixed',

@@ -54,6 +54,7 @@ import { Readiness } from './readiness.ts';
 import { LocalReplicas } from './replicas/local-replicas.ts';
 import { LossyLeaders } from './replicas/lossy-leaders.ts';
 import { makeHost } from './replicas/make-host.ts';
+import { QuorumNeeds } from './replicas/quorum-needs.ts';
 import { Rebuild, type RebuildOptions, refuseAlone, refuseStrangers } from './replicas/rebuild.ts';
 import { SizeSurvey } from './replicas/size-survey.ts';
 import { receiveSnapshot } from './replicas/snapshot-link.ts';
@@ -125,9 +126,13 @@ export class Cluster implements Router {
   readonly readiness: Readiness;
   readonly sizes: SizeSurvey;
   readonly reshaper: Reshaper;
+  readonly quorumNeeds = new QuorumNeeds(
+    () => this.metadata,
+    (node) => this.isAlive(node) && this.health.sicknessOf(node) === '',
+  );
   readonly #sources: SourceLeaders;
   readonly #vacancies = new Vacancies(
-    () => this.health.hasBadNetwork,
+    () => this.health.isIsolated || (this.health.hasBadNetwork && !this.quorumNeeds.isNeeded(this.identity.node)),
     () => this.#streams.mute(),
   );
   readonly #lossyLeaders: LossyLeaders;
@@ -363,7 +368,7 @@ export class Cluster implements Router {
       },
       isDeaf: (node) => this.#calls.peerSilent(node),
     });
-    this.#lossyLeaders = new LossyLeaders({ health: this.health, watch: this.#watch, streams: this.#streams });
+    this.#lossyLeaders = new LossyLeaders({ health: this.health, needs: this.quorumNeeds, streams: this.#streams });
     this.#spares = new SpareKeeper(options.spares, logger);
     this.#removal = new RemovalWatch({ identity: this.#identity, ask, removed: options.removed });
     this.#search = new MemberSearch({

@@ -7,6 +7,7 @@ import type { Logger } from '../base/log.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeId } from '../cluster/view.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
+import { needsVoter } from '../pg/group/suspicion.ts';
 import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 
 const LOOK_INTERVAL_MS = 250;
@@ -16,6 +17,7 @@ const SWITCHOVER_TIMEOUT_MS = 1_000;
 const RETRY_MS = 5_000;
 
 export function watchSickPrimaries(cluster: Cluster, groups: PostgresGroups, clock: Clock, logger: Logger): Timer {
+  cluster.quorumNeeds.ofOtherGroups = (node) => groups.all.some((group) => needsVoter(group, node));
   const due_ms = new WeakMap<PostgresGroup, number>();
   const look = (group: PostgresGroup): void => {
     const now_ms = clock.monotonic_ms();

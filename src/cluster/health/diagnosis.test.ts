@@ -16,7 +16,7 @@ test('a dead node does not make one lossy link count as two', () => {
 });
 
 test('a peer is lossy by the word of a majority with good links among them', () => {
-  const drops = (...nodes: number[]) => ({ unreachable: [], lossy: nodes, dropping: nodes });
+  const drops = (...nodes: number[]) => ({ unreachable: [], lossy: nodes });
   const found = (own: number[], ofSecond: number[], members = 3) => [
     ...findLossyPeers(1, drops(...own), new Map([[2, drops(...ofSecond)]]), members),
   ];

@@ -59,10 +59,7 @@ export function diagnose(
   return { text: 'slow disk', witnesses: faster.map(([peer]) => peer), confirmAfter_ms: CONFIRM_AFTER_MS };
 }
 
-export interface Links extends Pick<Vitals, 'unreachable' | 'lossy'> {
-  /** Those of `lossy` where packets were not only late. */
-  readonly dropping: readonly NodeId[];
-}
+type Links = Pick<Vitals, 'unreachable' | 'lossy'>;
 
 /**
  * The peers to which a majority of the `members` lose packets, each with those nodes. The majority is this node and others to which
@@ -81,13 +78,8 @@ export function findLossyPeers(
     const agreeing = [...peers].filter(
       ([peer, links]) => isBad(links, node) && !isBad(own, peer) && !isBad(links, self),
     );
-    const witnesses = new Map(agreeing).set(self, own);
-    const isDropping = [...witnesses.values()].some(({ dropping }) => dropping.includes(node));
-    if (isDropping && 2 * witnesses.size > members)
-      found.set(
-        node,
-        [...witnesses.keys()].sort((a, b) => a - b),
-      );
+    const witnesses = [self, ...agreeing.map(([peer]) => peer)].sort((a, b) => a - b);
+    if (2 * witnesses.length > members) found.set(node, witnesses);
   }
   return found;
 }

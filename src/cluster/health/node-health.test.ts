@@ -30,7 +30,7 @@ test('a sick node is well once it is the only member', () => {
     isDeaf: () => undefined,
   });
   for (; now_ms < 20_000; now_ms += 250) {
-    hear({ unreachable: [], lossy: [], dropping: [], sync_ms: 1, sickness: '' }, 2);
+    hear({ unreachable: [], lossy: [], sync_ms: 1, sickness: '' }, 2);
     health.step();
   }
   expect(health.sicknessOf(1)).toBe('slow disk');

@@ -17,13 +17,7 @@ import { diagnose, findLossyPeers, type Symptom } from './diagnosis.ts';
 import { DiskMonitor } from './disk-monitor.ts';
 import { LinkMonitor } from './link-monitor.ts';
 
-const report = recordOf({
-  unreachable: listOf(count),
-  lossy: listOf(count),
-  dropping: listOf(count),
-  sync_ms: count,
-  sickness: text,
-});
+const report = recordOf({ unreachable: listOf(count), lossy: listOf(count), sync_ms: count, sickness: text });
 type Report = TypeOf<typeof report>;
 const REPORT = { name: 'health.report', since: ClusterVersion.v0_3, argument: report, result: flag };
 
@@ -103,10 +97,15 @@ export class NodeHealth {
     return silent_ms < REPORT_VALID_MS && !this.#links.lossy.includes(node);
   }
 
-  /** This node is sick with most of its links bad, or has reached nobody at two looks in a row. */
+  /** This node has reached nobody at two looks in a row. */
+  get isIsolated(): boolean {
+    return this.#isolatedLooks > 1;
+  }
+
+  /** This node is sick with most of its links bad. */
   get hasBadNetwork(): boolean {
     const bad = new Set([...this.#links.unreachable, ...this.#links.lossy]);
-    return this.#isolatedLooks > 1 || (this.#sickness !== '' && 2 * bad.size > this.#options.peers().length);
+    return this.#sickness !== '' && 2 * bad.size > this.#options.peers().length;
   }
 
   /** To be called a few times a second. */
@@ -115,7 +114,7 @@ export class NodeHealth {
     const now_ms = clock.monotonic_ms();
     this.#links.look(peers(), now_ms);
     this.#findDeaf();
-    const { unreachable, unsettled, lossy, dropping } = this.#links;
+    const { unreachable, unsettled, lossy } = this.#links;
     this.#isolatedLooks = unreachable.length > 0 && unreachable.length === peers().length ? this.#isolatedLooks + 1 : 0;
     const sync_ms = Math.ceil(liveness.recentSync_ms());
     const fresh = new Map([...this.#reports].filter(([, { at_ms }]) => now_ms - at_ms < REPORT_VALID_MS));
@@ -126,7 +125,7 @@ export class NodeHealth {
     // Without a report to compare with, a sick node shows no symptom; that is no recovery.
     if (fresh.size === 0 && this.#sickness !== '') this.#symptomAt_ms = now_ms;
     else this.#judge(diagnose(self(), own, fresh, nameOf), now_ms);
-    this.#tell({ unreachable: unsettled, lossy, dropping, sync_ms, sickness: this.#sickness }, now_ms);
+    this.#tell({ unreachable: unsettled, lossy, sync_ms, sickness: this.#sickness }, now_ms);
   }
 
   /** Twice in a row, since support is also missing for a moment after this node's own stall. */
@@ -175,7 +174,7 @@ export class NodeHealth {
 
   #tell(own: Report, now_ms: number): void {
     const { rpc, peers } = this.#options;
-    const verdict = JSON.stringify([own.unreachable, own.lossy, own.dropping, own.sickness]);
+    const verdict = JSON.stringify([own.unreachable, own.lossy, own.sickness]);
     if (verdict === this.#sent.verdict && now_ms - this.#sent.at_ms < REPORT_INTERVAL_MS) return;
     this.#sent = { at_ms: now_ms, verdict };
     for (const node of peers()) void rpc.call(node, REPORT, own, REPORT_VALID_MS);

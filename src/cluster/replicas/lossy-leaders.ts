@@ -5,16 +5,16 @@
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { NodeHealth } from '../health/node-health.ts';
-import type { PeerWatch } from '../routing/peer-watch.ts';
 import type { StreamWatch } from '../routing/stream-watch.ts';
 import type { NodeId } from '../view.ts';
+import type { QuorumNeeds } from './quorum-needs.ts';
 
-/** Tablets that need the node stand still meanwhile. */
+/** The node's own clients are not served meanwhile. */
 const REPEAT_MS = 10_000;
 
 export interface LossyLeadersOptions {
-  readonly health: Pick<NodeHealth, 'lossyPeers' | 'sicknessOf'>;
-  readonly watch: Pick<PeerWatch, 'isAlive'>;
+  readonly health: Pick<NodeHealth, 'lossyPeers'>;
+  readonly needs: QuorumNeeds;
   readonly streams: Pick<StreamWatch, 'withholdSupport' | 'resumeSupport'>;
 }
 
@@ -29,9 +29,10 @@ export class LossyLeaders {
   }
 
   step(tablets: Iterable<Tablet>, now_ms: number): void {
-    const { health, streams } = this.#options;
+    const { health, needs, streams } = this.#options;
     for (const [node, awaited] of this.#awaited) {
-      if (awaited.some((tablet) => this.#awaitsElection(tablet, node))) continue;
+      const isUnelected = awaited.some(({ raft }) => raft.leader === 0 || nodeOf(raft.leader) === node);
+      if (isUnelected && health.lossyPeers.has(node) && !needs.isNeeded(node)) continue;
       this.#awaited.delete(node);
       streams.resumeSupport(node);
     }
@@ -39,22 +40,11 @@ export class LossyLeaders {
     const all = [...tablets];
     for (const node of health.lossyPeers.keys()) {
       if (now_ms < (this.#notBefore_ms.get(node) ?? 0)) continue;
-      const led = all.filter((tablet) => nodeOf(tablet.raft.leader) === node && this.#hasWellMajority(tablet));
-      if (led.length === 0) continue;
+      const led = all.filter((tablet) => nodeOf(tablet.raft.leader) === node);
+      if (led.length === 0 || needs.isNeeded(node)) continue;
       this.#notBefore_ms.set(node, now_ms + REPEAT_MS);
       this.#awaited.set(node, led);
       streams.withholdSupport(node);
     }
-  }
-
-  #awaitsElection(tablet: Tablet, node: NodeId): boolean {
-    const { leader } = tablet.raft;
-    return (leader === 0 || nodeOf(leader) === node) && this.#hasWellMajority(tablet);
-  }
-
-  #hasWellMajority({ confState: { voters, votersOutgoing } }: Tablet): boolean {
-    const { health, watch } = this.#options;
-    const well = voters.map(nodeOf).filter((node) => watch.isAlive(node) && health.sicknessOf(node) === '');
-    return votersOutgoing.length === 0 && 2 * well.length > voters.length;
   }
 }

@@ -10,12 +10,12 @@ const MUTE_INTERVAL_MS = 10_000;
 export class Vacancies {
   /** Led here, now or last. */
   readonly #led = new WeakSet<Tablet>();
-  readonly #hasBadNetwork: () => boolean;
+  readonly #mayMute: () => boolean;
   readonly #mute: () => void;
   #sinceMute_ms = MUTE_INTERVAL_MS;
 
-  constructor(hasBadNetwork: () => boolean, mute: () => void) {
-    this.#hasBadNetwork = hasBadNetwork;
+  constructor(mayMute: () => boolean, mute: () => void) {
+    this.#mayMute = mayMute;
     this.#mute = mute;
   }
 
@@ -27,7 +27,7 @@ export class Vacancies {
 
   step(tablets: Iterable<Tablet>, interval_ms: number): void {
     this.#sinceMute_ms += interval_ms;
-    if (!this.#hasBadNetwork()) return;
+    if (!this.#mayMute()) return;
     let isVacant = false;
     for (const tablet of tablets) {
       if (tablet.raft.leader === 0 && this.#led.delete(tablet)) isVacant ||= othersAreMajority(tablet);

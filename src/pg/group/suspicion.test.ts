@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
-import { type Observations, Suspicion } from './suspicion.ts';
+import { needsVoter, type Observations, Suspicion } from './suspicion.ts';
 
 /** Node 1 was to hand over to node 2, and has ended otherwise than in order. */
 function electionFor2(): GroupRecord {
@@ -150,4 +150,17 @@ test('an opening is timed from when its standbys have caught up, though they go 
   const report = () => ({ role: 'standby' as const, replayed: String(Math.floor(replayed++ / 10)), note: '' });
   const after_ms = timeToSuspect_ms(new Suspicion(), { ...record, chain }, { ...seeing(), report });
   expect(after_ms ?? 0).toBeGreaterThan(100_000);
+});
+
+test('a voter is needed unless enough others are alive and can answer an election', () => {
+  const record = { voters: [1, 2, 3].map((node) => ({ node, name: '' })), k: 1 } as unknown as GroupRecord;
+  const needs = (node: number, ofThird: object | null) =>
+    needsVoter({ record, reportOf: (each) => (each === 3 ? ofThird : {}) as never }, node);
+  expect([{}, null, { isWitness: false }, { isStalled: true }].map((third) => needs(1, third))).toEqual([
+    false,
+    true,
+    true,
+    true,
+  ]);
+  expect([needs(3, null), needs(4, null)]).toEqual([false, false]);
 });

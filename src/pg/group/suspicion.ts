@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../../cluster/view.ts';
 import type { MemberReport } from './group-calls.ts';
-import { type GroupRecord, pledgesNeeded } from './group-record.ts';
+import { type GroupRecord, hasNode, pledgesNeeded } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 import { isRestoreDue } from './restore.ts';
 import { RunningTime } from './running-time.ts';
@@ -81,6 +81,18 @@ export class Suspicion {
     this.#wasOverdue = isTimed && this.#elapsed_ms >= this.#takeoverTimeout_ms;
     return this.#wasOverdue;
   }
+}
+
+/** Whether the node is a voter without which the others cannot elect. `reportOf`: null for a dead node. */
+export function needsVoter(
+  group: { readonly record: GroupRecord | null; reportOf(node: NodeId): MemberReport | null },
+  node: NodeId,
+): boolean {
+  const { record } = group;
+  if (record === null || !hasNode(record.voters, node)) return false;
+  const reports = record.voters.filter((voter) => voter.node !== node).map((voter) => group.reportOf(voter.node));
+  const able = reports.filter((report) => report !== null && report.isStalled !== true && report.isWitness !== false);
+  return able.length < pledgesNeeded(record);
 }
 
 /** Beyond the promotion a standby has caught up: what it replays there is no progress of the opening. */
