@@ -1,6 +1,7 @@
 /**
  * How long a database's clients are held by `folkmoot pg move`, and by a switchover: `npm run bench:postgres-move`. Each round
- * moves the database to a new group and then changes that group's primary, while one client commits without a pause.
+ * moves the database to a new group and then changes that group's primary, while one client commits without a pause. Its
+ * gateway is another one in each round, since one on the new primary's node is faster.
  */
 import { execFile } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -40,8 +41,9 @@ for (let count = 0; count < flags.number('clusters'); count += 1) {
   try {
     await prepare(cluster);
     for (let round = 0; round < flags.number('rounds'); round += 1) {
-      results.move.push(await waitsDuring(cluster, 'move', DATABASE));
-      results.switchover.push(await waitsDuring(cluster, 'switchover', `--group=${round + 2}`));
+      const gateway = cluster.nodes[(count + round) % cluster.nodes.length] as ClusterNode;
+      results.move.push(await waitsDuring(cluster, gateway, 'move', DATABASE));
+      results.switchover.push(await waitsDuring(cluster, gateway, 'switchover', `--group=${round + 2}`));
     }
   } finally {
     await cluster.close();
@@ -61,19 +63,19 @@ async function prepare(cluster: Cluster): Promise<void> {
     await command(cluster, 'switchover', name);
     await settled(cluster);
   }
-  const client = await connect(cluster, 'postgres');
+  const client = await connect(firstOf(cluster), 'postgres');
   for (const name of [DATABASE, 'staying']) await client.query(`CREATE DATABASE ${name}`);
   await client.end();
-  const { host, ports } = gatewayOf(cluster);
+  const { host, ports } = firstOf(cluster);
   const place = ['-h', host, '-p', String(ports.postgres), '-U', 'postgres', DATABASE];
   const env = { ...process.env, PGPASSWORD: 'postgres' };
   await execute(postgresProgram('pgbench'), ['-i', '-q', '-s', flags.text('scale'), ...place], { env });
 }
 
-async function waitsDuring(cluster: Cluster, ...words: string[]): Promise<Waits> {
+async function waitsDuring(cluster: Cluster, gateway: ClusterNode, ...words: string[]): Promise<Waits> {
   await settled(cluster);
   await pause(CALM_MS);
-  const client = await connect(cluster, DATABASE);
+  const client = await connect(gateway, DATABASE);
   const commit = async (): Promise<string> => (await client.query(COMMIT)).rows[0].server;
   const before = await commit();
   let isDone = false;
@@ -102,18 +104,17 @@ function settled(cluster: Cluster): ReturnType<Cluster['waitFor']> {
   );
 }
 
-function gatewayOf(cluster: Cluster): ClusterNode {
+function firstOf(cluster: Cluster): ClusterNode {
   return cluster.nodes[0] as ClusterNode;
 }
 
 function command(cluster: Cluster, ...words: string[]): Promise<unknown> {
-  const { host, ports } = gatewayOf(cluster);
+  const { host, ports } = firstOf(cluster);
   const login = [`--host=${host}:${ports.admin}`, '--user=postgres', '--password=postgres'];
   return execute(process.execPath, [FOLKMOOT, 'pg', ...words, ...login]);
 }
 
-async function connect(cluster: Cluster, database: string): Promise<pg.Client> {
-  const { host, ports } = gatewayOf(cluster);
+async function connect({ host, ports }: ClusterNode, database: string): Promise<pg.Client> {
   const client = new pg.Client({ host, port: ports.postgres, user: 'postgres', password: 'postgres', database });
   await client.connect();
   return client;
