@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { FileWriter } from './file-writer.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'fm-files-'));
@@ -31,6 +32,20 @@ test('small files do not wait for a turn of the event loop each', async () => {
   }
   expect(hasTurned).toBe(false);
   await writer.finish();
+});
+
+test('a large file is synced while it is written, and small ones are not', async () => {
+  const handle = await open(folder);
+  await handle.close();
+  const datasync = vi.spyOn(Object.getPrototypeOf(handle), 'datasync');
+  onTestFinished(() => datasync.mockRestore());
+  const writer = new FileWriter(null);
+  for (const size of [0, 8_192, 17 * 2 ** 20]) {
+    await writer.begin(join(folder, `synced-${size}`), size);
+    await writer.append(Buffer.alloc(size));
+  }
+  await writer.finish();
+  expect(datasync).toHaveBeenCalledTimes(2);
 });
 
 test('a failure of the last file fails the whole', async () => {

@@ -10,6 +10,8 @@ const CHUNK_BYTES = 1024 * 1024;
 const WRITES_MAX = 16;
 /** Large writes may block, and must leave threads for the node's own log. */
 const PENDING_BYTES_MAX = 2 * CHUNK_BYTES;
+/** Commits on the same disk wait behind a sync, so a large file does not leave all of it to the last one. */
+const SYNC_BYTES = 8 * CHUNK_BYTES;
 
 export class FileWriter {
   readonly #owner: SystemUser | null;
@@ -45,7 +47,7 @@ export class FileWriter {
     }
   }
 
-  /** Resolves when all is written, though not synced. Rejects with the first failure, once nothing is under way. */
+  /** Resolves when all is written, though not all is synced. Rejects with the first failure, once nothing is under way. */
   async finish(): Promise<void> {
     await Promise.all(this.#writes);
     if (this.#failure !== undefined) throw this.#failure;
@@ -79,6 +81,7 @@ export class FileWriter {
         for (let at = 0; at < chunk.length; ) {
           at += (await file.write(chunk, at, chunk.length - at, position + at)).bytesWritten;
         }
+        if (position > 0 && (position + chunk.length) % SYNC_BYTES === 0) await file.datasync();
       } finally {
         await file.close();
       }
