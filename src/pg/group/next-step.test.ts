@@ -361,6 +361,15 @@ describe('a handover', () => {
     }
   });
 
+  test('by a move goes without a server that has more of the source than was handed over', () => {
+    const split = { ...record, choices: [{ epoch: 8, parent: 7, fork: '1201' }] };
+    const stepAt = (self: number, replayed: bigint) =>
+      nextStep(view({ self, record: split, server: { follows: voterName(self, 7), replayed, rule }, state }));
+    for (const self of [2, 3]) expect(stepAt(self, 1_201n)).toMatchObject({ do: 'remember', state: branched });
+    expect(stepAt(2, 1_300n)).toMatchObject({ request: { type: 'down' } });
+    expect(stepAt(3, 1_300n)).toMatchObject({ steps: [{ state: { branch: { epoch: 7 } } }, { do: 'cut' }] });
+  });
+
   test('lets the other standby follow before the new primary writes, if it has the same', () => {
     const other = { follows: voterName(3, 7), replayed: 1_201n };
     expect(nextStep(view({ record, server: other, state }))).toMatchObject({ do: 'remember', state: branched });

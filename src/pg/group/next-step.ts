@@ -267,7 +267,7 @@ function changeVoters({ record, server, holdsNextLease }: MemberView): Step {
  */
 function takeOver(view: MemberView, last: bigint, synchronous: RuleStep): Step {
   const { record, server, state, phaseFor_ms } = view;
-  if (!isOfLastEpoch(view)) return down(view);
+  if (!isOfLastEpoch(view) || isBeyondChoice(view)) return down(view);
   if (server.replayed > last) {
     const remember: Step = { do: 'remember', state: branched(state, record.epoch, server.replayed) };
     return hasRule(server, synchronous) ? remember : { do: 'together', steps: [remember, synchronous] };
@@ -286,7 +286,7 @@ function followOn(view: MemberView, last: bigint): Step | null {
   if (state.branch?.epoch === epoch) {
     return server.follows === counts ? nothing('another node is being promoted') : { do: 'follow', as: counts };
   }
-  if (!isOfLastEpoch(view)) return null;
+  if (!isOfLastEpoch(view) || isBeyondChoice(view)) return null;
   if (server.replayed > last) return { do: 'remember', state: branched(state, epoch, server.replayed) };
   return server.follows !== '' && phaseFor_ms < ARRIVAL_MS ? nothing(LAST_RECORD) : null;
 }
@@ -312,6 +312,12 @@ const LAST_RECORD = 'waiting for the last record of the primary that was';
 function isOfLastEpoch({ record, server, state }: MemberView): boolean {
   const last = record.chain.at(-1)?.epoch;
   return server.is === 'standby' && state.branch?.epoch === last && !state.isCopy && state.rebuild === null;
+}
+
+/** The source of a move writes on behind the last record that it hands over, and a late copy of it has some of that. */
+function isBeyondChoice({ record, server }: MemberView): boolean {
+  const choice = currentChoice(record);
+  return choice !== null && server.replayed > BigInt(choice.fork);
 }
 
 /** What comes beyond `lsn`, which is all that it has, is of that epoch, in which it may acknowledge. */
