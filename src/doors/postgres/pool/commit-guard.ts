@@ -20,11 +20,17 @@ type GuardContext = PoolContext & { readonly isRestoring: boolean };
 interface Finding {
   /** Null before the first answer. */
   lowers: boolean | null;
+  /** What was asked for that answer. */
+  survey: string;
+  /** What is asked from now on. */
+  nextSurvey: string;
   askedAt_ms: number;
   changingUntil_ms: number;
   /** Null while no question is open. */
   waiting: (() => void)[] | null;
 }
+
+const surveyWith = (more?: string): string => (more === undefined ? FIND_LOWERING : `${FIND_LOWERING}; ${more}`);
 
 export class CommitGuard {
   readonly #host: GuardContext;
@@ -36,7 +42,7 @@ export class CommitGuard {
 
   constructor(host: GuardContext, aftermath: Aftermath | null) {
     this.#host = host;
-    this.#survey = aftermath === null ? FIND_LOWERING : `${FIND_LOWERING}; ${aftermath.survey}`;
+    this.#survey = surveyWith(aftermath?.survey);
     this.#quorum = new QuorumWait(host, 'committed', aftermath);
   }
 
@@ -46,7 +52,7 @@ export class CommitGuard {
     const { now_ms } = this.#host;
     const isChanging = finding.askedAt_ms < finding.changingUntil_ms;
     const isDue = isChanging ? now_ms >= finding.changingUntil_ms : now_ms - finding.askedAt_ms >= REFRESH_MS;
-    if (finding.waiting === null && (isDue || finding.lowers === null)) this.#ask(connection, finding);
+    if (finding.waiting === null && (isDue || finding.survey !== finding.nextSurvey)) this.#ask(connection, finding);
     // What a function has set outlives the function.
     if (finding.lowers === true) connection.mayCommitAlone = true;
     // Without a current catalog, the servers may have been set to hide warnings.
@@ -63,6 +69,19 @@ export class CommitGuard {
   /** Its functions are being changed, or another database may get its name. */
   changed(database: string): void {
     this.#findingOf(database).changingUntil_ms = this.#host.now_ms + CHANGING_MS;
+  }
+
+  /** While a database moves, it is asked what its next group would ask: `survey` is that of its `Aftermath`. Null: it stays. */
+  expectMove(database: string, survey: string | null): void {
+    this.#findingOf(database).nextSurvey = survey === null ? this.#survey : surveyWith(survey);
+  }
+
+  /** The database has come from that group, with its functions. So its first commit here waits for no survey. */
+  adopt(database: string, from: CommitGuard): void {
+    const finding = from.#findings.get(database);
+    from.expectMove(database, null);
+    if (finding?.survey === this.#survey)
+      this.#findings.set(database, { ...finding, nextSurvey: this.#survey, waiting: null });
   }
 
   /** Ten times a second, and when roles have moved. */
@@ -84,7 +103,14 @@ export class CommitGuard {
   #findingOf(database: string): Finding {
     let finding = this.#findings.get(database);
     if (finding === undefined) {
-      finding = { lowers: null, askedAt_ms: 0, changingUntil_ms: 0, waiting: null };
+      finding = {
+        lowers: null,
+        survey: '',
+        nextSurvey: this.#survey,
+        askedAt_ms: 0,
+        changingUntil_ms: 0,
+        waiting: null,
+      };
       this.#findings.set(database, finding);
     }
     return finding;
@@ -94,12 +120,14 @@ export class CommitGuard {
     const { now_ms } = this.#host;
     const waiting: (() => void)[] = [];
     finding.waiting = waiting;
+    const survey = finding.nextSurvey;
     const probe = new Probe(this.#host, node, database);
     this.#probes.set(probe, now_ms + ASK_TIMEOUT_MS);
-    probe.ask(`SET statement_timeout = ${ASK_TIMEOUT_MS}; ${this.#survey}`, (rows) => {
+    probe.ask(`SET statement_timeout = ${ASK_TIMEOUT_MS}; ${survey}`, (rows) => {
       probe.end();
       this.#probes.delete(probe);
       finding.lowers = rows?.length !== 0;
+      finding.survey = survey;
       finding.askedAt_ms = now_ms;
       finding.waiting = null;
       for (const goOn of waiting) goOn();

@@ -30,4 +30,6 @@ export interface PoolContext {
   idleTerminated(connection: ServerConnection, pool: { readonly size: number }): void;
   /** PostgreSQL takes no more connections of this role: those that nobody uses are closed, on all nodes. */
   spareConnections(user: string): void;
+  /** Whether a move may not have opened the database in its new group by then. */
+  wasArriving?(at_ms: number): boolean;
 }

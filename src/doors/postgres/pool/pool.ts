@@ -359,6 +359,7 @@ export class Pool implements ConnectionOwner {
     if (fieldOf(error, 0, error.length, 'M')?.startsWith(ROLE_IS_FULL) === true) this.#host.spareConnections(this.user);
     // It starts, or has no room: that passes. Everything else would be the same the next time.
     if (isPassing(error) || this.#isNotThereYet(error)) return;
+    if (codeOf(error) === '55000' && this.#host.wasArriving?.(connection.openedAt_ms) === true) return;
     // The database may have moved without this node's hearing of it.
     if (!this.#host.knowsUsers && OF_OLD_COPY.has(codeOf(error) ?? '')) return;
     for (const waiter of this.#waiting.splice(0)) waiter.refused(error);

@@ -68,6 +68,12 @@ export class Revocations {
     this.sweep();
   }
 
+  /** Sessions come from that group, with a copy of its rights. Those that wait there go on waiting. */
+  adopt(from: Revocations): void {
+    for (const [key, right] of from.#revoked) if (!this.#granted.has(key)) this.#revoked.set(key, right);
+    this.#findHeld();
+  }
+
   /** A client has committed a REVOKE. */
   revokedBySql(): void {
     this.#floor = null;

@@ -30,7 +30,7 @@ export interface Applicant {
 }
 
 export interface AdmissionContext extends PoolContext {
-  readonly revocations: Pick<Revocations, 'floor'>;
+  readonly revocations: Pick<Revocations, 'floor' | 'sweep'>;
 }
 
 export class Admissions {
@@ -79,7 +79,10 @@ export class Admissions {
       return;
     }
     const { floor } = this.#host.revocations;
-    if (floor === null) return;
+    if (floor === null) {
+      this.#host.revocations.sweep();
+      return;
+    }
     // A primary that is about to serve has all that was acknowledged. Without one, readers go by what a standby knows.
     const primary = routes.nextPrimary;
     const hasPrimary = primary !== 0 && !this.#failed.has(primary);
