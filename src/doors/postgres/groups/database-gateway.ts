@@ -14,6 +14,7 @@ import type { GroupId, PostgresServers } from '../servers.ts';
 import type { ClientSession } from '../session/client-session.ts';
 import type { Listeners } from '../session/listeners.ts';
 import type { SessionSettings } from '../session/settings.ts';
+import { FIND_ROLE_CHANGERS } from '../sql/roles.ts';
 import { GatewayContext, type SharedGateway } from './gateway-context.ts';
 import type { GroupGateway } from './group-gateway.ts';
 
@@ -22,6 +23,9 @@ export class DatabaseGateway extends GatewayContext {
   readonly pools = new Map<string, Pool>();
   group: GroupGateway;
   routes: Routes;
+  #isLeaving = false;
+  /** The end of the move that has brought it to its group. */
+  #arrivedAt_ms = Number.NEGATIVE_INFINITY;
 
   constructor(door: SharedGateway, database: string, group: GroupGateway) {
     super(door);
@@ -95,6 +99,18 @@ export class DatabaseGateway extends GatewayContext {
     }
   }
 
+  /** After `follow`. `to`: the new group of its move; null when it does not move. */
+  noteMove(to: GroupId | null): void {
+    const isLeaving = to !== null && to !== this.groupId;
+    if (isLeaving !== this.#isLeaving) this.commits.expectMove(this.database, isLeaving ? FIND_ROLE_CHANGERS : null);
+    this.#isLeaving = isLeaving;
+    this.#arrivedAt_ms = to === this.groupId ? Number.POSITIVE_INFINITY : Math.min(this.#arrivedAt_ms, this.now_ms);
+  }
+
+  wasArriving(at_ms: number): boolean {
+    return at_ms <= this.#arrivedAt_ms;
+  }
+
   /** Before its backends are ended. */
   endBoundSessions(): void {
     for (const session of this.ownSessions) {
@@ -115,6 +131,8 @@ export class DatabaseGateway extends GatewayContext {
       this.sessions.delete(session.processId);
       group.sessions.set(session.processId, session);
     }
+    group.revocations.adopt(this.revocations);
+    group.commits.adopt(this.database, this.commits);
     this.group = group;
   }
 }

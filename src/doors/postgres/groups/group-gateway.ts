@@ -116,7 +116,7 @@ export class GroupGateway extends GatewayContext {
     this.listeners.sweep();
     const mayLook = this.#mayLookAround();
     this.roles.sweep(mayLook);
-    this.revocations.sweep();
+    if (mayLook) this.revocations.sweep();
     this.admissions.sweep();
     if (mayLook) this.#subscriptions.sweep();
   }
@@ -124,7 +124,8 @@ export class GroupGateway extends GatewayContext {
   /** Each look starts backends, which a move's clients would wait for. The move sees to the roles, and brings no subscription. */
   #mayLookAround(): boolean {
     const moving = this.door.directory?.moving;
-    if (moving?.to === this.groupId && moving.isHeld) this.#quietUntil_ms = this.now_ms + AFTER_MOVE_MS;
+    if (moving?.to === this.groupId && (moving.isHeld || this.routes.isHeld('primary')))
+      this.#quietUntil_ms = this.now_ms + AFTER_MOVE_MS;
     return this.now_ms >= this.#quietUntil_ms;
   }
 }

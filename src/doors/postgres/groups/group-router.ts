@@ -77,5 +77,6 @@ export class GroupRouter {
     const { moving } = directory;
     const group = this.groups.get(directory.ownerOf(name));
     database.follow(group ?? database.group, group === undefined || (moving?.database === name && moving.isHeld));
+    database.noteMove(moving?.database === name ? moving.to : null);
   }
 }

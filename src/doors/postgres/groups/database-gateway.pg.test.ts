@@ -1,0 +1,91 @@
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { newRole, type Role } from '../../../cluster/access/role.ts';
+import { Service } from '../../../cluster/view.ts';
+import { PASSWORD, startGateway, TestNodes } from '../gateway.test-support.ts';
+import type { ServerConnection } from '../pool/server-connection.ts';
+import { hasPostgres, needsPostgres, RealServer, TestServers } from '../real-servers.test-support.ts';
+import { RoleSync } from '../roles/role-keeper.ts';
+import type { PostgresDirectory } from '../servers.ts';
+
+const WAIT = { timeout: 30_000 };
+
+describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout: 60_000 }, () => {
+  let server: RealServer;
+
+  beforeAll(async () => {
+    server = await RealServer.primary(1);
+    server.sql('CREATE DATABASE shop');
+  }, 60_000);
+
+  afterAll(() => server?.stop());
+
+  /** One server stands for both groups. It is on another node than the gateway, which so leaves its roles alone. */
+  async function beginMove(roles: Role[] = []) {
+    const groupOf = (id: number) =>
+      Object.assign(new TestServers([{ node: 2, socketPath: server.socketPath } as RealServer]), { id });
+    const first = groupOf(1);
+    let changed = (): void => undefined;
+    const directory = {
+      all: [first],
+      moving: { database: 'shop', to: 2, isHeld: false },
+      ownerOf: (): number => directory.all.length,
+      listedIn: () => undefined,
+      reserve: async () => 1,
+      watch: (listener: () => void) => {
+        changed = listener;
+        return () => undefined;
+      },
+    } satisfies PostgresDirectory;
+    const nodes = new TestNodes([1]);
+    nodes.router(2).serve(Service.postgresGateway, (_from, _request, respond) => respond(Buffer.of(RoleSync.done)));
+    const door = await startGateway(first, { directory, roles, router: nodes.router(1) });
+    const login = { user: 'postgres', password: PASSWORD, database: 'shop' };
+    const client = new pg.Client({ host: '127.0.0.1', port: door.port, ...login });
+    onTestFinished(() => client.end().then(() => door.stop()));
+    await client.connect();
+    await client.query('SELECT');
+    const arrive = async (): Promise<void> => {
+      await door.quiesce(WAIT.timeout);
+      directory.all.push(groupOf(2));
+      changed();
+    };
+    return { door, client, arrive, shop: door.databaseOf('shop') };
+  }
+
+  test('its clients wait until the new group has opened it', async () => {
+    const { door, client, arrive } = await beginMove();
+    server.sql('ALTER DATABASE shop ALLOW_CONNECTIONS false');
+    await arrive();
+    const answer = client.query('SELECT').then(() => 'answered', String);
+    await expect.poll(() => door.statistics.serversFailed, WAIT).toBeGreaterThan(0);
+    server.sql('ALTER DATABASE shop ALLOW_CONNECTIONS true');
+    expect(await answer).toBe('answered');
+  });
+
+  test.each([
+    ['NULL', false],
+    ['EXECUTE sql', true],
+  ])('its functions are surveyed for the new group before it arrives: %s', async (body, isDoubted) => {
+    server.sql(
+      `CREATE OR REPLACE FUNCTION run(sql text) RETURNS void LANGUAGE plpgsql AS 'BEGIN ${body}; END'`,
+      'shop',
+    );
+    const { shop, arrive } = await beginMove();
+    await arrive();
+    const connect = vi.spyOn(shop.servers, 'connect');
+    expect(shop.commits.doubts({ node: 2, database: 'shop' } as ServerConnection)).toBe(isDoubted);
+    expect(connect).not.toHaveBeenCalled();
+  });
+
+  test('a role whose right PostgreSQL has not revoked yet goes on waiting', async () => {
+    server.sql('CREATE ROLE staff; CREATE ROLE anna IN ROLE staff');
+    const { door, shop, arrive } = await beginMove([newRole('staff', {}), newRole('anna', { memberOf: ['staff'] })]);
+    const before = door.access.roles.get('anna') as Role;
+    await door.access.record(() => [{ name: 'anna', before, after: { ...before, memberOf: [] } }]);
+    await arrive();
+    expect(shop.revocations.holds('anna')).toBe(true);
+    server.sql('REVOKE staff FROM anna');
+    await expect.poll(() => shop.revocations.holds('anna'), WAIT).toBe(false);
+  });
+});
