@@ -96,6 +96,7 @@ export interface GroupRecord {
   /**
    * While `primary` is promoted after the one before was shut down cleanly: where the last record of that one begins (decimal LSN). Who has
    * replayed beyond it has everything that there is, so nobody has to be asked for pledges. Empty when pledges have decided.
+   * A move founds its group likewise, with a place within the last record that it hands over.
    */
   readonly lastRecord: string;
   /** In order of their ids, the primary included. */

@@ -170,6 +170,11 @@ export class PostgresGroup {
     return () => this.#listeners.delete(listener);
   }
 
+  /** Resolves also when the time is over. */
+  async untilServing(patience_ms: number): Promise<void> {
+    await this.#link.until(patience_ms, ({ phase }) => phase === 'serving');
+  }
+
   connect(node: NodeId): Duplex {
     const local = this.#local;
     if (node === this.#link.self && local !== null) {

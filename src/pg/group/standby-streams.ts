@@ -34,7 +34,7 @@ export class StandbyStreams {
   onConfirmed: () => void = () => undefined;
   readonly #record: () => GroupRecord | null;
   readonly #streams = new Set<Stream>();
-  #stopped: readonly NodeId[] = [];
+  #guestLimit: bigint | null = 0n;
 
   constructor(record: () => GroupRecord | null) {
     this.#record = record;
@@ -48,15 +48,15 @@ export class StandbyStreams {
     return [...this.#streams].filter(({ isReadable, node }) => isReadable && node > 0).map(({ node }) => node);
   }
 
-  /** The servers that those nodes have in another group get no more log; all others do. */
-  stopGuests(nodes: readonly NodeId[]): void {
-    this.#stopped = nodes;
+  /** The servers of another group get the log exactly up to there; null for all that readers get. */
+  limitGuests(lsn: bigint | null): void {
+    this.#guestLimit = lsn;
     this.#update();
   }
 
   /** The end of either side is the end of both. `node`: negative for its server in another group. */
   join(node: NodeId, standby: Duplex, server: Duplex): void {
-    const gate = hasNode(this.#record()?.voters ?? [], node) ? null : new LogGate();
+    const gate = hasNode(this.#record()?.voters ?? [], node) ? null : new LogGate(node < 0);
     const stream: Stream = { node, standby, gate, name: '', flushed: 0n, replayed: null, isReadable: false };
     this.#streams.add(stream);
     const end = (): void => {
@@ -92,9 +92,13 @@ export class StandbyStreams {
       stream.isReadable =
         !isFree &&
         (stream.isReadable || (replayed !== null && (limit === null || (flushed <= limit && replayed <= limit))));
-      gate.setLimit(isFree ? null : this.#stopped.includes(-node) ? 0n : limit);
+      gate.setLimit(isFree ? null : node < 0 ? lower(limit, this.#guestLimit) : limit);
     }
   }
+}
+
+function lower(a: bigint | null, b: bigint | null): bigint | null {
+  return a === null || (b !== null && b < a) ? b : a;
 }
 
 /** Keeps the stream's name and positions up to date. Other connections than those for replication are left alone. */
@@ -129,11 +133,18 @@ function listenTo(stream: Stream, confirmed: () => void): void {
 
 /** Passes on what a server says, and stops at a piece of log that ends beyond the limit. */
 class LogGate extends Transform {
+  readonly #isExact: boolean;
   #limit: bigint | null = 0n;
   #held: Buffer = Buffer.alloc(0);
   /** Bytes of a message that was let through and have not come yet. */
   #left = 0;
   #wantsMore: TransformCallback | null = null;
+
+  /** `isExact`: what such a piece has before the limit is passed on. */
+  constructor(isExact: boolean) {
+    super();
+    this.#isExact = isExact;
+  }
 
   /** Null for none. */
   setLimit(limit: bigint | null): void {
@@ -148,7 +159,7 @@ class LogGate extends Transform {
   }
 
   #pass(): void {
-    const bytes = this.#held;
+    let bytes = this.#held;
     let at = this.#left;
     let isStopped = false;
     while (bytes.length - at >= HEADER_BYTES) {
@@ -156,9 +167,13 @@ class LogGate extends Transform {
       if (bytes[at] === COPY_DATA && size >= HEAD_BYTES) {
         if (bytes.length - at < HEAD_BYTES) break;
         const isLog = bytes[at + HEADER_BYTES] === LOG_DATA;
-        isStopped =
-          isLog && this.#limit !== null && bytes.readBigUInt64BE(at + 6) + BigInt(size - HEAD_BYTES) > this.#limit;
-        if (isStopped) break;
+        const allowed = isLog && this.#limit !== null ? Number(this.#limit - bytes.readBigUInt64BE(at + 6)) : size;
+        if (allowed < size - HEAD_BYTES) {
+          isStopped = !this.#isExact || allowed <= 0;
+          if (isStopped || bytes.length - at < HEAD_BYTES + allowed) break;
+          bytes = splitPiece(bytes, at, allowed);
+          continue;
+        }
       }
       at += size;
     }
@@ -169,4 +184,14 @@ class LogGate extends Transform {
     if (at > 0) this.push(bytes.subarray(0, at));
     done?.();
   }
+}
+
+/** Makes two pieces of the one at `at`, the first with `length` bytes of log. */
+function splitPiece(bytes: Buffer, at: number, length: number): Buffer {
+  const second = at + HEAD_BYTES + length;
+  const split = Buffer.concat([bytes.subarray(0, second), bytes.subarray(at, at + HEAD_BYTES), bytes.subarray(second)]);
+  split.writeUInt32BE(HEAD_BYTES - 1 + length, at + 1);
+  split.writeUInt32BE(bytes.readUInt32BE(at + 1) - length, second + 1);
+  split.writeBigUInt64BE(bytes.readBigUInt64BE(at + 6) + BigInt(length), second + 6);
+  return split;
 }

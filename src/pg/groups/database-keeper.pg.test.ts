@@ -109,10 +109,20 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
 
   test('so it does where a recovery has cut the splitting short', async () => {
     const { run, duty } = await primary();
+    await run('ALTER DATABASE shop ALLOW_CONNECTIONS false');
     const { is: _is, ...found } = await duty(2, { phase: 'opening', keepsCopies: true });
     expect(await run("SELECT datallowconn FROM pg_database WHERE datname = 'blog'")).toBe('f');
     await duty(2, { ...found, phase: 'cleaning', keepsCopies: true });
     expect(await run(NAMES)).toMatch(/^kept_2_\d+_blog postgres shop$/);
+  });
+
+  test('an opening that is repeated closes nothing that was made since', async () => {
+    const { run, duty } = await primary();
+    await run('ALTER DATABASE shop ALLOW_CONNECTIONS false');
+    await duty(2, { phase: 'opening' });
+    await run('CREATE DATABASE later');
+    await duty(2, { phase: 'opening' });
+    expect(await run(`${NAMES} AND datallowconn`)).toBe('later postgres shop');
   });
 
   test('nothing alters the old copy once its log is handed over', async () => {
@@ -121,7 +131,7 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
       'CREATE ROLE anna; CREATE ROLE berta; ALTER DATABASE shop OWNER TO anna; GRANT ALL ON DATABASE shop TO berta',
     );
     const keeper = keeperOf(1);
-    expect(await duty(keeper, { phase: 'holding', voters: [] })).toEqual({ is: 'done' });
+    expect(await duty(keeper, { phase: 'holding', voters: [] })).toMatchObject({ is: 'done' });
     const ends = await begin(
       'REASSIGN OWNED BY anna TO postgres',
       'DROP OWNED BY berta',

@@ -7,13 +7,13 @@ import type { ChangeOptions } from '../../cluster/catalog/catalog.ts';
 import type { GroupOptions } from '../group/group-link.ts';
 import { FIRST_GROUP, guestName, voterName } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
-import type { Replica } from '../server/local-server.ts';
 import type { WireClient } from '../server/wire-client.ts';
 import { DatabaseSql, type FoundDatabase } from './database-sql.ts';
 import { hasHandedOver, type ListedRecords, type Move, openMove, readDatabases, readGroups } from './directory.ts';
 import type { DirectoryRequest, Seen } from './directory-rules.ts';
+import { GuestFeed } from './guest-feed.ts';
 import { doDuty, type MoveSite } from './move-duties.ts';
-import type { MoveOutcome } from './move-rules.ts';
+import { guestsOf, type MoveOutcome } from './move-rules.ts';
 
 export interface KeeperParts extends Pick<GroupOptions, 'clock' | 'logger'> {
   readonly records: () => ListedRecords;
@@ -31,7 +31,9 @@ const RESERVED_MS = 10_000;
 /** What the new group's servers may have left to replay while clients wait. */
 const LAG_BYTES_MAX = 4n * 1024n * 1024n;
 const REACH_MS = 1_500;
-const LOOK_MS = 2;
+const LOOK_MS = 1;
+/** Clients wait for the new group's request to serve, and for no report of the opening. */
+const CONFIRM_AFTER_MS = 250;
 /** DROP DATABASE makes a checkpoint, which would keep the disks from the clients that have waited. */
 const DROP_AFTER_MS = 500;
 
@@ -43,10 +45,12 @@ export class DatabaseKeeper {
   readonly #parts: KeeperParts;
   readonly #group: PostgresGroup;
   readonly #sql: DatabaseSql;
+  readonly #feed = new GuestFeed((lsn) => this.#group.member?.streams.limitGuests(lsn));
   /** Why its last step failed. */
   #problem = '';
   #isBusy = false;
   #isEnded = false;
+  #isPreparing = false;
   #mayOpen = false;
   /** Why it may not. */
   #obstacle = '';
@@ -59,8 +63,8 @@ export class DatabaseKeeper {
   #stageChanged: () => void = () => undefined;
   /** The report that begins that stage, and whether no node acts on an earlier one any more. */
   #announced: { readonly stage: string; readonly isDone: Promise<boolean> } | null = null;
-  /** Of the other databases, begun before the new group serves: whether it was done. */
-  #earlyClosing: Promise<boolean> | null = null;
+  /** Null before it has begun, and after a failure. */
+  #closingOthers: Promise<void> | null = null;
 
   constructor(parts: KeeperParts, group: PostgresGroup, epoch: number) {
     this.#parts = parts;
@@ -87,13 +91,15 @@ export class DatabaseKeeper {
     const left = move !== null && hasHandedOver(move, id) ? move : null;
     if (left === null && id === FIRST_GROUP) this.#obstacle = '';
     if (this.#mayOpen || (left === null && id === FIRST_GROUP)) return true;
-    if (this.#isBusy || clock.monotonic_ms() < this.#openAt_ms) return false;
-    this.#isBusy = true;
+    if (this.#isPreparing || clock.monotonic_ms() < this.#openAt_ms) return false;
+    this.#isPreparing = true;
+    // A move's clients wait, so the duties of its new group begin before that serves.
+    if (move?.to === id && move.phase === 'splitting') this.look();
     void this.#prepareToOpen(left).then((obstacle) => {
       if (obstacle !== this.#obstacle && obstacle !== '' && !this.#isEnded)
         logger.warn({ obstacle }, 'a primary does not serve yet; trying again');
       this.#obstacle = obstacle;
-      this.#isBusy = false;
+      this.#isPreparing = false;
       this.#mayOpen = obstacle === '';
       this.#openAt_ms = clock.monotonic_ms() + RETRY_MS;
       member?.recordChanged();
@@ -109,11 +115,7 @@ export class DatabaseKeeper {
       return `the roles are not noted: ${describeError(error).text}`;
     }
     const move = openMove(this.#parts.records());
-    if (move?.to === this.#group.id && move.phase === 'splitting')
-      this.#earlyClosing ??= this.#close(move, 'others').then(
-        () => true,
-        () => false,
-      );
+    if (move?.to === this.#group.id && move.phase === 'splitting') this.#closeOthers(move).catch(() => undefined);
     if (left === null || left.keepsCopies) return '';
     try {
       await this.#current.resumeFence(left.oid);
@@ -135,7 +137,7 @@ export class DatabaseKeeper {
     if (stage !== this.#stage) {
       this.#stage = stage;
       this.#stageSince_ms = now_ms;
-      if (move?.phase !== 'splitting') this.#group.member?.streams.stopGuests([]);
+      this.#feed.reset(guestsOf(records())?.from === this.#group.id);
     } else if (now_ms < this.#due_ms) return;
     this.#isBusy = true;
     void this.#work(move)
@@ -156,7 +158,7 @@ export class DatabaseKeeper {
   end(): void {
     this.#isEnded = true;
     this.#sql.end();
-    this.#group.member?.streams.stopGuests([]);
+    this.#feed.stop();
   }
 
   /** Makes the catalog's entries of this group what the server has. */
@@ -225,9 +227,19 @@ export class DatabaseKeeper {
     return (await this.#current.list()).filter((found) => (found.oid === oid) === (which === 'moving'));
   }
 
+  #closeOthers(move: Move): Promise<void> {
+    this.#closingOthers ??= this.#close(move, 'others').catch((error: unknown) => {
+      this.#closingOthers = null;
+      throw error;
+    });
+    return this.#closingOthers;
+  }
+
   async #close(move: Move, which: 'moving' | 'others'): Promise<void> {
-    const databases = await this.#find(move, which);
-    await this.#current.close(databases, which === 'others');
+    const all = await this.#current.list();
+    if (which === 'others' && all.some(({ oid, isOpen }) => oid === move.oid && isOpen)) return;
+    const databases = all.filter(({ oid }) => (oid === move.oid) === (which === 'moving'));
+    await this.#current.close(databases, { isCopy: which === 'others', isDurable: false });
     await this.#current.endBackends(databases);
   }
 
@@ -246,25 +258,26 @@ export class DatabaseKeeper {
       holdClients: async () => {
         await Promise.all([holdClients(move), this.#announce(move)]);
       },
-      close: async (which) => {
-        const early = which === 'others' ? this.#earlyClosing : null;
-        this.#earlyClosing = null;
-        if (!(await early)) await this.#close(move, which);
-      },
+      close: (which) => (which === 'others' ? this.#closeOthers(move) : this.#close(move, which)),
       fence: async () => {
         if (move.keepsCopies) return;
         if (move.phase !== 'holding') return this.#current.resumeFence(move.oid);
         for (const database of await find('moving')) await this.#current.raiseFence(database);
       },
-      open: async () => {
+      open: async () => this.#current.open(move.oid),
+      reopen: async () => {
         for (const database of await find('moving')) await this.#current.reopen(database);
       },
-      listOthers: async () => [await this.#current.ownOid(), ...(await find('others')).map(({ oid }) => oid)],
-      handOverLog: () => this.#handOverLog(move),
+      listOthers: async () => this.#current.otherOids(move.oid),
+      confirm: async () => {
+        await this.#untilInStage(CONFIRM_AFTER_MS);
+        await this.#current.mark();
+      },
+      endLog: () => this.#feed.end(() => this.#current.mark()),
+      copiesReach: (lsn) => this.#reach(move.voters, lsn),
       updateRoles: () => updateRoles(this.#group.id),
       drop: async (which) => {
-        const left_ms = this.#stageSince_ms + DROP_AFTER_MS - clock.monotonic_ms();
-        if (left_ms > 0) await new Promise<void>((resolve) => clock.after(left_ms, resolve));
+        await this.#untilInStage(DROP_AFTER_MS);
         const oids = which === 'moving' ? [move.oid] : (move.copies ?? []);
         if (move.keepsCopies) return this.#current.setAside(oids, this.#group.id);
         for (const database of which === 'moving' ? await find(which) : []) {
@@ -278,31 +291,35 @@ export class DatabaseKeeper {
     };
   }
 
+  async #untilInStage(duration_ms: number): Promise<void> {
+    const { clock } = this.#parts;
+    const left_ms = this.#stageSince_ms + duration_ms - clock.monotonic_ms();
+    if (left_ms > 0) await new Promise<void>((resolve) => clock.after(left_ms, resolve));
+  }
+
   /** A new segment of the log is begun, since the promotion copies the last one and standbys fetch it whole. */
   async #areCopiesNear({ voters }: Move): Promise<boolean> {
     const end = BigInt(this.#group.member?.report().replayed ?? 0);
-    if (!(await this.#allAre(voters, ({ replayed }) => replayed > 0n && end - replayed <= LAG_BYTES_MAX))) return false;
+    const replicas = (await this.#group.server?.replication()) ?? [];
+    const near = replicas.filter(({ replayed }) => replayed > 0n && end - replayed <= LAG_BYTES_MAX);
+    if (
+      !this.#areAmong(
+        voters,
+        near.map(({ applicationName }) => applicationName),
+      )
+    )
+      return false;
     await Promise.all([this.#current.switchLog(), this.#current.fence.connect()]);
     return this.#reach(voters, await this.#current.mark());
-  }
-
-  /**
-   * The election goes to the longest log, so the one that is to be primary gets no less than the others. Those that have the
-   * same follow it ahead of its promotion.
-   */
-  async #handOverLog({ voters }: Move): Promise<boolean> {
-    const streams = this.#group.member?.streams;
-    streams?.stopGuests([]);
-    if (!(await this.#reach(voters, await this.#current.mark()))) return false;
-    streams?.stopGuests(voters.slice(1).map(({ node }) => node));
-    return this.#reach(voters.slice(0, 1), await this.#current.flushed());
   }
 
   /** Whether they have flushed so far, in time. */
   async #reach(voters: Move['voters'], lsn: bigint): Promise<boolean> {
     const { clock } = this.#parts;
     const end_ms = clock.monotonic_ms() + REACH_MS;
-    while (!(await this.#allAre(voters, ({ flushed }) => flushed >= lsn))) {
+    const arrived = (): string[] =>
+      [...(this.#group.member?.streams.standbys ?? [])].filter(({ flushed }) => flushed >= lsn).map(({ name }) => name);
+    while (!this.#areAmong(voters, arrived())) {
       if (clock.monotonic_ms() > end_ms) return false;
       await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
     }
@@ -310,9 +327,7 @@ export class DatabaseKeeper {
   }
 
   /** The epoch in a standby's name says that its history is this primary's. */
-  async #allAre(voters: Move['voters'], is: (replica: Replica) => boolean): Promise<boolean> {
-    const replicas = (await this.#group.server?.replication()) ?? [];
-    const names = new Set(replicas.filter(is).map(({ applicationName }) => applicationName));
-    return voters.every(({ node }) => names.has(guestName(voterName(node, this.epoch))));
+  #areAmong(voters: Move['voters'], names: readonly string[]): boolean {
+    return voters.every(({ node }) => names.includes(guestName(voterName(node, this.epoch))));
   }
 }

@@ -41,6 +41,8 @@ const MAY_CHANGE_ROLES = `SELECT proname, prosrc FROM pg_proc
 const FORGET_SUBSCRIPTIONS = `DELETE FROM pg_subscription;
   DELETE FROM pg_shdepend WHERE classid = 'pg_subscription'::regclass`;
 
+const COMMIT_AT_ONCE = "SELECT set_config('synchronous_commit', 'off', true)";
+
 const allowConnections = ({ name }: FoundDatabase, isOpen: boolean): string =>
   `ALTER DATABASE ${quotedName(name)} ALLOW_CONNECTIONS ${isOpen}`;
 
@@ -86,6 +88,14 @@ export class DatabaseSql {
     return (await this.#query("SELECT oid FROM pg_database WHERE datname = 'postgres'"))[0]?.[0] ?? '';
   }
 
+  /** Of all databases but that one and the standard templates. */
+  async otherOids(oid: string): Promise<string[]> {
+    const rows = await this.#query(
+      `SELECT oid FROM pg_database WHERE oid <> ${oid} AND datname NOT IN ('template0', 'template1')`,
+    );
+    return rows.map(([other]) => other ?? '');
+  }
+
   /** A database is listed only when it is complete. */
   async isCreating(): Promise<boolean> {
     const sql = "SELECT FROM pg_stat_activity WHERE state = 'active' AND query ~* '(create|alter)\\s+database'";
@@ -121,21 +131,18 @@ export class DatabaseSql {
     await this.#query('SELECT pg_switch_wal()');
   }
 
-  async flushed(): Promise<bigint> {
-    return BigInt((await this.#query("SELECT pg_current_wal_flush_lsn() - '0/0'"))[0]?.[0] ?? 0);
-  }
-
-  /** In one commit, since clients wait. `isCopy`: of another group. */
-  async close(databases: readonly FoundDatabase[], isCopy: boolean): Promise<void> {
+  /** In one commit, since clients wait. `isCopy`: of another group. `isDurable`: not only with the next commit. */
+  async close(databases: readonly FoundDatabase[], { isCopy = false, isDurable = true } = {}): Promise<void> {
     // A user's transaction may have the row of one that needs no change.
     const closings = databases.filter(({ isOpen }) => isOpen).map((database) => allowConnections(database, false));
-    await this.#query([...(isCopy ? [FORGET_SUBSCRIPTIONS] : []), ...closings].join('; '));
+    const hurry = isDurable ? [] : [COMMIT_AT_ONCE];
+    await this.#query([...hurry, ...(isCopy ? [FORGET_SUBSCRIPTIONS] : []), ...closings].join('; '));
   }
 
   /** Before the log is handed over. A transaction may have opened the database again. */
   async raiseFence(database: FoundDatabase): Promise<void> {
     if (!this.fence.isUp) {
-      if (database.isOpen) await this.close([database], false);
+      if (database.isOpen) await this.close([database]);
       await this.endBackends([database]);
     }
     await this.fence.raise(database.name);
@@ -149,13 +156,20 @@ export class DatabaseSql {
     const clear = async (): Promise<void> => {
       await this.endBackends([found]);
       // A transaction may have its row. The fence keeps clients out all the same.
-      if (found.isOpen) await this.close([found], false).catch(() => undefined);
+      if (found.isOpen) await this.close([found]).catch(() => undefined);
     };
     await this.fence.resume(found.name, (sql) => this.#query(sql), clear);
   }
 
   run(sql: string): Promise<readonly Row[]> {
     return this.#query(sql);
+  }
+
+  /** Durable with the next commit. */
+  async open(oid: string): Promise<void> {
+    await this.#query(
+      `${COMMIT_AT_ONCE}; UPDATE pg_database SET datallowconn = true WHERE oid = ${oid} AND NOT datallowconn`,
+    );
   }
 
   async reopen({ name, isOpen }: FoundDatabase): Promise<void> {
@@ -165,6 +179,7 @@ export class DatabaseSql {
 
   /** Of closed databases. A backend that starts has a lock on its database before it has a row in pg_stat_activity. */
   async endBackends(databases: readonly FoundDatabase[]): Promise<void> {
+    if (databases.length === 0) return;
     const oids = `ANY ('{${databases.map(({ oid }) => oid)}}')`;
     const starting = `SELECT pid FROM pg_locks WHERE classid = 'pg_database'::regclass AND objid = ${oids}
       AND mode = 'RowExclusiveLock'`;

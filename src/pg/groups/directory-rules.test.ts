@@ -72,11 +72,23 @@ test('no database is hidden by the name of a standard one of a group', () => {
 test('a recovery completes a move whose new group alone survives', () => {
   const catalog = new TestCatalog();
   catalog.change({ type: 'begin-move', ...MOVE, voters: [{ node: 4, name: 'n4' }] });
-  const done = { type: 'move-report', to: 2, group: 1, epoch: 1, outcome: { is: 'done' } } as const;
+  const done = { type: 'move-report', to: 2, group: 1, epoch: 1, outcome: { is: 'done', end: '100' } } as const;
   catalog.change({ ...done, phase: 'copying', attempt: 0 });
   catalog.change({ ...done, phase: 'holding', attempt: 1 });
   catalog.edit((records) => recoverGroups(records, [4]));
   expect(readGroups(catalog.now).map(([id]) => id)).toEqual([2]);
+  expect([lastMove(catalog.now)?.phase, readDatabase(catalog.now, 'shop')?.group]).toEqual(['opening', 2]);
+});
+
+test('the new group of a move needs no election, and gets the database before it serves', () => {
+  const catalog = new TestCatalog();
+  catalog.change({ type: 'begin-move', ...MOVE, voters: VOTERS.toReversed() });
+  const done = { type: 'move-report', to: 2, group: 1, epoch: 1, attempt: 1, outcome: { is: 'done' } } as const;
+  catalog.change({ ...done, phase: 'copying', attempt: 0 });
+  catalog.change({ ...done, phase: 'holding', outcome: { is: 'done', end: '100' } });
+  expect(readGroup(catalog.now, 2)).toMatchObject({ phase: 'promoting', primary: 3, choices: [{ fork: '100' }] });
+  catalog.promote(2);
+  for (const phase of ['splitting', 'opening'] as const) catalog.change({ ...done, phase, group: 2, epoch: 2 });
   expect([lastMove(catalog.now)?.phase, readDatabase(catalog.now, 'shop')?.group]).toEqual(['opening', 2]);
 });
 

@@ -102,7 +102,7 @@ export function hasHandedOver({ from, phase, cleaned }: Move, group: GroupId): b
   return group === from && !cleaned.includes(from) && ['splitting', 'opening', 'cleaning'].includes(phase);
 }
 
-/** Gateways begin no transaction in the database, which may be closed in either group. */
+/** Gateways begin no transaction in the database, which may be closed. From `opening` on they try the new group until it lets them in. */
 export function isHolding({ phase }: Move): boolean {
-  return phase === 'holding' || phase === 'splitting' || phase === 'opening' || phase === 'releasing';
+  return phase === 'holding' || phase === 'splitting' || phase === 'releasing';
 }

@@ -11,15 +11,25 @@ export interface MoveSite {
   areCopiesNear(): Promise<boolean>;
   /** Resolves when no gateway begins a transaction in the database, and those that ran have ended or had their time. */
   holdClients(): Promise<void>;
-  /** Durably forbids connections to the database, or to all others, and resolves when it has no backend left. */
+  /**
+   * Forbids connections to the database, or to all others, and resolves when it has no backend left. That is durable with
+   * the next commit. The others are left alone once the database is open.
+   */
   close(which: 'moving' | 'others'): Promise<void>;
   /** Until it is opened or dropped, nothing alters the closed database from another one. A new primary does it before it serves. */
   fence(): Promise<void>;
+  /** In the source: durably, and ends the fence. */
+  reopen(): Promise<void>;
+  /** In the new group. Durable with the next commit. */
   open(): Promise<void>;
   /** The oids of all other databases, `postgres` included. */
   listOthers(): Promise<string[]>;
-  /** Whether all servers of the new group got, in time, everything that was written so far. */
-  handOverLog(): Promise<boolean>;
+  /** Commits, and resolves when a quorum has that and all before it. */
+  confirm(): Promise<void>;
+  /** As `confirm`, and ends the log of the new group's servers there. Null when this hold has ended it before. */
+  endLog(): Promise<bigint | null>;
+  /** Whether all of them have flushed so far, in time. */
+  copiesReach(lsn: bigint): Promise<boolean>;
   /** Resolves when this group has the roles as they are now. */
   updateRoles(): Promise<void>;
   /** `others`: those of `Move.copies` that are still there. With `Move.keepsCopies` they are set aside instead. */
@@ -30,7 +40,7 @@ export interface MoveSite {
 
 /** For the transactions that run, and a few tries to close the database, while clients wait. */
 const HOLDING_MS = 15_000;
-/** For the new group's first election, while clients wait. */
+/** For the new group's promotion, and an election if that fails, while clients wait. */
 const SPLITTING_MS = 15_000;
 const DONE: MoveOutcome = { is: 'done' };
 
@@ -55,7 +65,8 @@ async function asSource(move: Move, site: MoveSite): Promise<MoveOutcome | null>
       const failure = failureOf(await site.obstacle());
       if (failure !== null) return failure;
       await site.fence();
-      if (await site.handOverLog()) return DONE;
+      const end = await site.endLog();
+      if (end !== null && (await site.copiesReach(end))) return { is: 'done', end: String(end) };
       return { is: 'failed', problem: "the new group's servers do not keep up", isFinal: false };
     }
     case 'splitting':
@@ -66,7 +77,7 @@ async function asSource(move: Move, site: MoveSite): Promise<MoveOutcome | null>
       await site.fence();
       return null;
     case 'releasing':
-      await site.open();
+      await site.reopen();
       return DONE;
     case 'cleaning':
       if (move.cleaned.includes(move.from)) return null;
@@ -81,19 +92,18 @@ async function asTarget(move: Move, site: MoveSite): Promise<MoveOutcome | null>
   switch (move.phase) {
     case 'splitting': {
       // Side by side, since clients wait. Both have ended before either is repeated.
-      const closing = site.close('others').then(() => site.listOthers());
-      const updating = site.updateRoles();
-      await Promise.allSettled([closing, updating]);
+      const [listing, updating] = [site.listOthers(), site.updateRoles()];
+      await Promise.allSettled([listing, updating]);
       await updating;
-      return { is: 'done', copies: await closing };
+      return { is: 'done', copies: await listing };
     }
     case 'opening': {
-      // A recovery has cut the splitting short.
-      const isCut = move.copies === undefined;
-      if (isCut) await site.close('others');
-      const outcome: MoveOutcome = isCut ? { is: 'done', copies: await site.listOthers() } : DONE;
+      // A recovery may have cut the splitting short.
+      const copies = move.copies ?? (await site.listOthers());
+      await site.close('others');
       await site.open();
-      return outcome;
+      await site.confirm();
+      return { is: 'done', copies };
     }
     case 'cleaning':
       if (move.cleaned.includes(move.to)) return null;

@@ -29,14 +29,24 @@ const MISTAKES: Record<string, Mistake> = {
   'the new group leaves the other databases open': {
     site: (site) => ({ ...site, close: async (which) => (which === 'others' ? undefined : site.close(which)) }),
   },
-  'the group splits before its servers have the log': { site: (site) => ({ ...site, handOverLog: async () => true }) },
+  'the group splits before its servers have the log': { site: (site) => ({ ...site, copiesReach: async () => true }) },
+  'the log that was handed over goes on': {
+    site: (site, feed) => ({ ...site, endLog: () => site.endLog().finally(() => feed.reset(true)) }),
+  },
+  'it goes on after the split': { hasGuests: true },
+  'a repeated hold ends the log at a later place': {
+    site: (site, feed) => ({ ...site, holdClients: () => site.holdClients().then(() => feed.reset(false)) }),
+  },
+  'the opening is reported before a quorum has it': { site: (site) => ({ ...site, confirm: async () => undefined }) },
   'the new group opens the database before the catalog says so': {
     site: (site) => ({ ...site, updateRoles: () => site.open() }),
   },
   'a report of an earlier hold counts': { report: (report, { attempt }) => ({ ...report, attempt }) },
   'a report of an earlier phase counts': {
     report: (report, { phase, attempt }) =>
-      phase === 'holding' && report.phase === 'copying' ? { ...report, phase, attempt } : report,
+      phase === 'holding' && report.phase === 'copying'
+        ? { ...report, phase, attempt, outcome: { is: 'done', end: '9999' } }
+        : report,
   },
   'a move turns back after the new group has opened the database': {
     cancel: (records, move) => {
@@ -50,5 +60,7 @@ test.each(Object.entries(MISTAKES))('it is caught when %s', async (_name, mistak
   const runAll = async (): Promise<void> => {
     for (let seed = 1; seed <= 3_000; seed += 1) await runMove(seed, mistake);
   };
-  await expect(runAll()).rejects.toThrow(/two writable copies|a commit is lost|not open where clients are sent/);
+  await expect(runAll()).rejects.toThrow(
+    /two writable copies|a commit is lost|not open where clients are sent|beyond the fork/,
+  );
 });

@@ -1,6 +1,6 @@
 /**
- * How a database moves to a new group. The new group's servers copy and follow the whole source group; then they elect a
- * primary of their own, and each side drops what is not its.
+ * How a database moves to a new group. The new group's servers copy and follow the whole source group; then one of them
+ * is promoted, and each side drops what is not its.
  *
  *   copying -> holding -> splitting -> opening -> cleaning -> done
  *      ^  \       |           |
@@ -12,8 +12,8 @@
  * Invariants
  *  1. The database is closed in the source from `splitting` on, and is opened there again only in `releasing`.
  *  2. It is opened in the new group only from `opening` on, from where there is no way back. All others are closed there before.
- *  3. The new group's record is made only when all its voters have the source's log up to the closing. So its first
- *     election finds every acknowledged transaction, as any other does.
+ *  3. The new group's record is made only when all its voters have the source's log up to one place behind the closing,
+ *     and get no more (guest-feed.ts). So any of them can be promoted and followed without an election.
  *  4. Only the primary of a group changes its databases (move-duties.ts), one step at a time. What it reports counts only
  *     in its epoch, and for the phase and attempt in which it began.
  *  5. Databases are dropped by oids that the move has recorded, so a late repetition of `cleaning` finds nothing.
@@ -38,7 +38,8 @@ const HOLDS_MAX = 3;
 export type Changes = Pick<CatalogRecords, 'get' | 'put' | 'delete' | 'nextVersion'>;
 
 export type MoveOutcome =
-  | ({ readonly is: 'done' } & Pick<Move, 'copies'>)
+  /** `end`: of the log that was handed over (decimal LSN). */
+  | ({ readonly is: 'done'; readonly end?: string } & Pick<Move, 'copies'>)
   /** `isFinal`: another attempt would fare no better. */
   | { readonly is: 'failed'; readonly problem: string; readonly isFinal: boolean };
 
@@ -57,10 +58,12 @@ export function applyReport(records: Changes, report: MoveReport): void {
   const move = openMove(records);
   const group = readGroup(records, report.group);
   if (move?.to !== report.to || move.phase !== report.phase || move.attempt !== report.attempt) return;
-  if (group?.epoch !== report.epoch || group.phase !== 'serving') return;
+  // So the database can be opened, and gateways can connect to it, while the new primary waits for its standbys.
+  const isEarly = report.group === move.to && move.phase === 'splitting' && group?.phase === 'opening';
+  if (group?.epoch !== report.epoch || (group.phase !== 'serving' && !isEarly)) return;
   const { outcome } = report;
   if (outcome.is === 'done')
-    advance(records, { ...move, ...(outcome.copies && { copies: outcome.copies }) }, report.group, group);
+    advance(records, { ...move, ...(outcome.copies && { copies: outcome.copies }) }, report.group, group, outcome.end);
   else turnBack(records, move, outcome.isFinal || move.attempt >= HOLDS_MAX ? outcome.problem : '');
 }
 
@@ -73,14 +76,15 @@ export function cancelMove(records: Changes): string | null {
   return null;
 }
 
-function advance(records: Changes, move: Move, id: GroupId, group: GroupRecord): void {
+function advance(records: Changes, move: Move, id: GroupId, group: GroupRecord, end?: string): void {
   const put = (change: Partial<Move>): void => records.put(MOVE_KEY, { ...move, ...change });
   switch (move.phase) {
     case 'copying':
       put({ phase: 'holding', attempt: move.attempt + 1 });
       return;
     case 'holding':
-      records.put(groupKey(move.to), splitOff(group, move));
+      assert(end !== undefined, 'the source says where it has ended the log');
+      records.put(groupKey(move.to), splitOff(group, move, end));
       put({ phase: 'splitting' });
       return;
     case 'splitting':
@@ -133,17 +137,19 @@ function heritageOf(source: GroupRecord): GroupRecord {
   return { ...heritage, pledges: [], overrides: [] };
 }
 
-/** The new group begins as an election in the source's next epoch, among other voters. */
-function splitOff(source: GroupRecord, { voters }: Move): GroupRecord {
+/** The new group begins as a switchover ends: in the source's next epoch, but among other voters. */
+function splitOff(source: GroupRecord, { voters }: Move, end: string): GroupRecord {
+  const epoch = source.epoch + 1;
   return {
     ...heritageOf(source),
-    epoch: source.epoch + 1,
-    phase: 'recruiting',
-    primary: 0,
+    epoch,
+    phase: 'promoting',
+    primary: voters[0]?.node ?? 0,
     deposed: 0,
     released: true,
-    target: voters[0]?.node ?? 0,
-    lastRecord: '',
+    target: 0,
+    lastRecord: String(BigInt(end) - 1n),
+    choices: [{ epoch, parent: source.epoch, fork: end }],
     voters: [...voters].sort((a, b) => a.node - b.node),
     k: acknowledgersOf(voters.length),
   };

@@ -38,6 +38,7 @@ export interface LocalServers {
 
 const TICK_MS = 25;
 const QUIESCE_MS = 5_000;
+const SERVING_MS = 1_000;
 const REOPEN_MS = 5_000;
 const UNUSABLE = 'the PostgreSQL server of this node cannot be used';
 
@@ -74,9 +75,7 @@ export class PostgresGroups {
       change: (request, how) => this.change(request, how),
       holdClients: (move) => this.#holdClients(move),
       spareSession: (group) => this.#warmFor(group)?.take(),
-      updateRoles: async (group) => {
-        if (!(await this.#warmFor(group)?.hasCurrentRoles())) await this.gateway?.updateRoles(group);
-      },
+      updateRoles: (group) => this.#updateRoles(group),
       noteRoles: async (query) => this.gateway?.noteRoles(query),
     };
     cluster.catalog.serve(GROUP_SECTION, (request, records) => changeDirectory(request as DirectoryRequest, records));
@@ -258,7 +257,9 @@ export class PostgresGroups {
       const { availability, primary, upcoming } = group.view();
       // While it waits for its standbys.
       if (upcoming === self) this.#keeperOf(group).mayOpen();
-      if (availability !== 'serving' || primary !== self || this.#options.cluster.backup.isRestoring) continue;
+      const isEarly = upcoming === self && this.move?.to === group.id && this.move.phase !== 'cleaning';
+      if (!(isEarly || (availability === 'serving' && primary === self)) || this.#options.cluster.backup.isRestoring)
+        continue;
       this.#keeperOf(group).look();
     }
   }
@@ -272,7 +273,17 @@ export class PostgresGroups {
     if (this.#warm !== null || move?.phase !== 'copying' || move.voters[0]?.node !== self) return;
     const group = this.#groups.get(move.to);
     if (group?.server?.state !== 'standby') return;
-    this.#warm = { to: move.to, sessions: new WarmSessions(group, this.first, self, group.server.majorVersion) };
+    this.#warm = {
+      to: move.to,
+      sessions: new WarmSessions(group, this.first, self, group.server.majorVersion, move.database),
+    };
+  }
+
+  /** The gateway copies them only to a group that serves. */
+  async #updateRoles(id: GroupId): Promise<void> {
+    if (await this.#warmFor(id)?.hasCurrentRoles()) return;
+    await this.#groups.get(id)?.untilServing(SERVING_MS);
+    await this.gateway?.updateRoles(id);
   }
 
   #warmFor(group: GroupId): WarmSessions | undefined {

@@ -17,7 +17,7 @@ describe.skipIf(needsPostgres !== '')(`the sessions of a future primary${needsPo
         view: () => view,
         connect: () => connect(server.socketPath),
       }) as unknown as PostgresGroup;
-    const warm = new WarmSessions(groupOf(copy), groupOf(first), 1, 0);
+    const warm = new WarmSessions(groupOf(copy), groupOf(first), 1, 0, 'postgres');
     onTestFinished(() => warm.end());
     const changes = ['CREATE ROLE anna', 'GRANT pg_monitor TO anna', "ALTER ROLE anna SET work_mem = '5MB'"];
     for (const sql of [...changes, 'ALTER ROLE anna LOGIN']) {

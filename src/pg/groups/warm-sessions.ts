@@ -8,8 +8,6 @@ import type { PostgresGroup } from '../group/postgres-group.ts';
 import type { WireClient } from '../server/wire-client.ts';
 import { openSession, WARM_UP } from './database-sql.ts';
 
-/** One for a keeper's statements, one for its fence. */
-const SPARES = 2;
 const ANSWER_MS = 100;
 
 /** A digest of all that a further group copies from the first one; no row on a standby. */
@@ -23,22 +21,29 @@ export class WarmSessions {
   readonly #group: PostgresGroup;
   readonly #first: PostgresGroup;
   readonly #clients = new Set<WireClient>();
-  readonly #spares: WireClient[] = [];
+  #spare: WireClient | undefined;
   #roles: { readonly own: WireClient; readonly ofFirst: WireClient; readonly epoch: number } | null = null;
   #isEnded = false;
 
-  /** `group`: its server on the node `self` runs. `version`: of that server. What cannot be opened now is opened when needed. */
-  constructor(group: PostgresGroup, first: PostgresGroup, self: NodeId, version: number) {
+  /**
+   * `group`: its server on the node `self` runs. `version`: of that server. `database`: the one that moves.
+   * What cannot be opened now is opened when needed.
+   */
+  constructor(group: PostgresGroup, first: PostgresGroup, self: NodeId, version: number, database: string) {
     this.#group = group;
     this.#first = first;
     this.#openAll(self, version).catch(() => undefined);
+    // A copy has no pg_internal.init, and the first backend of a database builds it.
+    openSession(group, self, version, database).then(
+      (client) => client.close(),
+      () => undefined,
+    );
   }
 
   /** In the database `postgres`. It is the caller's from now on. */
   take(): WireClient | undefined {
-    for (let spare = this.#spares.shift(); spare !== undefined; spare = this.#spares.shift())
-      if (this.#clients.delete(spare) && spare.isOpen) return spare;
-    return undefined;
+    const spare = this.#spare;
+    return spare !== undefined && this.#clients.delete(spare) && spare.isOpen ? spare : undefined;
   }
 
   /** Whether the new primary has just the roles that the first group has now; false when that is not known at once. */
@@ -58,8 +63,7 @@ export class WarmSessions {
 
   async #openAll(self: NodeId, version: number): Promise<void> {
     await this.#group.server?.query('');
-    for (let count = 0; count < SPARES; count += 1)
-      this.#spares.push(await this.#open(this.#group, self, version, WARM_UP));
+    this.#spare = await this.#open(this.#group, self, version, WARM_UP);
     const own = await this.#open(this.#group, self, version, ROLES);
     const { record } = this.#first;
     if (record?.phase !== 'serving') return;

@@ -1,0 +1,36 @@
+import { randomBytes } from 'node:crypto';
+import { duplexPair } from 'node:stream';
+import { expect, test } from 'vitest';
+import type { GroupRecord } from './group-record.ts';
+import { changeGroup } from './group-rules.ts';
+import { StandbyStreams } from './standby-streams.ts';
+
+const FORMED = changeGroup(null, { type: 'form', voters: [{ node: 1, name: 'n1' }] }, 0) as GroupRecord;
+const LOG = randomBytes(300);
+
+/** Messages with the log from each place to the next. */
+function pieces(...places: number[]): Buffer {
+  const messages = places.slice(1).flatMap((end, at) => {
+    const start = places[at] ?? 0;
+    const head = Buffer.alloc(30);
+    head.write('d....w');
+    head.writeUInt32BE(29 + end - start, 1);
+    head.writeBigUInt64BE(BigInt(start), 6);
+    return [head, LOG.subarray(start, end)];
+  });
+  return Buffer.concat(messages);
+}
+
+test.each([1, 7, 1_000])('a guest gets the log exactly up to its limit, from chunks of %i bytes', async (size) => {
+  const streams = new StandbyStreams(() => ({ ...FORMED, phase: 'serving' }));
+  const [[guest, toGuest], [server, toServer]] = [duplexPair(), duplexPair()];
+  streams.join(-2, toGuest, toServer);
+  const chunks: Buffer[] = [];
+  guest.on('data', (chunk: Buffer) => chunks.push(chunk));
+  const sent = pieces(0, 100, 200, 300);
+  for (let at = 0; at < sent.length; at += size) server.write(sent.subarray(at, at + size));
+  streams.limitGuests(140n);
+  await expect.poll(() => Buffer.concat(chunks)).toEqual(pieces(0, 100, 140));
+  streams.limitGuests(null);
+  await expect.poll(() => Buffer.concat(chunks)).toEqual(pieces(0, 100, 140, 200, 300));
+});
