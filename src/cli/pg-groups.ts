@@ -19,8 +19,8 @@ const FORMING_MS = 120_000;
 const DOING: Record<PostgresMoveStatus['phase'], string> = {
   copying: 'copying',
   holding: 'clients wait; the old group closes the database',
-  splitting: 'clients wait; the new group elects its primary',
-  opening: 'clients wait; the new group opens the database',
+  splitting: 'clients wait; the new group promotes its primary',
+  opening: 'the new group opens the database',
   cleaning: 'the new group serves it; the other copies are being dropped',
   releasing: 'the old group opens the database again',
   done: 'done',
