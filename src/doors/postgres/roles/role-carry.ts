@@ -79,7 +79,7 @@ export async function carryChanges(
       md5StampOf(secret ?? '', passwordsOfFirst.get(key) ?? ''),
     );
     if (taken.length === 0) return refused;
-    const changes = changesOf(taken, noted, found, (key) => passwords.get(key) ?? null);
+    const changes = await changesOf(first, taken, noted, found, (key) => passwords.get(key) ?? null);
     // What was refused, and what the further group has not seen of the first, stays as it was noted.
     const restamped = new Set(taken.map((key) => STAMP + key));
     const unseen = [...ofFirst.keys(), ...noted.keys()].filter(
@@ -116,12 +116,14 @@ function passwordsOf(rows: Rows): ReadonlyMap<string, string | null> {
 }
 
 /** Statements for the first group. None may fail for good, or no copy would be made any more. */
-function changesOf(
+async function changesOf(
+  first: Query,
   keys: readonly string[],
   before: Entries,
   after: Entries,
   passwordOf: (key: string) => string | null,
-): string[] {
+): Promise<string[]> {
+  const dropped: string[] = [];
   const drops: string[] = [];
   const roles: string[] = [];
   const others: string[] = [];
@@ -131,7 +133,7 @@ function changesOf(
     const rest = words.join(' ');
     if (kind === 'membership') others.push(setMembership(oid, rest, is ?? '[]'));
     else if (kind === 'setting') others.push(setSetting(oid, rest, is === undefined ? null : JSON.parse(is)));
-    else if (is === undefined) drops.push(dropRole(oid));
+    else if (is === undefined) drops.push(await dropRole(first, oid, dropped));
     else {
       const [old, now] = [JSON.parse(was ?? '{}'), JSON.parse(is)] as [RoleRow, RoleRow];
       const changed = Object.keys(now).filter((column) => now[column] !== old[column]);
@@ -159,14 +161,21 @@ function alterRole(row: string, column: string): string {
   return `UPDATE pg_authid r SET ${column} = w.${column} FROM ${row} WHERE r.oid = w.oid`;
 }
 
-/** Whoever owns something there stays, without name and rights. */
-function dropRole(oid: string): string {
-  return `DO ${literal(`BEGIN
-    IF EXISTS (SELECT FROM pg_authid WHERE oid = ${oid}) THEN EXECUTE 'DROP ROLE ' || ${oid}::oid::regrole; END IF;
-    EXCEPTION WHEN dependent_objects_still_exist THEN
-      UPDATE pg_authid SET ${WITHOUT_RIGHTS},
-        rolname = 'removed_${oid}_' || regexp_replace(rolname, '^removed_${oid}_', '') WHERE oid = ${oid};
-    END`)}`;
+/**
+ * Whoever owns something there stays, without name and rights. That is asked first, since only PL/pgSQL could catch the error.
+ * From 16 on memberships depend on their grantor, but they go with their roles: this one, and those `dropped`, which it joins.
+ */
+async function dropRole(first: Query, oid: string, dropped: string[]): Promise<string> {
+  const [[name] = []] = await first(`SELECT quote_ident(rolname) FROM pg_authid WHERE oid = ${oid} AND NOT EXISTS (
+    SELECT FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass AND refobjid = ${oid} AND NOT EXISTS (
+      SELECT FROM pg_auth_members m WHERE classid = m.tableoid AND objid = (to_jsonb(m) ->> 'oid')::oid
+        AND ARRAY[roleid, member] && '{${[...dropped, oid]}}'))`);
+  if (typeof name !== 'string') {
+    return `UPDATE pg_authid SET ${WITHOUT_RIGHTS},
+      rolname = 'removed_${oid}_' || regexp_replace(rolname, '^removed_${oid}_', '') WHERE oid = ${oid}`;
+  }
+  dropped.push(oid);
+  return `DROP ROLE ${name}`;
 }
 
 /** `grants`: one for each grantor. Before 16 a membership gives all rights, and is there once. */

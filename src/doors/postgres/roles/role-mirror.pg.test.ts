@@ -10,7 +10,7 @@ import { FIND_ROLE_CHANGERS } from '../sql/roles.ts';
 import { type CarryContext, CarryWait } from './carry-wait.ts';
 import { copyRoles } from './role-mirror.ts';
 import { FIND_UNCARRIED, writeFirstNote } from './role-notes.ts';
-import type { Query } from './role-statements.ts';
+import { carryOut, type Query, readRoles } from './role-statements.ts';
 
 const ROLES = `SELECT concat_ws(' ', rolname, rolcanlogin, rolconnlimit, rolconfig,
     (SELECT string_agg(roleid::regrole::text, ',') FROM pg_auth_members WHERE member = r.oid))
@@ -241,5 +241,26 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
     await first('ALTER ROLE lea LOGIN');
     await copy();
     expect(await roles()).toEqual(expect.arrayContaining(['kai t -1', 'lea t -1']));
+  });
+
+  test('a first group without PL/pgSQL drops the roles that another has dropped', async () => {
+    await first(`DROP EXTENSION plpgsql CASCADE; CREATE ROLE vera; CREATE ROLE uwe ADMIN vera;
+      GRANT uwe TO kai GRANTED BY vera; CREATE ROLE zoe; CREATE SCHEMA AUTHORIZATION zoe`);
+    await copy();
+    await own('DROP ROLE uwe, vera, zoe');
+    for (const _ of [1, 2]) await copy();
+    expect((await roles()).join()).toMatch(/removed_\d+_zoe/);
+    expect((await roles()).join()).not.toMatch(/\b(vera|uwe|zoe)/);
+  });
+
+  test('and revokes and removes what the cluster has', async () => {
+    await first('CREATE ROLE pia LOGIN IN ROLE lea; CREATE SCHEMA AUTHORIZATION pia; CREATE ROLE rolf IN ROLE lea');
+    const { version, roles: all } = await readRoles(first, '');
+    const removed = all.filter(({ name }) => name === 'pia');
+    const altered = all
+      .filter(({ name }) => name === 'rolf')
+      .map((found) => ({ found, wanted: { ...found.state, memberOf: [] } }));
+    await carryOut(first, version, { removed, altered, created: [] }, '', (_, error) => expect.fail(String(error)));
+    expect((await first(ROLES)).join()).toMatch(/removed_\d+_pia f -1,.*rolf f -1$/);
   });
 });

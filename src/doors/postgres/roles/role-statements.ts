@@ -91,7 +91,7 @@ export function grantsAny(rights: readonly Right[]): string {
 export async function carryOut(
   query: Query,
   version: number,
-  { removed, created, altered }: RolePlan,
+  { removed, created, altered }: Pick<RolePlan, 'removed' | 'created' | 'altered'>,
   cluster: string,
   refused: (statement: string, error: unknown) => void,
 ): Promise<Map<Role, string>> {
@@ -105,12 +105,12 @@ export async function carryOut(
   };
   for (const { found, wanted } of altered) {
     // A later step would record a failed one as agreed, and the old value would pass for a change by SQL.
-    for (const sql of changes(found, wanted, cluster, version)) if ((await run(sql)) === null) break;
+    for (const sql of await changes(query, found, wanted, cluster, version)) if ((await run(sql)) === null) break;
   }
   // Only now: the steps above name groups as they were found.
   for (const found of removed) {
     // Whoever owns something, or may do something with it, cannot be dropped.
-    await query(`DROP ROLE ${quoted(found.name)}`).catch(() => run(retire(found, version)));
+    await query(`DROP ROLE ${quoted(found.name)}`).catch(async () => run(await retire(query, found, version)));
   }
   const oids = new Map<Role, string>();
   for (const role of created) {
@@ -125,7 +125,13 @@ export async function carryOut(
 }
 
 /** Each is one transaction, after which what was agreed is true. */
-function changes({ name, state }: FoundRole, wanted: RoleState, cluster: string, version: number): string[] {
+async function changes(
+  query: Query,
+  { name, oid, state }: FoundRole,
+  wanted: RoleState,
+  cluster: string,
+  version: number,
+): Promise<string[]> {
   const role = quoted(name);
   let now: RoleState = { ...wanted, memberOf: state.memberOf };
   const change = attributes(wanted, state);
@@ -137,7 +143,7 @@ function changes({ name, state }: FoundRole, wanted: RoleState, cluster: string,
   for (const group of state.memberOf) {
     if (!wanted.memberOf.includes(group))
       step(
-        revoke(group, name, version),
+        await revoke(query, `roleid = ${oidOf(group)} AND member = ${oid}`, version),
         now.memberOf.filter((each) => each !== group),
       );
   }
@@ -170,29 +176,17 @@ function setAgreed(role: string, agreed: string): string {
   return `ALTER ROLE ${role} IN DATABASE template0 SET ${AGREED} TO ${text(agreed)}`;
 }
 
-/** From PostgreSQL 16 on a membership is there once for each who has granted it. */
-function revoke(group: string, member: string, version: number): string {
-  const sql = `REVOKE ${quoted(group)} FROM ${quoted(member)}`;
-  if (version < GRANTORS_SINCE) return sql;
-  const granted = `pg_catalog.pg_auth_members WHERE roleid = ${oidOf(group)} AND member = ${oidOf(member)}`;
-  const loop = `FOR giver IN SELECT grantor::pg_catalog.regrole AS name FROM ${granted} LOOP
-      EXECUTE ${text(`${sql} GRANTED BY `)} || giver.name || ' CASCADE';
-    END LOOP`;
-  return `DO ${text(`DECLARE giver record; BEGIN ${loop}; END`)}`;
-}
-
-/** All memberships of the role, and in it, that give rights. Its creator's right to administer it stays. */
-function revokeAll(oid: string, version: number): string {
-  const [condition, statement] =
-    version < GRANTORS_SINCE
-      ? ['true', 'REVOKE %s FROM %s']
-      : ['(inherit_option OR set_option)', 'REVOKE %s FROM %s GRANTED BY %s CASCADE'];
+/**
+ * Statements that revoke the rows of pg_auth_members with that condition. From PostgreSQL 16 on a membership is there once
+ * for each who has granted it. A DO block would need PL/pgSQL, which a user may have dropped.
+ */
+async function revoke(query: Query, condition: string, version: number): Promise<string> {
+  const statement = version < GRANTORS_SINCE ? 'REVOKE %s FROM %s' : 'REVOKE %s FROM %s GRANTED BY %s CASCADE';
   const columns = ['roleid', 'member', 'grantor'].map((column) => `${column}::pg_catalog.regrole`).join(', ');
-  const loop = `FOR link IN SELECT ${columns} FROM pg_catalog.pg_auth_members
-      WHERE ${oid} IN (roleid, member) AND ${condition} LOOP
-      EXECUTE pg_catalog.format('${statement}', link.roleid, link.member, link.grantor);
-    END LOOP`;
-  return `DO ${text(`DECLARE link record; BEGIN ${loop}; END`)}`;
+  const rows = await query(
+    `SELECT pg_catalog.format('${statement}', ${columns}) FROM pg_catalog.pg_auth_members WHERE ${condition}`,
+  );
+  return rows.flat().join('; ');
 }
 
 function oidOf(name: string): string {
@@ -200,13 +194,15 @@ function oidOf(name: string): string {
 }
 
 /** It keeps what it owns and nothing else, under a name that is free for another one. */
-function retire({ name, oid }: FoundRole, version: number): string {
+async function retire(query: Query, { name, oid }: FoundRole, version: number): Promise<string> {
   const role = quoted(name);
   let retired = `removed_${oid}_${name}`;
   while (Buffer.byteLength(retired) > NAME_BYTES_MAX) retired = retired.slice(0, -1);
   const none = 'NOLOGIN NOSUPERUSER NOCREATEDB NOCREATEROLE NOREPLICATION NOBYPASSRLS PASSWORD NULL';
+  // Its creator's right to administer it stays.
+  const givesRights = version < GRANTORS_SINCE ? 'true' : '(inherit_option OR set_option)';
   return [
-    revokeAll(oid, version),
+    await revoke(query, `${oid} IN (roleid, member) AND ${givesRights}`, version),
     `ALTER ROLE ${role} ${none}`,
     setAgreed(role, REMOVED),
     `ALTER ROLE ${role} RENAME TO ${quoted(retired)}`,
