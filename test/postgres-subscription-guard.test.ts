@@ -1,8 +1,11 @@
 /** No transaction commits a running subscription that waits for no standby, also where event triggers do not fire. */
+import { once } from 'node:events';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { PostgresDoor } from '../src/doors/postgres/door.ts';
 import { startGateway } from '../src/doors/postgres/gateway.test-support.ts';
+import { Client } from '../src/doors/postgres/protocol/codes.ts';
+import { message, SYNC } from '../src/doors/postgres/protocol/messages.ts';
 import {
   hasPostgres,
   needsPostgres,
@@ -13,6 +16,7 @@ import { CORRECTED, GUARD } from '../src/doors/postgres/sql/subscriptions.ts';
 
 const SOURCE = "CONNECTION 'port=-1' PUBLICATION p WITH (connect = false)";
 const WEAKEN = 'ALTER SUBSCRIPTION s SET (synchronous_commit = off)';
+const UPDATE = "UPDATE pg_subscription SET subsynccommit = 'off'";
 const DISABLE = `ALTER EVENT TRIGGER ${GUARD} DISABLE`;
 /** Older servers, which lack the setting, take this for a statement that does it. */
 const TURN_OFF = "SELECT set_config('event_triggers', 'off', false) FROM pg_settings WHERE name = 'event_triggers'";
@@ -111,11 +115,73 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
     await client.query('VACUUM marks');
   });
 
+  test.each(['simple', 'extended'])('holds for a %s update of the catalog, from any database', async (queryMode) => {
+    const client = await open({ database: 'template1' });
+    const { rows } = await client.query({ text: `${UPDATE} RETURNING xmin`, queryMode } as pg.QueryConfig);
+    expect(primary.sql('SELECT subsynccommit, xmin FROM pg_subscription')).toBe(`on|${rows[0].xmin}`);
+  });
+
+  describe.each(['simple', 'extended'])('where a %s query runs code that fires no trigger', (queryMode) => {
+    const run = (client: pg.Client, text: string) => client.query({ text, queryMode } as pg.QueryConfig);
+
+    beforeAll(async () => {
+      const client = new pg.Client({ host: '127.0.0.1', port: door.port, user: 'postgres' });
+      await client.connect();
+      await client.query(`CREATE SCHEMA u; ${define('u.weaken', hasSetting ? WEAKEN : UPDATE)};
+        CREATE PROCEDURE u.once() LANGUAGE sql AS 'SELECT u.weaken(1)';
+        CREATE PROCEDURE u.commits() LANGUAGE plpgsql AS 'BEGIN CALL u.once(); COMMIT; END';
+        CREATE FUNCTION u.fire() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN CALL u.once(); RETURN NULL; END';
+        CREATE TABLE u.t (n int); CREATE TRIGGER early AFTER TRUNCATE ON u.t EXECUTE FUNCTION u.fire();
+        CREATE CONSTRAINT TRIGGER late AFTER INSERT ON u.t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION u.fire()`);
+      return async () => {
+        await client.query('DROP SCHEMA u CASCADE');
+        await client.end();
+      };
+    });
+
+    test.each([
+      'CALL u.once()',
+      'COPY (SELECT u.weaken(1)) TO STDOUT',
+      'TRUNCATE u.t',
+      'CREATE TABLE u.made AS SELECT u.weaken(1)',
+      'INSERT INTO u.t VALUES (1)',
+      'BEGIN; SAVEPOINT s; SELECT; ROLLBACK TO s; INSERT INTO u.t VALUES (1); CLOSE ALL; COMMIT',
+    ])('it holds for %s', async (statements) => {
+      const client = await open();
+      await client.query(TURN_OFF);
+      for (const text of statements.split('; ')) await run(client, text);
+      expect(primary.sql(STATE)).toBe('on|t');
+    });
+
+    test('it holds for rows that the client copies in', async () => {
+      const client = await open();
+      await client.query(TURN_OFF);
+      const copy = Object.assign(new pg.Query({ text: 'COPY u.t FROM STDIN', queryMode } as pg.QueryConfig), {
+        handleCopyInResponse({ stream }: pg.Connection) {
+          stream.write(Buffer.concat([message(Client.copyData, Buffer.from('1\n')), message(Client.copyDone)]));
+          if (queryMode === 'extended') stream.write(SYNC);
+        },
+      });
+      await once(client.query(copy), 'end');
+      expect(primary.sql(STATE)).toBe('on|t');
+    });
+
+    test.each(['CALL u.commits()', "DO 'BEGIN CALL u.commits(); END'"])('%s cannot commit', async (text) => {
+      const client = await open();
+      await client.query(TURN_OFF);
+      await expect(run(client, text)).rejects.toMatchObject({ code: '2D000' });
+    });
+
+    test('code may commit where none names a subscription', async () => {
+      const client = await open({ database: 'template1' });
+      await client.query(`${TURN_OFF}; CREATE OR REPLACE PROCEDURE p() LANGUAGE plpgsql AS 'BEGIN COMMIT; END'`);
+      expect(await run(client, 'CALL p()')).toMatchObject({ command: 'CALL' });
+    });
+  });
+
   test('lets a read-only transaction see a weak one', async () => {
     const client = await open();
-    await client.query(TURN_OFF);
-    const weak = "UPDATE pg_subscription SET subsynccommit = 'off'";
-    await client.query(`BEGIN; COPY (${weak} RETURNING 1) TO STDOUT; SET TRANSACTION READ ONLY`);
+    await client.query(`BEGIN; DO $$BEGIN ${UPDATE}; SET transaction_read_only = on; END$$`);
     expect((await client.query('SELECT subsynccommit FROM pg_subscription')).rows).toEqual([{ subsynccommit: 'off' }]);
     await client.query('ROLLBACK');
   });

@@ -9,16 +9,19 @@
 import type { NodeId } from '../../cluster/view.ts';
 import type { PoolContext } from './pool/pool-context.ts';
 import { Probe } from './pool/probe.ts';
-import { CORRECT_OWN, ENABLE_GUARD, GUARD } from './sql/subscriptions.ts';
+import { AT_COMMIT, CORRECT_ALL, CORRECT_OWN, ENABLE_GUARD, GUARD } from './sql/subscriptions.ts';
 
-/** ALTER SUBSCRIPTION would need a connection to each database. Workers notice this just as well. */
-const CORRECT = `UPDATE pg_catalog.pg_subscription SET subsynccommit = 'on'
-  WHERE subenabled AND subsynccommit OPERATOR(pg_catalog.<>) ALL ('{on,remote_apply}'::pg_catalog.text[])`;
 /** -2 marks a database whose DROP was interrupted. */
-const LOOK = `${CORRECT}; SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2`;
+const LOOK = `${CORRECT_ALL}; SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2`;
 /** As members of a built-in extension they are in no dump. The role `replica` keeps users' event triggers from firing. */
 const INSTALL = `SET session_replication_role = replica; SET lock_timeout = '200ms'; DO $install$ BEGIN
   ${ENABLE_GUARD};
+  IF to_regprocedure('${GUARD}(text)') IS NULL THEN
+    CREATE FUNCTION pg_catalog.${GUARD}(action text) RETURNS void LANGUAGE plpgsql
+      SET search_path = pg_catalog AS $body$ ${AT_COMMIT} $body$;
+    GRANT EXECUTE ON FUNCTION pg_catalog.${GUARD}(text) TO PUBLIC;
+    ALTER EXTENSION plpgsql ADD FUNCTION pg_catalog.${GUARD}(text);
+  END IF;
   IF EXISTS (SELECT FROM pg_event_trigger WHERE evtname = '${GUARD}') THEN RETURN; END IF;
   CREATE OR REPLACE FUNCTION pg_catalog.${GUARD}() RETURNS event_trigger LANGUAGE plpgsql
     SET search_path = pg_catalog AS $body$ ${CORRECT_OWN} $body$;

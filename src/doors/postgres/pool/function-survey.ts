@@ -7,7 +7,7 @@
  */
 import { fieldOf } from '../protocol/messages.ts';
 import { dottedNamesIn, type PossibleState, possibleStateOf } from '../sql/session-state.ts';
-import { IS_USERS_FUNCTION, STOPS_TRIGGERS } from '../sql/subscriptions.ts';
+import { CHANGES_SUBSCRIPTIONS, IS_USERS_FUNCTION, STOPS_TRIGGERS } from '../sql/subscriptions.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { Rows, ServerConnection } from './server-connection.ts';
 
@@ -23,6 +23,7 @@ interface Routine extends PossibleState {
   readonly name: string;
   readonly dottedNames: readonly string[];
   readonly stopsTriggers: boolean;
+  readonly changesSubscriptions: boolean;
   /** Null but for a function of that extension. */
   readonly dblinkSchema: string | null;
 }
@@ -37,6 +38,7 @@ export class FunctionSurvey {
   dblinkSchema: string | null = null;
   /** A function may turn event triggers off. */
   stopsTriggers = false;
+  changesSubscriptions = false;
   readonly #host: PoolContext;
   #byVersion = new Map<string, readonly Routine[]>();
   /** When the last survey began. */
@@ -99,6 +101,7 @@ export class FunctionSurvey {
     const words = setters.map(({ name }) => name.replaceAll(/\W/g, '.{1,4}'));
     this.blindSetters = words.length === 0 ? null : new RegExp(`(?<!\\w)(?:${words.join('|')})"?\\s*\\(`, 'i');
     this.stopsTriggers = routines.some(({ stopsTriggers }) => stopsTriggers);
+    this.changesSubscriptions = routines.some(({ changesSubscriptions }) => changesSubscriptions);
     this.dblinkSchema = routines.find(({ dblinkSchema }) => dblinkSchema !== null)?.dblinkSchema ?? null;
   }
 }
@@ -127,6 +130,7 @@ function withRoutines(byVersion: Map<string, readonly Routine[]>, rows: Rows): M
       name: name ?? '',
       dottedNames: dottedNamesIn(body ?? ''),
       stopsTriggers: STOPS_TRIGGERS.test(`${body} ${settings}`),
+      changesSubscriptions: CHANGES_SUBSCRIPTIONS.test(body ?? ''),
       dblinkSchema: typeof schema === 'string' ? Buffer.from(schema, 'hex').toString() : null,
     });
   }

@@ -1,6 +1,7 @@
 /**
  * Where the event trigger that guards subscriptions (subscription-keeper.ts) may not fire, the gateway does its work: a
- * statement that the client does not know of follows the client's, before that can commit.
+ * statement that the client does not know of follows the client's, before that can commit. Deferred triggers run later,
+ * and procedures commit earlier, so where code names subscriptions the commit itself corrects (`Guarding`).
  */
 import { Expect } from '../pool/expected.ts';
 import type { Pool } from '../pool/pool.ts';
@@ -9,37 +10,64 @@ import type { Burst } from '../protocol/burst.ts';
 import { Client } from '../protocol/codes.ts';
 import { message } from '../protocol/messages.ts';
 import type { Effects } from '../sql/statement-effects.ts';
-import { CORRECTION, runsFunctions, TRIGGERS_SETTING, withCorrections } from '../sql/subscriptions.ts';
+import {
+  CHANGES_SUBSCRIPTIONS,
+  CORRECTION,
+  type Guarding,
+  LASTING_CORRECTION,
+  REFUSE_COMMITS,
+  type Running,
+  runningOf,
+  TRIGGERS_SETTING,
+  withCorrections,
+} from '../sql/subscriptions.ts';
+import { statementsOf } from '../sql/tokens.ts';
 import type { SessionSettings } from './settings.ts';
 
 /** Of the statement and of its portal. */
 const NAME = 'S_folkmoot_correction\0';
 const CLOSE_STATEMENT = message(Client.close, Buffer.from(`S${NAME}`));
-const RUN = Buffer.concat([
-  // It is still there where it has failed.
-  CLOSE_STATEMENT,
-  message(Client.parse, Buffer.from(`${NAME}${CORRECTION}\0\0\0`)),
-  message(Client.bind, Buffer.from(NAME + NAME), Buffer.alloc(6)),
-  message(Client.execute, Buffer.from(NAME), Buffer.alloc(4)),
-  message(Client.close, Buffer.from(`P${NAME}`)),
-  CLOSE_STATEMENT,
-]);
+const run = (sql: string): Buffer =>
+  Buffer.concat([
+    // It is still there where it has failed.
+    CLOSE_STATEMENT,
+    message(Client.parse, Buffer.from(`${NAME}${sql}\0\0\0`)),
+    message(Client.bind, Buffer.from(NAME + NAME), Buffer.alloc(6)),
+    message(Client.execute, Buffer.from(NAME), Buffer.alloc(4)),
+    message(Client.close, Buffer.from(`P${NAME}`)),
+    CLOSE_STATEMENT,
+  ]);
 const ANSWERS = [Expect.closeUnseen, Expect.parseAndBindUnseen, Expect.closeUnseen, Expect.closeUnseen];
 /** Enough to find the first word behind comments. */
 const HEAD_BYTES = 1_024;
 
+/** What is sent around an Execute. */
+interface Around {
+  readonly before?: Buffer;
+  readonly after?: Buffer;
+}
+
+const FOLLOWED: Around = { after: run(CORRECTION) };
+const GUARDING_COMMITS: Record<Running, Around> = {
+  plain: { after: run(LASTING_CORRECTION) },
+  routine: { before: run(REFUSE_COMMITS), after: run(LASTING_CORRECTION) },
+  copy: { before: run(LASTING_CORRECTION) },
+};
+
 export interface CorrectedSession {
   readonly pool: Pool;
+  readonly keepsConnection: boolean;
   readonly settings: SessionSettings;
 }
 
 export class Corrections {
   readonly #session: CorrectedSession;
   readonly #out: Burst;
-  /** Those whose Execute is followed. */
-  readonly #portals = new Set<string>();
+  readonly #portals = new Map<string, Around>();
   /** The session has made a statement that needs a correction. */
   #hasParsed = false;
+  /** Without triggers, it has sent a text that changes subscriptions. */
+  #hasNamed = false;
 
   constructor(session: CorrectedSession, out: Burst) {
     this.#session = session;
@@ -51,7 +79,7 @@ export class Corrections {
   }
 
   parsed(effects: Effects | null): void {
-    if (effects?.needsCorrection) this.#hasParsed = true;
+    if (effects?.needsCorrection || effects?.stopsTriggers) this.#hasParsed = true;
   }
 
   /** For nearly all sessions false, so that a Bind costs nothing. */
@@ -63,24 +91,49 @@ export class Corrections {
   ofQuery(effects: Effects | null, to: ServerConnection, chunk: Buffer, start: number, end: number): Buffer | null {
     const lacksTriggers = this.#lacksTriggers(to);
     if (!lacksTriggers && !effects?.subscribes && !effects?.needsCorrection) return null;
-    return withCorrections(chunk.subarray(start, end), lacksTriggers);
+    const text = chunk.subarray(start, end);
+    return withCorrections(text, lacksTriggers ? this.#guarding([text]) : 'trigger');
   }
 
-  /** `runs`: as `isRunning` has said of its statement. */
-  bound(portal: string, effects: Effects | null | undefined, runs: boolean, to: ServerConnection): void {
-    if (effects?.needsCorrection || (runs && this.#lacksTriggers(to))) this.#portals.add(portal);
+  /** `texts`: of its statement, where that is known, and of its parameters. */
+  bound(
+    portal: string,
+    effects: Effects | null | undefined,
+    running: Running | null,
+    texts: readonly Buffer[],
+    to: ServerConnection,
+  ): void {
+    const guarding = effects?.stopsTriggers || this.#lacksTriggers(to) ? this.#guarding(texts) : 'trigger';
+    if (guarding === 'commits' && (running !== null || effects?.stopsTriggers))
+      this.#portals.set(portal, GUARDING_COMMITS[running ?? 'plain']);
+    else if (effects?.needsCorrection || (guarding === 'statements' && running !== null && running !== 'copy'))
+      this.#portals.set(portal, FOLLOWED);
     else this.#portals.delete(portal);
   }
 
-  /** The Execute has been sent. */
-  executed(portal: string, to: ServerConnection): void {
-    if (!this.#portals.has(portal)) return;
-    for (const answer of ANSWERS) to.expect(answer);
-    this.#out.addWhole(RUN);
+  /** Sends the client's Execute with its corrections. */
+  execute(portal: string, to: ServerConnection, chunk: Buffer, start: number, end: number): void {
+    const { before, after } = this.#portals.get(portal) ?? {};
+    if (before !== undefined) this.#send(before, to);
+    this.#out.add(chunk, start, end);
+    if (after !== undefined) this.#send(after, to);
   }
 
   transactionEnded(): void {
     this.#portals.clear();
+  }
+
+  #send(messages: Buffer, to: ServerConnection): void {
+    for (const answer of ANSWERS) to.expect(answer);
+    this.#out.addWhole(messages);
+  }
+
+  #guarding(texts: readonly Buffer[]): Guarding {
+    const { pool, keepsConnection } = this.#session;
+    this.#hasNamed ||= texts.some((text) => CHANGES_SUBSCRIPTIONS.test(text.toString('latin1')));
+    // Functions are surveyed only when a connection changes hands.
+    const isUnknown = keepsConnection && pool.functions.isOutdated;
+    return this.#hasNamed || pool.functions.changesSubscriptions || isUnknown ? 'commits' : 'statements';
   }
 
   #lacksTriggers(to: ServerConnection): boolean {
@@ -90,7 +143,8 @@ export class Corrections {
   }
 }
 
-/** Whether the statement whose text begins at `start` may run functions. */
-export function isRunning(bytes: Buffer, start: number, end: number): boolean {
-  return runsFunctions(bytes.latin1Slice(start, Math.min(end, start + HEAD_BYTES)));
+/** How the statement whose text begins at `start` may run functions. */
+export function runningAt(bytes: Buffer, start: number, end: number): Running | null {
+  const [head = ''] = bytes.latin1Slice(start, Math.min(end, start + HEAD_BYTES)).split('\0', 1);
+  return runningOf(statementsOf(head)[0] ?? []);
 }

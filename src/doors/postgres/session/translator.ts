@@ -16,8 +16,8 @@ import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
 import { effectsOf } from '../sql/effects.ts';
 import { type Effects, forgets, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
-import { withSynchronousSubscriptions } from '../sql/subscriptions.ts';
-import { type CorrectedSession, Corrections, isRunning } from './corrections.ts';
+import { type Running, withSynchronousSubscriptions } from '../sql/subscriptions.ts';
+import { type CorrectedSession, Corrections, runningAt } from './corrections.ts';
 import type { LastStatement } from './last-statement.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { ROLES_ELSEWHERE, refusal } from './refusals.ts';
@@ -80,7 +80,7 @@ export class Translator {
   /** The effects of named statements that PostgreSQL has under the client's own names, where they have any. */
   readonly #effectsByName = new Map<string, Effects>();
   /** Of the named statements that PostgreSQL has under the client's own names: those that may run functions. */
-  readonly #running = new Set<string>();
+  readonly #running = new Map<string, Running>();
   /** By portal: effects that wait for its Execute. */
   readonly #bound = new Map<string, Effects>();
   #unnamed: Unnamed | null = null;
@@ -157,9 +157,8 @@ export class Translator {
         to.isUnsynced = true;
         to.hasRun = true;
         if (this.#bound.size > 0) this.#executes(to, portalAt(chunk, start + HEADER_BYTES));
-        this.#out.add(chunk, start, end);
-        if (this.#corrections.hasPortals && rest === 0)
-          this.#corrections.executed(portalAt(chunk, start + HEADER_BYTES), to);
+        if (!this.#corrections.hasPortals || rest > 0) break;
+        this.#corrections.execute(portalAt(chunk, start + HEADER_BYTES), to, chunk, start, end);
         return Taken.whole;
       case Client.sync:
         if (to.isCopyingIn) break;
@@ -392,8 +391,8 @@ export class Translator {
     else if (this.#effectsByName.size < this.#host.limits.statements_max) this.#effectsByName.set(name, effects);
     else this.#session.fail(tooManyStatements(this.#host.limits.statements_max));
     if (name !== '') this.#running.delete(name);
-    if (name !== '' && this.#running.size < this.#host.limits.statements_max && isRunning(chunk, nameEnd + 1, end))
-      this.#running.add(name);
+    const running = name === '' ? null : runningAt(chunk, nameEnd + 1, end);
+    if (running !== null && this.#running.size < this.#host.limits.statements_max) this.#running.set(name, running);
     to.expect(Expect.parse);
     this.#out.add(chunk, start, end);
   }
@@ -465,7 +464,7 @@ export class Translator {
     const nameEnd = portalEnd < 0 ? -1 : chunk.indexOf(0, portalEnd + 1);
     const isCut = nameEnd < 0 || nameEnd >= end;
     if (this.#bound.size > 0) this.#bound.delete(portalAt(chunk, start + HEADER_BYTES));
-    if (!isCut) this.#noteCorrection(to, chunk, start, portalEnd, nameEnd);
+    if (!isCut) this.#noteCorrection(to, chunk, start, portalEnd, nameEnd, end);
     if (!isCut && nameEnd === portalEnd + 1) {
       const taken = this.#admit(this.#unnamed?.effects, to, chunk, start) ?? this.#useUnnamed(to);
       if (taken !== Taken.whole) return taken;
@@ -485,15 +484,23 @@ export class Translator {
     return Taken.whole;
   }
 
-  #noteCorrection(to: ServerConnection, chunk: Buffer, start: number, portalEnd: number, nameEnd: number): void {
+  #noteCorrection(
+    to: ServerConnection,
+    chunk: Buffer,
+    start: number,
+    portalEnd: number,
+    nameEnd: number,
+    end: number,
+  ): void {
     if (!this.#corrections.looksAtBinds(to)) return;
     const name = chunk.latin1Slice(portalEnd + 1, nameEnd);
     const text = this.#prepared.get(name)?.text;
     const unnamed = name === '' ? this.#unnamed : null;
     const body = unnamed?.message.subarray(HEADER_BYTES + 1) ?? text?.body;
-    const runs = body === undefined ? this.#running.has(name) : isRunning(body, 0, body.length);
+    const running = body === undefined ? (this.#running.get(name) ?? null) : runningAt(body, 0, body.length);
+    const texts = [body ?? NO_TEXT, chunk.subarray(nameEnd, end)];
     const effects = unnamed?.effects ?? text?.effects ?? this.#effectsByName.get(name);
-    this.#corrections.bound(portalAt(chunk, start + HEADER_BYTES), effects, runs, to);
+    this.#corrections.bound(portalAt(chunk, start + HEADER_BYTES), effects, running, texts, to);
   }
 
   /**

@@ -67,7 +67,7 @@ export interface Effects {
   readonly subscribes: boolean;
   /** It may leave a running one that waits for no standby, or disable the trigger that guards them. */
   readonly needsCorrection: boolean;
-  /** It may turn event triggers off. */
+  /** It may turn event triggers off, or write the catalogs behind them. */
   readonly stopsTriggers: boolean;
   /** Nobody may be connected to this database for it; null for none. */
   readonly leaves: string | null;

@@ -1,24 +1,44 @@
 /** A subscription has a `synchronous_commit` of its own, which is off by default (subscription-keeper.ts). */
 import { statementsOf, type Token, wordAt } from './tokens.ts';
 
-/** The event trigger, and its function in `pg_catalog`. */
+/** The event trigger, and its functions in `pg_catalog`. */
 export const GUARD = 'folkmoot_synchronous_subscriptions';
 /** For a row `p` of pg_proc: neither PostgreSQL's, whose oids are low, nor the guard. */
 export const IS_USERS_FUNCTION = `p.oid >= 16384 AND NOT (p.pronamespace = 11 AND p.proname = '${GUARD}')`;
 /** From PostgreSQL 17 on, this setting turns all event triggers off. */
 export const TRIGGERS_SETTING = 'event_triggers';
-/** In the body of a function or block, or among its settings. Applications have tables of that name. */
-export const STOPS_TRIGGERS =
+/** No event trigger sees this. */
+const WRITES_CATALOG =
+  /\b(?:update|into|delete\s+from)\s+(?:only\s+)?(?:"?pg_catalog"?\s*\.\s*)?"?pg_(?:subscription|event_trigger)\b|\bcopy\s+[\w."\s]{0,16}\bpg_subscription\b/i;
+/** Applications have tables of that name. */
+const TURNS_OFF =
   /\b(?:set\s+(?:local\s+|session\s+)?"?|set_config\W+)event_triggers\b|\bevent_triggers=|\balter\s+event\s+trigger\b/i;
+const IN_BLOCK = /\b(?:create|alter)\s+subscription\b/i;
+/** In the body of a function or block, or among its settings. */
+export const STOPS_TRIGGERS = new RegExp(`${TURNS_OFF.source}|${WRITES_CATALOG.source}`, 'i');
+/** Also in a parameter, where the last byte of its length may look like a letter. */
+export const CHANGES_SUBSCRIPTIONS = new RegExp(`(?:create|alter)\\s+subscription\\b|${WRITES_CATALOG.source}`, 'i');
 
 const OPTION = 'synchronous_commit';
 const OFF = /^(?:off|false|0)$/i;
 const WEAKER = /^(?:off|false|no|0|local|remote_write)$/i;
 const SETTERS = /^(?:set_config|pg_settings)$/;
-const IN_BLOCK = /\b(?:create|alter)\s+subscription\b/i;
-/** First words of statements that run functions, and that any other one may follow in their transaction. */
-const RUNS_FUNCTIONS = /^(?:select|with|values|table|insert|update|delete|merge|execute|fetch|explain|\()$/;
+const CATALOGS = /^pg_(?:subscription|event_trigger)$/;
+/** How statements begin that run functions or close cursors, and that any other one may follow in their transaction. */
+const RUNS_FUNCTIONS =
+  /^(?:select|with|values|table|insert|update|delete|merge|execute|fetch|move|close|explain|truncate|refresh|\(|(?:create|alter) (?:table|temp|temporary|unlogged|materialized|domain|extension)) /;
 
+/** How a statement runs functions. A `routine`, CALL or DO, may commit, and the client's rows may have to follow a `copy`. */
+export type Running = 'plain' | 'routine' | 'copy';
+/**
+ * What the gateway adds in a session: nothing while the `trigger` fires, else a correction behind `statements`. Where code
+ * is also known to change subscriptions, all `commits` get one, or are refused.
+ */
+export type Guarding = 'trigger' | 'statements' | 'commits';
+
+/** ALTER SUBSCRIPTION would need a connection to each database. Workers notice this just as well. */
+export const CORRECT_ALL = `UPDATE pg_catalog.pg_subscription SET subsynccommit = 'on'
+  WHERE subenabled AND subsynccommit OPERATOR(pg_catalog.<>) ALL ('{on,remote_apply}'::pg_catalog.text[])`;
 /** For PL/pgSQL, with the rights of the client. A disabled subscription confirms nothing, and stays as it was told. */
 export const CORRECT_OWN = `DECLARE weak pg_catalog.name; BEGIN FOR weak IN
   SELECT subname FROM pg_catalog.pg_subscription s JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
@@ -30,21 +50,46 @@ export const ENABLE_GUARD = `IF pg_catalog.current_setting('is_superuser') = 'on
     AND pg_catalog.current_setting('transaction_read_only') = 'off'
     AND EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = '${GUARD}' AND evtenabled <> 'A')
   THEN ALTER EVENT TRIGGER ${GUARD} ENABLE ALWAYS; END IF`;
+/** For PL/pgSQL. Who can write the catalog reaches the subscriptions of all databases. */
+const CORRECT = `${ENABLE_GUARD}; ${CORRECT_OWN}; IF pg_catalog.current_setting('is_superuser') = 'on'
+  AND pg_catalog.current_setting('transaction_read_only') = 'off' THEN ${CORRECT_ALL}; END IF`;
+
+/** A commit reads the cursors WITH HOLD after it has fired the deferred triggers. This one calls `GUARD(action)`. */
+export const COMMIT_CURSOR = 'folkmoot_at_commit';
+/** Set for as long as the transaction or savepoint lasts that has declared the cursor. */
+const ACTION = 'folkmoot.at_commit';
+/** The body of `GUARD(action)`. */
+export const AT_COMMIT = `BEGIN IF action = 'refuse' THEN RAISE invalid_transaction_termination
+  USING MESSAGE = 'a procedure cannot commit while subscriptions can change without event triggers'; END IF; ${CORRECT}; END`;
+const HAS_CURSOR = `EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE name = '${COMMIT_CURSOR}')`;
+const atCommit = (action: 'correct' | 'refuse'): string => `IF NOT pg_catalog.pg_is_in_recovery() THEN
+  IF pg_catalog.current_setting('${ACTION}', true) = '' AND ${HAS_CURSOR} THEN EXECUTE 'CLOSE ${COMMIT_CURSOR}'; END IF;
+  SET LOCAL ${ACTION} = ${action};
+  IF NOT ${HAS_CURSOR} THEN EXECUTE 'DECLARE ${COMMIT_CURSOR} CURSOR WITH HOLD
+    FOR SELECT pg_catalog.${GUARD}(pg_catalog.current_setting(''${ACTION}''))'; END IF; END IF`;
 
 /** The SQLSTATE of the notice, with `GUARD` for a message, that comes before the CommandComplete of `CORRECTION`. The client gets neither. */
 export const CORRECTED = 'FM001';
+const hidden = (body: string): string =>
+  `DO $folkmoot$ BEGIN ${body}; RAISE INFO '${GUARD}' USING ERRCODE = '${CORRECTED}'; END $folkmoot$`;
 /** Runs behind a client's statement, in its transaction. So a deferred constraint fails after that statement's tag. */
-export const CORRECTION = `DO $folkmoot$ BEGIN ${ENABLE_GUARD}; ${CORRECT_OWN}; RAISE INFO '${GUARD}' USING ERRCODE = '${CORRECTED}'; END $folkmoot$`;
+export const CORRECTION = hidden(CORRECT);
+/** Corrects now, and again as the last thing in the transaction. */
+export const LASTING_CORRECTION = hidden(`${CORRECT}; ${atCommit('correct')}`);
+/** Until the next `LASTING_CORRECTION`. The transactions that a procedure begins could not be given one. */
+export const REFUSE_COMMITS = hidden(atCommit('refuse'));
 
 /** CREATE or ALTER SUBSCRIPTION, or a DO that has one in it. */
 export function isOfSubscription(tokens: readonly Token[]): boolean {
   return isBlockWith(IN_BLOCK, tokens) || /^(?:create|alter) subscription$/.test(headOf(tokens));
 }
 
-/** Other statements may run without event triggers after it. */
+/** It, or statements after it, may get past the event trigger. */
 export function stopsTriggers(tokens: readonly Token[]): boolean {
   const isName = ({ value }: Token): boolean => value.toLowerCase() === TRIGGERS_SETTING;
   if (wordAt(tokens, 0) === 'set') return tokens.slice(1, 3).some(isName);
+  const namesCatalog = tokens.some(({ kind, value }) => kind !== 'text' && CATALOGS.test(value));
+  if (namesCatalog && WRITES_CATALOG.test(tokens.map(({ value }) => value).join(' '))) return true;
   const sets = tokens.some(({ kind, value }) => kind !== 'text' && SETTERS.test(value));
   return (
     isBlockWith(STOPS_TRIGGERS, tokens) || (sets && tokens.some((token) => token.kind === 'text' && isName(token)))
@@ -60,10 +105,13 @@ export function needsCorrection(tokens: readonly Token[]): boolean {
   return wordAt(tokens, 3) === 'enable' || (wordAt(tokens, 3) === 'set' && optionAt(tokens, OPTION) >= 0);
 }
 
-/** For the extended protocol, where even a procedure that commits can be followed. */
-export function runsFunctions(sql: string): boolean {
-  const first = statementsOf(sql)[0]?.[0]?.value ?? '';
-  return RUNS_FUNCTIONS.test(first) || first === 'call' || first === 'do';
+/** Null for one that runs no functions, or needs a transaction of its own. */
+export function runningOf(tokens: readonly Token[]): Running | null {
+  const first = tokens[0]?.value;
+  if (first === 'call' || first === 'do') return 'routine';
+  if (first === 'copy') return 'copy';
+  if (first === 'alter' && wordAt(tokens, tokens.length - 1) === 'concurrently') return null;
+  return RUNS_FUNCTIONS.test(`${first} ${wordAt(tokens, 1)} `) ? 'plain' : null;
 }
 
 /** The text of a Parse with subscriptions that wait for standbys. All other bytes stay, whatever their encoding. */
@@ -71,11 +119,15 @@ export function withSynchronousSubscriptions(text: Buffer): Buffer {
   return rewritten(text, (statement, tokens) => (isOfSubscription(tokens) ? corrected(statement, tokens) : statement));
 }
 
-/** The same for a simple query, which has room for `CORRECTION`. `lacksTriggers`: any function may need it. */
-export function withCorrections(text: Buffer, lacksTriggers: boolean): Buffer {
+/** The same for a simple query, which has room for corrections. A routine that is followed by one cannot commit. */
+export function withCorrections(text: Buffer, guarding: Guarding): Buffer {
   return rewritten(text, (statement, tokens) => {
-    const first = tokens[0]?.value ?? '';
-    const isDue = needsCorrection(tokens) || (lacksTriggers && (RUNS_FUNCTIONS.test(first) || first === 'do'));
+    const first = wordAt(tokens, 0);
+    const runs = runningOf(tokens) !== null;
+    // Triggers may have been deferred before the SET.
+    if (guarding === 'commits' && (runs || (first === 'set' && stopsTriggers(tokens))))
+      return `${statement}; ${LASTING_CORRECTION}`;
+    const isDue = needsCorrection(tokens) || (guarding === 'statements' && runs && first !== 'call');
     if (isDue && first !== 'do') return `${statement}; ${CORRECTION}`;
     return isDue || isOfSubscription(tokens) ? corrected(statement, tokens) : statement;
   });
@@ -133,7 +185,7 @@ function corrected(statement: string, tokens: readonly Token[]): string {
 function correctedBlock(block: string): string {
   let quote = '$folkmoot$';
   while (block.includes(quote)) quote = `$_${quote.slice(1)}`;
-  return `DO ${quote} BEGIN ${block}; ${ENABLE_GUARD}; ${CORRECT_OWN}; END ${quote}`;
+  return `DO ${quote} BEGIN ${block}; ${CORRECT}; END ${quote}`;
 }
 
 const headOf = (tokens: readonly Token[]): string => `${wordAt(tokens, 0)} ${wordAt(tokens, 1)}`;
