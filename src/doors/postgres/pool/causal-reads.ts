@@ -3,7 +3,8 @@
  *
  * The primary is asked how far its log is on disk (everything acknowledged is in there), once for all reads that have come until the
  * question leaves; a standby that has replayed so far will do. Where none is known to have, the one with the least to do is asked until
- * it has, for `replay_ms`; then the primary itself is read.
+ * it has, for `replay_ms`; then the primary itself is read. One that is passed over only because its position is old is asked, too, for
+ * the reads that follow.
  *
  * The alternative, to remember for each session what it wrote, knows nothing of what an application wrote over another connection, which
  * on two ports is the usual case.
@@ -29,12 +30,14 @@ interface Wish {
   readonly chosen: Chosen;
   /** The only one that will do; 0 for any. */
   readonly node: NodeId;
+  readonly last: NodeId;
   readonly since_ms: number;
 }
 
 interface Catching {
   readonly lsn: bigint;
-  readonly chosen: Chosen;
+  /** Null where the read has gone to another server. */
+  readonly chosen: Chosen | null;
   readonly until_ms: number;
 }
 
@@ -58,9 +61,12 @@ export class CausalReads {
     this.#clock = clock;
   }
 
-  /** `node`: who has a connection to it already waits longer for it; it gets another node when that one does not follow. */
-  choose(chosen: Chosen, node: NodeId = 0): void {
-    this.#wishes.push({ chosen, node, since_ms: this.#host.now_ms });
+  /**
+   * `node`: who has a connection to it already waits longer for it; it gets another node when that one does not follow.
+   * `last`: where the session has read before.
+   */
+  choose(chosen: Chosen, node: NodeId = 0, last: NodeId = 0): void {
+    this.#wishes.push({ chosen, node, last, since_ms: this.#host.now_ms });
     if (!this.#asking) this.#ask();
   }
 
@@ -114,32 +120,52 @@ export class CausalReads {
     if (left.length === catching.length) return;
     const late = catching.filter((wish) => !left.includes(wish));
     this.#catching.set(node, left);
-    this.#host.routes.noteLate(node);
-    for (const { chosen } of late) this.#readPrimary(chosen);
+    for (const wish of late) this.#endWait(node, wish, false);
     if (left.length > 0) return;
     this.#catching.delete(node);
     this.#standbys.get(node)?.end();
     this.#standbys.delete(node);
   }
 
-  #chooseBy(lsn: bigint, { chosen, node: wanted }: Wish): void {
-    const { routes, now_ms, limits } = this.#host;
-    const found = wanted === 0 || !routes.hasReplayed(wanted, lsn) ? routes.standbyWith(lsn) : wanted;
-    if (found !== 0 && (wanted === 0 || found === wanted)) {
-      chosen(found);
-      return;
-    }
-    const behind = wanted === 0 ? routes.standbyWith(0n) : wanted;
-    if (behind === 0) {
+  #chooseBy(lsn: bigint, { chosen, node: wanted, last }: Wish): void {
+    const { routes, limits } = this.#host;
+    const best = wanted || routes.standbyWith(0n, last);
+    if (best === 0) {
       this.#readPrimary(chosen);
       return;
     }
-    const catching = this.#catching.get(behind) ?? [];
-    this.#catching.set(behind, catching);
-    catching.push({ lsn, chosen, until_ms: now_ms + (wanted === 0 ? limits.replay_ms : limits.wait_ms) });
-    if (this.#askedStandbys.has(behind)) return;
-    this.#askedStandbys.add(behind);
-    this.#askStandby(behind);
+    if (routes.hasReplayed(best, lsn)) {
+      chosen(best);
+      return;
+    }
+    // The host's time is that of its last sweep, which may be as long ago as a standby gets.
+    const until_ms = this.#clock.monotonic_ms() + (wanted === 0 ? limits.replay_ms : limits.wait_ms);
+    const other = wanted === 0 ? routes.standbyWith(lsn, last) : 0;
+    if (other !== 0) {
+      if (!this.#catching.has(best)) this.#await(best, { lsn, chosen: null, until_ms });
+      chosen(other);
+      return;
+    }
+    routes.readBegins(best);
+    this.#await(best, { lsn, chosen, until_ms });
+  }
+
+  #await(node: NodeId, wish: Catching): void {
+    const catching = this.#catching.get(node) ?? [];
+    this.#catching.set(node, catching);
+    catching.push(wish);
+    if (this.#askedStandbys.has(node)) return;
+    this.#askedStandbys.add(node);
+    this.#askStandby(node);
+  }
+
+  #endWait(node: NodeId, { chosen }: Catching, hasReplayed: boolean): void {
+    const { routes } = this.#host;
+    if (!hasReplayed) routes.noteLate(node);
+    if (chosen === null) return;
+    routes.readEnds(node);
+    if (hasReplayed) chosen(node);
+    else this.#readPrimary(chosen);
   }
 
   #askStandby(node: NodeId): void {
@@ -162,11 +188,10 @@ export class CausalReads {
     if (replayed !== null) this.#host.routes.noteReplayed(node, replayed);
     const left: Catching[] = [];
     for (const wish of catching) {
-      if (replayed !== null && replayed >= wish.lsn) wish.chosen(node);
-      else if (replayed === null || this.#clock.monotonic_ms() > wish.until_ms) {
-        this.#host.routes.noteLate(node);
-        this.#readPrimary(wish.chosen);
-      } else left.push(wish);
+      const hasReplayed = replayed !== null && replayed >= wish.lsn;
+      if (hasReplayed || replayed === null || this.#clock.monotonic_ms() > wish.until_ms)
+        this.#endWait(node, wish, hasReplayed);
+      else left.push(wish);
     }
     if (left.length > 0) this.#catching.set(node, [...left, ...(this.#catching.get(node) ?? [])]);
     if (standsStill && left[0] !== undefined) this.#completeRecordAt(left[0].lsn);

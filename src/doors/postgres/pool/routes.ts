@@ -6,8 +6,18 @@ import type { ServerConnection } from './server-connection.ts';
 
 /** A standby that is behind the best one by more than this is not read while there is another. */
 const LAG_BYTES_MAX = 16n * 1_024n * 1_024n;
-/** In running transactions: a server in another zone is read only when those in this one have so many more. */
+/** In running transactions: a server in another zone is read only when those in this one have about so many more. */
 const FAR_LOAD = 8;
+/**
+ * Which server runs the fewest transactions at a moment is largely chance, so one that has got fewer reads counts as less
+ * loaded: by one transaction for so many reads. The bound keeps reads from piling up on one that is slow or comes back.
+ */
+const READS_PER_LOAD = 32;
+const READS_BEHIND_MAX = 2 * READS_PER_LOAD - 1;
+/** A session's last connection needs no cleaning, which saves a round trip. */
+const LAST_LOAD = -0.75;
+/** While nothing else is read, this node's own server saves the way to another. */
+const OWN_LOAD = -3;
 /** One that has kept a read waiting is read only if there is no other, for a second. */
 const LATE_LOAD = 1e6;
 const LATE_TURNS = 10;
@@ -15,8 +25,12 @@ const LATE_TURNS = 10;
 export class Routes {
   readonly #servers: PostgresServers;
   readonly #self: () => NodeId;
-  /** Transactions of this gateway that are running on each standby. */
+  /** Transactions of this gateway that run on each standby, or wait for it. */
   readonly #load = new Map<NodeId, number>();
+  #totalLoad = 0;
+  /** Reads that each has got or was let off, and the most of these. */
+  readonly #reads = new Map<NodeId, number>();
+  #mostReads = 0;
 
   /** What standbys were found to have replayed, which may be newer than the view. */
   readonly #replayed = new Map<NodeId, bigint>();
@@ -76,9 +90,9 @@ export class Routes {
 
   /**
    * Whom to read: a standby that has replayed up to `lsn`, as far as is known; the one with the least work of this gateway, near ones
-   * first. 0 when none has.
+   * first. 0 when none has. `last`: where the session has read before.
    */
-  standbyWith(lsn: bigint): NodeId {
+  standbyWith(lsn: bigint, last: NodeId = 0): NodeId {
     const standbys = this.view.servers.filter(isStandby);
     let best = 0n;
     for (const { replayedLsn } of standbys) if (replayedLsn > best) best = replayedLsn;
@@ -89,7 +103,7 @@ export class Routes {
       const { node } = server;
       const replayedLsn = this.#replayedBy(server);
       if (replayedLsn < lsn || best - replayedLsn > LAG_BYTES_MAX) continue;
-      const load = this.#loadOf(server);
+      const load = this.#loadOf(server) + (node === last ? LAST_LOAD : 0);
       if (load >= foundLoad) continue;
       found = node;
       foundLoad = load;
@@ -133,17 +147,34 @@ export class Routes {
     this.#replayed.set(node, lsn);
   }
 
+  /** A read goes there. */
+  noteChosen(node: NodeId): void {
+    const reads = this.#mostReads - this.#readsBehind(node) + 1;
+    this.#reads.set(node, reads);
+    this.#mostReads = Math.max(this.#mostReads, reads);
+  }
+
+  /** Also for a wait: reads that come together would else all find the same server idle. */
   readBegins(node: NodeId): void {
     this.#load.set(node, (this.#load.get(node) ?? 0) + 1);
+    this.#totalLoad += 1;
   }
 
   readEnds(node: NodeId): void {
-    this.#load.set(node, Math.max(0, (this.#load.get(node) ?? 0) - 1));
+    const load = this.#load.get(node) ?? 0;
+    if (load === 0) return;
+    this.#load.set(node, load - 1);
+    this.#totalLoad -= 1;
+  }
+
+  #readsBehind(node: NodeId): number {
+    return Math.min(READS_BEHIND_MAX, this.#mostReads - (this.#reads.get(node) ?? 0));
   }
 
   #loadOf({ node, isNear }: ServerView): number {
-    const distance = node === this.#self() ? -0.5 : isNear === false ? FAR_LOAD : 0;
-    return (this.#load.get(node) ?? 0) + distance + (this.#turn < (this.#lateUntil.get(node) ?? 0) ? LATE_LOAD : 0);
+    const distance = this.#totalLoad === 0 && node === this.#self() ? OWN_LOAD : isNear === false ? FAR_LOAD : 0;
+    const lateness = this.#turn < (this.#lateUntil.get(node) ?? 0) ? LATE_LOAD : 0;
+    return (this.#load.get(node) ?? 0) - this.#readsBehind(node) / READS_PER_LOAD + distance + lateness;
   }
 
   #replayedBy({ node, replayedLsn }: ServerView): bigint {

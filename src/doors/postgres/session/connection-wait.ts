@@ -6,6 +6,7 @@ import { assert } from '../../../base/assert.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { type Failure, noServer, queueTimeout } from '../errors.ts';
 import type { Pool, Waiter } from '../pool/pool.ts';
+import type { Routes } from '../pool/routes.ts';
 import type { ClientIdentity, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { statementsMade } from './prepared-statements.ts';
@@ -38,6 +39,8 @@ export class ConnectionWait implements Waiter {
   /** Goes up each time: a server that was looked for before is none that has seen enough now. */
   #turn = 0;
   #isPreparing = false;
+  /** Where it counts as load of `node`, from the choice until the session has a connection. */
+  #countedIn: Routes | null = null;
   /** The one it had last. What its functions have left on an earlier one is out of date. */
   #last: ServerConnection | null = null;
 
@@ -87,28 +90,32 @@ export class ConnectionWait implements Waiter {
     // The workers of a parallel dump share a snapshot, which only one server has.
     const wanted = this.settings.get('application_name') === 'pg_dump' ? this.#host.routes.firstStandby : 0;
     const { routes, revocations } = this.#host;
-    const node = wanted || routes.standbyWith(revocations.floor ?? 0n) || routes.choose(0n);
+    const last = this.#last?.node ?? 0;
+    const node = wanted || routes.standbyWith(revocations.floor ?? 0n, last) || routes.choose(0n);
     if (this.mayReadAtOnce(node)) {
-      this.node = node;
-      pool.take(this);
+      this.#takeOn(node);
       return;
     }
     this.#turn += 1;
     const turn = this.#turn;
-    this.#host.causalReads.choose((node) => {
-      if (!this.#isWaiting || this.#turn !== turn) return;
-      this.node = node;
-      // The database has been held or moved meanwhile.
-      if (routes !== this.#host.routes) this.begin();
-      else if (node < 0) this.refused(null);
-      else pool.take(this);
-    }, wanted);
+    this.#host.causalReads.choose(
+      (node) => {
+        if (!this.#isWaiting || this.#turn !== turn) return;
+        // The database has been held or moved meanwhile.
+        if (routes !== this.#host.routes) this.begin();
+        else if (node < 0) this.refused(null);
+        else this.#takeOn(node);
+      },
+      wanted,
+      last,
+    );
   }
 
   /** The session wants none any more. False when it does not wait. */
   end(): boolean {
     const wasWaiting = this.#isWaiting;
     this.#isWaiting = false;
+    this.#uncount();
     this.#session.pool.forget(this);
     return wasWaiting;
   }
@@ -123,9 +130,24 @@ export class ConnectionWait implements Waiter {
   refused(error: Buffer | null): void {
     const { routes, limits, isDraining } = this.#host;
     this.#isWaiting = false;
+    this.#uncount();
     if (error !== null) this.#session.refused(error);
     else if (isDraining || routes.isHeld(this.#session.pool.kind)) this.#session.refused(noServer(routes.view.reason));
     else this.#session.refused(queueTimeout(limits.wait_ms));
+  }
+
+  #takeOn(node: NodeId): void {
+    const { routes } = this.#host;
+    this.node = node;
+    this.#countedIn = routes;
+    routes.noteChosen(node);
+    routes.readBegins(node);
+    this.#session.pool.take(this);
+  }
+
+  #uncount(): void {
+    this.#countedIn?.readEnds(this.node);
+    this.#countedIn = null;
   }
 
   #surveyFirst(connection: ServerConnection): void {
@@ -134,7 +156,7 @@ export class ConnectionWait implements Waiter {
     session.pool.functions.refresh(connection, () => {
       this.#isPreparing = false;
       if (session.isClosed) session.pool.giveBack(connection);
-      else if (connection.isClosed) session.refused(Buffer.alloc(0));
+      else if (connection.isClosed) this.refused(Buffer.alloc(0));
       else this.#use(connection);
     });
   }
@@ -142,8 +164,10 @@ export class ConnectionWait implements Waiter {
   #use(connection: ServerConnection): void {
     const isClean = connection.usedBy === null || (connection.usedBy === this.identity && connection === this.#last);
     this.#last = connection;
-    if (isClean && connection.settings === this.settings) this.#session.attached(connection);
-    else this.#prepare(connection, isClean);
+    if (isClean && connection.settings === this.settings) {
+      this.#uncount();
+      this.#session.attached(connection);
+    } else this.#prepare(connection, isClean);
   }
 
   #prepare(connection: ServerConnection, isClean: boolean): void {
@@ -153,6 +177,7 @@ export class ConnectionWait implements Waiter {
     this.#host.statistics.settingsApplied += 1;
     const done = (error: Buffer | null): void => {
       this.#isPreparing = false;
+      this.#uncount();
       if (error === null) connection.settings = wanted;
       else connection.isSpoiled = true;
       if (session.isClosed && error === null && connection.usedBy !== null) session.pool.makeClean(connection);

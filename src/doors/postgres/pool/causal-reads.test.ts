@@ -1,0 +1,79 @@
+import { expect, test, vi } from 'vitest';
+import type { Clock } from '../../../base/clock.ts';
+import { CausalReads } from './causal-reads.ts';
+import type { PoolContext } from './pool-context.ts';
+import { routesTo } from './routes.test-support.ts';
+import type { Rows } from './server-connection.ts';
+
+const questions = vi.hoisted(() => new Map<number, (rows: Rows) => void>());
+
+vi.mock('./probe.ts', () => ({
+  Probe: class {
+    readonly epoch = 1;
+    readonly node: number;
+
+    constructor(_: PoolContext, node: number) {
+      this.node = node;
+    }
+
+    ask(_: string, done: (rows: Rows) => void): void {
+      questions.set(this.node, done);
+    }
+
+    end(): void {
+      questions.delete(this.node);
+    }
+  },
+}));
+
+function answer(node: number, lsn: string): void {
+  const done = questions.get(node);
+  questions.delete(node);
+  done?.([[lsn]]);
+}
+
+/** A gateway on the primary's node, 1, with the standbys 2 and 3. Its last sweep was at 0 ms. */
+function gateway() {
+  questions.clear();
+  const routes = routesTo([{}, {}]);
+  const time = { now_ms: 0 };
+  const host = { routes, now_ms: 0, limits: { replay_ms: 100, wait_ms: 10_000 }, statistics: { readsOnPrimary: 0 } };
+  const clock = { monotonic_ms: () => time.now_ms, after: (_: number, work: () => void) => work() };
+  const reads = new CausalReads(host as unknown as PoolContext, clock as unknown as Clock);
+  const chosen: number[] = [];
+  const read = (): void => {
+    reads.choose((node) => chosen.push(node));
+    answer(1, '0/10');
+  };
+  return { routes, time, reads, chosen, read };
+}
+
+test.each([
+  [101, 2],
+  [200, 1],
+])('a read that begins to wait at 99 ms, and still does at %i ms, goes to node %i', (now_ms, node) => {
+  const { time, reads, chosen, read } = gateway();
+  time.now_ms = 99;
+  read();
+  time.now_ms = now_ms;
+  reads.sweep();
+  answer(2, '0/10');
+  expect(chosen).toEqual([node]);
+});
+
+test('reads that wait together wait for different standbys', () => {
+  const { chosen, read } = gateway();
+  for (let count = 0; count < 4; count += 1) read();
+  for (const node of [2, 3]) answer(node, '0/10');
+  expect(chosen).toEqual([2, 2, 3, 3]);
+});
+
+test('a standby whose position is old is asked, while reads go to one that is known to be current', () => {
+  const { routes, chosen, read } = gateway();
+  routes.noteReplayed(2, 0x10n);
+  routes.readBegins(2);
+  read();
+  answer(3, '0/10');
+  read();
+  expect(chosen).toEqual([2, 3]);
+});
