@@ -1,7 +1,6 @@
 /**
- * `npm run bench:postgres -- --groups=yes`: two databases under pgbench in a real cluster, first in one group and then, after a move, in
- * two. It gives the CPU of each node's process (its gateway and tunnels) and of each PostgreSQL server, and how long a client
- * waits during the move and during a switchover.
+ * `npm run bench:postgres -- --groups=yes`: two real clusters take turns under pgbench. One has two databases in one group, the
+ * other has a group for each. It gives the CPU of each node's process (its gateway and tunnels) and of each PostgreSQL server.
  */
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -9,16 +8,20 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import pg from 'pg';
+import type { Machine } from './measure/machine.ts';
 import { cpuOf_ms, familyCpuOf_ms } from './measure/processes.ts';
 import { postgresProgram } from './servers/postgres.ts';
-import { spreadOf } from './statistics.ts';
+import { ratiosOf, spreadOf, spreadText, sum } from './statistics.ts';
 
 export interface GroupsSettings {
+  readonly machine: Machine;
   /** The built package. */
   readonly root: string;
   readonly folder: string;
   readonly rounds: number;
   readonly seconds: number;
+  /** Of short rounds, for the cost of routing. */
+  readonly pairs: number;
   readonly clients: number;
   readonly scale: number;
 }
@@ -28,50 +31,117 @@ interface Part {
   readonly cpu_ms: () => number;
 }
 
+/** A cluster that is ready to be measured. */
+interface Side {
+  /** By database: the node of its primary, through which it is used. */
+  readonly gateways: ReadonlyMap<string, ClusterNode>;
+  readonly parts: readonly Part[];
+}
+
+interface Load {
+  readonly databases: readonly string[];
+  readonly args: readonly string[];
+  readonly clients: number;
+  readonly seconds: number;
+}
+
+interface Round {
+  readonly rate: number;
+  /** For a transaction, by the name of the part. */
+  readonly cpu_us: ReadonlyMap<string, number>;
+}
+
 const execute = promisify(execFile);
-const DATABASES = ['first', 'second'];
+/** In the second group, where there is one. */
+const ROUTED = 'second';
+const DATABASES = ['first', ROUTED];
 const LOADS = { 'read, simple': ['-S'], 'TPC-B-like, simple': [] };
 const SETTLE_MS = 240_000;
-const COMMIT = `UPDATE pgbench_branches SET bbalance = bbalance WHERE bid = 1
-  RETURNING pg_postmaster_start_time()::text AS server`;
+const WARM_UP_S = 4;
+const PARTS_HEAD =
+  '| groups | load | transactions/s | CPU a transaction, us | of which |\n| --- | --- | --- | --- | --- |';
 
 /** Resolves with the report, as Markdown. */
 export async function measureGroups(settings: GroupsSettings): Promise<string> {
-  const options = { postgres: 'on' };
-  const cluster = await createCluster({ tablets: 1, options, dataFolder: settings.folder, startTimeout_ms: SETTLE_MS });
+  const clusters: Cluster[] = [];
   try {
-    const node = cluster.nodes[0] as ClusterNode;
-    const login = [`--host=${node.host}:${node.ports.admin}`, '--user=postgres', '--password=postgres'];
-    const command = (...words: string[]) =>
-      execute(process.execPath, [join(settings.root, 'bin', 'folkmoot.js'), 'pg', ...words, ...login]);
-    const client = await connect(node, 'postgres');
-    for (const database of DATABASES) {
-      await client.query(`CREATE DATABASE ${database}`);
-      await pgbench(node, database, ['-i', '-q', '-s', String(settings.scale)]);
+    const sides: Side[] = [];
+    for (const groups of [1, 2]) {
+      const dataFolder = join(settings.folder, `cluster${groups}`);
+      const cluster = await createCluster({
+        tablets: 1,
+        options: { postgres: 'on' },
+        dataFolder,
+        startTimeout_ms: SETTLE_MS,
+      });
+      clusters.push(cluster);
+      sides.push(await prepare(cluster, groups, settings));
     }
-    await client.end();
-    // Neither hold is to be the first promotion in a node's process. The last one is to where the first primary was.
-    const { postgres } = await settled(cluster);
-    const isPrimary = ({ id }: ClusterNode): number => Number(id === postgres?.primary);
-    for (const { name } of cluster.nodes.toSorted((a, b) => isPrimary(a) - isPrimary(b))) {
-      await command('switchover', name);
-      await settled(cluster);
-    }
-    const rows = await measure(cluster, settings);
-    const move = await waitsDuring(node, () => command('move', 'second'));
-    rows.push(...(await measure(cluster, settings)));
-    const switchover = await waitsDuring(node, () => command('switchover', '--group=2'));
-    return [
-      '| groups | load | transactions/s | CPU a transaction, us | of which |',
-      '| --- | --- | --- | --- | --- |',
-      ...rows,
-      '',
-      `Commits were held for ${move.hold_ms.toFixed(0)} ms by the move, and for ${switchover.hold_ms.toFixed(0)} ms by a switchover.`,
-      `The longest other wait for one: ${move.other_ms.toFixed(0)} ms and ${switchover.other_ms.toFixed(0)} ms.`,
-    ].join('\n');
+    return await compare(sides, settings);
   } finally {
-    await cluster.close();
+    await Promise.all(clusters.map((cluster) => cluster.close()));
   }
+}
+
+async function compare(
+  sides: readonly Side[],
+  { machine, rounds, pairs, seconds, clients, scale }: GroupsSettings,
+): Promise<string> {
+  const rows = { both: [] as string[], routing: [] as string[], routed: [] as string[] };
+  for (const [name, args] of Object.entries(LOADS)) {
+    const both = { databases: DATABASES, args, clients, seconds };
+    await inTurns(sides, 1, { ...both, seconds: WARM_UP_S });
+    rows.both.push(...partsRows(name, await inTurns(sides, rounds, both)));
+    const routed = await inTurns(sides, pairs, { ...both, databases: [ROUTED], seconds: 1 });
+    rows.routing.push(routingRow(name, sides, routed));
+    rows.routed.push(...partsRows(name, routed));
+  }
+  return `# One group of PostgreSQL servers against two
+
+<!-- Generated by bench/postgres-groups.ts. -->
+
+Measured on ${machine.date}: Folkmoot ${machine.folkmoot} (commit ${machine.commit}), Node.js ${machine.node}, ${machine.cores} cores (${machine.processor}).
+Two clusters of three nodes take turns under pgbench with ${clients} clients at scale ${scale}. Each database is used through the node of
+its primary. Medians, and least to most in parentheses.
+
+## Two databases
+
+${rounds} rounds of ${seconds} s.
+
+${PARTS_HEAD}
+${rows.both.join('\n')}
+
+## Routing
+
+All clients use one database, in the only group or in the second of two; ${pairs} pairs of rounds of 1 s. The gateway's CPU is that of
+its node's whole process, which with two groups also supervises one more server. Ratios are taken pair by pair.
+
+| load | gateway with one group, us | with two | ratio | geometric mean ± 2 standard errors |
+| --- | --- | --- | --- | --- |
+${rows.routing.join('\n')}
+
+${PARTS_HEAD}
+${rows.routed.join('\n')}
+`;
+}
+
+async function prepare(cluster: Cluster, groups: number, { root, scale }: GroupsSettings): Promise<Side> {
+  const node = cluster.nodes[0] as ClusterNode;
+  const login = [`--host=${node.host}:${node.ports.admin}`, '--user=postgres', '--password=postgres'];
+  await settled(cluster);
+  if (groups > 1) await execute(process.execPath, [join(root, 'bin', 'folkmoot.js'), 'pg', 'groups', 'add', ...login]);
+  const { postgres, postgresGroups } = await settled(cluster);
+  const primaries = (postgresGroups ?? [postgres]).map((group) => group?.primary);
+  const gateways = new Map<string, ClusterNode>();
+  for (const database of DATABASES) {
+    const group = database === ROUTED ? groups : 1;
+    const gateway = cluster.nodes.find(({ id }) => id === primaries[group - 1]) as ClusterNode;
+    const client = await connect(gateway, group === 1 ? 'postgres' : `postgres@${group}`);
+    await client.query(`CREATE DATABASE ${database}`).finally(() => client.end());
+    await pgbench(gateway, database, ['-i', '-q', '-s', String(scale)]);
+    gateways.set(database, gateway);
+  }
+  return { gateways, parts: cluster.nodes.flatMap((each) => partsOf(each, primaries)) };
 }
 
 function settled(cluster: Cluster): ReturnType<Cluster['waitFor']> {
@@ -84,61 +154,60 @@ function settled(cluster: Cluster): ReturnType<Cluster['waitFor']> {
   );
 }
 
-/** Each database is used through the node of its primary. */
-async function measure(cluster: Cluster, { rounds, seconds, clients }: GroupsSettings): Promise<string[]> {
-  const { postgres, postgresGroups } = await settled(cluster);
-  const primaries = (postgresGroups ?? [postgres]).map((group) => group?.primary);
-  const parts = cluster.nodes.flatMap((node) => partsOf(node, primaries));
-  const gatewayOf = (at: number) =>
-    cluster.nodes.find(({ id }) => id === (primaries[at] ?? primaries[0])) as ClusterNode;
-  const rows = [];
-  for (const [load, args] of Object.entries(LOADS)) {
-    const results: { rate: number; cpu_us: number[] }[] = [];
-    // The first round warms up.
-    for (let round = 0; round <= rounds; round += 1) {
-      const before = parts.map(({ cpu_ms }) => cpu_ms());
-      const run = ['-n', '-c', String(Math.ceil(clients / DATABASES.length)), '-T', String(seconds), ...args];
-      const said = await Promise.all(DATABASES.map((database, at) => pgbench(gatewayOf(at), database, run)));
-      const count = said.reduce((sum, text) => sum + Number(/actually processed: (\d+)/.exec(text)?.[1]), 0);
-      const cpu_us = parts.map(({ cpu_ms }, at) => ((cpu_ms() - (before[at] ?? 0)) * 1_000) / count);
-      if (round > 0) results.push({ rate: count / seconds, cpu_us });
-    }
-    const medians = parts.map((_, at) => spreadOf(results.map(({ cpu_us }) => cpu_us[at] ?? 0)).median);
-    const each = parts.map(({ name }, at) => `${name} ${medians[at]?.toFixed(1)}`).join(', ');
-    const rate = spreadOf(results.map((result) => result.rate)).median.toFixed(0);
-    const total = medians.reduce((sum, value) => sum + value, 0).toFixed(1);
-    rows.push(`| ${primaries.length} | ${load} | ${rate} | ${total} | ${each} |`);
+/** The rounds of each side. Each is first in every other round, so that a machine that gets slower favours neither. */
+async function inTurns(sides: readonly Side[], rounds: number, load: Load): Promise<Round[][]> {
+  const all = sides.map((side) => ({ side, results: [] as Round[] }));
+  for (let round = 0; round < rounds; round += 1) {
+    for (const { side, results } of round % 2 === 0 ? all : all.toReversed()) results.push(await measure(side, load));
   }
-  return rows;
+  return all.map(({ results }) => results);
+}
+
+async function measure({ gateways, parts }: Side, { databases, args, clients, seconds }: Load): Promise<Round> {
+  const before = parts.map(({ cpu_ms }) => cpu_ms());
+  const run = ['-n', '-c', String(Math.ceil(clients / databases.length)), '-T', String(seconds), ...args];
+  const said = await Promise.all(
+    databases.map((database) => pgbench(gateways.get(database) as ClusterNode, database, run)),
+  );
+  const total = (pattern: RegExp): number => sum(said.map((text) => Number(pattern.exec(text)?.[1])));
+  const count = total(/actually processed: (\d+)/);
+  const cpu_us = new Map(parts.map(({ name, cpu_ms }, at) => [name, ((cpu_ms() - (before[at] ?? 0)) * 1_000) / count]));
+  return { rate: total(/tps = ([\d.]+)/), cpu_us };
+}
+
+function cpuOfPart_us(rounds: readonly Round[], name = ''): number[] {
+  return rounds.map(({ cpu_us }) => cpu_us.get(name) ?? Number.NaN);
+}
+
+function partsRows(load: string, bySide: readonly (readonly Round[])[]): string[] {
+  return bySide.map((rounds, side) => {
+    const names = [...(rounds[0]?.cpu_us.keys() ?? [])];
+    const medians = names.map((name) => spreadOf(cpuOfPart_us(rounds, name)).median);
+    const each = names.map((name, at) => `${name} ${medians[at]?.toFixed(1)}`).join(', ');
+    return `| ${side + 1} | ${load} | ${spreadText(rounds.map(({ rate }) => rate))} | ${sum(medians).toFixed(1)} | ${each} |`;
+  });
+}
+
+function routingRow(load: string, sides: readonly Side[], bySide: readonly (readonly Round[])[]): string {
+  const [one = [], two = []] = bySide.map((rounds, at) => cpuOfPart_us(rounds, sides[at]?.gateways.get(ROUTED)?.name));
+  const ratios = ratiosOf(two, one);
+  const logs = ratios.map(Math.log);
+  const mean = sum(logs) / logs.length;
+  const error = Math.sqrt(sum(logs.map((each) => (each - mean) ** 2)) / (logs.length - 1) / logs.length);
+  const estimate = `${Math.exp(mean).toFixed(3)} ± ${(2 * error * Math.exp(mean)).toFixed(3)}`;
+  return `| ${load} | ${[one, two, ratios].map(spreadText).join(' | ')} | ${estimate} |`;
 }
 
 function partsOf({ id, name, pid = 0, dataFolder }: ClusterNode, primaries: readonly (number | undefined)[]): Part[] {
   const servers = primaries.map((primary, at) => {
     const lock = join(dataFolder, at === 0 ? 'postgres' : `postgres.${at + 1}`, 'data', 'postmaster.pid');
     const server = Number.parseInt(readFileSync(lock, 'utf8'), 10);
-    return { name: `its ${primary === id ? 'primary' : 'standby'} ${at + 1}`, cpu_ms: () => familyCpuOf_ms(server) };
+    return {
+      name: `${name}'s ${primary === id ? 'primary' : 'standby'} ${at + 1}`,
+      cpu_ms: () => familyCpuOf_ms(server),
+    };
   });
   return [{ name, cpu_ms: () => cpuOf_ms(pid) }, ...servers];
-}
-
-/** The hold is the wait for the first commit of another server. Others wait for the disk, which all servers here share. */
-async function waitsDuring(node: ClusterNode, work: () => Promise<unknown>) {
-  const client = await connect(node, 'second');
-  const commit = async (): Promise<string> => (await client.query(COMMIT)).rows[0].server;
-  const before = await commit();
-  let isDone = false;
-  const working = work().finally(() => (isDone = true));
-  working.catch(() => undefined);
-  const waits = { hold_ms: 0, other_ms: 0 };
-  while (!isDone) {
-    const began_ms = performance.now();
-    const server = await commit();
-    const wait_ms = performance.now() - began_ms;
-    if (server !== before && waits.hold_ms === 0) waits.hold_ms = wait_ms;
-    else waits.other_ms = Math.max(waits.other_ms, wait_ms);
-  }
-  await Promise.all([working, client.end()]);
-  return waits;
 }
 
 async function connect({ host, ports }: ClusterNode, database: string): Promise<pg.Client> {

@@ -1,6 +1,9 @@
 /** The report of a run of `bench/postgres.ts` as Markdown. */
 import type { Machine } from './measure/machine.ts';
-import { spreadOf } from './statistics.ts';
+import { spreadOf, spreadText, sum } from './statistics.ts';
+
+/** In the rows "beside writes". */
+export const WRITES_PER_S = 100;
 
 export interface PostgresRound {
   readonly way: string;
@@ -10,6 +13,8 @@ export interface PostgresRound {
   readonly latency_ms: number;
   /** A transaction's share of each process between client and PostgreSQL. */
   readonly cpu_us: readonly number[];
+  /** What each standby has served. `cpu_us` is then that of the gateway, the primary and each standby. */
+  readonly reads?: readonly number[];
 }
 
 export interface PostgresResults {
@@ -21,11 +26,8 @@ export interface PostgresResults {
 }
 
 export function postgresReport({ machine, versions, settings, standbys, rounds }: PostgresResults): string {
-  const loads = [...new Set(rounds.map(({ load }) => load))];
-  const rows = loads.flatMap((load) => {
-    const ways = [...new Set(rounds.filter((each) => each.load === load).map(({ way }) => way))];
-    return ways.map((way) => rowOf(load, way, rounds));
-  });
+  const ways = rowsOf(rounds.filter(({ reads }) => reads === undefined)).map((own) => wayRow(own, rounds));
+  const spreads = rowsOf(rounds.filter(({ reads }) => reads !== undefined)).map(spreadRow);
   const count = new Set(rounds.map(({ round }) => round)).size;
   return `# The PostgreSQL gateway against what it replaces
 
@@ -41,11 +43,17 @@ connections), and HAProxy before PgBouncer. Everything between client and Postgr
 * ${count} rounds of ${settings.seconds} s, each way first in every other round. Medians, and least to most in parentheses.
 * CPU is that of all processes between client and PostgreSQL, for a transaction: one round trip for reads, seven for TPC-B-like ones.
 * "read port": the gateway spreads reads over ${standbys} standbys, and each sees everything acknowledged before it began (causal reads).
-* Rows that name a number of standbys give the CPU of the gateway, the primary and each standby, in that order.
 
 | load | through | transactions/s | of direct | latency, ms | CPU a transaction, us |
 | --- | --- | --- | --- | --- | --- |
-${rows.join('\n')}
+${ways.join('\n')}
+
+How reads spread, alone and beside ${WRITES_PER_S} commits a second. Standbys count their reads with pg_stat_statements; these are sums over
+the rounds. CPU is in us for a read on any standby. "From the mean" is the standby furthest from it, in the worst round.
+
+| load | standbys | transactions/s | CPU of gateway | of primary | reads (and CPU) of each standby | reads from the mean | CPU from the mean |
+| --- | --- | --- | --- | --- | --- | --- | --- |
+${spreads.join('\n')}
 
 Where the gateway's part goes, and what programs cost that only pass bytes on: [the manual](../../docs/performance/postgres.md).
 
@@ -56,8 +64,30 @@ To run it: \`npm run build && npm run bench:postgres\` (Debian: postgresql, pgbo
 const BUSY =
   ' So much else was running that times are several times those of a quiet machine, and rates say little; what can be compared is the CPU of the ways.';
 
-function rowOf(load: string, way: string, rounds: readonly PostgresRound[]): string {
-  const own = rounds.filter((each) => each.load === load && each.way === way);
+/** The rounds of each row. */
+function rowsOf(rounds: readonly PostgresRound[]): PostgresRound[][] {
+  return [...new Set(rounds.map(({ load }) => load))].flatMap((load) => {
+    const ofLoad = rounds.filter((each) => each.load === load);
+    return [...new Set(ofLoad.map(({ way }) => way))].map((way) => ofLoad.filter((each) => each.way === way));
+  });
+}
+
+function spreadRow(own: readonly PostgresRound[]): string {
+  const { load, reads = [] } = own[0] as PostgresRound;
+  const cpu = (part: number): string => spreadOf(own.map(({ cpu_us }) => cpu_us[part] ?? 0)).median.toFixed(1);
+  const standbys = reads.map((_, at) => `${thousands(sum(own.map((each) => each.reads?.[at] ?? 0)))} (${cpu(at + 2)})`);
+  const rate = spreadText(own.map((each) => each.transactionsPerSecond));
+  const worst = [own.map((each) => each.reads ?? []), own.map(({ cpu_us }) => cpu_us.slice(2))].map(furthestFromMean);
+  return `| ${[load, reads.length, rate, cpu(0), cpu(1), standbys.join(', '), ...worst].join(' | ')} |`;
+}
+
+function furthestFromMean(rounds: readonly (readonly number[])[]): string {
+  const shares = rounds.flatMap((values) => values.map((value) => Math.abs((value * values.length) / sum(values) - 1)));
+  return `${(100 * Math.max(...shares)).toFixed(0)} %`;
+}
+
+function wayRow(own: readonly PostgresRound[], rounds: readonly PostgresRound[]): string {
+  const { load, way } = own[0] as PostgresRound;
   const direct = rounds.filter((each) => each.load === load && each.way === 'direct');
   const rates = spreadOf(own.map((each) => each.transactionsPerSecond));
   const ratio = rates.median / spreadOf(direct.map((each) => each.transactionsPerSecond)).median;

@@ -13,7 +13,7 @@ import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
 import { cpuOf_ms, familyCpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { measureGroups } from './postgres-groups.ts';
-import { type PostgresRound, postgresReport } from './postgres-report.ts';
+import { type PostgresRound, postgresReport, WRITES_PER_S } from './postgres-report.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { PostgresServers, postgresProgram, type Way } from './servers/postgres.ts';
 
@@ -29,9 +29,11 @@ const flags = Flags.parse('Measures the gateway of the PostgreSQL door against P
   standbys: { default: '2', help: 'for the run on the read port; 0 leaves it out' },
   spread: { default: '2,4,6', help: 'numbers of standbys, rising, for the rows with the CPU of each server' },
   proxies: { default: 'yes', help: 'no: without PgBouncer and HAProxy' },
+  ways: { default: 'yes', help: 'no: only the rows of --spread' },
   groups: { default: 'no', help: 'yes: instead, compare one group with two in a real cluster' },
+  pairs: { default: '20', help: 'with --groups: pairs of one-second rounds for the cost of routing' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
-  out: { default: RESULTS, help: 'where to write postgres.json and postgres.md' },
+  out: { default: RESULTS, help: 'where to write postgres.json and postgres.md, or postgres-groups.md' },
   root: { default: REPOSITORY, help: 'the built package to measure' },
   before: { default: '', help: 'another built package, whose gateway is measured beside this one' },
 });
@@ -55,13 +57,39 @@ async function main(): Promise<void> {
     say(`${machine.coresBusyBefore.toFixed(1)} cores are busy: something else is running`);
   const settings = { clients: flags.number('clients'), seconds: flags.number('seconds'), scale: flags.number('scale') };
   if (flags.text('groups') === 'yes') {
-    say(await measureGroups({ ...settings, rounds: flags.number('rounds'), root, folder: join(folder, 'cluster') }));
+    const counts = { rounds: flags.number('rounds'), pairs: flags.number('pairs') };
+    publish('postgres-groups.md', await measureGroups({ ...settings, ...counts, machine, root, folder }));
     return;
   }
   await servers.startPrimary();
   const direct = await servers.direct();
   await pgbench(direct, ['-i', '-q', '-s', flags.text('scale')]);
   for (let i = 1; i <= flags.number('standbys'); i += 1) await servers.startStandby(`standby${i}`);
+  if (flags.text('ways') === 'yes') await measureWays(direct);
+  await measureSpread(direct);
+  await servers.stop();
+  const versions = {
+    postgres: output(postgresProgram('postgres'), '--version'),
+    pgbouncer: output('pgbouncer', '--version').split('\n')[0] ?? '',
+    haproxy: /version (\S+)/.exec(output('haproxy', '-v'))?.[1] ?? '',
+  };
+  const text = postgresReport({ machine, versions, settings, standbys: flags.number('standbys'), rounds });
+  publish('postgres.md', text);
+  if (flags.text('out') !== '')
+    publish('postgres.json', `${JSON.stringify({ format: 1, machine, versions, settings, rounds }, undefined, 1)}\n`);
+}
+
+function publish(name: string, text: string): void {
+  const out = flags.text('out');
+  if (out === '') say(`\n${text}`);
+  else {
+    mkdirSync(out, { recursive: true });
+    writeFileSync(join(out, name), text);
+    say(`written: ${join(out, name)}`);
+  }
+}
+
+async function measureWays(direct: Way): Promise<void> {
   const { main: gateway, read } = await servers.gateway(root);
   const pgbouncer = flags.text('proxies') === 'no' ? null : await servers.pgbouncer();
   const gateways = [gateway];
@@ -84,42 +112,33 @@ async function main(): Promise<void> {
     }
     if (flags.number('standbys') > 0) await measure(read, 'read, simple', ['-S', '-M', 'simple'], round);
   }
-  await measureSpread();
-  await servers.stop();
-  const versions = {
-    postgres: output(postgresProgram('postgres'), '--version'),
-    pgbouncer: output('pgbouncer', '--version').split('\n')[0] ?? '',
-    haproxy: /version (\S+)/.exec(output('haproxy', '-v'))?.[1] ?? '',
-  };
-  const text = postgresReport({ machine, versions, settings, standbys: flags.number('standbys'), rounds });
-  const out = flags.text('out');
-  if (out === '') console.log(`\n${text}`);
-  else {
-    mkdirSync(out, { recursive: true });
-    writeFileSync(
-      join(out, 'postgres.json'),
-      `${JSON.stringify({ format: 1, machine, versions, settings, rounds }, undefined, 1)}\n`,
-    );
-    writeFileSync(join(out, 'postgres.md'), text);
-    say(`written: ${join(out, 'postgres.md')}`);
-  }
 }
 
 /** Last, since more standbys would slow the other rows. */
-async function measureSpread(): Promise<void> {
+async function measureSpread(direct: Way): Promise<void> {
   for (const count of flags.list('spread').map(Number)) {
     if (count < Math.max(1, servers.pids.length - 1)) continue;
     while (servers.pids.length <= count) await servers.startStandby(`standby${servers.pids.length}`);
     const { read } = await servers.gateway(root);
     const way = { ...read, name: `read port, ${count} standbys`, pids: [...read.pids, ...servers.pids] };
     await pgbench(way, ['-n', '-c', flags.text('clients'), '-T', '3', '-S']);
-    for (let round = 0; round < flags.number('rounds'); round += 1)
-      await measure(way, 'read, simple', ['-S', '-M', 'simple'], round);
+    for (let round = 0; round < flags.number('rounds'); round += 1) {
+      await measure(way, 'read, simple', ['-S'], round, true);
+      const writes = ['-n', '-N', '-R', String(WRITES_PER_S), '-T', flags.text('seconds')];
+      await Promise.all([measure(way, 'read, beside writes', ['-S'], round, true), pgbench(direct, writes)]);
+    }
   }
 }
 
-async function measure(way: Way, load: string, args: readonly string[], round: number): Promise<void> {
+async function measure(
+  way: Way,
+  load: string,
+  args: readonly string[],
+  round: number,
+  countsReads = false,
+): Promise<void> {
   const cpuOfPart_ms = (pid: number): number => (servers.pids.includes(pid) ? familyCpuOf_ms(pid) : cpuOf_ms(pid));
+  const readsBefore = countsReads ? servers.readsServed() : [];
   const before = way.pids.map(cpuOfPart_ms);
   const said = await pgbench(way, ['-n', '-c', flags.text('clients'), '-T', flags.text('seconds'), ...args]);
   const transactions = Number(/actually processed: (\d+)/.exec(said)?.[1] ?? 0);
@@ -131,11 +150,12 @@ async function measure(way: Way, load: string, args: readonly string[], round: n
     transactionsPerSecond: Number(/tps = ([\d.]+)/.exec(said)?.[1] ?? 0),
     latency_ms: Number(/latency average = ([\d.]+)/.exec(said)?.[1] ?? 0),
     cpu_us,
+    ...(countsReads && { reads: servers.readsServed().map((reads, at) => reads - (readsBefore[at] ?? 0)) }),
   };
   rounds.push(result);
   const cpu = cpu_us.map((value) => value.toFixed(1)).join(' + ');
   say(
-    `round ${round + 1} ${load.padEnd(20)} ${way.name.padEnd(20)} ${result.transactionsPerSecond.toFixed(0).padStart(7)}/s  cpu ${cpu} us`,
+    `round ${round + 1} ${load.padEnd(20)} ${way.name.padEnd(20)} ${result.transactionsPerSecond.toFixed(0).padStart(7)}/s  cpu ${cpu} us${result.reads ? `  reads ${result.reads.join(' + ')}` : ''}`,
   );
 }
 

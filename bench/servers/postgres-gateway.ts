@@ -35,7 +35,7 @@ const view = {
     replayedLsn: 0n,
   })),
 };
-// As a node hears from the others. Without it, reads would stay with the first standby that was found to have caught up.
+// As a node hears from the others.
 for (const [index, server] of view.servers.entries()) {
   if (server.role === 'primary') continue;
   const client = new pg.Client({ host: folders[index], user: 'postgres' });

@@ -52,6 +52,7 @@ export class PostgresServers {
     run('initdb', '-D', data, '-U', 'postgres', '-A', 'trust', '--locale=C.UTF-8', '-E', 'UTF8');
     writeFileSync(join(data, 'postgresql.auto.conf'), SETTINGS);
     await this.#start(folder);
+    ask(folder, 'CREATE EXTENSION pg_stat_statements');
   }
 
   async startStandby(name: string): Promise<void> {
@@ -71,7 +72,7 @@ export class PostgresServers {
       '-c',
       'fast',
     );
-    await this.#start(folder);
+    await this.#start(folder, '--shared_preload_libraries=pg_stat_statements');
   }
 
   async direct(): Promise<Way> {
@@ -146,9 +147,10 @@ listen postgres
     return way;
   }
 
-  sql(text: string): string {
-    const args = ['-X', '-A', '-t', '-h', this.socketFolders[0] ?? '', '-U', 'postgres', '-c', text];
-    return execFileSync(postgresProgram('psql'), args, { encoding: 'utf8' }).trim();
+  /** How many reads of pgbench each standby has served so far, by its own count. */
+  readsServed(): number[] {
+    const sql = "SELECT sum(calls) FROM pg_stat_statements WHERE query LIKE 'SELECT abalance%'";
+    return this.socketFolders.slice(1).map((folder) => Number(ask(folder, sql)));
   }
 
   async stop(): Promise<void> {
@@ -164,10 +166,10 @@ listen postgres
     return folder;
   }
 
-  async #start(folder: string): Promise<void> {
+  async #start(folder: string, ...settings: readonly string[]): Promise<void> {
     const process_ = new ServerProcess(
       postgresProgram('postgres'),
-      ['-D', join(folder, 'data'), '-k', folder],
+      ['-D', join(folder, 'data'), '-k', folder, ...settings],
       identity(),
     );
     this.#processes.push(process_);
@@ -175,6 +177,12 @@ listen postgres
     this.socketFolders.push(folder);
     this.pids.push(process_.pid);
   }
+}
+
+/** In a database that is not measured. */
+function ask(socketFolder: string, sql: string): string {
+  const args = ['-X', '-A', '-t', '-h', socketFolder, '-U', 'postgres', '-c', sql, 'template1'];
+  return execFileSync(postgresProgram('psql'), args, { encoding: 'utf8' }).trim();
 }
 
 async function answers(host: string, port: number): Promise<void> {
