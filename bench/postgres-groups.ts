@@ -92,8 +92,10 @@ async function compare(
     const both = { databases: DATABASES, args, clients, seconds };
     await inTurns(sides, 1, { ...both, seconds: WARM_UP_S });
     rows.both.push(...partsRows(name, await inTurns(sides, rounds, both)));
-    const routed = await inTurns(sides, pairs, { ...both, databases: [ROUTED], seconds: 1 });
-    rows.routing.push(routingRow(name, sides, routed));
+    const one = { ...both, databases: [ROUTED], seconds: 1 };
+    const routed = await inTurns(sides, pairs, one);
+    rows.routing.push(routingRow(`${name}, in turns`, sides, routed));
+    rows.routing.push(routingRow(`${name}, at once`, sides, await atOnce(sides, pairs, { ...one, seconds: 2 })));
     rows.routed.push(...partsRows(name, routed));
   }
   return `# One group of PostgreSQL servers against two
@@ -113,7 +115,8 @@ ${rows.both.join('\n')}
 
 ## Routing
 
-All clients use one database, in the only group or in the second of two; ${pairs} pairs of rounds of 1 s. The gateway's CPU is that of
+All clients use one database, in the only group or in the second of two; ${pairs} pairs of rounds of 1 s in turns, and as
+many of 2 s with both clusters at once. The gateway's CPU is that of
 its node's whole process, which with two groups also supervises one more server. Ratios are taken pair by pair.
 
 | load | gateway with one group, us | with two | ratio | geometric mean ± 2 standard errors |
@@ -159,6 +162,16 @@ async function inTurns(sides: readonly Side[], rounds: number, load: Load): Prom
   const all = sides.map((side) => ({ side, results: [] as Round[] }));
   for (let round = 0; round < rounds; round += 1) {
     for (const { side, results } of round % 2 === 0 ? all : all.toReversed()) results.push(await measure(side, load));
+  }
+  return all.map(({ results }) => results);
+}
+
+/** The rounds of each side. A shared machine's speed changes from second to second, which here is the same for all. */
+async function atOnce(sides: readonly Side[], rounds: number, load: Load): Promise<Round[][]> {
+  const all = sides.map((side) => ({ side, results: [] as Round[] }));
+  for (let round = 0; round < rounds; round += 1) {
+    const order = round % 2 === 0 ? all : all.toReversed();
+    await Promise.all(order.map(async ({ side, results }) => results.push(await measure(side, load))));
   }
   return all.map(({ results }) => results);
 }
