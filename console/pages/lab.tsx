@@ -1,4 +1,5 @@
 /** Try a failure: only a cluster of `folkmoot up` has this page. */
+import { postgresGroupsOf } from '../../src/admin/cluster-status.ts';
 import type { History, Lab, LabAction, LabLoad, LabNodeState } from '../../src/admin/console-api.ts';
 import { get, post } from '../api.ts';
 import { consoleOf, nameOf, type Tone, useCluster } from '../cluster.ts';
@@ -63,7 +64,7 @@ export function LabPage() {
                     </p>
                     <p class="muted">
                       Leads {counted(live.tablets.filter(({ leader }) => leader === id).length, 'tablet')}
-                      {id === live.status.postgres?.primary && id !== undefined && ' and SQL'}
+                      {postgresGroupsOf(live.status).some(({ primary }) => primary === id) && ' and SQL'}
                     </p>
                     <div class="tools">
                       {cure !== undefined && button('heal', cure, name, 'primary')}

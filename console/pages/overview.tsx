@@ -169,7 +169,18 @@ function Nodes() {
 function Postgres({ postgres }: { readonly postgres: PostgresGroupStatus }) {
   const { postgresGroups, postgresMove: move } = useCluster().live.status;
   const isLeaving = move?.from === postgres.id && move.phase !== 'done' && move.phase !== 'cancelled';
-  const { id, databases, availability, reason, servers, version, slots = [] } = postgres;
+  const {
+    id,
+    databases,
+    availability,
+    reason,
+    servers,
+    version,
+    slots = [],
+    lostSlots = [],
+    readersWanted = 0,
+  } = postgres;
+  const readers = servers.filter(({ role, alive }) => alive && role === 'reader').length;
   const tone = availability === 'serving' ? 'good' : availability === 'unavailable' ? 'bad' : 'warning';
   return (
     <Card
@@ -178,6 +189,8 @@ function Postgres({ postgres }: { readonly postgres: PostgresGroupStatus }) {
     >
       {reason !== '' && <Empty>{capitalised(reason)}</Empty>}
       {databases.length > 0 && <p>Databases: {databases.join(', ')}</p>}
+      {readersWanted > 0 && <p>{`Readers: ${readers} of ${readersWanted}`}</p>}
+      {lostSlots.length > 0 && <p>Slots lost with a primary: {lostSlots.map(({ name }) => name).join(', ')}</p>}
       {isLeaving && <p>{`${move.database} is moving to group ${move.to}: ${move.phase}`}</p>}
       <Table
         label="Servers of PostgreSQL"

@@ -95,7 +95,7 @@ export type EventKind =
 export interface ClusterEvent {
   readonly at_ms: number;
   readonly kind: EventKind;
-  /** The name of the node that it is about, if any. */
+  /** The name of the node that it is about, if any; for a primary, with its group unless that is the first. */
   readonly subject: string;
   /** Of tablets or requests; 1 for the other kinds. */
   readonly count: number;

@@ -9,6 +9,7 @@ import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 import { clusterStatus } from './cluster-status-of.ts';
 import type { DiskUsage } from './disk-usage.ts';
+import { groupStatus } from './postgres-status.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
 
 export function registerNodeMetrics(
@@ -95,6 +96,19 @@ export function registerPostgresMetrics(metrics: Metrics, groups: PostgresGroups
     (one) => one.view().servers.filter(({ role }) => role === 'standby').length,
   );
   each('readers', 'Its readers that the read port can use', readersOf);
+  each('readers_wanted', 'Readers that were asked for', (one) => one.record?.readersWanted ?? 0);
+  each('slots_lost', 'Its slots that are invalid, or were lost within a day', (one) => {
+    const { slots = [], lostSlots = [] } = groupStatus(one) ?? {};
+    return lostSlots.length + slots.filter(({ invalid }) => invalid).length;
+  });
+  metrics.gauges('folkmoot_postgres_group_lag_bytes', 'WAL that a server has yet to replay', ['group', 'server'], () =>
+    groups.all.flatMap((one) =>
+      (groupStatus(one)?.servers ?? []).map(({ name, lag_bytes }) => ({
+        labels: { group: String(one.id), server: name },
+        value: lag_bytes,
+      })),
+    ),
+  );
   metrics.gauge('folkmoot_postgres_moving', '1 while a database moves to a new group', () =>
     Number(groups.move !== null),
   );

@@ -36,7 +36,7 @@ function moveStatus(groups: PostgresGroups): PostgresMoveStatus | null {
 }
 
 /** Null before it is formed. */
-function groupStatus(group: PostgresGroup): PostgresStatus | null {
+export function groupStatus(group: PostgresGroup): PostgresStatus | null {
   const { record } = group;
   if (record === null) return null;
   const { availability, reason, epoch, primary, servers } = group.view();

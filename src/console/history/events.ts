@@ -1,5 +1,5 @@
 /** Events are differences between two statuses. Every node notes what it sees; whoever reads makes one story of it. */
-import type { ClusterStatus, NodeStatus } from '../../admin/cluster-status.ts';
+import { type ClusterStatus, type NodeStatus, postgresGroupsOf } from '../../admin/cluster-status.ts';
 import type { ClusterEvent, EventKind, MergedEvent } from '../../admin/console-api.ts';
 
 /** Kinds that come in bursts, and the silence that ends one. */
@@ -55,8 +55,12 @@ export function eventsBetween(before: ClusterStatus, after: ClusterStatus, at_ms
   note('splits', '', after.tablets.length - before.tablets.length);
   note('merges', '', before.tablets.length - after.tablets.length);
 
-  const primary = after.nodes.find(({ id }) => id === after.postgres?.primary);
-  if (primary !== undefined && primary.id !== before.postgres?.primary) note('primary-changed', primary.name);
+  const primaries = new Map(postgresGroupsOf(before).map(({ id, primary }) => [id, primary]));
+  for (const group of postgresGroupsOf(after)) {
+    const primary = after.nodes.find(({ id }) => id === group.primary);
+    if (primary === undefined || primary.id === primaries.get(group.id)) continue;
+    note('primary-changed', group.id === 1 ? primary.name : `${primary.name} (group ${group.id})`);
+  }
   return events;
 }
 
