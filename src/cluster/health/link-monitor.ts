@@ -7,6 +7,8 @@ import type { NodeId } from '../view.ts';
  * none: its answers are only late.
  */
 const GAPS_MIN = 3;
+/** Beside a lossy link, the question is only whether this one is any better. */
+const FURTHER_LINK_GAPS_MIN = 2;
 /** Heavy loss takes a link down now and then. So does a restart or a partition, which may count as two outages. */
 const UNSETTLED_GAPS_MIN = 5;
 const WINDOW_MS = 3_000;
@@ -56,7 +58,8 @@ export class LinkMonitor {
       link.samples = [...link.samples.filter(({ at_ms }) => now_ms - at_ms < WINDOW_MS), latest];
       // The counters are a little old: what was lost while the link was down must be in them first.
       const settled = link.samples.filter(({ at_ms }) => at_ms - link.downAt_ms >= SETTLE_MS);
-      const isLossy = gapsIn(settled) >= GAPS_MIN || gapsIn(link.samples) >= UNSETTLED_GAPS_MIN;
+      const gapsMin = this.lossy.some((other) => other !== node) ? FURTHER_LINK_GAPS_MIN : GAPS_MIN;
+      const isLossy = gapsIn(settled) >= gapsMin || gapsIn(link.samples) >= UNSETTLED_GAPS_MIN;
       if (isLossy) link.lossyUntil_ms = now_ms + LOSSY_FOR_MS;
     }
     const where = (holds: (link: Link) => boolean): NodeId[] =>
