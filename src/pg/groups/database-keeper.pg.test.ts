@@ -25,8 +25,13 @@ class HastyClock extends RealClock {
 describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
 
-  async function primary() {
+  async function primary({ mayPrepare = false } = {}) {
     const server = await rig.primary('one');
+    if (mayPrepare) {
+      await server.setSettings({ max_prepared_transactions: '2' });
+      await server.stop('fast');
+      await server.startPrimary();
+    }
     for (const name of ['shop', 'blog']) await server.query(`CREATE DATABASE ${name}`);
     const oid = await oneValue(server, "SELECT oid FROM pg_database WHERE datname = 'shop'");
     const run = async (sql: string) => {
@@ -123,6 +128,18 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     await run('CREATE DATABASE later');
     await duty(2, { phase: 'opening' });
     expect(await run(`${NAMES} AND datallowconn`)).toBe('later postgres shop');
+  });
+
+  test('a new group takes the database only when it could close its other copies', async () => {
+    const { run, duty } = await primary({ mayPrepare: true });
+    await run('ALTER DATABASE shop ALLOW_CONNECTIONS false');
+    await run("BEGIN; GRANT CREATE ON DATABASE blog TO PUBLIC; PREPARE TRANSACTION 'copied'");
+    let isTaken = false;
+    const taken = duty(2, { phase: 'splitting' }).then(() => (isTaken = true));
+    await until(async () => isTaken || (await run('SELECT 1 FROM pg_locks WHERE NOT granted')) === '1');
+    expect(isTaken).toBe(false);
+    await run("ROLLBACK PREPARED 'copied'");
+    await taken;
   });
 
   test('nothing alters the old copy once its log is handed over', async () => {

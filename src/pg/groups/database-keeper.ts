@@ -114,8 +114,6 @@ export class DatabaseKeeper {
     } catch (error) {
       return `the roles are not noted: ${describeError(error).text}`;
     }
-    const move = openMove(this.#parts.records());
-    if (move?.to === this.#group.id && move.phase === 'splitting') this.#closeOthers(move).catch(() => undefined);
     if (left === null || left.keepsCopies) return '';
     try {
       await this.#current.resumeFence(left.oid);

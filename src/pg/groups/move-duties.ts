@@ -91,11 +91,12 @@ async function asSource(move: Move, site: MoveSite): Promise<MoveOutcome | null>
 async function asTarget(move: Move, site: MoveSite): Promise<MoveOutcome | null> {
   switch (move.phase) {
     case 'splitting': {
-      // Side by side, since clients wait. Both have ended before either is repeated.
-      const [listing, updating] = [site.listOthers(), site.updateRoles()];
-      await Promise.allSettled([listing, updating]);
-      await updating;
-      return { is: 'done', copies: await listing };
+      // Side by side, since clients wait. All have ended before one is repeated. A closing that fails must do so
+      // while the move can turn back.
+      const steps = [site.listOthers(), site.close('others'), site.updateRoles()] as const;
+      await Promise.allSettled(steps);
+      const [copies] = await Promise.all(steps);
+      return { is: 'done', copies };
     }
     case 'opening': {
       // A recovery may have cut the splitting short.
