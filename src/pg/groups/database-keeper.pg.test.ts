@@ -142,6 +142,15 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     await taken;
   });
 
+  test('one of its other copies may be of a database that was being dropped', async () => {
+    const { run, duty } = await primary();
+    await run('ALTER DATABASE shop ALLOW_CONNECTIONS false');
+    await run("UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'blog'");
+    const { is: _is, ...found } = await duty(2, { phase: 'opening' });
+    await duty(2, { ...found, phase: 'cleaning' });
+    expect(await run(NAMES)).toBe('postgres shop');
+  });
+
   test('nothing alters the old copy once its log is handed over', async () => {
     const { run, duty, keeperOf, begin } = await primary();
     await run(

@@ -76,9 +76,9 @@ export class DatabaseSql {
     this.#session.close();
   }
 
-  /** Without the standard ones. */
+  /** Without the standard ones. One that is half dropped has the limit -2, and can be neither entered nor altered. */
   async list(): Promise<FoundDatabase[]> {
-    const rows = await this.#query('SELECT oid, datname, datallowconn FROM pg_database');
+    const rows = await this.#query('SELECT oid, datname, datallowconn AND datconnlimit <> -2 FROM pg_database');
     return rows
       .map(([oid, name, isOpen]) => ({ oid: oid ?? '', name: name ?? '', isOpen: isOpen === 't' }))
       .filter(({ name }) => !STANDARD_DATABASES.includes(name));
