@@ -151,6 +151,16 @@ describe.skipIf(needsPostgres !== '')(`the duties of a primary in a move${needsP
     expect(await run(NAMES)).toBe('postgres shop');
   });
 
+  test('its other copies are dropped though a prepared transaction of one has locked another', async () => {
+    const { run, duty, enter } = await primary({ mayPrepare: true });
+    await run("BEGIN; COMMENT ON DATABASE blog IS 'ours'; PREPARE TRANSACTION 'copied'");
+    const client = await enter('shop');
+    await client.query("BEGIN; PREPARE TRANSACTION 'own'").finally(() => client.close());
+    const { is: _is, ...found } = await duty(2, { phase: 'splitting' });
+    await duty(2, { ...found, phase: 'cleaning' });
+    expect([await run(NAMES), await run('SELECT gid FROM pg_prepared_xacts')]).toEqual(['postgres shop', 'own']);
+  });
+
   test('nothing alters the old copy once its log is handed over', async () => {
     const { run, duty, keeperOf, begin } = await primary();
     await run(

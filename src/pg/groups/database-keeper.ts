@@ -282,8 +282,11 @@ export class DatabaseKeeper {
           await this.#current.resumeFence(database.oid);
           await this.#current.fence.giveUp(database.name);
         }
-        for (const database of await find(which)) if (oids.includes(database.oid)) await this.#current.drop(database);
-        if (oids.includes(await this.#current.ownOid())) await this.#current.emptyOwnDatabase();
+        const own = { oid: await this.#current.ownOid(), name: 'postgres', isOpen: true };
+        const copies = [own, ...(await find(which))].filter(({ oid }) => oids.includes(oid));
+        for (const database of copies) await this.#current.rollBackPrepared(database);
+        for (const database of copies) if (database !== own) await this.#current.drop(database);
+        if (copies.includes(own)) await this.#current.emptyOwnDatabase();
       },
       phaseFor_ms: () => clock.monotonic_ms() - this.#stageSince_ms,
     };

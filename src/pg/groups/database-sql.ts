@@ -190,12 +190,12 @@ export class DatabaseSql {
     }
   }
 
-  async drop(database: FoundDatabase): Promise<void> {
-    const name = quotedName(database.name);
+  /** Of a copy that is to be dropped. They may have locked other databases too. */
+  async rollBackPrepared(database: FoundDatabase): Promise<void> {
     const rollbacks = await this.#query(`SELECT format('ROLLBACK PREPARED %L', gid)
       FROM pg_prepared_xacts x JOIN pg_database d ON d.datname = x.database WHERE d.oid = ${database.oid}`);
     if (rollbacks.length > 0) {
-      await this.#query(allowConnections(database, true));
+      if (!database.isOpen) await this.#query(allowConnections(database, true));
       const client = await this.#open(database.name);
       try {
         for (const [sql] of rollbacks) await client.query(sql ?? '');
@@ -203,6 +203,11 @@ export class DatabaseSql {
         client.close();
       }
     }
+  }
+
+  async drop(database: FoundDatabase): Promise<void> {
+    const name = quotedName(database.name);
+    await this.rollBackPrepared(database);
     await this.#query(`UPDATE pg_database SET datistemplate = false WHERE oid = ${database.oid} AND datistemplate`);
     await this.#query(`DROP DATABASE ${name} WITH (FORCE)`);
   }
