@@ -26,10 +26,11 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
       Object.assign(new TestServers([{ node: 2, socketPath: server.socketPath } as RealServer]), { id });
     const first = groupOf(1);
     let changed = (): void => undefined;
+    let owner = 1;
     const directory = {
       all: [first],
       moving: { database: 'shop', to: 2, isHeld: false },
-      ownerOf: (): number => directory.all.length,
+      ownerOf: (): number => owner,
       listedIn: () => undefined,
       reserve: async () => 1,
       watch: (listener: () => void) => {
@@ -45,12 +46,16 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
     onTestFinished(() => client.end().then(() => door.stop()));
     await client.connect();
     await client.query('SELECT');
-    const arrive = async (): Promise<void> => {
-      await door.quiesce(WAIT.timeout);
-      directory.all.push(groupOf(2));
+    const split = (servers: TestServers = groupOf(2)): void => {
+      directory.all[1] ??= Object.assign(servers, { id: 2 });
       changed();
     };
-    return { door, client, arrive, shop: door.databaseOf('shop') };
+    const arrive = async (): Promise<void> => {
+      await door.quiesce(WAIT.timeout);
+      owner = 2;
+      split();
+    };
+    return { door, client, split, arrive, shop: door.databaseOf('shop') };
   }
 
   test('its clients wait until the new group has opened it', async () => {
@@ -87,5 +92,18 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
     expect(shop.revocations.holds('anna')).toBe(true);
     server.sql('REVOKE staff FROM anna');
     await expect.poll(() => shop.revocations.holds('anna'), WAIT).toBe(false);
+  });
+
+  test('so does one whose right the first group revokes after the new one has split off', async () => {
+    server.sql('CREATE ROLE crew; CREATE ROLE berta IN ROLE crew');
+    const roles = [newRole('crew', {}), newRole('berta', { memberOf: ['crew'] })];
+    const { door, shop, split, arrive } = await beginMove(roles);
+    const before = door.access.roles.get('berta') as Role;
+    await door.access.record(() => [{ name: 'berta', before, after: { ...before, memberOf: [] } }]);
+    split(new TestServers([{ node: 2, socketPath: `${server.socketPath}.not-yet` } as RealServer]));
+    server.sql('REVOKE crew FROM berta');
+    await expect.poll(() => shop.revocations.holds('berta'), WAIT).toBe(false);
+    await arrive();
+    expect(shop.revocations.holds('berta')).toBe(true);
   });
 });

@@ -61,6 +61,8 @@ export class GroupRouter {
       if (this.groups.has(servers.id)) continue;
       const group = new GroupGateway(this.#door, this.#router, servers.id, servers, this.first);
       this.groups.set(servers.id, group);
+      // It may copy the roles before the first group has revoked these.
+      group.revocations.adopt(this.first.revocations);
       group.start();
     }
     for (const [id, group] of this.groups) {
