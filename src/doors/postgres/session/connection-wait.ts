@@ -82,6 +82,7 @@ export class ConnectionWait implements Waiter {
   begin(): void {
     const { pool } = this.#session;
     this.#isWaiting = true;
+    this.#turn += 1;
     this.asOf = pool.kind === 'primary' ? Number.POSITIVE_INFINITY : statementsMade();
     if (pool.kind === 'primary') {
       pool.take(this);
@@ -96,7 +97,6 @@ export class ConnectionWait implements Waiter {
       this.#takeOn(node);
       return;
     }
-    this.#turn += 1;
     const turn = this.#turn;
     this.#host.causalReads.choose(
       (node) => {
