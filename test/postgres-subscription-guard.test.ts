@@ -192,6 +192,18 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
     expect((await client.query('SELECT current_query() AS q')).rows).toEqual([{ q: 'SELECT current_query() AS q' }]);
   });
 
+  test.each([
+    'UPDATE hooks SET event_triggers = 1',
+    'UPDATE hooks h SET "event_triggers" = 1',
+    'PERFORM FROM hooks WHERE event_triggers=1',
+  ])('lets a procedure commit that has a column of that name: %s', async (statement) => {
+    const client = await open({ database: 'template1' });
+    await client.query(`CREATE TABLE hooks (event_triggers int); CREATE PROCEDURE sign_up() LANGUAGE plpgsql
+      AS $$BEGIN /* Create subscription */ ${statement}; COMMIT; END$$`);
+    onTestFinished(async () => void (await client.query('DROP TABLE hooks; DROP PROCEDURE sign_up')));
+    expect(await client.query('CALL sign_up()')).toMatchObject({ command: 'CALL' });
+  });
+
   test("takes no notice of a client's for its own", async () => {
     const client = await open();
     const notice = new Promise((resolve) => client.once('notice', resolve));

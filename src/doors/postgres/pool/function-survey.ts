@@ -12,6 +12,7 @@ import type { PoolContext } from './pool-context.ts';
 import type { Rows, ServerConnection } from './server-connection.ts';
 
 const EVERY_MS = 1_000;
+const AMONG_SETTINGS = /[{,]event_triggers=/;
 const INSUFFICIENT_PRIVILEGE = '42501';
 /** A function is known by the transaction that wrote it, so each is read once, also during a migration that makes thousands. */
 const VERSIONS = `SELECT DISTINCT p.xmin::pg_catalog.text FROM pg_catalog.pg_proc p WHERE ${IS_USERS_FUNCTION}`;
@@ -129,7 +130,7 @@ function withRoutines(byVersion: Map<string, readonly Routine[]>, rows: Rows): M
       ...possibleStateOf(body ?? ''),
       name: name ?? '',
       dottedNames: dottedNamesIn(body ?? ''),
-      stopsTriggers: STOPS_TRIGGERS.test(`${body} ${settings}`),
+      stopsTriggers: STOPS_TRIGGERS.test(body ?? '') || AMONG_SETTINGS.test(settings ?? ''),
       changesSubscriptions: CHANGES_SUBSCRIPTIONS.test(body ?? ''),
       dblinkSchema: typeof schema === 'string' ? Buffer.from(schema, 'hex').toString() : null,
     });

@@ -10,11 +10,11 @@ export const TRIGGERS_SETTING = 'event_triggers';
 /** No event trigger sees this. */
 const WRITES_CATALOG =
   /\b(?:update|into|delete\s+from)\s+(?:only\s+)?(?:"?pg_catalog"?\s*\.\s*)?"?pg_(?:subscription|event_trigger)\b|\bcopy\s+[\w."\s]{0,16}\bpg_subscription\b/i;
-/** Applications have tables of that name. */
+/** Applications have tables and columns of that name, so the SET of an UPDATE does not count. */
 const TURNS_OFF =
-  /\b(?:set\s+(?:local\s+|session\s+)?"?|set_config\W+)event_triggers\b|\bevent_triggers=|\balter\s+event\s+trigger\b/i;
+  /\b(?:set(?<!(?<!--.{0,200})\bupdate\s+(?:[\w."%]+\s+){0,4}set)\s+(?:local\s+|session\s+)?"?|set_config\W+)event_triggers\b|\balter\s+event\s+trigger\b/i;
 const IN_BLOCK = /\b(?:create|alter)\s+subscription\b/i;
-/** In the body of a function or block, or among its settings. */
+/** In the body of a function or block. */
 export const STOPS_TRIGGERS = new RegExp(`${TURNS_OFF.source}|${WRITES_CATALOG.source}`, 'i');
 /** Also in a parameter, where the last byte of its length may look like a letter. */
 export const CHANGES_SUBSCRIPTIONS = new RegExp(`(?:create|alter)\\s+subscription\\b|${WRITES_CATALOG.source}`, 'i');
