@@ -204,6 +204,14 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
     expect(await client.query('CALL sign_up()')).toMatchObject({ command: 'CALL' });
   });
 
+  test('lets a session without triggers load a database that has no guard yet', async () => {
+    const client = await open({ options: SESSION });
+    await client.query(`BEGIN; ALTER FUNCTION ${GUARD}(text) RENAME TO not_yet`);
+    await client.query(TURN_OFF);
+    expect(await client.query("SELECT 'create subscription'")).toMatchObject({ command: 'SELECT' });
+    await client.query('ROLLBACK');
+  });
+
   test("takes no notice of a client's for its own", async () => {
     const client = await open();
     const notice = new Promise((resolve) => client.once('notice', resolve));

@@ -62,7 +62,9 @@ const ACTION = 'folkmoot.at_commit';
 export const AT_COMMIT = `BEGIN IF action = 'refuse' THEN RAISE invalid_transaction_termination
   USING MESSAGE = 'a procedure cannot commit while subscriptions can change without event triggers'; END IF; ${CORRECT}; END`;
 const HAS_CURSOR = `EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE name = '${COMMIT_CURSOR}')`;
-const atCommit = (action: 'correct' | 'refuse'): string => `IF NOT pg_catalog.pg_is_in_recovery() THEN
+/** A database made from template0 lacks it until the keeper's next look. */
+const HAS_GUARD = `pg_catalog.to_regprocedure('pg_catalog.${GUARD}(pg_catalog.text)') IS NOT NULL`;
+const atCommit = (action: 'correct' | 'refuse'): string => `IF NOT pg_catalog.pg_is_in_recovery() AND ${HAS_GUARD} THEN
   IF pg_catalog.current_setting('${ACTION}', true) = '' AND ${HAS_CURSOR} THEN EXECUTE 'CLOSE ${COMMIT_CURSOR}'; END IF;
   SET LOCAL ${ACTION} = ${action};
   IF NOT ${HAS_CURSOR} THEN EXECUTE 'DECLARE ${COMMIT_CURSOR} CURSOR WITH HOLD
