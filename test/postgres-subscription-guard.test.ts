@@ -212,6 +212,15 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
     await client.query('ROLLBACK');
   });
 
+  test.each([
+    "SELECT FROM pg_subscription WHERE subname = 'update pg_subscription'",
+    'COPY pg_subscription (subname) TO STDOUT',
+  ])('adds nothing after a read of the catalog: %s', async (text) => {
+    const client = await open({ options: SESSION, database: 'template1' });
+    await client.query(text);
+    expect(await client.query("DO 'BEGIN COMMIT; END'")).toMatchObject({ command: 'DO' });
+  });
+
   test("takes no notice of a client's for its own", async () => {
     const client = await open();
     const notice = new Promise((resolve) => client.once('notice', resolve));

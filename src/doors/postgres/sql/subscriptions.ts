@@ -9,7 +9,7 @@ export const IS_USERS_FUNCTION = `p.oid >= 16384 AND NOT (p.pronamespace = 11 AN
 export const TRIGGERS_SETTING = 'event_triggers';
 /** No event trigger sees this. */
 const WRITES_CATALOG =
-  /\b(?:update|into|delete\s+from)\s+(?:only\s+)?(?:"?pg_catalog"?\s*\.\s*)?"?pg_(?:subscription|event_trigger)\b|\bcopy\s+[\w."\s]{0,16}\bpg_subscription\b/i;
+  /\b(?:update|into|delete\s+from)\s+(?:only\s+)?(?:"?pg_catalog"?\s*\.\s*)?"?pg_(?:subscription|event_trigger)\b|\bcopy\s+[\w."\s]{0,16}\bpg_subscription\b(?!"?\s*(?:\([\w",\s]*\)\s*)?to\b)/i;
 /** Applications have tables and columns of that name, so the SET of an UPDATE does not count. */
 const TURNS_OFF =
   /\b(?:set(?<!(?<!--.{0,200})\bupdate\s+(?:[\w."%]+\s+){0,4}set)\s+(?:local\s+|session\s+)?"?|set_config\W+)event_triggers\b|\balter\s+event\s+trigger\b/i;
@@ -91,7 +91,7 @@ export function stopsTriggers(tokens: readonly Token[]): boolean {
   const isName = ({ value }: Token): boolean => value.toLowerCase() === TRIGGERS_SETTING;
   if (wordAt(tokens, 0) === 'set') return tokens.slice(1, 3).some(isName);
   const namesCatalog = tokens.some(({ kind, value }) => kind !== 'text' && CATALOGS.test(value));
-  if (namesCatalog && WRITES_CATALOG.test(tokens.map(({ value }) => value).join(' '))) return true;
+  if (namesCatalog && WRITES_CATALOG.test(tokens.map(withoutText).join(' '))) return true;
   const sets = tokens.some(({ kind, value }) => kind !== 'text' && SETTERS.test(value));
   return (
     isBlockWith(STOPS_TRIGGERS, tokens) || (sets && tokens.some((token) => token.kind === 'text' && isName(token)))
@@ -190,6 +190,7 @@ function correctedBlock(block: string): string {
   return `DO ${quote} BEGIN ${block}; ${CORRECT}; END ${quote}`;
 }
 
+const withoutText = ({ kind, value }: Token): string => (kind === 'text' ? "''" : value);
 const headOf = (tokens: readonly Token[]): string => `${wordAt(tokens, 0)} ${wordAt(tokens, 1)}`;
 
 function isBlockWith(pattern: RegExp, tokens: readonly Token[]): boolean {
