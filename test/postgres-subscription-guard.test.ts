@@ -221,6 +221,12 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
     expect(await client.query("DO 'BEGIN COMMIT; END'")).toMatchObject({ command: 'DO' });
   });
 
+  test('lets code commit again in a kept session once new functions are surveyed', async () => {
+    const client = await open({ options: SESSION, database: 'template1' });
+    await client.query(`${TURN_OFF}; CREATE OR REPLACE PROCEDURE p() LANGUAGE plpgsql AS 'BEGIN COMMIT; END'`);
+    await vi.waitFor(() => client.query('CALL p()'), { timeout: 10_000, interval: 200 });
+  });
+
   test("takes no notice of a client's for its own", async () => {
     const client = await open();
     const notice = new Promise((resolve) => client.once('notice', resolve));

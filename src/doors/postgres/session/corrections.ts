@@ -84,15 +84,15 @@ export class Corrections {
 
   /** For nearly all sessions false, so that a Bind costs nothing. */
   looksAtBinds(to: ServerConnection): boolean {
-    return this.#hasParsed || this.hasPortals || this.#lacksTriggers(to);
+    return this.#hasParsed || this.hasPortals || lacksTriggers(this.#session, to);
   }
 
   /** The text of a simple query with its corrections; null where it needs none. */
   ofQuery(effects: Effects | null, to: ServerConnection, chunk: Buffer, start: number, end: number): Buffer | null {
-    const lacksTriggers = this.#lacksTriggers(to);
-    if (!lacksTriggers && !effects?.subscribes && !effects?.needsCorrection) return null;
+    const isUnguarded = lacksTriggers(this.#session, to);
+    if (!isUnguarded && !effects?.subscribes && !effects?.needsCorrection) return null;
     const text = chunk.subarray(start, end);
-    return withCorrections(text, lacksTriggers ? this.#guarding([text]) : 'trigger');
+    return withCorrections(text, isUnguarded ? this.#guarding([text]) : 'trigger');
   }
 
   /** `texts`: of its statement, where that is known, and of its parameters. */
@@ -103,7 +103,7 @@ export class Corrections {
     texts: readonly Buffer[],
     to: ServerConnection,
   ): void {
-    const guarding = effects?.stopsTriggers || this.#lacksTriggers(to) ? this.#guarding(texts) : 'trigger';
+    const guarding = effects?.stopsTriggers || lacksTriggers(this.#session, to) ? this.#guarding(texts) : 'trigger';
     if (guarding === 'commits' && (running !== null || effects?.stopsTriggers))
       this.#portals.set(portal, GUARDING_COMMITS[running ?? 'plain']);
     else if (effects?.needsCorrection || (guarding === 'statements' && running !== null && running !== 'copy'))
@@ -131,16 +131,16 @@ export class Corrections {
   #guarding(texts: readonly Buffer[]): Guarding {
     const { pool, keepsConnection } = this.#session;
     this.#hasNamed ||= texts.some((text) => CHANGES_SUBSCRIPTIONS.test(text.toString('latin1')));
-    // Functions are surveyed only when a connection changes hands.
+    // On a kept connection, functions are surveyed only after a transaction.
     const isUnknown = keepsConnection && pool.functions.isOutdated;
     return this.#hasNamed || pool.functions.changesSubscriptions || isUnknown ? 'commits' : 'statements';
   }
+}
 
-  #lacksTriggers(to: ServerConnection): boolean {
-    const { pool, settings } = this.#session;
-    if (to.mayLackTriggers || settings.get(TRIGGERS_SETTING) !== undefined) return true;
-    return pool.functions.stopsTriggers && to.reportedValues.get('is_superuser') === 'on';
-  }
+/** Whether event triggers may not fire for the session. */
+export function lacksTriggers({ pool, settings }: CorrectedSession, to: ServerConnection): boolean {
+  if (to.mayLackTriggers || settings.get(TRIGGERS_SETTING) !== undefined) return true;
+  return pool.functions.stopsTriggers && to.reportedValues.get('is_superuser') === 'on';
 }
 
 /** How the statement whose text begins at `start` may run functions. */

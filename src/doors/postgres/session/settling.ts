@@ -19,6 +19,7 @@ import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import type { Cancellation } from './cancellation.ts';
 import { ChannelHandover } from './channel-handover.ts';
 import type { ClientOutput } from './client-output.ts';
+import { lacksTriggers } from './corrections.ts';
 import type { ListeningSession } from './listeners.ts';
 import type { SessionContext } from './session-context.ts';
 import { customSettingsQuery, ROLE, restQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
@@ -28,6 +29,7 @@ const TRIES = 50;
 
 export interface SettlingSession extends ListeningSession {
   readonly pool: Pool;
+  readonly settings: SessionSettings;
   readonly isClosed: boolean;
   /** It keeps its connection between transactions. */
   readonly keepsConnection: boolean;
@@ -318,7 +320,10 @@ export class Settling {
   /** What functions have left on a connection that is kept anyway is looked for when it is to go back. */
   #settle(connection: ServerConnection): void {
     const session = this.#session;
-    if (session.keepsConnection || session.isClosed) this.#settleSettings(connection);
+    const needsSurvey =
+      session.keepsConnection && session.pool.functions.isOutdated && lacksTriggers(session, connection);
+    if (needsSurvey && !session.isClosed) this.#survey(connection, () => this.#settleSettings(connection));
+    else if (session.keepsConnection || session.isClosed) this.#settleSettings(connection);
     else if (session.pool.functions.isDue) this.#survey(connection, () => this.#keepForFunctions(connection));
     else this.#keepForFunctions(connection);
   }
