@@ -235,6 +235,7 @@ export class Pool implements ConnectionOwner {
     for (const connection of [...this.#all]) {
       if (connection.isOpening && now_ms - connection.openedAt_ms > OPENING_MS) connection.destroy();
     }
+    this.#restartStranded();
     this.serve();
   }
 
@@ -390,6 +391,15 @@ export class Pool implements ConnectionOwner {
     if (this.#host.routes.view.hidesWarnings !== true) return;
     connection.beganWeak = true;
     connection.mayCommitAlone = true;
+  }
+
+  /** Reads that wait for a server that is gone choose again, once there is another. */
+  #restartStranded(): void {
+    const { routes } = this.#host;
+    const stranded = this.#waiting.filter(({ node }) => node !== 0 && !routes.isReadable(node));
+    if (stranded.length === 0 || routes.isHeld(this.kind) || !routes.isReadable(routes.choose(0n))) return;
+    for (const waiter of stranded) this.forget(waiter);
+    for (const waiter of stranded) waiter.refused(Buffer.alloc(0));
   }
 
   /** Before the next attempt. */

@@ -78,7 +78,13 @@ export class Routes {
   isRight(kind: PoolKind, { node, epoch }: ServerConnection): boolean {
     const view = this.view;
     if (kind === 'primary') return epoch === view.epoch && (view.primary === node || view.primary === 0);
-    return this.#isReadable(node);
+    return this.isReadable(node);
+  }
+
+  isReadable(node: NodeId): boolean {
+    return this.view.servers.some(
+      (server) => server.node === node && (isStandby(server) || (server.isAlive && server.role === 'primary')),
+    );
   }
 
   /** Whether a transaction that is open on it may go on. */
@@ -180,12 +186,6 @@ export class Routes {
   #replayedBy({ node, replayedLsn }: ServerView): bigint {
     const found = this.#replayedEpoch === this.epoch ? (this.#replayed.get(node) ?? 0n) : 0n;
     return found > replayedLsn ? found : replayedLsn;
-  }
-
-  #isReadable(node: NodeId): boolean {
-    return this.view.servers.some(
-      (server) => server.node === node && (isStandby(server) || (server.isAlive && server.role === 'primary')),
-    );
   }
 }
 
