@@ -189,7 +189,9 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
   test('adds nothing to the queries of a session that only names the setting', async () => {
     const client = await open({ options: SESSION });
     await client.query("CREATE TEMP VIEW v AS SELECT 1 FROM pg_class WHERE relname = 'event_triggers'");
-    expect((await client.query('SELECT current_query() AS q')).rows).toEqual([{ q: 'SELECT current_query() AS q' }]);
+    // Functions that went with their schema count until the next survey.
+    const q = 'SELECT current_query() AS q';
+    await expect.poll(async () => (await client.query(q)).rows).toEqual([{ q }]);
   });
 
   test.each([

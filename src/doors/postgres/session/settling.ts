@@ -320,8 +320,7 @@ export class Settling {
   /** What functions have left on a connection that is kept anyway is looked for when it is to go back. */
   #settle(connection: ServerConnection): void {
     const session = this.#session;
-    const needsSurvey =
-      session.keepsConnection && session.pool.functions.isOutdated && lacksTriggers(session, connection);
+    const needsSurvey = session.keepsConnection && session.pool.functions.isDue && lacksTriggers(session, connection);
     if (needsSurvey && !session.isClosed) this.#survey(connection, () => this.#settleSettings(connection));
     else if (session.keepsConnection || session.isClosed) this.#settleSettings(connection);
     else if (session.pool.functions.isDue) this.#survey(connection, () => this.#keepForFunctions(connection));
