@@ -2,6 +2,7 @@ import { defineConfig } from 'vitest/config';
 
 /** They put something in the place of a module or of the timers, which have to be theirs alone then. */
 const ALONE = [
+  'src/doors/postgres/pool/causal-reads.test.ts',
   'src/node/metronome.test.ts',
   'src/node/open-store.test.ts',
   'src/pg/server/unknown-room.pg.test.ts',
