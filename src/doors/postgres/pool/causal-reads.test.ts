@@ -77,3 +77,19 @@ test('a standby whose position is old is asked, while reads go to one that is kn
   read();
   expect(chosen).toEqual([2, 3]);
 });
+
+test('a position from before a failover is not taken for one of the new history', () => {
+  const { routes, read } = gateway();
+  read();
+  Object.assign(routes.view, { epoch: 2 });
+  answer(2, '0/90');
+  expect(routes.hasReplayed(2, 0x20n)).toBe(false);
+});
+
+test('nor is that of a server which does not follow', () => {
+  const { routes, read } = gateway();
+  read();
+  Object.assign(routes.view.servers[1] as object, { role: 'down' });
+  answer(2, '0/90');
+  expect(routes.hasReplayed(2, 0x20n)).toBe(false);
+});

@@ -178,14 +178,20 @@ export class CausalReads {
       probe = new Probe(this.#host, node);
       this.#standbys.set(node, probe);
     }
-    probe.ask(ASK_STANDBY, (rows) => this.#standbyIsAt(node, parseLsn(rows?.[0]?.[0])));
+    const { routes } = this.#host;
+    const { epoch } = routes;
+    probe.ask(ASK_STANDBY, (rows) => {
+      // After a failover it may be far ahead on a history that is given up.
+      if (rows !== null && routes.epoch !== epoch) this.#askStandby(node);
+      else this.#standbyIsAt(node, parseLsn(rows?.[0]?.[0]));
+    });
   }
 
   #standbyIsAt(node: NodeId, replayed: bigint | null): void {
     const catching = this.#catching.get(node) ?? [];
     this.#catching.delete(node);
     const standsStill = replayed !== null && this.#host.routes.hasReplayed(node, replayed);
-    if (replayed !== null) this.#host.routes.noteReplayed(node, replayed);
+    if (replayed !== null && this.#host.routes.isReadable(node)) this.#host.routes.noteReplayed(node, replayed);
     const left: Catching[] = [];
     for (const wish of catching) {
       const hasReplayed = replayed !== null && replayed >= wish.lsn;
