@@ -70,7 +70,7 @@ async function asSource(move: Move, site: MoveSite): Promise<MoveOutcome | null>
       return { is: 'failed', problem: "the new group's servers do not keep up", isFinal: false };
     }
     case 'splitting':
-      if (site.phaseFor_ms() > SPLITTING_MS) return failureOf('the new group found no primary in time');
+      if (site.phaseFor_ms() > SPLITTING_MS) return failureOf('the new group was not ready in time; its log says why');
       await site.fence();
       return null;
     case 'opening':

@@ -17,7 +17,7 @@ test('no move loses a commit or makes two writable copies, and each ends', async
     'done after a retry',
     'it was cancelled',
     'the database could not be closed in time; an open or prepared transaction may have altered it',
-    'the new group found no primary in time',
+    'the new group was not ready in time; its log says why',
     "the new group's servers do not keep up",
   ]);
 });
