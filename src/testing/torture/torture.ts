@@ -32,6 +32,7 @@ import { Recovery } from './recovery.ts';
 import type { ReportRow, TortureReport } from './report.ts';
 import { type Sabotage, sabotaged, sabotagedCql, sabotagedPostgres } from './sabotage.ts';
 import { compareIndex } from './schema-check.ts';
+import { keepServerLogs } from './server-logs.ts';
 import { connectTo, type RespLine, Session } from './session.ts';
 import { MOVING_DATABASE } from './sql-groups.ts';
 import { type Wire, wireOfNodes } from './wire.ts';
@@ -127,6 +128,7 @@ export async function torture(options: TortureOptions): Promise<TortureResult> {
     try {
       return await new Run(cluster, options, disks, noPostgres).run();
     } finally {
+      if (logFolder !== undefined) await keepServerLogs(cluster, logFolder);
       await cluster.close();
     }
   } finally {
