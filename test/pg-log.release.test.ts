@@ -1,9 +1,11 @@
 /** What is written while a standby is away. */
+import { chmod, open } from 'node:fs/promises';
+import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AdminClient } from '../src/admin/admin-client.ts';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
-import { isWhole, runSql, untilGroup } from './support/postgres-load.ts';
+import { askServer, isWhole, runSql, untilGroup } from './support/postgres-load.ts';
 
 const SETTLE_MS = 240_000;
 /** The primary forgets its log as soon as it may. */
@@ -52,4 +54,31 @@ describe.skipIf(!hasPostgres)(`the log of PostgreSQL${needsPostgres}`, () => {
     },
     SETTLE_MS,
   );
+
+  async function overwrite(path: string, at: number): Promise<void> {
+    const file = await open(path, 'r+');
+    await file.write('y'.repeat(100), at).finally(() => file.close());
+  }
+
+  test.each([
+    ['damaged', overwrite],
+    ['unreadable', (path: string) => chmod(path, 0)],
+  ])('a standby that needs a segment which is %s on the primary is copied anew', async (table, spoil) => {
+    const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+    const away = cluster.nodes.find((node) => node !== primary) as ClusterNode;
+    await cluster.kill(away);
+    await expect.poll(() => askServer(primary, 'SELECT count(*)::int FROM pg_stat_replication')).toBe(1);
+    const [end] = await runSql(
+      primary,
+      "SELECT * FROM pg_walfile_name_offset(pg_logical_emit_message(true, 'test', repeat('x', 1000)) - 500)",
+    );
+    await runSql(primary, 'SELECT pg_switch_wal()');
+    await runSql(primary, `CREATE TABLE ${table} AS SELECT 1 AS n`);
+    await runSql(primary, 'CHECKPOINT');
+    await spoil(join(primary.dataFolder, 'postgres', 'data', 'pg_wal', end.file_name), end.file_offset);
+    await cluster.start(away);
+    await expect.poll(() => askServer(away, `SELECT n FROM ${table}`), { timeout: 90_000, interval: 500 }).toBe(1);
+    expect(away.logTail(10_000)).toContain('retries without progress');
+    await untilGroup(cluster, 'a whole group again', isWhole, SETTLE_MS);
+  });
 });

@@ -17,6 +17,7 @@ import { isHeldElsewhere } from './last-copy.ts';
 import { LeaseSupport } from './lease-support.ts';
 import { LogRetention } from './log-retention.ts';
 import { PrimaryLease } from './primary-lease.ts';
+import { RetryWatch } from './retry-watch.ts';
 import { SilenceWatch } from './silence-watch.ts';
 import { SlotKeeper } from './slot-keeper.ts';
 import { StallWatch } from './stall-watch.ts';
@@ -72,6 +73,7 @@ export class LocalMember {
   readonly #commitWatch: CommitWatch;
   readonly #stallWatch: StallWatch;
   readonly #silenceWatch = new SilenceWatch();
+  readonly #retryWatch: RetryWatch;
   readonly #diskGuard: DiskGuard;
   readonly #slots: SlotKeeper;
   readonly #timers: Timer[];
@@ -166,6 +168,7 @@ export class LocalMember {
     this.#diskGuard = new DiskGuard(server, folder, log);
     this.#commitWatch = new CommitWatch(server);
     this.#stallWatch = new StallWatch(server, log);
+    this.#retryWatch = new RetryWatch(server, socket);
     this.#slots = new SlotKeeper(server, link);
     this.#timers = [
       clock.every(REPORT_MS, () => this.#sendReports()),
@@ -240,6 +243,7 @@ export class LocalMember {
     const report = this.#withStall(this.report());
     this.#link.reports.set(this.#link.self, report);
     this.#keepLog(report);
+    void this.#endRetryLoop(report);
     this.#diskGuard.look(this.#view().isFull);
     if (report.isFull === true) this.#leaveFullDisk();
     // A promotion waits for the worker that copies slots, which may be waiting here.
@@ -250,6 +254,19 @@ export class LocalMember {
       else this.#prepareToReplace(id);
     }
     this.#runner.notePrimaryLost(this.#epochOfLostPrimary());
+  }
+
+  async #endRetryLoop({ replayed }: MemberReport): Promise<void> {
+    const { clock, followed, log } = this.#link;
+    if (followed === null) return;
+    const remedy = await this.#retryWatch.look(clock.monotonic_ms(), followed.epoch, replayed);
+    const { state } = this.#server;
+    if (remedy === null || this.#link.followed?.epoch !== followed.epoch) return;
+    if (state !== 'standby' && state !== 'starting') return;
+    log.warn({ replayed, remedy }, 'PostgreSQL retries without progress; postgres.log says why');
+    if (remedy === 'clone' && state === 'standby') this.#runner.noteRefused();
+    // A copy that does not become consistent is replaced after a few failed starts.
+    else await this.#server.fence().catch((error: unknown) => log.error({ error }, 'PostgreSQL could not be fenced'));
   }
 
   /** 0 while this node or its standby has a connection to the primary, and that has not fallen silent. */

@@ -25,6 +25,8 @@ export interface StandbySocketOptions {
 
 /** How long a standby is kept whose primary could not be reached. */
 const NOBODY_THERE_MS = 100;
+/** The first command of a WAL receiver after its login, and again before each timeline. */
+const STREAM_ATTEMPT = Buffer.from('IDENTIFY_SYSTEM');
 
 export class StandbySocket {
   readonly folder: string;
@@ -34,6 +36,8 @@ export class StandbySocket {
   readonly #sockets = new Map<Socket, { hasAnswered: boolean }>();
   readonly #kept = new Set<Socket>();
   #primary: NodeId = 0;
+  #connections = 0;
+  #streamAttempts = 0;
 
   constructor(options: StandbySocketOptions) {
     this.#options = options;
@@ -60,6 +64,11 @@ export class StandbySocket {
   /** Whether a primary has answered on a connection that is still open. */
   get isConnected(): boolean {
     return [...this.#sockets.values()].some(({ hasAnswered }) => hasAnswered);
+  }
+
+  /** How often the standby has connected, and has set out to stream from a primary that had let it in. */
+  get counts(): { readonly connections: number; readonly streamAttempts: number } {
+    return { connections: this.#connections, streamAttempts: this.#streamAttempts };
   }
 
   /** Whom connections lead to from now on; those to another node end. 0: nobody. */
@@ -90,6 +99,7 @@ export class StandbySocket {
   }
 
   #accept(socket: Socket): void {
+    this.#connections++;
     socket.on('error', () => undefined);
     socket.on('close', () => {
       this.#kept.delete(socket);
@@ -109,6 +119,9 @@ export class StandbySocket {
       led.hasAnswered = true;
     });
     socket.pipe(tunnel);
+    socket.on('data', (chunk: Buffer) => {
+      if (chunk.includes(STREAM_ATTEMPT)) this.#streamAttempts++;
+    });
     tunnel.pipe(socket, { end: false });
     socket.on('close', () => tunnel.destroy());
     tunnel.on('close', () => {

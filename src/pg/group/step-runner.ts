@@ -211,6 +211,14 @@ export class StepRunner {
     this.wake();
   }
 
+  /** The standby cannot get on with the log of its primary. */
+  noteRefused(): void {
+    if (this.#follows === '' || this.#isRefused) return;
+    this.#log.warn({}, 'the primary does not have the log that this PostgreSQL server needs: it is copied anew');
+    this.#isRefused = true;
+    this.wake();
+  }
+
   #hasLostPrimary(record: GroupRecord | null): boolean {
     return this.#lost.hasFollowed && this.#lost.epoch === record?.epoch;
   }
@@ -697,10 +705,7 @@ export class StepRunner {
       this.#replayed = (await this.#replayedNow()) ?? this.#replayed;
       this.#isMeasuring = false;
     }
-    if (this.#follows === '' || this.#isRefused || !(await server.isRefusedLog())) return;
-    this.#log.warn({}, 'the primary does not have the log that this PostgreSQL server needs: it is copied anew');
-    this.#isRefused = true;
-    this.wake();
+    if (this.#follows !== '' && !this.#isRefused && (await server.isRefusedLog())) this.noteRefused();
   }
 }
 

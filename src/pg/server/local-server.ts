@@ -146,6 +146,8 @@ export interface LocalServer {
    * called a few times a second.
    */
   isRefusedLog(): Promise<boolean>;
+  /** Whether it follows a primary, has failed to read log that it has received, and waits just now to try again. */
+  retriesRecord(): Promise<boolean>;
   /**
    * False, or no answer, when its processes stand still or it has waited for its disk since the last call without writing
    * any log. True for one that does not run. Never rejects. One call at a time.

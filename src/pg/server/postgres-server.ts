@@ -24,7 +24,7 @@ import type {
 } from './local-server.ts';
 import { untilSome } from './operations.ts';
 import { endProcesses } from './processes.ts';
-import { primaryPosition, promotionIsComplete, replicasOf, standbyPosition } from './replay.ts';
+import { primaryPosition, promotionIsComplete, replicasOf, retriesRecord, standbyPosition } from './replay.ts';
 import { ServerData } from './server-data.ts';
 import { asNotReady, notReady } from './server-errors.ts';
 import { ServerLife } from './server-life.ts';
@@ -285,6 +285,11 @@ export class PostgresServer implements LocalServer {
 
   async isRefusedLog(): Promise<boolean> {
     return this.#life.state === 'standby' && (await this.#life.running?.postmaster.isRefusedLog()) === true;
+  }
+
+  async retriesRecord(): Promise<boolean> {
+    const { running, state, configuration } = this.#life;
+    return running !== null && state === 'standby' && configuration.conninfo !== '' && retriesRecord(running.sessions);
   }
 
   promote(): Promise<Position> {

@@ -21,7 +21,7 @@ const CONSISTENT = 'consistent recovery state reached at';
  * lines begin with a tab.
  */
 const REFUSED =
-  /^(?!\t)(?:(?!\b[A-Z]+: {2}).)*\bFATAL: {2}.*(?:requested WAL segment \S+ has already been removed|is not in this server's history|is behind recovery timeline|database system identifier differs)/m;
+  /^(?!\t)(?:(?!\b[A-Z]+: {2}).)*\bFATAL: {2}.*(?:requested WAL segment \S+ has already been removed|\.history": No such file|is not in this server's history|is behind recovery timeline|database system identifier differs)/m;
 const REFUSED_FOR_MS = 1_000;
 const REFUSAL_PAUSE_MS = 3_000;
 

@@ -134,6 +134,23 @@ describe.skipIf(binaries === null)(`a standby whose primary does not have its lo
     await until(() => standby.isRefusedLog());
   });
 
+  test('because that one is a copy made two promotions later, says so', async () => {
+    const first = await rig.primary('a');
+    const away = await rig.standby('b', first);
+    await until(() => away.position().then(Boolean, () => false));
+    await away.follow(null);
+    for (let promotion = 0; promotion < 2; promotion++) {
+      await first.stop('fast');
+      await first.startStandby(null);
+      await first.setSynchronous([], 0);
+      await first.promote();
+    }
+    // It has the history file of its own timeline, and none of those before.
+    const copy = await rig.standby('c', first);
+    await away.follow({ applicationName: 'b', socketFolder: copy.socketFolder });
+    await expect.poll(() => away.isRefusedLog()).toBe(true);
+  });
+
   test('because it died while it was promoted, and another one was, says so', async () => {
     const primary = await rig.primary('a');
     const [half, next] = [await rig.standby('b', primary), await rig.standby('c', primary)];

@@ -75,6 +75,14 @@ export async function replayIsComplete(
   );
 }
 
+export async function retriesRecord(sessions: Sessions): Promise<boolean> {
+  const [row = []] = await sessions.look(
+    `SELECT pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()
+      AND EXISTS (SELECT FROM pg_stat_get_activity(NULL) WHERE wait_event = 'RecoveryRetrieveRetryInterval')`,
+  );
+  return row[0] === 't';
+}
+
 /** A query on a standby can hold up the replay, as long as max_standby_streaming_delay allows; a failover does not wait for it. */
 async function endConflicts(sessions: Sessions): Promise<void> {
   await sessions.look(
