@@ -2,15 +2,17 @@
  * `npm run bench:postgres -- --groups=yes`: two real clusters take turns under pgbench. One has two databases in one group, the
  * other has a group for each. It gives the CPU of each node's process (its gateway and tunnels) and of each PostgreSQL server.
  */
-import { execFile } from 'node:child_process';
+import { execFile, type PromiseWithChild } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import pg from 'pg';
 import type { Machine } from './measure/machine.ts';
 import { cpuOf_ms, familyCpuOf_ms } from './measure/processes.ts';
 import { postgresProgram } from './servers/postgres.ts';
+import { SETTLE_MS, settled } from './servers/postgres-cluster.ts';
 import { ratiosOf, spreadOf, spreadText, sum } from './statistics.ts';
 
 export interface GroupsSettings {
@@ -20,7 +22,7 @@ export interface GroupsSettings {
   readonly folder: string;
   readonly rounds: number;
   readonly seconds: number;
-  /** Of short rounds, for the cost of routing. */
+  /** Of runs, for the cost of routing. */
   readonly pairs: number;
   readonly clients: number;
   readonly scale: number;
@@ -56,8 +58,10 @@ const execute = promisify(execFile);
 const ROUTED = 'second';
 const DATABASES = ['first', ROUTED];
 const LOADS = { 'read, simple': ['-S'], 'TPC-B-like, simple': [] };
-const SETTLE_MS = 240_000;
 const WARM_UP_S = 4;
+const SLICED_S = 6;
+const SLICE_MS = 100;
+const PROCESSED = /actually processed: (\d+)/;
 const PARTS_HEAD =
   '| groups | load | transactions/s | CPU a transaction, us | of which |\n| --- | --- | --- | --- | --- |';
 
@@ -87,16 +91,14 @@ async function compare(
   sides: readonly Side[],
   { machine, rounds, pairs, seconds, clients, scale }: GroupsSettings,
 ): Promise<string> {
-  const rows = { both: [] as string[], routing: [] as string[], routed: [] as string[] };
+  const rows = { both: [] as string[], routing: [] as string[] };
   for (const [name, args] of Object.entries(LOADS)) {
     const both = { databases: DATABASES, args, clients, seconds };
     await inTurns(sides, 1, { ...both, seconds: WARM_UP_S });
     rows.both.push(...partsRows(name, await inTurns(sides, rounds, both)));
-    const one = { ...both, databases: [ROUTED], seconds: 1 };
-    const routed = await inTurns(sides, pairs, one);
-    rows.routing.push(routingRow(`${name}, in turns`, sides, routed));
-    rows.routing.push(routingRow(`${name}, at once`, sides, await atOnce(sides, pairs, { ...one, seconds: 2 })));
-    rows.routed.push(...partsRows(name, routed));
+    const routed: number[][] = [];
+    for (let pair = 0; pair < pairs; pair += 1) routed.push(await inSlices(sides, pair, args, clients));
+    rows.routing.push(routingRow(name, routed));
   }
   return `# One group of PostgreSQL servers against two
 
@@ -115,16 +117,12 @@ ${rows.both.join('\n')}
 
 ## Routing
 
-All clients use one database, in the only group or in the second of two; ${pairs} pairs of rounds of 1 s in turns, and as
-many of 2 s with both clusters at once. The gateway's CPU is that of
-its node's whole process, which with two groups also supervises one more server. Ratios are taken pair by pair.
+All clients use one database, in the only group or in the second of two; ${pairs} pairs of runs of ${SLICED_S} s, which take
+turns every ${SLICE_MS} ms. The gateway's CPU is that of its node's whole process, which with two groups also supervises one more server. Ratios are taken pair by pair.
 
 | load | gateway with one group, us | with two | ratio | geometric mean ± 2 standard errors |
 | --- | --- | --- | --- | --- |
 ${rows.routing.join('\n')}
-
-${PARTS_HEAD}
-${rows.routed.join('\n')}
 `;
 }
 
@@ -147,16 +145,6 @@ async function prepare(cluster: Cluster, groups: number, { root, scale }: Groups
   return { gateways, parts: cluster.nodes.flatMap((each) => partsOf(each, primaries)) };
 }
 
-function settled(cluster: Cluster): ReturnType<Cluster['waitFor']> {
-  return cluster.waitFor(
-    (status) =>
-      (status.postgresGroups ?? [status.postgres]).every((group) =>
-        group?.servers.every(({ role }) => /primary|standby/.test(role)),
-      ),
-    { timeout_ms: SETTLE_MS },
-  );
-}
-
 /** The rounds of each side. Each is first in every other round, so that a machine that gets slower favours neither. */
 async function inTurns(sides: readonly Side[], rounds: number, load: Load): Promise<Round[][]> {
   const all = sides.map((side) => ({ side, results: [] as Round[] }));
@@ -166,14 +154,37 @@ async function inTurns(sides: readonly Side[], rounds: number, load: Load): Prom
   return all.map(({ results }) => results);
 }
 
-/** The rounds of each side. A shared machine's speed changes from second to second, which here is the same for all. */
-async function atOnce(sides: readonly Side[], rounds: number, load: Load): Promise<Round[][]> {
-  const all = sides.map((side) => ({ side, results: [] as Round[] }));
-  for (let round = 0; round < rounds; round += 1) {
-    const order = round % 2 === 0 ? all : all.toReversed();
-    await Promise.all(order.map(async ({ side, results }) => results.push(await measure(side, load))));
+/**
+ * The CPU of each side's gateway for a transaction, in µs. A shared machine's speed changes from second to second, so each
+ * side has a pgbench of which only one runs at a time. `first` picks the side that begins.
+ */
+async function inSlices(
+  sides: readonly Side[],
+  first: number,
+  args: readonly string[],
+  clients: number,
+): Promise<number[]> {
+  const runs = sides.map(({ gateways }) => {
+    const gateway = gateways.get(ROUTED) as ClusterNode;
+    const done = pgbench(gateway, ROUTED, ['-n', '-c', String(clients), '-T', String(SLICED_S), ...args]);
+    done.child.kill('SIGSTOP');
+    return { done, pid: gateway.pid ?? 0, cpu_ms: 0 };
+  });
+  const outputs = Promise.allSettled(runs.map(({ done }) => done));
+  const running = () => runs.filter(({ done: { child } }) => child.exitCode === null && child.signalCode === null);
+  while (running().length > 0) {
+    for (const run of first % 2 === 0 ? running() : running().toReversed()) {
+      const before_ms = cpuOf_ms(run.pid);
+      run.done.child.kill('SIGCONT');
+      await sleep(SLICE_MS);
+      run.done.child.kill('SIGSTOP');
+      run.cpu_ms += cpuOf_ms(run.pid) - before_ms;
+    }
   }
-  return all.map(({ results }) => results);
+  await outputs;
+  return Promise.all(
+    runs.map(async ({ done, cpu_ms }) => (cpu_ms * 1_000) / Number(PROCESSED.exec((await done).stdout)?.[1])),
+  );
 }
 
 async function measure({ gateways, parts }: Side, { databases, args, clients, seconds }: Load): Promise<Round> {
@@ -182,13 +193,13 @@ async function measure({ gateways, parts }: Side, { databases, args, clients, se
   const said = await Promise.all(
     databases.map((database) => pgbench(gateways.get(database) as ClusterNode, database, run)),
   );
-  const total = (pattern: RegExp): number => sum(said.map((text) => Number(pattern.exec(text)?.[1])));
-  const count = total(/actually processed: (\d+)/);
+  const total = (pattern: RegExp): number => sum(said.map(({ stdout }) => Number(pattern.exec(stdout)?.[1])));
+  const count = total(PROCESSED);
   const cpu_us = new Map(parts.map(({ name, cpu_ms }, at) => [name, ((cpu_ms() - (before[at] ?? 0)) * 1_000) / count]));
   return { rate: total(/tps = ([\d.]+)/), cpu_us };
 }
 
-function cpuOfPart_us(rounds: readonly Round[], name = ''): number[] {
+function cpuOfPart_us(rounds: readonly Round[], name: string): number[] {
   return rounds.map(({ cpu_us }) => cpu_us.get(name) ?? Number.NaN);
 }
 
@@ -201,8 +212,8 @@ function partsRows(load: string, bySide: readonly (readonly Round[])[]): string[
   });
 }
 
-function routingRow(load: string, sides: readonly Side[], bySide: readonly (readonly Round[])[]): string {
-  const [one = [], two = []] = bySide.map((rounds, at) => cpuOfPart_us(rounds, sides[at]?.gateways.get(ROUTED)?.name));
+function routingRow(load: string, pairs: readonly (readonly number[])[]): string {
+  const [one = [], two = []] = [0, 1].map((side) => pairs.map((pair) => pair[side] ?? Number.NaN));
   const ratios = ratiosOf(two, one);
   const logs = ratios.map(Math.log);
   const mean = sum(logs) / logs.length;
@@ -229,8 +240,12 @@ async function connect({ host, ports }: ClusterNode, database: string): Promise<
   return client;
 }
 
-async function pgbench({ host, ports }: ClusterNode, database: string, args: readonly string[]): Promise<string> {
+function pgbench(
+  { host, ports }: ClusterNode,
+  database: string,
+  args: readonly string[],
+): PromiseWithChild<{ stdout: string }> {
   const place = ['-h', host, '-p', String(ports.postgres), '-U', 'postgres', database];
   const env = { ...process.env, PGPASSWORD: 'postgres' };
-  return (await execute(postgresProgram('pgbench'), [...args, ...place], { env })).stdout;
+  return execute(postgresProgram('pgbench'), [...args, ...place], { env });
 }

@@ -11,6 +11,7 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import pg from 'pg';
 import { Flags } from './options.ts';
 import { postgresProgram } from './servers/postgres.ts';
+import { SETTLE_MS, settled } from './servers/postgres-cluster.ts';
 import { spreadText } from './statistics.ts';
 
 const flags = Flags.parse('Measures how long a move and a switchover hold commits.', {
@@ -29,7 +30,6 @@ interface Waits {
 const execute = promisify(execFile);
 const FOLKMOOT = fileURLToPath(new URL('../../bin/folkmoot.js', import.meta.url));
 const DATABASE = 'shop';
-const SETTLE_MS = 240_000;
 /** For what the last command has left to the disk. */
 const CALM_MS = 1_000;
 const COMMIT = `UPDATE pgbench_branches SET bbalance = bbalance WHERE bid = 1
@@ -92,16 +92,6 @@ async function waitsDuring(cluster: Cluster, gateway: ClusterNode, ...words: str
   await Promise.all([working, client.end()]);
   process.stderr.write(`${words[0]}: held ${waits.hold_ms.toFixed(0)} ms, otherwise ${waits.other_ms.toFixed(0)} ms\n`);
   return waits;
-}
-
-function settled(cluster: Cluster): ReturnType<Cluster['waitFor']> {
-  return cluster.waitFor(
-    (status) =>
-      (status.postgresGroups ?? [status.postgres]).every((group) =>
-        group?.servers.every(({ role }) => /primary|standby/.test(role)),
-      ),
-    { timeout_ms: SETTLE_MS },
-  );
 }
 
 function firstOf(cluster: Cluster): ClusterNode {
