@@ -38,7 +38,7 @@ interface Scene {
 }
 
 /** In a task of its own, since the world runs promise reactions itself. */
-function play<T>(act: (scene: Scene) => T, shape: Partial<Swarm> = {}, seed = 2): Promise<T> {
+function playFromStart<T>(act: (world: SimWorld) => T, shape: Partial<Swarm>, seed: number): Promise<T> {
   return new Promise((resolve, reject) => {
     setImmediate(() => {
       try {
@@ -46,14 +46,21 @@ function play<T>(act: (scene: Scene) => T, shape: Partial<Swarm> = {}, seed = 2)
         applySizes(swarm);
         const world = new SimWorld(swarm, new Prng(seed));
         world.start();
-        world.run(5_000);
-        const leader = (world.leaderOf(METADATA_TABLET + 1) as NodeProcess).machine;
-        resolve(act({ world, leader, follower: world.machines.find((other) => other !== leader) as Machine }));
+        resolve(act(world));
       } catch (error) {
         reject(error);
       }
     });
   });
+}
+
+function play<T>(act: (scene: Scene) => T, shape: Partial<Swarm> = {}, seed = 2): Promise<T> {
+  const formAndAct = (world: SimWorld): T => {
+    world.run(5_000);
+    const leader = (world.leaderOf(METADATA_TABLET + 1) as NodeProcess).machine;
+    return act({ world, leader, follower: world.machines.find((other) => other !== leader) as Machine });
+  };
+  return playFromStart(formAndAct, shape, seed);
 }
 
 /** How long it takes from now until some node acknowledges a write. */
@@ -103,6 +110,24 @@ test.each(Object.entries(FAULTS))('writes pause for about a second at most while
   });
   // With room for a split vote.
   expect(Math.max(...gaps_ms)).toBeLessThan(1_500);
+});
+
+test.each([
+  { others: 'are a second late', late: [2, 3], late_ms: 1_000, leaders: [1, 2, 3] },
+  { others: 'do not all come', late: [3], late_ms: 5_000, leaders: [1, 2, 1] },
+])('a new cluster begins with its leaders spread when the other nodes $others', async ({ late, late_ms, leaders }) => {
+  const firstLeaders = (world: SimWorld) => {
+    const { machines, links, scheduler } = world;
+    const current = () => [1, 2, 3].map((tablet) => world.leaderOf(METADATA_TABLET + tablet)?.machine.number);
+    const allLead = (): boolean => !current().includes(undefined);
+    world.run(5_000, () => machines[0]?.process?.cluster.isComplete === true);
+    for (const number of late) links.clog(1, number);
+    world.run(scheduler.now_ms + late_ms, allLead);
+    for (const number of late) links.unclog(1, number);
+    if (!allLead()) world.run(scheduler.now_ms + 5_000, allLead);
+    return current();
+  };
+  expect(await playFromStart(firstLeaders, { tablets: 3 }, 2)).toEqual(leaders);
 });
 
 test('what was forwarded to a machine without power is over within a second', async () => {

@@ -229,6 +229,12 @@ export class Raft {
     this.#core.invariants();
   }
 
+  /** Lengthens the running election timeout of a follower that knows no leader. It votes as ever. */
+  deferCampaign(ticks: number): void {
+    const core = this.#core;
+    if (core.role === Role.follower && core.leader === 0) core.electionElapsed -= ticks;
+  }
+
   /** Campaigns without waiting for the timeout. False when this replica may not. */
   campaign(): boolean {
     const started = campaign(this.#core);

@@ -8,6 +8,12 @@ import { rangesOf } from '../routing/slot-table.ts';
 import type { NodeId, SlotSpan } from '../view.ts';
 import { RetiredReplicas, replicaToMake } from './retired-replicas.ts';
 
+/**
+ * The head start of a new tablet's preferred leader, 2 s by default. The node that forms a cluster has its replicas long before the
+ * others, and would win every election.
+ */
+const HEAD_START_TICKS = 40;
+
 export class LocalReplicas {
   readonly #log: Logger;
   readonly #failed: (error: Error) => void;
@@ -59,19 +65,19 @@ export class LocalReplicas {
     // The replicas are ahead of this metadata now. The run that is queued does the rest.
     if (isOvertaken) return changed();
     const missing: NewReplica[] = [];
-    const campaigns: number[] = [];
     for (const record of metadata.tablets.values()) {
       if (host.get(record.id) !== undefined || host.lost.has(record.id)) continue;
       const replica = replicaToMake(metadata, record, self);
       if (replica !== undefined && !retired.kept.some((kept) => overlaps(kept, record))) {
         const founders = record.founders.includes(replica) ? record.founders : null;
         missing.push({ id: record.id, replica, founders });
-        if (founders !== null && replica === record.replicas[0]) campaigns.push(record.id);
       }
     }
-    if (missing.length > 0) {
-      await host.create(missing);
-      for (const id of campaigns) host.get(id)?.raft.campaign();
+    if (missing.length > 0) await host.create(missing);
+    for (const { id, replica, founders } of missing) {
+      if (founders === null) continue;
+      if (replica === metadata.tablets.get(id)?.replicas[0]) host.get(id)?.raft.campaign();
+      else host.get(id)?.raft.deferCampaign(HEAD_START_TICKS);
     }
     for (const record of metadata.tablets.values()) {
       const tablet = host.get(record.id);
