@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ConnectionLost } from '../src/clients/connection-lost.ts';
 import { type RespConnection, RespError, type RespValue } from '../src/clients/redis/resp-connection.ts';
 import { connectRedis } from './support/connect-redis.ts';
-import { print, untilReplicated } from './support/load.ts';
+import { print, untilBalanced, untilReplicated } from './support/load.ts';
 
 const KEY = '{register}';
 /** The time-out of a request that finds no leader; short, because here that is what is asked for. */
@@ -14,6 +14,7 @@ const clients: RespConnection[] = [];
 
 beforeEach(async () => {
   cluster = await createCluster({ nodes: 3, options: { 'request-timeout-ms': REQUEST_TIMEOUT_MS } });
+  await untilBalanced(cluster);
 });
 
 afterEach(async () => {
@@ -183,11 +184,6 @@ test('a leader that stood still longer than its lease answers with no old value 
 
 test('a follower cut off and healed disturbs nobody: no new leader, no refused write', async () => {
   const register = new Register();
-  // Tablets that the tests before have moved go back to their preferred leaders, which changes terms by itself.
-  await cluster.waitFor(
-    async () => (await cluster.status()).tablets.every(({ leader: id, replicas }) => id === replicas[0]),
-    { what: 'every tablet is back at its preferred leader' },
-  );
   const leader = await cluster.leaderOf(KEY);
   const follower = others(leader)[0];
   if (follower === undefined) throw new Error('no other node');

@@ -2,7 +2,7 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { tagIn } from './support/load.ts';
+import { tagIn, untilBalanced } from './support/load.ts';
 
 const WAIT = { timeout: 30_000 };
 let cluster: Cluster;
@@ -12,6 +12,7 @@ let tags: string[];
 
 beforeAll(async () => {
   cluster = await createCluster({ nodes: 3 });
+  await untilBalanced(cluster);
   nodes = [...cluster.nodes] as typeof nodes;
   tags = (await cluster.status()).tablets.filter(({ id }) => id > 1).map((tablet) => `{${tagIn(tablet)}}`);
 });

@@ -1,5 +1,6 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { untilBalanced } from './support/load.ts';
 import { works } from './support/probes.ts';
 import { type Ended, needs, run } from './support/programs.ts';
 
@@ -15,6 +16,9 @@ beforeAll(async () => {
   cluster = await createCluster({ nodes: 3 });
   node = cluster.nodes[1] as ClusterNode;
 });
+
+// As with Redis, redis-benchmark refuses a cluster with one master, and prints a redirection as an error.
+beforeEach(() => untilBalanced(cluster));
 
 afterAll(() => cluster.close());
 
@@ -83,15 +87,18 @@ describe('redis-benchmark', () => {
 
   /** Every test has a line with its rate, and nothing was complained about. */
   function expectRates({ code, stdout, stderr }: Ended): void {
-    expect(stderr).not.toMatch(/error/i);
-    expect(stdout).not.toMatch(/error/i);
+    const said = `redis-benchmark ended with ${code}:\n${stdout}\n${stderr}`;
+    expect(code, said).toBe(0);
+    expect(said).not.toMatch(/error/i);
     const rates = [...stdout.matchAll(/^"(SET|GET|INCR)","([\d.]+)"/gm)].map(([, name, rate]) => ({
       name,
       rate: Number(rate),
     }));
-    expect(rates.map(({ name }) => name)).toEqual(['SET', 'GET', 'INCR']);
-    for (const { rate } of rates) expect(rate).toBeGreaterThan(0);
-    expect(code).toBe(0);
+    expect(
+      rates.map(({ name }) => name),
+      said,
+    ).toEqual(['SET', 'GET', 'INCR']);
+    for (const { rate } of rates) expect(rate, said).toBeGreaterThan(0);
   }
 
   test.skipIf(!hasBenchmark)(`runs with --cluster${needsBenchmark}`, async () => {

@@ -3,12 +3,13 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { RespError, type RespValue } from '../src/clients/redis/resp-connection.ts';
 import { connectRedis } from './support/connect-redis.ts';
-import { busiest, tagIn } from './support/load.ts';
+import { busiest, tagIn, untilBalanced } from './support/load.ts';
 
 let cluster: Cluster;
 
 beforeAll(async () => {
   cluster = await createCluster({ nodes: 3, tablets: 6, options: { postgres: 'off' } });
+  await untilBalanced(cluster);
 });
 afterAll(() => cluster.close());
 
