@@ -28,9 +28,8 @@ import { makeCatalog } from './catalog/make-catalog.ts';
 import type { TabletFences } from './catalog/tablet-fences.ts';
 import { ClusterClock } from './cluster-clock.ts';
 import { ClusterVersion } from './cluster-version.ts';
-import { NodeHealth } from './health/node-health.ts';
+import type { NodeHealth } from './health/node-health.ts';
 import { Administration } from './membership/administration.ts';
-import type { Seed } from './membership/cluster-messages.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
 import { CopyGuard } from './membership/copy-guard.ts';
 import { FirstRecords } from './membership/first-records.ts';
@@ -40,7 +39,7 @@ import { IdentityKeeper } from './membership/identity-keeper.ts';
 import { Joining, type Membership } from './membership/joining.ts';
 import type { PeerLineages } from './membership/lineage.ts';
 import { MemberAddresses } from './membership/member-addresses.ts';
-import { MemberSearch } from './membership/member-search.ts';
+import { MemberLinks } from './membership/member-links.ts';
 import { finishRecovery } from './membership/recovery/recovery-start.ts';
 import { SpareKeeper } from './membership/recovery/spare-keeper.ts';
 import { RemovalWatch } from './membership/removal-watch.ts';
@@ -52,15 +51,16 @@ import { MetadataGroup } from './metadata/group.ts';
 import { EMPTY_METADATA, FIRST_NODE, METADATA_FOUNDERS, METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
 import { Readiness } from './readiness.ts';
 import { LocalReplicas } from './replicas/local-replicas.ts';
-import { LossyLeaders } from './replicas/lossy-leaders.ts';
+import type { LossyLeaders } from './replicas/lossy-leaders.ts';
+import { makeHealth } from './replicas/make-health.ts';
 import { makeHost } from './replicas/make-host.ts';
-import { QuorumNeeds } from './replicas/quorum-needs.ts';
+import type { QuorumNeeds } from './replicas/quorum-needs.ts';
 import { Rebuild, type RebuildOptions, refuseAlone, refuseStrangers } from './replicas/rebuild.ts';
 import { SizeSurvey } from './replicas/size-survey.ts';
 import { receiveSnapshot } from './replicas/snapshot-link.ts';
 import { TabletDuties } from './replicas/tablet-duties.ts';
 import { TabletMembers } from './replicas/tablet-members.ts';
-import { Vacancies } from './replicas/vacancies.ts';
+import type { Vacancies } from './replicas/vacancies.ts';
 import { MERGE_AFTER_MS, SPLIT_BYTES } from './reshape/policy.ts';
 import { Reshaper } from './reshape/reshaper.ts';
 import { SourceLeaders } from './reshape/source-leaders.ts';
@@ -94,8 +94,6 @@ const DUTIES_INTERVAL_MS = 250;
 const ANNOUNCE_INTERVAL_MS = 1_000;
 /** A node that comes back is needed soon, and a refused or failed connection attempt costs little. */
 const RECONNECT_MS_MAX = 250;
-/** More than a jumbo frame. */
-const PROBE_BYTES = 10_000;
 const LINEAGE_INTERVAL_MS = 1_000;
 const SEARCH_INTERVAL_MS = 1_000;
 
@@ -126,15 +124,9 @@ export class Cluster implements Router {
   readonly readiness: Readiness;
   readonly sizes: SizeSurvey;
   readonly reshaper: Reshaper;
-  readonly quorumNeeds = new QuorumNeeds(
-    () => this.metadata,
-    (node) => this.isAlive(node) && this.health.sicknessOf(node) === '',
-  );
+  readonly quorumNeeds: QuorumNeeds;
   readonly #sources: SourceLeaders;
-  readonly #vacancies = new Vacancies(
-    () => this.health.isIsolated || (this.health.hasBadNetwork && !this.quorumNeeds.isNeeded(this.identity.node)),
-    () => this.#streams.mute(),
-  );
+  readonly #vacancies: Vacancies;
   readonly #lossyLeaders: LossyLeaders;
   readonly #metadataController: MetadataController;
   readonly #balancer: Balancer;
@@ -150,7 +142,7 @@ export class Cluster implements Router {
   readonly #identity: IdentityKeeper;
   readonly #removal: RemovalWatch;
   readonly #addresses: MemberAddresses;
-  readonly #search: MemberSearch;
+  readonly #links: MemberLinks;
   readonly #secrets: SecretWatch;
   readonly #copies: CopyGuard;
   readonly #spares: SpareKeeper;
@@ -184,8 +176,8 @@ export class Cluster implements Router {
         },
         isAlive: (node) => this.isAlive(node),
         isBusy: (node) => options.liveness.isBusy(node),
-        onPeerRestarted: () => this.#tellLiveness(),
-        onUnknownMember: () => this.#search.step(),
+        onPeerRestarted: () => this.#links.tellLiveness(),
+        onUnknownMember: () => this.#links.search.step(),
         onGuest: (request, respond, isProven) => this.#administration.guest(request, respond, isProven),
         onTunnel: (from, header) => this.#acceptTunnel(from, header),
         onBulk: (from, header) => receiveSnapshot(this.#host?.receiveSnapshot(from, header) ?? null),
@@ -353,30 +345,33 @@ export class Cluster implements Router {
       metadata: () => this.metadata,
       ask,
     });
-    this.health = new NodeHealth({
+    const { health, needs, vacancies, lossyLeaders } = makeHealth({
       clock,
       logger,
       rpc,
       liveness: options.liveness,
       self,
       peers,
-      nameOf: (node) => this.metadata.nodes.get(node)?.name ?? `node ${node}`,
-      isConnected: (node) => this.#transport.connected(node),
-      probe: async (node) => {
-        const place = this.#transport.triedPlace(node);
-        return place !== undefined && (await ask(place, { type: 'hello', padding: ' '.repeat(PROBE_BYTES) })) !== null;
-      },
+      transport: this.#transport,
+      streams: this.#streams,
+      metadata: () => this.metadata,
+      isAlive: (node) => this.isAlive(node),
+      ask,
       isDeaf: (node) => this.#calls.peerSilent(node),
     });
-    this.#lossyLeaders = new LossyLeaders({ health: this.health, needs: this.quorumNeeds, streams: this.#streams });
+    this.health = health;
+    this.quorumNeeds = needs;
+    this.#vacancies = vacancies;
+    this.#lossyLeaders = lossyLeaders;
     this.#spares = new SpareKeeper(options.spares, logger);
     this.#removal = new RemovalWatch({ identity: this.#identity, ask, removed: options.removed });
-    this.#search = new MemberSearch({
-      clusterId: () => this.#identity.current.clusterId,
-      self: () => this.#identity.current.node,
-      addresses: () => [...this.#transport.peers(), ...this.#addresses.others()],
+    this.#links = new MemberLinks({
+      cluster: options,
+      transport: this.#transport,
+      identity: this.#identity,
+      addresses: this.#addresses,
+      metadata: () => this.metadata,
       ask: (seed) => ask(seed, { type: 'hello' }),
-      found: (members) => this.#connect([...this.#addresses.listed(), ...members]),
       foundOther: (place) => this.#copies.askAgain(place),
     });
     this.#rebuild = new Rebuild({
@@ -397,7 +392,7 @@ export class Cluster implements Router {
       members: () => this.#addresses.seeds(),
       hasUsers,
       ask: (place) => ask(place, { type: 'hello' }),
-      sealChanged: () => this.#tellLiveness(),
+      sealChanged: () => this.#links.tellLiveness(),
     });
     this.#firstRecords = new FirstRecords(options, this.#metadata);
     const place = (): HostPort => ({ host: this.#self.host, port: this.#self.ports.peer });
@@ -724,7 +719,7 @@ export class Cluster implements Router {
     if (this.#addresses.others().length === 0) refuseAlone(host, storage.store);
     // Peers dial a newcomer as soon as the metadata names it: it must know them before it does anything slow.
     this.#metadata.refresh();
-    this.#search.learn(seeds);
+    this.#links.search.learn(seeds);
     // Also finds damage in a replica that could not be read above, because a snapshot was replacing its state.
     await host.settleDamage();
     // Without the metadata nobody knows which keys are whose, so the node is rebuilt as a whole.
@@ -734,7 +729,7 @@ export class Cluster implements Router {
     }
     await this.#copies.enter(firstBatch);
     const isDamaged = begun && host.get(METADATA_TABLET) === undefined;
-    if (this.metadata.nodes.size === 0) this.#connect(seeds);
+    if (this.metadata.nodes.size === 0) this.#links.connect(seeds);
     const place = { host: self.host, port: self.ports.peer };
     this.#transport.setIdentity({ clusterId, nodeId: node, epoch, place });
     const listenHost = this.#options.listenHost ?? self.host;
@@ -763,36 +758,17 @@ export class Cluster implements Router {
       clock.every(LOAD_WINDOW_MS, () => this.#slots.load.nextWindow(clock.monotonic_ms())),
       clock.every(ANNOUNCE_INTERVAL_MS, () => this.#news.repeat()),
       clock.every(LINEAGE_INTERVAL_MS, () => this.#copies.lineage.saveIfChanged()),
-      clock.every(SEARCH_INTERVAL_MS, () => this.#search.tick(this.#transport.isComplete)),
+      clock.every(SEARCH_INTERVAL_MS, () => this.#links.search.tick(this.#transport.isComplete)),
     );
     if (node === FIRST_NODE && epoch === 1) host.get(METADATA_TABLET)?.raft.campaign();
     this.#log.info({ member: node, epoch, clusterId }, 'member of the cluster');
     for (const entered of this.#onEntered.splice(0)) entered();
   }
 
-  #connect(seeds: readonly Seed[]): void {
-    const self = this.#identity.current.node;
-    // Who asks around for members (MemberSearch) also hears of those that are none any more.
-    const { removed } = this.metadata;
-    const peers = seeds.filter(({ node }) => node !== self && !removed.has(node));
-    this.#transport.setPeers(peers);
-    this.#tellLiveness();
-  }
-
-  #tellLiveness(): void {
-    const { liveness, secret, otherSealKeys: earlierKeys = [] } = this.#options;
-    const earlierKeysFor = this.#transport.peers().map(({ node }) => node);
-    const seal =
-      secret === undefined
-        ? undefined
-        : { key: secret.sealKey, earlierKeys, earlierKeysFor, isRequired: secret.isStrict };
-    liveness.setPeers(this.#transport.numericPeers(), seal);
-  }
-
   // Following the metadata.
 
   #metadataChanged(state: Metadata): void {
-    if (state.nodes.size > 0) this.#connect(this.#addresses.listed());
+    if (state.nodes.size > 0) this.#links.connect(this.#addresses.listed());
     const voters = this.#host?.get(METADATA_TABLET)?.confState.voters ?? [];
     this.#identity.rememberMembers(this.#addresses.seeds(), voters.map(nodeOf), this.version.current);
     this.#transport.requireVersion(this.version.current);
@@ -878,7 +854,7 @@ export class Cluster implements Router {
     this.clock.compare();
     this.#watch.connected(node);
     // It may have been found at another address than the one that was known.
-    this.#tellLiveness();
+    this.#links.tellLiveness();
     this.#transport.send(node, Channel.leaders, this.#news.announcement());
     this.#viewChanged();
   }
