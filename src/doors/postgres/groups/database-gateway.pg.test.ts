@@ -29,7 +29,7 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
     let owner = 1;
     const directory = {
       all: [first],
-      moving: { database: 'shop', to: 2, isHeld: false },
+      moving: { database: 'shop', to: 2, isHeld: false as boolean },
       ownerOf: (): number => owner,
       listedIn: () => undefined,
       reserve: async () => 1,
@@ -46,6 +46,10 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
     onTestFinished(() => client.end().then(() => door.stop()));
     await client.connect();
     await client.query('SELECT');
+    const hold = (): void => {
+      directory.moving.isHeld = true;
+      changed();
+    };
     const split = (servers: TestServers = groupOf(2)): void => {
       directory.all[1] ??= Object.assign(servers, { id: 2 });
       changed();
@@ -53,9 +57,10 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
     const arrive = async (): Promise<void> => {
       await door.quiesce(WAIT.timeout);
       owner = 2;
+      directory.moving.isHeld = false;
       split();
     };
-    return { door, client, split, arrive, shop: door.databaseOf('shop') };
+    return { door, client, login, hold, split, arrive, shop: door.databaseOf('shop') };
   }
 
   test('its clients wait until the new group has opened it', async () => {
@@ -66,6 +71,28 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
     await expect.poll(() => door.statistics.serversFailed, WAIT).toBeGreaterThan(0);
     server.sql('ALTER DATABASE shop ALLOW_CONNECTIONS true');
     expect(await answer).toBe('answered');
+  });
+
+  test('so does a replication connection, from the hold on', async () => {
+    const { door, shop, login, hold, arrive } = await beginMove();
+    const config = { host: '127.0.0.1', port: door.port, ...login, replication: 'database' };
+    const consumer = new pg.Client(config);
+    let outcome = 'waits';
+    const expectWaiting = async (): Promise<void> => {
+      const check = vi.spyOn(shop.group.admissions, 'check');
+      await vi.waitUntil(() => outcome !== 'waits' || check.mock.calls.length > 1, WAIT);
+      expect.soft(outcome).toBe('waits');
+    };
+    hold();
+    server.sql('ALTER DATABASE shop ALLOW_CONNECTIONS false');
+    consumer.connect((error: Error | null) => (outcome = error?.message ?? 'connected'));
+    await expectWaiting();
+    await arrive();
+    await expectWaiting();
+    server.sql('ALTER DATABASE shop ALLOW_CONNECTIONS true');
+    await vi.waitUntil(() => outcome !== 'waits', WAIT);
+    expect([outcome, shop.group.consumers.sessions.size]).toEqual(['connected', 1]);
+    await consumer.end();
   });
 
   test.each([

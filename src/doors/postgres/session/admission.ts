@@ -13,6 +13,8 @@ import { literal } from './settings.ts';
 export interface Admission {
   /** Also when the role or the database is not there, which PostgreSQL is left to say. */
   readonly mayConnect: boolean;
+  /** The database allows no connections. */
+  readonly isClosed: boolean;
   /** The database's CONNECTION LIMIT; null when none applies. */
   readonly sessions_max: number | null;
   /** Changes with whatever a backend remembers from its start. */
@@ -127,13 +129,18 @@ function admissionQuery(pairs: readonly string[]): string {
         WHERE s.setrole IN (0, r.oid) AND s.setdatabase IN (0, d.oid) ORDER BY 1),
       ARRAY(WITH RECURSIVE groups(id, version) AS (SELECT r.oid, '' UNION
           SELECT m.roleid, m.xmin::text FROM pg_auth_members m JOIN groups ON m.member = groups.id)
-        SELECT version FROM groups ORDER BY 1)), 'UTF8'))
+        SELECT version FROM groups ORDER BY 1)), 'UTF8')), NOT d.datallowconn
     FROM (VALUES ${pairs.map((pair, index) => `(${index}, ${pair})`).join(', ')}) asked(number, role, database)
       LEFT JOIN pg_authid r ON r.rolname = asked.role LEFT JOIN pg_database d ON d.datname = asked.database
     ORDER BY asked.number`;
 }
 
-function admissionOf([mayConnect, limit, stamp]: readonly (string | null)[]): Admission {
+function admissionOf([mayConnect, limit, stamp, isClosed]: readonly (string | null)[]): Admission {
   const sessions_max = Number(limit ?? -1);
-  return { mayConnect: mayConnect !== 'f', sessions_max: sessions_max < 0 ? null : sessions_max, stamp: stamp ?? '' };
+  return {
+    mayConnect: mayConnect !== 'f',
+    isClosed: isClosed === 't',
+    sessions_max: sessions_max < 0 ? null : sessions_max,
+    stamp: stamp ?? '',
+  };
 }

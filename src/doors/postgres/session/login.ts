@@ -69,6 +69,8 @@ const KEY_BYTES = 4;
 /** From 3.2 on. */
 const LONG_KEY_BYTES = 32;
 const MD5_SALT_BYTES = 4;
+/** A replication connection has no pool to wait in. */
+const HELD_RETRY_MS = 50;
 const NOTHING = Buffer.alloc(0);
 
 /** Settings that a session cannot have later; clients that want the same ones share connections. */
@@ -400,23 +402,23 @@ export class Login {
       refuse({ ...noServer(this.#database.routes.view.reason), severity: 'FATAL' });
       return;
     }
-    const { mayConnect, sessions_max, stamp } = admission;
+    const { mayConnect, sessions_max } = admission;
     if (!mayConnect) refuse(connectDenied(options.database));
-    else if (sessions_max === null) this.#welcomeIt(words, options, stamp);
+    else if (sessions_max === null) this.#welcomeIt(words, options, admission);
     else {
       this.#host.countSessionsIn(options.database, (count) => {
-        if (count <= sessions_max) this.#welcomeIt(words, options, stamp);
+        if (count <= sessions_max) this.#welcomeIt(words, options, admission);
         else if (this.#state === 'starting') refuse(databaseIsFull(options.database));
       });
     }
   }
 
-  #welcomeIt(words: Buffer[], options: StartupOptions, stamp: string): void {
+  #welcomeIt(words: Buffer[], options: StartupOptions, { stamp, isClosed }: Admission): void {
     if (this.#state !== 'starting') return;
     const database = this.#database;
     if (options.replication === 'logical') {
-      if (database.group.routes.isHeld('primary')) {
-        this.#checkCatalogs(words, options);
+      if (database.routes.isHeld('primary') || (isClosed && database.wasArriving(database.now_ms))) {
+        this.#host.clock.after(HELD_RETRY_MS, () => this.#checkCatalogs(words, options));
         return;
       }
       this.#socket.write(Buffer.concat(words));
