@@ -1,6 +1,7 @@
 import pg from 'pg';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { startGateway } from '../src/doors/postgres/gateway.test-support.ts';
+import { ask, describe, RawClient } from '../src/doors/postgres/raw-client.test-support.ts';
 import {
   hasPostgres,
   needsPostgres,
@@ -28,4 +29,22 @@ test.skipIf(!hasPostgres)(`a read that waits for a dead standby goes elsewhere${
   await expect.poll(() => connect.mock.calls.filter(([node]) => node === 2).length).toBeGreaterThan(2);
   servers.set('serving', { down: [2] });
   expect((await read).rows).toEqual([{ n: 1 }]);
+});
+
+test.skipIf(!hasPostgres)(`a cancelled commit on the read port counts as load no more${needsPostgres}`, async () => {
+  const primary = await RealServer.primary(1);
+  onTestFinished(() => primary.stop());
+  const door = await startGateway(new TestServers([primary]), { authentication: false });
+  onTestFinished(() => door.stop());
+  const client = await RawClient.open(door.readPort);
+  const { routes } = door.databaseOf('postgres');
+  const [begins, ends] = [vi.spyOn(routes, 'readBegins'), vi.spyOn(routes, 'readEnds')];
+  primary.sql("ALTER SYSTEM SET synchronous_standby_names = 'lost'; SELECT pg_reload_conf()");
+  await expect.poll(() => primary.sql('CHECKPOINT; SHOW synchronous_standby_names')).toBe('lost');
+  client.send(ask('BEGIN READ WRITE; CREATE TABLE t (); COMMIT'));
+  const waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query ^@ 'BEGIN READ'";
+  await expect.poll(() => primary.sql(waiting)).toBe('1');
+  door.cancel(client.processId, client.key);
+  expect((await client.ended()).map(describe)).toContain('E08007 ');
+  expect(ends.mock.calls).toEqual(begins.mock.calls);
 });

@@ -443,6 +443,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   #leaveWith(connection: ServerConnection, failure: Failure): void {
     this.#connection = null;
+    if (this.pool.kind === 'read') this.#host.routes.readEnds(connection.node);
     connection.leave();
     connection.destroy();
     this.fail(failure);
