@@ -1,5 +1,8 @@
 /** No transaction commits a running subscription that waits for no standby, also where event triggers do not fire. */
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { PostgresDoor } from '../src/doors/postgres/door.ts';
@@ -9,6 +12,7 @@ import { message, SYNC } from '../src/doors/postgres/protocol/messages.ts';
 import {
   hasPostgres,
   needsPostgres,
+  postgresProgram,
   RealServer,
   TestServers,
 } from '../src/doors/postgres/real-servers.test-support.ts';
@@ -20,6 +24,8 @@ const UPDATE = "UPDATE pg_subscription SET subsynccommit = 'off'";
 const DISABLE = `ALTER EVENT TRIGGER ${GUARD} DISABLE`;
 /** Older servers, which lack the setting, take this for a statement that does it. */
 const TURN_OFF = "SELECT set_config('event_triggers', 'off', false) FROM pg_settings WHERE name = 'event_triggers'";
+/** Makes a query too long to be analysed. */
+const PADDING = ' '.repeat(2 ** 21);
 const SESSION = '-c folkmoot.pool_mode=session';
 /** With the transaction that has written it, which is not the keeper's. */
 const STATE =
@@ -58,7 +64,7 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
   }
 
   beforeAll(async () => {
-    primary = await RealServer.primary(1);
+    primary = await RealServer.primary(1, 'max_prepared_transactions = 1');
     hasSetting = primary.sql("SELECT current_setting('event_triggers', true)") !== '';
     primary.sql(`CREATE TABLE marks AS SELECT 0 AS id; ${define('weaken', WEAKEN)}`);
     primary.sql(`CREATE SUBSCRIPTION s ${SOURCE}; ALTER SUBSCRIPTION s ENABLE`);
@@ -177,6 +183,81 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
       await client.query(`${TURN_OFF}; CREATE OR REPLACE PROCEDURE p() LANGUAGE plpgsql AS 'BEGIN COMMIT; END'`);
       expect(await run(client, 'CALL p()')).toMatchObject({ command: 'CALL' });
     });
+  });
+
+  describe.each(['simple', 'extended'])('where a %s query calls a function that alters one', (queryMode) => {
+    const call = (client: pg.Client, name: string) =>
+      client.query({ text: `SELECT ${name}(1)`, queryMode } as pg.QueryConfig);
+
+    test.each(['', SESSION])('it holds when a parameter has named the setting (%s)', async (options) => {
+      const client = await open({ options });
+      await client.query('BEGIN');
+      if (hasSetting) await client.query('SELECT set_config($1, $2, true)', ['event_triggers', 'off']);
+      await call(client, 'weaken');
+      await client.query('COMMIT');
+      expect(primary.sql(STATE)).toBe('on|t');
+    });
+
+    test('it holds for a role that has only the rights of the function', async () => {
+      const client = await open();
+      const body = hasSetting ? `SET LOCAL event_triggers = off; ${WEAKEN}` : UPDATE;
+      await client.query(`CREATE ROLE ${queryMode} LOGIN; ${define('lent', body)} SECURITY DEFINER`);
+      onTestFinished(async () => void (await client.query('DROP FUNCTION lent')));
+      await call(await open({ user: queryMode }), 'lent');
+      expect(primary.sql(STATE)).toBe('on|t');
+    });
+  });
+
+  test('holds from the first statement in a copy of template0, however long that is', async () => {
+    await (await open()).query('CREATE DATABASE fresh TEMPLATE template0');
+    const client = await open({ database: 'fresh' });
+    await client.query(`BEGIN; ${PADDING} CREATE SUBSCRIPTION f ${SOURCE}; ALTER SUBSCRIPTION f ENABLE`);
+    const { rows } = await client.query("SELECT subsynccommit FROM pg_subscription WHERE subname = 'f'");
+    expect(rows).toEqual([{ subsynccommit: 'on' }]);
+  });
+
+  test('holds for a long script that turns event triggers off', async () => {
+    const client = await open();
+    const script = `${TURN_OFF}; ${PADDING} ${hasSetting ? WEAKEN : UPDATE}; UPDATE marks SET id = 1 -- the end`;
+    expect(await client.query(script)).toHaveLength(3);
+    expect(primary.sql(STATE)).toBe('on|t');
+    expect(await client.query(`DO 'BEGIN ${PADDING} COMMIT; END'`)).toMatchObject({ command: 'DO' });
+  });
+
+  test('holds after an old dump has made PL/pgSQL anew, which drops the trigger', async () => {
+    const client = await open({ database: 'fresh' });
+    await client.query(`CREATE FUNCTION subscribe() RETURNS void LANGUAGE sql
+      AS $$CREATE SUBSCRIPTION g ${SOURCE}; ALTER SUBSCRIPTION g ENABLE$$`);
+    await client.query('DROP EXTENSION plpgsql; CREATE EXTENSION plpgsql');
+    await client.query('BEGIN; SELECT subscribe()');
+    const { rows } = await client.query("SELECT subsynccommit FROM pg_subscription WHERE subname = 'g'");
+    expect(rows).toEqual([{ subsynccommit: 'on' }]);
+  });
+
+  test('holds for a prepared transaction, which is refused without event triggers', async () => {
+    const client = await open();
+    const prepare = "BEGIN; SELECT weaken(1); PREPARE TRANSACTION 'p'";
+    await client.query(prepare);
+    await client.query("COMMIT PREPARED 'p'");
+    expect(primary.sql(STATE)).toBe('on|t');
+    await client.query(TURN_OFF);
+    await expect(client.query(prepare)).rejects.toMatchObject({ code: '0A000' });
+  });
+
+  test('is in no dump, and holds for a subscription that is restored', async () => {
+    const env = { PGHOST: '127.0.0.1', PGPORT: String(door.port), PGUSER: 'postgres' };
+    const run = (program: string, ...args: string[]) => promisify(execFile)(postgresProgram(program), args, { env });
+    const file = join(primary.folder, 'dump');
+    await run('pg_dump', '-Fc', '-f', file);
+    expect((await run('pg_restore', '-f', '-', file)).stdout).not.toContain(GUARD);
+    await run('createdb', '-T', 'template0', 'restored');
+    await run('pg_restore', '-d', `dbname=restored ${hasSetting ? 'options=-cevent_triggers=off' : ''}`, file);
+    const client = await open({ database: 'restored' });
+    await client.query(`${WEAKEN}; ALTER SUBSCRIPTION s RENAME TO restored`);
+    await client.query('BEGIN; ALTER SUBSCRIPTION restored ENABLE');
+    const { rows } = await client.query('SELECT DISTINCT subsynccommit FROM pg_subscription');
+    await client.query('ROLLBACK; ALTER SUBSCRIPTION restored SET (slot_name = NONE); DROP SUBSCRIPTION restored');
+    expect(rows).toEqual([{ subsynccommit: 'on' }]);
   });
 
   test('lets a read-only transaction see a weak one', async () => {

@@ -41,10 +41,10 @@ export class RealServer {
     this.folder = folder;
   }
 
-  static async primary(node: number): Promise<RealServer> {
+  static async primary(node: number, settings = ''): Promise<RealServer> {
     const server = new RealServer(node, makeFolder());
     run('initdb', '-D', server.data, '-U', 'postgres', '-A', 'trust', '--locale=C.UTF-8', '-E', 'UTF8', '--no-sync');
-    writeFileSync(join(server.data, 'postgresql.auto.conf'), SETTINGS);
+    writeFileSync(join(server.data, 'postgresql.auto.conf'), SETTINGS + settings);
     await server.start();
     return server;
   }

@@ -2,14 +2,23 @@
  * The workers of a subscription write without passing a gateway. By default they tell their publisher that rows are safe
  * which only the primary has, and a failover then loses those. No setting of the server overrides theirs, so each database
  * gets an event trigger that corrects an enabled subscription in the transaction that makes or alters it, whatever code runs the
- * statement. New databases inherit it from their template. One made from template0 gets it at the next look, or before a
- * statement about subscriptions. An open transaction may notice that one statement late, and a superuser can turn triggers off, so
- * the gateway corrects, too (session/corrections.ts). What has passed both is corrected at each look.
+ * statement. New databases inherit it from their template. One made from template0 gets it at the next look, before its
+ * first client, or before a statement about subscriptions. An open transaction may notice that one statement late, and a superuser
+ * can turn triggers off, so the gateway corrects, too (session/corrections.ts). What has passed both is
+ * corrected at each look.
  */
 import type { NodeId } from '../../cluster/view.ts';
 import type { PoolContext } from './pool/pool-context.ts';
 import { Probe } from './pool/probe.ts';
-import { AT_COMMIT, CORRECT_ALL, CORRECT_OWN, ENABLE_GUARD, GUARD } from './sql/subscriptions.ts';
+import {
+  AT_COMMIT,
+  CORRECT_ALL,
+  CORRECT_OWN,
+  ENABLE_GUARD,
+  GUARD,
+  HAS_GUARD,
+  PRIVILEGED_GUARD,
+} from './sql/subscriptions.ts';
 
 /** -2 marks a database whose DROP was interrupted. */
 const LOOK = `${CORRECT_ALL}; SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2`;
@@ -21,6 +30,14 @@ const INSTALL = `SET session_replication_role = replica; SET lock_timeout = '200
       SET search_path = pg_catalog AS $body$ ${AT_COMMIT} $body$;
     GRANT EXECUTE ON FUNCTION pg_catalog.${GUARD}(text) TO PUBLIC;
     ALTER EXTENSION plpgsql ADD FUNCTION pg_catalog.${GUARD}(text);
+  END IF;
+  IF to_regproc('${PRIVILEGED_GUARD}') IS NULL AND EXISTS (SELECT FROM pg_proc
+      WHERE oid >= 16384 AND prosecdef AND prosrc ~* '((create|alter)[[:space:]]+|pg_)subscription') THEN
+    CREATE FUNCTION pg_catalog.${PRIVILEGED_GUARD}() RETURNS void LANGUAGE sql SECURITY DEFINER
+      SET search_path = pg_catalog, pg_temp
+      AS $body$ ${CORRECT_ALL} AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database()) $body$;
+    GRANT EXECUTE ON FUNCTION pg_catalog.${PRIVILEGED_GUARD}() TO PUBLIC;
+    ALTER EXTENSION plpgsql ADD FUNCTION pg_catalog.${PRIVILEGED_GUARD}();
   END IF;
   IF EXISTS (SELECT FROM pg_event_trigger WHERE evtname = '${GUARD}') THEN RETURN; END IF;
   CREATE OR REPLACE FUNCTION pg_catalog.${GUARD}() RETURNS event_trigger LANGUAGE plpgsql
@@ -35,6 +52,9 @@ const EVERY_MS = 500;
 const RETRY_MS = 10_000;
 const INSTALL_MS = 5_000;
 const INSTALL_TRIES = 3;
+
+/** An SQL condition that needs no rights: the database could have the trigger, and has not. */
+export const LACKS_TRIGGER = `NOT ${HAS_GUARD} AND pg_catalog.to_regproc('pg_catalog.plpgsql_call_handler') IS NOT NULL`;
 
 /** Gives up where the catalogs stay locked. */
 export async function ensureTrigger(host: PoolContext, database: string): Promise<void> {

@@ -7,7 +7,12 @@
  */
 import { fieldOf } from '../protocol/messages.ts';
 import { dottedNamesIn, type PossibleState, possibleStateOf } from '../sql/session-state.ts';
-import { CHANGES_SUBSCRIPTIONS, IS_USERS_FUNCTION, STOPS_TRIGGERS } from '../sql/subscriptions.ts';
+import {
+  CHANGES_SUBSCRIPTIONS,
+  IS_USERS_FUNCTION,
+  STOPS_TRIGGERS,
+  WEAKENS_SUBSCRIPTIONS,
+} from '../sql/subscriptions.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { Rows, ServerConnection } from './server-connection.ts';
 
@@ -25,6 +30,7 @@ interface Routine extends PossibleState {
   readonly dottedNames: readonly string[];
   readonly stopsTriggers: boolean;
   readonly changesSubscriptions: boolean;
+  readonly weakensSubscriptions: boolean;
   /** Null but for a function of that extension. */
   readonly dblinkSchema: string | null;
 }
@@ -40,6 +46,8 @@ export class FunctionSurvey {
   /** A function may turn event triggers off. */
   stopsTriggers = false;
   changesSubscriptions = false;
+  /** Finds calls of functions that may leave a running subscription that waits for no standby; null when there are none. */
+  subscribingCalls: RegExp | null = null;
   readonly #host: PoolContext;
   #byVersion = new Map<string, readonly Routine[]>();
   /** When the last survey began. */
@@ -99,12 +107,17 @@ export class FunctionSurvey {
       computedSetting: setters.length > 0,
       unmovable: routines.some(({ unmovable }) => unmovable),
     };
-    const words = setters.map(({ name }) => name.replaceAll(/\W/g, '.{1,4}'));
-    this.blindSetters = words.length === 0 ? null : new RegExp(`(?<!\\w)(?:${words.join('|')})"?\\s*\\(`, 'i');
+    this.blindSetters = callsOf(setters);
+    this.subscribingCalls = callsOf(routines.filter(({ weakensSubscriptions }) => weakensSubscriptions));
     this.stopsTriggers = routines.some(({ stopsTriggers }) => stopsTriggers);
     this.changesSubscriptions = routines.some(({ changesSubscriptions }) => changesSubscriptions);
     this.dblinkSchema = routines.find(({ dblinkSchema }) => dblinkSchema !== null)?.dblinkSchema ?? null;
   }
+}
+
+function callsOf(routines: readonly Routine[]): RegExp | null {
+  const words = routines.map(({ name }) => name.replaceAll(/\W/g, '.{1,4}'));
+  return words.length === 0 ? null : new RegExp(`(?<!\\w)(?:${words.join('|')})"?\\s*\\(`, 'i');
 }
 
 /** In ASCII, which every client_encoding has. Functions in C have no body to read. */
@@ -132,6 +145,7 @@ function withRoutines(byVersion: Map<string, readonly Routine[]>, rows: Rows): M
       dottedNames: dottedNamesIn(body ?? ''),
       stopsTriggers: STOPS_TRIGGERS.test(body ?? '') || AMONG_SETTINGS.test(settings ?? ''),
       changesSubscriptions: CHANGES_SUBSCRIPTIONS.test(body ?? ''),
+      weakensSubscriptions: WEAKENS_SUBSCRIPTIONS.test(body ?? ''),
       dblinkSchema: typeof schema === 'string' ? Buffer.from(schema, 'hex').toString() : null,
     });
   }

@@ -14,6 +14,7 @@ import { fieldOf } from '../protocol/messages.ts';
 import { SessionSettings } from '../session/settings.ts';
 import { keepsCommitsSafe } from '../sql/analyse.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
+import { ensureTrigger, LACKS_TRIGGER } from '../subscription-keeper.ts';
 import { FunctionSurvey } from './function-survey.ts';
 import type { PoolKind, PoolMode } from './kinds.ts';
 import type { PoolContext } from './pool-context.ts';
@@ -315,7 +316,7 @@ export class Pool implements ConnectionOwner {
       }
       const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid, isSuperuser, ...settings] =
         rows[0] ?? [];
-      const [commits, level, triggers] = settings;
+      const [commits, level, triggers, lacksTrigger] = settings;
       // A standby that is behind may still have an old role of the same name, or a superuser who has been demoted.
       const beganAsSuperuser =
         isSuperuser === 't' || (oid === roleOid && connection.reportedValues.get('is_superuser') === 'on');
@@ -343,9 +344,18 @@ export class Pool implements ConnectionOwner {
       connection.mayLackTriggers = connection.beganWithoutTriggers;
       this.#noteMessageLevel(connection);
       this.causalReads = causal !== 'off' && causal !== 'false';
-      this.giveBack(connection);
+      if (lacksTrigger === 't' && this.kind === 'primary') void this.#guardFirst(connection);
+      else this.giveBack(connection);
       this.#grow();
     });
+  }
+
+  /** A script may reach a new database before the keeper of subscriptions does. */
+  async #guardFirst(connection: ServerConnection): Promise<void> {
+    this.#opening.add(connection);
+    await ensureTrigger(this.#host, this.database);
+    this.#opening.delete(connection);
+    this.giveBack(connection);
   }
 
   failed(connection: ServerConnection, error: Buffer | Error): void {
@@ -532,7 +542,7 @@ const OWN_SETTINGS = `SELECT pg_catalog.current_setting('folkmoot.pool_mode', tr
   pg_catalog.pg_is_in_recovery(), ${oidOf('session_user')}, ${oidOf('current_user')},
   pg_catalog.has_parameter_privilege(session_user, 'block_size', 'alter system'),
   pg_catalog.current_setting('synchronous_commit'), pg_catalog.current_setting('client_min_messages'),
-  pg_catalog.current_setting('event_triggers', true)`;
+  pg_catalog.current_setting('event_triggers', true), ${LACKS_TRIGGER}`;
 
 /** 0 for a setting that is missing or no positive number. */
 function countOf(setting: string | null | undefined): number {

@@ -219,7 +219,8 @@ export class ClientInput {
     const session = this.#session;
     switch (type) {
       case CONTINUATION:
-        if (!this.#dropRest && session.connection !== null) this.#toServer.add(chunk, start, end);
+        if (!this.#dropRest && session.connection !== null)
+          this.#translator.continued(chunk, start, end, this.#reader.rest);
         return;
       case Client.terminate:
         this.#flush();

@@ -9,7 +9,8 @@ import type { ServerConnection } from '../pool/server-connection.ts';
 import type { Burst } from '../protocol/burst.ts';
 import { Client } from '../protocol/codes.ts';
 import { message } from '../protocol/messages.ts';
-import type { Effects } from '../sql/statement-effects.ts';
+import { effectsOf } from '../sql/effects.ts';
+import { type Effects, noEffects } from '../sql/statement-effects.ts';
 import {
   CHANGES_SUBSCRIPTIONS,
   CORRECTION,
@@ -40,6 +41,9 @@ const run = (sql: string): Buffer =>
 const ANSWERS = [Expect.closeUnseen, Expect.parseAndBindUnseen, Expect.closeUnseen, Expect.closeUnseen];
 /** Enough to find the first word behind comments. */
 const HEAD_BYTES = 1_024;
+const HEADER_BYTES = 5;
+/** The query may end with a comment. */
+const LAST_STATEMENT = Buffer.from(`\n;${CORRECTION}`);
 
 /** What is sent around an Execute. */
 interface Around {
@@ -68,6 +72,8 @@ export class Corrections {
   #hasParsed = false;
   /** Without triggers, it has sent a text that changes subscriptions. */
   #hasNamed = false;
+  /** The query that is being sent in pieces has room for `LAST_STATEMENT`. */
+  #isExtended = false;
 
   constructor(session: CorrectedSession, out: Burst) {
     this.#session = session;
@@ -78,8 +84,15 @@ export class Corrections {
     return this.#portals.size > 0;
   }
 
+  /** Of a text, with those of the functions that it names: triggers may be off or gone in ways that no text shows. */
+  effectsOf(chunk: Buffer, start: number, end: number): Effects | null {
+    const effects = effectsOf(chunk, start, end);
+    if (!this.#session.pool.functions.subscribingCalls?.test(chunk.latin1Slice(start, end))) return effects;
+    return { ...(effects ?? noEffects()), subscribes: true, subscribesByCall: true };
+  }
+
   parsed(effects: Effects | null): void {
-    if (effects?.needsCorrection || effects?.stopsTriggers) this.#hasParsed = true;
+    if (effects?.needsCorrection || effects?.stopsTriggers || effects?.subscribesByCall) this.#hasParsed = true;
   }
 
   /** For nearly all sessions false, so that a Bind costs nothing. */
@@ -92,7 +105,28 @@ export class Corrections {
     const isUnguarded = lacksTriggers(this.#session, to);
     if (!isUnguarded && !effects?.subscribes && !effects?.needsCorrection) return null;
     const text = chunk.subarray(start, end);
-    return withCorrections(text, isUnguarded ? this.#guarding([text]) : 'trigger');
+    return withCorrections(text, isUnguarded ? this.#guarding([text]) : usualGuarding(effects));
+  }
+
+  /** Sends the first piece of a query that is too long to be rewritten. A routine that stands alone may commit. */
+  beginLongQuery(to: ServerConnection, chunk: Buffer, start: number, end: number): void {
+    const textStart = start + HEADER_BYTES;
+    const [first = [], second] = lacksTriggers(this.#session, to)
+      ? statementsOf(chunk.latin1Slice(textStart, end))
+      : [];
+    this.#isExtended = second !== undefined || runningOf(first) === 'plain';
+    const header = Buffer.from(chunk.subarray(start, textStart));
+    if (this.#isExtended) header.writeUInt32BE(header.readUInt32BE(1) + LAST_STATEMENT.length, 1);
+    this.#out.addWhole(header);
+    this.#out.add(chunk, textStart, end);
+  }
+
+  /** Sends a further piece of any message. */
+  continued(chunk: Buffer, start: number, end: number, rest: number): void {
+    if (this.#isExtended && rest === 0) {
+      this.#isExtended = false;
+      this.#out.addWhole(Buffer.concat([chunk.subarray(start, end - 1), LAST_STATEMENT, chunk.subarray(end - 1, end)]));
+    } else this.#out.add(chunk, start, end);
   }
 
   /** `texts`: of its statement, where that is known, and of its parameters. */
@@ -103,7 +137,8 @@ export class Corrections {
     texts: readonly Buffer[],
     to: ServerConnection,
   ): void {
-    const guarding = effects?.stopsTriggers || lacksTriggers(this.#session, to) ? this.#guarding(texts) : 'trigger';
+    const guarding =
+      effects?.stopsTriggers || lacksTriggers(this.#session, to) ? this.#guarding(texts) : usualGuarding(effects);
     if (guarding === 'commits' && (running !== null || effects?.stopsTriggers))
       this.#portals.set(portal, GUARDING_COMMITS[running ?? 'plain']);
     else if (effects?.needsCorrection || (guarding === 'statements' && running !== null && running !== 'copy'))
@@ -135,6 +170,10 @@ export class Corrections {
     const isUnknown = keepsConnection && pool.functions.isOutdated;
     return this.#hasNamed || pool.functions.changesSubscriptions || isUnknown ? 'commits' : 'statements';
   }
+}
+
+function usualGuarding(effects: Effects | null | undefined): Guarding {
+  return effects?.subscribesByCall ? 'statements' : 'trigger';
 }
 
 /** Whether event triggers may not fire for the session. */

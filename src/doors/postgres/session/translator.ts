@@ -14,7 +14,6 @@ import { CHANGED_NAME, type ServerConnection } from '../pool/server-connection.t
 import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
-import { effectsOf } from '../sql/effects.ts';
 import { type Effects, forgets, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
 import { type Running, withSynchronousSubscriptions } from '../sql/subscriptions.ts';
 import { type CorrectedSession, Corrections, runningAt } from './corrections.ts';
@@ -131,7 +130,7 @@ export class Translator {
     this.#awaited = null;
   }
 
-  /** `rest`: bytes of the message that come later and are passed on as they are. */
+  /** `rest`: bytes of the message that come later. */
   take(to: ServerConnection, type: number, chunk: Buffer, start: number, end: number, rest: number): Taken {
     if (to.status === Status.idle) to.mayHaveCommitted = true;
     // Portals end with their transaction.
@@ -184,6 +183,11 @@ export class Translator {
     return Taken.whole;
   }
 
+  /** A further piece of the message that was taken last. */
+  continued(chunk: Buffer, start: number, end: number, rest: number): void {
+    this.#corrections.continued(chunk, start, end, rest);
+  }
+
   /** The session leaves its connection. */
   detached(): void {
     this.#changed = null;
@@ -218,7 +222,7 @@ export class Translator {
 
   #query(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
     this.#session.lastStatement.set(chunk, start + HEADER_BYTES);
-    const effects = effectsOf(chunk, start + HEADER_BYTES, end - 1);
+    const effects = this.#corrections.effectsOf(chunk, start + HEADER_BYTES, end - 1);
     if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
     this.#areClientsRevealed = false;
     this.#pinForSetters(chunk, start + HEADER_BYTES, end);
@@ -235,6 +239,7 @@ export class Translator {
     const text = rest > 0 ? null : this.#corrections.ofQuery(effects, to, chunk, start + HEADER_BYTES, end - 1);
     if (other !== null) this.#out.addWhole(query(other));
     else if (text !== null) this.#out.addWhole(message(Client.query, text, END_OF_TEXT));
+    else if (rest > 0) this.#corrections.beginLongQuery(to, chunk, start, end);
     else this.#out.add(chunk, start, end);
     return Taken.whole;
   }
@@ -356,7 +361,7 @@ export class Translator {
     }
     this.#session.lastStatement.set(chunk, nameEnd + 1);
     const textEnd = chunk.indexOf(0, nameEnd + 1);
-    const effects = textEnd < 0 ? null : effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end));
+    const effects = textEnd < 0 ? null : this.#corrections.effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end));
     if (this.#mustCheck(effects)) return Taken.not;
     this.#corrections.parsed(effects);
     const other = effects === null ? null : this.#replacement(effects, to);

@@ -65,6 +65,8 @@ export interface Effects {
   readonly functions: boolean;
   /** It makes or alters a subscription. */
   readonly subscribes: boolean;
+  /** It calls a function that does. */
+  readonly subscribesByCall: boolean;
   /** It may leave a running one that waits for no standby, or disable the trigger that guards them. */
   readonly needsCorrection: boolean;
   /** It may turn event triggers off, or write the catalogs behind them. */
@@ -113,6 +115,7 @@ export function noEffects(): MutableEffects {
     definesRoles: false,
     functions: false,
     subscribes: false,
+    subscribesByCall: false,
     needsCorrection: false,
     stopsTriggers: false,
     leaves: null,

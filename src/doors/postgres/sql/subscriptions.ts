@@ -3,8 +3,10 @@ import { statementsOf, type Token, wordAt } from './tokens.ts';
 
 /** The event trigger, and its functions in `pg_catalog`. */
 export const GUARD = 'folkmoot_synchronous_subscriptions';
+/** Corrects with a superuser's rights. It exists only beside users' functions that lend those to change subscriptions. */
+export const PRIVILEGED_GUARD = `${GUARD}_privileged`;
 /** For a row `p` of pg_proc: neither PostgreSQL's, whose oids are low, nor the guard. */
-export const IS_USERS_FUNCTION = `p.oid >= 16384 AND NOT (p.pronamespace = 11 AND p.proname = '${GUARD}')`;
+export const IS_USERS_FUNCTION = `p.oid >= 16384 AND NOT (p.pronamespace = 11 AND p.proname IN ('${GUARD}', '${PRIVILEGED_GUARD}'))`;
 /** From PostgreSQL 17 on, this setting turns all event triggers off. */
 export const TRIGGERS_SETTING = 'event_triggers';
 /** No event trigger sees this. */
@@ -18,6 +20,10 @@ const IN_BLOCK = /\b(?:create|alter)\s+subscription\b/i;
 export const STOPS_TRIGGERS = new RegExp(`${TURNS_OFF.source}|${WRITES_CATALOG.source}`, 'i');
 /** Also in a parameter, where the last byte of its length may look like a letter. */
 export const CHANGES_SUBSCRIPTIONS = new RegExp(`(?:create|alter)\\s+subscription\\b|${WRITES_CATALOG.source}`, 'i');
+const STARTS_WORKER =
+  /create\s+subscription\b[^;]{0,200}\bconnection\s+['%$]|alter\s+subscription\b[^;]{0,200}\b(?:enable|synchronous_commit)\b/;
+/** Stricter, since it counts also where triggers seem to fire, and applications have subscriptions of their own. */
+export const WEAKENS_SUBSCRIPTIONS = new RegExp(`${STARTS_WORKER.source}|${WRITES_CATALOG.source}`, 'i');
 
 const OPTION = 'synchronous_commit';
 const OFF = /^(?:off|false|0)$/i;
@@ -51,8 +57,10 @@ export const ENABLE_GUARD = `IF pg_catalog.current_setting('is_superuser') = 'on
     AND EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = '${GUARD}' AND evtenabled <> 'A')
   THEN ALTER EVENT TRIGGER ${GUARD} ENABLE ALWAYS; END IF`;
 /** For PL/pgSQL. Who can write the catalog reaches the subscriptions of all databases. */
-const CORRECT = `${ENABLE_GUARD}; ${CORRECT_OWN}; IF pg_catalog.current_setting('is_superuser') = 'on'
-  AND pg_catalog.current_setting('transaction_read_only') = 'off' THEN ${CORRECT_ALL}; END IF`;
+const CORRECT = `${ENABLE_GUARD}; ${CORRECT_OWN}; IF pg_catalog.current_setting('transaction_read_only') = 'off' THEN
+  IF pg_catalog.current_setting('is_superuser') = 'on' THEN ${CORRECT_ALL};
+  ELSIF pg_catalog.to_regproc('pg_catalog.${PRIVILEGED_GUARD}') IS NOT NULL THEN PERFORM pg_catalog.${PRIVILEGED_GUARD}();
+  END IF; END IF`;
 
 /** A commit reads the cursors WITH HOLD after it has fired the deferred triggers. This one calls `GUARD(action)`. */
 export const COMMIT_CURSOR = 'folkmoot_at_commit';
@@ -62,8 +70,8 @@ const ACTION = 'folkmoot.at_commit';
 export const AT_COMMIT = `BEGIN IF action = 'refuse' THEN RAISE invalid_transaction_termination
   USING MESSAGE = 'a procedure cannot commit while subscriptions can change without event triggers'; END IF; ${CORRECT}; END`;
 const HAS_CURSOR = `EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE name = '${COMMIT_CURSOR}')`;
-/** A database made from template0 lacks it until the keeper's next look. */
-const HAS_GUARD = `pg_catalog.to_regprocedure('pg_catalog.${GUARD}(pg_catalog.text)') IS NOT NULL`;
+/** A database made from template0 lacks it at first. */
+export const HAS_GUARD = `pg_catalog.to_regprocedure('pg_catalog.${GUARD}(pg_catalog.text)') IS NOT NULL`;
 const atCommit = (action: 'correct' | 'refuse'): string => `IF NOT pg_catalog.pg_is_in_recovery() AND ${HAS_GUARD} THEN
   IF pg_catalog.current_setting('${ACTION}', true) = '' AND ${HAS_CURSOR} THEN EXECUTE 'CLOSE ${COMMIT_CURSOR}'; END IF;
   SET LOCAL ${ACTION} = ${action};
