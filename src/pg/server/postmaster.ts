@@ -15,13 +15,21 @@ const LOG_HEAD_BYTES = 64 * 1024;
 const WAITING = 'waiting for WAL to become available at';
 const OUTGROWN = 'hot standby is not possible because of insufficient parameter settings';
 const CONSISTENT = 'consistent recovery state reached at';
+const FROM_PRIMARY =
+  'could not (?:start WAL streaming|receive data from WAL stream|receive timeline history file from the primary server): ERROR: {2}';
+/** How the WAL receiver ends when the primary does not have what it asks for, or has another history. */
+const REFUSALS = [
+  `${FROM_PRIMARY}requested WAL segment \\w+ has already been removed`,
+  `${FROM_PRIMARY}requested (?:starting point \\S+ on )?timeline \\d+ is not in this server's history`,
+  `${FROM_PRIMARY}could not open file "pg_wal/\\w+\\.history": No such file`,
+  'highest timeline \\d+ of the primary is behind recovery timeline',
+  'database system identifier differs between the primary and standby',
+];
 /**
- * How the WAL receiver ends when the primary does not have what it asks for, or has another history. Clients write into the log, too, with
- * RAISE and with the texts of their statements; but nothing that is FATAL, which the first word of that kind in a line says, and their further
- * lines begin with a tab.
+ * Clients write into the log, too, and a failed login even quotes them as FATAL. So a refusal must come right after a line's first
+ * severity (and SQLSTATE, if verbose). It is longer than a name in the line's prefix can be, and further lines begin with a tab.
  */
-const REFUSED =
-  /^(?!\t)(?:(?!\b[A-Z]+: {2}).)*\bFATAL: {2}.*(?:requested WAL segment \S+ has already been removed|\.history": No such file|is not in this server's history|is behind recovery timeline|database system identifier differs)/m;
+const REFUSED = new RegExp(`\\n(?!\\t)(?:(?!\\b[A-Z]+: {2}).)*\\bFATAL: {2}(?:\\w{5}: )?(?:${REFUSALS.join('|')})`);
 const REFUSED_FOR_MS = 1_000;
 const REFUSAL_PAUSE_MS = 3_000;
 
@@ -147,7 +155,9 @@ export class Postmaster {
     const size = await sizeOf(this.#folders.log);
     const from = Math.max(Math.min(this.#logSeen, size), size - LOG_TAIL_BYTES);
     this.#logSeen = size;
-    const text = size > from ? await textOf(this.#folders.log, from, size - from).catch(() => '') : '';
+    // The byte before tells whether a line begins there.
+    const at = Math.max(0, from - 1);
+    const text = size > from ? await textOf(this.#folders.log, at, size - at).catch(() => '') : '';
     const now_ms = performance.now();
     if (REFUSED.test(text)) this.#refused = { first_ms: this.#refused?.first_ms ?? now_ms, last_ms: now_ms };
     else if (this.#refused !== null && now_ms - this.#refused.last_ms > REFUSAL_PAUSE_MS) this.#refused = null;

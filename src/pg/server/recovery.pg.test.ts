@@ -1,12 +1,13 @@
 import { writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { formatLsn } from '../../base/postgres-lsn.ts';
 import { LogMissing } from './local-server.ts';
 import { binaries, needsPostgres, oneValue, PATIENCE, until, useServers } from './postgres.test-support.ts';
 import type { PostgresServer } from './postgres-server.ts';
 import { historyFileName } from './timeline-history.ts';
+import { WireClient } from './wire-client.ts';
 
 describe.skipIf(binaries === null)(`the start of a PostgreSQL server that was killed${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
@@ -189,6 +190,32 @@ describe.skipIf(binaries === null)(`a standby whose primary does not have its lo
       }
       expect(await standby.isRefusedLog()).toBe(false);
       await new Promise((resolve) => setTimeout(resolve, 50));
+    }
+  });
+
+  const REFUSAL = 'FATAL:  database system identifier differs between the primary and standby';
+  const logIn = (server: PostgresServer, parameters: Record<string, string>) =>
+    WireClient.open(connect(server.socketPath), { user: 'postgres', database: 'postgres', ...parameters });
+
+  test('is not told so by failed logins, or by the end of a long statement', async () => {
+    const standby = await rig.standby('b', await rig.primary('a'));
+    await until(() => standby.position().then(Boolean, () => false));
+    const mistakes = {
+      setting: () => logIn(standby, { work_mem: '2.history": No such file' }),
+      database: () => logIn(standby, { database: REFUSAL }),
+      'carriage return': () => standby.query(`SELECT 1 / 0, '\r${REFUSAL}'`),
+      statement: () => standby.query(`SELECT 1 / 0, '${' '.repeat(20_000)}${REFUSAL}'`),
+    };
+    let now_ms = performance.now();
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => now_ms);
+    onTestFinished(() => clock.mockRestore());
+    for (const [what, make] of Object.entries(mistakes)) {
+      await standby.follow(null);
+      for (let round = 0; round < 2; round++) {
+        await expect(make()).rejects.toThrow();
+        now_ms += 5_000;
+        expect.soft(await standby.isRefusedLog(), what).toBe(false);
+      }
     }
   });
 });
