@@ -1,6 +1,6 @@
 /**
  * Finds a standby that retries at once, again and again, and replays nothing, for a reason that `LocalServer.isRefusedLog`
- * does not know. Either its primary lets it in each time, or it fails at a record before it even connects. A standby whose
+ * does not know. Either its primary lets it in each time, or it fails at a record before it has logged in. A standby whose
  * replay is paused or held up does not retry, and one behind a bad link or the readers' limit only after a timeout.
  */
 import type { LocalServer } from '../server/local-server.ts';

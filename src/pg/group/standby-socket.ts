@@ -66,7 +66,7 @@ export class StandbySocket {
     return [...this.#sockets.values()].some(({ hasAnswered }) => hasAnswered);
   }
 
-  /** How often the standby has connected, and has set out to stream from a primary that had let it in. */
+  /** How often the standby has connected, and has set out to stream without being turned away. */
   get counts(): { readonly connections: number; readonly streamAttempts: number } {
     return { connections: this.#connections, streamAttempts: this.#streamAttempts };
   }
@@ -121,6 +121,10 @@ export class StandbySocket {
     socket.pipe(tunnel);
     socket.on('data', (chunk: Buffer) => {
       if (chunk.includes(STREAM_ATTEMPT)) this.#streamAttempts++;
+    });
+    // A standby that fails at a long record ends its receiver between the connection and the login.
+    socket.on('end', () => {
+      if (!led.hasAnswered && !tunnel.destroyed) this.#streamAttempts++;
     });
     tunnel.pipe(socket, { end: false });
     socket.on('close', () => tunnel.destroy());
