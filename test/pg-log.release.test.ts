@@ -68,14 +68,14 @@ describe.skipIf(!hasPostgres)(`the log of PostgreSQL${needsPostgres}`, () => {
     const away = cluster.nodes.find((node) => node !== primary) as ClusterNode;
     await cluster.kill(away);
     await expect.poll(() => askServer(primary, 'SELECT count(*)::int FROM pg_stat_replication')).toBe(1);
-    const [end] = await runSql(
+    const [{ file_name, file_offset } = {}] = await runSql(
       primary,
       "SELECT * FROM pg_walfile_name_offset(pg_logical_emit_message(true, 'test', repeat('x', 1000)) - 500)",
     );
     await runSql(primary, 'SELECT pg_switch_wal()');
     await runSql(primary, `CREATE TABLE ${table} AS SELECT 1 AS n`);
     await runSql(primary, 'CHECKPOINT');
-    await spoil(join(primary.dataFolder, 'postgres', 'data', 'pg_wal', end.file_name), end.file_offset);
+    await spoil(join(primary.dataFolder, 'postgres', 'data', 'pg_wal', String(file_name)), Number(file_offset));
     await cluster.start(away);
     await expect.poll(() => askServer(away, `SELECT n FROM ${table}`), { timeout: 90_000, interval: 500 }).toBe(1);
     expect(away.logTail(10_000)).toContain('retries without progress');

@@ -206,14 +206,15 @@ describe.skipIf(binaries === null)(`a standby whose primary does not have its lo
       'carriage return': () => standby.query(`SELECT 1 / 0, '\r${REFUSAL}'`),
       statement: () => standby.query(`SELECT 1 / 0, '${' '.repeat(20_000)}${REFUSAL}'`),
     };
-    let now_ms = performance.now();
-    const clock = vi.spyOn(performance, 'now').mockImplementation(() => now_ms);
+    const now = performance.now.bind(performance);
+    let skipped_ms = 0;
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + skipped_ms);
     onTestFinished(() => clock.mockRestore());
     for (const [what, make] of Object.entries(mistakes)) {
       await standby.follow(null);
       for (let round = 0; round < 2; round++) {
         await expect(make()).rejects.toThrow();
-        now_ms += 5_000;
+        skipped_ms += 5_000;
         expect.soft(await standby.isRefusedLog(), what).toBe(false);
       }
     }
