@@ -31,7 +31,7 @@ const flags = Flags.parse('Measures the gateway of the PostgreSQL door against P
   proxies: { default: 'yes', help: 'no: without PgBouncer and HAProxy' },
   ways: { default: 'yes', help: 'no: only the rows of --spread' },
   groups: { default: 'no', help: 'yes: instead, compare one group with two in a real cluster' },
-  pairs: { default: '20', help: 'with --groups: pairs of short rounds for the cost of routing' },
+  pairs: { default: '20', help: 'with --groups: pairs of runs for the cost of routing' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
   out: { default: RESULTS, help: 'where to write postgres.json and postgres.md, or postgres-groups.md' },
   root: { default: REPOSITORY, help: 'the built package to measure' },
