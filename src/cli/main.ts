@@ -1,4 +1,5 @@
 /** The entry of the `folkmoot` command. */
+import { shrinkThresholds, THRESHOLD_SEED_VARIABLE } from '../base/thresholds.ts';
 import { runCommandLine } from './program.ts';
 
 // `folkmoot status | head -1` is no error.
@@ -9,6 +10,9 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 
 // Everybody on the machine can read a command line; the title takes its place.
 if (process.argv.some((word) => /^--[a-z-]*(password|secret)(=|$)/.test(word))) process.title = 'folkmoot';
+
+const thresholdSeed = process.env[THRESHOLD_SEED_VARIABLE];
+if (thresholdSeed !== undefined) shrinkThresholds(Number(thresholdSeed));
 
 const code = await runCommandLine(process.argv.slice(2), process.env, {
   out: (text) => process.stdout.write(text),
