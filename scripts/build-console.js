@@ -1,4 +1,5 @@
 // Builds console/ into dist/web/: four files, compressed as the admin port sends them (src/admin/console-files.ts).
+// An argument names another folder than dist/.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +8,7 @@ import { rolldown } from 'rolldown';
 
 const BYTES_MAX = 300_000;
 const source = fileURLToPath(new URL('../console', import.meta.url));
-const target = fileURLToPath(new URL('../dist/web', import.meta.url));
+const target = join(process.argv[2] ?? fileURLToPath(new URL('../dist', import.meta.url)), 'web');
 const read = (path) => readFileSync(join(source, path), 'utf8');
 
 const built = await rolldown({
