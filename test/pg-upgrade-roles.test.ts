@@ -1,7 +1,4 @@
 /** Version 0.1 kept some of a role in PostgreSQL alone. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
@@ -16,12 +13,8 @@ const POLL = { timeout: WAIT_MS, interval: 100 };
 test.skipIf(!hasRelease || !hasPostgres)(
   `the upgrade from 0.1 keeps memberships and limits that were given by SQL${needsRelease}${needsPostgres}`,
   async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'folkmoot-upgrade-'));
     const nodes = await StartedNodes.make('--postgres=on', '--tablets=2', '--replication-factor=1');
-    onTestFinished(async () => {
-      await nodes.close();
-      await rm(folder, { recursive: true, force: true });
-    });
+    onTestFinished(() => nodes.close());
     const [address] = (await freeAddresses(1)) as [NodeAddress];
     const { host, ports } = address;
     const sql = async (text: string, user = 'postgres'): Promise<unknown[]> => {
@@ -31,7 +24,7 @@ test.skipIf(!hasRelease || !hasPostgres)(
     };
     const app = () => sql("SELECT rolconnlimit, rolvaliduntil FROM pg_roles WHERE rolname = 'app'");
 
-    nodes.script = await buildRelease(join(folder, 'release'));
+    nodes.script = await buildRelease('0.1');
     await nodes.start(0, address, [address]).ready(WAIT_MS);
     const redis = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
     expect(String(await redis.send('ACL', 'SETUSER', 'app', 'on', '>secret'))).toBe('OK');

@@ -37,7 +37,7 @@ test.skipIf(!hasRelease).each(['0.1', '0.2'] as const)(
     });
     // PostgreSQL may run under another account.
     await chmod(folder, 0o755);
-    const release = await buildRelease(join(folder, 'release'), version);
+    const release = await buildRelease(version);
     const ports = await freePorts();
 
     let node = await start(folder, ports, release);

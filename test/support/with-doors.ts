@@ -1,0 +1,30 @@
+import cassandra from 'cassandra-driver';
+import { Redis } from 'ioredis';
+import pg from 'pg';
+import type { NodeAddress } from '../../src/node/launch/addresses.ts';
+import { hasPostgres } from './probes.ts';
+
+/** Lends a client of each door, logged in as a user whose password is `NAME-secret`. */
+export async function withDoors<T>(
+  { host, ports }: NodeAddress,
+  username: string,
+  use: (redis: Redis, cql: cassandra.Client, sql: pg.Pool | undefined) => Promise<T>,
+): Promise<T> {
+  const password = `${username}-secret`;
+  const redis = new Redis({ host, port: ports.redisSingle, username, password, lazyConnect: true });
+  const cql = new cassandra.Client({
+    contactPoints: [`${host}:${ports.cql}`],
+    protocolOptions: { port: ports.cql },
+    credentials: { username, password },
+    policies: { loadBalancing: new cassandra.policies.loadBalancing.RoundRobinPolicy() },
+  });
+  const sql = hasPostgres
+    ? new pg.Pool({ host, port: ports.postgres, user: username, password, database: 'postgres' }).on('error', () => {})
+    : undefined;
+  try {
+    return await use(redis, cql, sql);
+  } finally {
+    redis.disconnect();
+    await Promise.all([cql.shutdown(), sql?.end()]);
+  }
+}
