@@ -1,4 +1,4 @@
-/** A cluster of the last release is upgraded node by node. */
+/** A cluster of release 0.1 is upgraded node by node. */
 import { cp, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ test.skipIf(!hasRelease)(
       await nodes.close();
       await rm(folder, { recursive: true, force: true });
     });
-    const release = await buildRelease(join(folder, 'release'));
+    const release = await buildRelease('0.1');
     const addresses = await freeAddresses(4);
     const members = addresses.slice(0, 3);
     const start = (node: number, script?: string) => {
@@ -55,7 +55,7 @@ test.skipIf(!hasRelease)(
     await expect.poll(() => redis('SELECT', '1'), POLL).toBe('OK');
     await expect.poll(() => redis('GET', 'city'), POLL).toBe('Oulu');
 
-    const refusal = /this cluster needs Folkmoot 0\.3/;
+    const refusal = /this cluster needs Folkmoot 0\.4/;
     await start(3, release).printed(refusal, WAIT_MS);
     // As if it had been rolled back just before it heard of the new version.
     await nodes.stop(2);

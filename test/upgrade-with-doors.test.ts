@@ -1,50 +1,22 @@
 /** A cluster of release 0.2, with users and data behind all three doors, is upgraded node by node. */
-import { chmod, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import cassandra from 'cassandra-driver';
-import { Redis } from 'ioredis';
-import pg from 'pg';
+import { chmod } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { AdminClient } from '../src/admin/admin-client.ts';
 import { hasPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
 import { buildRelease, hasRelease, needsRelease } from './support/released-build.ts';
 import { StartedNodes } from './support/started-nodes.ts';
+import { withDoors } from './support/with-doors.ts';
 
 const WAIT_MS = 120_000;
 const POLL = { timeout: WAIT_MS, interval: 200 };
 const KEYS = [0, 1, 2, 3, 4, 5, 6, 7];
 const SETTING = "system_views.settings SET value = 'timestamp' WHERE name = 'write_order'";
 
-async function withDoors<T>(
-  { host, ports }: NodeAddress,
-  username: string,
-  use: (redis: Redis, cql: cassandra.Client, sql: pg.Pool | undefined) => Promise<T>,
-): Promise<T> {
-  const password = `${username}-secret`;
-  const redis = new Redis({ host, port: ports.redisSingle, username, password, lazyConnect: true });
-  const cql = new cassandra.Client({
-    contactPoints: [`${host}:${ports.cql}`],
-    protocolOptions: { port: ports.cql },
-    credentials: { username, password },
-    policies: { loadBalancing: new cassandra.policies.loadBalancing.RoundRobinPolicy() },
-  });
-  const sql = hasPostgres
-    ? new pg.Pool({ host, port: ports.postgres, user: username, password, database: 'postgres' }).on('error', () => {})
-    : undefined;
-  try {
-    return await use(redis, cql, sql);
-  } finally {
-    redis.disconnect();
-    await Promise.all([cql.shutdown(), sql?.end()]);
-  }
-}
-
 test.skipIf(!hasRelease)(
   `every mix of 0.2 and this version serves all doors${needsRelease}`,
   async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'folkmoot-upgrade-'));
     const nodes = await StartedNodes.make(
       `--postgres=${hasPostgres ? 'on' : 'off'}`,
       '--tablets=3',
@@ -52,15 +24,12 @@ test.skipIf(!hasRelease)(
       '--superuser=admin',
       '--superuser-password=admin-secret',
     );
-    onTestFinished(async () => {
-      await nodes.close();
-      await rm(folder, { recursive: true, force: true });
-    });
+    onTestFinished(() => nodes.close());
     // PostgreSQL may run under another account.
     await chmod(dirname(nodes.dataOf(0)), 0o755);
     const members = (await freeAddresses(3)).slice(0, 3);
     const first = members[0] as NodeAddress;
-    nodes.script = await buildRelease(join(folder, 'release'), '0.2');
+    nodes.script = await buildRelease('0.2');
     await nodes.startAll(members, WAIT_MS);
     nodes.script = undefined;
     await withDoors(first, 'admin', async (_redis, cql, sql) => {
@@ -102,7 +71,7 @@ test.skipIf(!hasRelease)(
     }
 
     const admin = new AdminClient({ host: first.host, port: first.ports.admin }, WAIT_MS);
-    await expect.poll(() => admin.status(), POLL).toMatchObject({ clusterVersion: 3, replicationFactor: 3 });
+    await expect.poll(() => admin.status(), POLL).toMatchObject({ clusterVersion: 4, replicationFactor: 3 });
     await withDoors(first, 'admin', async (_redis, cql) => {
       const order = "SELECT value FROM system_views.settings WHERE name = 'write_order'";
       expect((await cql.execute(order)).first()['value']).toBe('arrival');

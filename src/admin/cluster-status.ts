@@ -35,9 +35,11 @@ export interface ClusterStatus {
   readonly postgresMove?: PostgresMoveStatus;
   /** Version of the software of the node that answered. */
   readonly version: string;
-  /** What all members understand: 1 for release 0.1, which leaves the field out, 2 for 0.2 and 3 for 0.3. */
+  /** What all members understand: 1 for release 0.1, which leaves the field out, 2 for 0.2, and so on. */
   readonly clusterVersion?: number;
-  /** During an upgrade: names of the members that run older software or cannot be reached. */
+  /** The node that was asked keeps the version from rising, by `--hold-cluster-version`. */
+  readonly clusterVersionHeld?: boolean;
+  /** During an upgrade: names of the members that run older software, hold the version or cannot be reached. */
   readonly upgradeWaitsFor?: readonly string[];
   /** Goes up with every change of nodes, tablets, leaders or liveness. */
   readonly viewVersion: number;

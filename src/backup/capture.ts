@@ -17,6 +17,7 @@ import type { Asker } from '../cluster/backup/messages.ts';
 import type { Cut, Moment, SealRequest } from '../cluster/backup/seal.ts';
 import { baseRecord, METADATA_SPAN, type TabletSpan } from '../cluster/backup/stream.ts';
 import type { BaseRequest, BaseResult, LogRequest, LogResult } from '../cluster/backup/tablet-reads.ts';
+import { NEWEST_VERSION } from '../cluster/cluster-version.ts';
 import type { TabletId } from '../cluster/view.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
 
@@ -107,7 +108,11 @@ export class Capture {
   /** Ends the stream at one moment. Null when a tablet has to be copied first. */
   async seal(request: SealRequest): Promise<Moment | null> {
     if (this.uncopied.length > 0) return null;
-    const { result: moment } = await this.#options.cluster.ask<Moment>('seal', { ...request, knowsGroups: true });
+    const { result: moment } = await this.#options.cluster.ask<Moment>('seal', {
+      ...request,
+      knowsGroups: true,
+      knowsVersion: NEWEST_VERSION,
+    });
     const isOfThese =
       moment.cuts.length === this.#spans.length && moment.cuts.every(({ tablet }) => this.#positions.has(tablet));
     if (!isOfThese) {

@@ -3,8 +3,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { FolkmootError } from '../base/errors.ts';
 import { isRetriable } from '../cluster/backup/messages.ts';
-import type { Moment } from '../cluster/backup/seal.ts';
+import { type Moment, versionOfCuts } from '../cluster/backup/seal.ts';
 import { STREAM_VERSION } from '../cluster/backup/stream.ts';
+import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { sectionsOf, type TabletId } from '../cluster/view.ts';
 import { Capture } from './capture.ts';
 import type { ClusterLink } from './cluster-link.ts';
@@ -78,9 +79,19 @@ export class Chain {
   /** Copies what is missing, and makes the present restorable. */
   async seal(): Promise<Seal> {
     const { link, writer } = this.#options;
-    const { time_ms, pause_ms, tablets, sql } = await this.#reachMoment();
+    const { time_ms, pause_ms, cuts, tablets, sql } = await this.#reachMoment();
+    // Leaders of older releases do not say which version they have.
+    if (link.clusterVersion < ClusterVersion.v0_3) await link.refresh();
+    const clusterVersion = Math.max(versionOfCuts(cuts), link.clusterVersion);
     const parts = { tablets, ...sql };
-    this.#parent = await writer.commit({ chain: this.#name, parent: this.#parent, time_ms, pause_ms, parts });
+    this.#parent = await writer.commit({
+      chain: this.#name,
+      parent: this.#parent,
+      time_ms,
+      pause_ms,
+      clusterVersion,
+      parts,
+    });
     this.#sql?.committed();
     this.#objects.splice(0, tablets.objects.length);
     this.#capture.stored = tablets.detail.positions;

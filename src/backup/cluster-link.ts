@@ -28,6 +28,8 @@ export class ClusterLink implements Asker {
   readonly clusterId: string;
   /** In order of slots, as of the last `refresh`. */
   tablets: readonly TabletSpan[] = [];
+  /** The newest that a node has reported. */
+  clusterVersion = 0;
   readonly #first: AdminClient;
   readonly #options: LinkOptions;
   /** The one in use comes first. */
@@ -57,7 +59,8 @@ export class ClusterLink implements Asker {
     if (status?.clusterId === this.clusterId) this.#learn(client, status);
   }
 
-  #learn(current: AdminClient, { nodes, self, tablets }: ClusterStatus): void {
+  #learn(current: AdminClient, { nodes, self, tablets, clusterVersion = 0 }: ClusterStatus): void {
+    this.clusterVersion = Math.max(this.clusterVersion, clusterVersion);
     if (tablets.length > 0) {
       this.tablets = tablets.map(({ id, slots: [slotFirst, slotLast], sections }) => ({
         id,

@@ -5,6 +5,7 @@ import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { wellKnownUsers } from '../cluster/access/restored-users.ts';
 import type { RestorePlan, RestoreRecord } from '../cluster/backup/records.ts';
 import { type BeginRequest, type FinishRequest, notEmpty } from '../cluster/backup/restore-steps.ts';
+import { releaseOf } from '../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import { checkCovered, gapBefore } from './covered-time.ts';
@@ -48,6 +49,7 @@ async function restoreSeal(options: RestoreOptions, seal: SealRef, open: Restore
   const gap = gapBefore(options.time_ms, seal);
   if (gap !== null) report(gap);
   const lineage = await repository.lineage(seal);
+  checkVersion(options.link, lineage);
   await repository.checkPresent(lineage);
   const needsEmpty = plan.isWhole && !open?.isWhole;
   if (needsEmpty) {
@@ -71,6 +73,16 @@ async function restoreSeal(options: RestoreOptions, seal: SealRef, open: Restore
 async function chooseSeal({ repository, time_ms }: RestoreOptions, begun: string | undefined): Promise<SealRef> {
   const seals = begun === undefined || time_ms !== undefined ? [] : await repository.seals();
   return seals.find(({ name }) => name === begun) ?? repository.findSeal(time_ms);
+}
+
+function checkVersion(link: ClusterLink, lineage: readonly Seal[]): void {
+  const needed = lineage.reduce((newest, { clusterVersion = 0 }) => Math.max(newest, clusterVersion), 0);
+  if (needed <= link.clusterVersion) return;
+  throw new FolkmootError(
+    'WRONG_VERSION',
+    `the backup has data of cluster version ${needed}, and this cluster has version ${link.clusterVersion}`,
+    `Restore into a cluster whose nodes all run Folkmoot ${releaseOf(needed)} or newer, without --hold-cluster-version.`,
+  );
 }
 
 async function checkEmpty({ link, sql }: RestoreOptions, lineage: readonly Seal[]): Promise<void> {

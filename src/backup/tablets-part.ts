@@ -5,7 +5,7 @@ import type { Position } from './capture.ts';
 import type { Seal, SealPart } from './repository/types.ts';
 
 export type TabletsPart = SealPart<{
-  /** Also raised when a door stores what the restore of an earlier release would leave out. */
+  /** Of the stream's records. What the doors store in them follows the seal's `clusterVersion`. */
   readonly version: number;
   /** Each of their sections by itself. */
   readonly tablets: readonly TabletSpan[];

@@ -51,6 +51,8 @@ export function statusLines(status: ClusterStatus): string[] {
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
   if (status.metadata?.voters.length) summary.push(metadataLine(status, status.metadata));
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
+  if (status.clusterVersionHeld)
+    summary.push(`cluster version ${status.clusterVersion} is held by --hold-cluster-version`);
   if (status.upgradeWaitsFor) summary.push(`upgrade in progress: waiting for ${status.upgradeWaitsFor.join(', ')}`);
   return [...summary, ...recoveryLines(status), '', ...nodes];
 }

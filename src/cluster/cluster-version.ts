@@ -2,15 +2,23 @@
  * The cluster version says what all members understand. It rises once they all run newer software
  * (membership/version-watch.ts) and never falls; older software is refused from then on. Whatever an older node would
  * drop or misread asks `versionObstacle` first.
+ *
+ * A node that holds the version offers its peers no newer one, so that to them it is a node of the older release.
  */
 import type { ClusterView } from './view.ts';
 
 /** Named after the release that introduced each. Also the version of the peer protocol and of `node.json`. */
-export const ClusterVersion = { v0_1: 1, v0_2: 2, v0_3: 3 } as const;
+export const ClusterVersion = { v0_1: 1, v0_2: 2, v0_3: 3, v0_4: 4 } as const;
 export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion];
 
 /** The version of this software. */
-export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_3;
+export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_4;
+
+const END_THE_HOLD = 'restart the nodes, one at a time, without --hold-cluster-version';
+
+export function clusterVersionOf({ upgrade }: ClusterView): number {
+  return upgrade?.from ?? NEWEST_VERSION;
+}
 
 /** Whether all members understand what `version` introduced. */
 export function hasVersion({ upgrade }: ClusterView, version: ClusterVersion): boolean {
@@ -20,6 +28,8 @@ export function hasVersion({ upgrade }: ClusterView, version: ClusterVersion): b
 /** Why `feature` cannot be used yet, in one line with the cure; null when it can. */
 export function versionObstacle({ upgrade }: ClusterView, needed: ClusterVersion, feature: string): string | null {
   if (upgrade === undefined || upgrade.from >= needed) return null;
+  if (upgrade.isHeld)
+    return `${feature} cannot be used while the cluster version is held at ${upgrade.from}: ${END_THE_HOLD}`;
   const cure =
     upgrade.waitsFor.length === 0
       ? 'that is being confirmed, try again shortly'
@@ -29,10 +39,10 @@ export function versionObstacle({ upgrade }: ClusterView, needed: ClusterVersion
 
 /** What a node is told whose software is older than its cluster. */
 export function tooOldFor(version: number): string {
-  return `this cluster needs Folkmoot ${releaseOf(version)} or newer: upgrade the refused node`;
+  return `this cluster needs Folkmoot ${releaseOf(version)} or newer: upgrade the refused node, and start it without --hold-cluster-version`;
 }
 
-function releaseOf(version: number): string {
+export function releaseOf(version: number): string {
   const name = Object.entries(ClusterVersion).find(([, number]) => number === version)?.[0];
   return name?.slice(1).replace('_', '.') ?? `with cluster version ${version}`;
 }

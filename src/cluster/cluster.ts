@@ -37,6 +37,7 @@ import { FormingVotes } from './membership/forming-votes.ts';
 import type { Identity } from './membership/identity.ts';
 import { IdentityKeeper } from './membership/identity-keeper.ts';
 import { Joining, type Membership } from './membership/joining.ts';
+import { LeavingDoors } from './membership/leaving-doors.ts';
 import type { PeerLineages } from './membership/lineage.ts';
 import { MemberAddresses } from './membership/member-addresses.ts';
 import { MemberLinks } from './membership/member-links.ts';
@@ -183,6 +184,7 @@ export class Cluster implements Router {
         onBulk: (from, header) => receiveSnapshot(this.#host?.receiveSnapshot(from, header) ?? null),
       },
       {
+        heldVersion: options.heldVersion,
         reconnect_ms_max: RECONNECT_MS_MAX,
         bulk_bytes_per_second: options.snapshotBytesPerSecond ?? defaultTransportOptions.bulk_bytes_per_second,
       },
@@ -294,14 +296,20 @@ export class Cluster implements Router {
       splitBytes: options.splitBytes ?? SPLIT_BYTES,
       mergeAfter_ms: options.mergeAfter_ms ?? MERGE_AFTER_MS,
     });
-    this.#metadataController = new MetadataController(this.#metadata, logger, this.#balancer, (transaction, node) =>
-      this.#administration.isNeeded(transaction, node),
+    const doors = new LeavingDoors(rpc, options.closeDoors);
+    this.#metadataController = new MetadataController(
+      this.#metadata,
+      logger,
+      this.#balancer,
+      (transaction, node) => this.#administration.isNeeded(transaction, node),
+      (node) => !this.isAlive(node) || doors.close(node),
     );
     this.version = new VersionWatch({
       clock,
       logger,
       metadata: this.#metadata,
       identity: () => this.#identity.current,
+      heldVersion: options.heldVersion,
       versionOf: (node) => this.#transport.versionOf(node),
     });
     this.#localReplicas = new LocalReplicas(logger, options.failed);

@@ -93,8 +93,10 @@ export interface Division {
 /** The cluster version is older than this node's software (cluster-version.ts). */
 export interface PendingUpgrade {
   readonly from: number;
-  /** Names of the members that run older software or are not connected. */
+  /** Names of the members that run older software, hold the version or are not connected. */
   readonly waitsFor: readonly string[];
+  /** This node holds the version, and so waits for nobody. */
+  readonly isHeld?: boolean;
 }
 
 export interface ClusterView {

@@ -67,6 +67,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     version: VERSION,
     clusterVersion: cluster.version.current,
     ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),
+    ...(view.upgrade?.isHeld ? { clusterVersionHeld: true } : {}),
     restoring: openRestore(cluster.catalog)?.plan.what,
     recoveries: metadata.cluster?.recoveries,
     viewVersion: view.version,

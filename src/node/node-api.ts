@@ -98,6 +98,8 @@ export interface NodeOptions {
   readonly split_bytes?: number;
   /** How old small tablets have to be before they are merged; an hour when left out. */
   readonly mergeAfter_ms?: number;
+  /** Keeps the cluster version from rising above this one, so that the nodes can return to its release. */
+  readonly holdClusterVersion?: number | undefined;
   /** What the snapshots that this node sends may take together; 64 MB when left out. */
   readonly snapshot_bytes_per_second?: number;
 }

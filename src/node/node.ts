@@ -116,6 +116,7 @@ export class Node implements NodeApi, AdminSource {
   readonly store: StoreAdmin;
   readonly console: ConsoleService;
   #draining = false;
+  #doorsClosed: Promise<unknown> | null = null;
   #hasIdentity = false;
   #knowsUsers = false;
   #ready = false;
@@ -183,6 +184,8 @@ export class Node implements NodeApi, AdminSource {
       healAfter_ms: options.healAfter_ms,
       splitBytes: options.split_bytes,
       mergeAfter_ms: options.mergeAfter_ms,
+      heldVersion: options.holdClusterVersion,
+      closeDoors: () => this.#closeDoors(),
       balanceAfter_ms: options.balanceAfter_ms,
       readCacheBytes: options.readCache_bytes,
       failed: (error) => this.#fail(error),
@@ -315,9 +318,15 @@ export class Node implements NodeApi, AdminSource {
     await this.#cluster.drain(this.#options.drainTimeout_ms);
     // Clients that know the cluster are told where the leaders are now, instead of finding a closed connection.
     await this.#sleep(GRACE_MS);
-    await Promise.all(this.#doors.map((door) => door.drain(this.#options.drainTimeout_ms)));
+    await this.#closeDoors();
     // A peer that had not heard yet may have handed something back meanwhile.
     await this.#cluster.drain(this.#options.drainTimeout_ms);
+  }
+
+  async #closeDoors(): Promise<void> {
+    this.#draining = true;
+    this.#doorsClosed ??= Promise.all(this.#doors.map((door) => door.drain(this.#options.drainTimeout_ms)));
+    await this.#doorsClosed;
   }
 
   async setDrained(isDrained: boolean): Promise<void> {
@@ -472,6 +481,27 @@ export class Node implements NodeApi, AdminSource {
       setReaders: (count) => operations.setReaders(count),
       override: (epoch) => operations.override(epoch),
     };
+  }
+
+  /** This method and the next four act on the first group. */
+  postgresSwitchover(target: NodeId): Promise<NodeId> {
+    return this.postgresGroup().switchover(target);
+  }
+
+  postgresUpgrade(version: number): Promise<number> {
+    return this.postgresGroup().upgrade(version);
+  }
+
+  postgresReinit(node: NodeId): Promise<void> {
+    return this.postgresGroup().reinit(node);
+  }
+
+  postgresSet(name: string, value: string | null): Promise<readonly string[]> {
+    return this.postgresGroup().set(name, value);
+  }
+
+  postgresOverride(epoch: number): Promise<void> {
+    return this.postgresGroup().override(epoch);
   }
 
   get postgresGroups(): AdminSource['postgresGroups'] {

@@ -95,6 +95,7 @@ export function nodeOptionsFrom(
     healAfter_ms: values['heal-after-ms'],
     split_bytes: values['split-bytes'],
     mergeAfter_ms: values['merge-after-ms'],
+    holdClusterVersion: values['hold-cluster-version'],
     balanceAfter_ms: values['balance-after-ms'],
     clients_max: values['max-clients'],
     bulkLength_bytes_max: values['proto-max-bulk-len'],

@@ -114,6 +114,6 @@ export function* versionFindings({ status, vitals }: Checkup): Iterable<Finding>
         ? `the upgrade waits for ${waitsFor.join(', ')}`
         : `the nodes run Folkmoot ${versions.join(' and ')}`,
     effect: 'New features stay off until all nodes run the same version.',
-    cure: 'Upgrade and restart the remaining nodes, one at a time.',
+    cure: 'Upgrade and restart the remaining nodes, one at a time. The upgrade ends when none has --hold-cluster-version.',
   };
 }

@@ -8,18 +8,18 @@
  *
  * Each file has the salt of its key, so the passphrase is all that it takes to read it.
  *
- * Version log: 1, the first. 2, only for seals with several groups of PostgreSQL servers, of which readers of 1 would
- * restore just the first.
+ * Version log: 1, the first. 2, for seals of cluster version 3, and 3 for those of version 4: the form is the same, but an
+ * earlier release would misread the data.
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes, scryptSync } from 'node:crypto';
 import { promisify } from 'node:util';
 import { brotliCompress, brotliDecompress, constants } from 'node:zlib';
 import { FolkmootError } from '../../base/errors.ts';
+import { NEWEST_VERSION } from '../../cluster/cluster-version.ts';
 
 /** A file has the lowest format that can hold it, so that earlier releases read what they can. */
 export const FIRST_FORMAT = 1;
-export const GROUPS_FORMAT = 2;
-const BACKUP_FORMAT = GROUPS_FORMAT;
+const BACKUP_FORMAT = sealFormat(NEWEST_VERSION);
 
 const MAGIC = Buffer.from('FMBK');
 const VERSION_AT = 4;
@@ -101,6 +101,11 @@ export function checksumOf(file: Buffer): string {
 
 function computeChecksum(name: string, file: Buffer): string {
   return createHash('sha256').update(name).update(file.subarray(0, -SUM_BYTES)).digest('hex');
+}
+
+/** Backups began at cluster version 2, and each later version has a format of its own. */
+export function sealFormat(clusterVersion: number): number {
+  return Math.max(FIRST_FORMAT, clusterVersion - 1);
 }
 
 export function checkFormat(format: number, what: string): void {

@@ -111,14 +111,15 @@ describe('a folder', () => {
   });
 
   test.each([
-    ['sql', 1],
-    ['sql.2', 2],
-  ])('a seal with the part %s has format %i', async (part, format) => {
+    [2, 1],
+    [3, 2],
+    [4, 3],
+  ])('a seal of cluster version %i has format %i', async (clusterVersion, format) => {
     const target = newFolder();
     const repository = await openRepository({ target }, { create: true });
     const writer = await repository.openWriter('one');
-    const parts = { [part]: { objects: [], detail: null } };
-    const seal = await writer.commit({ chain: 'chain', parent: null, time_ms: 1, pause_ms: 0, parts });
+    const parts = { sql: { objects: [], detail: null } };
+    const seal = await writer.commit({ chain: 'chain', parent: null, time_ms: 1, pause_ms: 0, clusterVersion, parts });
     await writer.close();
     expect(readFileSync(join(target, seal.name))[4]).toBe(format);
     expect(await repository.readSeal(seal)).toEqual(seal);
@@ -126,8 +127,8 @@ describe('a folder', () => {
 
   test('a newer format, and a file in place of the folder, are refused', async () => {
     const target = newFolder();
-    writeFileSync(join(target, 'folkmoot-backup.json'), '{"format": 3}');
-    await refuses(openRepository({ target }, { create: true }), 'BACKUP_TOO_NEW', 'format 3');
+    writeFileSync(join(target, 'folkmoot-backup.json'), '{"format": 4}');
+    await refuses(openRepository({ target }, { create: true }), 'BACKUP_TOO_NEW', 'format 4');
     await refuses(openRepository({ target: join(target, 'folkmoot-backup.json') }), 'BACKUP_TARGET_REFUSED', 'ENOTDIR');
   });
 

@@ -58,12 +58,14 @@ export interface Seal extends SealRef {
   readonly clusterId: string;
   /** The version of Folkmoot that wrote it. */
   readonly writtenBy: string;
+  /** Only a cluster of at least this version can take its data. Releases before 0.4 leave it out. */
+  readonly clusterVersion?: number;
   /** How long replies were held. */
   readonly pause_ms: number;
   readonly parts: Readonly<Record<string, SealPart>>;
 }
 
-export interface NewSeal extends Pick<Seal, 'chain' | 'time_ms' | 'pause_ms' | 'parts'> {
+export interface NewSeal extends Pick<Seal, 'chain' | 'time_ms' | 'pause_ms' | 'clusterVersion' | 'parts'> {
   readonly parent: SealRef | null;
 }
 

@@ -1,7 +1,7 @@
 /** What changes which moments a repository can restore: new seals, and the deletion of old chains. */
 import { FolkmootError } from '../../base/errors.ts';
 import { VERSION } from '../../base/package.ts';
-import { damaged, FIRST_FORMAT, GROUPS_FORMAT } from './envelope.ts';
+import { damaged, sealFormat } from './envelope.ts';
 import { chainName, type Files, sealName } from './files.ts';
 import { claimedChains, prepareClaims } from './reader-claims.ts';
 import { keptChains } from './retention.ts';
@@ -67,7 +67,7 @@ export class Writer implements RepositoryWriter {
       clusterId: this.#clusterId,
       writtenBy: VERSION,
     };
-    await this.#files.putJson(seal.name, seal, formatOf(seal));
+    await this.#files.putJson(seal.name, seal, sealFormat(seal.clusterVersion ?? 0));
     if (parent === null) await this.#confirmFull(seal);
     return seal;
   }
@@ -159,10 +159,6 @@ export class Writer implements RepositoryWriter {
   close(): Promise<void> {
     return this.#lease.release().catch(() => undefined);
   }
-}
-
-function formatOf({ parts }: Seal): number {
-  return Object.keys(parts).some((name) => name.startsWith('sql.')) ? GROUPS_FORMAT : FIRST_FORMAT;
 }
 
 async function newestReadableSeal(files: Files): Promise<Seal | null> {

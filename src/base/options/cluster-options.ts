@@ -94,6 +94,18 @@ export const CLUSTER_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  'hold-cluster-version': {
+    group: 'Cluster',
+    type: 'integer',
+    default: 4,
+    min: 3,
+    max: 4,
+    placeholder: 'N',
+    description:
+      "Keep the cluster version from rising above N. At 3, the nodes can return to release 0.3; the default is this release's own version. Use the same value on all nodes.",
+    commands: LOCAL,
+    reloadable: false,
+  },
   'auto-init': {
     group: 'Cluster',
     type: 'boolean',

@@ -8,7 +8,9 @@
  * A leader ends its hold by itself when the time is up. No clock decides whether a seal is right: step 3 does.
  */
 import type { Timer } from '../../base/clock.ts';
+import { FolkmootError } from '../../base/errors.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
+import { ClusterVersion, clusterVersionOf, releaseOf } from '../cluster-version.ts';
 import { delay } from '../metadata/group.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
@@ -33,6 +35,8 @@ export interface Cut {
   readonly tablet: TabletId;
   readonly term: number;
   readonly index: number;
+  /** As its leader knew it, so nothing up to the cut has a newer format. Leaders before 0.4 leave it out. */
+  readonly clusterVersion?: number;
 }
 
 export interface Moment {
@@ -48,6 +52,8 @@ export interface SealRequest {
   readonly hold_ms: number;
   /** The command stores every group of PostgreSQL servers. Those before 0.3 store only the first. */
   readonly knowsGroups?: boolean;
+  /** The newest cluster version that the command can mark a backup with. Those before 0.4 leave it out. */
+  readonly knowsVersion?: number;
 }
 
 /** One attempt, on any node. Rejects with UNAVAILABLE when it is given up. */
@@ -66,12 +72,24 @@ export async function seal(requests: Requests, guest: SealGuest | null, request:
   const time_ms = Math.ceil(clock.wall_ms());
   const releases = held.map(({ node, cuts }) => requests.ask<number>('release', cuts, { node }));
   const pauses = await step('confirming the seal', Promise.all(releases));
-  return {
-    time_ms,
-    mark,
-    cuts: held.flatMap(({ cuts }) => cuts),
-    pause_ms: Math.max(...pauses.map(({ result }) => result)),
-  };
+  const cuts = held.flatMap(({ cuts }) => cuts);
+  refuseOlderCommand(request, versionOfCuts(cuts));
+  return { time_ms, mark, cuts, pause_ms: Math.max(...pauses.map(({ result }) => result)) };
+}
+
+/** 0 when no leader has named one. */
+export function versionOfCuts(cuts: readonly Cut[]): number {
+  return Math.max(...cuts.map(({ clusterVersion = 0 }) => clusterVersion));
+}
+
+/** It would store the data as that of its own release, whose restore would then misread it. */
+function refuseOlderCommand({ knowsVersion = ClusterVersion.v0_3 }: SealRequest, version: number): void {
+  if (version <= knowsVersion) return;
+  throw new FolkmootError(
+    'WRONG_VERSION',
+    `this backup command is older than the cluster, which has version ${version}`,
+    `Run the backup with Folkmoot ${releaseOf(version)} or newer.`,
+  );
 }
 
 function tabletsByLeader(requests: Requests): [NodeId, TabletId[]][] {
@@ -109,7 +127,8 @@ export class Holds {
     const tablets = ids.map((id) => ledTablet(this.#node, id));
     for (const tablet of tablets) tablet.isHeld = true;
     this.#held = { tablets, timer: clock.after(hold_ms, () => this.letGo()), since_ms: clock.monotonic_ms() };
-    return tablets.map(({ id, raft }) => ({ tablet: id, term: raft.term, index: raft.lastIndex }));
+    const clusterVersion = clusterVersionOf(this.#node.view());
+    return tablets.map(({ id, raft }) => ({ tablet: id, term: raft.term, index: raft.lastIndex, clusterVersion }));
   }
 
   letGo(): void {

@@ -70,6 +70,10 @@ export interface ClusterOptions {
   readonly splitBytes?: number | undefined;
   /** How old tablets have to be before they are merged for being small. */
   readonly mergeAfter_ms?: number | undefined;
+  /** The cluster version does not rise above this one. */
+  readonly heldVersion?: number | undefined;
+  /** The last step before this node is removed. Resolves when no client waits for an answer; may be called again. */
+  readonly closeDoors?: () => Promise<void>;
   /** The node must end: its disk or one of its invariants failed. */
   readonly failed: (error: Error) => void;
   /** The cluster has taken this node off its list: the node is to be stopped. May be called more than once. */

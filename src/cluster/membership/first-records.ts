@@ -24,7 +24,7 @@ export class FirstRecords {
   write(clusterId: string, self: Self, access: InitialAccess | undefined): void {
     if (this.#writing) return;
     this.#writing = true;
-    const { join, replicationFactor, tablets } = this.#options;
+    const { join, replicationFactor, tablets, heldVersion: version = NEWEST_VERSION } = this.#options;
     const initialNodes = Math.max(1, join.length);
     this.#metadata
       .write((transaction, state) => {
@@ -37,8 +37,8 @@ export class FirstRecords {
           tabletCount: tablets > 0 ? tablets : defaultTabletCount(initialNodes),
           nextNode: initialNodes + 1,
           nextTablet: METADATA_TABLET + 1,
-          version: NEWEST_VERSION,
-          formedVersion: NEWEST_VERSION,
+          version,
+          formedVersion: version,
         });
         putNode(transaction, { id: FIRST_NODE, ...self });
         if (access === undefined) return;

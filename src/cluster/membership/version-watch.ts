@@ -1,12 +1,12 @@
 /**
- * Raises the cluster version, on the metadata leader, once every member is connected and speaks the new one. What a member
+ * Raises the cluster version, on the metadata leader, once every member is connected and speaks a newer one. What a member
  * ran earlier does not count: it may have been rolled back since.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import { ClusterVersion, NEWEST_VERSION } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
-import { type Metadata, putCluster } from '../metadata/metadata.ts';
+import { type Metadata, type NodeRecord, putCluster } from '../metadata/metadata.ts';
 import type { NodeId, PendingUpgrade } from '../view.ts';
 import type { Identity } from './identity.ts';
 
@@ -18,6 +18,7 @@ export interface VersionWatchOptions {
   readonly logger: Logger;
   readonly metadata: MetadataGroup;
   readonly identity: () => Identity;
+  readonly heldVersion: number | undefined;
   /** The newest version that a peer speaks; 0 while it is not connected. */
   readonly versionOf: (node: NodeId) => number;
 }
@@ -25,6 +26,7 @@ export interface VersionWatchOptions {
 export class VersionWatch {
   readonly #options: VersionWatchOptions;
   #isWriting = false;
+  #hasWarned = false;
   #dueSince_ms: number | null = null;
 
   constructor(options: VersionWatchOptions) {
@@ -39,7 +41,11 @@ export class VersionWatch {
 
   get pending(): PendingUpgrade | undefined {
     const from = this.current;
-    return from >= NEWEST_VERSION ? undefined : { from, waitsFor: this.#awaited(this.#options.metadata.state) };
+    const { metadata, heldVersion = NEWEST_VERSION, versionOf } = this.#options;
+    if (from >= NEWEST_VERSION) return undefined;
+    if (from >= heldVersion) return { from, waitsFor: [], isHeld: true };
+    const awaited = this.#others(metadata.state).filter(({ id }) => versionOf(id) <= from);
+    return { from, waitsFor: awaited.map(({ name }) => name) };
   }
 
   /** Lets the last node of an upgrade report that it is ready only when the new features work. */
@@ -52,30 +58,43 @@ export class VersionWatch {
 
   /** To be called a few times a second, on every node. */
   step(): void {
+    const { heldVersion = NEWEST_VERSION, logger } = this.#options;
+    if (this.current > heldVersion && !this.#hasWarned) {
+      this.#hasWarned = true;
+      logger.warn(
+        { version: this.current },
+        '--hold-cluster-version has no effect: the version has risen, and never falls',
+      );
+    }
     if (this.#isDue && this.#options.metadata.leading && !this.#isWriting) void this.#raise();
   }
 
   get #isDue(): boolean {
-    return this.#options.metadata.state.cluster !== null && this.pending?.waitsFor.length === 0;
+    const { state } = this.#options.metadata;
+    return state.cluster !== null && this.#spokenByAll(state) > this.current;
   }
 
-  #awaited({ nodes }: Metadata): string[] {
-    const { identity, versionOf } = this.#options;
-    const others = [...nodes.values()].filter(({ id }) => id !== identity().node);
-    return others.filter(({ id }) => versionOf(id) < NEWEST_VERSION).map(({ name }) => name);
+  #spokenByAll(state: Metadata): number {
+    const { heldVersion = NEWEST_VERSION, versionOf } = this.#options;
+    return Math.min(heldVersion, ...this.#others(state).map(({ id }) => versionOf(id)));
+  }
+
+  #others({ nodes }: Metadata): NodeRecord[] {
+    return [...nodes.values()].filter(({ id }) => id !== this.#options.identity().node);
   }
 
   async #raise(): Promise<void> {
     const { metadata, logger } = this.#options;
     this.#isWriting = true;
     try {
-      const isRaised = await metadata.write((transaction, newest) => {
+      const raised = await metadata.write((transaction, newest) => {
         // An old node's join may be in flight.
-        if (newest.cluster === null || this.#awaited(newest).length > 0) return false;
-        putCluster(transaction, { ...newest.cluster, version: NEWEST_VERSION });
-        return true;
+        const version = this.#spokenByAll(newest);
+        if (newest.cluster === null || version <= (newest.cluster.version ?? ClusterVersion.v0_1)) return null;
+        putCluster(transaction, { ...newest.cluster, version });
+        return version;
       });
-      if (isRaised) logger.info({ version: NEWEST_VERSION }, 'all nodes are upgraded: the cluster version was raised');
+      if (raised !== null) logger.info({ version: raised }, 'all nodes are upgraded: the cluster version was raised');
     } catch (error) {
       logger.debug({ error: String(error) }, 'the cluster version could not be raised; trying again');
     } finally {

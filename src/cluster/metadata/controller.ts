@@ -23,6 +23,9 @@ import { betterVoters, voterCount } from './voters.ts';
 /** Whether a section of the catalog still depends on a node that is being removed. */
 type IsNeeded = (transaction: Transaction, node: NodeId) => boolean;
 
+/** Has a node close its doors; true once it has. */
+type CloseDoors = (node: NodeId) => boolean;
+
 /** What is known of the nodes beyond the metadata. */
 export interface NodeHistory {
   readonly sizes: Sizes | undefined;
@@ -34,12 +37,20 @@ export class MetadataController {
   readonly #metadata: MetadataGroup;
   readonly #log: Logger;
   readonly #isNeeded: IsNeeded;
+  readonly #closeDoors: CloseDoors;
   readonly #history: NodeHistory;
   /** The state in which no replica was missing. */
   #complete: Metadata | null = null;
   #busy = false;
 
-  constructor(metadata: MetadataGroup, logger: Logger, history: NodeHistory, isNeeded: IsNeeded = () => false) {
+  constructor(
+    metadata: MetadataGroup,
+    logger: Logger,
+    history: NodeHistory,
+    isNeeded: IsNeeded = () => false,
+    closeDoors: CloseDoors = () => true,
+  ) {
+    this.#closeDoors = closeDoors;
     this.#history = history;
     this.#isNeeded = isNeeded;
     this.#metadata = metadata;
@@ -122,7 +133,8 @@ export class MetadataController {
   #leaver(group: Tablet, transaction: Transaction, state: Metadata): NodeRecord | undefined {
     const isHeld = (node: NodeId): boolean =>
       state.nodes.get(node)?.isForcedOut !== true && this.#isNeeded(transaction, node);
-    return leavingNode(state, (node) => votesIn(group, node) || isHeld(node));
+    const free = leavingNode(state, (node) => votesIn(group, node) || isHeld(node));
+    return free !== undefined && this.#closeDoors(free.id) ? free : undefined;
   }
 
   /**

@@ -166,6 +166,10 @@ export class Transport {
     return this.#version_min;
   }
 
+  get version_max(): number {
+    return Math.max(this.#version_min, this.options.heldVersion ?? PROTOCOL_VERSION_MAX);
+  }
+
   /** From now on, members that do not speak this version are disconnected and refused. */
   requireVersion(version: number): void {
     if (version <= this.#version_min) return;
@@ -177,10 +181,10 @@ export class Transport {
     }
   }
 
-  /** The newest version that a peer speaks; 0 while it is not connected. */
+  /** The newest version that both this node and a peer speak; 0 while it is not connected. */
   versionOf(node: NodeId): number {
     const link = this.#links.get(node);
-    return link?.isUp ? link.version : 0;
+    return link?.isUp ? Math.min(link.version, this.version_max) : 0;
   }
 
   // ---- Frames
@@ -432,7 +436,7 @@ export class Transport {
   #hello(kind: HelloKind, identity: NodeIdentity, to: NodeId, header: Uint8Array): Buffer {
     return encodeHello({
       versionMin: PROTOCOL_VERSION_MIN,
-      versionMax: PROTOCOL_VERSION_MAX,
+      versionMax: this.version_max,
       kind,
       clusterId: identity.clusterId,
       from: identity.nodeId,

@@ -216,8 +216,12 @@ export class CqlDoor implements Door {
   }
 
   async drain(patience_ms: number): Promise<void> {
+    const isEmpty = (): boolean => this.#connections.size === 0;
+    const { nodes, self } = this.#options.router.view();
+    // Drivers have been told that this node is removed. Only they can close a connection with no request on its way.
+    if (nodes.some(({ id, leaving }) => id === self && leaving)) await this.#ports.drain(patience_ms, isEmpty);
     for (const connection of this.#connections) connection.closeAfterReplies();
-    await this.#ports.drain(patience_ms, () => this.#connections.size === 0);
+    await this.#ports.drain(patience_ms, isEmpty);
   }
 
   async stop(): Promise<void> {

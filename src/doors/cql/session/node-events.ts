@@ -3,6 +3,7 @@
 import { isIP } from 'node:net';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import type { NodeView, Router } from '../../../cluster/view.ts';
+import { isListed } from '../schema/system/cluster-tables.ts';
 import { tokensOf } from '../schema/system/tokens.ts';
 import { encodeText } from '../types/constant.ts';
 import type { Connection } from './connection.ts';
@@ -41,7 +42,7 @@ export class NodeEvents {
     this.#version = view.version;
     const ringBefore = this.#ring;
     this.#ring = new Map([...tokensOf(view)].map(([id, tokens]) => [id, String(tokens)]));
-    const nodes = new Map(view.nodes.filter(({ ports }) => ports.cql > 0).map((node) => [node.id, node]));
+    const nodes = new Map(view.nodes.filter(isListed).map((node) => [node.id, node]));
     const before = this.#known;
     this.#known = nodes;
     // What is there when the door opens is no news.

@@ -54,11 +54,18 @@ export function* peerRowsV2(context: SystemContext): Iterable<SystemRow> {
   }
 }
 
-/** Other nodes with a door for these drivers, alive or not, as Cassandra has it: drivers find out by themselves who answers. */
+/**
+ * Whether drivers are told of a node. A dead one is listed, as in Cassandra: drivers find out by themselves who answers. One that
+ * is being removed is not, so that drivers have left it when it closes its door.
+ */
+export function isListed({ ports, leaving }: NodeView): boolean {
+  return ports.cql !== 0 && leaving !== true;
+}
+
 function* peersOf({ view, addressOf }: SystemContext): Iterable<{ node: NodeView; address: string }> {
   for (const node of view.nodes) {
     const address = addressOf(node);
-    if (node.id !== view.self && node.ports.cql !== 0 && address !== undefined) yield { node, address };
+    if (node.id !== view.self && isListed(node) && address !== undefined) yield { node, address };
   }
 }
 
