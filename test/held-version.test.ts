@@ -50,9 +50,7 @@ async function write(at: NodeAddress): Promise<void> {
         cql.execute(`INSERT INTO k.t (id, price, step, tags) VALUES (${id}, 1.50, ${step}, ['a']) USING TTL 9999`),
       ]),
     );
-    await expect
-      .poll(async () => sql?.query(`INSERT INTO t VALUES (${step}) ON CONFLICT DO NOTHING`), POLL)
-      .not.toBeNull();
+    await vi.waitFor(async () => sql?.query(`INSERT INTO t VALUES (${step}) ON CONFLICT DO NOTHING`), POLL);
   });
 }
 
