@@ -1,4 +1,4 @@
-/** The console in real Chromium, on one cluster of `folkmoot up`. The tests follow each other; console.release.test.ts has the slow ones. */
+/** The console in real Chromium, on one cluster of `folkmoot up`. The tests follow each other; console-operations.test.ts has the slow ones. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import type { Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';

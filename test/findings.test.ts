@@ -1,4 +1,4 @@
-/** The findings of `folkmoot doctor` and the alerts that need a cluster of their own. monitoring.release.test.ts has the others. */
+/** The findings of `folkmoot doctor` and the alerts that need a cluster of their own. monitoring.test.ts has the others. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
