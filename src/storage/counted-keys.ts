@@ -2,12 +2,13 @@
  * Counts the keys of a range without visiting them: the store counts those that no cell is about, which costs it a small part of
  * handing them out, and only the cells of the range are looked at one by one.
  */
+import { threshold } from '../base/thresholds.ts';
 import type { MergedCells } from './merged-cells.ts';
 import type { ByteKey, KeyRange, OrderedStore } from './ordered-store.ts';
 import type { RangeSet } from './range-set.ts';
 
 /** Lower indexes are asked for in short ranges, where a second look into the store would double the cost. */
-const PROBED_INDEX_MIN = 256;
+const PROBED_INDEX_MIN = threshold('storage.probed-index', 256);
 
 /** The keys of [lo, hi) as the cells show them above the store, of which `hidden` is not seen. */
 export class CountedKeys {
@@ -70,7 +71,7 @@ export class CountedKeys {
 
   /** The store's count, or any number above `index` if it has more: millions are not counted to skip thousands. */
   #countBeyond(lo: ByteKey, hi: ByteKey, index: number): number {
-    const hasMore = index >= PROBED_INDEX_MIN && this.#store.keyAt(lo, hi, index) !== undefined;
+    const hasMore = index >= PROBED_INDEX_MIN.value && this.#store.keyAt(lo, hi, index) !== undefined;
     return hasMore ? index + 1 : this.#store.count(lo, hi);
   }
 

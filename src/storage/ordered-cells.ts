@@ -4,6 +4,7 @@
  *
  * Invariants after `settle`: no chunk is empty, chunks and their cells ascend.
  */
+import { threshold } from '../base/thresholds.ts';
 import type { ByteKey } from './ordered-store.ts';
 
 interface Keyed {
@@ -11,7 +12,7 @@ interface Keyed {
 }
 
 /** Splits at twice this. Moving 512 pointers costs less than a cache miss or two. */
-const CHUNK_CELLS = 256;
+const CHUNK_CELLS = threshold('storage.chunk-cells', 256);
 
 export class OrderedCells<Cell extends Keyed> {
   #chunks: Cell[][] = [];
@@ -58,8 +59,8 @@ export class OrderedCells<Cell extends Keyed> {
     const chunkAt = this.#chunkFor(cell.key);
     const chunk = this.#chunks[chunkAt] as Cell[];
     chunk.splice(lowerBound(chunk, cell.key), 0, cell);
-    if (chunk.length >= CHUNK_CELLS * 2) {
-      this.#chunks.splice(chunkAt + 1, 0, chunk.splice(CHUNK_CELLS));
+    if (chunk.length >= CHUNK_CELLS.value * 2) {
+      this.#chunks.splice(chunkAt + 1, 0, chunk.splice(CHUNK_CELLS.value));
     }
   }
 
@@ -83,7 +84,7 @@ export class OrderedCells<Cell extends Keyed> {
   #append(cell: Cell): void {
     this.#size += 1;
     const last = this.#chunks[this.#chunks.length - 1];
-    if (last === undefined || last.length >= CHUNK_CELLS) this.#chunks.push([cell]);
+    if (last === undefined || last.length >= CHUNK_CELLS.value) this.#chunks.push([cell]);
     else last.push(cell);
   }
 

@@ -5,10 +5,11 @@
  * Used by the read cache (read-cache.ts), whose memory and generations it shares. It has what the store has, and nothing else: the store
  * changes only where cells hide it, so runs stay true until the flush that wrote there ends, and `clear` forgets all of them then.
  */
+import { threshold } from '../base/thresholds.ts';
 import type { ByteKey, OrderedStore, Visitor } from './ordered-store.ts';
 
 /** Longer runs are read from the store each time: they are no cheaper here for what they push out. */
-const ENTRIES_MAX = 256;
+const ENTRIES_MAX = threshold('storage.run-entries', 256, 2);
 const BYTES_MAX = 64 * 1024;
 /** A run in its Map; an entry of it, with the heads of its key and value. */
 const RUN_BYTES = 200;
@@ -112,7 +113,7 @@ export class RunCache {
     const keys: ByteKey[] = [];
     const values: Buffer[] = [];
     let bytes = before.bytes;
-    let room = ENTRIES_MAX - before.keys.length;
+    let room = ENTRIES_MAX.value - before.keys.length;
     let through: ByteKey | null = this.#reverse ? lo : hi;
     store.scan(lo, hi, this.#reverse, (key, value) => {
       if (room > 0) {

@@ -1,11 +1,12 @@
 /** Collects what the replicas of this node have to tell each other node in one turn, and sends it as one frame. */
+import { threshold } from '../base/thresholds.ts';
 import type { Message } from '../raft/types.ts';
 import type { PeerLink } from './peer-link.ts';
 import { RaftFrameWriter } from './raft-frame.ts';
 import { nodeOf } from './replica-id.ts';
 
 /** A frame with this much in it is sent before the next message is added: one large entry, at most, is longer. */
-const FRAME_BYTES_MAX = 4 * 1024 * 1024;
+const FRAME_BYTES_MAX = threshold('tablet.frame-bytes', 4 * 1024 * 1024, 64);
 
 interface Peer {
   readonly node: number;
@@ -31,7 +32,7 @@ export class PeerOutbox {
       this.#peers.set(node, peer);
     }
     peer.frame.add(tablet, message);
-    if (peer.frame.length >= FRAME_BYTES_MAX) this.#send(peer);
+    if (peer.frame.length >= FRAME_BYTES_MAX.value) this.#send(peer);
   }
 
   sendAll(): void {

@@ -1,5 +1,6 @@
 /** Makes the TabletHost of a member: the cluster's options, and the numbers that no option sets. */
 
+import { threshold } from '../../base/thresholds.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { TabletHost, type TabletHostOptions } from '../../tablet/tablet-host.ts';
 import type { ClusterOptions, OpenedStorage } from '../membership/cluster-options.ts';
@@ -16,7 +17,7 @@ import { openSnapshot } from './snapshot-link.ts';
 /** Raft's own heartbeats only carry what was lost on the way; liveness has a stream of its own. */
 const RAFT_HEARTBEAT_TICKS = 10;
 /** A scan that has to sort so many takes 40 ms of the main thread. */
-const FLUSH_CHANGES_MAX = 32_000;
+const FLUSH_CHANGES_MAX = threshold('tablet.flush-changes', 32_000, 4);
 /** For one tablet: past it writes are refused with TRYAGAIN until the store has caught up. */
 const OVERLAY_BYTES_MAX = 256 * 1024 * 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
@@ -82,7 +83,7 @@ export function makeHost(from: {
     isWaitedFor: (tablet) => tablet === METADATA_TABLET,
     flushInterval_ms: options.flushInterval_ms,
     busyFlushInterval_ms: options.busyFlushInterval_ms,
-    flushChangesMax: FLUSH_CHANGES_MAX,
+    flushChangesMax: FLUSH_CHANGES_MAX.value,
     retainedLogBytes: options.retainedLogBytes ?? overlayBytesMax / 4,
     backlog: {
       disk: options.disk,
