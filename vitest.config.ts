@@ -9,9 +9,6 @@ const ALONE = [
   'src/storage/lmdb-store.test.ts',
 ];
 
-/** Too slow for every change: `npm run test:release`. */
-const RELEASE = '{src,sim,test}/**/*.release.test.ts';
-
 /** The programs of the newest PostgreSQL that comes with its clients. The gateway's tests run a second time with them, or are skipped. */
 const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';
 const GATEWAY = [
@@ -24,14 +21,14 @@ const expect = { poll: { timeout: 30_000 } };
 export default defineConfig({
   test: {
     // Also on a machine with two cores, for which vitest would use one process. Tests of real servers mostly wait; those of whole clusters do
-    // not, and run two at a time (package.json).
+    // not, and run two at a time (scripts/run-tests.js).
     maxWorkers: 3,
     projects: [
       {
         test: {
           name: 'unit',
           include: ['src/**/*.test.ts', 'console/**/*.test.ts', 'scripts/**/*.test.ts', 'test/*/*.test.ts'],
-          exclude: [...ALONE, RELEASE],
+          exclude: ALONE,
           environment: 'node',
           expect,
           setupFiles: ['test/support/seeded-properties.ts'],
@@ -46,7 +43,6 @@ export default defineConfig({
         test: {
           name: 'sim',
           include: ['sim/**/*.test.ts'],
-          exclude: [RELEASE],
           environment: 'node',
           expect,
           testTimeout: 300_000,
@@ -56,11 +52,11 @@ export default defineConfig({
         test: {
           name: 'end-to-end',
           include: ['test/*.test.ts'],
-          exclude: [RELEASE],
+          setupFiles: ['test/support/logs-on-failure.ts'],
           environment: 'node',
           expect,
-          testTimeout: 300_000,
-          hookTimeout: 120_000,
+          testTimeout: 600_000,
+          hookTimeout: 300_000,
         },
       },
       {
@@ -74,7 +70,6 @@ export default defineConfig({
           hookTimeout: 120_000,
         },
       },
-      { test: { name: 'release', include: [RELEASE], expect, testTimeout: 3_600_000, hookTimeout: 600_000 } },
     ],
     coverage: { provider: 'v8', include: ['src/**/*.ts'], exclude: ['src/**/*.test.ts', 'src/**/*.test-support.ts'] },
   },

@@ -1,5 +1,5 @@
-// Installs the package as users do, outside the checkout: from the git URL of the last commit, and from a tarball. Each
-// must run its command and start a cluster under Jest. Run it before a release; it takes minutes and needs the registry.
+// Installs the package as users do, outside the checkout: from a tarball into a project with Jest, and globally from the git URL
+// of the last commit. Each must run its command and start a cluster. It needs the registry.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,28 +21,32 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), 'folkmoot-install-'));
 const run = (cwd, program, ...args) => execFileSync(program, args, { cwd, stdio: 'inherit' });
 
-const sources = {
-  tarball() {
-    run(root, 'npm', 'pack', '--silent', '--ignore-scripts', `--pack-destination=${folder}`);
-    const file = readdirSync(folder).find((name) => name.endsWith('.tgz'));
-    return join(folder, file);
+const QUIET = ['--no-audit', '--no-fund', '--prefer-offline'];
+
+const checks = {
+  tarball(project) {
+    run(root, 'npm', 'pack', '--silent', '--ignore-scripts', `--pack-destination=${project}`);
+    const file = readdirSync(project).find((name) => name.endsWith('.tgz'));
+    writeFileSync(join(project, 'package.json'), '{ "private": true }\n');
+    writeFileSync(join(project, 'cluster.test.js'), TEST);
+    run(project, 'npm', 'install', ...QUIET, `./${file}`, 'jest@29');
+    run(project, 'node_modules/.bin/folkmoot', '--version');
+    run(project, 'node_modules/.bin/jest');
   },
-  git() {
+  git(prefix) {
     const commit = execFileSync('git', ['rev-parse', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim();
-    return `git+${pathToFileURL(root)}#${commit}`;
+    run(prefix, 'npm', 'install', ...QUIET, '--global', `--prefix=${prefix}`, `git+${pathToFileURL(root)}#${commit}`);
+    run(prefix, 'bin/folkmoot', '--version');
+    const program = "require('folkmoot/testing').createCluster({ nodes: 1 }).then((cluster) => cluster.close())";
+    run(join(prefix, 'lib'), process.execPath, '--eval', program);
   },
 };
 
 try {
-  for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(sources)) {
-    if (!Object.hasOwn(sources, name)) throw new Error('usage: check-install.js [tarball] [git]');
-    const project = join(folder, name);
-    mkdirSync(project);
-    writeFileSync(join(project, 'package.json'), '{ "private": true }\n');
-    writeFileSync(join(project, 'cluster.test.js'), TEST);
-    run(project, 'npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', sources[name](), 'jest@29');
-    run(project, 'node_modules/.bin/folkmoot', '--version');
-    run(project, 'node_modules/.bin/jest');
+  for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(checks)) {
+    if (!Object.hasOwn(checks, name)) throw new Error('usage: check-install.js [tarball] [git]');
+    mkdirSync(join(folder, name));
+    checks[name](join(folder, name));
     console.log(`${name}: ok`);
   }
 } finally {

@@ -1,33 +1,63 @@
-// Runs one tier or area of the tests, chosen by the names of their files (CONTRIBUTING.md). Further arguments go to vitest.
+// Runs tiers or areas of the tests, chosen by the names of their files (CONTRIBUTING.md). Further arguments go to vitest.
 //
-//   node scripts/run-tests.js fast|redis|cql|postgres|cluster [--maxWorkers=1 ...]
+//   node scripts/run-tests.js fast|doors|servers|nodes|redis|cql|postgres|cluster ... [--maxWorkers=1 ...]
 import { spawnSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { summarize } from './test-summary.js';
 
 const END_TO_END = /^test\/[^/]+$/;
 const NOT_FAST = /\.(pg|redis|slow)\.test\.ts$/;
+/** The end-to-end tests of `npm test`. They need nothing but Node.js, and take each door through a failover. */
+const DOOR_TIER = ['failover', 'cql-failover', 'pg-embedded', 'clocks', 'testing-example', 'released-surface'].map(
+  (name) => `test/${name}.test.ts`,
+);
 const DOORS = {
   redis: /^src\/(doors|clients|transfer)\/redis\/|^test\/(redis-|collections)/,
   cql: /^src\/((doors|clients)\/cql|transfer\/cassandra)\/|^test\/cql-/,
   postgres: /^src\/((doors|clients)\/postgres|pg)\/|^test\/(pg|postgres)-|\.pg\.test\.ts$/,
 };
 const SELECTIONS = {
+  // Every file is in one of these four tiers.
   fast: (file) => !END_TO_END.test(file) && !NOT_FAST.test(file),
+  doors: (file) => DOOR_TIER.includes(file),
+  servers: (file) => !END_TO_END.test(file) && NOT_FAST.test(file),
+  nodes: (file) => END_TO_END.test(file) && !DOOR_TIER.includes(file),
+  // And in one of these areas.
   ...Object.fromEntries(Object.entries(DOORS).map(([name, pattern]) => [name, (file) => pattern.test(file)])),
   cluster: (file) => !Object.values(DOORS).some((pattern) => pattern.test(file)),
 };
 
-const [name = '', ...rest] = process.argv.slice(2);
-if (!Object.hasOwn(SELECTIONS, name)) {
-  console.error(`run-tests: name one of ${Object.keys(SELECTIONS).join(', ')}`);
+const words = process.argv.slice(2);
+const firstOther = words.findIndex((word) => !Object.hasOwn(SELECTIONS, word));
+const names = words.splice(0, firstOther < 0 ? words.length : firstOther);
+if (names.length === 0) {
+  console.error(`run-tests: name some of ${Object.keys(SELECTIONS).join(', ')}`);
   process.exit(2);
 }
-const root = fileURLToPath(new URL('..', import.meta.url));
-const files = ['src', 'console', 'sim', 'scripts', 'test']
-  .flatMap((folder) => readdirSync(`${root}/${folder}`, { recursive: true }).map((file) => `${folder}/${file}`))
-  .filter((file) => /(?<!\.release)\.test\.ts$/.test(file) && SELECTIONS[name](file));
-// Whole clusters keep the processor busy.
-const workers = name === 'fast' || rest.some((word) => word.startsWith('--maxWorkers')) ? [] : ['--maxWorkers=2'];
-const vitest = ['node_modules/vitest/vitest.mjs', 'run', ...workers, ...rest, ...files];
-process.exit(spawnSync(process.execPath, vitest, { cwd: root, stdio: 'inherit' }).status ?? 1);
+process.chdir(fileURLToPath(new URL('..', import.meta.url)));
+const all = ['src', 'console', 'sim', 'scripts', 'test']
+  .flatMap((folder) => readdirSync(folder, { recursive: true }).map((file) => `${folder}/${file}`))
+  .filter((file) => file.endsWith('.test.ts'));
+const missing = DOOR_TIER.find((file) => !all.includes(file));
+if (missing !== undefined) throw new Error(`${missing} is gone: correct DOOR_TIER`);
+
+const reportOf = (name) => `coverage/${name}.json`;
+const havePassed = names.map(run).every(Boolean);
+process.exit(summarize(names.map(reportOf)) && havePassed ? 0 : 1);
+
+function run(name) {
+  const files = all.filter(SELECTIONS[name]);
+  // Whole clusters keep the processor busy.
+  const isLimited =
+    files.some((file) => END_TO_END.test(file)) && !words.some((word) => word.startsWith('--maxWorkers'));
+  const flags = [
+    '--reporter=default',
+    '--reporter=json',
+    `--outputFile.json=${reportOf(name)}`,
+    ...(isLimited ? ['--maxWorkers=2'] : []),
+  ];
+  rmSync(reportOf(name), { force: true });
+  const vitest = ['node_modules/vitest/vitest.mjs', 'run', ...flags, ...words, ...files];
+  return spawnSync(process.execPath, vitest, { stdio: 'inherit' }).status === 0;
+}
