@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { Configuration, conninfoOf } from './configuration.ts';
 import { prepareFolders, type ServerFolders } from './folders.ts';
 import { isManaged, SETTINGS, settingLine } from './settings.ts';
@@ -51,4 +51,15 @@ test('every setting is there once, with a reason, and only defaults may be set b
 
 test('a value is quoted as PostgreSQL reads it', () => {
   expect(settingLine('my.own', "it's \\n")).toBe("my.own = 'it''s \\\\n'\n");
+});
+
+test.each([
+  ['darwin', ["wal_sync_method = 'fsync_writethrough'"]],
+  ['linux', null],
+])("on %s a commit passes the drive's cache", async (value, lines) => {
+  const { platform } = process;
+  onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }));
+  Object.defineProperty(process, 'platform', { value });
+  await open();
+  expect((await readFile(join(folders.conf, 'defaults.conf'), 'utf8')).match(/^wal_sync_method.*/gm)).toEqual(lines);
 });

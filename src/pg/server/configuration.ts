@@ -23,7 +23,7 @@ import { readOrderedValues } from './control-file.ts';
 import { isThere, type ServerFolders, syncFolder } from './folders.ts';
 import type { Follow } from './local-server.ts';
 import { type OrderedValues, orderedValuesIn, SettingsOrder } from './required-settings.ts';
-import { SETTINGS, type SettingContext, settingLine, settingValue } from './settings.ts';
+import { type SettingContext, settingLine, settingsOn, settingValue } from './settings.ts';
 import type { SystemUser } from './system-user.ts';
 import { refusalOf, withoutRefused } from './user-settings.ts';
 
@@ -89,7 +89,7 @@ export class Configuration {
   /** The arguments of the program `postgres`. */
   arguments(): string[] {
     const list = ['-D', this.#folders.data, '-c', `config_file=${this.#path('postgresql.conf')}`];
-    for (const setting of SETTINGS) {
+    for (const setting of settingsOn(this.#context.platform)) {
       if (setting.kind === 'fixed') list.push('-c', `${setting.name}=${settingValue(setting, this.#context)}`);
     }
     return list;
@@ -210,7 +210,7 @@ export class Configuration {
 
   async #prepare(): Promise<void> {
     let defaults = '';
-    for (const setting of SETTINGS) {
+    for (const setting of settingsOn(this.#context.platform)) {
       if (setting.kind === 'default') {
         defaults += `# ${setting.why}\n${settingLine(setting.name, settingValue(setting, this.#context))}`;
       }

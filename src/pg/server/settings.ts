@@ -21,6 +21,8 @@ export interface Setting {
   readonly kind: 'fixed' | 'moving' | 'default';
   readonly value: string | ((context: SettingContext) => string);
   readonly why: string;
+  /** The only one on which it is set. */
+  readonly platform?: NodeJS.Platform;
 }
 
 function fixed(name: string, value: Setting['value'], why: string): Setting {
@@ -82,6 +84,10 @@ export const SETTINGS: readonly Setting[] = [
   moving('primary_slot_name', 'only to copy logical slots; log is kept by wal_keep_size (log-retention.ts)'),
   moving('synchronous_standby_names', 'whom a commit waits for'),
 
+  {
+    ...byDefault('wal_sync_method', 'fsync_writethrough', "any other leaves commits in the drive's cache"),
+    platform: 'darwin',
+  },
   byDefault('wal_keep_size', '1GB', 'the least that is kept for standbys; more while one is behind'),
   byDefault('max_slot_wal_keep_size', '8GB', 'neither a forgotten slot nor a standby that is away fills the disk'),
   byDefault('max_replication_slots', '20', 'with logical decoding each standby takes one'),
@@ -102,6 +108,10 @@ export function isManaged(name: string): boolean {
   const wanted = name.toLowerCase();
   if (DIRECTIVES.includes(wanted) || MANAGED_SETTINGS.has(wanted)) return true;
   return SETTINGS.some((setting) => setting.kind !== 'default' && setting.name === wanted);
+}
+
+export function settingsOn(platform: NodeJS.Platform): Setting[] {
+  return SETTINGS.filter((setting) => (setting.platform ?? platform) === platform);
 }
 
 export function settingValue(setting: Setting, context: SettingContext): string {
