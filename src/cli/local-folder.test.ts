@@ -1,7 +1,7 @@
-import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { LocalFolder } from './local-folder.ts';
 
 let base = '';
@@ -62,4 +62,18 @@ test('a marker that is damaged or too new is refused', async () => {
   await expect(LocalFolder.open(base, 3, nothing)).rejects.toMatchObject({ code: 'DATA_DAMAGED' });
   await writeFile(join(base, 'cluster.json'), '{"format":2,"nodes":3}');
   await expect(LocalFolder.open(base, 3, nothing)).rejects.toMatchObject({ code: 'FOLDER_TOO_NEW' });
+});
+
+test('others can neither read nor write the folder, whatever the umask, and also if it was open before', async () => {
+  const umask = process.umask(0);
+  onTestFinished(() => void process.umask(umask));
+  const path = join(base, 'above', 'data');
+  for (const round of ['new', 'open']) {
+    const folder = await LocalFolder.open(path, 3, nothing);
+    for (const name of ['..', '.', 'cluster.json', 'process.lock'])
+      expect((await stat(join(path, name))).mode & 0o066, `${round} ${name}`).toBe(0);
+    await folder.release();
+    await chmod(path, 0o777);
+    await chmod(join(path, 'cluster.json'), 0o666);
+  }
 });

@@ -9,7 +9,9 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
+import { type Logger, silentLogger } from '../base/log.ts';
 import { type FolderLock, lockFolder } from '../node/folder-lock.ts';
+import { closeToOthers, PRIVATE_FILE } from '../node/private-folder.ts';
 
 const MARKER = 'cluster.json';
 const FORMAT = 1;
@@ -32,6 +34,7 @@ export class LocalFolder {
     path: string | undefined,
     nodes: number,
     beforeCreation: () => Promise<void>,
+    logger: Logger = silentLogger,
   ): Promise<LocalFolder> {
     if (path === undefined) {
       await beforeCreation();
@@ -44,6 +47,7 @@ export class LocalFolder {
       const formed = existed && (await folder.#checkMarker(nodes));
       await beforeCreation();
       folder.#lock ??= await lockFolder(folder.path);
+      await closeToOthers(folder.path, logger, [MARKER, 'process.lock']);
       if (!formed) await folder.setNodeCount(nodes);
       return folder;
     } catch (error) {
@@ -62,7 +66,7 @@ export class LocalFolder {
   }
 
   async setNodeCount(nodes: number): Promise<void> {
-    await writeFile(join(this.path, MARKER), `${JSON.stringify({ format: FORMAT, nodes })}\n`);
+    await writeFile(join(this.path, MARKER), `${JSON.stringify({ format: FORMAT, nodes })}\n`, { mode: PRIVATE_FILE });
   }
 
   async release(): Promise<void> {

@@ -45,7 +45,7 @@ async function runUp(given: CommandContext): Promise<ExitCode> {
   for (const warning of context.warnings) logger.warn({}, warning);
   const addresses = await standardAddresses(options.nodes, portsFrom(options));
   const stop = listenForStop(['SIGINT', 'SIGTERM', 'SIGHUP']);
-  const folder = await LocalFolder.open(options.data, options.nodes, () => checkAddresses(addresses));
+  const folder = await LocalFolder.open(options.data, options.nodes, () => checkAddresses(addresses), logger);
   const certificates = options.tls
     ? await localCertificates(folder.path, [...new Set(addresses.map(({ host }) => host))])
     : null;
@@ -56,7 +56,8 @@ async function runUp(given: CommandContext): Promise<ExitCode> {
     await Promise.race([startAll(nodes), stop.first]);
     if (!stop.asked) {
       const cluster = { nodes, folder, flags, ports: portsFrom(options), certificates };
-      const code = await serve(cluster, () => announce(context, addresses, certificates), stop, logger);
+      const account = await postgresAccount(options, folder);
+      const code = await serve(cluster, () => announce(context, addresses, certificates, account), stop, logger);
       if (code !== ExitCode.ok) return code;
     }
     return await stopAll(nodes, stop, logger);
@@ -70,13 +71,25 @@ function announce(
   { options, print }: CommandContext,
   addresses: readonly NodeAddress[],
   certificates: string | null,
+  account: string | null,
 ): void {
   print(readyLine(options.nodes === 1 ? '1 node' : `${options.nodes} nodes`, addresses, options.tls));
   if (options.auth !== 'off')
     print(`users ${LOCAL_SUPERUSERS.join(', ')}: the password is the name; Redis clients need none`);
+  if (account !== null)
+    print(
+      `PostgreSQL runs as the user ${account}, since it refuses root; all programs of that user can read its data. See --postgres-user`,
+    );
   if (certificates !== null) print(`TLS: clients trust ${join(certificates, 'ca.crt')}`);
   for (const { host, ports } of addresses.slice(0, 1))
     print(`console ${options.tls ? 'https' : 'http'}://${host}:${ports.admin}/`);
+}
+
+/** The user that the nodes have chosen for PostgreSQL; null unless it is another one than theirs. */
+async function postgresAccount(options: OptionValues, folder: LocalFolder): Promise<string | null> {
+  if (options.postgres === 'off' || process.getuid?.() !== 0) return null;
+  const { defaultAccount } = await import('../pg/server/system-user.ts');
+  return options['postgres-user'] ?? defaultAccount(join(folder.path, 'node-1', 'postgres', 'data'));
 }
 
 /** `auto` decided for all nodes, and said. */

@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
 import { lockFile } from './file-lock.ts';
 import { type LockSocket, lockSocketAnswers, openLockSocket } from './lock-socket.ts';
+import { PASSABLE, PRIVATE_FILE } from './private-folder.ts';
 
 const LOCK_FILE = 'process.lock';
 const ATTEMPTS = 10;
@@ -37,7 +38,7 @@ export interface FolderLock {
 export async function lockFolder(folder: string, lock = lockFile): Promise<FolderLock> {
   const path = join(folder, LOCK_FILE);
   try {
-    await mkdir(folder, { recursive: true });
+    await mkdir(folder, { recursive: true, mode: PASSABLE });
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const opened = await openFile(path);
       if (opened === null) continue;
@@ -65,7 +66,7 @@ interface OpenedFile {
 async function openFile(path: string): Promise<OpenedFile | null> {
   const { O_RDWR, O_CREAT, O_EXCL } = constants;
   try {
-    return { file: await open(path, O_RDWR | O_CREAT | O_EXCL), isNew: true };
+    return { file: await open(path, O_RDWR | O_CREAT | O_EXCL, PRIVATE_FILE), isNew: true };
   } catch (error) {
     if (errnoOf(error) !== 'EEXIST') throw error;
   }

@@ -12,18 +12,18 @@ import type { Logger } from '../base/log.ts';
 
 /** The folder of PostgreSQL has another user, who looks after it. */
 const OWN_ENTRIES = ['node.json', 'peer-secret', 'process.lock', 'store', 'store.damaged', 'store.spare', 'wal'];
-const PRIVATE_FILE = 0o600;
+export const PRIVATE_FILE = 0o600;
 const PRIVATE_FOLDER = 0o700;
 /** Others may pass, as the user of PostgreSQL has to, and see nothing. */
-const PASSABLE = 0o711;
+export const PASSABLE = 0o711;
 const STICKY = 0o1000;
 
 /** Takes rights away, and gives none. Links are followed: the log may be on a disk of its own. */
-export async function closeToOthers(folder: string, logger: Logger): Promise<void> {
+export async function closeToOthers(folder: string, logger: Logger, entries = OWN_ENTRIES): Promise<void> {
   const open: string[] = [];
   // A sticky one is everybody's, as /tmp is.
   if (((await stat(folder)).mode & STICKY) === 0) await restrict(folder, PASSABLE, open);
-  for (const name of OWN_ENTRIES) await restrictEntry(join(folder, name), open);
+  for (const name of entries) await restrictEntry(join(folder, name), open);
   if (open.length === 0) return;
   logger.warn(
     { path: open[0], paths: open.length },
