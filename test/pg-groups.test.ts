@@ -1,6 +1,9 @@
 /** Several groups of PostgreSQL servers behind the same gateways, and a database that moves while it is in use. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { connectRedis } from './support/connect-redis.ts';
 import { BankAndList, commandAt, connectTo, SETTLE_MS, untilAllWhole, valueIn } from './support/postgres-groups.ts';
 import { hasPostgres, needsPostgres } from './support/probes.ts';
 
@@ -78,6 +81,35 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     expect(await valueIn(two, 'shop', 'SELECT current_user', berta)).toBe('berta');
     await valueIn(one, 'blog', "DO $$DECLARE verb text = 'DROP'; BEGIN EXECUTE verb || ' ROLE berta'; END$$");
     await expect(valueIn(two, 'shop', 'SELECT', berta)).rejects.toMatchObject({ code: '28P01' });
+  });
+
+  test('no statement of the nodes has a password hash, and roles are copied only after a change', async () => {
+    const logOf = (folder: string): string =>
+      cluster.nodes.map(({ dataFolder }) => readFileSync(join(dataFolder, folder, 'postgres.log'), 'utf8')).join('');
+    const inBoth = async (...words: string[]): Promise<void> => {
+      for (const group of [1, 2]) await commandAt(one, 'pg', ...words, `--group=${group}`);
+    };
+    await inBoth('set', 'log_statement', 'all');
+    onTestFinished(() => inBoth('reset', 'log_statement'));
+    for (const database of ['shop', 'blog'])
+      await expect.poll(() => valueIn(one, database, 'SHOW log_statement')).toBe('all');
+    const redis = connectRedis({ host: one.host, port: one.ports.redis });
+    onTestFinished(() => redis.close());
+    await redis.send('AUTH', 'postgres', 'postgres');
+    for (const password of ['made', 'changed']) {
+      await redis.send('ACL', 'SETUSER', 'frida', 'on', 'resetpass', `>${password}`);
+      expect(await valueIn(two, 'blog', 'SELECT current_user', { user: 'frida', password })).toBe('frida');
+    }
+    await valueIn(one, 'blog', "DO $$BEGIN EXECUTE 'ALTER ' || 'ROLE frida PASSWORD ''carried'''; END$$");
+    expect(await valueIn(two, 'shop', 'SELECT current_user', { user: 'frida', password: 'carried' })).toBe('frida');
+    for (const folder of ['postgres', 'postgres.2'])
+      expect.soft(logOf(folder).match(/SCRAM-SHA-256\$/g)?.length, folder).toBeUndefined();
+    const looksSinceCopy = () =>
+      logOf('postgres.2')
+        .split('INSERT INTO pg_authid')
+        .at(-1)
+        ?.match(/SELECT 'version'/g)?.length ?? 0;
+    await expect.poll(looksSinceCopy).toBeGreaterThan(1);
   });
 
   test('a change of roles that the first group does not take is not acknowledged', { timeout: SETTLE_MS }, async () => {

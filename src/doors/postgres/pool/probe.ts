@@ -28,7 +28,11 @@ export class Probe {
   readonly epoch: number;
   readonly #connection: ServerConnection;
   #isOpen = false;
-  #question: { readonly sql: string; readonly done: (rows: Rows | null) => void } | null = null;
+  #question: {
+    readonly sql: string;
+    readonly hidden: string | undefined;
+    readonly done: (rows: Rows | null) => void;
+  } | null = null;
 
   constructor(host: PoolContext, node: NodeId, database = USER) {
     this.node = node;
@@ -55,8 +59,8 @@ export class Probe {
   }
 
   /** `done`: null when there was no answer. Not while another question is open. */
-  ask(sql: string, done: (rows: Rows | null) => void): void {
-    this.#question = { sql, done };
+  ask(sql: string, done: (rows: Rows | null) => void, hidden?: string): void {
+    this.#question = { sql, hidden, done };
     if (this.#isOpen) this.#send();
   }
 
@@ -67,12 +71,16 @@ export class Probe {
   #send(): void {
     const question = this.#question;
     if (question === null || this.#connection.isClosed) return;
-    this.#connection.work(question.sql, (error, rows) => {
-      if (this.#connection.isClosed) return;
-      // An error after BEGIN leaves a failed transaction behind. The end answers the question.
-      if (this.#connection.isQuiet) this.#answered(error === null ? rows : null);
-      else this.end();
-    });
+    this.#connection.work(
+      question.sql,
+      (error, rows) => {
+        if (this.#connection.isClosed) return;
+        // An error after BEGIN leaves a failed transaction behind. The end answers the question.
+        if (this.#connection.isQuiet) this.#answered(error === null ? rows : null);
+        else this.end();
+      },
+      question.hidden,
+    );
   }
 
   #answered(rows: Rows | null): void {

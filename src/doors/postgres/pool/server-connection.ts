@@ -30,6 +30,7 @@ import { learn, type Prepared } from '../session/prepared-statements.ts';
 import { MAKE_CLEAN, SessionSettings } from '../session/settings.ts';
 import { CORRECTED, GUARD } from '../sql/subscriptions.ts';
 import { Expect, type Expected, type ExpectedDescription, isEnd, isUnseenAnswer } from './expected.ts';
+import { setHiddenValue } from './hidden-value.ts';
 import { ServerStatements } from './server-statements.ts';
 
 /** Whole in any case: what is read here. Everything else is passed on in pieces as it comes. */
@@ -323,8 +324,17 @@ export class ServerConnection {
     this.#expected.push(answer);
   }
 
-  /** Runs a query of the gateway's own. `error`: the ErrorResponse; the connection may have ended then. */
-  work(sql: string, done: WorkDone): void {
+  /**
+   * Runs a query of the gateway's own. `error`: the ErrorResponse; the connection may have ended then.
+   * `hidden`: what `HIDDEN_VALUE` stands for. It stays in the session, so no client may ever get this connection.
+   */
+  work(sql: string, done: WorkDone, hidden?: string): void {
+    if (hidden !== undefined) {
+      // Not in one piece: after a failure the query would read an earlier value.
+      this.#begin(1, (error) => (error === null ? this.work(sql, done) : done(error, [])));
+      this.stream.write(setHiddenValue(hidden));
+      return;
+    }
     this.#begin(1, done);
     this.stream.write(query(sql));
   }

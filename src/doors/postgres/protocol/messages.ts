@@ -73,9 +73,11 @@ export function query(sql: string): Buffer {
   return message(Client.query, text(sql));
 }
 
-/** A call of a function that takes nothing. */
-export function functionCall(id: number): Buffer {
-  return message(Client.functionCall, int32(id), Buffer.alloc(6));
+/** A call of a function, with arguments and result as text. */
+export function functionCall(id: number, ...values: readonly string[]): Buffer {
+  const given = values.flatMap((value) => [int32(Buffer.byteLength(value)), Buffer.from(value)]);
+  // Two numbers of 16 bits: no format codes, and so many arguments.
+  return message(Client.functionCall, int32(id), int32(values.length), ...given, Buffer.alloc(2));
 }
 
 export function startup(parameters: Readonly<Record<string, string>>): Buffer {

@@ -3,6 +3,7 @@
  * from the last copy of the roles (role-notes.ts) is carried to the first group, before the next copy would undo it. What
  * collides there (role-conflicts.ts) is undone, and its client is told (carry-wait.ts).
  */
+import { HIDDEN_VALUE } from '../pool/hidden-value.ts';
 import type { Rows } from '../pool/server-connection.ts';
 import type { GroupId } from '../servers.ts';
 import { literal } from '../session/settings.ts';
@@ -36,6 +37,8 @@ const READ_FIRST = `${ONE_MOMENT}; SELECT 'version', ${VERSION}, NULL, NULL
 type RoleRow = Readonly<Record<string, unknown>>;
 
 export interface Carried {
+  /** Of the further group's own note, as it was found. */
+  readonly noteId: string;
   /** Keys of roles that only the further group has. Whoever has such an oid in the first would get what they own. */
   readonly strangers: ReadonlySet<string>;
   /** Makes a transaction of the statements of the next copy, which fails if more has changed by then. */
@@ -58,6 +61,7 @@ export async function carryChanges(
   const refused = hasChanged ? await carry() : new Map<string, null>();
   const cause = [...refused.values()].find((each) => each !== null) ?? null;
   return {
+    noteId: noteId ?? '',
     strangers: new Set([...refused.keys()].filter((key) => key.startsWith('role ') && !noted.has(key))),
     asTransaction(copy, copiedOids, stamps) {
       // A role that is left over counts as new. So all groups get it, and none gives its oid, and what it owns, to another.
@@ -79,7 +83,8 @@ export async function carryChanges(
       md5StampOf(secret ?? '', passwordsOfFirst.get(key) ?? ''),
     );
     if (taken.length === 0) return refused;
-    const changes = await changesOf(first, taken, noted, found, (key) => passwords.get(key) ?? null);
+    const changes = await changesOf(first, taken, noted, found);
+    const hidden = JSON.stringify(Object.fromEntries(taken.map((key) => [key, passwords.get(key)])));
     // What was refused, and what the further group has not seen of the first, stays as it was noted.
     const restamped = new Set(taken.map((key) => STAMP + key));
     const unseen = [...ofFirst.keys(), ...noted.keys()].filter(
@@ -90,7 +95,7 @@ export async function carryChanges(
       - ARRAY(SELECT jsonb_array_elements_text(${literal(JSON.stringify([...kept]))}::jsonb))
       || ${jsonOf([...noted].filter(([key]) => kept.has(key)))})`;
     const begin = `${beginAt(rowsOfFirst)}; SET LOCAL lock_timeout = '200ms'`;
-    await first([begin, ...changes, writeNote(group, `'${noteId}'`, note)].join('; '));
+    await first([begin, ...changes, writeNote(group, `'${noteId}'`, note)].join('; '), hidden);
     await untilKnown();
     return refused;
   }
@@ -115,14 +120,11 @@ function passwordsOf(rows: Rows): ReadonlyMap<string, string | null> {
   return new Map(rows.flatMap(([kind, key, , password]) => (kind === 'found' ? [[key ?? '', password ?? null]] : [])));
 }
 
-/** Statements for the first group. None may fail for good, or no copy would be made any more. */
-async function changesOf(
-  first: Query,
-  keys: readonly string[],
-  before: Entries,
-  after: Entries,
-  passwordOf: (key: string) => string | null,
-): Promise<string[]> {
+/**
+ * Statements for the first group. None may fail for good, or no copy would be made any more. Their hidden value is a JSON
+ * object with the passwords by key.
+ */
+async function changesOf(first: Query, keys: readonly string[], before: Entries, after: Entries): Promise<string[]> {
   const dropped: string[] = [];
   const drops: string[] = [];
   const roles: string[] = [];
@@ -137,8 +139,8 @@ async function changesOf(
     else {
       const [old, now] = [JSON.parse(was ?? '{}'), JSON.parse(is)] as [RoleRow, RoleRow];
       const changed = Object.keys(now).filter((column) => now[column] !== old[column]);
-      const json = literal(JSON.stringify({ ...now, rolpassword: passwordOf(key) }));
-      const row = `jsonb_populate_record(NULL::pg_authid, ${json}::jsonb) w`;
+      const json = `${literal(is)}::jsonb || jsonb_build_object('rolpassword', ${HIDDEN_VALUE}::jsonb -> '${key}')`;
+      const row = `jsonb_populate_record(NULL::pg_authid, ${json}) w`;
       if (was === undefined) roles.push(createRole(oid, row, String(now.rolname)));
       else {
         // Its name may be another one's now.

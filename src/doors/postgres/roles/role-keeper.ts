@@ -175,9 +175,9 @@ export class RoleKeeper {
     const { access, routes, logger } = this.#host;
     const { epoch } = routes;
     const cluster = this.#router.view().clusterId ?? '';
-    const query = (sql: string): Promise<Rows> => {
+    const query = (sql: string, hidden?: string): Promise<Rows> => {
       if (!this.#isHere || routes.epoch !== epoch) throw new Error('this node has no primary any more');
-      return this.#query(sql);
+      return this.#query(sql, hidden);
     };
     if (this.#mirror !== null) {
       const { version } = access;
@@ -229,19 +229,23 @@ export class RoleKeeper {
   }
 
   /** One at a time. */
-  #query(sql: string): Promise<Rows> {
-    const answer = this.#last.then(() => this.#ask(sql));
+  #query(sql: string, hidden?: string): Promise<Rows> {
+    const answer = this.#last.then(() => this.#ask(sql, hidden));
     this.#last = answer.catch(() => undefined);
     return answer;
   }
 
-  async #ask(sql: string): Promise<Rows> {
+  async #ask(sql: string, hidden?: string): Promise<Rows> {
     const connection = await this.#connect();
     return new Promise((resolve, reject) => {
-      connection.work(sql, (error, rows) => {
-        if (error === null) resolve(rows);
-        else reject(new Error(fieldOf(error, 0, error.length, 'M') ?? 'the connection to PostgreSQL was lost'));
-      });
+      connection.work(
+        sql,
+        (error, rows) => {
+          if (error === null) resolve(rows);
+          else reject(new Error(fieldOf(error, 0, error.length, 'M') ?? 'the connection to PostgreSQL was lost'));
+        },
+        hidden,
+      );
     });
   }
 

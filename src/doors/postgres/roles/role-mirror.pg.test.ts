@@ -20,6 +20,7 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
   const servers: RealServer[] = [];
   let first: Query;
   let own: Query;
+  const last = { digest: '' };
 
   async function start(node: number): Promise<Query> {
     const server = await RealServer.primary(node);
@@ -35,16 +36,19 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
     const connection = await new Promise<ServerConnection>((opened, failed) => {
       new ServerConnection({ opened, failed, closed: failed }, { ...place, atStart }, connect(server.socketPath), 0);
     });
-    return (sql) =>
+    return (sql, hidden) =>
       new Promise((resolve, reject) =>
-        connection.work(sql, (error, rows) =>
-          error === null ? resolve(rows) : reject(new Error(fieldOf(error, 0, error.length, 'M') ?? '')),
+        connection.work(
+          sql,
+          (error, rows) =>
+            error === null ? resolve(rows) : reject(new Error(fieldOf(error, 0, error.length, 'M') ?? '')),
+          hidden,
         ),
       );
   }
 
   const copy = (meanwhile: () => Promise<unknown> = async () => undefined) =>
-    copyRoles(2, own, first, async () => void (await meanwhile()));
+    copyRoles(2, own, first, async () => void (await meanwhile()), last);
 
   /** As pg_upgrade and the next primary do. */
   async function upgrade(): Promise<void> {

@@ -3,6 +3,9 @@
  * everywhere, with its oid, all attributes, memberships and settings. What it owns and may do with objects is each group's own.
  * What functions change in a copy is first carried to the first group (role-carry.ts).
  */
+
+import { createHash } from 'node:crypto';
+import { HIDDEN_VALUE } from '../pool/hidden-value.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { Probe } from '../pool/probe.ts';
 import type { Rows } from '../pool/server-connection.ts';
@@ -10,7 +13,7 @@ import type { GroupId } from '../servers.ts';
 import { literal } from '../session/settings.ts';
 import { carryChanges, entriesOf, WITHOUT_RIGHTS } from './role-carry.ts';
 import { rolesOf } from './role-conflicts.ts';
-import { isCopied, MEMBERSHIP, STAMP, STAMPS } from './role-notes.ts';
+import { isCopied, MEMBERSHIP, NOTE_ID, STAMP, STAMPS } from './role-notes.ts';
 import type { Query } from './role-statements.ts';
 
 export interface RoleOwner extends PoolContext {
@@ -38,7 +41,13 @@ const RETIRED = "'removed_' || oid || '_'";
 /** In place of a copy from a first group that was made anew: its oids would give one role's objects to another. */
 export const LOCK_OUT = 'UPDATE pg_authid SET rolcanlogin = false WHERE rolcanlogin AND oid >= 16384';
 
+/** Of the statements of the last copy and the note that they left. The same ones would change nothing while that is there. */
+interface LastCopy {
+  digest: string;
+}
+
 export class RoleMirror {
+  readonly #last: LastCopy = { digest: '' };
   readonly #owner: RoleOwner;
   #probe: Probe | null = null;
   #withheld = '';
@@ -69,7 +78,9 @@ export class RoleMirror {
     const untilKnown = async (): Promise<void> => {
       if (!(await new Promise((done) => roles.committed(done)))) throw new Error('the first group has no primary');
     };
-    const withheld = (await copyRoles(group, query, (sql) => this.#ask(sql), untilKnown)).join(', ');
+    const withheld = (
+      await copyRoles(group, query, (sql, hidden) => this.#ask(sql, hidden), untilKnown, this.#last)
+    ).join(', ');
     if (withheld !== this.#withheld && withheld !== '') {
       const cure = 'run REASSIGN OWNED and DROP OWNED for that one in the databases of the group';
       this.#owner.logger.warn(
@@ -80,11 +91,11 @@ export class RoleMirror {
     this.#withheld = withheld;
   }
 
-  async #ask(sql: string): Promise<Rows> {
+  async #ask(sql: string, hidden?: string): Promise<Rows> {
     if (!this.isPossible) throw new Error('the first group has no primary');
     if (this.#probe === null || this.#probe.isClosed) this.#probe = new Probe(this.#owner, this.#owner.routes.primary);
     const probe = this.#probe;
-    const rows = await new Promise<Rows | null>((done) => probe.ask(sql, done));
+    const rows = await new Promise<Rows | null>((done) => probe.ask(sql, done, hidden));
     if (rows === null) throw new Error('the first group does not answer, or a transaction there has locked the role');
     return rows;
   }
@@ -99,28 +110,43 @@ export async function copyRoles(
   own: Query,
   first: Query,
   untilKnown: () => Promise<void>,
+  last: LastCopy,
   isRepeated = false,
 ): Promise<string[]> {
-  const { strangers, asTransaction } = await carryChanges(group, own, first, untilKnown);
+  const { noteId, strangers, asTransaction } = await carryChanges(group, own, first, untilKnown);
   const all = await first(READ);
   const rows = all.filter(([, key]) => !rolesOf((key ?? '').replace(STAMP, '')).some((role) => strangers.has(role)));
   const oids = rows.flatMap(([kind, , row]) => (kind === 'role' ? [JSON.parse(row ?? '').oid] : [])).join();
-  const retired = `SELECT quote_ident(rolname) FROM pg_authid WHERE ${isCopied('oid')} AND oid NOT IN (${oids})`;
+  const retired = `SELECT quote_ident(rolname) FROM pg_authid WHERE ${isCopied('oid')} AND oid NOT IN (${oids})
+    AND starts_with(rolname, ${RETIRED})`;
+  const copy = asTransaction(writeRoles(rows), oids, entriesOf(rows, 'stamp'));
+  const roles = jsonArrayOf(rows, 'role');
+  const digestWith = (note: string): string =>
+    createHash('sha256')
+      .update(note + copy + roles)
+      .digest('hex');
+  if (digestWith(noteId) !== last.digest) {
+    const [[written] = []] = await own(`${copy}; SELECT ${NOTE_ID}`, roles);
+    last.digest = digestWith(written ?? '');
+  }
   let hasDropped = false;
-  for (const [name] of await own(`${asTransaction(writeRoles(rows), oids, entriesOf(rows, 'stamp'))}; ${retired}`)) {
+  for (const [name] of await own(retired)) {
     // Whoever owns something here stays, without name and rights.
     if ((await own(`DROP ROLE ${name}`).catch(() => null)) !== null) hasDropped = true;
   }
   // That has freed oids, and must not pass for a client's change.
-  if (hasDropped && !isRepeated) return copyRoles(group, own, first, untilKnown, true);
+  if (hasDropped && !isRepeated) return copyRoles(group, own, first, untilKnown, last, true);
   return all.flatMap(([, key, row]) => (strangers.has(key ?? '') ? [`${JSON.parse(row ?? '').rolname} (${key})`] : []));
 }
 
-/** Leaves alone the rows that are right. */
+function jsonArrayOf(rows: Rows, kind: string): string {
+  return `[${rows.flatMap(([each, , row]) => (each === kind ? [row] : []))}]`;
+}
+
+/** Leaves alone the rows that are right. Those of pg_authid are its hidden value. */
 function writeRoles(rows: Rows): string {
-  const json = (kind: string): string =>
-    `${literal(`[${rows.flatMap(([each, , row]) => (each === kind ? [row] : []))}]`)}::jsonb`;
-  const roles = `jsonb_populate_recordset(NULL::pg_authid, ${json('role')})`;
+  const json = (kind: string): string => `${literal(jsonArrayOf(rows, kind))}::jsonb`;
+  const roles = `jsonb_populate_recordset(NULL::pg_authid, ${HIDDEN_VALUE}::jsonb)`;
   // Before 16 a membership gives all rights, and is there once.
   const memberships = `(SELECT DISTINCT ON (m.roleid, m.member, CASE WHEN is_new THEN m.grantor END) m.*
     FROM jsonb_array_elements(${json('membership')}) given, jsonb_populate_record(NULL::pg_auth_members, given) m,

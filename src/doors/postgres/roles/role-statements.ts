@@ -3,12 +3,13 @@
  * which nobody can log in: so it is written in the same transaction as a change, is gone with the role, is in no dump, and no session has it.
  */
 import type { Role } from '../../../cluster/access/role.ts';
+import { HIDDEN_VALUE } from '../pool/hidden-value.ts';
 import type { Rows } from '../pool/server-connection.ts';
 import type { FoundRoles, RolePlan } from './role-plan.ts';
 import { type AgreedState, agreedOn, type FoundRole, isPossible, type RoleState, stateOf } from './role-state.ts';
 
-/** Rejects with PostgreSQL's words. */
-export type Query = (sql: string) => Promise<Rows>;
+/** Rejects with PostgreSQL's words. `hidden`: what `HIDDEN_VALUE` stands for. */
+export type Query = (sql: string, hidden?: string) => Promise<Rows>;
 
 const AGREED = 'folkmoot.role';
 /** In place of what was agreed: the role was removed from the cluster. */
@@ -95,17 +96,18 @@ export async function carryOut(
   cluster: string,
   refused: (statement: string, error: unknown) => void,
 ): Promise<Map<Role, string>> {
-  const run = async (sql: string): Promise<Rows | null> => {
+  const run = async (sql: string, password?: string): Promise<Rows | null> => {
     try {
-      return await query(sql);
+      return await query(sql, password);
     } catch (error) {
-      refused(sql.replaceAll(/SCRAM-SHA-256\$[^']*|md5[0-9a-f]{32}/g, '...'), error);
+      refused(sql, error);
       return null;
     }
   };
   for (const { found, wanted } of altered) {
     // A later step would record a failed one as agreed, and the old value would pass for a change by SQL.
-    for (const sql of await changes(query, found, wanted, cluster, version)) if ((await run(sql)) === null) break;
+    for (const sql of await changes(query, found, wanted, cluster, version))
+      if ((await run(sql, wanted.password)) === null) break;
   }
   // Only now: the steps above name groups as they were found.
   for (const found of removed) {
@@ -116,8 +118,11 @@ export async function carryOut(
   for (const role of created) {
     const state = { ...stateOf(role, role.superuser), memberOf: [] };
     const name = quoted(role.name);
-    const make = `CREATE ROLE ${name}${attributes(state, null)}; ${agree(name, state, cluster)}`;
-    const rows = await run(`${make}; SELECT oid FROM pg_catalog.pg_authid WHERE rolname = ${text(role.name)}`);
+    const make = `CREATE ROLE ${name}${attributes(state, null)}; ${setPassword(role.name, state, null)}${agree(name, state, cluster)}`;
+    const rows = await run(
+      `${make}; SELECT oid FROM pg_catalog.pg_authid WHERE rolname = ${text(role.name)}`,
+      state.password,
+    );
     const oid = rows?.[0]?.[0];
     if (typeof oid === 'string') oids.set(role, oid);
   }
@@ -135,7 +140,9 @@ async function changes(
   const role = quoted(name);
   let now: RoleState = { ...wanted, memberOf: state.memberOf };
   const change = attributes(wanted, state);
-  const statements = [`${change === '' ? '' : `ALTER ROLE ${role}${change}; `}${agree(role, now, cluster)}`];
+  const statements = [
+    `${change === '' ? '' : `ALTER ROLE ${role}${change}; `}${setPassword(name, wanted, state)}${agree(role, now, cluster)}`,
+  ];
   const step = (sql: string, memberOf: readonly string[]): void => {
     now = { ...now, memberOf: [...memberOf].sort() };
     statements.push(`${sql}; ${agree(role, now, cluster)}`);
@@ -160,12 +167,19 @@ function attributes(state: RoleState, before: RoleState | null): string {
   let list = '';
   if (login !== (before?.login ?? false)) list += login ? ' LOGIN' : ' NOLOGIN';
   if (superuser !== (before?.superuser ?? false)) list += superuser ? ' SUPERUSER' : ' NOSUPERUSER';
-  if (password !== (before?.password ?? '')) list += ` PASSWORD ${password === '' ? 'NULL' : text(password)}`;
+  // `setPassword` follows in the same transaction.
+  if (password !== (before?.password ?? '')) list += ' PASSWORD NULL';
   if (validUntil_ms !== (before?.validUntil_ms ?? null)) {
     list += ` VALID UNTIL '${validUntil_ms === null ? 'infinity' : new Date(validUntil_ms).toISOString()}'`;
   }
   if (sessions_max !== (before?.sessions_max ?? null)) list += ` CONNECTION LIMIT ${sessions_max ?? -1}`;
   return list;
+}
+
+/** ALTER ROLE takes a password only as part of its text. */
+function setPassword(name: string, { password }: RoleState, before: RoleState | null): string {
+  if (password === '' || password === before?.password) return '';
+  return `UPDATE pg_catalog.pg_authid SET rolpassword = ${HIDDEN_VALUE} WHERE rolname = ${text(name)}; `;
 }
 
 function agree(role: string, state: RoleState, cluster: string): string {
