@@ -169,14 +169,29 @@ export function switchOver(standbys: readonly NodeStatus[], group = 1): Action {
   return {
     title: 'Switch the primary of PostgreSQL',
     effect: 'New transactions wait until a standby has taken over. Those that stay open for too long are ended.',
-    fields: [{ name: 'node', label: 'New primary', choices: choicesOf(standbys) }],
-    command: ({ node }) => pgCommand(group, 'switchover', standbys.find(({ id }) => id === Number(node))?.name ?? ''),
-    button: posting(
-      'Switch over',
-      'postgres/switchover',
-      ({ node }) => ({ node: Number(node), group }),
-      'PostgreSQL has its new primary.',
-    ),
+    fields: [
+      { name: 'node', label: 'New primary', choices: [['0', 'The best standby'], ...choicesOf(standbys)] },
+      {
+        name: 'force',
+        label: 'If it has no copy of a replication slot yet',
+        choices: [
+          ['no', 'Wait, then refuse'],
+          ['yes', 'Lose the slot (--force)'],
+        ],
+      },
+    ],
+    command: ({ node, force }) => {
+      const named = standbys.filter(({ id }) => id === Number(node)).map(({ name }) => name);
+      return pgCommand(group, 'switchover', ...named, ...(force === 'yes' ? ['--force'] : []));
+    },
+    button: {
+      verb: 'Switch over',
+      run: async ({ node, force }) => {
+        const body = { node: Number(node), group, force: force === 'yes' };
+        const { warnings = [] } = await post<{ warnings?: string[] }>('postgres/switchover', body);
+        return ['PostgreSQL has its new primary.', ...warnings.map((warning) => `Warning: ${warning}.`)].join(' ');
+      },
+    },
   };
 }
 

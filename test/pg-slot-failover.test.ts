@@ -1,5 +1,5 @@
 /** Logical consumers: over changes of the primary with the newest PostgreSQL, and as a subscription. */
-import { createCluster } from 'folkmoot/testing';
+import { type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { RealServer } from '../src/doors/postgres/real-servers.test-support.ts';
 import { folkmoot } from './support/command.ts';
@@ -58,8 +58,30 @@ test.skipIf(!hasNewest)(
     const rows = new Set((await runSql(primary, 'SELECT id FROM ledger')).map(({ id }) => id));
     expect([...consumer.ids].filter((id) => !rows.has(id))).toEqual([]);
     expect((await groupOf(cluster)).lostSlots).toEqual([]);
+    await consumer.stop();
+    // Its copies would keep old transactions for the next slot.
+    await expect.poll(() => runSql(primary, "SELECT pg_drop_replication_slot('changes')")).toHaveLength(1);
+    await expectRefusalUnlessForced(primary);
   },
 );
+
+/** No standby can keep a copy of a slot that is behind its own oldest transaction, until somebody reads the slot. */
+async function expectRefusalUnlessForced(primary: ClusterNode): Promise<void> {
+  const host = `--host=${primary.host}:${primary.ports.admin}`;
+  const switchOver = (...flags: string[]) => folkmoot('pg', 'switchover', host, ...flags);
+  await runSql(primary, "SELECT pg_create_logical_replication_slot('unmarked', 'pgoutput')");
+  await runSql(
+    primary,
+    "SELECT pg_create_logical_replication_slot('unread', 'pgoutput', failover => true), txid_current()",
+  );
+  const refused = await switchOver();
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*--force/s) });
+  expect(refused.stderr).not.toContain('unmarked');
+  expect(await switchOver('--force')).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/slot unmarked.*slot unread/s),
+  });
+}
 
 test.skipIf(!hasPostgres)(`a subscriber outside copies a table and follows it${needsPostgres}`, async () => {
   const cluster = await createCluster({

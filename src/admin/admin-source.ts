@@ -1,6 +1,7 @@
 /** The node as the admin port sees it; `node/` implements it. */
 
 import type { ErrorCode } from '../base/errors.ts';
+import type { PlannedOptions } from '../base/obstacles.ts';
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
 import type { Reshaper } from '../cluster/reshape/reshaper.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
@@ -110,8 +111,11 @@ export interface SqlSessionFilter {
 
 /** One group of PostgreSQL servers. */
 export interface SqlGroupAdmin {
-  /** Makes another node of the group the primary of PostgreSQL, the best one for 0; resolves with the new one. */
-  switchover(target: NodeId): Promise<NodeId>;
+  /**
+   * Makes another node of the group the primary of PostgreSQL, the best one for 0; resolves with the new one. Unless forced, it
+   * rejects with CONFLICT rather than lose a logical slot that could be kept.
+   */
+  switchover(target: NodeId, options?: PlannedOptions): Promise<NodeId>;
   /** Replaces the data of a standby by a copy of the primary's; resolves when that has begun. */
   reinit(node: NodeId): Promise<void>;
   /** Begins a major upgrade; resolves with the epoch in which it is tried. */

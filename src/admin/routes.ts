@@ -8,6 +8,7 @@ import type { ClusterStatus } from './cluster-status.ts';
 import { CONSOLE_ROUTES } from './console-routes.ts';
 import { findingsOf } from './doctor/findings.ts';
 import { FAULT_ROUTES } from './fault-routes.ts';
+import { planned } from './planned-request.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
 import { RESHAPE_ROUTES } from './reshape-routes.ts';
 import { isId, json, type Route, type RouteRequest } from './route.ts';
@@ -232,13 +233,14 @@ export const ROUTES: readonly Route[] = [
     method: 'POST',
     access: 'superuser',
     path: '/api/postgres/switchover',
-    summary: '`{"node": 2}`, or `{}` for the best one: makes that node the primary of PostgreSQL.',
+    summary:
+      '`{"node": 2}`, or `{}` for the best one: makes that node the primary of PostgreSQL. With `"force": true` it gives up replication slots that have no copy yet; `warnings` names the lost ones.',
     answer: async (source, { body }) => {
       const { node = 0 } = body;
       if (node !== 0 && !isId(node)) {
         throw new FolkmootError('BAD_REQUEST', '"node" is not the id of a node', 'Send {"node": 2} or {}.');
       }
-      return json(200, { primary: await groupIn(source, body).switchover(node) });
+      return planned(body, async (options) => ({ primary: await groupIn(source, body).switchover(node, options) }));
     },
   },
   {

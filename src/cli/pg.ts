@@ -124,8 +124,12 @@ async function readers(client: AdminClient, [wanted = '']: readonly string[], { 
 async function switchOver(client: AdminClient, [wanted]: readonly string[], { options, print }: CommandContext) {
   const status = await client.status();
   const target = wanted === undefined ? undefined : findNode(status, wanted).id;
-  const body = { node: target, group: options.group };
-  const { primary } = (await client.call('POST', '/api/postgres/switchover', body)) as { primary: number };
+  const body = { node: target, group: options.group, force: options.force };
+  const { primary, warnings = [] } = (await client.call('POST', '/api/postgres/switchover', body)) as {
+    primary: number;
+    warnings?: string[];
+  };
+  for (const warning of warnings) print(`warning: ${warning}`);
   print(`${status.nodes.find(({ id }) => id === primary)?.name ?? primary} is the primary`);
   return ExitCode.ok;
 }

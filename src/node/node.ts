@@ -474,7 +474,7 @@ export class Node implements NodeApi, AdminSource {
   postgresGroup(group = FIRST_GROUP): SqlGroupAdmin {
     const { operations } = this.#groups.get(group);
     return {
-      switchover: (target) => operations.switchover(target, POSTGRES_PATIENCE_MS),
+      switchover: (target, options) => operations.plannedSwitchover(target, POSTGRES_PATIENCE_MS, options),
       upgrade: (version) => operations.upgrade(version),
       reinit: (node) => operations.reinit(node),
       set: (name, value) => operations.set(name, value),

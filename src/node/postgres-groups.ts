@@ -34,11 +34,12 @@ export async function untilServing(
 export function successorsOf(groups: PostgresGroups, cluster: Cluster): [PostgresGroup, NodeId][] {
   const own = groups.all.filter(({ record }) => record?.primary === cluster.identity.node && record.voters.length > 1);
   return own.map((group) => {
-    const [successor] = group
+    const standbys = group
       .view()
       .servers.filter(({ node, role, isAlive }) => role === 'standby' && isAlive && !cluster.isDrained(node))
       .sort((a, b) => Number(b.replayedLsn - a.replayedLsn));
-    if (successor !== undefined) return [group, successor.node];
+    const successor = group.operations.successorAmong(standbys.map(({ node }) => node));
+    if (successor !== undefined) return [group, successor];
     throw new FolkmootError(
       'CONFLICT',
       'no other node can become the primary of PostgreSQL: none follows this one that is not drained',

@@ -39,5 +39,5 @@ export function watchSickPrimaries(cluster: Cluster, groups: PostgresGroups, clo
 function successorOf(cluster: Cluster, group: PostgresGroup): NodeId {
   const standbys = group.view().servers.filter(({ role, isAlive }) => role === 'standby' && isAlive);
   const fit = standbys.filter(({ node }) => cluster.health.sicknessOf(node) === '' && !cluster.isDrained(node));
-  return Math.min(...fit.map(({ node }) => node));
+  return group.operations.successorAmong(fit.map(({ node }) => node).sort((a, b) => a - b)) ?? 0;
 }

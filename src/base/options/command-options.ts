@@ -167,8 +167,9 @@ export const COMMAND_OPTIONS = {
     type: 'boolean',
     default: false,
     placeholder: '',
-    description: 'Recover although the folder knows of no node that is lost.',
-    commands: ['recover'],
+    description:
+      'Recover although the folder knows of no node that is lost; switch over although a replication slot would be lost.',
+    commands: ['recover', 'pg'],
     reloadable: false,
     flagOnly: true,
   },

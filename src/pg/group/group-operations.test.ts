@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { ChangeOptions } from '../../cluster/catalog/catalog.ts';
 import type { GroupLink } from './group-link.ts';
 import { GroupOperations } from './group-operations.ts';
-import { pictureOf } from './group-picture.ts';
+import { type GroupPicture, pictureOf } from './group-picture.ts';
 import type { GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
 
@@ -35,7 +35,11 @@ function rig(duringFence: GroupRequest[] = []) {
       steps.push([options?.isFenced === true, picture().hidesWarnings, record.settings.client_min_messages]);
     },
   };
-  const operations = new GroupOperations(link as unknown as GroupLink, () => ({ ...picture(), primary: 1 }));
+  const operations = new GroupOperations(
+    link as unknown as GroupLink,
+    () => ({ ...picture(), primary: 1 }),
+    async () => null,
+  );
   return { operations, steps };
 }
 
@@ -55,4 +59,70 @@ test('warnings are not hidden on an announcement that another call has ended', a
   for (const others of [[reset], [reset, { type: 'will-hide-warnings', announcement: '2 0' } as const]]) {
     await expect(rig(others).operations.set('client_min_messages', 'error')).rejects.toThrow('another call');
   }
+});
+
+/** Node 1 is primary with the slots `read`, which has a consumer, and `idle`. Node 2 has replayed more than node 3. */
+function withCopies(copiesAt: (now_ms: number) => Record<number, string[]>, majorVersion = 18): GroupOperations {
+  let now_ms = 0;
+  let primary = 1;
+  const link = {
+    record: { epoch: 1, primary },
+    cluster: { view: () => ({ clusterVersion: 3, nodes: [] }) },
+    log: { warn: () => undefined },
+    clock: {
+      monotonic_ms: () => now_ms,
+      after: (delay_ms: number, done: () => void) => {
+        now_ms += delay_ms;
+        done();
+      },
+    },
+    reportOf: (node: number) => ({
+      slots: (node === 1 ? ['read', 'idle'] : copiesAt(now_ms)[node])?.map((name) => ({
+        name,
+        isActive: name === 'read',
+      })),
+    }),
+    ask: async () => ({}),
+    change: async ({ target }: { target: number }) => {
+      primary = target;
+    },
+    until: async () => ({ primary }),
+  };
+  const servers = [2, 3].map((node) => ({
+    node,
+    name: `n${node}`,
+    role: 'standby',
+    isAlive: true,
+    replayedLsn: BigInt(9 - node),
+  }));
+  const picture = { servers, majorVersion } as unknown as GroupPicture;
+  return new GroupOperations(
+    link as unknown as GroupLink,
+    () => picture,
+    async () => null,
+  );
+}
+
+test('a hand-over goes by the copies of slots before the position, and never refuses', async () => {
+  expect(await withCopies(() => ({})).switchover(0, 20_000)).toBe(2);
+  expect(await withCopies(() => ({ 2: ['read'], 3: ['read', 'idle'] })).switchover(0, 20_000)).toBe(3);
+  expect(await withCopies(() => ({ 2: ['idle'], 3: ['read'] })).switchover(0, 20_000)).toBe(3);
+});
+
+test('a planned switchover waits for the copies, and refuses a standby that does not get them', async () => {
+  const late = () => withCopies((now_ms) => ({ 2: ['read'], 3: now_ms < 3_000 ? [] : ['read', 'idle'] }));
+  expect(await late().plannedSwitchover(0, 20_000)).toBe(3);
+  await expect(late().plannedSwitchover(2, 20_000)).rejects.toThrow('slot idle: n2 has no copy');
+});
+
+test.each([
+  [18, true],
+  [16, false],
+])('with PostgreSQL %i and force %s, it names the lost slots and goes on', async (version, force) => {
+  const warnings: string[] = [];
+  await withCopies(() => ({}), version).plannedSwitchover(0, 20_000, {
+    force,
+    onWarning: (each) => warnings.push(each),
+  });
+  expect(warnings.join()).toMatch(/slot read.*slot idle/);
 });

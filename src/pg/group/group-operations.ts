@@ -1,42 +1,103 @@
 /** What operators ask of the group, through any node. */
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { ClusterVersion, versionObstacle } from '../../cluster/cluster-version.ts';
+import { blockersAmong, type Obstacle, type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
+import { ClusterVersion, hasVersion, versionObstacle } from '../../cluster/cluster-version.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { SLOT_COPIES_SINCE } from '../server/slots.ts';
 import { refusalOf } from '../server/user-settings.ts';
 import type { GroupLink } from './group-link.ts';
 import { awaitsStandby, type GroupPicture, type ServerPicture } from './group-picture.ts';
-import { hasNode, membersOf } from './group-record.ts';
+import { type GroupRecord, hasNode, membersOf } from './group-record.ts';
 import { hidesWarnings, refusalAfterTrial } from './setting-rules.ts';
+import { bestSuccessor, reportedSlots, type SlotAtStake, slotObstacles } from './successor.ts';
 import { upgradeObstacle } from './upgrade.ts';
 
 const TICK_MS = 25;
 /** A setting may be tried on a server that is made for it. */
 const TRY_MS = 60_000;
+const SLOT_LOOK_MS = 500;
+
+/** Resolves with null when the primary does not answer. */
+type SlotReader = (record: GroupRecord) => Promise<readonly SlotAtStake[] | null>;
+
+interface SwitchoverPlan {
+  readonly record: GroupRecord;
+  readonly successor: ServerPicture;
+  readonly obstacles: readonly Obstacle[];
+}
 
 export class GroupOperations {
   readonly #link: GroupLink;
   readonly #view: () => GroupPicture;
+  readonly #slotsOf: SlotReader;
 
-  constructor(link: GroupLink, view: () => GroupPicture) {
+  constructor(link: GroupLink, view: () => GroupPicture, slotsOf: SlotReader) {
     this.#link = link;
     this.#view = view;
+    this.#slotsOf = slotsOf;
   }
 
-  /** Resolves when another node is primary. */
+  /** The one of `candidates` that keeps most logical slots; of equals the first. */
+  successorAmong(candidates: readonly NodeId[], slots = this.#reportedSlots()): NodeId | undefined {
+    return bestSuccessor(candidates, slots, (node) => this.#link.reportOf(node));
+  }
+
+  /** As `switchover`, for an operator: it waits for the copies of slots, and rejects with CONFLICT when they do not come. */
+  async plannedSwitchover(target: NodeId, patience_ms: number, options: PlannedOptions = {}): Promise<NodeId> {
+    const { clock } = this.#link;
+    const record = this.#record();
+    const end_ms = clock.monotonic_ms() + patience_ms / 2;
+    for (;;) {
+      const slots = (await this.#slotsOf(record)) ?? this.#reportedSlots();
+      if (this.#record().epoch !== record.epoch)
+        throw new FolkmootError('CONFLICT', 'the primary has changed meanwhile', 'See folkmoot pg status.');
+      const plan = this.#plan(target, slots);
+      if (blockersAmong(plan.obstacles, options).length === 0 || clock.monotonic_ms() >= end_ms) {
+        passObstacles(plan.obstacles, options);
+        return this.#switch(plan, patience_ms);
+      }
+      await new Promise<void>((resolve) => clock.after(SLOT_LOOK_MS, resolve));
+    }
+  }
+
+  /** Resolves when another node is primary; the best one for a `target` of 0. No slot holds it up. */
   async switchover(target: NodeId, patience_ms: number): Promise<NodeId> {
-    const record = this.#link.record;
+    return this.#switch(this.#plan(target, this.#reportedSlots()), patience_ms);
+  }
+
+  #record(): GroupRecord {
+    const { record } = this.#link;
     if (record === null) throw new FolkmootError('NOT_READY', 'there is no group of PostgreSQL servers', 'See status.');
-    const standbys = this.#view().servers.filter(({ role, isAlive }) => role === 'standby' && isAlive);
-    const wanted = standbys.filter(({ node }) => target === 0 || node === target);
-    const successor = wanted.reduce<ServerPicture | null>(
-      (best, next) => (best === null || next.replayedLsn > best.replayedLsn ? next : best),
-      null,
+    return record;
+  }
+
+  #reportedSlots(): readonly SlotAtStake[] {
+    return reportedSlots(this.#link.reportOf(this.#link.record?.primary ?? 0));
+  }
+
+  #plan(target: NodeId, slots: readonly SlotAtStake[]): SwitchoverPlan {
+    const record = this.#record();
+    const { servers, majorVersion } = this.#view();
+    const wanted = servers
+      .filter(({ node, role, isAlive }) => role === 'standby' && isAlive && (target === 0 || node === target))
+      .sort((a, b) => Number(b.replayedLsn - a.replayedLsn));
+    const best = this.successorAmong(
+      wanted.map(({ node }) => node),
+      slots,
     );
-    if (successor === null) {
+    const successor = wanted.find(({ node }) => node === best);
+    if (successor === undefined) {
       const who = target === 0 ? 'no server follows the primary' : `node ${target} does not follow the primary`;
       throw new FolkmootError('CONFLICT', `${who} at the moment`, 'See folkmoot pg status.');
     }
+    const canCopy = majorVersion >= SLOT_COPIES_SINCE && hasVersion(this.#link.cluster.view(), ClusterVersion.v0_3);
+    const obstacles = slotObstacles(slots, successor.name, this.#link.reportOf(successor.node), canCopy);
+    return { record, successor, obstacles };
+  }
+
+  async #switch({ record, successor, obstacles }: SwitchoverPlan, patience_ms: number): Promise<NodeId> {
+    for (const { problem } of obstacles) this.#link.log.warn({}, problem);
     // What is done now need not be done while everybody waits.
     void this.#link.ask(successor.node, { type: 'prepare', epoch: record.epoch });
     await this.#link.ask(record.primary, { type: 'checkpoint' }, patience_ms / 4);

@@ -25,6 +25,7 @@ import { StandbyAdmission } from './standby-admission.ts';
 import { StandbySocket } from './standby-socket.ts';
 import { StandbyStreams } from './standby-streams.ts';
 import { StepRunner } from './step-runner.ts';
+import { bestSuccessor, reportedSlots } from './successor.ts';
 import { WitnessWatch } from './witness-watch.ts';
 
 export interface LocalOptions {
@@ -304,11 +305,13 @@ export class LocalMember {
   #leaveFullDisk(): void {
     const { record } = this.#link;
     if (record?.primary !== this.#link.self || record.phase !== 'serving') return;
-    const [successor, ...others] = this.#view().servers.filter(
-      ({ node, role }) => role === 'standby' && this.#link.reports.get(node)?.isFull !== true,
-    );
-    if (successor === undefined || others.length < record.k) return;
-    this.#link.tell({ type: 'switchover', epoch: record.epoch, target: successor.node });
+    const report = (node: NodeId): MemberReport | null => this.#link.reportOf(node);
+    const fit = this.#view()
+      .servers.filter(({ node, role }) => role === 'standby' && report(node)?.isFull !== true)
+      .map(({ node }) => node);
+    const target = bestSuccessor(fit, reportedSlots(report(record.primary)), report);
+    if (target === undefined || fit.length <= record.k) return;
+    this.#link.tell({ type: 'switchover', epoch: record.epoch, target });
   }
 
   #withStall(report: MemberReport): MemberReport {

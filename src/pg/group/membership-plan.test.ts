@@ -83,3 +83,10 @@ test('a server that an override gave up keeps its data, and so does one with ano
   expect([0, 4, 5].map((voted) => mayJoin(record, 2, { ...NEW_MEMBER, voted }))).toEqual([true, false, true]);
   expect(mayJoin(THREE, 4, { ...NEW_MEMBER, systemIdentifier: '7' })).toBe(false);
 });
+
+test('a primary that is removed hands over to the standby that has its slots', () => {
+  const slots = [
+    { name: 'a', database: 'shop', plugin: 'pgoutput', isActive: true, retained_bytes: 0, isInvalid: false },
+  ];
+  expect(plan(THREE, [2, 3], { 1: { slots }, 3: { slots } })).toMatchObject({ type: 'switchover', target: 3 });
+});

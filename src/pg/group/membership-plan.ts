@@ -22,6 +22,7 @@ import {
 } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 import { mayChangeMembers, seenOf } from './membership-rules.ts';
+import { bestSuccessor, reportedSlots } from './successor.ts';
 
 export interface PlanInput {
   readonly record: GroupRecord;
@@ -45,7 +46,8 @@ export function planMembers(input: PlanInput): GroupRequest | null {
   const seen = seenOf(record);
   const keeping = idsOf(record.voters).filter((node) => hasNode(staying, node));
   if (!keeping.includes(record.primary) && record.phase === 'serving') {
-    const target = keeping.find((node) => isFit(input, node));
+    const fit = keeping.filter((node) => isFit(input, node));
+    const target = bestSuccessor(fit, reportedSlots(primary), report);
     if (target !== undefined) return { type: 'switchover', epoch: record.epoch, target };
   }
   const newcomers = wantedNewcomers(input, keeping);

@@ -22,6 +22,7 @@ import { GroupOperations } from './group-operations.ts';
 import { type GroupPicture, pictureOf } from './group-picture.ts';
 import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, inGroup } from './group-record.ts';
 import { answerOf, LocalMember, type LocalOptions, type MemberParts } from './local-member.ts';
+import { readPrimarySlots } from './primary-slots.ts';
 import { type SlotPicture, slotsOf } from './slot-rules.ts';
 
 export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
@@ -68,7 +69,12 @@ export class PostgresGroup {
     this.#isOff = id === FIRST_GROUP;
     this.#options = options;
     this.#link = new GroupLink(options, (from, call) => this.answer(from, call));
-    this.operations = new GroupOperations(this.#link, () => this.view());
+    this.operations = new GroupOperations(
+      this.#link,
+      () => this.view(),
+      async ({ primary, version }) =>
+        primary === 0 ? null : readPrimarySlots(this.connect(primary), version ?? 0, options.clock),
+    );
     this.#director = new GroupDirector(this.#link, this.operations, options);
     cluster.serveTunnel(inGroup(TUNNEL, id), (from) => {
       const server = this.#local?.server;

@@ -33,15 +33,17 @@ export function withSlots(record: GroupRecord, names: readonly string[], now_ms:
   return { ...record, slots: { epoch, names }, lostSlots: [...earlier, ...lost].slice(-LOST_SLOTS_MAX) };
 }
 
+export function hasCopy(standby: MemberReport | null, name: string): boolean {
+  return standby?.slots?.some((copy) => copy.name === name && !copy.isInvalid) === true;
+}
+
 export function slotsOf(
   { primary, voters }: GroupRecord,
   report: (node: NodeId) => MemberReport | null,
 ): SlotPicture[] {
   const standbys = voters.map(({ node }) => node).filter((node) => node !== primary);
-  const has = (node: NodeId, name: string): boolean =>
-    report(node)?.slots?.some((copy) => copy.name === name && !copy.isInvalid) === true;
   return (report(primary)?.slots ?? []).map((slot) => ({
     ...slot,
-    copies: standbys.filter((node) => has(node, slot.name)),
+    copies: standbys.filter((node) => hasCopy(report(node), slot.name)),
   }));
 }

@@ -12,6 +12,9 @@ const MEMBER_SLOT = /^folkmoot_n\d+$/;
 export const DROP_SLOTS = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots s
   WHERE NOT active AND NOT temporary AND NOT to_jsonb(s) @> '{"synced": true}'`;
 
+/** Of the row `s` of pg_replication_slots. */
+export const IS_INVALID = "wal_status = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL";
+
 export function memberSlot(node: number): string {
   return `folkmoot_n${node}`;
 }
@@ -21,7 +24,7 @@ export async function logicalSlots(sessions: Sessions): Promise<Slot[]> {
     sessions,
     `SELECT slot_name, database, plugin, active,
       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn,
-      wal_status = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL
+      ${IS_INVALID}
     FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary
       AND (NOT pg_is_in_recovery() OR to_jsonb(s) @> '{"synced": true}') ORDER BY 1`,
   );

@@ -1,0 +1,31 @@
+/** What a planned operation would break, and whether it goes on all the same. */
+import { FolkmootError } from './errors.ts';
+
+export interface Obstacle {
+  readonly problem: string;
+  readonly cure: string;
+  /** It stops an operation that is not forced. Any other is only a warning. */
+  readonly isBlocking: boolean;
+}
+
+export interface PlannedOptions {
+  /** Go on in spite of all obstacles. */
+  readonly force?: boolean;
+  /** Is told of each obstacle that the operation passes. */
+  readonly onWarning?: (warning: string) => void;
+}
+
+export function blockersAmong(obstacles: readonly Obstacle[], { force }: PlannedOptions): Obstacle[] {
+  return force === true ? [] : obstacles.filter(({ isBlocking }) => isBlocking);
+}
+
+/** Throws CONFLICT with all that block, or else warns of each. To be called before anything is changed. */
+export function passObstacles(obstacles: readonly Obstacle[], options: PlannedOptions): void {
+  const blockers = blockersAmong(obstacles, options);
+  if (blockers.length > 0) {
+    const cures = [...new Set(blockers.map(({ cure }) => cure))].join(' ');
+    const problems = blockers.map(({ problem }) => problem).join('; ');
+    throw new FolkmootError('CONFLICT', problems, `Nothing was changed. ${cures} To go on all the same, use --force.`);
+  }
+  for (const { problem } of obstacles) options.onWarning?.(problem);
+}
