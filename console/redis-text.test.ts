@@ -26,3 +26,9 @@ test('a name cannot add to the command that is shown for it', () => {
 test('sizes have at most three digits', () => {
   expect([0, 999, 1_010, 65_536, 5_000_000].map(size)).toEqual(['0 B', '999 B', '0.986 KB', '64 KB', '4.77 MB']);
 });
+
+test('two lines are not taken for one command', () => {
+  for (const text of ['DEL a\nEXISTS b', 'DEL "a" \r\n "EXISTS" b', 'DEL a\rEXISTS b', 'DEL a\u2028EXISTS b'])
+    expect(() => wordsOf(text)).toThrow('one command at a time');
+  expect(wordsOf('\nEVAL "local a\nreturn a" 0\n')).toEqual(['EVAL', 'local a\nreturn a', '0']);
+});

@@ -5,6 +5,7 @@ const UTF8_SEQUENCE =
   /[\xc2-\xdf][\x80-\xbf]|\xe0[\xa0-\xbf][\x80-\xbf]|\xed[\x80-\x9f][\x80-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]{2}|\xf0[\x90-\xbf][\x80-\xbf]{2}|[\xf1-\xf3][\x80-\xbf]{3}|\xf4[\x80-\x8f][\x80-\xbf]{2}/;
 const NOT_PLAIN = new RegExp(`(${UTF8_SEQUENCE.source})|\\r\\n|[^ -~\\n\\t]`, 'g');
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
+const LINE_BREAK = /[\n\r\v\f\u2028\u2029]/;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 export function bytesOf(text: string): string {
@@ -19,15 +20,17 @@ export function textOf(bytes: string): string {
   });
 }
 
-/** Words are parted by spaces; in double quotes there are `\n` and `\xff`, in single quotes no escapes. */
+/** One command: words are parted by spaces, never by a line break; in double quotes there are `\n` and `\xff`, in single quotes no escapes. */
 export function wordsOf(line: string): string[] {
-  const word = /\s*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|([^\s"']\S*))(?=\s|$)/sy;
+  const word = /(\s*)(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|([^\s"']\S*))(?=\s|$)/sy;
   const text = line.trim();
   const words: string[] = [];
   while (word.lastIndex < text.length) {
     const match = word.exec(text);
     if (match === null) throw new Error('a quote is not closed, or no space follows it');
-    const [, double, single, bare] = match;
+    const [, space = '', double, single, bare] = match;
+    if (LINE_BREAK.test(space))
+      throw new Error('there are several lines, and none was run: run one command at a time, on one line');
     words.push(double === undefined ? bytesOf(single ?? bare ?? '') : withoutEscapes(bytesOf(double)));
   }
   return words;

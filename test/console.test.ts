@@ -67,6 +67,9 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
 
   test('asks who it is, and then shows nodes, tablets and findings', async () => {
     expect(cluster.stdout).toContain(`console http://127.0.0.1:${ports.admin}/`);
+    expect(/^PostgreSQL runs as the user \S+/m.test(cluster.stdout)).toBe(
+      nodesFindPostgres && process.getuid?.() === 0,
+    );
     await ui.logIn('folkmoot', 'guessed');
     await ui.page.getByRole('alert').filter({ hasText: 'Wrong name or password' }).waitFor();
     await ui.logIn('folkmoot', 'folkmoot');
@@ -111,6 +114,11 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.button('4,934,476 more characters').click();
     await ui.shows('Value', 'second piece');
     await ui.button('3,885,900 more characters').waitFor();
+    expect.soft(await ui.run('SELECT 3')).toContain('the field Database');
+    await ui.page.getByLabel('Redis command').fill('flushdb');
+    await ui.button('Run').click();
+    expect.soft(await ui.page.getByRole('dialog').textContent()).toContain('Run FLUSHDB in database 0');
+    await ui.button('Cancel').click();
     await ui.page.getByLabel('Redis command').fill('flushall');
     expect(await ui.act('Run', { 'to confirm': 'FLUSHALL' })).toBe('flushall');
     await ui.shows('Keys', 'No key matches');
@@ -125,6 +133,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     expect(await ui.run(create)).toContain('Done');
     await ui.run(`CREATE TABLE shop.carts (id bigint PRIMARY KEY, "${MARKUP}" text)`);
     await ui.run(`INSERT INTO shop.carts (id, "${MARKUP}") VALUES (9007199254740993, '${MARKUP}')`);
+    expect(await ui.run('SELECT count(*) FROM shop.carts')).toContain('without partition key');
     await ui.button('shop.carts').click();
     await ui.shows('Rows', `id${MARKUP}9007199254740993${MARKUP}`);
     await cql.execute(`INSERT INTO shop.carts (id, "${MARKUP}") VALUES (1, ?)`, ['x'.repeat(5_000_000)]);
@@ -149,6 +158,8 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       expect(await ui.run("SELECT repeat('x', 5000000)")).toContain('4,934,464 more characters');
       await ui.page.getByLabel('Allow changes').check();
       await ui.run('CREATE SEQUENCE calls');
+      expect(await ui.run('CREATE SEQUENCE IF NOT EXISTS calls')).toContain('already exists, skipping');
+      expect(await ui.run('SELECT 1, pg_try_advisory_lock(1)')).toContain('ended with its connection');
       expect(await ui.run("SELECT nextval('calls') FROM generate_series(1, 1234)")).toContain('The first 1,000 rows');
       expect(await ui.run('SELECT last_value FROM calls')).toContain('1234');
     },
@@ -222,8 +233,10 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       'folkmoot pg set work_mem 9MB',
     );
     await ui.shows('PostgreSQL', 'work_mem9MB');
-    const primary = (await ui.act('Switch over')).replace('folkmoot pg switchover ', '');
-    await ui.shows('PostgreSQL', `The primary is ${primary}`);
+    const [, former] =
+      /The primary is node-(\d)/.exec((await ui.card('PostgreSQL').textContent()) ?? '') ?? expect.unreachable();
+    expect(await ui.act('Switch over')).toBe('folkmoot pg switchover');
+    await ui.shows('PostgreSQL', new RegExp(`The primary is node-[^${former}]`));
     expect(await ui.act('Readers', { Readers: '0' })).toBe('folkmoot pg readers 0');
   });
 

@@ -211,6 +211,8 @@ export interface Rows {
   readonly next?: string;
   /** What was done, where there are no rows to show it: `INSERT 0 1`. */
   readonly tag?: string;
+  /** The warnings and notices that came with the result; left out when there are none. */
+  readonly warnings?: readonly string[];
 }
 
 /** `error`: what the door has answered instead. */

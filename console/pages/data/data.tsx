@@ -11,7 +11,7 @@ import { Keys } from './keys.tsx';
 import { longValuesIn, query, rowsOf } from './queries.ts';
 import { InPieces, RowTable } from './results.tsx';
 import { Tables } from './tables.tsx';
-import { wipingVerbOf } from './wiping.ts';
+import { placeOf, wipingVerbOf } from './wiping.ts';
 
 const EXAMPLES: Readonly<Record<DoorName, string>> = {
   redis: 'GET city',
@@ -120,7 +120,7 @@ function Command({
     });
     setOutcome({ result, took_ms: performance.now() - start_ms });
     if (write) onChanged();
-    return 'Done.';
+    return ['Done.', ...(('rows' in result && result.warnings) || [])].join(' ');
   };
   const run = (event: Event): void => {
     event.preventDefault();
@@ -131,7 +131,7 @@ function Command({
       if (confirmation === undefined) return send();
       const effect = 'What it removes comes back only from a backup.';
       return propose({
-        title: `Run ${confirmation}`,
+        title: `Run ${confirmation}${placeOf(door, confirmation, database)}`,
         effect,
         confirmation,
         command: () => text,
@@ -166,6 +166,11 @@ function Command({
         </button>
       </form>
       <Problem error={task.error} />
+      {rows?.warnings?.map((warning, index) => (
+        <p key={index} class="notice warning">
+          <LongText text={warning} />
+        </p>
+      ))}
       {result && 'value' in result && (
         // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reachable by keyboard
         <pre class="output" tabIndex={0}>

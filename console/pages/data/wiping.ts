@@ -10,6 +10,13 @@ export function wipingVerbOf(door: DoorName, text: string): string | undefined {
   return WIPING.exec(start)?.[1]?.toUpperCase();
 }
 
+/** Where it acts, to follow the verb. A statement of CQL names its keyspace itself. */
+export function placeOf(door: DoorName, verb: string, database: string): string {
+  if (door === 'cql') return '';
+  if (verb === 'FLUSHALL') return ' in all databases';
+  return ` in database ${door === 'postgres' ? database || 'postgres' : database}`;
+}
+
 /** Comments nest in SQL, and not in CQL. */
 function fromFirstWord(text: string, doCommentsNest: boolean): string {
   const blank = /[\s;]+|(?:--|\/\/)[^\r\n]*/y;

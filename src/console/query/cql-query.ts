@@ -8,6 +8,7 @@ import { Consistency, Opcode } from '../../doors/cql/protocol/messages.ts';
 import type { DataType } from '../../doors/cql/types/data-type.ts';
 import { readOption } from '../../doors/cql/types/option.ts';
 import { literalText } from '../../doors/cql/types/text.ts';
+import { refuseCqlState } from './connection-state.ts';
 import { readOnlyError, rowLimit, statementOf } from './limits.ts';
 
 const READING_KINDS: ReadonlySet<string> = new Set(['select', 'describe', 'listRoles', 'listUsers', 'listPermissions']);
@@ -16,15 +17,14 @@ const PAGING_STATE = 8;
 
 export async function queryCql(socket: Socket, query: Query): Promise<QueryResult> {
   const text = statementOf(query);
-  if (!query.write) {
-    let kind: string;
-    try {
-      ({ kind } = parse(text).statement);
-    } catch (error) {
-      return { error: (error as Error).message };
-    }
-    if (!READING_KINDS.has(kind)) throw readOnlyError();
+  let kind: string;
+  try {
+    ({ kind } = parse(text).statement);
+  } catch (error) {
+    return { error: (error as Error).message };
   }
+  refuseCqlState(kind);
+  if (!query.write && !READING_KINDS.has(kind)) throw readOnlyError();
   return await new PageConnection('', 0, { socket, user: '', password: '' }).page(text, rowLimit(query), query.page);
 }
 
@@ -32,14 +32,15 @@ class PageConnection extends FrameConnection {
   async page(text: string, rows: number, state: string | undefined): Promise<QueryResult> {
     const refused = await this.ready;
     if (refused !== undefined) return { error: refused.text };
-    const { opcode, body } = await this.ask(Opcode.query, true, (writer) => {
+    const { opcode, body, warnings } = await this.ask(Opcode.query, true, (writer) => {
       writer.longString(text);
       writer.short(Consistency.QUORUM);
       writer.byte(PAGE_SIZE | (state === undefined ? 0 : PAGING_STATE));
       writer.int(rows);
       if (state !== undefined) writer.bytes(Buffer.from(state, 'base64'));
     });
-    return opcode === Opcode.error ? { error: readError(body).text } : rowsOf(body);
+    if (opcode === Opcode.error) return { error: readError(body).text };
+    return { ...rowsOf(body), ...(warnings.length > 0 && { warnings }) };
   }
 }
 

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import type { Query, QueryResult, RedisValue } from '../../admin/console-api.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { RespConnection, RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
+import { refuseRedisState } from './connection-state.ts';
 import { readOnlyError } from './limits.ts';
 
 export async function queryRedis(
@@ -18,6 +19,7 @@ export async function queryRedis(
       'Send each byte as a character of Latin-1.',
     );
   }
+  refuseRedisState(words);
   if (!write && !onlyReads(bytes)) throw readOnlyError();
   const connection = new RespConnection('', 0, { socket, encoding: 'latin1', elements_max });
   const selected = database === '0' ? 'OK' : await connection.send('SELECT', database);

@@ -9,7 +9,10 @@ import type { Query, QueryResult } from '../../admin/console-api.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import { errorOf, messageOf, startup } from '../../clients/postgres/postgres-connection.ts';
 import { ReplyTooLarge } from '../../doors/common/local-socket.ts';
+import { analyse } from '../../doors/postgres/sql/analyse.ts';
+import { statementsOf, type Token, wordAt } from '../../doors/postgres/sql/tokens.ts';
 import { type Message, MessageReader, rowOf, textFields, zeroEnded } from '../../pg/server/wire-messages.ts';
+import { refuseSqlState } from './connection-state.ts';
 import { QUERY_TIMEOUT_MS, readOnlyError, rowLimit, statementOf } from './limits.ts';
 
 /** After a column's name in a RowDescription: table, number, type, size, modifier, format. */
@@ -20,6 +23,8 @@ const READ_ONLY_TRANSACTION = '25006';
 const ALL_ROWS = 0;
 /** Type and length. */
 const MESSAGE_HEAD_BYTES = 5;
+const NOTICES_MAX = 100;
+const STATE_ENDED = 'Any setting, lock or temporary object of this statement has ended with its connection.';
 
 interface Answers {
   readonly messages: Message[];
@@ -30,6 +35,10 @@ interface Answers {
 
 export async function querySql(socket: Socket, query: Query, user: string, bytes_max: number): Promise<QueryResult> {
   const sql = statementOf(query);
+  const [statement = [], ...others] = statementsOf(sql);
+  // PostgreSQL refuses several, and runs none of them.
+  if (others.length === 0) refuseSqlState(statement);
+  if (!query.write && slipsThroughReadOnly(statement)) throw readOnlyError();
   const exchange = exchangeOver(socket, rowLimit(query), bytes_max);
   const simple = (text: string): Buffer => messageOf('Q', zeroEnded(text));
   const opening = [
@@ -46,12 +55,24 @@ export async function querySql(socket: Socket, query: Query, user: string, bytes
     const result = resultOf(await exchange(message));
     if ('error' in result) return result;
   }
-  const result = resultOf(await exchange(extendedQuery(sql, query.write ? ALL_ROWS : rowLimit(query))));
+  const answers = await exchange(extendedQuery(sql, query.write ? ALL_ROWS : rowLimit(query)));
+  const result = resultOf(answers, mayLeaveState(sql) ? [STATE_ENDED] : []);
   if (query.write) return result;
   // Left open, the transaction would cost the pool its connection.
   await exchange(simple('ROLLBACK')).catch(() => undefined);
   if ('error' in result && result.error.endsWith(`${READ_ONLY_TRANSACTION})`)) throw readOnlyError();
   return result;
+}
+
+/** A read-only transaction confirms these, and its rollback then undoes them. */
+function slipsThroughReadOnly(statement: readonly Token[]): boolean {
+  const notifies = statement.some((_, at) => wordAt(statement, at) === 'pg_notify');
+  return notifies || /^(notify|analy[sz]e|reindex|cluster)$/.test(wordAt(statement, 0));
+}
+
+function mayLeaveState(sql: string): boolean {
+  const effects = analyse(sql);
+  return effects !== null && (effects.settings || effects.pin !== null);
 }
 
 /** Sends, and resolves with the answers up to ReadyForQuery, or up to an error after which the server has hung up. */
@@ -111,7 +132,7 @@ function extendedQuery(sql: string, rows: number): Buffer {
   ]);
 }
 
-function resultOf({ messages, hasMore }: Answers): QueryResult {
+function resultOf({ messages, hasMore }: Answers, ownWarnings: readonly string[] = []): QueryResult {
   const find = (wanted: string): Buffer | undefined => messages.find(({ type }) => type === wanted)?.body;
   const failure = find('E');
   if (failure !== undefined) {
@@ -120,12 +141,22 @@ function resultOf({ messages, hasMore }: Answers): QueryResult {
   }
   const description = find('T');
   const completion = find('C');
+  const warnings = [...noticesIn(messages), ...ownWarnings];
   return {
     columns: description === undefined ? [] : columnsOf(description),
     rows: messages.filter(({ type }) => type === 'D').map(({ body }) => rowOf(body)),
     hasMore,
     ...(completion && { tag: textFields(completion)[0] ?? '' }),
+    ...(warnings.length > 0 && { warnings }),
   };
+}
+
+function noticesIn(messages: readonly Message[]): string[] {
+  const notices = messages.filter(({ type }) => type === 'N');
+  const shown = notices.slice(0, NOTICES_MAX).map(({ body }) => errorOf(body).text);
+  return notices.length > NOTICES_MAX
+    ? [...shown, `Only ${NOTICES_MAX} of ${notices.length} notices are shown.`]
+    : shown;
 }
 
 function columnsOf(body: Buffer): string[] {
