@@ -121,7 +121,12 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
       { event: 'statement', door: 'postgres', text: 'create table notes ( note text default ? )' },
       { event: 'role-created', role: 'ada', node: first.name },
       { event: 'role-changed', role: 'bo', fields: ['passwords'] },
-      { event: 'request', path: '/api/postgres/set', arguments: { name: 'log_min_duration_statement' }, status: 200 },
+      {
+        event: 'request',
+        path: '/api/postgres/set',
+        arguments: { name: 'log_min_duration_statement', group: 1 },
+        status: 200,
+      },
     ];
     await expect
       .poll(entries, { timeout: 30_000 })

@@ -44,6 +44,16 @@ export interface AdminPolicy {
   readonly token?: AdminToken;
 }
 
+/** The refusal of somebody who has proved who they are. */
+export class NotEntitled extends FolkmootError {
+  readonly user: string;
+
+  constructor(user: string) {
+    super('FORBIDDEN', `"${user}" is no superuser`, 'Changes are for superusers.');
+    this.user = user;
+  }
+}
+
 /** Rejects with FORBIDDEN, UNAUTHORIZED or NOT_READY unless the request may be answered. */
 export async function admit(request: IncomingMessage, path: string, policy: AdminPolicy): Promise<Caller> {
   const { headers, method = '', socket } = request;
@@ -118,7 +128,7 @@ async function logIn(request: IncomingMessage, users: AdminUsers, anybody: Calle
 
 function entitled(caller: Caller, access: RouteAccess): Caller {
   if (caller.isSuperuser || (access !== 'superuser' && access !== 'owner')) return caller;
-  throw new FolkmootError('FORBIDDEN', `"${caller.user}" is no superuser`, 'Changes are for superusers.');
+  throw new NotEntitled(caller.user);
 }
 
 /** The token of a console; empty before its log-in, and undefined for other clients. */

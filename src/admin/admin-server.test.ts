@@ -319,6 +319,23 @@ describe('who may ask', () => {
     },
   );
 
+  test('a change that is refused to a user is audited; strangers cannot fill the log', async () => {
+    required = true;
+    const entries: object[] = [];
+    const { port } = await serve(true, 0, {
+      audit: { record: (entry) => entries.push(entry) },
+      users: { ...users, login: async () => ({ isSuperuser: false, newToken: () => '' }) },
+    });
+    await ask(port, 'POST', '/api/drain', '{}', foreign);
+    await ask(port, 'POST', '/api/postgres/switchover', '{"node": 2, "force": true}', as('anna', 'hers'));
+    await ask(port, 'POST', '/api/backup/read', 'no JSON', as('anna', 'hers'));
+    expect(entries).toMatchObject([
+      { user: 'anna', path: '/api/postgres/switchover', arguments: { node: 2, force: true }, status: 403 },
+      { user: 'anna', path: '/api/backup/read', status: 403 },
+    ]);
+    expect(calls).toEqual([]);
+  });
+
   test('this machine in HTTP/1.0, which names no host', async () => {
     required = true;
     const { port } = await serve();
@@ -488,6 +505,7 @@ test('the PostgreSQL group is changed with what the body says, and with nothing 
   ]);
   for (const [path, body] of [
     ['switchover', { node: 'a' }],
+    ['switchover', { force: 'no' }],
     ['reinit', {}],
     ['set', { name: 'work_mem' }],
     ['override', { epoch: -1 }],

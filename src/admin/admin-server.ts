@@ -11,7 +11,7 @@ import type { AddressInfo, ServerOpts, Socket, Server as SocketServer } from 'no
 import type { Audit } from '../base/audit.ts';
 import { describeError, FolkmootError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
-import { type AdminPolicy, admit, sessionOf } from './admin-access.ts';
+import { type AdminPolicy, admit, NotEntitled, sessionOf } from './admin-access.ts';
 import { AdminConnections } from './admin-connections.ts';
 import type { AdminSource } from './admin-source.ts';
 import { TOKEN_FILE_HEADER } from './admin-token.ts';
@@ -123,6 +123,12 @@ export class AdminServer {
       const retriable = known && error.kind.retriable;
       if (status === 401) response.setHeader('WWW-Authenticate', challengeFor(request, path));
       if (user === undefined) this.#nameTokenFile(request, response);
+      if (error instanceof NotEntitled) {
+        user = error.user;
+        // Only for the audit log.
+        if (Number(request.headers['content-length']) <= BODY_BYTES_MAX)
+          body = await readBody(request).catch(() => ({}));
+      }
       if (status === 413) response.setHeader('Connection', 'close');
       send(
         request,
@@ -132,7 +138,7 @@ export class AdminServer {
         `${JSON.stringify({ error: { code, cause: text, cure, retriable } })}\n`,
       );
     }
-    if (user === undefined || !isAudited(request.method, path)) return;
+    if (user === undefined || !isAudited(request.method, path, response.statusCode)) return;
     this.#options.audit?.record({
       event: 'request',
       door: 'admin',

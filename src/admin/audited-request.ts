@@ -20,6 +20,7 @@ const SHOWN = [
   'pid',
   'giveUpPostgres',
   'write',
+  'force',
 ];
 
 export function auditedArguments(body: RouteRequest['body']): object {
@@ -28,7 +29,9 @@ export function auditedArguments(body: RouteRequest['body']): object {
   );
 }
 
-/** A backup sends many messages a second, and changes nothing; a restore begins with one of its own. */
-export function isAudited(method: string | undefined, path: string): boolean {
-  return method === 'POST' && (!path.startsWith('/api/backup/') || path === '/api/backup/restore-begin');
+/** A backup sends many messages a second, and changes nothing; a restore begins with one of its own. A refusal always counts. */
+export function isAudited(method: string | undefined, path: string, status: number): boolean {
+  return (
+    method === 'POST' && (status === 403 || !path.startsWith('/api/backup/') || path === '/api/backup/restore-begin')
+  );
 }
