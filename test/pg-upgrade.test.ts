@@ -64,8 +64,12 @@ describe.skipIf(!canRun)(`a major upgrade of PostgreSQL${needs}`, { timeout: SET
   });
 
   test('keeps rows, sequences and roles, also through the next failover and restart', async () => {
+    const admin = `--host=${node.host}:${node.ports.admin}`;
+    await folkmoot('pg', 'set', 'shared_preload_libraries', 'pg_stat_statements', admin);
     expect(await upgrade('18')).toMatchObject({ code: 0, stderr: '' });
     const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+    await runSql(primary, 'CREATE EXTENSION pg_stat_statements');
+    expect(await runSql(primary, "SELECT query FROM pg_stat_statements WHERE query ~ 'SCRAM-SHA-256[$]'")).toEqual([]);
     await runSql(primary, "INSERT INTO kept (word) VALUES ('new')");
     await cluster.kill(primary);
     await untilGroup(

@@ -39,6 +39,8 @@ export const LEFT_BEHIND = `SELECT string_agg(format(
 /** Runs its arguments, and kills their process group when standard input closes, as it does when the node dies. */
 const TETHERED = 'exec 3<&0; { read -r line <&3; kill -KILL 0; } >/dev/null 2>&1 & "$@" </dev/null 2>&1';
 const REASON_CHARS_MAX = 600;
+/** pg_upgrade makes the roles by statements with their password hashes, which pg_stat_statements would keep for monitoring roles. */
+const UNRECORDED = '-c pg_stat_statements.track=none -c log_statement=none -c log_min_duration_statement=-1';
 
 /** The old server was shut down cleanly as a primary. Resolves when `data.part/` is complete and durable. */
 export async function upgradeData(options: UpgradeOptions): Promise<void> {
@@ -69,7 +71,7 @@ async function runUpgrade({ from, to, folders, clusterName, user, signal }: Upgr
   const settings = `-c config_file=../conf/postgresql.conf -c synchronous_standby_names= -c cluster_name=${clusterName}`;
   const list = [
     ...['--old-bindir', from.folder, '--old-datadir', folders.data, '--old-options', settings],
-    ...['--new-bindir', to.folder, '--new-datadir', folders.part, '--new-options', settings],
+    ...['--new-bindir', to.folder, '--new-datadir', folders.part, '--new-options', `${settings} ${UNRECORDED}`],
     ...['--username', 'postgres', '--socketdir', folders.socket],
   ];
   const workFolder = join(folders.root, 'upgrade');
