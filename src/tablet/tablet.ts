@@ -167,6 +167,8 @@ export class Tablet {
   #isFrozen = false;
   /** A proposal was refused after evaluation: evaluate nothing until what is in flight has drained. */
   #poisoned = false;
+  /** Who is to lead, while the handover waits for what was evaluated before it; otherwise 0. */
+  #heir: ReplicaId = 0;
   /** Completed behind the dropped operations: they hear of it before their clients' next ones are evaluated. */
   readonly #healing: TabletOperation = { execute: () => undefined, complete: () => this.#healIfDrained() };
 
@@ -200,7 +202,12 @@ export class Tablet {
 
   /** Whether operations submitted now are evaluated here. */
   get serving(): boolean {
-    return this.#serving && !this.#poisoned && !this.#isFrozen && !this.damaged && this.raft.transferee === 0;
+    return this.#serving && !this.#poisoned && !this.#isFrozen && !this.damaged && this.transferee === 0;
+  }
+
+  /** To whom the tablet is being handed over; 0 for nobody. */
+  get transferee(): ReplicaId {
+    return this.#heir || this.raft.transferee;
   }
 
   /** It leads and has applied all that was committed before its term, whether or not it serves. */
@@ -255,7 +262,7 @@ export class Tablet {
 
   /** Nothing waits here that could time out. */
   get isIdle(): boolean {
-    return this.#inFlight.length + this.#orphans.size + this.#askedReads.length === 0 && !this.hasOpenBatch;
+    return this.#inFlight.length + this.#orphans.size === 0 && !this.#needsLeadership && this.#heir === 0;
   }
 
   get inFlightBytes(): number {
@@ -371,16 +378,34 @@ export class Tablet {
   }
 
   #beginTransfer(to: ReplicaId): boolean {
-    // Raft takes no proposal during a transfer: what has been evaluated would be dropped.
+    this.#heir = 0;
     this.seal();
-    const begun = this.raft.transferLeader(to);
     this.#host.markDirty(this);
-    return begun;
+    const mustWait = this.#needsLeadership && to !== this.replica && this.confState.voters.includes(to);
+    if (!mustWait) return this.raft.transferLeader(to);
+    this.#heir = to;
+    return true;
+  }
+
+  /**
+   * Something was evaluated that a successor cannot finish: a batch that is not proposed yet, or a read that is not confirmed. It would
+   * be given back, maybe after its client's next commands have run elsewhere.
+   */
+  get #needsLeadership(): boolean {
+    return this.hasOpenBatch || this.#unconfirmedReads.length + this.#askedReads.length > 0;
   }
 
   /** Proposes what has been evaluated. Called by the host at the end of a turn in which the disk is free. */
   seal(): void {
-    if (this.isHeld) return;
+    if (!this.isHeld) this.#proposeOpenBatch();
+    this.#transferIfDue();
+  }
+
+  #transferIfDue(): void {
+    if (this.#heir !== 0 && !this.#needsLeadership) this.#beginTransfer(this.#heir);
+  }
+
+  #proposeOpenBatch(): void {
     const batch = this.#transaction.batch;
     if (batch !== null && !this.#waitsForRoom(batch)) {
       const operations = this.#openOperations;
@@ -450,6 +475,7 @@ export class Tablet {
     // snapshot or will be sent again after it.
     if (!this.installing) this.#applyAll(ready.committedEntries);
     for (const state of ready.readStates) this.#readConfirmed(state.context);
+    if (this.#heir !== 0 && ready.readStates.length > 0) this.#host.markDirty(this);
     if (this.#leading && !this.#serving && this.raft.appliedIndex >= this.#termStartIndex) {
       assert(!this.installing && this.raft.appliedIndex >= this.consistentIndex, 'a leader serves a whole state');
       assert(this.appliedTerm === this.raft.term, 'a leader serves when it has applied an entry of its own term');
@@ -488,6 +514,7 @@ export class Tablet {
   /** Gives up waiting for what is too old. Called at every tick. */
   expire(now_ms: number): void {
     this.#sealIfOverdue();
+    this.#transferIfDue();
     const oldest_ms = now_ms - this.#limits.requestTimeout_ms;
     for (let i = this.#inFlightHead; i < this.#inFlight.length; i++) {
       const proposal = this.#proposal(i);
@@ -594,6 +621,7 @@ export class Tablet {
 
   #stepDown(): void {
     this.#handover.cancel();
+    this.#heir = 0;
     this.#leading = false;
     this.#serving = false;
     this.#poisoned = false;
