@@ -47,10 +47,10 @@ test.each([2 * HOUR_MS, -2 * HOUR_MS])(
     const cluster = await createCluster({ nodes: 3, tablets: 3, options: { postgres: 'off' } });
     onTestFinished(() => cluster.close());
     const [right, wrong, late] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
-    const onKeys = async (command: string, prefix: string, ...rest: string[]): Promise<Set<string>> => {
+    const onKeys = async (command: string, prefix: string, ...rest: string[]): Promise<Set<unknown>> => {
       const client = connectRedis({ host: right.host, port: right.ports.redisSingle }, PATIENCE_MS);
       const replies = Array.from({ length: 30 }, (_, key) => client.send(command, `${prefix}:${key}`, ...rest));
-      return new Set((await Promise.all(replies).finally(() => client.close())).map(String));
+      return new Set(await Promise.all(replies).finally(() => client.close()));
     };
     expect(await onKeys('SET', 'before', 'there', 'EX', '3600')).toEqual(new Set(['OK']));
     await Promise.all(cluster.nodes.map((node) => cluster.kill(node)));

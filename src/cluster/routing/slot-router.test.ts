@@ -10,6 +10,7 @@ const TABLET = 7;
 /** What the router sees of this node's replica. */
 const replica = { serving: false, raft: { term: 5 }, submit: () => told.push('run here') };
 let told: string[];
+let mayServe: boolean;
 let clock: ManualClock;
 let leaders: LeaderTable;
 let router: SlotRouter;
@@ -23,6 +24,7 @@ const operation: RoutedOperation = {
 
 beforeEach(() => {
   told = [];
+  mayServe = true;
   clock = new ManualClock();
   leaders = new LeaderTable((tablet) => router.leaderChanged(tablet));
   router = new SlotRouter({
@@ -30,7 +32,7 @@ beforeEach(() => {
     self: () => 3,
     leaders,
     reachable: () => true,
-    mayServe: () => true,
+    mayServe: () => mayServe,
     patience_ms: 1_000,
   });
   router.setPlaces([{ tablet: TABLET, replica: replica as unknown as Tablet }]);
@@ -96,4 +98,14 @@ it('does not run a request that it refuses as the node stops', () => {
   replica.serving = true;
   router.drain();
   expect(told).toEqual(['refused', 'run here']);
+});
+
+it('runs what has waited for the node to serve before a later request, also of another tablet', () => {
+  const leading = { serving: true, submit: ({ slot }: RoutedOperation) => told.push(`slot ${slot}`) };
+  router.setPlaces([0, 1].map((slot) => ({ tablet: TABLET + slot, replica: leading as unknown as Tablet })));
+  mayServe = false;
+  router.submit(operation);
+  mayServe = true;
+  router.submit({ ...operation, slot: 1 });
+  expect(told).toEqual(['slot 0', 'slot 1']);
 });

@@ -40,6 +40,8 @@ export class SlotRouter {
   /** By tablet; key 0 holds what came before the slots were known. */
   readonly #waiting = new Map<TabletId, Waiting[]>();
   #waitingCount = 0;
+  /** Something waits only because this node could not serve. */
+  #wasBarred = false;
   #draining = false;
 
   constructor(options: {
@@ -70,6 +72,11 @@ export class SlotRouter {
   /** The slots' tablets have changed. */
   setPlaces(places: (Place | undefined)[]): void {
     this.#places = places;
+    this.#retryAll();
+  }
+
+  #retryAll(): void {
+    this.#wasBarred = false;
     for (const tablet of [...this.#waiting.keys()]) this.leaderChanged(tablet);
   }
 
@@ -81,8 +88,9 @@ export class SlotRouter {
     }
     const replica = place.replica;
     if (this.#servesHere(place) && replica !== undefined) {
-      // A leader serves again without an event when a transfer fails: what has waited for it comes first.
-      if (this.#waitingCount > 0) this.leaderChanged(place.tablet);
+      // A node, or a leader whose transfer has failed, serves again without an event: what has waited for it comes first.
+      if (this.#wasBarred) this.#retryAll();
+      else if (this.#waitingCount > 0) this.leaderChanged(place.tablet);
       this.load.count(operation.slot);
       replica.submit(operation);
       return;
@@ -125,7 +133,10 @@ export class SlotRouter {
   }
 
   #servesHere({ replica }: Place): boolean {
-    return replica?.serving === true && this.#mayServe();
+    if (replica?.serving !== true) return false;
+    if (this.#mayServe()) return true;
+    this.#wasBarred = true;
+    return false;
   }
 
   #again(operation: RoutedOperation, until_ms: number): void {
