@@ -115,15 +115,18 @@ describe('three nodes', () => {
     expect(await single.line('PING')).toBe('PONG');
   });
 
-  test('a command over several tablets of which one fails does not say that nothing was executed', async () => {
-    const keys = [keyOf(1), keyOf(2)];
-    for (const key of keys) await single.line(`SET ${key} 1`);
-    doors.cluster.setLeader(doors.cluster.tabletOf(slotOfString(keys[1] as string)).id, 0);
-    const reply = single.line(`DEL ${keys.join(' ')}`);
-    await vi.waitFor(() => expect(doors.cluster.entries().size).toBeLessThan(4));
-    doors.cluster.endWaiting();
-    expect(await reply).toMatch(/^-TIMEOUT the outcome is unknown: some of the keys/);
-  });
+  test.each(['DEL', 'FLUSHALL', 'FLUSHDB'])(
+    '%s that fails on one tablet does not say that nothing was executed',
+    async (name) => {
+      const keys = [keyOf(1), keyOf(2)];
+      for (const key of keys) await single.line(`SET ${key} 1`);
+      doors.cluster.setLeader(doors.cluster.tabletOf(slotOfString(keys[1] as string)).id, 0);
+      const reply = single.call(name, ...(name === 'DEL' ? keys : []));
+      await vi.waitFor(() => expect(doors.cluster.entries().size).toBeLessThan(4));
+      doors.cluster.endWaiting();
+      expect(await reply).toMatch(/^-TIMEOUT the outcome is unknown: some of the keys/);
+    },
+  );
 
   test('a leader that is lost while a client waits for room is waited for, too', async () => {
     const begin_ms = performance.now();

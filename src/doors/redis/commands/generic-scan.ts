@@ -337,11 +337,7 @@ function startFlush(connection: ClientConnection, request: Request, reply: Pendi
   runOnRanges(
     connection.door,
     rangesInScope(connection, isAll ? 0 : connection.physicalDatabase),
-    (replies, error) => {
-      const failed = error ?? replies.map(errorText).find((text) => text !== undefined);
-      if (failed === undefined) reply.finishWith(Constant.ok);
-      else reply.finishError(failed);
-    },
+    (_replies, error) => (error === undefined ? reply.finishWith(Constant.ok) : reply.finishError(error)),
     '@FLUSH',
     ...(isAll ? ['ALL'] : []),
   );

@@ -57,7 +57,9 @@ export function startSplit(
       ).submit();
     },
     done: (replies, parts) => {
-      if (command.spec.split === 'sum') mergeSum(replies, reply, command.isWrite);
+      const error = errorOfParts(replies, command.isWrite);
+      if (error !== undefined) reply.finishError(error);
+      else if (command.spec.split === 'sum') mergeSum(replies, reply);
       else
         mergeArray(
           replies,
@@ -76,23 +78,21 @@ interface KeyPart {
   readonly indexes: number[];
 }
 
-const UNKNOWN = '-TIMEOUT';
+/** The error of a command whose parts had these replies; undefined when all have succeeded. */
+function errorOfParts(replies: readonly ReplyHolder[], isWrite: boolean): string | undefined {
+  const errors = replies.flatMap((part) =>
+    part.replyForm === ReplyForm.bytes ? (errorText(part.replyBuffer) ?? []) : [],
+  );
+  if (errors.length === 0) return undefined;
+  // Most errors say that nothing was executed: that is not so when another part was, or may have been.
+  if (isWrite && errors.length < replies.length) return ErrorText.partlyDone;
+  return errors.find((error) => error.startsWith('TIMEOUT')) ?? errors[0];
+}
 
-function mergeSum(replies: readonly ReplyHolder[], reply: PendingReply, isWrite: boolean): void {
+function mergeSum(replies: readonly ReplyHolder[], reply: PendingReply): void {
   let sum = 0;
-  const failed: ReplyHolder[] = [];
   for (const part of replies) {
-    const value = part.replyForm === ReplyForm.integer ? part.replyStart : integerValue(part.replyBuffer);
-    if (value === undefined) failed.push(part);
-    else sum += value;
-  }
-  if (failed.length > 0) {
-    const errors = failed.map(replyBytes);
-    // Most errors say that nothing was executed: that is not so when another part was, or may have been.
-    const unknown = errors.find((error) => error.latin1Slice(0, UNKNOWN.length) === UNKNOWN);
-    if (isWrite && failed.length < replies.length) reply.finishError(ErrorText.partlyDone);
-    else reply.finishWith(unknown ?? (errors[0] as Buffer));
-    return;
+    sum += part.replyForm === ReplyForm.integer ? part.replyStart : (integerValue(part.replyBuffer) as number);
   }
   reply.replyForm = ReplyForm.integer;
   reply.replyStart = sum;
@@ -108,12 +108,7 @@ function mergeArray(
 ): void {
   const merged = new Array<Buffer>(count);
   for (const [part, holder] of replies.entries()) {
-    const bytes = replyBytes(holder);
-    const elements = arrayElements(bytes);
-    if (elements === undefined) {
-      reply.finishWith(bytes);
-      return;
-    }
+    const elements = arrayElements(replyBytes(holder)) as Buffer[];
     for (const [at, index] of (places[part] as readonly number[]).entries()) merged[index - 1] = elements[at] as Buffer;
   }
   reply.finishMerged(merging, resp3, () => {
@@ -212,7 +207,7 @@ export function askLeader(
   return new Promise((resolve) => runStep(door, slot, resolve, name, ...args));
 }
 
-/** Runs a step on every range; `done` gets the replies in order, or the first error. */
+/** Runs a step on every range; `done` gets the replies in order, and the error of the whole. */
 export function runOnRanges(
   door: DoorServices,
   ranges: readonly SlotRange[],
@@ -231,10 +226,6 @@ export function runOnRanges(
       const request = Request.from([name, String(first), String(last), ...args]);
       new CommandOperation(owner, door.executor, command, request, first, false, false, WhenElsewhere.forward).submit();
     },
-    done: (holders) => {
-      const replies = holders.map(replyBytes);
-      const failed = replies.find((reply) => errorText(reply) !== undefined);
-      done(replies, failed === undefined ? undefined : errorText(failed));
-    },
+    done: (holders) => done(holders.map(replyBytes), errorOfParts(holders, command.isWrite)),
   });
 }
