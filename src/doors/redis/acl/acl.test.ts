@@ -65,6 +65,20 @@ test('what ACL LIST shows makes the same user again, and a password set again is
   for (const password of ['one', 'two', 'three']) expect(await logsIn('app', password), password).toBe(true);
 });
 
+test('what ACL LIST shows of a password serves another user, and is refused once nobody has it', async () => {
+  await root.line('ACL SETUSER app on >one');
+  const [shown] = await passwordsOf('app');
+  expect(await root.line(`ACL SETUSER copy on #${shown} #${shown}`)).toBe('OK');
+  expect([await logsIn('copy', 'one'), await passwordsOf('copy')]).toEqual([true, [shown]]);
+  await root.line('ACL DELUSER app copy');
+  expect(await root.line(`ACL SETUSER app on #${shown}`)).toMatch(/Give the password itself/);
+});
+
+test("only a superuser copies a superuser's password", async () => {
+  await root.last('ACL SETUSER keeper on >pw +acl|AUTH keeper pw');
+  expect(await root.line(`ACL SETUSER copy on #${await passwordsOf('admin')}`)).toMatch(/Give the password itself/);
+});
+
 test('another password, given by who knows no hashes, ends them', async () => {
   await root.line(`ACL SETUSER app on #${sha256('stolen')}`);
   const passwords = [await makeVerifier('new')];

@@ -113,13 +113,17 @@ export class Acl<Connection> {
     await this.access.change((roles) => {
       this.#checkMayChange(by, name);
       const before = roles.get(name) ?? null;
+      // An MD5 password is salted with the name of its role.
+      const copyable = [...roles.values()]
+        .filter((other) => this.access.mayChange(by, other.name))
+        .flatMap((other) => other.passwords.filter(({ md5 }) => md5 === undefined || other === before));
       let role = before ?? newRole(name);
       let user = this.user(name) ?? NEW_USER;
       const implied = before?.redis === null ? rulesOf(user).join(' ') : null;
       for (const { rule, step } of steps) {
         [role, user] = inWords(rule, () => {
           if (step.type === 'edit') return [role, step.edit(user)];
-          return [changePasswords(step, role, before, given), userAfter(step, user)];
+          return [changePasswords(step, role, copyable, given), userAfter(step, user)];
         });
       }
       // What a superuser may do as such is not written down, or it would outlast being one.

@@ -16,30 +16,45 @@ export interface GivenPassword {
 
 const NO_SUCH_PASSWORD = 'The password you are trying to remove from the user does not exist';
 
+const UNKNOWN_VERIFIER =
+  'This is no SHA-256 hash: ACL LIST showed it for a salted password, which is not in this cluster or cannot be copied by you. Give the password itself (>...) or its SHA-256 hash';
+/** Tells what stands for a verifier from the SHA-256 hash of a password. */
+const VERIFIER_MARK = '5a17ed005a17ed00';
+
 /** What stands for the password in ACL LIST. */
-export function shownHash({ storedKey }: ScramVerifier): string {
+export function shownHash(verifier: ScramVerifier): string {
+  return VERIFIER_MARK + storedDigits(verifier).slice(VERIFIER_MARK.length);
+}
+
+function storedDigits({ storedKey }: ScramVerifier): string {
   return Buffer.from(storedKey, 'base64').toString('hex');
 }
 
-/** `before`: the role as it is kept. Throws AclRuleError. */
+/** Releases up to 0.3 showed it without the mark. */
+function standsFor(hash: string | undefined, verifier: ScramVerifier): boolean {
+  return hash === shownHash(verifier) || hash === storedDigits(verifier);
+}
+
+/** `copyable`: the verifiers that the role may be given by what ACL LIST shows of them. Throws AclRuleError. */
 export function changePasswords(
   step: PasswordStep,
   role: Role,
-  before: Role | null,
+  copyable: readonly ScramVerifier[],
   given: ReadonlyMap<string, GivenPassword>,
 ): Role {
   const hashes = hashesOf(role);
   if (step.type === 'clearPasswords' || step.type === 'reset') return withPasswords(role, [], []);
   if (step.type === 'addHash') {
-    // What ACL LIST shows may be given back.
-    const known = before?.passwords.find((verifier) => shownHash(verifier) === step.hash);
-    if (known === undefined) return withPasswords(role, role.passwords, [...new Set([...hashes, step.hash])]);
-    return withPasswords(role, role.passwords.includes(known) ? role.passwords : [...role.passwords, known], hashes);
+    if (role.passwords.some((verifier) => standsFor(step.hash, verifier))) return role;
+    const known = copyable.find((verifier) => standsFor(step.hash, verifier));
+    if (known !== undefined) return withPasswords(role, [...role.passwords, known], hashes);
+    if (step.hash.startsWith(VERIFIER_MARK)) throw new AclRuleError(UNKNOWN_VERIFIER);
+    return withPasswords(role, role.passwords, [...new Set([...hashes, step.hash])]);
   }
   const password = 'password' in step ? (given.get(step.password) as GivenPassword) : undefined;
   const hash = 'hash' in step ? step.hash : password?.sha256;
   const isIt = (verifier: ScramVerifier): boolean =>
-    password === undefined ? shownHash(verifier) === hash : password.same.includes(verifier.storedKey);
+    password === undefined ? standsFor(hash, verifier) : password.same.includes(verifier.storedKey);
   const otherPasswords = role.passwords.filter((verifier) => !isIt(verifier));
   const otherHashes = hashes.filter((other) => other !== hash);
   if (step.type === 'addPassword' && password !== undefined) {
