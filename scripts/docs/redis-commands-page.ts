@@ -1,8 +1,12 @@
 /** Writes docs/reference/redis-commands.md from the table of commands, so that it cannot say what is not so. */
 
-import { IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX } from '../../src/doors/redis/connection/connection.ts';
 import { KEY_NAME_BYTES_MAX } from '../../src/doors/redis/execution/context.ts';
-import { INLINE_BYTES_MAX, MULTIBULK_LENGTH_MAX } from '../../src/doors/redis/protocol/resp-parser.ts';
+import { QUEUED_BYTES_MAX, QUEUED_HEAP_BYTES } from '../../src/doors/redis/execution/transaction-state.ts';
+import {
+  ARGUMENT_HEAP_BYTES,
+  INLINE_BYTES_MAX,
+  REQUEST_HEAP_BYTES_MAX,
+} from '../../src/doors/redis/protocol/resp-parser.ts';
 import { REDIS_VERSION } from '../../src/doors/redis/protocol/version.ts';
 import { MEMORY_BYTES_MAX } from '../../src/doors/redis/scripting/lua/machine.ts';
 import {
@@ -52,8 +56,8 @@ function limits(): string {
     ['bytes of a key', String(KEY_NAME_BYTES_MAX), '`ERR key is too long: the limit is N bytes`'],
     ['bytes of a value', '512 MB (`proto-max-bulk-len`)', '`ERR Protocol error: invalid bulk length`, then closed'],
     [
-      'arguments of a command',
-      String(MULTIBULK_LENGTH_MAX),
+      'memory for the arguments of a command',
+      `${REQUEST_HEAP_BYTES_MAX / MEBIBYTE} MB, at ${ARGUMENT_HEAP_BYTES} bytes each`,
       '`ERR Protocol error: invalid multibulk length`, then closed',
     ],
     [
@@ -61,12 +65,12 @@ function limits(): string {
       String(INLINE_BYTES_MAX),
       '`ERR Protocol error: too big inline request`, then closed',
     ],
-    ['unanswered commands of a connection', String(IN_FLIGHT_MAX), 'the node reads no more until some are answered'],
     [
-      'bytes of unanswered commands',
-      `${IN_FLIGHT_BYTES_MAX / MEBIBYTE} MB`,
-      'the node reads no more until some are answered',
+      'bytes of a transaction',
+      `${QUEUED_BYTES_MAX / MEBIBYTE} MB; ${REQUEST_HEAP_BYTES_MAX / MEBIBYTE} MB with ${QUEUED_HEAP_BYTES} bytes of memory for each command`,
+      '`ERR too many bytes in one transaction`, and EXEC fails',
     ],
+    ['requests that wait until their client reads its replies', '1 GB (`client-query-buffer-limit`)', 'closed'],
     ['connections of a node', '10,000 (`maxclients`)', '`ERR max number of clients reached`'],
     ['time to log in', '60 s', 'closed'],
     ['unsent reply bytes of a connection', '256 MB (`client-output-buffer-limit normal`)', 'closed'],

@@ -30,13 +30,19 @@ describe('requests with very many arguments', () => {
       await connection.line('MULTI');
       await send(connection, ['EXISTS', ...many((index) => `{k}${index}`)]);
       expect(await connection.line('EXEC')).toEqual([0]);
-      const reads = Buffer.concat(Array.from({ length: 45_000 }, () => encode(['GET', 'k'])));
+      const reads = Buffer.concat(Array.from({ length: 66_000 }, () => encode(['GET', 'k'])));
       connection.write(Buffer.concat([encode(['MULTI']), reads, encode(['CLIENT', 'REPLY', 'ON'])]));
-      for (let index = 0; index < 45_002; index += 1) await connection.next();
-      expect(await connection.line('EXEC')).toHaveLength(45_001);
+      for (let index = 0; index < 66_002; index += 1) await connection.next();
+      expect(await connection.line('EXEC')).toHaveLength(66_001);
     },
     60_000,
   );
+
+  test('a command of more than a million arguments', async () => {
+    await client.line('SADD s m');
+    client.write(`*1100002\r\n$4\r\nSREM\r\n$1\r\ns\r\n${'$1\r\nm\r\n'.repeat(1_100_000)}`);
+    expect(decode(await client.next())).toBe(1);
+  });
 
   test('a command that is split over tablets', async () => {
     await client.line('SET a 1');

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { CommandOperation } from '../execution/operation.ts';
-import { encode, type RawClient } from '../raw-client.test-support.ts';
+import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 
 let doors: TestDoors;
 let client: RawClient;
@@ -28,14 +28,22 @@ describe('a connection', () => {
     expect(doors.doors[0]?.statistics.writesProcessed).toBeLessThan(count / 10);
   });
 
-  test('is held back when it does not read its replies, and loses none', async () => {
-    await client.call('SET', 'k', Buffer.alloc(100_000, 0x61));
+  test('is served when it sends everything before it reads', async () => {
+    const values = Array.from({ length: 300 }, (_, index) => String(index).padEnd(100_000));
     client.socket.pause();
-    const count = 400;
-    client.write(Buffer.concat(Array.from({ length: count }, () => encode(['GET', 'k']))));
-    await pause(300);
+    client.socket.end(Buffer.concat(values.flatMap((value) => [encode(['SET', 'k', value]), encode(['GET', 'k'])])));
+    await expect.poll(() => client.socket.writableLength).toBe(0);
     client.socket.resume();
-    for (let index = 0; index < count; index += 1) expect((await client.next()).length).toBe(100_000 + 11);
+    for (const value of values) {
+      expect([decode(await client.next()), decode(await client.next()) === value]).toEqual(['OK', true]);
+    }
+  });
+
+  test('is closed when it sends more than the query buffer takes, and never reads', async () => {
+    await client.line('CONFIG SET client-query-buffer-limit 1mb');
+    client.socket.pause();
+    client.write(Buffer.concat(new Array(400).fill(encode(['ECHO', Buffer.alloc(100_000)]))));
+    await expect.poll(() => doors.doors[0]?.clients.all().length).toBe(0);
   });
 
   test('makes few large replies in a turn of the event loop, and all in order beside others', async () => {

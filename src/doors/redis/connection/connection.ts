@@ -4,11 +4,13 @@
  * goes (connection/dispatcher.ts), and the order of replies (connection/reply-queue.ts).
  *
  * Invariants:
- * 1. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that the socket is paused.
+ * 1. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that none is taken.
  * 2. When the door has done enough in this turn of the event loop, no request is taken until the next one.
  * 3. No request is taken behind one that is held back, or behind an exclusive command.
  * 4. Behind a blocking command the socket is still read, to notice a client that leaves.
  * 5. While the node's lease on its users is being renewed, no request is taken and no message is delivered.
+ * 6. While the client does not read its replies, no request is taken but the socket is read, up to the limit of the query buffer: many
+ *    clients send a whole pipeline before they read.
  */
 
 import type { Socket } from 'node:net';
@@ -20,7 +22,7 @@ import type { AclLogEntry } from '../acl/acl-log.ts';
 import { BlockedCommand } from '../blocking/blocked-command.ts';
 import { clientLine } from '../commands/client-line.ts';
 import { CROSS_SLOT, commonSlot } from '../execution/routing.ts';
-import { TransactionState } from '../execution/transaction-state.ts';
+import { QUEUED_HEAP_BYTES, TransactionState } from '../execution/transaction-state.ts';
 import type { TrackedClient } from '../notifications/tracking.ts';
 import { CommandOrder, Effect } from '../order/command-order.ts';
 import { clientErrorText, ErrorText, oneLine } from '../protocol/errors.ts';
@@ -44,6 +46,7 @@ type ConnectionCommand = Command<ClientConnection>;
 
 export const IN_FLIGHT_MAX = 16_384;
 export const IN_FLIGHT_BYTES_MAX = 64 * 1_048_576;
+const UNSENT_BYTES_MAX = 1_048_576;
 
 /** Ends a wait that is to go on in another physical database. */
 const SWAPPED = Buffer.from('-SWAPPED\r\n');
@@ -110,7 +113,9 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #heldBy: 'pause' | 'order' | undefined;
   /** As it was after the requests at hand had arrived. */
   #lease: LeaseState = 'held';
+  /** Requests that have arrived may be waiting to be taken. */
   #paused = false;
+  #isReading = true;
   #waitsForTurn = false;
   /** The client has closed its side. */
   #ended = false;
@@ -194,7 +199,9 @@ export class Connection implements DispatchContext, Waiter, Listener {
   }
 
   get bufferedBytes(): number {
-    return this.inputBytes + this.#transaction.queuedBytes + this.#replies.bytes + this.outputBytes;
+    return (
+      this.inputBytes + this.#parser.heapBytes + this.#transaction.queuedBytes + this.#replies.bytes + this.outputBytes
+    );
   }
 
   evict(reason: string): void {
@@ -211,9 +218,13 @@ export class Connection implements DispatchContext, Waiter, Listener {
     const statistics = this.door.statistics;
     statistics.bytesIn += chunk.length;
     statistics.readsProcessed += 1;
-    this.#host.memory.noteTraffic(chunk.length);
+    this.#host.memory.noteTraffic(chunk.length + this.#parser.heapBytes);
     this.#parser.push(chunk);
     if (this.#parser.heldBytes > this.door.configuration.queryBytes_max) {
+      this.door.logger.warn(
+        { client: this.remote },
+        'redis: a connection was closed, its waiting requests exceed client-query-buffer-limit: send shorter pipelines, or raise it',
+      );
       this.destroy();
       return;
     }
@@ -284,20 +295,22 @@ export class Connection implements DispatchContext, Waiter, Listener {
   }
 
   #isFull(): boolean {
-    return (
-      this.#replies.count >= IN_FLIGHT_MAX ||
-      this.#replies.bytes >= IN_FLIGHT_BYTES_MAX ||
-      this.#socket.writableLength > this.#socket.writableHighWaterMark * 64
-    );
+    return this.#replies.count >= IN_FLIGHT_MAX || this.#replies.bytes >= IN_FLIGHT_BYTES_MAX || this.#awaitsClient();
   }
 
-  /** Back-pressure: reads from the socket only while requests are being taken. */
+  /** It has to read its replies first; `drain` tells when it has. */
+  #awaitsClient(): boolean {
+    return this.#socket.writableLength > UNSENT_BYTES_MAX && this.#socket.writableNeedDrain;
+  }
+
+  /** Back-pressure: the socket is not read while the node is behind. Who has not logged in gets no buffer either. */
   #regulate(): void {
-    const stop = (this.#isHeld() && this.blocked === undefined) || this.#waitsForTurn || this.#isFull();
-    if (stop === this.#paused) return;
-    this.#paused = stop;
-    if (stop) this.#socket.pause();
-    else this.#socket.resume();
+    this.#paused = (this.#isHeld() && this.blocked === undefined) || this.#waitsForTurn || this.#isFull();
+    const reads = !this.#paused || (this.#awaitsClient() && this.authenticated);
+    if (reads === this.#isReading) return;
+    this.#isReading = reads;
+    if (reads) this.#socket.resume();
+    else this.#socket.pause();
   }
 
   #dispatchOrRefuse(request: Request): void {
@@ -327,8 +340,10 @@ export class Connection implements DispatchContext, Waiter, Listener {
     this.#count();
     command.calls += 1;
     this.lastCommand = command.fullName;
-    if (isQueued) this.#transaction.queue(command, request);
-    else {
+    if (isQueued) {
+      this.#host.memory.noteTraffic(QUEUED_HEAP_BYTES);
+      this.#transaction.queue(command, request);
+    } else {
       this.#dispatcher.perform(command, request, effect);
       if (this.#replies.tail?.done === false) this.order.started(effect);
       this.observe(command, request);

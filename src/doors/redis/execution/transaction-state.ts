@@ -16,6 +16,7 @@ import { ErrorText } from '../protocol/errors.ts';
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { Constant, ReplyWriter, replyBytes } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
+import { REQUEST_HEAP_BYTES_MAX } from '../protocol/resp-parser.ts';
 import { arrayElements, bulkPayload } from '../protocol/resp-reader.ts';
 import { slotOf } from '../protocol/slot.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
@@ -64,8 +65,9 @@ interface Watched {
   readonly stamp: Buffer;
 }
 
-const QUEUED_MAX = 65_536;
-const QUEUED_BYTES_MAX = 256 * 1_048_576;
+/** What a queued command takes on the heap until EXEC is answered, however short it is. */
+export const QUEUED_HEAP_BYTES = 768;
+export const QUEUED_BYTES_MAX = 256 * 1_048_576;
 
 /** For assembling EXEC's replies: the connections' own writer may be in use by then. */
 const assembly = new ReplyWriter();
@@ -92,7 +94,7 @@ export class TransactionState {
   }
 
   get queuedBytes(): number {
-    return this.#queueBytes;
+    return this.#queueBytes + this.#queue.length * QUEUED_HEAP_BYTES;
   }
 
   get watchedCount(): number {
@@ -195,8 +197,8 @@ export class TransactionState {
 
   #queueRefusal(command: ConnectionCommand, request: Request): string | undefined {
     if (command.noMulti && !this.#runsInDatabase(command)) return ErrorText.notInMulti;
-    if (this.#queue.length >= QUEUED_MAX || this.#queueBytes >= QUEUED_BYTES_MAX) {
-      return 'ERR too many commands or bytes in one transaction';
+    if (this.#queueBytes >= QUEUED_BYTES_MAX || this.queuedBytes >= REQUEST_HEAP_BYTES_MAX) {
+      return 'ERR too many bytes in one transaction: split it, or send a pipeline without MULTI';
     }
     const { database, physicalDatabase, kind } = this.#connection;
     const selected = command.fullName === 'select' && kind === 'single' ? Number(request.integer(1)) : database;

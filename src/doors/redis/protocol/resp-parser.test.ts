@@ -81,7 +81,7 @@ describe('the parser', () => {
 
   test.each([
     ['*abc\r\n', 'invalid multibulk length'],
-    ['*1048577\r\n', 'invalid multibulk length'],
+    ['*2147483647\r\n', 'invalid multibulk length'],
     ['*1\r\n:1\r\n', "expected '$', got ':'"],
     ['*1\r\n$abc\r\n', 'invalid bulk length'],
     ['*1\r\n$-1\r\n', 'invalid bulk length'],
@@ -194,4 +194,24 @@ describe('a large argument', () => {
 test('inline words may be quoted', () => {
   expect(splitInline('SET "a b" \'c d\' "\\x41\\n\\""')).toEqual(['SET', 'a b', 'c d', 'A\n"']);
   expect(splitInline('a"b"c')).toBeUndefined();
+});
+
+test.each([
+  ['many arguments', [['RPUSH', ...new Array<string>(2_000).fill('x'.repeat(2_000))]]],
+  ['many large arguments', [['RPUSH', ...new Array<string>(50).fill('x'.repeat(ROOM_DATA_BYTES_MIN))]]],
+  ['requests that are taken more slowly than they come', new Array<string[]>(2_000).fill(['x'.repeat(2_000)])],
+])('%s are not moved again with every chunk', (_name, requests) => {
+  const bytes = Buffer.concat(requests.map(encode));
+  const allocate = vi.spyOn(Buffer, 'allocUnsafeSlow');
+  const parser = new RespParser(limits);
+  let taken = 0;
+  for (let at = 0; at < bytes.length; at += 65_536) {
+    parser.push(bytes.subarray(at, at + 65_536));
+    if (parser.next() !== undefined) taken += 1;
+  }
+  while (parser.next() !== undefined) taken += 1;
+  const allocated = allocate.mock.calls.reduce((sum, [size]) => sum + size, 0);
+  allocate.mockRestore();
+  expect([taken, parser.heldBytes]).toEqual([requests.length, 0]);
+  expect(allocated / bytes.length).toBeLessThan(6);
 });

@@ -14,6 +14,7 @@
  */
 import { ArrivalChecksums } from '../../../base/arrival-checksums.ts';
 import { noteRoom, ROOM_BYTES, ROOM_DATA_BYTES_MIN } from '../../../base/room-before.ts';
+import { ChunkQueue } from './chunk-queue.ts';
 import { Request } from './request.ts';
 
 export class ProtocolError extends Error {
@@ -25,8 +26,9 @@ export interface ParserLimits {
   bulkBytes_max: number;
 }
 
-/** Redis: INT_MAX; this serves every real client. */
-export const MULTIBULK_LENGTH_MAX = 1_048_576;
+/** What an argument takes on the heap while its command runs, however short it is, and how much those of one request may take. */
+export const ARGUMENT_HEAP_BYTES = 128;
+export const REQUEST_HEAP_BYTES_MAX = 1_024 * 1_048_576;
 /** The limit for a client that has not logged in, as in Redis: enough to do so. */
 const STRANGER_ARGUMENTS_MAX = 10;
 const STRANGER_BYTES_MAX = 16_384;
@@ -48,6 +50,9 @@ const LENGTH_LINE_MAX = 32;
 
 export class RespParser {
   readonly #limits: ParserLimits;
+  readonly #backlog = new ChunkQueue();
+  /** False while `#buffer` may hold a whole request. */
+  #needsBytes = true;
   #buffer: Buffer = EMPTY;
   /** True when `#buffer` is ours to grow, false when it is the socket's chunk. */
   #owned = false;
@@ -69,13 +74,24 @@ export class RespParser {
     this.#limits = limits;
   }
 
-  /** Bytes held for a request that has not arrived in full. */
+  /** Bytes held for requests that have not been taken. */
   get heldBytes(): number {
-    return this.#end - this.#begin;
+    return this.#end - this.#begin + this.#backlog.bytes;
   }
 
-  /** Takes over a chunk. Call `next` until it returns undefined before pushing another. */
+  /** What the arguments that have arrived of the request under way will take on the heap. */
+  get heapBytes(): number {
+    return (this.#offsets.length / 2) * ARGUMENT_HEAP_BYTES;
+  }
+
+  /** Takes over a chunk. */
   push(chunk: Buffer): void {
+    if (this.#needsBytes) this.#append(chunk);
+    else this.#backlog.push(chunk);
+  }
+
+  #append(chunk: Buffer): void {
+    this.#needsBytes = false;
     const held = this.#end - this.#begin;
     if (held === 0) {
       this.#buffer = chunk;
@@ -116,6 +132,8 @@ export class RespParser {
     const size = Math.max(
       needed + room,
       announced === 0 ? doubled : Math.min(announced, needed * BELIEVED_FACTOR),
+      // More arguments may follow the one that is announced.
+      this.#missing > 1 ? arguments_bytes * 2 : 0,
       512,
     );
     const grown = Buffer.allocUnsafeSlow(size);
@@ -137,6 +155,18 @@ export class RespParser {
 
   /** The next whole request, or undefined when more bytes are needed. Empty requests are skipped. Throws `ProtocolError`. */
   next(): Request | undefined {
+    for (;;) {
+      const request = this.#nextInBuffer();
+      if (request !== undefined) return request;
+      const chunk = this.#backlog.shift();
+      if (chunk === undefined) break;
+      this.#append(chunk);
+    }
+    this.#needsBytes = true;
+    return undefined;
+  }
+
+  #nextInBuffer(): Request | undefined {
     for (;;) {
       if (this.#missing < 0) {
         if (this.#at >= this.#end) {
@@ -166,7 +196,8 @@ export class RespParser {
       return false;
     }
     const count = this.#length(this.#at + 1, lineEnd);
-    if (Number.isNaN(count) || count > MULTIBULK_LENGTH_MAX) throw new ProtocolError('invalid multibulk length');
+    if (Number.isNaN(count) || count * ARGUMENT_HEAP_BYTES > REQUEST_HEAP_BYTES_MAX)
+      throw new ProtocolError('invalid multibulk length');
     if (this.isStranger && count > STRANGER_ARGUMENTS_MAX) {
       throw new ProtocolError('unauthenticated multibulk length');
     }
