@@ -1,5 +1,6 @@
 /** COPY of a large collection: its elements, with their index, below an id of their own. */
 
+import { threshold } from '../../../base/thresholds.ts';
 import { afterPrefix, elementPrefix } from '../keys/key-layout.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -7,7 +8,7 @@ import { bodyStart, collectionIdOf, readLargeHead } from './payload.ts';
 
 /** A command is one log entry, and a log entry has to fit into one frame between nodes. */
 export const COPY_BYTES_MAX = 256 * 1_048_576;
-const CHUNK_ENTRIES = 1_000;
+const CHUNK_ENTRIES = threshold('redis.copiedEntries', 1_000);
 /** What an entry adds to the bytes that a collection counts: key, counters of the index. */
 const ENTRY_BYTES = 64;
 
@@ -29,9 +30,9 @@ export function copyElements(keyspace: Keyspace, slot: number, value: Buffer): B
   for (let more = true; more; ) {
     // A visitor must not write, so entries are read and written in turns.
     const entries: { key: string; value: Buffer }[] = [];
-    transaction.scan(lo, end, false, (key, element) => entries.push({ key, value: element }) < CHUNK_ENTRIES);
+    transaction.scan(lo, end, false, (key, element) => entries.push({ key, value: element }) < CHUNK_ENTRIES.value);
     for (const entry of entries) transaction.put(to + entry.key.slice(from.length), entry.value);
-    more = entries.length === CHUNK_ENTRIES;
+    more = entries.length === CHUNK_ENTRIES.value;
     if (more) lo = `${(entries[entries.length - 1] as { key: string }).key}\0`;
   }
   const copy = Buffer.from(value);

@@ -92,23 +92,23 @@ class Pair {
       return true;
     });
     expect(Math.max(0, levels.length - 1)).toBe(index.levels);
-    if (index.levels === 0) expect(model.length).toBeLessThanOrEqual(LEAF_MAX);
+    if (index.levels === 0) expect(model.length).toBeLessThanOrEqual(LEAF_MAX.value);
     for (let level = 1; level <= index.levels; level += 1) {
       const entries = levels[level] as { key: string; count: number }[];
       expect(entries[0]?.key).toBe('');
       if (level === index.levels) {
         expect(entries.length).toBeGreaterThan(1);
-        expect(entries.length).toBeLessThanOrEqual(FAN_MAX);
+        expect(entries.length).toBeLessThanOrEqual(FAN_MAX.value);
       }
       const below = levels[level - 1];
       for (const [at, { key, count }] of entries.entries()) {
         const end = entries[at + 1]?.key;
         const inRange = (other: string): boolean => other >= key && (end === undefined || other < end);
         expect(count).toBe(model.filter(inRange).length);
-        if (level === 1) expect(count).toBeLessThanOrEqual(LEAF_MAX);
+        if (level === 1) expect(count).toBeLessThanOrEqual(LEAF_MAX.value);
         else {
           expect(below?.some((child) => child.key === key)).toBe(true);
-          expect(below?.filter((child) => inRange(child.key)).length).toBeLessThanOrEqual(FAN_MAX);
+          expect(below?.filter((child) => inRange(child.key)).length).toBeLessThanOrEqual(FAN_MAX.value);
         }
       }
     }

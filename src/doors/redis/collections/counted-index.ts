@@ -14,22 +14,21 @@
  *  2. A counter is the number of elements of its range, hence the sum of its children's counters.
  *  3. A level-1 block has at most LEAF_MAX elements, any other at most FAN_MAX children; the topmost level has at least 2
  *     and at most FAN_MAX entries. With no level at all there are at most LEAF_MAX elements.
- *  4. Blocks below LEAF_MIN or FAN_MIN are merged with a neighbour of the same parent, unless there is none.
+ *  4. Blocks below a quarter of that are merged with a neighbour of the same parent, unless there is none.
  *
  * Used by all large collections (collection.ts). `levels` and `count` are kept in the collection's metadata.
  */
 import { assert } from '../../../base/assert.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import type { ElementSpace } from './element-space.ts';
 import type { IndexNode, IndexTree } from './index-cache.ts';
 
 /** Elements that a look-up lets the store count; half of it on average. */
-export const LEAF_MAX = 128;
-const LEAF_MIN = 32;
-const LEAF_BUILT = 96;
+export const LEAF_MAX = threshold('redis.indexLeaf', 128, 4);
 /** What is read at once of a level that is not in memory. */
-export const FAN_MAX = 32;
-const FAN_MIN = 8;
-const FAN_BUILT = 24;
+export const FAN_MAX = threshold('redis.indexFan', 32, 8);
+const leastOf = (size_max: number): number => size_max >> 2;
+const builtOf = (size_max: number): number => size_max - leastOf(size_max);
 const COUNTER_BYTES = 6;
 const LEVELS_MAX = 8;
 
@@ -69,7 +68,7 @@ export class CountedIndex {
     this.#noteEnds('', key);
     this.count += 1;
     const size = this.#add(key, 1);
-    if (size <= LEAF_MAX) return;
+    if (size <= LEAF_MAX.value) return;
     if (this.levels === 0) this.#addLevel(undefined);
     this.#splitLeaf(this.#path(key));
   }
@@ -81,7 +80,7 @@ export class CountedIndex {
     this.count -= 1;
     const size = this.#add(key, -1);
     assert(size >= 0, 'a block has no fewer than zero elements');
-    if (this.levels > 0 && size < LEAF_MIN) this.#merge(1, this.#path(key));
+    if (this.levels > 0 && size < leastOf(LEAF_MAX.value)) this.#merge(1, this.#path(key));
   }
 
   /**
@@ -93,8 +92,8 @@ export class CountedIndex {
     const taking = this.#path(after);
     const [from, to] = [giving[0], taking[0]];
     if (from !== undefined && to !== undefined && !isSame(from, to)) {
-      if ((from.node.counts[from.at] as number) <= LEAF_MIN) return false;
-      if ((to.node.counts[to.at] as number) >= LEAF_MAX) return false;
+      if ((from.node.counts[from.at] as number) <= leastOf(LEAF_MAX.value)) return false;
+      if ((to.node.counts[to.at] as number) >= LEAF_MAX.value) return false;
       this.#tree.stamp = undefined;
       for (let level = 1; level <= this.levels; level += 1) {
         const [gives, takes] = [giving[level - 1] as Step, taking[level - 1] as Step];
@@ -163,9 +162,13 @@ export class CountedIndex {
   build(keys: readonly string[]): void {
     assert(this.levels === 0 && this.count === 0, 'an index is built once');
     this.count = keys.length;
-    if (keys.length <= LEAF_MAX) return;
+    if (keys.length <= LEAF_MAX.value) return;
     let entries = keys.map((key) => ({ key, count: 1 }));
-    for (let size = LEAF_BUILT; this.levels === 0 || entries.length > FAN_MAX; size = FAN_BUILT) {
+    for (
+      let size = builtOf(LEAF_MAX.value);
+      this.levels === 0 || entries.length > FAN_MAX.value;
+      size = builtOf(FAN_MAX.value)
+    ) {
       entries = this.#group(entries, size);
       this.levels += 1;
       for (const entry of entries) this.#write(this.levels, entry.key, entry.count);
@@ -212,7 +215,7 @@ export class CountedIndex {
   /** The list of blocks of `level` on the path has become longer. */
   #splitNode(level: number, path: Step[]): void {
     const { node } = path[level - 1] as Step;
-    if (node.keys.length <= FAN_MAX) return;
+    if (node.keys.length <= FAN_MAX.value) return;
     if (level === this.levels) path.push({ node: this.#addLevel(node), at: 0 });
     const middle = node.keys.length >>> 1;
     const keys = node.keys.splice(middle);
@@ -260,10 +263,11 @@ export class CountedIndex {
     for (const list of [node.keys, node.counts, node.below]) list.splice(right, 1);
     this.#tree.entries -= 1;
     path[level - 1] = { node, at: left };
-    const isSplitAgain = low === undefined ? (node.counts[left] as number) > LEAF_MAX : low.keys.length > FAN_MAX;
+    const isSplitAgain =
+      low === undefined ? (node.counts[left] as number) > LEAF_MAX.value : low.keys.length > FAN_MAX.value;
     if (!isSplitAgain) {
       if (level === this.levels) this.#dropLevels();
-      else if (node.keys.length < FAN_MIN) this.#merge(level + 1, path);
+      else if (node.keys.length < leastOf(FAN_MAX.value)) this.#merge(level + 1, path);
     } else if (low === undefined) this.#splitLeaf(path);
     else {
       path[level - 2] = { node: low, at: 0 };

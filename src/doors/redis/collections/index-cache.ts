@@ -9,6 +9,8 @@
  *
  * One cache serves a door.
  */
+
+import { threshold } from '../../../base/thresholds.ts';
 import { stampOf } from '../keys/value.ts';
 
 /** Neighbouring entries of one level, whose parent is one entry of the next level. */
@@ -45,7 +47,7 @@ export class IndexTree {
 }
 
 /** 100 to 200 bytes each. */
-const ENTRIES_MAX = 100_000;
+const ENTRIES_MAX = threshold('redis.cachedIndexEntries', 100_000, 4);
 
 export class IndexCache {
   /** By what names the collection. When the young trees are half of what there may be, they become the old ones. */
@@ -55,7 +57,7 @@ export class IndexCache {
   #entries = 0;
   readonly #youngEntries_max: number;
 
-  constructor(entries_max = ENTRIES_MAX) {
+  constructor(entries_max = ENTRIES_MAX.value) {
     this.#youngEntries_max = entries_max / 2;
   }
 

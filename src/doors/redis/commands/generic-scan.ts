@@ -1,5 +1,6 @@
 /** Commands on the whole keyspace: on the single-endpoint port all tablets, on the cluster port those led by this node. */
 
+import { threshold } from '../../../base/thresholds.ts';
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -22,7 +23,7 @@ import { flushSlots, keyNear, listKeys, scanOwnDatabase } from './internal.ts';
 const merging = new ReplyWriter();
 const COUNT_DEFAULT = 10;
 /** Tablets that one SCAN visits when they have few keys: an empty answer with a cursor costs a client a round trip. */
-const SCAN_TABLETS_MAX = 16;
+const SCAN_TABLETS_MAX = threshold('redis.scannedTablets', 16);
 
 interface ScanOptions {
   count: number;
@@ -75,7 +76,7 @@ class Scan {
       this.#finish({ slot: SLOT_COUNT, position: 0 });
       return;
     }
-    if (this.#tablets >= SCAN_TABLETS_MAX || this.#keys.length >= this.#options.count) {
+    if (this.#tablets >= SCAN_TABLETS_MAX.value || this.#keys.length >= this.#options.count) {
       this.#finish(this.#place);
       return;
     }

@@ -15,6 +15,7 @@
 
 import type { Socket } from 'node:net';
 import type { Lobby } from '../../../base/lobby.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import type { LeaseState } from '../../../cluster/catalog/catalog-lease.ts';
 import type { ClientMemory } from '../../common/client-memory.ts';
 import type { HotKeys } from '../../common/hot-keys.ts';
@@ -44,9 +45,9 @@ import { ReplyQueue } from './reply-queue.ts';
 
 type ConnectionCommand = Command<ClientConnection>;
 
-export const IN_FLIGHT_MAX = 16_384;
-export const IN_FLIGHT_BYTES_MAX = 64 * 1_048_576;
-const UNSENT_BYTES_MAX = 1_048_576;
+const IN_FLIGHT_MAX = threshold('redis.inFlightCommands', 16_384, 4);
+const IN_FLIGHT_BYTES_MAX = threshold('redis.inFlightBytes', 64 * 1_048_576, 256);
+const UNSENT_BYTES_MAX = threshold('redis.unsentBytes', 1_048_576);
 
 /** Ends a wait that is to go on in another physical database. */
 const SWAPPED = Buffer.from('-SWAPPED\r\n');
@@ -295,12 +296,16 @@ export class Connection implements DispatchContext, Waiter, Listener {
   }
 
   #isFull(): boolean {
-    return this.#replies.count >= IN_FLIGHT_MAX || this.#replies.bytes >= IN_FLIGHT_BYTES_MAX || this.#awaitsClient();
+    return (
+      this.#replies.count >= IN_FLIGHT_MAX.value ||
+      this.#replies.bytes >= IN_FLIGHT_BYTES_MAX.value ||
+      this.#awaitsClient()
+    );
   }
 
   /** It has to read its replies first; `drain` tells when it has. */
   #awaitsClient(): boolean {
-    return this.#socket.writableLength > UNSENT_BYTES_MAX && this.#socket.writableNeedDrain;
+    return this.#socket.writableLength > UNSENT_BYTES_MAX.value && this.#socket.writableNeedDrain;
   }
 
   /** Back-pressure: the socket is not read while the node is behind. Who has not logged in gets no buffer either. */

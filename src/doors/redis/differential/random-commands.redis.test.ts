@@ -4,22 +4,17 @@
  * DIFFERENTIAL_SEED draws other commands.
  */
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { encode, type RawClient } from '../raw-client.test-support.ts';
-import { comparable, isNear } from './equality.test-support.ts';
+import type { RawClient } from '../raw-client.test-support.ts';
 import { families } from './families.test-support.ts';
-import { Compare, disturbed, type Family, type Step } from './family.test-support.ts';
 import { CURRENT, hasCurrent, type StartedRedis, startServer } from './redis-server.test-support.ts';
+import { compareSequence, STEPS_MAX, sequencesOf } from './sequence.test-support.ts';
 
 const COMMANDS = Number(process.env['DIFFERENTIAL_COMMANDS'] ?? '20000');
 const SEED = Number(process.env['DIFFERENTIAL_SEED'] ?? '1');
-const STEPS_MAX = 120;
 /** What fast-check draws of up to STEPS_MAX, on average. */
 const STEPS_MEAN = STEPS_MAX / 2;
-
-/** The door still takes what Redis 7.0 took: the empty text as 0 in SORT, and the least integer as a count. */
-const NEWLY_REFUSED = /scores can't be converted|must between -9223372036854775807/;
 
 /** Both ways of storing, by the settings that decide between them. */
 const storages = [
@@ -57,18 +52,8 @@ describe.skipIf(!hasCurrent)(
         'are answered alike: $name',
         async (family) => {
           const numRuns = Math.ceil(COMMANDS / families.length / storages.length / STEPS_MEAN);
-          const drawn = family.mixed === false ? family.steps : disturbed(family.steps);
-          const sequence = fc.array(drawn, { minLength: 1, maxLength: STEPS_MAX, size: 'max' });
           await fc.assert(
-            fc.asyncProperty(fc.constantFrom('2', '3'), sequence, async (version, steps) => {
-              const prelude = [['FLUSHALL'], ['SELECT', '0'], ['HELLO', version], ...(family.prelude ?? [])];
-              const all: Step[] = [...prelude.map((words) => fixed(...words)), ...steps.flat()];
-              const asked = references.slice(0, family.isOnlyInRedis ? 1 : 2).map(({ client }) => client);
-              const [actual = [], ...expected] = await Promise.all(
-                [ours, ...asked].map((client) => replies(client, all)),
-              );
-              expectAlike(family, all, actual, expected);
-            }),
+            fc.asyncProperty(sequencesOf(family), (steps) => compareSequence(family, steps, ours, references)),
             { numRuns, seed: SEED, endOnFailure: false },
           );
         },
@@ -77,67 +62,3 @@ describe.skipIf(!hasCurrent)(
     });
   },
 );
-
-/** Where the references differ, either answer is right, and the sequence goes on with the one that gave it. */
-function expectAlike(family: Family, steps: readonly Step[], actual: string[], references: string[][]): void {
-  let agreeing = references;
-  for (const [index, each] of steps.entries()) {
-    const reply = actual[index] as string;
-    // The references are no clusters: what they did with keys of several slots is not known from here on.
-    if (reply.startsWith('-CROSSSLOT')) return;
-    const expected = agreeing.map((theirs) => theirs[index] as string);
-    if (expected.some((text) => text !== reply && NEWLY_REFUSED.test(text))) return;
-    // Both refuse it, in their own words, and nothing has changed.
-    const areRefusals = [reply, ...expected].every((text) => text.startsWith('-'));
-    if (areRefusals && new Set(references.map((theirs) => theirs[index])).size > 1) continue;
-    const next = agreeing.filter((_, at) => isSame(family, each, expected[at] as string, reply));
-    // Only the reference that has gone another way may know this answer.
-    if (
-      next.length === 0 &&
-      references.length > 1 &&
-      references[0]?.[index] !== references[1]?.[index] &&
-      agreeing.length === 1
-    )
-      return;
-    if (next.length === 0) {
-      const words = each.words.map(String);
-      expect({ words, reply }).toEqual({ words, reply: expected[0] });
-    }
-    agreeing = next;
-  }
-}
-
-function fixed(...words: readonly string[]): Step {
-  return { words, compare: Compare.nothing };
-}
-
-/** Sends all at once and takes the replies in order. */
-async function replies(client: RawClient, steps: readonly Step[]): Promise<string[]> {
-  client.write(Buffer.concat(steps.map((each) => encode(each.words))));
-  const found: string[] = [];
-  for (const _step of steps) found.push((await client.next()).latin1Slice());
-  return found;
-}
-
-function isSame(family: Family, each: Step, expected: string, actual: string): boolean {
-  if (expected === actual) return true;
-  const [a, b] = [expected, actual].map((reply) => {
-    const common = isEncoding(each) ? encodingClass(reply) : reply;
-    return family.normalize?.(each, common) ?? common;
-  }) as [string, string];
-  // A second may begin between the two.
-  if (each.compare === Compare.near || each.words[0] === 'TTL') return isNear(a, b);
-  return comparable(each.compare, a) === comparable(each.compare, b);
-}
-
-function isEncoding(each: Step): boolean {
-  return String(each.words[1]).toUpperCase() === 'ENCODING';
-}
-
-/**
- * The references have other limits for their encodings, and their SORT makes a skiplist of a sorted set: here a
- * command that reads changes nothing.
- */
-function encodingClass(reply: string): string {
-  return reply.replace(/^\$\d+\r\n(quicklist|listpack|hashtable|skiplist)\r\n$/, 'a collection');
-}

@@ -4,6 +4,8 @@
  * Nothing of this is stored. A new leader starts from the last report and recounts in the background, and so does one
  * whose writes may not have been committed. A recount is exact, since it also follows the changes behind its cursor.
  */
+
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { SlotRange } from '../keys/databases.ts';
@@ -13,7 +15,7 @@ import type { Keyspace } from '../keys/keyspace.ts';
 import { expireOf } from '../keys/value.ts';
 import { sizeOfKey } from './policy.ts';
 
-const RECOUNT_KEYS = 250;
+const RECOUNT_KEYS = threshold('redis.recountKeys', 250, 4);
 /** A restore writes past the door, so recounts are repeated: after a minute, and 10 ms more for each key. */
 const PAUSE_MS = 60_000;
 const PAUSE_KEY_MS = 10;
@@ -106,7 +108,7 @@ export class Segment extends Usage implements SlotRange {
       this.#cursor = WALK_START;
     }
     const counted = this.#recounted;
-    const { keys, next } = walkKeys(keyspace, this, this.#cursor, RECOUNT_KEYS);
+    const { keys, next } = walkKeys(keyspace, this, this.#cursor, RECOUNT_KEYS.value);
     for (const { key, value } of keys) counted.change(key, undefined, value);
     this.#cursor = next;
     this.#recountAt_ms += keys.length * PAUSE_KEY_MS;

@@ -3,6 +3,7 @@
  * look at the start of their slots' indexes of moments (key-layout.ts). Called by background.ts.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import { RedisHash } from '../collections/hash.ts';
@@ -25,9 +26,9 @@ import type { Publication } from '../pubsub/publications.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 
 /** Bounds of one piece: keys looked at, slots looked at, and fields removed from one hash. */
-const KEYS_MAX = 200;
-const SLOTS_MAX = 64;
-const FIELDS_MAX = 500;
+const KEYS_MAX = threshold('redis.expiredKeys', 200);
+const SLOTS_MAX = threshold('redis.expirySlots', 64);
+const FIELDS_MAX = threshold('redis.expiredFields', 500);
 
 interface DueKey {
   readonly slot: number;
@@ -45,7 +46,7 @@ function findDue(
   const { slotFirst, slotLast } = tablet;
   const due: DueKey[] = [];
   let slot = from;
-  for (let looked = 0; looked < SLOTS_MAX && due.length < limit; looked += 1) {
+  for (let looked = 0; looked < SLOTS_MAX.value && due.length < limit; looked += 1) {
     // The first entry at or after this slot tells which slot is next to look at: slots without expiry cost nothing.
     let found = -1;
     let soonest_ms = 0;
@@ -96,7 +97,7 @@ export class ExpirySweep implements Sweep {
     this.#index = index;
     this.#door = door;
     this.#effects = new Effects(door.executor);
-    this.#removed_max = index === KEY_MOMENTS ? KEYS_MAX : FIELDS_MAX;
+    this.#removed_max = index === KEY_MOMENTS ? KEYS_MAX.value : FIELDS_MAX.value;
     this.#from = tablet.slotFirst;
     this.#next = tablet.slotFirst;
   }
@@ -106,7 +107,7 @@ export class ExpirySweep implements Sweep {
     this.#removed = 0;
     this.#effects.begin(transaction.now_ms);
     if (!this.#door.configuration.activeExpire) return;
-    const { due, next } = findDue(transaction, this.#index, this.#tablet, this.#from, KEYS_MAX);
+    const { due, next } = findDue(transaction, this.#index, this.#tablet, this.#from, KEYS_MAX.value);
     this.#next = next;
     keyspace.bind(transaction);
     keyspace.observer = this.#effects;
@@ -127,7 +128,7 @@ export class ExpirySweep implements Sweep {
     const raw = keyspace.findStored(slot, key);
     if (raw === undefined || typeOf(raw) !== ValueType.hash) return 0;
     const hash = new RedisHash({ keyspace, limits: this.#door.configuration }, slot, key, raw);
-    const removed = hash.removeExpired(FIELDS_MAX);
+    const removed = hash.removeExpired(FIELDS_MAX.value);
     if (removed === 0) return 0;
     hash.save();
     this.#effects.notify('h', 'hexpired', slot, key);

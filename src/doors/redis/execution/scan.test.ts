@@ -47,7 +47,7 @@ describe('SCAN', () => {
   });
 
   test('returns the keys of a large slot in parts', async () => {
-    const keys = Array.from({ length: WHOLE_SLOT_KEYS_MAX * 2 }, (_, index) => `{tag}${index}`);
+    const keys = Array.from({ length: WHOLE_SLOT_KEYS_MAX.value * 2 }, (_, index) => `{tag}${index}`);
     await Promise.all(keys.map((key) => client.call('SET', key, '1')));
     const [cursor, first] = (await client.line('SCAN 0 COUNT 100')) as [string, string[]];
     expect(cursor).not.toBe('0');

@@ -7,6 +7,8 @@
  * returned in order of their hash, and those of equal hash together, so a key that is there throughout is returned
  * whatever else is written in between. A cursor is below 2^53: some clients make a floating-point number of it.
  */
+
+import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { globMatches } from '../keys/glob.ts';
 import { POSITION_BITS, scanHash } from '../keys/scan-hash.ts';
@@ -16,7 +18,7 @@ import { visitCounts } from './visit-counts.ts';
 
 const POSITION_RANGE = 2 ** POSITION_BITS;
 /** A slot with no more keys than this is returned whole. */
-export const WHOLE_SLOT_KEYS_MAX = 512;
+export const WHOLE_SLOT_KEYS_MAX = threshold('redis.wholeSlotKeys', 512);
 /** A large slot is returned in at most so many parts, since each has to look at all of it. */
 const PARTS_MAX = 64;
 
@@ -85,7 +87,7 @@ function scanSlot(
   filter: ScanFilter,
   keys: string[],
 ): { looked: number; rest: number } {
-  if (position === 0 && size <= WHOLE_SLOT_KEYS_MAX) {
+  if (position === 0 && size <= WHOLE_SLOT_KEYS_MAX.value) {
     context.keyspace.scanSlot(slot, (key, value) => {
       if (passes(filter, key, value)) keys.push(key);
       return true;

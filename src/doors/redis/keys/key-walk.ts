@@ -1,4 +1,6 @@
 /** Walks over the keys of a range of slots in bounded pieces. Keys that have expired and are still stored are included. */
+
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { SlotRange } from './databases.ts';
 import {
@@ -22,7 +24,7 @@ export interface WalkedKey {
 /** The cursor with which a walk begins, and which its last piece returns. */
 export const WALK_START = '';
 /** Large values end a piece early. */
-const PIECE_BYTES_MAX = 4 * 1_048_576;
+const PIECE_BYTES_MAX = threshold('redis.walkBytes', 4 * 1_048_576, 64);
 
 class Piece {
   readonly keys: WalkedKey[] = [];
@@ -38,7 +40,7 @@ class Piece {
   add(entry: ByteKey, key: string, value: Buffer): boolean {
     this.keys.push({ slot: slotOfKey(entry), key, value });
     this.#bytes += key.length + value.length;
-    if (this.keys.length < this.#keys_max && this.#bytes < PIECE_BYTES_MAX) return true;
+    if (this.keys.length < this.#keys_max && this.#bytes < PIECE_BYTES_MAX.value) return true;
     this.next = `${entry}\0`;
     return false;
   }

@@ -63,7 +63,7 @@ describe('a large collection that is gone', () => {
     expect(await client.line('SCAN 0')).toEqual(['0', []]);
     const { slices, largest } = sweep();
     expect(slices).toBeGreaterThan(6);
-    expect(largest).toBeLessThanOrEqual(SLICE_ELEMENTS + 1);
+    expect(largest).toBeLessThanOrEqual(SLICE_ELEMENTS.value + 1);
     expect(stored().all).toBe(0);
   });
 

@@ -4,6 +4,8 @@
  * like all else, and goes with the last element. Nothing is ever added below an id in the reclaim queue, and a key that is made
  * again has another id, so a slice needs to know nothing of keys. Called by background.ts.
  */
+
+import { threshold } from '../../../base/thresholds.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import {
@@ -16,7 +18,7 @@ import {
 } from './key-layout.ts';
 
 /** A slice: small enough to be one entry in the log among others. */
-export const SLICE_ELEMENTS = 500;
+export const SLICE_ELEMENTS = threshold('redis.reclaimedElements', 500);
 
 export class ReclaimSweep implements Sweep {
   readonly freesSpace = true;
@@ -46,9 +48,9 @@ export class ReclaimSweep implements Sweep {
     const prefix = elementPrefix(slotOfKey(entry), collectionIdOfReclaimKey(entry));
     const from = this.#done?.prefix === prefix ? this.#done.from : prefix;
     const keys: string[] = [];
-    transaction.scan(from, afterPrefix(prefix), false, (key) => keys.push(key) < SLICE_ELEMENTS);
+    transaction.scan(from, afterPrefix(prefix), false, (key) => keys.push(key) < SLICE_ELEMENTS.value);
     for (const key of keys) transaction.delete(key);
-    if (keys.length < SLICE_ELEMENTS) transaction.delete(entry);
+    if (keys.length < SLICE_ELEMENTS.value) transaction.delete(entry);
     else this.#next = { prefix, from: `${keys[keys.length - 1] as string}\0` };
   }
 

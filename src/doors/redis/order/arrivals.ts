@@ -2,6 +2,8 @@
  * The leader's side of the lanes of other nodes (lane.ts): a step is evaluated only if the one before it in its flight was, so that
  * the lane can send both again in their order. A lane that is forgotten costs one retry.
  */
+
+import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 
 /** Where a forwarded command stands. */
@@ -17,7 +19,7 @@ export interface Place {
   readonly endsClaim: boolean;
 }
 
-const LANES_MAX = 65_536;
+const LANES_MAX = threshold('redis.rememberedLanes', 65_536);
 
 interface LaneState {
   /** The highest that was evaluated. */
@@ -41,7 +43,7 @@ export class Arrivals {
   }
 
   evaluated(from: NodeId, place: Place): void {
-    if (this.#recent.size >= LANES_MAX) {
+    if (this.#recent.size >= LANES_MAX.value) {
       this.#older = this.#recent;
       this.#recent = new Map();
     }

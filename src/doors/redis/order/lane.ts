@@ -14,6 +14,7 @@
  * The order rests on these alone. A leader that refuses what follows a refused step (arrivals.ts) only makes the failure of 3 rare.
  */
 import { assert } from '../../../base/assert.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { Ending, RETRY_DELAY_MS } from '../../common/leader-operation.ts';
 import type { TurnBudget, Waiter } from '../protocol/turn-budget.ts';
@@ -25,7 +26,7 @@ import { WINDOW_STEPS_MAX, Window, type WindowContext } from './window.ts';
 export const HERE: NodeId = 0;
 
 /** Of all lanes of a node. Further flights have one step, so that the calls to a peer are not used up (calls.ts). */
-const STEPS_UNDER_WAY_MAX = 12_288;
+const STEPS_UNDER_WAY_MAX = threshold('redis.stepsUnderWay', 12_288, 4);
 
 export interface LaneContext extends WindowContext {
   readonly turn: TurnBudget;
@@ -183,7 +184,7 @@ export class Lane implements Waiter {
     if (this.#flightSize >= this.#flightSize_max) return false;
     const isSameTablet = tablet === this.#flightTablet;
     if (this.#flightNode === HERE) return isSameTablet || this.#spansTablets();
-    return isSameTablet && !step.staleRead && this.#context.stepsUnderWay < STEPS_UNDER_WAY_MAX;
+    return isSameTablet && !step.staleRead && this.#context.stepsUnderWay < STEPS_UNDER_WAY_MAX.value;
   }
 
   /** Begins the next flight as a window, where that is of use. False: the step starts now, with a ticket or without. */
@@ -191,7 +192,11 @@ export class Lane implements Waiter {
     const context = this.#context;
     if (this.#flightSize > 0 || this.#window !== undefined || step.nextStep === undefined) return false;
     if (step === this.#denied || this.#spansTablets() || !context.mayClaim()) return false;
-    const steps_max = Math.min(WINDOW_STEPS_MAX, this.#flightSize_max, STEPS_UNDER_WAY_MAX - context.stepsUnderWay);
+    const steps_max = Math.min(
+      WINDOW_STEPS_MAX.value,
+      this.#flightSize_max,
+      STEPS_UNDER_WAY_MAX.value - context.stepsUnderWay,
+    );
     const window = Window.from(step, steps_max, context);
     if (window === undefined) return false;
     this.#window = window;

@@ -6,6 +6,7 @@
  * The window ends before the first step whose slot was not granted.
  */
 import type { Clock } from '../../../base/clock.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { Ending } from '../../common/leader-operation.ts';
 import type { Topology } from '../execution/topology.ts';
@@ -13,9 +14,9 @@ import { type Claims, type Grant, WRITES } from './claims.ts';
 import { type Step, StepState } from './step.ts';
 
 /** One in 32 slots: other commands seldom meet the claims, and a commit has enough to carry. */
-export const WINDOW_STEPS_MAX = 512;
+export const WINDOW_STEPS_MAX = threshold('redis.windowSteps', 512, 2);
 /** So many steps of one tablet in a row are a flight of their own, which needs no claim. */
-const RUN_STEPS_MIN = 16;
+const RUN_STEPS_MIN = threshold('redis.runSteps', 16);
 /** The slots at the other leaders are not held any longer for one that does not answer. */
 const GRANT_TIMEOUT_MS = 500;
 
@@ -55,7 +56,7 @@ export class Window {
       const tablet = topology.tabletOf(step.slot);
       if (step.state !== StepState.queued || !step.fitsWindow || tablet === undefined || !topology.isLed(tablet)) break;
       isSpread ||= tablet !== firstTablet;
-      if (!isSpread && steps.length >= RUN_STEPS_MIN) break;
+      if (!isSpread && steps.length >= RUN_STEPS_MIN.value) break;
       const node = tablet.leader;
       const share = shares.get(node) ?? { node, indexes: [], slots: [], grant: undefined, last: undefined };
       shares.set(node, share);

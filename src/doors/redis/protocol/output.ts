@@ -7,13 +7,14 @@
  */
 import type { Socket } from 'node:net';
 import { copyBytes } from '../../../base/copy-bytes.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import { putDecimal } from './decimal.ts';
 import type { PendingReply } from './pending-reply.ts';
 import { ReplyForm } from './reply-writer.ts';
 
-const BUFFER_BYTES = 65_536;
+const BUFFER_BYTES = threshold('redis.outputBufferBytes', 65_536, 32);
 /** Values above this go to the socket without being copied. */
-const COPY_BYTES_MAX = 16_384;
+const COPY_BYTES_MAX = threshold('redis.copiedReplyBytes', 16_384, 4);
 const HEADER_BYTES_MAX = 32;
 
 const CR = 0x0d;
@@ -22,7 +23,7 @@ const MINUS = 0x2d;
 const LINE_END = Buffer.from('\r\n');
 
 export class OutputAssembler {
-  #buffer: Buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
+  #buffer: Buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES.value);
   #length = 0;
   #socket: Socket | undefined;
   #sent = 0;
@@ -78,7 +79,7 @@ export class OutputAssembler {
 
   #bytes(source: Buffer, start: number, end: number): void {
     const length = end - start;
-    if (length > COPY_BYTES_MAX) {
+    if (length > COPY_BYTES_MAX.value || length > this.#buffer.length) {
       if (!this.#corked) this.#socket?.cork();
       this.#corked = true;
       this.#flush();
@@ -102,7 +103,7 @@ export class OutputAssembler {
     if (socket === undefined) return;
     this.#write(bytes);
     // Corked writes, and writes that the kernel did not take at once, keep the buffer.
-    if (this.#corked || socket.writableLength > 0) this.#buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
+    if (this.#corked || socket.writableLength > 0) this.#buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES.value);
   }
 
   #write(bytes: Buffer): void {

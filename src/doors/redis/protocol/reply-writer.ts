@@ -9,6 +9,7 @@ import { assert } from '../../../base/assert.ts';
 import { copyBytes } from '../../../base/copy-bytes.ts';
 import { growBuffer } from '../../../base/grow-buffer.ts';
 import { REQUEST_MEMORY_BYTES } from '../../../base/process-memory.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import { DECIMAL_DIGITS_MAX, putDecimal } from './decimal.ts';
 import { oneLine, ReplyTooLongError } from './errors.ts';
 import { formatDouble } from './number-format.ts';
@@ -53,11 +54,11 @@ const LF = 0x0a;
 const DOLLAR = 0x24;
 /** A sign, a number and the end of the line. */
 const COUNT_BYTES_MAX = DECIMAL_DIGITS_MAX + 3;
-const SIZE_START = 16_384;
+const SIZE_START = threshold('redis.replyBufferBytes', 16_384, 4);
 /** Buffers can be twice as long, but a reply is copied when it is finished. */
 const REPLY_BYTES_MAX = Math.min(2 ** 31, REQUEST_MEMORY_BYTES);
 /** Above this the buffer is given back after a large reply. */
-const SIZE_KEPT_MAX = 1_048_576;
+const SIZE_KEPT_MAX = threshold('redis.keptReplyBufferBytes', 1_048_576, 4);
 
 export class ReplyWriter implements ReplyHolder {
   replyForm: ReplyForm = ReplyForm.none;
@@ -66,7 +67,7 @@ export class ReplyWriter implements ReplyHolder {
   replyEnd = 0;
   /** True: RESP3. */
   resp3 = false;
-  #buffer: Buffer = Buffer.allocUnsafeSlow(SIZE_START);
+  #buffer: Buffer = Buffer.allocUnsafeSlow(SIZE_START.value);
   #length = 0;
   /** True while what is written is part of a larger reply. */
   #composite = false;
@@ -91,7 +92,7 @@ export class ReplyWriter implements ReplyHolder {
       holder.replyForm = ReplyForm.bytes;
       holder.replyBuffer = Buffer.allocUnsafe(this.#length);
       this.#buffer.copy(holder.replyBuffer, 0, 0, this.#length);
-      if (this.#buffer.length > SIZE_KEPT_MAX) this.#buffer = Buffer.allocUnsafeSlow(SIZE_START);
+      if (this.#buffer.length > SIZE_KEPT_MAX.value) this.#buffer = Buffer.allocUnsafeSlow(SIZE_START.value);
       return;
     }
     holder.replyForm = this.replyForm;

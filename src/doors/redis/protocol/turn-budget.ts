@@ -4,10 +4,11 @@
  * budget is spent, connections and forwarded commands wait for the next turn, in the order in which they came.
  */
 import type { Clock } from '../../../base/clock.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A reply below this is not counted. */
-const LARGE_BYTES = 64 * 1024;
-const TURN_BYTES = 4 * 1024 * 1024;
+const LARGE_BYTES = threshold('redis.largeReplyBytes', 64 * 1024);
+const TURN_BYTES = threshold('redis.turnBytes', 4 * 1024 * 1024, 16);
 /** Summed over turns until it is spent: one needless pause in so long costs less than a callback in every turn. */
 const TURN_MS = 20;
 
@@ -18,7 +19,7 @@ export interface Waiter {
 export class TurnBudget {
   isSpent = false;
   readonly #clock: Pick<Clock, 'endOfTurn'>;
-  #left = TURN_BYTES;
+  #left = TURN_BYTES.value;
   #left_ms = TURN_MS;
   #isRunning = false;
   #waiting: Waiter[] = [];
@@ -30,7 +31,7 @@ export class TurnBudget {
   /** A command was evaluated, with a reply of `bytes`. */
   spend(bytes: number, took_ms: number): void {
     this.#left_ms -= took_ms;
-    if (bytes < LARGE_BYTES && this.#left_ms > 0) return;
+    if (bytes < LARGE_BYTES.value && this.#left_ms > 0) return;
     this.#left -= bytes;
     this.isSpent = this.#left <= 0 || this.#left_ms <= 0;
     if (this.#isRunning) return;
@@ -44,7 +45,7 @@ export class TurnBudget {
   }
 
   readonly #renew = (): void => {
-    this.#left = TURN_BYTES;
+    this.#left = TURN_BYTES.value;
     this.#left_ms = TURN_MS;
     this.isSpent = false;
     this.#isRunning = false;

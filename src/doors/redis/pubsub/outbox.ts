@@ -6,6 +6,7 @@
  * node that is away: its batches are then late, and say by how much.
  */
 import type { Clock } from '../../../base/clock.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { encodeRequest } from '../execution/request-codec.ts';
@@ -17,7 +18,7 @@ import { Word } from './news.ts';
 import type { Stamp } from './publications.ts';
 import type { Receipt } from './sender.ts';
 
-const BATCH_BYTES_MAX = 262_144;
+const BATCH_BYTES_MAX = threshold('redis.messageBatchBytes', 262_144, 256);
 /** A batch takes messages for so long, so its age says when each was published. */
 export const BATCH_SPAN_MS = 100;
 /** Senders wait no longer for a node that seems alive and does not answer. */
@@ -168,7 +169,7 @@ export class Outbox {
   }
 
   #takesMore({ isClosed, bytes, begun_ms }: Batch): boolean {
-    return !isClosed && bytes < BATCH_BYTES_MAX && this.#clock.monotonic_ms() - begun_ms < BATCH_SPAN_MS;
+    return !isClosed && bytes < BATCH_BYTES_MAX.value && this.#clock.monotonic_ms() - begun_ms < BATCH_SPAN_MS;
   }
 
   #isPresent(): boolean {

@@ -1,4 +1,6 @@
 /** Scripts and functions of one node: what EVAL, EVALSHA and FCALL run, with Lua behind it from the first of them on. */
+
+import { threshold } from '../../../base/thresholds.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import type { Permissions } from '../acl/permissions.ts';
 import type { CommandContext, ScriptRunner } from '../execution/context.ts';
@@ -25,7 +27,7 @@ export interface ScriptsContext extends EngineContext {
 
 const SHA_LENGTH = 40;
 /** Compiled texts: beyond that all are compiled anew. */
-const COMPILED_MAX = 5_000;
+const COMPILED_MAX = threshold('redis.compiledScripts', 5_000, 8);
 const WRITES_IN_READ_ONLY = 'ERR Can not execute a script with write flag using *_ro command.';
 export const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 
@@ -54,7 +56,7 @@ export class Scripts implements ScriptRunner {
 
   /** The engine, fit to be used. */
   #ready(): ScriptEngine {
-    if (this.#engine === undefined || this.#engine.isSpent || this.#compiled.size > COMPILED_MAX) {
+    if (this.#engine === undefined || this.#engine.isSpent || this.#compiled.size > COMPILED_MAX.value) {
       this.#compiled.clear();
       this.#libraries.clear();
       this.#engine = new ScriptEngine(this.#host);

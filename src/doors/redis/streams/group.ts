@@ -14,6 +14,7 @@
  * Invariant: each 'p' record has one 'o' record, and is counted once by its group and once by its consumer.
  */
 import { assert } from '../../../base/assert.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import { memberPart } from '../collections/element-keys.ts';
 import type { ElementSpace } from '../collections/element-space.ts';
 import { afterPrefix, u64 } from '../keys/key-layout.ts';
@@ -40,7 +41,7 @@ export interface PendingEntry {
 const GROUP_BYTES = 42;
 const CONSUMER_BYTES = 24;
 const PENDING_BYTES = 14;
-const PAGE_ENTRIES = 128;
+const PAGE_ENTRIES = threshold('redis.pendingPage', 128);
 const EMPTY = Buffer.alloc(0);
 export const ALL_IDS: IdRange = { start: 0n, end: ID_MAX, count: Number.POSITIVE_INFINITY };
 
@@ -225,9 +226,9 @@ export class ConsumerGroup {
   /** Reads page by page, so that the caller may stop early and write in between. */
   *walkPending(range: Omit<IdRange, 'count'>, owner?: Consumer): Generator<PendingEntry> {
     for (let { start } = range; ; ) {
-      const page = this.pendingIn({ start, end: range.end, count: PAGE_ENTRIES }, owner);
+      const page = this.pendingIn({ start, end: range.end, count: PAGE_ENTRIES.value }, owner);
       yield* page;
-      const last = page[PAGE_ENTRIES - 1];
+      const last = page[PAGE_ENTRIES.value - 1];
       if (last === undefined) return;
       start = last.id + 1n;
     }

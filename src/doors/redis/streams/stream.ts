@@ -10,6 +10,7 @@
  * the overlay as tombstones until the next flush.
  */
 import { createHash } from 'node:crypto';
+import { threshold } from '../../../base/thresholds.ts';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ElementSpace } from '../collections/element-space.ts';
 import {
@@ -44,7 +45,7 @@ const GROUPS_END = 'i';
 const STATE_BYTES = 3 * ID_BYTES + 8 + 6;
 const COUNT_BYTES = 4;
 /** More entries than this are trimmed by one range deletion, so that the log entry stays small. */
-const SINGLE_DELETES_MAX = 1_000;
+const SINGLE_DELETES_MAX = threshold('redis.singleStreamDeletes', 1_000);
 /** A number of entries read that cannot be told, because of deletions. */
 export const UNKNOWN = -1n;
 
@@ -200,7 +201,7 @@ export class RedisStream {
 
   /** Removes the oldest `count` entries, of which there are at least as many. */
   trim(count: number): void {
-    if (count <= SINGLE_DELETES_MAX) {
+    if (count <= SINGLE_DELETES_MAX.value) {
       const entries = this.after(0n, count + 1);
       for (const entry of entries.slice(0, count)) this.#remove(entry);
       this.firstId = entries[count]?.id ?? 0n;
