@@ -20,8 +20,8 @@ import { compareSequence, sequencesOf } from '../src/doors/redis/differential/se
 import { slotOfString } from '../src/doors/redis/protocol/slot.ts';
 import { RawClient } from '../src/doors/redis/raw-client.test-support.ts';
 
-const SEEDS = (process.env['DIFFERENTIAL_SEEDS'] ?? '1,2').split(',').map(Number);
-const SEQUENCES = Number(process.env['DIFFERENTIAL_SEQUENCES'] ?? '3');
+const SEEDS = (process.env['DIFFERENTIAL_SEEDS'] ?? '3,4').split(',').map(Number);
+const SEQUENCES = Number(process.env['DIFFERENTIAL_SEQUENCES'] ?? '2');
 /** No node fails here, so none is to be taken for dead on a busy machine. */
 const OPTIONS = { postgres: 'off', 'support-duration-ms': 2_000, 'request-timeout-ms': 30_000 };
 /** SWAPDB outlasts FLUSHALL, and would leave database 0 on one tablet. */

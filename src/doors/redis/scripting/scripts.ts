@@ -27,7 +27,7 @@ export interface ScriptsContext extends EngineContext {
 
 const SHA_LENGTH = 40;
 /** Compiled texts: beyond that all are compiled anew. */
-const COMPILED_MAX = threshold('redis.compiledScripts', 5_000, 8);
+const COMPILED_MAX = threshold('redis.compiledScripts', 5_000, 32);
 const WRITES_IN_READ_ONLY = 'ERR Can not execute a script with write flag using *_ro command.';
 export const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 
