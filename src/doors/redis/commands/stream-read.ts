@@ -242,7 +242,7 @@ function deliverAgain(context: CommandContext, group: ConsumerGroup, read: Read,
 function groupPosition(text: string): StreamId {
   if (text === '$' || text === '+') {
     throw replyError(
-      `ERR The ${text} ID is meaningless in the context of XREADGROUP: use > for new entries, or an ID for pending ones`,
+      `ERR The ${text} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The ${text} ID would just return an empty result set.`,
     );
   }
   return text === '>' ? ID_MAX : parseId(text);

@@ -103,3 +103,8 @@ test('a blocked CLAIM gets an entry when it becomes due, and one that is release
   await client.line('XNACK s g SILENT IDS 1 1');
   expect(await waiting).toEqual([['s', [['1-0', ['f', '0'], expect.any(Number), 1]]]]);
 });
+
+test('XREADGROUP refuses the last id in the words of Redis', async () => {
+  const reply = await client.last('XGROUP CREATE s g 0 MKSTREAM|XREADGROUP GROUP g c STREAMS s +');
+  expect(reply).toMatch(/The \+ ID would just return an empty result set\.$/);
+});
