@@ -409,7 +409,7 @@ export class Administration {
     if (tablet === undefined || !tablet.raft.isLeader) return this.#passOn(request.tablet, request, mayPassOn);
     const to = tablet.confState.voters.find((replica) => nodeOf(replica) === request.node);
     if (to === undefined) throw new Error(`node ${request.node} has no voting replica of tablet ${request.tablet}`);
-    if (to === tablet.replica || to === tablet.raft.transferee) return reply({});
+    if (to === tablet.replica || to === tablet.transferee) return reply({});
     if (!tablet.transferLeadership(to)) throw new Error('the tablet cannot be handed over now; try again');
     this.#options.host()?.markDirty(tablet);
     return reply({});

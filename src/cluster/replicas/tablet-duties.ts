@@ -128,7 +128,7 @@ export class TabletDuties {
 
   /** A handover needs a quick round trip, which a sick node may not get: then the others elect without it, if they can. */
   #leaveSickNode(tablet: Tablet): boolean {
-    if (tablet.raft.transferee !== 0) return true;
+    if (tablet.transferee !== 0) return true;
     const heirs = this.#wellHeirs(tablet);
     const { voters, votersOutgoing } = tablet.confState;
     const able = voters.filter((voter) => heirs.includes(voter) && this.#watch.aliveFor_ms(nodeOf(voter)) > 0);

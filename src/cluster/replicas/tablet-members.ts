@@ -75,7 +75,7 @@ export class TabletMembers {
   /** Gives leadership to the preferred leader. True when a transfer was started. */
   returnLeadership(tablet: Tablet, record: TabletRecord): boolean {
     const preferred = preferredLeader(record);
-    if (preferred === undefined || preferred === tablet.replica || tablet.raft.transferee !== 0) return false;
+    if (preferred === undefined || preferred === tablet.replica || tablet.transferee !== 0) return false;
     if (!tablet.confState.voters.includes(preferred)) return false;
     if (this.#aliveFor_ms(nodeOf(preferred)) < STEADY_MS || !isCaughtUp(tablet.raft, preferred)) return false;
     this.#log.info({ tablet: tablet.id, to: nodeOf(preferred) }, 'giving leadership back to the preferred leader');
@@ -84,7 +84,7 @@ export class TabletMembers {
 
   /** Hands the tablet to the first of `heirs` that votes. False when there is none that is alive and caught up. */
   handOver(tablet: Tablet, heirs: readonly ReplicaId[]): boolean {
-    if (tablet.raft.transferee !== 0) return true;
+    if (tablet.transferee !== 0) return true;
     for (const replica of heirs) {
       if (replica === tablet.replica || !tablet.confState.voters.includes(replica)) continue;
       if (this.#aliveFor_ms(nodeOf(replica)) <= 0 || !isCaughtUp(tablet.raft, replica)) continue;
