@@ -39,3 +39,32 @@ test('a sick node is well once it is the only member', () => {
   health.step();
   expect(health.sicknessOf(1)).toBe('');
 });
+
+test('a node is not isolated before it has reached its first peer', () => {
+  let now_ms = 0;
+  let support = 0;
+  const liveness = {
+    stats: () => ({ peers: [] }),
+    supportFor: () => support,
+    supportFrom: () => support,
+    recentSync_ms: () => 1,
+  };
+  const health = new NodeHealth({
+    clock: Object.assign(new ManualClock(), { monotonic_ms: () => now_ms }),
+    logger: silentLogger,
+    rpc: { serve: () => undefined, call: () => undefined } as unknown as Rpc,
+    liveness: liveness as unknown as NodeHealthOptions['liveness'],
+    self: () => 1,
+    peers: () => [2, 3],
+    nameOf: String,
+    isConnected: () => true,
+    probe: () => Promise.resolve(true),
+    isDeaf: () => undefined,
+  });
+  const verdicts = [0, 1, 0].map((generation) => {
+    support = generation;
+    for (const end_ms = now_ms + 1_000; now_ms < end_ms; now_ms += 250) health.step();
+    return health.isIsolated;
+  });
+  expect(verdicts).toEqual([false, false, true]);
+});

@@ -57,6 +57,7 @@ export class NodeHealth {
   #probation_ms = 0;
   #isProbing = false;
   #isolatedLooks = 0;
+  #hasReachedPeer = false;
   #sent = { at_ms: Number.NEGATIVE_INFINITY, verdict: '' };
 
   constructor(options: NodeHealthOptions) {
@@ -97,9 +98,9 @@ export class NodeHealth {
     return silent_ms < REPORT_VALID_MS && !this.#links.lossy.includes(node);
   }
 
-  /** This node has reached nobody at two looks in a row. */
+  /** This node has reached nobody at two looks in a row. One whose first peers are still starting has not been cut off. */
   get isIsolated(): boolean {
-    return this.#isolatedLooks > 1;
+    return this.#hasReachedPeer && this.#isolatedLooks > 1;
   }
 
   /** This node is sick with most of its links bad. */
@@ -116,6 +117,7 @@ export class NodeHealth {
     this.#findDeaf();
     const { unreachable, unsettled, lossy } = this.#links;
     this.#isolatedLooks = unreachable.length > 0 && unreachable.length === peers().length ? this.#isolatedLooks + 1 : 0;
+    this.#hasReachedPeer = peers().length > 0 && (this.#hasReachedPeer || this.#isolatedLooks === 0);
     const sync_ms = Math.ceil(liveness.recentSync_ms());
     const fresh = new Map([...this.#reports].filter(([, { at_ms }]) => now_ms - at_ms < REPORT_VALID_MS));
     const own = { unreachable, lossy, sync_ms: this.#disk.look(sync_ms, now_ms) };
