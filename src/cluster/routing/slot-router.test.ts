@@ -109,3 +109,16 @@ it('runs what has waited for the node to serve before a later request, also of a
   router.submit({ ...operation, slot: 1 });
   expect(told).toEqual(['slot 0', 'slot 1']);
 });
+
+it.each([
+  ['the timer', () => clock.advance(20)],
+  ['a change of leader', () => router.leaderChanged(TABLET + 1)],
+])('runs it in order of arrival when %s wakes it', (_cause, wake) => {
+  const leading = { serving: true, submit: ({ slot }: RoutedOperation) => told.push(`slot ${slot}`) };
+  router.setPlaces([0, 1, 0].map((tablet) => ({ tablet: TABLET + tablet, replica: leading as unknown as Tablet })));
+  mayServe = false;
+  for (const slot of [0, 1, 2]) router.submit({ ...operation, slot });
+  mayServe = true;
+  wake();
+  expect(told).toEqual(['slot 0', 'slot 1', 'slot 2']);
+});

@@ -19,6 +19,8 @@ export interface Place {
 interface Waiting {
   readonly operation: RoutedOperation;
   readonly until_ms: number;
+  /** Rises with each operation that begins to wait. */
+  readonly arrival: number;
 }
 
 /** Operations that wait for leaders on one node; more are refused, because they hold memory and clients' patience. */
@@ -40,6 +42,7 @@ export class SlotRouter {
   /** By tablet; key 0 holds what came before the slots were known. */
   readonly #waiting = new Map<TabletId, Waiting[]>();
   #waitingCount = 0;
+  #arrivals = 0;
   /** Something waits only because this node could not serve. */
   #wasBarred = false;
   #draining = false;
@@ -72,12 +75,22 @@ export class SlotRouter {
   /** The slots' tablets have changed. */
   setPlaces(places: (Place | undefined)[]): void {
     this.#places = places;
-    this.#retryAll();
+    for (const tablet of [...this.#waiting.keys()]) this.leaderChanged(tablet);
   }
 
-  #retryAll(): void {
+  /** Once the node serves again, in order of arrival: a connection's commands may wait for several tablets. */
+  #releaseBarred(): void {
+    if (!this.#wasBarred || !this.#mayServe()) return;
     this.#wasBarred = false;
-    for (const tablet of [...this.#waiting.keys()]) this.leaderChanged(tablet);
+    const now_ms = this.#clock.monotonic_ms();
+    for (const waiting of this.#takeAll().sort((a, b) => a.arrival - b.arrival)) this.#againOrRefuse(waiting, now_ms);
+  }
+
+  #takeAll(): Waiting[] {
+    const all = [...this.#waiting.values()].flat();
+    this.#waiting.clear();
+    this.#waitingCount = 0;
+    return all;
   }
 
   submit(operation: RoutedOperation): void {
@@ -89,8 +102,7 @@ export class SlotRouter {
     const replica = place.replica;
     if (this.#servesHere(place) && replica !== undefined) {
       // A node, or a leader whose transfer has failed, serves again without an event: what has waited for it comes first.
-      if (this.#wasBarred) this.#retryAll();
-      else if (this.#waitingCount > 0) this.leaderChanged(place.tablet);
+      if (this.#waitingCount > 0) this.leaderChanged(place.tablet);
       this.load.count(operation.slot);
       replica.submit(operation);
       return;
@@ -114,11 +126,12 @@ export class SlotRouter {
 
   /** Tries again what waits for this tablet, because its leader may be known now. */
   leaderChanged(tablet: TabletId): void {
+    this.#releaseBarred();
     const waiting = this.#waiting.get(tablet);
     if (waiting === undefined) return;
     this.#waiting.delete(tablet);
     this.#waitingCount -= waiting.length;
-    for (const { operation, until_ms } of waiting) this.#again(operation, until_ms);
+    for (const each of waiting) this.#again(each);
   }
 
   /** Refuses what waits and whatever would have to wait from now on. */
@@ -126,10 +139,7 @@ export class SlotRouter {
     this.#draining = true;
     this.#timer?.cancel();
     this.#timer = null;
-    const waiting = [...this.#waiting.values()].flat();
-    this.#waiting.clear();
-    this.#waitingCount = 0;
-    for (const { operation } of waiting) operation.complete(Outcome.unavailable);
+    for (const { operation } of this.#takeAll()) operation.complete(Outcome.unavailable);
   }
 
   #servesHere({ replica }: Place): boolean {
@@ -139,10 +149,16 @@ export class SlotRouter {
     return false;
   }
 
-  #again(operation: RoutedOperation, until_ms: number): void {
+  #againOrRefuse(waiting: Waiting, now_ms: number): void {
+    if (waiting.until_ms <= now_ms) waiting.operation.complete(Outcome.unavailable);
+    else this.#again(waiting);
+  }
+
+  #again(waiting: Waiting): void {
+    const { operation } = waiting;
     const place = this.#places[operation.slot];
     if (place === undefined || (!this.#servesHere(place) && this.#leaderElsewhere(place) === 0)) {
-      this.#push(place?.tablet ?? 0, { operation, until_ms });
+      this.#push(place?.tablet ?? 0, waiting);
     } else {
       this.submit(operation);
     }
@@ -153,7 +169,11 @@ export class SlotRouter {
       operation.complete(this.#draining ? Outcome.unavailable : Outcome.overloaded);
       return;
     }
-    this.#push(tablet, { operation, until_ms: this.#clock.monotonic_ms() + this.#patience_ms });
+    this.#push(tablet, {
+      operation,
+      until_ms: this.#clock.monotonic_ms() + this.#patience_ms,
+      arrival: this.#arrivals++,
+    });
   }
 
   #push(tablet: TabletId, waiting: Waiting): void {
@@ -170,6 +190,7 @@ export class SlotRouter {
       this.#timer = null;
       return;
     }
+    this.#releaseBarred();
     const now_ms = this.#clock.monotonic_ms();
     for (const tablet of [...this.#waiting.keys()]) {
       // What has run for an earlier tablet may have set this one's list going.
@@ -177,10 +198,7 @@ export class SlotRouter {
       // A node that was thought dead may be back without a new leader: that is no event, so it is looked at here.
       this.#waiting.delete(tablet);
       this.#waitingCount -= list.length;
-      for (const waiting of list) {
-        if (waiting.until_ms <= now_ms) waiting.operation.complete(Outcome.unavailable);
-        else this.#again(waiting.operation, waiting.until_ms);
-      }
+      for (const waiting of list) this.#againOrRefuse(waiting, now_ms);
     }
   }
 }
