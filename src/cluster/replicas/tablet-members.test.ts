@@ -77,3 +77,13 @@ it('keeps the old members until the new ones know that they can do without them'
   rig.cut.clear();
   await rig.until(() => rig.station(2).tablet.serving || rig.station(4).tablet.serving);
 });
+
+it('a leader whose only heir is new hands over before it leaves', async () => {
+  const { tablet, host } = await begin();
+  await rig.until(() => {
+    if (tablet.serving) tabletMembers.manageMembers(tablet, { ...RECORD, replicas: [FOUR] });
+    host.markDirty(tablet);
+    return rig.station(4).tablet.serving;
+  });
+  expect(rig.station(4).tablet.confState.voters).toContain(ONE);
+});

@@ -62,11 +62,13 @@ export class TabletMembers {
     const isSteady = (node: NodeId): boolean => this.#aliveFor_ms(node) >= STEADY_MS;
     if (superfluous.length > 0 && !isMajorityAtHand(raft, record.replicas, isSteady)) return this.#waits(tablet);
     this.#waiting.delete(tablet.id);
+    // A leader stays until a new member votes and can take over.
+    const leaving = missing.length > 0 ? superfluous.filter((replica) => replica !== tablet.replica) : superfluous;
     this.#propose(tablet, {
       transition: 'auto',
       changes: [
         ...missing.map((replica) => ({ type: ConfChangeType.addVoter, replica })),
-        ...superfluous.map((replica) => ({ type: ConfChangeType.remove, replica })),
+        ...leaving.map((replica) => ({ type: ConfChangeType.remove, replica })),
       ],
     });
     return false;
