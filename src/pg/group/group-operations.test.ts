@@ -61,8 +61,15 @@ test('warnings are not hidden on an announcement that another call has ended', a
   }
 });
 
+const BOTH = ['read', 'idle'];
+
 /** Node 1 is primary with the slots `read`, which has a consumer, and `idle`. Node 2 has replayed more than node 3. */
-function withCopies(copiesAt: (now_ms: number) => Record<number, string[]>, majorVersion = 18): GroupOperations {
+function withCopies(
+  copiesAt: (now_ms: number) => Record<number, string[]>,
+  majorVersion = 18,
+  { slots = (_hasCheckpoint: boolean): string[] | null => BOTH, winner = 0 } = {},
+): GroupOperations {
+  let hasCheckpoint = false;
   let now_ms = 0;
   let primary = 1;
   const link = {
@@ -82,9 +89,11 @@ function withCopies(copiesAt: (now_ms: number) => Record<number, string[]>, majo
         isActive: name === 'read',
       })),
     }),
-    ask: async () => ({}),
+    ask: async (_node: number, { type }: { type: string }) => {
+      hasCheckpoint ||= type === 'checkpoint';
+    },
     change: async ({ target }: { target: number }) => {
-      primary = target;
+      primary = winner || target;
     },
     until: async () => ({ primary }),
   };
@@ -99,7 +108,7 @@ function withCopies(copiesAt: (now_ms: number) => Record<number, string[]>, majo
   return new GroupOperations(
     link as unknown as GroupLink,
     () => picture,
-    async () => null,
+    async () => slots(hasCheckpoint)?.map((name) => ({ name, isActive: name === 'read', isFailover: true })) ?? null,
   );
 }
 
@@ -125,4 +134,25 @@ test.each([
     onWarning: (each) => warnings.push(each),
   });
   expect(warnings.join()).toMatch(/slot read.*slot idle/);
+});
+
+test('slots that the primary does not tell are not taken to be safe', async () => {
+  const operations = withCopies(() => ({ 2: BOTH }), 18, { slots: () => null });
+  await expect(operations.plannedSwitchover(0, 20_000)).rejects.toThrow('did not list');
+  expect(await operations.plannedSwitchover(0, 20_000, { force: true })).toBe(2);
+});
+
+test('a slot that is made during the checkpoint counts', async () => {
+  const slots = (hasCheckpoint: boolean) => (hasCheckpoint ? [...BOTH, 'late'] : BOTH);
+  await expect(withCopies(() => ({ 2: BOTH }), 18, { slots }).plannedSwitchover(0, 20_000)).rejects.toThrow(
+    'slot late',
+  );
+});
+
+test('the operator hears when another standby has taken over', async () => {
+  const warnings: string[] = [];
+  await withCopies(() => ({ 2: BOTH }), 18, { winner: 3 }).plannedSwitchover(0, 20_000, {
+    onWarning: (each) => warnings.push(each),
+  });
+  expect(warnings).toEqual([expect.stringMatching(/in place of n2.*read, idle/)]);
 });

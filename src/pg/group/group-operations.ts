@@ -10,7 +10,7 @@ import type { GroupLink } from './group-link.ts';
 import { awaitsStandby, type GroupPicture, type ServerPicture } from './group-picture.ts';
 import { type GroupRecord, hasNode, membersOf } from './group-record.ts';
 import { hidesWarnings, refusalAfterTrial } from './setting-rules.ts';
-import { bestSuccessor, reportedSlots, type SlotAtStake, slotObstacles } from './successor.ts';
+import { bestSuccessor, reportedSlots, type SlotAtStake, slotObstacles, UNKNOWN_SLOTS } from './successor.ts';
 import { upgradeObstacle } from './upgrade.ts';
 
 const TICK_MS = 25;
@@ -24,6 +24,7 @@ type SlotReader = (record: GroupRecord) => Promise<readonly SlotAtStake[] | null
 interface SwitchoverPlan {
   readonly record: GroupRecord;
   readonly successor: ServerPicture;
+  readonly slots: readonly SlotAtStake[];
   readonly obstacles: readonly Obstacle[];
 }
 
@@ -48,22 +49,48 @@ export class GroupOperations {
     const { clock } = this.#link;
     const record = this.#record();
     const end_ms = clock.monotonic_ms() + patience_ms / 2;
+    await this.#prepare(await this.#untilUnblocked(record, target, end_ms, options), patience_ms);
+    // Again, since a slot may have been made during the checkpoint.
+    const plan = await this.#untilUnblocked(record, target, end_ms, options);
+    passObstacles(plan.obstacles, options);
+    const primary = await this.#switch(plan, patience_ms);
+    if (primary !== plan.successor.node && plan.slots.length > 0) {
+      const names = plan.slots.map(({ name }) => name).join(', ');
+      options.onWarning?.(
+        `node ${primary} took over in place of ${plan.successor.name}: see in folkmoot pg status whether it has the slots ${names}`,
+      );
+    }
+    return primary;
+  }
+
+  async #untilUnblocked(
+    record: GroupRecord,
+    target: NodeId,
+    end_ms: number,
+    options: PlannedOptions,
+  ): Promise<SwitchoverPlan> {
+    const { clock } = this.#link;
     for (;;) {
-      const slots = (await this.#slotsOf(record)) ?? this.#reportedSlots();
+      const slots = await this.#slotsOf(record);
       if (this.#record().epoch !== record.epoch)
         throw new FolkmootError('CONFLICT', 'the primary has changed meanwhile', 'See folkmoot pg status.');
-      const plan = this.#plan(target, slots);
-      if (blockersAmong(plan.obstacles, options).length === 0 || clock.monotonic_ms() >= end_ms) {
-        passObstacles(plan.obstacles, options);
-        return this.#switch(plan, patience_ms);
-      }
+      const plan = this.#plan(target, slots ?? this.#reportedSlots());
+      const obstacles = slots === null && this.#canCopySlots() ? [UNKNOWN_SLOTS] : plan.obstacles;
+      if (blockersAmong(obstacles, options).length === 0) return { ...plan, obstacles };
+      if (clock.monotonic_ms() >= end_ms) passObstacles(obstacles, options);
       await new Promise<void>((resolve) => clock.after(SLOT_LOOK_MS, resolve));
     }
   }
 
   /** Resolves when another node is primary; the best one for a `target` of 0. No slot holds it up. */
   async switchover(target: NodeId, patience_ms: number): Promise<NodeId> {
-    return this.#switch(this.#plan(target, this.#reportedSlots()), patience_ms);
+    const plan = this.#plan(target, this.#reportedSlots());
+    await this.#prepare(plan, patience_ms);
+    return this.#switch(plan, patience_ms);
+  }
+
+  #canCopySlots(): boolean {
+    return this.#view().majorVersion >= SLOT_COPIES_SINCE && hasVersion(this.#link.cluster.view(), ClusterVersion.v0_3);
   }
 
   #record(): GroupRecord {
@@ -78,7 +105,7 @@ export class GroupOperations {
 
   #plan(target: NodeId, slots: readonly SlotAtStake[]): SwitchoverPlan {
     const record = this.#record();
-    const { servers, majorVersion } = this.#view();
+    const { servers } = this.#view();
     const wanted = servers
       .filter(({ node, role, isAlive }) => role === 'standby' && isAlive && (target === 0 || node === target))
       .sort((a, b) => Number(b.replayedLsn - a.replayedLsn));
@@ -91,16 +118,18 @@ export class GroupOperations {
       const who = target === 0 ? 'no server follows the primary' : `node ${target} does not follow the primary`;
       throw new FolkmootError('CONFLICT', `${who} at the moment`, 'See folkmoot pg status.');
     }
-    const canCopy = majorVersion >= SLOT_COPIES_SINCE && hasVersion(this.#link.cluster.view(), ClusterVersion.v0_3);
-    const obstacles = slotObstacles(slots, successor.name, this.#link.reportOf(successor.node), canCopy);
-    return { record, successor, obstacles };
+    const obstacles = slotObstacles(slots, successor.name, this.#link.reportOf(successor.node), this.#canCopySlots());
+    return { record, successor, slots, obstacles };
+  }
+
+  /** What is done now need not be done while everybody waits. */
+  async #prepare({ record, successor }: SwitchoverPlan, patience_ms: number): Promise<void> {
+    void this.#link.ask(successor.node, { type: 'prepare', epoch: record.epoch });
+    await this.#link.ask(record.primary, { type: 'checkpoint' }, patience_ms / 4);
   }
 
   async #switch({ record, successor, obstacles }: SwitchoverPlan, patience_ms: number): Promise<NodeId> {
     for (const { problem } of obstacles) this.#link.log.warn({}, problem);
-    // What is done now need not be done while everybody waits.
-    void this.#link.ask(successor.node, { type: 'prepare', epoch: record.epoch });
-    await this.#link.ask(record.primary, { type: 'checkpoint' }, patience_ms / 4);
     await this.#link.change({ type: 'switchover', epoch: record.epoch, target: successor.node });
     const after = await this.#link.until(
       patience_ms,

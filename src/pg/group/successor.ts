@@ -12,6 +12,12 @@ export interface SlotAtStake {
   readonly isFailover: boolean;
 }
 
+export const UNKNOWN_SLOTS: Obstacle = {
+  problem: 'the switchover may lose replication slots: the primary did not list them in time',
+  cure: 'Try again when it is less busy.',
+  isBlocking: true,
+};
+
 /** A report does not tell which slots are copied, so all are taken to be. */
 export function reportedSlots(primary: MemberReport | null): SlotAtStake[] {
   const valid = (primary?.slots ?? []).filter(({ isInvalid }) => !isInvalid);
