@@ -39,6 +39,28 @@ describe('a connection', () => {
     }
   });
 
+  test('is not idle while it reads the replies to what it has sent', async () => {
+    client.socket.pause();
+    const pipeline = Buffer.concat(new Array(300).fill(encode(['ECHO', Buffer.alloc(100_000)])));
+    client.write(pipeline);
+    await expect.poll(() => doors.doors[0]?.statistics.bytesIn).toBeGreaterThanOrEqual(pipeline.length);
+    const connection = Object.assign(doors.doors[0]?.clients.all()[0] ?? {}, { lastActive_ms: 0 });
+    client.socket.resume();
+    for (let index = 0; index < 300; index += 1) await client.next();
+    expect(connection.lastActive_ms).toBeGreaterThan(0);
+  });
+
+  test('is refused a transaction whose arguments would fill the heap', async () => {
+    await client.line('MULTI');
+    const command = encode(['RPUSH', 'k', ...new Array(10_000).fill('1')]);
+    let reply = '+QUEUED';
+    for (let count = 0; count < 900 && reply.startsWith('+'); count += 1) {
+      client.write(command);
+      reply = String(await client.next());
+    }
+    expect(reply).toContain('too many bytes in one transaction');
+  });
+
   test('is closed when it sends more than the query buffer takes, and never reads', async () => {
     await client.line('CONFIG SET client-query-buffer-limit 1mb');
     client.socket.pause();

@@ -23,7 +23,7 @@ import type { AclLogEntry } from '../acl/acl-log.ts';
 import { BlockedCommand } from '../blocking/blocked-command.ts';
 import { clientLine } from '../commands/client-line.ts';
 import { CROSS_SLOT, commonSlot } from '../execution/routing.ts';
-import { QUEUED_HEAP_BYTES, TransactionState } from '../execution/transaction-state.ts';
+import { queuedHeapBytes, TransactionState } from '../execution/transaction-state.ts';
 import type { TrackedClient } from '../notifications/tracking.ts';
 import { CommandOrder, Effect } from '../order/command-order.ts';
 import { clientErrorText, ErrorText, oneLine } from '../protocol/errors.ts';
@@ -152,7 +152,10 @@ export class Connection implements DispatchContext, Waiter, Listener {
     socket.on('end', () => this.#onEnd());
     socket.on('error', () => this.destroy());
     socket.on('close', () => this.#onClose());
-    socket.on('drain', () => this.#take());
+    socket.on('drain', () => {
+      this.lastActive_ms = this.door.clock.wall_ms();
+      this.#take();
+    });
   }
 
   get user(): string {
@@ -346,7 +349,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     command.calls += 1;
     this.lastCommand = command.fullName;
     if (isQueued) {
-      this.#host.memory.noteTraffic(QUEUED_HEAP_BYTES);
+      this.#host.memory.noteTraffic(queuedHeapBytes(request));
       this.#transaction.queue(command, request);
     } else {
       this.#dispatcher.perform(command, request, effect);

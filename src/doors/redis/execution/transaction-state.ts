@@ -16,7 +16,7 @@ import { ErrorText } from '../protocol/errors.ts';
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { Constant, ReplyWriter, replyBytes } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
-import { REQUEST_HEAP_BYTES_MAX } from '../protocol/resp-parser.ts';
+import { ARGUMENT_HEAP_BYTES, REQUEST_HEAP_BYTES_MAX } from '../protocol/resp-parser.ts';
 import { arrayElements, bulkPayload } from '../protocol/resp-reader.ts';
 import { slotOf } from '../protocol/slot.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
@@ -66,7 +66,8 @@ interface Watched {
 }
 
 /** What a queued command takes on the heap until EXEC is answered, however short it is. */
-export const QUEUED_HEAP_BYTES = 768;
+const QUEUED_HEAP_BYTES = 768;
+export const queuedHeapBytes = ({ count }: Request): number => Math.max(QUEUED_HEAP_BYTES, count * ARGUMENT_HEAP_BYTES);
 export const QUEUED_BYTES_MAX = 256 * 1_048_576;
 
 /** For assembling EXEC's replies: the connections' own writer may be in use by then. */
@@ -78,6 +79,7 @@ export class TransactionState {
   #spoiled = false;
   #queue: Queued[] = [];
   #queueBytes = 0;
+  #queueHeapBytes = 0;
   /** By key. A pooled connection may watch one key for ever and never execute anything. */
   #watched = new Map<string, Watched>();
 
@@ -94,7 +96,7 @@ export class TransactionState {
   }
 
   get queuedBytes(): number {
-    return this.#queueBytes + this.#queue.length * QUEUED_HEAP_BYTES;
+    return this.#queueBytes + this.#queueHeapBytes;
   }
 
   get watchedCount(): number {
@@ -111,6 +113,7 @@ export class TransactionState {
     this.#spoiled = false;
     this.#queue = [];
     this.#queueBytes = 0;
+    this.#queueHeapBytes = 0;
     this.#watched = new Map();
   }
 
@@ -192,6 +195,7 @@ export class TransactionState {
 
   #add(command: ConnectionCommand, request: Request): void {
     this.#queueBytes += request.weight();
+    this.#queueHeapBytes += queuedHeapBytes(request);
     this.#queue.push({ command, request });
   }
 
