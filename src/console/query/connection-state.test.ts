@@ -37,6 +37,8 @@ test.each([
       'SELECT * INTO TEMP orders FROM orders',
       "SELECT pg_catalog.set_config('search_path', lower('A'), false)",
       'SELECT pg_advisory_lock(1)',
+      'SELECT pg_advisory_xact_lock(1) AS held',
+      'WITH o AS (SELECT 1) SELECT * INTO TEMP t FROM o',
     ],
   ],
 ] as const)('what only changes a connection to the %s door is refused', async (door, texts) => {

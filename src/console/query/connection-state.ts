@@ -33,8 +33,14 @@ const SQL_RULES: readonly Rule[] = [
   [/^(set|reset|discard|prepare|deallocate|declare|close|listen|unlisten|load) /, USE_A_CLIENT],
   [/^(create (?:or replace )?(?:local |global )?temp(?:orary)?) /, USE_A_CLIENT],
   [/^(create (?:or replace )?\w+ (?:if not exists )?pg_temp) \. /, USE_A_CLIENT],
-  [/^select (?:.* )?(into (?:local |global )?temp(?:orary)?) (?!from |\. |$)/, USE_A_CLIENT],
-  [/^select (?:pg_catalog \. )?(set_config|setseed|pg_(?:try_)?advisory_lock(?:_shared)?) \( $/, USE_A_CLIENT],
+  [
+    /^(?:with .* )?select (?:.* )?(?<!insert |merge )(into (?:local |global )?temp(?:orary)?) (?!from |\. |$)/,
+    USE_A_CLIENT,
+  ],
+  [
+    /^select (?:pg_catalog \. )?(set_config|setseed|pg_(?:try_)?advisory_(?:xact_)?lock(?:_shared)?) \( (?:as \S+ )?$/,
+    USE_A_CLIENT,
+  ],
 ];
 
 export function refuseRedisState(words: readonly string[]): void {
