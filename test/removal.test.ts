@@ -142,40 +142,47 @@ test('what is left of two nodes takes others in, though the removed one died at 
   await check(await written());
 });
 
-test('a removed node closes its doors first, and none of its requests fails', SLOW, async () => {
-  const [first, , third] = nodes();
-  // The driver spreads requests without a routing key over all nodes, and repeats none that it has sent.
-  const cql = cqlClient(first);
-  const redis = new Redis({ host: third.host, port: third.ports.redisSingle, retryStrategy: null });
-  onTestFinished(() => cql.shutdown());
-  await cql.execute("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}");
-  await cql.execute('CREATE TABLE k.t (id int PRIMARY KEY, n counter)');
-  let isRemoved = false;
-  const countUp = async (increment: () => Promise<unknown>): Promise<{ count: number; error?: string }> => {
-    let count = 0;
-    try {
-      for (; !isRemoved; count += 1) await increment();
-      return { count };
-    } catch (error) {
-      return { count, error: String(error) };
-    }
-  };
-  const keys = countUp(() => redis.incr('n'));
-  const rows = [0, 1, 2, 3, 4, 5, 6, 7].map((id) =>
-    countUp(() => cql.execute(`UPDATE k.t SET n = n + 1 WHERE id = ${id}`)),
-  );
-  await cluster.removeNode(third);
-  isRemoved = true;
+test.each([
+  ['another', 0],
+  ['that', 2],
+])(
+  'a removed node closes its doors first, and no request fails of a driver that follows %s node',
+  SLOW,
+  async (_which, contact) => {
+    const [first, , third] = nodes();
+    // The driver spreads requests without a routing key over all nodes, and repeats none that it has sent.
+    const cql = cqlClient(nodes()[contact] as ClusterNode);
+    const redis = new Redis({ host: third.host, port: third.ports.redisSingle, retryStrategy: null });
+    onTestFinished(() => cql.shutdown());
+    await cql.execute("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}");
+    await cql.execute('CREATE TABLE k.t (id int PRIMARY KEY, n counter)');
+    let isRemoved = false;
+    const countUp = async (increment: () => Promise<unknown>): Promise<{ count: number; error?: string }> => {
+      let count = 0;
+      try {
+        for (; !isRemoved; count += 1) await increment();
+        return { count };
+      } catch (error) {
+        return { count, error: String(error) };
+      }
+    };
+    const keys = countUp(() => redis.incr('n'));
+    const rows = [0, 1, 2, 3, 4, 5, 6, 7].map((id) =>
+      countUp(() => cql.execute(`UPDATE k.t SET n = n + 1 WHERE id = ${id}`)),
+    );
+    await cluster.removeNode(third);
+    isRemoved = true;
 
-  for (const [id, told] of (await Promise.all(rows)).entries()) {
-    const stored = await cql.execute(`SELECT n FROM k.t WHERE id = ${id}`);
-    expect(told).toEqual({ count: Number(stored.first()['n']) });
-  }
-  // A client of that node alone loses its connection, but only after the answer to all that was executed.
-  const other = new Redis({ host: first.host, port: first.ports.redisSingle });
-  onTestFinished(() => other.disconnect());
-  expect(await keys).toEqual({ count: Number(await other.get('n')), error: 'Error: Connection is closed.' });
-});
+    for (const [id, told] of (await Promise.all(rows)).entries()) {
+      const stored = await cql.execute(`SELECT n FROM k.t WHERE id = ${id}`);
+      expect(told).toEqual({ count: Number(stored.first()['n']) });
+    }
+    // A client of that node alone loses its connection, but only after the answer to all that was executed.
+    const other = new Redis({ host: first.host, port: first.ports.redisSingle, retryStrategy: null });
+    onTestFinished(() => other.disconnect());
+    expect(await keys).toEqual({ count: Number(await other.get('n')), error: 'Error: Connection is closed.' });
+  },
+);
 
 test('a removal that would cost a majority is refused with a reason', SLOW, async () => {
   const [first, second, third] = nodes();

@@ -16,6 +16,7 @@ import type { Timer } from '../base/clock.ts';
 import { describeError, FolkmootError, folderError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { AddressError } from '../base/network.ts';
+import type { PlannedOptions } from '../base/obstacles.ts';
 import { BUSY_FLUSH_INTERVAL_MS, FLUSH_INTERVAL_MS } from '../base/options/timing-options.ts';
 import { NO_PORTS } from '../base/ports.ts';
 import { Prng } from '../base/prng.ts';
@@ -81,6 +82,8 @@ const POLL_MS = 10;
 const SEED_POLL_MS = 50;
 /** Between handing leadership over and closing connections. */
 const GRACE_MS = 150;
+/** The metadata leader and `folkmoot remove` wait for the doors of a removed node, but not for minutes. */
+const REMOVAL_DRAIN_MS_MAX = 10_000;
 
 const DISK_USAGE_INTERVAL_MS = 2_000;
 const worked_ms = (): number => performance.eventLoopUtilization().active;
@@ -185,7 +188,7 @@ export class Node implements NodeApi, AdminSource {
       splitBytes: options.split_bytes,
       mergeAfter_ms: options.mergeAfter_ms,
       heldVersion: options.holdClusterVersion,
-      closeDoors: () => this.#closeDoors(),
+      closeDoors: () => this.#closeDoors(Math.min(options.drainTimeout_ms, REMOVAL_DRAIN_MS_MAX)),
       balanceAfter_ms: options.balanceAfter_ms,
       readCacheBytes: options.readCache_bytes,
       failed: (error) => this.#fail(error),
@@ -318,14 +321,14 @@ export class Node implements NodeApi, AdminSource {
     await this.#cluster.drain(this.#options.drainTimeout_ms);
     // Clients that know the cluster are told where the leaders are now, instead of finding a closed connection.
     await this.#sleep(GRACE_MS);
-    await this.#closeDoors();
+    await this.#closeDoors(this.#options.drainTimeout_ms);
     // A peer that had not heard yet may have handed something back meanwhile.
     await this.#cluster.drain(this.#options.drainTimeout_ms);
   }
 
-  async #closeDoors(): Promise<void> {
+  async #closeDoors(timeout_ms: number): Promise<void> {
     this.#draining = true;
-    this.#doorsClosed ??= Promise.all(this.#doors.map((door) => door.drain(this.#options.drainTimeout_ms)));
+    this.#doorsClosed ??= Promise.all(this.#doors.map((door) => door.drain(timeout_ms)));
     await this.#doorsClosed;
   }
 
@@ -484,8 +487,8 @@ export class Node implements NodeApi, AdminSource {
   }
 
   /** This method and the next four act on the first group. */
-  postgresSwitchover(target: NodeId): Promise<NodeId> {
-    return this.postgresGroup().switchover(target);
+  postgresSwitchover(target: NodeId, options?: PlannedOptions): Promise<NodeId> {
+    return this.postgresGroup().switchover(target, options);
   }
 
   postgresUpgrade(version: number): Promise<number> {

@@ -78,6 +78,8 @@ export class CqlDoor implements Door {
   };
   /** While it is set, every request is refused. */
   isRestoring = false;
+  /** The node is being removed, and waits for its drivers to leave. */
+  isDeparting = false;
   readonly #options: CqlDoorOptions;
   readonly #context: ConnectionContext<Connection>;
   readonly #connections = new Set<Connection>();
@@ -218,8 +220,12 @@ export class CqlDoor implements Door {
   async drain(patience_ms: number): Promise<void> {
     const isEmpty = (): boolean => this.#connections.size === 0;
     const { nodes, self } = this.#options.router.view();
-    // Drivers have been told that this node is removed. Only they can close a connection with no request on its way.
-    if (nodes.some(({ id, leaving }) => id === self && leaving)) await this.#ports.drain(patience_ms, isEmpty);
+    this.isDeparting = nodes.some(({ id, leaving }) => id === self && leaving);
+    if (this.isDeparting) {
+      // Only a driver can close its connection with no request on the way.
+      this.#events.tellDeparture();
+      await this.#ports.drain(patience_ms, isEmpty);
+    }
     for (const connection of this.#connections) connection.closeAfterReplies();
     await this.#ports.drain(patience_ms, isEmpty);
   }

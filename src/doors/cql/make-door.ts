@@ -41,6 +41,7 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     view: nodes.view(),
     schema: schema.schema,
     clusterName: CLUSTER_NAME,
+    isDeparting: door.isDeparting,
     addressOf: ({ id, host }) => addressOf(host) ?? (id === router.view().self ? requester.local : undefined),
     replication: SHUFFLERS.test(requester.driver) ? 'single' : 'asWritten',
     prepared: () => door.prepared(),

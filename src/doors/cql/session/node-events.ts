@@ -58,6 +58,12 @@ export class NodeEvents {
     for (const [id, node] of before) if (!nodes.has(id)) this.#tell('TOPOLOGY_CHANGE', 'REMOVED_NODE', node);
   }
 
+  /** For drivers that follow this node itself. */
+  tellDeparture(): void {
+    const { nodes, self } = this.#router.view();
+    for (const node of nodes) if (node.id === self) this.#tell('TOPOLOGY_CHANGE', 'REMOVED_NODE', node);
+  }
+
   /** One event is enough: drivers read the whole ring again. */
   #tellMoved(): void {
     if (this.#moved === null || --this.#moved.looks > 0) return;

@@ -20,6 +20,8 @@ export function* localRows(context: SystemContext): Iterable<SystemRow> {
   const address = context.addressOf(self);
   yield {
     ...placeOf(self, context),
+    // The Node.js driver never drops the node that it reads these tables from, but it drains one of another data center.
+    ...(context.isDeparting && { data_center: 'removed' }),
     key: 'local',
     bootstrapped: 'COMPLETED',
     broadcast_address: address,

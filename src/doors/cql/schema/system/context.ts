@@ -7,6 +7,8 @@ export interface SystemContext {
   readonly view: ClusterView;
   readonly schema: Schema;
   readonly clusterName: string;
+  /** This node is being removed, and accepts no more connections. */
+  readonly isDeparting?: boolean;
   /** The address that clients reach a node at, as numbers; undefined for a name that is not known to have any. */
   readonly addressOf: (node: NodeView) => string | undefined;
   /**
