@@ -2,7 +2,9 @@
  * Statements by chance. Without Cassandra: none of them makes the door fail. With CASSANDRA=host:port (and SEED and STATEMENTS): Cassandra
  * answers each of them the same.
  */
+
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { shrinkThresholds } from '../../../base/thresholds.ts';
 import { RANDOM_SCHEMA, RandomStatements } from './random-statements.test-support.ts';
 import { runStep } from './script.test-support.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
@@ -15,9 +17,13 @@ const KEYSPACE = 'conformance_random';
 
 let door: TestDoor;
 beforeAll(async () => {
-  door = await startDoor();
+  shrinkThresholds(SEED);
+  door = await startDoor(8, undefined, 3);
 });
-afterAll(() => door.stop());
+afterAll(async () => {
+  await door.stop();
+  shrinkThresholds(null);
+});
 
 async function prepared(client: WireClient): Promise<WireClient> {
   await client.query(`DROP KEYSPACE IF EXISTS ${KEYSPACE}`);

@@ -5,58 +5,26 @@
  *   ANSWERS=folder CASSANDRA=host:port   records Cassandra's answers to CASES cases, except those that the folder has
  *   ANSWERS=folder                       compares with these answers; RECORD=1 also writes the digests anew
  */
-import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { type Difference, explanationOf } from './known-differences.test-support.ts';
-import { RANDOM_SCHEMA, RandomStatements } from './random-statements.test-support.ts';
-import { RandomTable } from './random-tables.test-support.ts';
-import { runStep } from './script.test-support.ts';
-import { startDoor } from './test-door.test-support.ts';
+import {
+  answersOf,
+  type Case,
+  caseOf,
+  checkRecordedCase,
+  DIFFERS,
+  DIGESTED,
+  DIGESTS,
+  digestOf,
+  withoutText,
+} from './recorded-cases.test-support.ts';
+import { seedsToRun } from './seeds.test-support.ts';
+import { startDoor, withShrunkDoor } from './test-door.test-support.ts';
 import { WireClient } from './wire-client.test-support.ts';
 
 const { ANSWERS, CASSANDRA, RECORD, CASES = 150 } = process.env;
-const DIGESTS = new URL('random-tables.digests.txt', import.meta.url);
-const DIGESTED = { cases: 25, statements: 200 };
-/** In place of the digest of an answer that is known to differ. */
-const DIFFERS = '....';
-
-interface Case {
-  readonly keyspace: string;
-  readonly schema: readonly string[];
-  readonly commands: readonly string[];
-}
-
-/** Every fifth is about collections, conditions, counters and batches, on fixed tables. */
-function caseOf(seed: number, statementsMax = Number.POSITIVE_INFINITY): Case {
-  const source = seed % 5 === 4 ? new RandomStatements(seed) : new RandomTable(seed);
-  const [schema, count] = source instanceof RandomTable ? [source.schema, 500] : [RANDOM_SCHEMA, 1_500];
-  const commands = Array.from({ length: Math.min(count, statementsMax) }, () => source.next());
-  return { keyspace: `conformance_random_${seed}`, schema, commands };
-}
-
-async function answersOf(client: WireClient, { keyspace, schema, commands }: Case): Promise<string[]> {
-  await client.query(`DROP KEYSPACE IF EXISTS ${keyspace}`);
-  await client.query(
-    `CREATE KEYSPACE ${keyspace} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}`,
-  );
-  await client.query(`USE ${keyspace}`);
-  for (const text of schema) expect((await client.query(text)).at(-1), text).toMatch(/^schema/);
-  const built = async (): Promise<void> => {
-    const indexes = await client.query(`SELECT index_name FROM system."IndexInfo" WHERE table_name = '${keyspace}'`);
-    const views = await client.query(`SELECT view_name FROM system.built_views WHERE keyspace_name = '${keyspace}'`);
-    expect([...indexes.slice(1), ...views.slice(1)]).toHaveLength(
-      schema.filter((text) => /INDEX|VIEW/.test(text)).length,
-    );
-  };
-  await vi.waitFor(built, 120_000);
-  const answers: string[] = [];
-  for (const command of commands) {
-    answers.push((await runStep(client, command)).filter((line) => !line.startsWith('warning')).join('\n'));
-  }
-  return answers;
-}
 
 async function ourAnswers(each: Case): Promise<string[]> {
   const door = await startDoor(4);
@@ -67,23 +35,19 @@ async function ourAnswers(each: Case): Promise<string[]> {
   }
 }
 
-const withoutText = (answer = ''): string => answer.replace(/^(error \w+).*/m, '$1');
-const digestOf = (answer = ''): string =>
-  createHash('sha256').update(withoutText(answer)).digest('base64url').slice(0, 4);
 const fileOf = (seed: number): string => join(ANSWERS ?? '', `${seed}.json`);
 const seeds = (length: number): number[] => Array.from({ length }, (_, seed) => seed);
 
-describe.runIf(ANSWERS === undefined)('answers have the recorded digests', () => {
-  const lines = readFileSync(DIGESTS, 'utf8').split('\n');
-  it.concurrent.each(seeds(DIGESTED.cases))('case %i', async (seed) => {
-    const each = caseOf(seed, DIGESTED.statements);
-    const digests = lines[seed]?.split(' ') ?? [];
-    for (const [at, answer] of (await ourAnswers(each)).entries()) {
-      if (digests[at] !== DIFFERS)
-        expect(digestOf(answer), [...each.schema, each.commands[at], answer].join('\n')).toBe(digests[at]);
-    }
-  });
-});
+// Five cases at a time, so that they wait for their indexes together.
+it.runIf(ANSWERS === undefined).each(seedsToRun(DIGESTED.cases / 5))(
+  'answers have the recorded digests, seed %i',
+  (seed) =>
+    withShrunkDoor(seed, (door) =>
+      Promise.all(
+        seeds(5).map(async (i) => checkRecordedCase(await door.connect(), (5 * seed + i) % DIGESTED.cases, seed)),
+      ),
+    ),
+);
 
 /** Five at a time, so that they wait for their indexes together. */
 async function forEachSeed(visit: (seed: number) => Promise<void>): Promise<void> {

@@ -12,6 +12,7 @@
  * and then a line for each row. Where this door answers something else on purpose, lines that begin with `~` after Cassandra's answer
  * are ours, and a comment above says why.
  */
+import type { Prng } from '../../../base/prng.ts';
 import { boundValue, type Page, type Prepared, typeText, type WireClient } from './wire-client.test-support.ts';
 
 export interface Step {
@@ -98,7 +99,13 @@ function preparedLines({ variables, partitionKey, columns }: Prepared): string[]
   );
 }
 
-async function pagesOf(client: WireClient, text: string, size: number): Promise<readonly string[]> {
+/** The command with a random page size, if it is a SELECT. */
+export function randomlyPaged(command: string, prng: Prng): string {
+  return command.replace(/^(>|# \d+) (?=SELECT)/, `# ${prng.below(8)} `);
+}
+
+/** A size of 0 asks for all rows at once. */
+export async function pagesOf(client: WireClient, text: string, size: number): Promise<readonly string[]> {
   const lines: string[] = [];
   let state: Buffer | null = null;
   do {

@@ -2,8 +2,10 @@
  * Writes with time stamps give the same rows in any order, also when some come twice. With CASSANDRA=host:port those rows must be
  * Cassandra's too. SEED and ROUNDS choose other cases.
  */
+
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
+import { shrinkThresholds } from '../../../base/thresholds.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
 import { WireClient } from './wire-client.test-support.ts';
 
@@ -105,7 +107,8 @@ let client: WireClient;
 let cassandra: WireClient | undefined;
 
 beforeAll(async () => {
-  door = await startDoor();
+  shrinkThresholds(SEED);
+  door = await startDoor(8, undefined, 3);
   client = await door.connect();
   const [host = '', port] = CASSANDRA?.split(':') ?? [];
   if (CASSANDRA !== undefined) cassandra = await WireClient.connect(host, Number(port));
@@ -115,6 +118,7 @@ beforeAll(async () => {
 afterAll(async () => {
   cassandra?.close();
   await door.stop();
+  shrinkThresholds(null);
 });
 
 it('stamped writes give the same rows in any order', { timeout: 600_000 }, async () => {

@@ -1,7 +1,8 @@
-/** A door of one node in one process: real tablets in memory, a catalog in memory, and a port that clients connect to. */
+/** The doors of a cluster in one process: real tablets in memory, a catalog in memory, and the first node's port for clients. */
 
 import { silentLogger } from '../../../base/log.ts';
 import { TestClock } from '../../../base/test-clock.test-support.ts';
+import { shrinkThresholds } from '../../../base/thresholds.ts';
 import { AccessControl } from '../../../cluster/access/access-control.ts';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
 import { NEWEST_VERSION } from '../../../cluster/cluster-version.ts';
@@ -43,26 +44,29 @@ async function load({ records, keys }: StoredData, catalog: MemoryCatalog, rig: 
 }
 
 /** With `stored` it is the door of a cluster that an earlier release has formed. */
-export async function startDoor(tablets = 8, stored?: StoredData): Promise<TestDoor> {
+export async function startDoor(tablets = 8, stored?: StoredData, nodes = 1): Promise<TestDoor> {
   const clock = new TestClock();
   const catalog = new MemoryCatalog();
-  const rig = await RouterRig.start({ clock, nodes: 1, tablets });
+  const rig = await RouterRig.start({ clock, nodes, tablets });
   const router = rig.router(1);
   if (stored === undefined) rig.formedVersion = NEWEST_VERSION;
   else await load(stored, catalog, rig);
   const access = new AccessControl({ catalog, clock, logger: silentLogger });
-  const door = makeCqlDoor({
-    catalog,
-    router,
-    access,
-    clock,
-    logger: silentLogger,
-    host: '127.0.0.1',
-    port: 0,
-    clients_max: 100,
-    deadline_ms: 5_000,
-  });
-  await door.start();
+  const doors = rig.routers.map((each) =>
+    makeCqlDoor({
+      catalog,
+      router: each,
+      access,
+      clock,
+      logger: silentLogger,
+      host: '127.0.0.1',
+      port: 0,
+      clients_max: 100,
+      deadline_ms: 5_000,
+    }),
+  );
+  for (const each of doors) await each.start();
+  const door = doors[0] as CqlDoor;
   const clients: WireClient[] = [];
   return {
     clock,
@@ -76,7 +80,20 @@ export async function startDoor(tablets = 8, stored?: StoredData): Promise<TestD
     },
     stop: async () => {
       for (const client of clients) client.close();
-      await door.stop();
+      for (const each of doors) await each.stop();
     },
   };
+}
+
+/** Runs `test` on three nodes whose thresholds the seed has shrunk. Thresholds belong to the process, so two must not run at once. */
+export async function withShrunkDoor(seed: number, test: (door: TestDoor) => Promise<unknown>): Promise<void> {
+  shrinkThresholds(seed);
+  let door: TestDoor | undefined;
+  try {
+    door = await startDoor(4, undefined, 3);
+    await test(door);
+  } finally {
+    await door?.stop();
+    shrinkThresholds(null);
+  }
 }

@@ -2,23 +2,18 @@
  * WHERE means the same in SELECT, UPDATE and DELETE: the rows for which all of its relations hold. With CASSANDRA=host:port (and SEED and
  * TABLES) Cassandra answers each statement the same.
  */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+
+import { expect, it, onTestFinished } from 'vitest';
+import { Prng } from '../../../base/prng.ts';
 import { RandomTable, type Row } from './random-where.test-support.ts';
-import { startDoor, type TestDoor } from './test-door.test-support.ts';
+import { pagesOf } from './script.test-support.ts';
+import { startDoor, withShrunkDoor } from './test-door.test-support.ts';
 import { WireClient } from './wire-client.test-support.ts';
 
 const CASSANDRA = process.env['CASSANDRA'];
 const SEED = Number(process.env['SEED'] ?? 1);
 const TABLES = Number(process.env['TABLES'] ?? 9);
 const STATEMENTS = 40;
-
-let door: TestDoor;
-let client: WireClient;
-beforeAll(async () => {
-  door = await startDoor();
-  client = await connected(await door.connect());
-});
-afterAll(() => door.stop());
 
 async function connected(to: WireClient): Promise<WireClient> {
   await to.query('DROP KEYSPACE IF EXISTS random_where');
@@ -38,7 +33,13 @@ function keysOf(lines: readonly string[]): string[] {
   return lines.filter((line) => line.startsWith('= ')).sort();
 }
 
-it.each(Array.from({ length: TABLES }, (_, i) => SEED + i))('table %i', { timeout: 120_000 }, async (seed) => {
+it.each(Array.from({ length: TABLES }, (_, i) => SEED + i))('table %i', (seed) =>
+  withShrunkDoor(seed, async (door) => checkTable(await connected(await door.connect()), seed)),
+);
+
+async function checkTable(client: WireClient, seed: number): Promise<void> {
+  const prng = new Prng(seed);
+  const select = (text: string): Promise<readonly string[]> => pagesOf(client, text, prng.below(30));
   const name = `t${seed}`;
   const isIndexed = seed % 3 === 0;
   const table = new RandomTable(name, seed, isIndexed);
@@ -52,14 +53,14 @@ it.each(Array.from({ length: TABLES }, (_, i) => SEED + i))('table %i', { timeou
     const where = relations.map(({ text }) => text).join(' AND ');
     const holds = (row: Row): boolean => relations.every((relation) => relation.holds(row));
     const meant = shown(table.rows.filter(holds));
-    const filtered = await client.query(`${all} WHERE ${where} ALLOW FILTERING`);
+    const filtered = await select(`${all} WHERE ${where} ALLOW FILTERING`);
     if (!isError(filtered)) expect(keysOf(filtered), where).toEqual(meant);
-    const found = await client.query(`${all} WHERE ${where}`);
+    const found = await select(`${all} WHERE ${where}`);
     if (!isError(found)) expect(keysOf(found), where).toEqual(meant);
 
     await client.query(`UPDATE ${name} SET w = ${mark} WHERE ${where}`);
     // Rows that were not there are made: all that are marked are such as are meant.
-    const marked = keysOf(await client.query(`${all} WHERE w = ${mark} ALLOW FILTERING`));
+    const marked = keysOf(await select(`${all} WHERE w = ${mark} ALLOW FILTERING`));
     if (marked.length > 0) expect(marked, where).toEqual(expect.arrayContaining(meant));
     for (const line of marked) {
       const values = line.slice(2).split(' | ').map(Number);
@@ -74,17 +75,19 @@ it.each(Array.from({ length: TABLES }, (_, i) => SEED + i))('table %i', { timeou
     const isSelectOnly = relations.some(({ isToken }) => isToken) || !isNamed || isIndexed;
     if (!isSelectOnly) expect(isError(deleted), `${where}: ${deleted} ${found}`).toBe(isError(found));
     const left = table.rows.filter((row) => isError(deleted) || !holds(row));
-    const there = keysOf(await client.query(all));
+    const there = keysOf(await select(all));
     expect(there, `DELETE WHERE ${where}`).toEqual(expect.arrayContaining(shown(left)));
     if (!isError(deleted)) for (const line of meant) expect(there, `DELETE WHERE ${where}`).not.toContain(line);
     for (const statement of table.fill(name)) await client.query(statement);
   }
-});
+}
 
 it.runIf(CASSANDRA !== undefined)('Cassandra answers the same', { timeout: 3_600_000 }, async () => {
   const [host = '', port = ''] = (CASSANDRA ?? '').split(':');
   const theirs = await connected(await WireClient.connect(host, Number(port)));
-  await connected(client);
+  const door = await startDoor();
+  onTestFinished(() => door.stop());
+  const client = await connected(await door.connect());
   const differences: unknown[] = [];
   for (let seed = SEED; seed < SEED + TABLES; seed += 1) {
     const table = new RandomTable(`t${seed}`, seed, seed % 3 === 0);

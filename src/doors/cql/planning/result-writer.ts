@@ -1,13 +1,14 @@
 /** Rows of a result that are made here: values as [bytes], one after the other. */
+import { threshold } from '../../../base/thresholds.ts';
 import { ByteWriter } from '../protocol/byte-writer.ts';
 import type { Cell } from '../types/composite.ts';
 
 /** What one row takes: small enough for Node's pool of buffers. */
-const FIRST_BYTES = 256;
+const FIRST_BYTES = threshold('cql.result.firstBytes', 256, 4);
 
 export class ResultWriter {
   rowCount = 0;
-  readonly #writer = new ByteWriter(FIRST_BYTES);
+  readonly #writer = new ByteWriter(FIRST_BYTES.value);
 
   get byteCount(): number {
     return this.#writer.length;

@@ -1,6 +1,7 @@
 /** One execution of a SELECT: pages of rows, made into the rows of the result. */
 
 import type { Clock } from '../../../base/clock.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import { CqlError } from '../errors.ts';
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { RowPage, RowRead } from '../rows/commands.ts';
@@ -18,7 +19,7 @@ import type { SelectPlan } from './select-plan.ts';
 import type { RowEvaluation } from './selection.ts';
 
 /** Rows that are read at once where all of them have to be looked at. */
-const GATHERED_ROWS = 10_000;
+const GATHERED_ROWS = threshold('cql.select.gatheredRows', 10_000);
 /** For a statement with functions of users, in one turn of the event loop. */
 const SLICE_MS = 10;
 
@@ -129,10 +130,10 @@ export class SelectExecution {
   }
 
   #rowsToRead(): number {
-    if (this.#isWhole) return GATHERED_ROWS;
+    if (this.#isWhole) return GATHERED_ROWS.value;
     if (!this.#plan.isGathered) return this.#room;
     // The size of groups is not known: doubling reads at most about twice what the page needs.
-    this.#gathered = Math.min(GATHERED_ROWS, Math.max(this.#room + 1, 2 * this.#gathered));
+    this.#gathered = Math.min(GATHERED_ROWS.value, Math.max(this.#room + 1, 2 * this.#gathered));
     return this.#gathered;
   }
 

@@ -1,11 +1,12 @@
 /** Writes the notations of the native protocol (section 3 of its specification) into one buffer that grows. */
 
 import { growBuffer } from '../../../base/grow-buffer.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import type { Cell } from '../types/composite.ts';
 import type { DataType } from '../types/data-type.ts';
 import { optionBytes } from '../types/option.ts';
 
-const FIRST_BYTES = 4_096;
+const FIRST_BYTES = threshold('cql.output.firstBytes', 4_096, 16);
 const NOTHING = Buffer.alloc(0);
 const STRING_BYTES_MAX = 0xffff;
 /** The longest encoding of one unit of a JavaScript string. */
@@ -17,7 +18,7 @@ export class ByteWriter {
   length = 0;
   readonly #firstBytes: number;
 
-  constructor(firstBytes = FIRST_BYTES) {
+  constructor(firstBytes = FIRST_BYTES.value) {
     this.#firstBytes = firstBytes;
   }
 

@@ -19,6 +19,7 @@
  *                                                                               than the batch has stayed
  *   space 18 | first slot of the tablet | 'o' first slot of the log u16         no lesser id is open
  */
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { CommandReader, CommandWriter } from '../rows/byte-codec.ts';
@@ -33,7 +34,7 @@ import { afterPrefix } from '../types/key-format.ts';
 
 const ID_BYTES = 16;
 /** Notes that are let lie, so that forgetting them is one range for many. */
-const NOTES_KEPT = 64;
+const NOTES_KEPT = threshold('cql.batchLog.notes', 64);
 const NOTHING = Buffer.alloc(0);
 const YIELDED = Buffer.from([1]);
 
@@ -106,7 +107,7 @@ export function doPart(
     if (left !== whole) result = { applied: false, current: null };
   } finally {
     transaction.put(note, result?.applied === false ? YIELDED : NOTHING);
-    if (batch.open > open && countBefore(transaction, notes, notes + batch.open) >= NOTES_KEPT) {
+    if (batch.open > open && countBefore(transaction, notes, notes + batch.open) >= NOTES_KEPT.value) {
       transaction.put(openKey, Buffer.from(batch.open, 'latin1'));
       transaction.deleteRange(notes, notes + batch.open);
     }
@@ -118,7 +119,7 @@ function countBefore(transaction: Transaction, lo: ByteKey, hi: ByteKey): number
   let count = 0;
   transaction.scan(lo, hi, false, () => {
     count += 1;
-    return count < NOTES_KEPT;
+    return count < NOTES_KEPT.value;
   });
   return count;
 }

@@ -1,11 +1,12 @@
 /** Finds batches in the log that nobody carries to their tablets any more, because the node that did is gone. */
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import { openBatches } from './batch-log.ts';
 import type { RowServices } from './row-services.ts';
 
-const BATCHES_MAX = 100;
+const BATCHES_MAX = threshold('cql.batchSweep.batches', 100);
 
 export class BatchSweep implements Sweep {
   readonly #services: RowServices;
@@ -18,7 +19,7 @@ export class BatchSweep implements Sweep {
   }
 
   run(transaction: Transaction): void {
-    this.#found = openBatches(transaction, this.#tablet.slotFirst, BATCHES_MAX);
+    this.#found = openBatches(transaction, this.#tablet.slotFirst, BATCHES_MAX.value);
   }
 
   settle(done: boolean): boolean {

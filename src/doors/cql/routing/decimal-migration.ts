@@ -8,6 +8,7 @@
  *
  * So a slot that is done stays done, whoever leads it. What a node has done it remembers only in memory, until the schema knows.
  */
+import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
@@ -25,7 +26,7 @@ import type { News } from './schema-news.ts';
 import type { TablesBySpace } from './tables.ts';
 
 /** Of one command. */
-const PIECES_MAX = 16;
+const PIECES_MAX = threshold('cql.migration.pieces', 16);
 
 /** The rows from the beginning of a slot up to a key have been moved, if the transaction commits. */
 export interface Piece {
@@ -65,7 +66,7 @@ export class DecimalMigration {
       const table = this.#context.tables.tableOfSpace(space);
       const piece = table && this.piece(transaction, [table, first, last], slotFirst);
       if (piece === undefined) continue;
-      const isLast = piece.isLast && pieces.length < PIECES_MAX;
+      const isLast = piece.isLast && pieces.length < PIECES_MAX.value;
       pieces.push({ ...piece, isLast });
       if (!isLast) break;
     }

@@ -4,6 +4,7 @@
  * which the table is gone, so that nobody can write to it any more.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
@@ -14,7 +15,7 @@ import { afterPrefix } from '../types/key-format.ts';
 import type { RowServices } from './row-services.ts';
 
 /** Keys in one piece: small enough to be one entry in the log among others. */
-const KEYS_MAX = 1_000;
+const KEYS_MAX = threshold('cql.dropSweep.keys', 1_000);
 
 export class DropSweep implements Sweep {
   readonly freesSpace = true;
@@ -40,7 +41,7 @@ export class DropSweep implements Sweep {
     const { slotFirst, slotLast } = this.#tablet;
     this.#done = [];
     this.#hasMore = false;
-    let left = KEYS_MAX;
+    let left = KEYS_MAX.value;
     for (const { space, slots } of this.#services.tables.sweeps) {
       if (!touchesSlots(slots, slotFirst, slotLast)) this.#told.delete(space);
       else if (!this.#told.has(space)) {

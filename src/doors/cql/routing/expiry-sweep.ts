@@ -1,4 +1,5 @@
 /** Removes rows, cells and elements whose time has come, so that they take no room: reads never see them anyway. */
+import { threshold } from '../../../base/thresholds.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import { expireRow } from '../rows/expire-row.ts';
@@ -7,8 +8,8 @@ import { expiryBound, momentOfExpiryKey, rowOfExpiryKey } from '../rows/tablet-k
 import type { TablesBySpace } from './tables.ts';
 
 /** Bounds of one piece: entries of the index, and keys and elements looked at. */
-const ENTRIES_MAX = 200;
-const LOOKED_MAX = 2_000;
+const ENTRIES_MAX = threshold('cql.expirySweep.entries', 200);
+const LOOKED_MAX = threshold('cql.expirySweep.keys', 2_000);
 
 export class ExpirySweep implements Sweep {
   readonly #tablet: TabletRange;
@@ -27,12 +28,12 @@ export class ExpirySweep implements Sweep {
     const due: string[] = [];
     transaction.scan(expiryBound(slotFirst, 0), expiryBound(slotFirst, transaction.now_ms + 1), false, (key) => {
       due.push(key);
-      return due.length < ENTRIES_MAX;
+      return due.length < ENTRIES_MAX.value;
     });
     let looked = 0;
-    this.#isFull = due.length === ENTRIES_MAX;
+    this.#isFull = due.length === ENTRIES_MAX.value;
     for (const entry of due) {
-      if (looked >= LOOKED_MAX) {
+      if (looked >= LOOKED_MAX.value) {
         this.#isFull = true;
         return;
       }

@@ -5,6 +5,7 @@
  * Building: first the tablet's leaders are bound to the schema that has the index, so that every later write keeps it; then the rows are
  * walked through, and entries put for what is stored. Entries are put twice without harm, so a new leader begins again.
  */
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
@@ -19,8 +20,8 @@ import type { RowServices } from './row-services.ts';
 import { walkRows } from './row-walk.ts';
 
 /** Entries that are checked in one piece. */
-const ENTRIES_MAX = 300;
-const CHECKS_MAX = 16;
+const ENTRIES_MAX = threshold('cql.indexSweep.entries', 300);
+const CHECKS_MAX = threshold('cql.indexSweep.checks', 16);
 
 interface Work {
   readonly kind: 'build' | 'check';
@@ -100,7 +101,7 @@ export class IndexSweep implements Sweep {
     const { slotFirst } = this.#tablet;
     const asked: ByteKey[] = [];
     const head = indexWorkHead(slotFirst);
-    transaction.scan(head, afterPrefix(head), false, (key) => asked.push(key) < CHECKS_MAX);
+    transaction.scan(head, afterPrefix(head), false, (key) => asked.push(key) < CHECKS_MAX.value);
     for (const key of asked) {
       const space = Buffer.from(key.slice(head.length), 'latin1').readUInt32BE(0);
       const found = this.#services.tables.indexOfSpace(space);
@@ -138,7 +139,7 @@ export class IndexSweep implements Sweep {
     const entries: { key: ByteKey; row: ByteKey }[] = [];
     transaction.scan(from, afterPrefix(tabletHead(index.space, slotFirst)), false, (key, value) => {
       entries.push({ key, row: rowOfEntry(table, key, value) });
-      return entries.length < ENTRIES_MAX;
+      return entries.length < ENTRIES_MAX.value;
     });
     for (const { key, row } of entries) {
       // Left by a division, and removed with the rest of that (sections/tidy.ts).
@@ -147,7 +148,7 @@ export class IndexSweep implements Sweep {
       const there = this.#keeper.entriesOf(transaction, { key: row, table, slotFirst }, partition);
       if (!there.has(key)) transaction.delete(key);
     }
-    const last = entries[ENTRIES_MAX - 1];
+    const last = entries[ENTRIES_MAX.value - 1];
     this.#endPiece(last === undefined ? undefined : `${last.key}\x00`);
     if (this.#isEnded) transaction.delete(indexWorkKey(slotFirst, index.space));
   }

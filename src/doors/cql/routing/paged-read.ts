@@ -5,6 +5,7 @@
  * A page ends at the limit, or at about a megabyte. One that is not the last has rows.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { CqlError } from '../errors.ts';
 import type { IndexSource, Position, RowPage, RowRead, TokenSource } from '../rows/commands.ts';
@@ -27,9 +28,9 @@ export interface PagedReadOwner {
 }
 
 /** Parts under way at once, at most. */
-const AHEAD_MAX = 16;
+const AHEAD_MAX = threshold('cql.read.partsAhead', 16);
 /** Parts that are begun in one turn of the event loop: those that this node leads are read at once. */
-const PARTS_A_TURN = 100;
+const PARTS_A_TURN = threshold('cql.read.partsPerTurn', 100);
 
 /** One part: a row read of one tablet, or what has come of it. */
 class Part implements RowOwner {
@@ -102,7 +103,7 @@ export class PagedRead {
     const first = from?.read ?? 0;
     for (let i = first; i < reads.length; i += 1) this.#addParts(i, i === first ? (from?.after ?? null) : null);
     // Among several partitions each has a row or two as a rule; of tablets the first may fill the page.
-    if (reads.length > 1) this.#ahead = AHEAD_MAX;
+    if (reads.length > 1) this.#ahead = AHEAD_MAX.value;
   }
 
   start(): void {
@@ -194,7 +195,7 @@ export class PagedRead {
     part.bytes += page.bytes.length;
     if (page.last !== null) part.after = page.last;
     part.more = page.more;
-    part.isDone = !page.more || part.rowCount >= this.#limit - this.rowCount || part.bytes >= PAGE_BYTES_MAX;
+    part.isDone = !page.more || part.rowCount >= this.#limit - this.rowCount || part.bytes >= PAGE_BYTES_MAX.value;
   }
 
   /** Gives out what is done and begins what may be begun. Not recursive: parts that are read here are done within `submit`. */
@@ -205,8 +206,8 @@ export class PagedRead {
       this.#giveOut();
       if (this.#isOver || this.#begun >= this.#parts.length || this.#begun >= this.#head + this.#ahead) break;
       // What was begun did not fill the page: more at once from now on.
-      if (this.#head > 0 && this.#head === this.#begun) this.#ahead = Math.min(AHEAD_MAX, 2 * this.#ahead);
-      if (begun === PARTS_A_TURN) {
+      if (this.#head > 0 && this.#head === this.#begun) this.#ahead = Math.min(AHEAD_MAX.value, 2 * this.#ahead);
+      if (begun === PARTS_A_TURN.value) {
         this.#services.clock.endOfTurn(() => this.#advance());
         break;
       }
@@ -232,7 +233,7 @@ export class PagedRead {
       this.#bytes += part.bytes;
       const isWhole = !part.more;
       if (isWhole) this.#head += 1;
-      if (this.rowCount >= this.#limit || this.#bytes >= PAGE_BYTES_MAX || !isWhole) {
+      if (this.rowCount >= this.#limit || this.#bytes >= PAGE_BYTES_MAX.value || !isWhole) {
         this.next = this.#nextAfter(part, isWhole);
         this.#end();
       }

@@ -1,12 +1,13 @@
 /** Rows for one piece of the background's work. Keys are counted, not only rows: these may have thousands of elements. */
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { isElementValue } from '../rows/row-value.ts';
 
-const ROWS_MAX = 200;
-const KEYS_MAX = 2_000;
+const ROWS_MAX = threshold('cql.walk.rows', 200);
+const KEYS_MAX = threshold('cql.walk.keys', 2_000);
 /** A piece may write its rows once more, as those of a view, and all of that is one log entry. */
-const BYTES_MAX = 2 * 1024 * 1024;
+const BYTES_MAX = threshold('cql.walk.bytes', 2 * 1024 * 1024, 64);
 
 export interface RowWalk {
   /** What their keys begin with. */
@@ -31,7 +32,7 @@ export function walkRows(
     bytes += key.length + value.length;
     const row = isElementValue(value) ? '' : key.slice(0, -1);
     if (row !== '' && isWanted(row)) rows.push(row);
-    if (rows.length < ROWS_MAX && looked < KEYS_MAX && bytes < BYTES_MAX) return true;
+    if (rows.length < ROWS_MAX.value && looked < KEYS_MAX.value && bytes < BYTES_MAX.value) return true;
     next = `${key}\x00`;
     return false;
   });

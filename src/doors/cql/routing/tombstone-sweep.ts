@@ -2,7 +2,9 @@
  * Removes tombstones (rows/tombstones.ts) that are older than their table's `gc_grace_seconds`. It walks over them a few times within that
  * period: an index by time would double their keys, and be wrong after ALTER TABLE.
  */
+
 import type { Clock } from '../../../base/clock.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep } from '../../common/background.ts';
@@ -13,7 +15,7 @@ import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { TablesBySpace } from './tables.ts';
 
-const KEYS_MAX = 200;
+const KEYS_MAX = threshold('cql.tombstoneSweep.keys', 200);
 const WALKS_PER_GRACE = 4;
 /** Between two looks at which tables are due. */
 const REST_MS = 5_000;
@@ -84,11 +86,11 @@ export class TombstoneSweep implements Sweep {
       if (deletedAt_ms(value) + gcGrace_s * 1_000 < transaction.now_ms) old.push(key);
       this.#next = `${key}\x00`;
       looked += 1;
-      return looked < KEYS_MAX;
+      return looked < KEYS_MAX.value;
     });
     for (const key of old) transaction.delete(key);
     this.#hasRemoved = old.length > 0;
-    if (looked === KEYS_MAX) return;
+    if (looked === KEYS_MAX.value) return;
     this.#next = end;
     this.#finished = space;
   }

@@ -10,6 +10,7 @@
  * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import type { Column, Index, Table } from '../schema/model.ts';
 import { SIMILARITIES } from '../types/similarity.ts';
 import { CodecError, CommandReader, CommandWriter } from './byte-codec.ts';
@@ -296,7 +297,7 @@ function putProjection(projection: Projection): void {
 
 /** Projections are made once for each table and form of query. */
 const projections = new WeakMap<Table, Map<string, Projection>>();
-const PROJECTIONS_MAX = 1_000;
+const PROJECTIONS_MAX = threshold('cql.codec.projections', 1_000);
 
 function takeProjection(reader: CommandReader, table: Table): Projection {
   const start = reader.at;
@@ -315,7 +316,7 @@ function takeProjection(reader: CommandReader, table: Table): Projection {
   const wanted: Wanted[] = [];
   for (let i = 0; i < count; i += 1) wanted.push({ column: takeColumn(items, table), what: pick(WHATS, items.u8()) });
   const projection = new Projection(wanted);
-  if (known.size >= PROJECTIONS_MAX) known.clear();
+  if (known.size >= PROJECTIONS_MAX.value) known.clear();
   known.set(name, projection);
   return projection;
 }

@@ -2,6 +2,7 @@
  * Deletions of rows, of slices of a partition and of partitions. Nothing of what is deleted stays among the rows. Cells whose stamp
  * is later than the deletion survive; in the order of arrival only those of USING TIMESTAMP can be.
  */
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
@@ -26,11 +27,11 @@ import type { RowPlace } from './upsert.ts';
 import { WriteTime } from './write-rules.ts';
 
 /** Up to as many rows are deleted one by one, which takes their entries in the expiry index along. */
-const ROWS_ONE_BY_ONE = 16;
+const ROWS_ONE_BY_ONE = threshold('cql.delete.rows', 16);
 /** Up to as many rows of a table with indexes are looked at to delete their entries; of more, the background removes the entries. */
-const INDEXED_ROWS_MAX = 5_000;
+const INDEXED_ROWS_MAX = threshold('cql.delete.indexedRows', 5_000);
 /** Up to as many elements are deleted one by one. */
-const ELEMENTS_ONE_BY_ONE = 64;
+const ELEMENTS_ONE_BY_ONE = threshold('cql.delete.elements', 64);
 const INDEX_CHECK = Buffer.from([0]);
 
 const row = new StoredRow();
@@ -58,7 +59,7 @@ function isLargeAndOlder(transaction: Transaction, place: RowPlace, lo: ByteKey,
   const { ceilings, table, slotFirst } = place;
   if (ceilings === undefined || table.views.length > 0 || table.clustering.length === 0) return false;
   if (place.isNewest !== true && ceilings.of(transaction, slotFirst, table, slotOfKey(lo)) > stamp) return false;
-  return rowsWithin(transaction, lo, hi, ROWS_ALWAYS_READ) === null;
+  return rowsWithin(transaction, lo, hi, ROWS_ALWAYS_READ.value) === null;
 }
 
 /** The range of keys that a deletion is about. */
@@ -90,7 +91,7 @@ function deleteRow(transaction: Transaction, place: RowPlace, stamp: Stamp | nul
     const { gone, kept, end_ms } = sortElements(transaction, key);
     keepsElements = kept > 0;
     if (end_ms > 0 && (soonest_ms === 0 || end_ms < soonest_ms)) soonest_ms = end_ms;
-    if (gone.length > ELEMENTS_ONE_BY_ONE && kept === 0) transaction.deleteRange(key + ELEMENT, key + ROW_END);
+    if (gone.length > ELEMENTS_ONE_BY_ONE.value && kept === 0) transaction.deleteRange(key + ELEMENT, key + ROW_END);
     else for (const element of gone) transaction.delete(element);
   }
   if (time.hasYielded) place.hasYielded = true;
@@ -204,7 +205,7 @@ function eachRowsStamps(
 
 function oneByOneMax({ views, indexes }: Table): number {
   if (views.length > 0) return Number.POSITIVE_INFINITY;
-  return indexes.length > 0 ? INDEXED_ROWS_MAX : ROWS_ONE_BY_ONE;
+  return indexes.length > 0 ? INDEXED_ROWS_MAX.value : ROWS_ONE_BY_ONE.value;
 }
 
 function removeAll(transaction: Transaction, { table, slotFirst }: RowPlace, lo: ByteKey, hi: ByteKey): void {

@@ -37,7 +37,11 @@ export function leaderStamp(
       } else {
         const isAllOlder =
           ceilings !== undefined && ceilings.of(transaction, slotFirst, table, slotOfKey(partition)) < stamp;
-        met = newestWithin(transaction, ...deletedKeys(partition, change), isAllOlder ? ROWS_ALWAYS_READ : undefined);
+        met = newestWithin(
+          transaction,
+          ...deletedKeys(partition, change),
+          isAllOlder ? ROWS_ALWAYS_READ.value : undefined,
+        );
       }
       if (met >= stamp) stamp = stampAfter(met);
     }

@@ -8,7 +8,7 @@ import { TestTable, toWire } from './rows.test-support.ts';
 import { rowSlice, slicesWithin } from './slices.ts';
 import { TestTablet } from './test-tablet.test-support.ts';
 
-const COUNT = 2 * KEYS_MAX + 100;
+const COUNT = 2 * KEYS_MAX.value + 100;
 
 async function tableWithOneRow(): Promise<TestTable> {
   const rig = await SchemaRig.withKeyspace();
@@ -52,8 +52,10 @@ test.each([false, true])('no row is passed over where a piece ends between slice
   const int = (value: number): Buffer => toWire(Native.int, value);
   // `a IN (...) AND (b, c) < (1, 5)` is two slices for each a; the first piece ends between those of the middle one.
   const upper = { values: [int(1), int(5)], isInclusive: false };
-  const slices = Array.from({ length: KEYS_MAX + 1 }, (_, a) => slicesWithin(rows.table, [int(a)], null, upper)).flat();
-  rows.insert(rows.clustering(KEYS_MAX / 2, reversed ? 0 : 1, 1), { v: 7 });
+  const slices = Array.from({ length: KEYS_MAX.value + 1 }, (_, a) =>
+    slicesWithin(rows.table, [int(a)], null, upper),
+  ).flat();
+  rows.insert(rows.clustering(KEYS_MAX.value / 2, reversed ? 0 : 1, 1), { v: 7 });
   const first = rows.page({ slices, reversed });
   expect(first.rowCount + rows.page({ slices, reversed, after: first.last }).rowCount).toBe(1);
 });

@@ -1,18 +1,20 @@
 /** Collects the rows of a page as the protocol has them. One of these is used again and again; `take` gives away a copy. */
+
 import { copyBytes } from '../../../base/copy-bytes.ts';
 import { growBuffer } from '../../../base/grow-buffer.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import type { Position, RowPage, Stamp } from './commands.ts';
 import { writeStamp } from './row-value.ts';
 
-const BYTES_AT_FIRST = 64 * 1024;
+const BYTES_AT_FIRST = threshold('cql.page.firstBytes', 64 * 1024, 4);
 /** A buffer that a large page has made larger than this is given up. */
-const BYTES_KEPT = 4 * 1024 * 1024;
+const BYTES_KEPT = threshold('cql.page.keptBytes', 4 * 1024 * 1024, 16);
 const NO_BYTES = Buffer.alloc(0);
 
 export class PageWriter {
   rowCount = 0;
   size = 0;
-  #bytes: Buffer = Buffer.allocUnsafe(BYTES_AT_FIRST);
+  #bytes: Buffer = Buffer.allocUnsafe(BYTES_AT_FIRST.value);
 
   begin(): void {
     this.rowCount = 0;
@@ -22,7 +24,7 @@ export class PageWriter {
   take(last: Position | null, more: boolean): RowPage {
     const bytes = this.size === 0 ? NO_BYTES : Buffer.allocUnsafe(this.size);
     copyBytes(this.#bytes, 0, this.size, bytes, 0);
-    if (this.#bytes.length > BYTES_KEPT) this.#bytes = Buffer.allocUnsafe(BYTES_AT_FIRST);
+    if (this.#bytes.length > BYTES_KEPT.value) this.#bytes = Buffer.allocUnsafe(BYTES_AT_FIRST.value);
     return { rowCount: this.rowCount, bytes, last, more };
   }
 

@@ -5,6 +5,7 @@
  * Whether there are more rows is known by meeting the next one, not by having given out as many as were asked for.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
@@ -33,11 +34,11 @@ import { RowView } from './row-view.ts';
 import { WHOLE_PARTITION } from './slices.ts';
 
 /** A page is not made larger than this, but by the row that goes beyond it. */
-export const PAGE_BYTES_MAX = 1024 * 1024;
+export const PAGE_BYTES_MAX = threshold('cql.read.pageBytes', 1024 * 1024, 64);
 /** Keys looked at in one transaction: others wait meanwhile. */
-export const KEYS_MAX = 10_000;
+export const KEYS_MAX = threshold('cql.read.keys', 10_000);
 /** Entries of an index taken at a time, since rows cannot be read while it is scanned. */
-const ENTRIES_AT_A_TIME = 128;
+const ENTRIES_AT_A_TIME = threshold('cql.read.indexEntries', 128);
 
 const view = new RowView();
 const page = new PageWriter();
@@ -287,14 +288,14 @@ class RowReader {
   /** There is another row, and it is not looked at any more. */
   #mustStop(): boolean {
     if (this.#isTired()) return true;
-    const isOver = page.rowCount >= this.#read.limit || page.size >= PAGE_BYTES_MAX;
+    const isOver = page.rowCount >= this.#read.limit || page.size >= PAGE_BYTES_MAX.value;
     if (isOver) this.#more = true;
     return isOver;
   }
 
   /** Others have waited long enough. */
   #isTired(): boolean {
-    const isOver = this.#looked > KEYS_MAX && this.#last !== '';
+    const isOver = this.#looked > KEYS_MAX.value && this.#last !== '';
     if (isOver) this.#more = true;
     return isOver;
   }
@@ -374,7 +375,7 @@ class RowReader {
         this.#readIndexed(source, row, null);
         if (this.#more) return;
       }
-      if (rows.length < ENTRIES_AT_A_TIME) {
+      if (rows.length < ENTRIES_AT_A_TIME.value) {
         this.#endPartition();
         return;
       }
@@ -386,7 +387,7 @@ class RowReader {
   #indexedRows(heads: readonly ByteKey[], lo: ByteKey, hi: ByteKey): ByteKey[] {
     const rows: ByteKey[] = [];
     for (const head of heads) {
-      const enough = rows.length + ENTRIES_AT_A_TIME;
+      const enough = rows.length + ENTRIES_AT_A_TIME.value;
       this.#transaction.scan(
         head + lo,
         head + hi,
@@ -394,7 +395,7 @@ class RowReader {
         (entry, value) => rows.push(rowOfEntry(this.#read.table, entry, value)) < enough,
       );
     }
-    return heads.length === 1 ? rows : [...new Set(rows)].sort().slice(0, ENTRIES_AT_A_TIME);
+    return heads.length === 1 ? rows : [...new Set(rows)].sort().slice(0, ENTRIES_AT_A_TIME.value);
   }
 
   #readIndexed({ predicate }: IndexSource, row: ByteKey, afterKey: ByteKey | null): void {

@@ -7,6 +7,7 @@
  *      `STAMP_AHEAD_MS_MAX` ahead of that moment, plus a margin for the clocks.
  *   3. Stamps further ahead, which the tablet notes when they are written (upsert.ts).
  */
+import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
@@ -17,7 +18,7 @@ import { later } from './tombstone-record.ts';
 import { latestNow_ms, STAMP_AHEAD_MS_MAX } from './write-rules.ts';
 
 /** Ranges of up to as many rows are read in any case, and so depend on no clock. */
-export const ROWS_ALWAYS_READ = 5_000;
+export const ROWS_ALWAYS_READ = threshold('cql.delete.rowsAlwaysRead', 5_000);
 const CLOCK_MARGIN_MS = 60_000;
 
 interface Inherited {

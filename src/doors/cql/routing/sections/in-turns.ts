@@ -1,8 +1,9 @@
 /** One kind of work on the sections of a tablet, a few in each piece: a merged tablet may have hundreds. */
+import { threshold } from '../../../../base/thresholds.ts';
 import type { Transaction } from '../../../../tablet/operation.ts';
 import type { Sweep } from '../../../common/background.ts';
 
-const SECTIONS_A_PIECE = 4;
+const SECTIONS_A_PIECE = threshold('cql.background.sections', 4, 2);
 
 export class InTurns implements Sweep {
   readonly freesSpace: boolean | undefined;
@@ -29,7 +30,7 @@ export class InTurns implements Sweep {
   }
 
   #takePiece(): Sweep[] {
-    const busy = this.#busy.splice(0, SECTIONS_A_PIECE - 1);
-    return [...busy, ...this.#idle.splice(0, SECTIONS_A_PIECE - busy.length)];
+    const busy = this.#busy.splice(0, SECTIONS_A_PIECE.value - 1);
+    return [...busy, ...this.#idle.splice(0, SECTIONS_A_PIECE.value - busy.length)];
   }
 }

@@ -3,6 +3,7 @@
  * Keys are whole here: `SectionState` stores long ones under its own anchor.
  */
 
+import { threshold } from '../../../../base/thresholds.ts';
 import { TABLE_SPACE_FIRST } from '../../../../cluster/routing/key-spaces.ts';
 import { SLOT_COUNT } from '../../../../cluster/view.ts';
 import type { ByteKey, KeyRange, Visitor } from '../../../../storage/ordered-store.ts';
@@ -18,8 +19,8 @@ export const Owner = { both: -1, first: -2 } as const;
 
 const ANCHOR_BYTES = SPACE_BYTES + 2;
 /** Bounds of one piece of a walk. */
-const ENTRIES_MAX = 500;
-const BYTES_MAX = 1024 * 1024;
+const ENTRIES_MAX = threshold('cql.division.entries', 500, 4);
+const BYTES_MAX = threshold('cql.division.bytes', 1024 * 1024, 256);
 /** Of space 19, without the parts of long keys ('b', 'f') and what stays with the first half ('q', 's', 't'). */
 const RECORD_LETTERS = [
   ['\x00', 'b'],
@@ -55,7 +56,7 @@ export class SectionState {
       if (from >= hi) continue;
       this.keys.scan(from > lo ? from : lo, hi, false, (key, value) => {
         bytes += key.length + value.length;
-        if (entries.push([key, value]) >= ENTRIES_MAX || bytes >= BYTES_MAX) next = `${key}\x00`;
+        if (entries.push([key, value]) >= ENTRIES_MAX.value || bytes >= BYTES_MAX.value) next = `${key}\x00`;
         return next === undefined;
       });
       if (next !== undefined) break;

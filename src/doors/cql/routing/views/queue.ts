@@ -12,6 +12,7 @@
  *   space 19 | first slot of the sender | 'q' first slot of the root u16 | id       a parcel: ms u48, then keys, each with a value or null
  *   space 19 | first slot of the receiver | 'w' first slot of the sender u16       the id of the last parcel that was applied
  */
+import { threshold } from '../../../../base/thresholds.ts';
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../../tablet/operation.ts';
 import { CommandReader, CommandWriter } from '../../rows/byte-codec.ts';
@@ -23,8 +24,8 @@ import { afterPrefix } from '../../types/key-format.ts';
 import { nextId, u16 } from '../batch-log.ts';
 
 /** A parcel, and a delivery, end with what goes beyond this. */
-const BYTES_MAX = 1024 * 1024;
-const PARCELS_MAX = 1_000;
+const BYTES_MAX = threshold('cql.viewQueue.bytes', 1024 * 1024, 64);
+const PARCELS_MAX = threshold('cql.viewQueue.parcels', 1_000);
 
 /** Null: the key is deleted. */
 export type KeyChange = readonly [key: ByteKey, value: Buffer | null];
@@ -58,7 +59,7 @@ export function enqueue(transaction: Transaction, queue: QueueName, changes: rea
   let id = '';
   for (let at = 0; at < changes.length; count += 1) {
     const first = at;
-    for (let bytes = 0; at < changes.length && bytes < BYTES_MAX; at += 1) {
+    for (let bytes = 0; at < changes.length && bytes < BYTES_MAX.value; at += 1) {
       const [key, value] = changes[at] as KeyChange;
       bytes += key.length + (value?.length ?? 0);
     }
@@ -112,7 +113,7 @@ export function oldestParcels(transaction: Transaction, queue: QueueName, after:
   let size = 0;
   transaction.scan(`${head}${after}\x00`, afterPrefix(head), false, (key, bytes) => {
     size += bytes.length;
-    return parcels.push({ id: key.slice(head.length), bytes }) < PARCELS_MAX && size < BYTES_MAX;
+    return parcels.push({ id: key.slice(head.length), bytes }) < PARCELS_MAX.value && size < BYTES_MAX.value;
   });
   return parcels;
 }
