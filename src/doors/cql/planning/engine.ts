@@ -162,6 +162,8 @@ export class Engine implements StatementEngine {
     return defectError(this.#options.logger, error, { statement });
   }
 
+  readonly #errorOfSelect = (error: unknown): CqlError => this.#errorOf(error, 'SELECT');
+
   #execute(statement: Planned, options: QueryOptions, requester: Requester, sink: ResultSink): void {
     const { plan } = statement;
     this.#checkAccess(statement, requester);
@@ -233,6 +235,7 @@ export class Engine implements StatementEngine {
         key,
         clock,
         callsFunctions,
+        errorOf: this.#errorOfSelect,
         leadersAreNew: hasVersion(router.view(), ClusterVersion.v0_3),
       },
       sink,

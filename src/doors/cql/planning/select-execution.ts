@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../../base/clock.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import { CqlError } from '../errors.ts';
+import type { CqlError } from '../errors.ts';
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { RowPage, RowRead } from '../rows/commands.ts';
 import { NearestRows } from '../rows/nearest-rows.ts';
@@ -33,6 +33,8 @@ export interface SelectOptions {
   /** Seals paging states. */
   readonly key: string;
   readonly clock: Pick<Clock, 'endOfTurn' | 'monotonic_ms'>;
+  /** What the client is told of an exception. */
+  readonly errorOf: (error: unknown) => CqlError;
   /** The statement calls functions of users. */
   readonly callsFunctions: boolean;
   /** All nodes have cluster version 3. Otherwise all rows of a vector search are read, and no keys. */
@@ -139,16 +141,31 @@ export class SelectExecution {
 
   /** Pages under a lease are answered within `#read`: others get their turn between two of them. */
   #readOn(next: PagePosition): void {
-    this.#options.clock.endOfTurn(() => this.#read(next));
+    this.#options.clock.endOfTurn(() => {
+      try {
+        this.#read(next);
+      } catch (error) {
+        this.#fail(error);
+      }
+    });
   }
 
   pageDone(read: PageOfRows): void {
     if (read.error !== null) this.#fail(read.error);
     else if (this.#plan.selection.isPlain && !this.#plan.isGathered && !this.#isWhole) {
-      this.#plain.push(...read.pages.map((page) => page.bytes));
+      this.#passOn(read);
+    } else this.#evaluate(read, new RowCursor(read.pages, this.#plan.selection.projection.wanted.length));
+  }
+
+  /** Rows that are those of the result as they come. */
+  #passOn(read: PageOfRows): void {
+    try {
+      for (const { bytes } of read.pages) this.#plain.push(bytes);
       this.#plainRows += read.rowCount;
       this.#givePage(read);
-    } else this.#evaluate(read, new RowCursor(read.pages, this.#plan.selection.projection.wanted.length));
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   /** Goes through the rows of a page. Where functions of users run, others get their turn between two rows. */
@@ -171,7 +188,6 @@ export class SelectExecution {
       else if (read.next !== null) this.#readOn(read.next);
       else this.#finish(null);
     } catch (error) {
-      if (!(error instanceof CqlError)) throw error;
       this.#fail(error);
     }
   }
@@ -195,9 +211,9 @@ export class SelectExecution {
     };
   }
 
-  #fail(error: CqlError): void {
+  #fail(error: unknown): void {
     this.#grouping?.abandon();
-    this.#sink.error(error);
+    this.#sink.error(this.#options.errorOf(error));
   }
 
   #givePage(read: PageOfRows): void {

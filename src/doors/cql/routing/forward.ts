@@ -12,7 +12,7 @@ import { encodeAnswer, sendToLeader } from '../../common/leader-operation.ts';
 import { changedMeanwhile } from '../errors.ts';
 import { CodecError } from '../rows/byte-codec.ts';
 import { decodeCommand, encodeCommand } from '../rows/command-codec.ts';
-import type { RowCommand, RowWrite } from '../rows/commands.ts';
+import type { RowCommand, RowPage, RowWrite } from '../rows/commands.ts';
 import { encodePage, encodeWriteResult } from '../rows/result-codec.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
 import type { Table } from '../schema/model.ts';
@@ -32,7 +32,13 @@ export class Forwarder {
   }
 
   forward(operation: ForwardableOperation, node: NodeId): void {
-    const command = encodeCommand(operation.command);
+    let command: Buffer;
+    try {
+      command = encodeCommand(operation.command);
+    } catch (error) {
+      operation.failByDefect(error);
+      return;
+    }
     const request = Buffer.allocUnsafe(HEADER_BYTES + command.length);
     request[0] = VERSION;
     request.writeUInt16BE(operation.slot, 1);
@@ -68,8 +74,7 @@ export class Forwarder {
       if (schemaVersionOf(command) > version && mayHaveOlderKeys(command, version))
         throw new CodecError('planned before a migration');
     } catch (error) {
-      if (!(error instanceof CodecError)) throw error;
-      const { code, message } = changedMeanwhile();
+      const { code, message } = error instanceof CodecError ? changedMeanwhile() : this.#services.defect(error);
       respond(encodeRefusal(code, message));
       return;
     }
@@ -144,8 +149,19 @@ class ForwardedOwner implements RowOwner {
     const { ending, page, result, error } = operation;
     if (ending === Ending.refused && error !== null) this.#respond(encodeRefusal(error.code, error.message));
     else if (ending !== Ending.done) this.#respond(encodeAnswer(ending));
-    else if (page !== null) this.#respond(encodeAnswer(Ending.done, encodePage(page)));
+    else if (page !== null) this.#sendPage(operation, page);
     else if (result !== null) this.#respond(encodeAnswer(Ending.done, encodeWriteResult(result)));
+  }
+
+  #sendPage(operation: RowOperation, page: RowPage): void {
+    let bytes: Buffer;
+    try {
+      bytes = encodePage(page);
+    } catch (error) {
+      operation.failByDefect(error);
+      return;
+    }
+    this.#respond(encodeAnswer(Ending.done, bytes));
   }
 }
 

@@ -47,6 +47,8 @@ class Part implements RowOwner {
   readonly start: Position | null;
   after: Position | null;
   more = false;
+  /** The room that the page had when it began; 0 before. Parts before it may take that room meanwhile: then it is read again. */
+  limit = 0;
 
   constructor(whole: PagedRead, read: RowRead, index: number, slot: number, after: Position | null) {
     this.#whole = whole;
@@ -155,7 +157,8 @@ export class PagedRead {
   }
 
   #submit(part: Part): void {
-    const limit = this.#limit - this.rowCount - part.rowCount;
+    if (part.limit === 0) part.limit = this.#limit - this.rowCount;
+    const limit = part.limit - part.rowCount;
     const operation = new RowOperation(
       this.#services,
       { ...part.read, after: part.after, limit },

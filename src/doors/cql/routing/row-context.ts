@@ -22,6 +22,8 @@ export type Ending = (typeof Ending)[keyof typeof Ending];
 /** As it is sent to another node. */
 export interface ForwardableOperation extends LeaderOperation {
   readonly command: RowCommand;
+  /** Ends a read that could not be encoded or decoded. Throws the error for other commands. */
+  failByDefect(error: unknown): void;
 }
 
 /** A batch that was logged here just now. */
@@ -60,7 +62,7 @@ export interface RowContext extends LeaderAccess {
   /** The same for a part of a batch that has begun: what is gone is left out. */
   surviving(part: BatchPart): BatchPart;
   /** Logs a defect that a command has met, and says what its owner is told. */
-  defect(error: unknown, command: RowCommand): CqlError;
+  defect(error: unknown, command?: RowCommand): CqlError;
   forward(operation: ForwardableOperation, node: NodeId): void;
   /** `parts`: without the one that was done with its record. */
   startBatch(batch: LoggedBatch, parts: readonly BatchWritePart[], done: BatchDone): void;

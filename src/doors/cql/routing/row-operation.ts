@@ -240,10 +240,24 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     if (ending === Ending.refused) {
       this.error = new CqlError(bytes.readUInt16BE(0) as ErrorCode, bytes.toString('utf8', 2));
     } else if (ending !== Ending.done) return false;
-    else if (this.command.kind === 'read') this.page = decodePage(bytes);
-    else this.result = decodeWriteResult(bytes);
+    else {
+      try {
+        if (this.command.kind === 'read') this.page = decodePage(bytes);
+        else this.result = decodeWriteResult(bytes);
+      } catch (error) {
+        this.failByDefect(error);
+        return true;
+      }
+    }
     this.finish(ending);
     return true;
+  }
+
+  failByDefect(error: unknown): void {
+    // A part of a logged batch that was refused would be left out of it.
+    if (this.command.kind !== 'read') throw error;
+    this.error = this.#services.defect(error, this.command);
+    this.finish(Ending.refused);
   }
 
   batchDone(error: CqlError | null): void {

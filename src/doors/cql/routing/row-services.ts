@@ -148,8 +148,8 @@ export class RowServices implements RowContext {
     return conditions === null || tables.tableOfSpace(conditions.table.space) === conditions.table;
   }
 
-  defect(error: unknown, command: RowCommand): CqlError {
-    return defectError(this.#logger, error, { command: command.kind, tables: tablesOf(command) });
+  defect(error: unknown, command?: RowCommand): CqlError {
+    return defectError(this.#logger, error, command === undefined ? {} : { command: command.kind, tables: tablesOf(command) });
   }
 }
 
