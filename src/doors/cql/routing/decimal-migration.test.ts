@@ -184,6 +184,20 @@ test('a scan migrates little more than its page needs, and in the end gives ever
   expect(await numbers('SELECT p FROM t')).toEqual(keys);
 });
 
+test('a write that the migration of its partition outlasts is told so', async () => {
+  vi.spyOn(MigrationSweep.prototype, 'run').mockReturnValue();
+  await run('CREATE TABLE t (p int, c decimal, PRIMARY KEY (p, c))');
+  await insertAll('p, c', ['2, 7.00', ...Array.from({ length: 500 }, (_, c) => `1, ${c}.50`)]);
+  await migrate();
+  const slow = vi.spyOn(DecimalMigration.prototype, 'committed').mockImplementation(() => {
+    door.clock.monotonicOffset_ms += 6_000;
+  });
+  const insert = 'INSERT INTO t (p, c) VALUES (1, 0)';
+  expect((await client.query(insert)).join()).toMatch(/^error 1000 .*decimal keys of n\.t .*try again/);
+  slow.mockRestore();
+  expect(await run(insert, 'SELECT count(*) FROM t WHERE p = 1')).toEqual(['501']);
+});
+
 // As keys, the bounds of `< 2.0` before the migration and of `<= 2` after it are the same.
 test.each([
   ['c = 2.0', 'before', 2],

@@ -8,6 +8,7 @@
  *
  * So a slot that is done stays done, whoever leads it. What a node has done it remembers only in memory, until the schema knows.
  */
+import { CqlError, ErrorCode } from '../errors.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
@@ -95,6 +96,21 @@ export class DecimalMigration {
     progress.done.fill(1, slot, begun);
     progress.resumed.delete(slot);
     if (end > tabletHead(space, begun)) progress.resumed.set(begun, end);
+  }
+
+  /** What a command that has run out of time is told, if it may have waited for its rows to be moved. */
+  delayOf(command: RowCommand): CqlError | undefined {
+    // A read gives what it has after each piece.
+    if (command.kind === 'read') return undefined;
+    for (const [{ space, keyspace, name }, first, last] of needsOf(command)) {
+      if (!touchesSlots(this.#context.tables.tableOfSpace(space)?.unmigrated ?? [], first, last)) continue;
+      return new CqlError(
+        ErrorCode.unavailable,
+        `The decimal keys of ${keyspace}.${name} are being migrated after an upgrade, and no leader had the partition ready in time; ` +
+          'nothing was done: try again, the migration goes on meanwhile',
+      );
+    }
+    return undefined;
   }
 
   /** No table is being migrated. */

@@ -270,7 +270,8 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   end(ending: LeaderEnding): void {
-    this.error = errorOf(ending, this.command);
+    const delay = ending === Ending.unavailable ? this.#services.migration.delayOf(this.command) : undefined;
+    this.error = delay ?? errorOf(ending, this.command);
     this.finish(ending);
   }
 
