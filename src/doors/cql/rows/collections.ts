@@ -48,7 +48,8 @@ export class CollectionWriter {
     switch (change.kind) {
       case 'put':
         if (change.replace) this.#clear(change);
-        this.#putAll(column, change);
+        if (change.isRepeat) this.#putAgain(change);
+        else this.#putAll(column, change);
         return;
       case 'remove':
         for (const part of change.keys) for (const key of this.#elementKeys(column, part)) this.#remove(key);
@@ -83,6 +84,24 @@ export class CollectionWriter {
         else if (!replace) this.#remove(key);
       }
     }
+  }
+
+  /** Writes over the elements that the first assignment has left, so that the later expiry wins as in any other cell. */
+  #putAgain({ column, values }: PutElements): void {
+    const left = new Map<string, number>();
+    for (const text of (values as readonly Buffer[]).map((value) => value.latin1Slice())) left.set(text, (left.get(text) ?? 0) + 1);
+    const found: [ByteKey, Buffer][] = [];
+    this.#open().scan(this.#row + elementPrefix(column.id), this.#row + elementPrefix(column.id + 1), false, (key, stored) => {
+      const value = elementValue(stored, false);
+      const text = value.latin1Slice();
+      const count = left.get(text) ?? 0;
+      if (count > 0 && elementStamp(stored) === this.#stamp) {
+        left.set(text, count - 1);
+        found.push([key, value]);
+      }
+      return true;
+    });
+    for (const [key, value] of found) this.#put(key, [value]);
   }
 
   #elementKeys(column: Column, part: Buffer): ByteKey[] {
@@ -156,6 +175,11 @@ export function elementName(column: Column, part: Buffer): ByteKey {
   if (column.type.kind === 'udt') return elementPrefix(column.id) + part.latin1Slice();
   const type = keyType(column);
   return elementPrefix(column.id) + boundedPart(encodeKeyPart(type, plainSpelling(type, part)));
+}
+
+/** The same for one that is stored under `key`, which is without its row. */
+export function storedElementName(column: Column, key: ByteKey, stored: Buffer): ByteKey {
+  return column.type.kind === 'udt' ? key : elementName(column, elementMapKey(stored));
 }
 
 /** Where it is stored, or is to be. Several only where a release before 0.3 has stored equal decimals twice. */

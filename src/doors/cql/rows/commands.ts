@@ -210,6 +210,8 @@ export interface PutElements {
   readonly replace: boolean;
   /** `DELETE c`: unlike `c = null` it also removes the elements that have its own stamp. */
   readonly isDeletion?: boolean;
+  /** The list has been assigned these values with this stamp before. Known only on the leader. */
+  readonly isRepeat?: boolean;
   readonly keys: readonly Buffer[];
   readonly values: readonly Cell[];
 }

@@ -1,4 +1,5 @@
 /** Removes from a row what has expired, when the moment of its entry in the expiry index has come. */
+import { storedElementName } from './collections.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
@@ -53,10 +54,11 @@ function leaveTombstones(transaction: Transaction, { key, table, slotFirst }: Ro
   if (row.marker >= 0) look(Part.marker, row.marker);
   for (let i = 0; i < row.cellCount; i += 1) look(row.columns[i] as number, row.times[i] as number);
   const elements: [key: ByteKey, stamp: Stamp][] = [];
-  for (const { id, type } of row.mayHaveElements ? table.byId.values() : []) {
+  for (const column of row.mayHaveElements ? table.byId.values() : []) {
+    const { id, type } = column;
     if (!isMultiCell(type) || type.kind === 'list') continue;
     transaction.scan(key + elementPrefix(id), key + elementPrefix(id + 1), false, (element, value) => {
-      if (!isElementLive(value, now_ms)) elements.push([element, elementStamp(value)]);
+      if (!isElementLive(value, now_ms)) elements.push([key + storedElementName(column, element.slice(key.length), value), elementStamp(value)]);
       return true;
     });
   }

@@ -12,9 +12,12 @@
  *
  * Every row that has elements has a value, be it an empty one: it is the first of the row's keys and tells where the row begins.
  *
+ * The cell `Table.spelling` lives exactly as long as its row: its own end does not count, and it alone makes no row.
+ *
  * Version log: 01 and 02, first.
  */
 
+import { SPELLING_ID } from '../schema/model.ts';
 import { assert } from '../../../base/assert.ts';
 import { copyBytes } from '../../../base/copy-bytes.ts';
 import { growBuffer } from '../../../base/grow-buffer.ts';
@@ -101,6 +104,22 @@ export class StoredRow {
     assert(at === length, 'the value of a row ends with a cell');
     this.cellCount = count;
     this.#next = 0;
+    if (this.entry_ms > 0 && this.hasSpelling) this.#dropEnd(count - 1);
+  }
+
+  /** It is the last cell then. */
+  get hasSpelling(): boolean {
+    return this.cellCount > 0 && this.columns[this.cellCount - 1] === SPELLING_ID;
+  }
+
+  /** Gives the cell a time of its own, which does not end. */
+  #dropEnd(cell: number): void {
+    const [shared, own] = [this.times[cell] as number, this.timeCount];
+    this.stamps[own] = this.stamps[shared] as Stamp;
+    this.explicit[own] = this.explicit[shared] as boolean;
+    this.ends_ms[own] = 0;
+    this.times[cell] = own;
+    this.timeCount += 1;
   }
 
   isTimeLive(time: number, now_ms: number): boolean {
@@ -192,7 +211,7 @@ export class RowEncoder {
   }
 
   get isEmpty(): boolean {
-    return this.#size === 0 && this.marker < 0;
+    return this.marker < 0 && (this.#size === 0 || this.#cells.readUInt16BE(0) === SPELLING_ID);
   }
 
   /** When the first of what was added expires; 0: never. */

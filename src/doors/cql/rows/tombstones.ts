@@ -102,16 +102,16 @@ export class Tombstones {
     for (const { id } of change.columns) newest = later(newest, record.stampOf(id));
     for (const each of change.collections) {
       newest = later(newest, record.stampOf(each.column.id));
-      if (each.kind !== 'put') continue;
       // An assignment with the stamp of the last one would be joined with it, or taken for its repetition.
       if (record.parts.has(Part.assigned + each.column.id))
         newest = later(newest, stampAfter(record.stampOf(each.column.id)));
+      if (each.kind !== 'put') continue;
       for (const key of each.keys) newest = later(newest, this.#overElement(row, each.column, key));
     }
     return newest;
   }
 
-  /** Leaves the tombstones of columns and elements. Returns the change without assignments to lists that have been done before. */
+  /** Leaves the tombstones of columns and elements. Returns the change with repeated assignments to lists marked as such. */
   #leaveColumns(change: Upsert, stamp: Stamp): Upsert {
     const { columns, values, collections } = change;
     if (collections.length === 0 && !values.includes(null)) return change;
@@ -120,9 +120,9 @@ export class Tombstones {
     if (!values.includes(null) && !collections.some(isReplacement)) return change;
     const record = this.#read(row + ROW_VALUE);
     for (const [i, { id }] of columns.entries()) if (values[i] === null) this.#mark(record, id, stamp);
-    const left = collections.filter((each) => !isReplacement(each) || this.#replaces(record, each, stamp));
+    const marked = collections.map((each) => !isReplacement(each) || this.#replaces(record, each, stamp) ? each : { ...each, isRepeat: true });
     this.#write(row + ROW_VALUE, record);
-    return left.length === collections.length ? change : { ...change, collections: left };
+    return marked.every((each, i) => each === collections[i]) ? change : { ...change, collections: marked };
   }
 
   /**

@@ -10,7 +10,7 @@ import type { Upsert } from './commands.ts';
 import { moveExpiryEntry } from './expiry.ts';
 import { ELEMENT, ROW_END, ROW_VALUE, slotOfKey } from './layout.ts';
 import type { ListPlaces } from './list-places.ts';
-import { RowEncoder, StoredRow } from './row-value.ts';
+import { isElementLive, RowEncoder, StoredRow } from './row-value.ts';
 import { readStampBytes, stampBytes } from './stamp-bytes.ts';
 import type { StampCeilings } from './stamp-ceilings.ts';
 import { aheadOfTimeKey } from './tablet-keys.ts';
@@ -45,11 +45,14 @@ export function upsertRow(transaction: Transaction, place: RowPlace, change: Ups
   if (stored === undefined) old.clear();
   else old.parse(stored);
   time.begin(transaction, change.stamp, change.ttl_s, place);
+  // A row that has expired has lost its spelling, whether or not the background has removed it yet.
+  const losesSpelling = old.entry_ms > 0 && old.hasSpelling && hasExpired(transaction, key);
+  if (losesSpelling) old.cellCount -= 1;
   const stamp = stampOfRow();
   const unnoted_us = time.isExplicit ? time.now_us : time.now_us + STAMP_AHEAD_MS_MAX * 1_000;
   if (stamp > unnoted_us) noteAheadOfTime(transaction, place, stamp);
   place.ceilings?.wrote(transaction, slotOfKey(key), stamp);
-  const isChanged = mergeCells(change, stamp);
+  const isChanged = mergeCells(change, stamp) || losesSpelling;
   let mayHaveElements = old.mayHaveElements;
   let soonest_ms = encoder.soonest_ms;
   if (change.collections.length > 0) {
@@ -171,6 +174,19 @@ function sum(cell: number, delta: Buffer): Buffer {
   const after = Buffer.allocUnsafe(8);
   after.writeBigInt64BE(BigInt.asIntN(64, before + delta.readBigInt64BE(0)), 0);
   return after;
+}
+
+/** Of the old row, which has a spelling. */
+function hasExpired(transaction: Transaction, key: ByteKey): boolean {
+  const { now_ms } = transaction;
+  if (now_ms < old.entry_ms || old.hasLiveMarker(now_ms)) return false;
+  if (old.times.slice(0, old.cellCount - 1).some((at) => old.isTimeLive(at, now_ms))) return false;
+  let isOver = true;
+  transaction.scan(key + ELEMENT, key + ROW_END, false, (_key, value) => {
+    isOver = !isElementLive(value, now_ms);
+    return isOver;
+  });
+  return isOver;
 }
 
 function hasElements(transaction: Transaction, key: ByteKey): boolean {

@@ -199,9 +199,11 @@ export type TableParts = Omit<
 /** The default of `gc_grace_seconds`: ten days. */
 export const GC_GRACE_S = 864_000;
 
-/** Its id is above those of all other columns. */
+/** Of `Table.spelling`: above the ids of all other columns. */
+export const SPELLING_ID = 0xfdff;
+
 const SPELLING: Column = {
-  id: 0xfdff,
+  id: SPELLING_ID,
   name: '',
   type: Native.blob,
   kind: 'regular',
