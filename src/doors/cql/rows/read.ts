@@ -179,7 +179,7 @@ class RowReader {
     const start = partition + ROW_AREA;
     if (slice.isRow) {
       const key = start + slice.lo;
-      if (afterKey === null || compareRows(key, afterKey) === (reversed ? -1 : 1)) this.#readRow(key);
+      if (this.#isBeyond(key, afterKey)) this.#readRow(key);
       return;
     }
     let lo = start + slice.lo;
@@ -199,7 +199,12 @@ class RowReader {
     }
     // Many slices without rows are work, too. A read goes on from the start of one as from a row, which must not reach into the next.
     const isLikeRow = above === undefined || slice.lo + ROW_END <= above.lo;
-    if (this.#looked === looked + 1 && isLikeRow) this.#noteLast(start + slice.lo);
+    if (this.#looked === looked + 1 && isLikeRow && this.#isBeyond(start + slice.lo, afterKey)) this.#noteLast(start + slice.lo);
+  }
+
+  /** Whether the row comes after the one that the read goes on from. A position before that would give rows twice. */
+  #isBeyond(key: ByteKey, afterKey: ByteKey | null): boolean {
+    return afterKey === null || compareRows(key, afterKey) === (this.#read.reversed ? -1 : 1);
   }
 
   #readRow(key: ByteKey): void {
