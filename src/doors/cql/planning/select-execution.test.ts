@@ -36,7 +36,14 @@ async function answerOf(
       error: resolve,
       warn: never,
     };
-    const options = { pageSize: 0, pagingState: null, key: '', callsFunctions: false, clock: new StillClock(), errorOf: (error: unknown) => error as CqlError };
+    const options = {
+      pageSize: 0,
+      pagingState: null,
+      key: '',
+      callsFunctions: false,
+      clock: new StillClock(),
+      errorOf: (error: unknown) => error as CqlError,
+    };
     new SelectExecution(sourceOf(bytes, reject), plan, at, options, sink).start();
   });
 }

@@ -1,10 +1,13 @@
 /**
  * The one stamp of a batch over several tablets that brings none. Each leader says which stamp it would give its part, and the greatest is
  * taken: so the batch is later than every write that was acknowledged before it, and wins or loses alike in all of its tablets.
+ * Stamps from the future that the leaders met go along apart from it (rows/future-stamps.ts).
  */
+
 import { assert } from '../../../base/assert.ts';
 import type { CqlError } from '../errors.ts';
-import type { BatchWritePart, Stamp } from '../rows/commands.ts';
+import type { BatchWritePart, Stamp, StampRange } from '../rows/commands.ts';
+import { spanning } from '../rows/stamp-range.ts';
 import { later, NO_STAMP } from '../rows/tombstone-record.ts';
 import { Ending, type RowContext } from './row-context.ts';
 import { RowOperation, type RowOwner } from './row-operation.ts';
@@ -30,6 +33,7 @@ export class BatchStamps {
   stamp(parts: readonly BatchWritePart[], owner: StampedOwner): void {
     let left = parts.length;
     let greatest: Stamp = NO_STAMP;
+    let beats: StampRange | undefined;
     let failure: CqlError | null = null;
     const asker: RowOwner = {
       rowsDone: ({ result, error, ending, command }) => {
@@ -40,12 +44,13 @@ export class BatchStamps {
         }
         failure ??= error;
         greatest = later(greatest, result?.stamp ?? NO_STAMP);
+        beats = spanning(beats, result?.beats);
         left -= 1;
         if (left > 0) return;
         if (failure !== null) return owner.failed(failure);
         assert(greatest > NO_STAMP, 'a leader that is asked for a stamp gives one');
         const stamp = this.#unique(greatest);
-        owner.stamped(parts.map(({ slot, write }) => ({ slot, write: { ...write, stamp } })));
+        owner.stamped(parts.map(({ slot, write }) => ({ slot, write: { ...write, stamp, beats } })));
       },
     };
     const ask = (some: readonly BatchWritePart[]): void => {

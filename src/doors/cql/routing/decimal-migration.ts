@@ -8,12 +8,13 @@
  *
  * So a slot that is done stays done, whoever leads it. What a node has done it remembers only in memory, until the schema knows.
  */
-import { CqlError, ErrorCode } from '../errors.ts';
+
 import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
+import { CqlError, ErrorCode } from '../errors.ts';
 import type { RowCommand, RowPage, RowRead, RowWrite } from '../rows/commands.ts';
 import { headOfToken, slotOfKey, spaceBytes } from '../rows/layout.ts';
 import { readRows } from '../rows/read.ts';

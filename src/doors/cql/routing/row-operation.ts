@@ -3,17 +3,19 @@
  * (common/leader-operation.ts), and its result given to its owner. One object per command and nothing else, no promise and no closure.
  */
 
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { DamagedError } from '../../../storage/errors.ts';
 import { Outcome, RefusedError, type Transaction } from '../../../tablet/operation.ts';
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
 import { CqlError, ErrorCode, invalidRequest, type WriteType } from '../errors.ts';
-import type { BatchWrite, RowCommand, RowPage, WriteResult } from '../rows/commands.ts';
+import type { BatchWrite, RowCommand, RowPage, RowWrite, WriteResult } from '../rows/commands.ts';
 import { leaderStamp } from '../rows/leader-stamp.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
 import { writeRows } from '../rows/write.ts';
+import { stampAfter } from '../rows/write-rules.ts';
 import { beginBatch, doPart, endBatch } from './batch-log.ts';
 import { type Piece, readMigrated } from './decimal-migration.ts';
 import {
@@ -169,10 +171,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
         this.result = writeRows(transaction, this.#services.renewed(command), slotFirst, 0, ceilings);
         return;
       case 'stamp':
-        this.result = {
-          ...APPLIED,
-          stamp: leaderStamp(transaction, this.#services.renewed(command.write), slotFirst, ceilings),
-        };
+        this.result = this.#stampFor(transaction, command.write, slotFirst);
         return;
       case 'batch':
         this.#beginBatch(transaction, command, slotFirst);
@@ -188,6 +187,14 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
         endBatch(transaction, command.batch);
         this.result = APPLIED;
     }
+  }
+
+  #stampFor(transaction: Transaction, write: RowWrite, slotFirst: number): WriteResult {
+    const { router, ceilings } = this.#services;
+    const { stamp, beats } = leaderStamp(transaction, this.#services.renewed(write), slotFirst, ceilings);
+    if (beats === undefined || hasVersion(router.view(), ClusterVersion.v0_4)) return { ...APPLIED, stamp, beats };
+    // Older nodes know one stamp for a batch and nothing else.
+    return { ...APPLIED, stamp: stampAfter(beats.last) };
   }
 
   #beginBatch(transaction: Transaction, { parts }: BatchWrite, slotFirst: number): void {

@@ -149,7 +149,11 @@ export class RowServices implements RowContext {
   }
 
   defect(error: unknown, command?: RowCommand): CqlError {
-    return defectError(this.#logger, error, command === undefined ? {} : { command: command.kind, tables: tablesOf(command) });
+    return defectError(
+      this.#logger,
+      error,
+      command === undefined ? {} : { command: command.kind, tables: tablesOf(command) },
+    );
   }
 }
 

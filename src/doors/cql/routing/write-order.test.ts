@@ -1,5 +1,7 @@
 /** Writes in the order of their time stamps, where Cassandra's recorded answers cannot tell: time passes, parts wait, the order is switched. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { Prng } from '../../../base/prng.ts';
 import { type StoredData, startDoor } from '../conformance/test-door.test-support.ts';
 import { Space, tabletHead } from '../rows/tablet-keys.ts';
 import { RowOperation } from './row-operation.ts';
@@ -12,8 +14,8 @@ const switchTo = (order: string): string =>
   `UPDATE system_views.settings SET value = '${order}' WHERE name = 'write_order'`;
 const EARLIER_RELEASE: StoredData = { records: [], keys: [] };
 
-async function start(stored?: StoredData) {
-  const door = await startDoor(4, stored);
+async function start(stored?: StoredData, nodes = 1) {
+  const door = await startDoor(4, stored, nodes);
   onTestFinished(() => door.stop());
   const { rig, router, clock } = door;
   const connect = async () => {
@@ -140,6 +142,155 @@ describe("the leader's time", () => {
     expect(await client.query(`UPDATE t SET v = 0 ${ROW} IF v = 1`)).toEqual([
       expect.stringMatching(/^error 2200 .*greatest/),
     ]);
+  });
+});
+
+describe('a stamp from the future', () => {
+  const FUTURE = 'USING TIMESTAMP 4000000000000000000';
+  const OTHER = 'WHERE k = 1 AND c = 2';
+
+  it.each([
+    ['another column', `UPDATE t SET v = 2, e = {2} ${ROW}`, 't', ROW],
+    ['another row', `UPDATE t SET v = 2 ${ROW} IF v = 1; UPDATE t SET e = {2} ${OTHER}`, 't', OTHER],
+    ['another table', `UPDATE t SET v = 2 ${ROW}; UPDATE u SET e = {2} ${ROW}`, 'u', ROW],
+    [
+      'another tablet',
+      `UPDATE u SET e = {2} WHERE k = 3 AND c = 1; UPDATE t SET v = 2 ${ROW}`,
+      'u',
+      'WHERE k = 3 AND c = 1',
+    ],
+  ])('is beaten, and does not spread to %s', async (_, statements, table, where) => {
+    const { client, rows, now_us, pass } = await start(undefined, 3);
+    await client.query('CREATE TABLE u (k int, c int, e set<int>, PRIMARY KEY (k, c))');
+    await client.query(`UPDATE t ${FUTURE} SET v = 1 ${ROW}`);
+    await client.query(`BEGIN BATCH ${statements}; APPLY BATCH`);
+    pass(10);
+    await client.query(`UPDATE ${table} SET e = {3} ${where}`, now_us());
+    expect(await rows(`SELECT v, writetime(v) FROM t ${ROW}`)).toEqual(['= 2 | 4000000000000000001']);
+    expect(await rows(`SELECT e FROM ${table} ${where}`)).toEqual(['= {3}']);
+  });
+
+  it.each([
+    'DELETE FROM t WHERE k = 1',
+    'DELETE FROM t WHERE k = 1 AND c > 0',
+    `DELETE FROM t ${ROW} IF EXISTS`,
+    `DELETE v, e FROM t ${ROW}`,
+    'BEGIN BATCH DELETE FROM t WHERE k = 3; DELETE FROM t WHERE k = 1; APPLY BATCH',
+  ])('stays in its cells after %s', async (deletion) => {
+    const { client, rows, now_us, pass } = await start();
+    const early = `UPDATE t ${FUTURE} SET v = 1, e = e + {1} ${ROW}`;
+    for (const text of [early, deletion, early]) await client.query(text);
+    expect(await rows()).toEqual([]);
+    pass(10);
+    await client.query('UPDATE t SET e = e + {2} WHERE k = 1 AND c IN (1, 2)', now_us());
+    expect(await rows()).toEqual(['= null | {2}', '= null | {2}']);
+  });
+
+  it('makes no difference to what writes without a stamp do', async () => {
+    const { client, rows } = await start(undefined, 3);
+    await client.query('ALTER TABLE t ADD l list<int>');
+    const prng = new Prng(1);
+    const statement = (): string => {
+      const [c, n] = [prng.below(2), prng.below(3)];
+      const changes = [
+        `v = ${n}`,
+        'v = null',
+        `e = {${n}}`,
+        `e = e + {${n}}`,
+        `e = e - {${n}}`,
+        `l = [${n}, 1]`,
+        `l = l + [${n}]`,
+        `l = l - [${n}]`,
+      ];
+      return prng.pick([
+        ...changes.map((change) => `UPDATE t $using SET ${change} WHERE k = $k AND c = ${c}`),
+        `INSERT INTO t (k, c, v, e, l) VALUES ($k, ${c}, ${n}, {${n}, 1}, [${n}]) $using`,
+        `DELETE ${prng.pick(['', 'e, l'])} FROM t $using WHERE k = $k AND c = ${c}`,
+        `DELETE FROM t $using WHERE k = $k AND c >= ${c}`,
+      ]);
+    };
+    for (let k = 0; k < 80; k += 2) {
+      const history: string[] = [];
+      for (let step = 1; step <= 9; step += 1) {
+        const isStamped = step <= 5;
+        const text =
+          isStamped || prng.chance(0.5)
+            ? statement()
+            : `BEGIN BATCH DELETE FROM t WHERE k = -1; ${statement()}; APPLY BATCH`;
+        history.push(text);
+        for (const [i, stamp] of [step * 10, 4e15 + step * 10].entries()) {
+          const own = text.replace('$k', `${k + i}`).replace('$using', isStamped ? `USING TIMESTAMP ${stamp}` : '');
+          expect(await client.query(own), own).toEqual(['done']);
+        }
+        if (isStamped) continue;
+        const select = 'SELECT c, v, e, l FROM t WHERE k =';
+        expect(await rows(`${select} ${k + 1}`), history.join('\n')).toEqual(await rows(`${select} ${k}`));
+      }
+    }
+  });
+
+  it('does not let the late part of a batch undo a later write', async () => {
+    const { client, connect, rows, holdPart } = await start();
+    await client.query(`UPDATE t ${FUTURE} SET v = 1 ${ROW}`);
+    const held = holdPart();
+    const answered = (await connect()).batch(['DELETE FROM t WHERE k = 3', 'DELETE FROM t WHERE k = 1']);
+    const release = await held;
+    await client.query(`UPDATE t SET v = 2 ${ROW}`);
+    release();
+    await answered;
+    expect(await rows()).toEqual(['= 2 | null']);
+  });
+
+  it('is beaten by the one stamp of a batch over several tablets below cluster version 4', async () => {
+    const { client, rows, rig } = await start();
+    rig.upgrade = { from: 3, waitsFor: ['n2'] };
+    rig.version += 1;
+    await client.query(`UPDATE t ${FUTURE} SET v = 2 ${ROW}`);
+    await client.batch(['INSERT INTO t (k, c, v) VALUES (3, 1, 1)', INSERT]);
+    expect(await rows('SELECT v, writetime(v) FROM t')).toEqual(Array(2).fill('= 1 | 4000000000000000001'));
+  });
+});
+
+describe('lifetimes', () => {
+  it.each([
+    [10, 1000],
+    [1000, 10],
+  ])('of a list that is assigned twice with one stamp: the longer of %i and %i', async (...ttls) => {
+    const { client, rows, pass } = await start();
+    await client.query('ALTER TABLE t ADD l list<int>');
+    for (const ttl of ttls) {
+      await client.query(`INSERT INTO t (k, c, v, e, l) VALUES (1, 1, 1, {1}, [2, 1, 2]) USING TTL ${ttl}`, 100);
+      await client.query(`UPDATE t USING TTL 10 SET l = l + [1, 3] ${ROW}`, 100);
+    }
+    pass(11_000);
+    expect(await rows('SELECT v, e, l FROM t')).toEqual(['= 1 | {1} | [2, 1, 2]']);
+  });
+
+  it.each([
+    ['timestamps', undefined],
+    ['arrival', EARLIER_RELEASE],
+  ])('the digits of a decimal key last as long as its row, in the order of %s', async (_, stored) => {
+    const { client, rows, pass, expiring } = await start(stored);
+    await client.query('CREATE TABLE d (k int, c decimal, v int, e set<int>, PRIMARY KEY (k, c))');
+    await client.query('INSERT INTO d (k, c) VALUES (1, 1.10)');
+    await client.query('UPDATE d SET e = e + {1} WHERE k = 1 AND c = 2.00');
+    await client.query('UPDATE d USING TTL 10 SET v = 1 WHERE k = 1 AND c IN (1.10, 2.00, 3.0, 4.0, 5.0)');
+    await client.query('DELETE v FROM d WHERE k = 1 AND c = 5.0');
+    pass(11_000);
+    await client.query('UPDATE d SET v = 2 WHERE k = 1 AND c IN (2, 3)');
+    await expect.poll(expiring).toBe(0);
+    await client.query('UPDATE d SET v = 2 WHERE k = 1 AND c IN (4, 5)');
+    expect(await rows('SELECT c FROM d')).toEqual(['= 1.10', '= 2.00', '= 3', '= 4', '= 5']);
+  });
+
+  it('an expired decimal element is not brought back by an older write', async () => {
+    const { client, rows, pass, expiring } = await start();
+    await client.query('ALTER TABLE t ADD (s set<decimal>, m map<decimal, int>)');
+    await client.query(`UPDATE t USING TTL 10 SET s = s + {1.50}, m[1.50] = 1 ${ROW}`, 200);
+    pass(11_000);
+    await expect.poll(expiring).toBe(0);
+    await client.query(`UPDATE t SET s = s + {1.50}, m[1.5] = 1 ${ROW}`, 100);
+    expect(await rows('SELECT s, m FROM t')).toEqual([]);
   });
 });
 

@@ -89,18 +89,24 @@ export class CollectionWriter {
   /** Writes over the elements that the first assignment has left, so that the later expiry wins as in any other cell. */
   #putAgain({ column, values }: PutElements): void {
     const left = new Map<string, number>();
-    for (const text of (values as readonly Buffer[]).map((value) => value.latin1Slice())) left.set(text, (left.get(text) ?? 0) + 1);
+    for (const text of (values as readonly Buffer[]).map((value) => value.latin1Slice()))
+      left.set(text, (left.get(text) ?? 0) + 1);
     const found: [ByteKey, Buffer][] = [];
-    this.#open().scan(this.#row + elementPrefix(column.id), this.#row + elementPrefix(column.id + 1), false, (key, stored) => {
-      const value = elementValue(stored, false);
-      const text = value.latin1Slice();
-      const count = left.get(text) ?? 0;
-      if (count > 0 && elementStamp(stored) === this.#stamp) {
-        left.set(text, count - 1);
-        found.push([key, value]);
-      }
-      return true;
-    });
+    this.#open().scan(
+      this.#row + elementPrefix(column.id),
+      this.#row + elementPrefix(column.id + 1),
+      false,
+      (key, stored) => {
+        const value = elementValue(stored, false);
+        const text = value.latin1Slice();
+        const count = left.get(text) ?? 0;
+        if (count > 0 && elementStamp(stored) === this.#stamp) {
+          left.set(text, count - 1);
+          found.push([key, value]);
+        }
+        return true;
+      },
+    );
     for (const [key, value] of found) this.#put(key, [value]);
   }
 

@@ -7,7 +7,7 @@
  *
  * A part whose batch was logged a while ago has a kind of its own: earlier versions refuse it, and get it once more without its age.
  *
- * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`.
+ * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`. With 4: the stamps that a write beats.
  */
 
 import { threshold } from '../../../base/thresholds.ts';
@@ -40,6 +40,7 @@ import type {
 import { LEADER_TIME } from './commands.ts';
 import { Projection, type Wanted } from './projection.ts';
 import { stampOf } from './row-value.ts';
+import { putStampRange, takeStampRange } from './stamp-range.ts';
 
 /** The source of the tables as this node has them. */
 export interface TableSource {
@@ -72,7 +73,7 @@ const CHANGES = ['upsert', 'deleteRow', 'deleteSlice', 'deletePartition'] as con
 const WHATS = ['value', 'writetime', 'ttl', 'key'] as const;
 const COLLECTION_CHANGES = ['put', 'remove', 'append', 'prepend', 'setIndex', 'removeValues'] as const;
 
-const WriteFlag = { conditions: 1, leaderTime: 2, stamp: 4 } as const;
+const WriteFlag = { conditions: 1, leaderTime: 2, stamp: 4, beats: 8 } as const;
 const Replace = { no: 0, assignment: 1, deletion: 2 } as const;
 
 const writer = new CommandWriter();
@@ -332,13 +333,14 @@ function takePosition(reader: CommandReader): Position {
 
 // ---- writes
 
-function putWrite({ mutations, conditions, stamp }: RowWrite): void {
+function putWrite({ mutations, conditions, stamp, beats }: RowWrite): void {
   isByStamp = stamp !== undefined;
   putAll(mutations, putMutation);
   const stampFlag = stamp === undefined ? 0 : stamp === LEADER_TIME ? WriteFlag.leaderTime : WriteFlag.stamp;
-  writer.u8((conditions === null ? 0 : WriteFlag.conditions) | stampFlag);
+  writer.u8((conditions === null ? 0 : WriteFlag.conditions) | stampFlag | (beats === undefined ? 0 : WriteFlag.beats));
   if (conditions !== null) putConditions(conditions);
   if (stamp !== undefined && stamp !== LEADER_TIME) writer.i64(BigInt(stamp));
+  if (beats !== undefined) putStampRange(writer, beats);
 }
 
 function takeWrite(reader: CommandReader, tables: TableSource): RowWrite {
@@ -347,6 +349,8 @@ function takeWrite(reader: CommandReader, tables: TableSource): RowWrite {
   const conditions = (flags & WriteFlag.conditions) !== 0 ? takeConditions(reader, tables) : null;
   const leaderTime = (flags & WriteFlag.leaderTime) !== 0 ? LEADER_TIME : undefined;
   const stamp = (flags & WriteFlag.stamp) !== 0 ? stampOf(reader.i64()) : leaderTime;
+  if ((flags & WriteFlag.beats) !== 0)
+    return { kind: 'write', mutations, conditions, stamp, beats: takeStampRange(reader) };
   return stamp === undefined
     ? { kind: 'write', mutations, conditions }
     : { kind: 'write', mutations, conditions, stamp };

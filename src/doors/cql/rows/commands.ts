@@ -139,6 +139,14 @@ export interface RowWrite {
   readonly conditions: Conditions | null;
   /** Of the changes that have none of their own. Left out, the write is in the order of arrival (write-rules.ts). */
   readonly stamp?: Stamp | typeof LEADER_TIME | undefined;
+  /** Where leaders have chosen `stamp`: the stamps from the future that they met, and that the write beats all the same. */
+  readonly beats?: StampRange | undefined;
+}
+
+/** With both ends. */
+export interface StampRange {
+  readonly first: Stamp;
+  readonly last: Stamp;
 }
 
 /** The leader chooses the stamp (leader-stamp.ts). */
@@ -264,6 +272,7 @@ export interface WriteResult {
   readonly current: RowPage | null;
   /** The answer to a `StampQuery`. */
   readonly stamp?: Stamp;
+  readonly beats?: StampRange | undefined;
   /** Some of the write has lost to a newer stamp. Known only on the leader. */
   readonly isSuperseded?: boolean;
 }

@@ -2,6 +2,7 @@
  * Deletions of rows, of slices of a partition and of partitions. Nothing of what is deleted stays among the rows. Cells whose stamp
  * is later than the deletion survive; in the order of arrival only those of USING TIMESTAMP can be.
  */
+
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
@@ -22,6 +23,7 @@ import {
 } from './row-value.ts';
 import { readStampBytes } from './stamp-bytes.ts';
 import { ROWS_ALWAYS_READ } from './stamp-ceilings.ts';
+import { isWithin } from './stamp-range.ts';
 import { aheadOfTimeKey, indexWorkKey } from './tablet-keys.ts';
 import type { RowPlace } from './upsert.ts';
 import { WriteTime } from './write-rules.ts';
@@ -171,10 +173,11 @@ function deleteOlder(
     run = [];
   };
   eachRowsStamps(transaction, lo, hi, (key, { oldest, newest }) => {
-    if (newest > stamp) {
+    const isBeaten = isWithin(place.beats, oldest) && isWithin(place.beats, newest);
+    if (newest > stamp && !isBeaten) {
       endRun(key);
       place.hasYielded = true;
-      if (oldest <= stamp) rows.push(key);
+      if (oldest <= stamp || place.beats !== undefined) rows.push(key);
     } else if (run.length <= countMax) run.push(key);
   });
   endRun(hi);

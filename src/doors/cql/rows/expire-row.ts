@@ -1,9 +1,10 @@
 /** Removes from a row what has expired, when the moment of its entry in the expiry index has come. */
-import { storedElementName } from './collections.ts';
+
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
 import { isMultiCell } from '../types/data-type.ts';
+import { storedElementName } from './collections.ts';
 import type { Stamp } from './commands.ts';
 import { moveExpiryEntry } from './expiry.ts';
 import { hasEntries, IndexKeeper } from './index-keeper.ts';
@@ -58,7 +59,8 @@ function leaveTombstones(transaction: Transaction, { key, table, slotFirst }: Ro
     const { id, type } = column;
     if (!isMultiCell(type) || type.kind === 'list') continue;
     transaction.scan(key + elementPrefix(id), key + elementPrefix(id + 1), false, (element, value) => {
-      if (!isElementLive(value, now_ms)) elements.push([key + storedElementName(column, element.slice(key.length), value), elementStamp(value)]);
+      if (!isElementLive(value, now_ms))
+        elements.push([key + storedElementName(column, element.slice(key.length), value), elementStamp(value)]);
       return true;
     });
   }

@@ -1,21 +1,30 @@
 /**
  * The stamp of a write that brings none, or has conditions: the leader's time, and later than whatever the write replaces, deletes or could
- * be covered by. So it has all of its effect whatever the clocks say. Cells that it leaves alone do not count: a stamp far ahead in one
- * of them would spread, and hide the writes of drivers from then on.
+ * be covered by. So it has all of its effect whatever the clocks say. Cells that it leaves alone do not count, and stamps from the future
+ * are named apart (future-stamps.ts): they would spread, and hide the writes of drivers from then on.
  */
+
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { elementKeys } from './collections.ts';
-import type { CollectionChange, RowWrite, Stamp, Upsert } from './commands.ts';
+import type { CollectionChange, RowChange, RowWrite, Stamp, StampRange, Upsert } from './commands.ts';
 import { deletedKeys } from './delete.ts';
 import { elementPrefix, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
 import { elementStamp, isElementValue, StampBounds, StoredRow } from './row-value.ts';
 import { ROWS_ALWAYS_READ, type StampCeilings } from './stamp-ceilings.ts';
+import { spanning } from './stamp-range.ts';
 import { later, NO_STAMP } from './tombstone-record.ts';
 import { Tombstones } from './tombstones.ts';
-import { stampAfter, stampBefore } from './write-rules.ts';
+import { cellsOf } from './upsert-cells.ts';
+import { latestNow_ms, STAMP_AHEAD_MS_MAX, stampAfter, stampBefore } from './write-rules.ts';
 
 const stored = new StoredRow();
+
+export interface LeaderStamp {
+  stamp: Stamp;
+  /** The stamps more than `STAMP_AHEAD_MS_MAX` ahead that the write meets. */
+  beats: StampRange | undefined;
+}
 
 /** Throws `CqlError` when no stamp is late enough. */
 export function leaderStamp(
@@ -23,13 +32,15 @@ export function leaderStamp(
   { mutations }: RowWrite,
   slotFirst: number,
   ceilings?: StampCeilings,
-): Stamp {
+): LeaderStamp {
   // Drivers count from the beginning of each millisecond: their next write is later than this one even within it.
-  let stamp: Stamp = transaction.now_ms * 1_000 - 1;
+  const chosen: LeaderStamp = { stamp: transaction.now_ms * 1_000 - 1, beats: undefined };
+  const horizon = (latestNow_ms(transaction) + STAMP_AHEAD_MS_MAX) * 1_000;
   for (const { table, partition, changes } of mutations) {
     const tombstones = new Tombstones(transaction, slotFirst, partition);
     for (const change of changes) {
       if (change.stamp !== null) continue;
+      const { stamp } = chosen;
       let met: Stamp;
       if (change.kind === 'upsert') {
         met = newestInRow(transaction, rowKey(partition, change.clustering), change);
@@ -43,13 +54,54 @@ export function leaderStamp(
           isAllOlder ? ROWS_ALWAYS_READ.value : undefined,
         );
       }
-      if (met >= stamp) stamp = stampAfter(met);
+      if (met <= horizon) meet(chosen, met, horizon);
+      else for (const each of stampsMet(transaction, tombstones, partition, change)) meet(chosen, each, horizon);
     }
   }
-  return stamp;
+  return chosen;
 }
 
-function newestInRow(transaction: Transaction, row: ByteKey, { marker, columns, values, collections }: Upsert): Stamp {
+function meet(chosen: LeaderStamp, met: Stamp, horizon: number): void {
+  if (met < chosen.stamp) return;
+  const after = stampAfter(met);
+  if (met <= horizon) chosen.stamp = after;
+  else chosen.beats = spanning(chosen.beats, { first: met, last: met });
+}
+
+/** Cell by cell, since the greatest stamp does not tell which others lie before the horizon. */
+function stampsMet(transaction: Transaction, tombstones: Tombstones, partition: ByteKey, change: RowChange): Stamp[] {
+  const stamps: Stamp[] = [];
+  const add = (_key: ByteKey, value: Buffer): boolean => {
+    if (isElementValue(value)) stamps.push(elementStamp(value));
+    else {
+      stored.parse(value);
+      stamps.push(...stored.stamps.slice(0, stored.timeCount));
+    }
+    return true;
+  };
+  if (change.kind !== 'upsert') {
+    transaction.scan(...deletedKeys(partition, change), false, add);
+    return stamps;
+  }
+  const row = rowKey(partition, change.clustering);
+  for (const cell of cellsOf(change)) {
+    stamps.push(newestInRow(transaction, row, cell), tombstones.newestOver(cell));
+    for (const { column } of cell.collections.filter(meetsAllElements))
+      transaction.scan(row + elementPrefix(column.id), row + elementPrefix(column.id + 1), false, add);
+  }
+  return stamps;
+}
+
+function meetsAllElements(change: CollectionChange): boolean {
+  return change.kind === 'put' ? change.replace : change.kind === 'setIndex' || change.kind === 'removeValues';
+}
+
+/** The greatest stamp of the stored cells that the write is about. */
+export function newestInRow(
+  transaction: Transaction,
+  row: ByteKey,
+  { marker, columns, values, collections }: Upsert,
+): Stamp {
   const value = transaction.get(row + ROW_VALUE);
   if (value === undefined) return NO_STAMP;
   stored.parse(value);

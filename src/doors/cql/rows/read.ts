@@ -199,7 +199,8 @@ class RowReader {
     }
     // Many slices without rows are work, too. A read goes on from the start of one as from a row, which must not reach into the next.
     const isLikeRow = above === undefined || slice.lo + ROW_END <= above.lo;
-    if (this.#looked === looked + 1 && isLikeRow && this.#isBeyond(start + slice.lo, afterKey)) this.#noteLast(start + slice.lo);
+    if (this.#looked === looked + 1 && isLikeRow && this.#isBeyond(start + slice.lo, afterKey))
+      this.#noteLast(start + slice.lo);
   }
 
   /** Whether the row comes after the one that the read goes on from. A position before that would give rows twice. */

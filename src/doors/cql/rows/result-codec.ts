@@ -1,7 +1,9 @@
-/** Results of row commands as bytes. Version log: 1, first. With cluster version 3: a stamp. */
+/** Results of row commands as bytes. Version log: 1, first. With cluster version 3: a stamp. With 4: the stamps that it beats. */
+
 import { CodecError, CommandReader, CommandWriter } from './byte-codec.ts';
 import type { Position, RowPage, WriteResult } from './commands.ts';
 import { stampOf } from './row-value.ts';
+import { putStampRange, takeStampRange } from './stamp-range.ts';
 
 const VERSION = 1;
 const writer = new CommandWriter();
@@ -20,12 +22,15 @@ export function decodePage(bytes: Buffer): RowPage {
   return page;
 }
 
-export function encodeWriteResult({ applied, current, stamp }: WriteResult): Buffer {
+export function encodeWriteResult({ applied, current, stamp, beats }: WriteResult): Buffer {
   writer.begin();
   writer.u8(VERSION);
-  writer.u8((applied ? 1 : 0) | (current === null ? 0 : 2) | (stamp === undefined ? 0 : 4));
+  writer.u8(
+    (applied ? 1 : 0) | (current === null ? 0 : 2) | (stamp === undefined ? 0 : 4) | (beats === undefined ? 0 : 8),
+  );
   if (current !== null) putPage(current);
   if (stamp !== undefined) writer.i64(BigInt(stamp));
+  if (beats !== undefined) putStampRange(writer, beats);
   return writer.take();
 }
 
@@ -35,8 +40,9 @@ export function decodeWriteResult(bytes: Buffer): WriteResult {
   const current = (flags & 2) !== 0 ? takePage(reader) : null;
   const applied = (flags & 1) !== 0;
   const result = (flags & 4) === 0 ? { applied, current } : { applied, current, stamp: stampOf(reader.i64()) };
+  const beats = (flags & 8) === 0 ? undefined : takeStampRange(reader);
   reader.end();
-  return result;
+  return beats === undefined ? result : { ...result, beats };
 }
 
 function open(bytes: Buffer): CommandReader {

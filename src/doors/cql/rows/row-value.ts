@@ -17,10 +17,10 @@
  * Version log: 01 and 02, first.
  */
 
-import { SPELLING_ID } from '../schema/model.ts';
 import { assert } from '../../../base/assert.ts';
 import { copyBytes } from '../../../base/copy-bytes.ts';
 import { growBuffer } from '../../../base/grow-buffer.ts';
+import { SPELLING_ID } from '../schema/model.ts';
 import type { Stamp } from './commands.ts';
 
 const ROW = 1;

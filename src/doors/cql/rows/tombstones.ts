@@ -120,7 +120,9 @@ export class Tombstones {
     if (!values.includes(null) && !collections.some(isReplacement)) return change;
     const record = this.#read(row + ROW_VALUE);
     for (const [i, { id }] of columns.entries()) if (values[i] === null) this.#mark(record, id, stamp);
-    const marked = collections.map((each) => !isReplacement(each) || this.#replaces(record, each, stamp) ? each : { ...each, isRepeat: true });
+    const marked = collections.map((each) =>
+      !isReplacement(each) || this.#replaces(record, each, stamp) ? each : { ...each, isRepeat: true },
+    );
     this.#write(row + ROW_VALUE, record);
     return marked.every((each, i) => each === collections[i]) ? change : { ...change, collections: marked };
   }

@@ -9,10 +9,12 @@
  * the client has heard that nobody knows what became of it, and has written something newer. It is done as of the moment at which the batch
  * was logged, and what has a later stamp stays.
  */
+
 import type { Transaction } from '../../../tablet/operation.ts';
 import { invalidRequest } from '../errors.ts';
-import { AGE_UNKNOWN, type Stamp } from './commands.ts';
+import { AGE_UNKNOWN, type Stamp, type StampRange } from './commands.ts';
 import { stampOf } from './row-value.ts';
+import { isWithin } from './stamp-range.ts';
 
 /** How far the stamp of a request may be ahead of the clock. It hides all writes of the same cells until its time has come. */
 export const STAMP_AHEAD_MS_MAX = 60_000;
@@ -24,6 +26,8 @@ export interface WriteTiming {
   stamp?: Stamp | undefined;
   /** In the order of arrival: the age of the batch that the write is a part of, when it comes late. */
   age_ms?: number;
+  /** Cells with these stamps are deleted although they are later (future-stamps.ts). */
+  beats?: StampRange;
 }
 
 /** Where lifetimes begin, so that none ends early once a time that is in doubt has been confirmed. */
@@ -54,6 +58,7 @@ export class WriteTime {
   /** The stamp is that of USING TIMESTAMP. */
   isExplicit = false;
   #isByStamp = false;
+  #beats: StampRange | undefined;
   /** 0: what is written does not expire. */
   end_ms = 0;
   /** What it is done as of; now as a rule. */
@@ -71,6 +76,7 @@ export class WriteTime {
     this.stamp = stamp ?? timing.stamp ?? null;
     this.isExplicit = stamp !== null;
     this.#isByStamp = timing.stamp !== undefined;
+    this.#beats = timing.beats;
     this.end_ms = ttl_s === 0 ? 0 : latestNow_ms(transaction) + ttl_s * 1_000;
   }
 
@@ -87,8 +93,9 @@ export class WriteTime {
   /** Whether a cell that counts stays when this write deletes. */
   survivesDeletion(stamp: Stamp, isExplicit: boolean): boolean {
     if (this.stamp !== null) {
-      if (this.#isByStamp && stamp > this.stamp) this.hasYielded = true;
-      return stamp > this.stamp;
+      if (stamp <= this.stamp || isWithin(this.#beats, stamp)) return false;
+      if (this.#isByStamp) this.hasYielded = true;
+      return true;
     }
     if (this.asOf_us === this.now_us) return isExplicit && stamp > this.now_us;
     if (stamp <= this.asOf_us) return false;

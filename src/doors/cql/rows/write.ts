@@ -2,6 +2,7 @@
  * Writes of rows within one transaction on the leader: conditions first, then everything that could refuse, then the changes
  * (write-rules.ts). A tablet's transaction knows no way back, so nothing is refused after the first change.
  */
+
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { invalidRequest } from '../errors.ts';
@@ -11,11 +12,13 @@ import {
   type RowMutation,
   type RowWrite,
   type Stamp,
+  type StampRange,
   type Upsert,
   type WriteResult,
 } from './commands.ts';
 import { unmetConditions } from './conditions.ts';
 import { deleteRows } from './delete.ts';
+import { FutureStamps } from './future-stamps.ts';
 import { hasEntries, IndexKeeper, unchangedCollections } from './index-keeper.ts';
 import { CLUSTERING_BYTES_MAX, keyTooLong, rowKey } from './layout.ts';
 import { leaderStamp } from './leader-stamp.ts';
@@ -64,11 +67,17 @@ function writeByStamp(
   ceilings: StampCeilings | undefined,
 ): WriteResult {
   let places = prepare(transaction, write);
-  const stamp = given === LEADER_TIME ? leaderStamp(transaction, write, slotFirst, ceilings) : given;
+  const chosen = given === LEADER_TIME ? leaderStamp(transaction, write, slotFirst, ceilings) : undefined;
+  const stamp = chosen?.stamp ?? (given as Stamp);
+  const { beats } = chosen ?? write;
   let { mutations } = write;
   if (mutations.some(hasListEdits)) {
     places ??= new Map();
     mutations = listEditsFirst(transaction, mutations, places);
+  }
+  if (beats !== undefined) {
+    const timing = { slotFirst, stamp, beats, ceilings, isNewest: given === LEADER_TIME };
+    mutations = beatFutureStamps(transaction, mutations, timing, places);
   }
   const isNewest = given === LEADER_TIME && !mutations.some(hasOwnStamps);
   let isSuperseded = false;
@@ -83,6 +92,21 @@ function writeByStamp(
     if (place.hasYielded || tombstones.hasSuperseded) isSuperseded = true;
   }
   return isSuperseded ? SUPERSEDED : APPLIED;
+}
+
+/** Removes what the mutations delete, and returns them with later stamps for the cells that need one. */
+function beatFutureStamps(
+  transaction: Transaction,
+  mutations: readonly RowMutation[],
+  timing: Omit<RowPlace, 'key' | 'table'> & { stamp: Stamp; beats: StampRange },
+  places: ListPlaces | null,
+): RowMutation[] {
+  const future = new FutureStamps(transaction, timing.slotFirst, timing.stamp, timing.beats);
+  for (const mutation of mutations) {
+    const place: RowPlace = { ...timing, key: '', table: mutation.table };
+    for (const removal of future.removalsOf(mutation)) change(transaction, place, mutation.partition, removal, null);
+  }
+  return mutations.map((mutation) => future.raised(mutation, places));
 }
 
 function hasOwnStamps({ changes }: RowMutation): boolean {
