@@ -1,5 +1,5 @@
 /** The door's random tests on three real nodes with shrunk thresholds, while tablets are split and merged. */
-import { onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../src/base/prng.ts';
 import { THRESHOLD_SEED_VARIABLE } from '../src/base/thresholds.ts';
 import { RandomReads } from '../src/doors/cql/conformance/random-reads.test-support.ts';
@@ -9,6 +9,8 @@ import { WireClient } from '../src/doors/cql/conformance/wire-client.test-suppor
 import { type Cluster, type ClusterNode, createCluster } from '../src/testing/index.ts';
 
 const TABLETS_MAX = 6;
+/** Counted in requests, so that a slow machine makes no more of them. */
+const REQUESTS_PER_RESHAPE = 250;
 /** So many in a row hold each kind of recorded case. */
 const CASES = 5;
 
@@ -23,6 +25,8 @@ test.each(seedsToRun(1))('answers are those of Cassandra and of the model, seed 
   const options = { postgres: 'off', 'request-timeout-ms': 30_000, 'split-bytes': 0 };
   const cluster = await createCluster({ nodes: 3, tablets: 3, options });
   onTestFinished(() => cluster.close());
+  const requests = vi.spyOn(WireClient.prototype, 'page');
+  onTestFinished(() => requests.mockRestore());
   const connect = async (i: number): Promise<WireClient> => {
     const { host, ports } = cluster.nodes[i % 3] as ClusterNode;
     const client = await WireClient.connect(host, ports.cql);
@@ -31,16 +35,19 @@ test.each(seedsToRun(1))('answers are those of Cassandra and of the model, seed 
   };
   let isOver = false;
   const checks = Promise.all([
-    ...cluster.nodes.map(async (_, i) => new RandomReads(await connect(i), 3 * seed + i).check()),
+    new RandomReads(await connect(seed), seed).check(),
     ...Array.from({ length: CASES }, async (_, i) =>
-      checkRecordedCase(await connect(i), (CASES * seed + i) % DIGESTED.cases, seed),
+      checkRecordedCase(await connect(i), (CASES * seed + i) % DIGESTED.cases, seed, { viewsMayLag: true }),
     ),
   ]).finally(() => {
     isOver = true;
   });
   const keepReshaping = async (): Promise<void> => {
     const prng = new Prng(seed);
-    while (!isOver) await reshape(cluster, prng);
+    for (let due = REQUESTS_PER_RESHAPE; !isOver; due += REQUESTS_PER_RESHAPE) {
+      await reshape(cluster, prng);
+      await expect.poll(() => isOver || requests.mock.calls.length >= due, { timeout: 240_000 }).toBe(true);
+    }
   };
   await Promise.all([checks, keepReshaping()]);
 });

@@ -55,6 +55,8 @@ export class RouterRig {
   loseNextReply = false;
   /** The same for each call. */
   isLost: () => boolean = () => false;
+  /** Whether a reply between nodes waits one more turn, so that others overtake it. */
+  isDelayed: () => boolean = () => false;
   /** What a node of an earlier version says to a request that it does not know. */
   refusalOf: (request: Buffer) => Buffer | null = () => null;
   /** Calls to these nodes are not sent. */
@@ -291,7 +293,7 @@ export class RigRouter implements Router {
     const other = rig.routers[node - 1];
     const handler = other?.handler(service);
     const tell = (reply: Buffer | null, sent: boolean): void =>
-      void setImmediate(() => this.isStopped || onReply(reply, sent));
+      void setImmediate(() => (rig.isDelayed() ? tell(reply, sent) : this.isStopped || onReply(reply, sent)));
     if (other === undefined || handler === undefined || other.isStopped || rig.unreachable.has(node)) {
       tell(null, false);
       return;

@@ -7,7 +7,8 @@ import type { WireClient } from './wire-client.test-support.ts';
 const PARTITIONS = 10;
 const CLUSTERINGS = 16;
 const ROUNDS = 3;
-const READS_PER_ROUND = 40;
+const READS_PER_ROUND = 20;
+const SIZES_PER_READ = 6;
 
 /** A partition that has only its static value is a row of nulls. */
 interface Row {
@@ -126,9 +127,12 @@ export class RandomReads {
     const [select, lines] = prng.pick(this.#selections(from, partitions, relations.length === 0, mayReverse));
     const limit = prng.pick([1_000, 1_000, 1 + prng.below(30)]);
     const text = `${select} LIMIT ${limit} ALLOW FILTERING`;
-    const size = prng.below(prng.pick([5, 30]));
-    const answer = (await pagesOf(this.#client, text, size)).filter((line) => /^(=|error)/.test(line));
-    expect(answer, `${text}, in pages of ${size}`).toEqual(lines.slice(0, limit));
+    const checkInPagesOf = async (size: number): Promise<void> => {
+      const answer = (await pagesOf(this.#client, text, size)).filter((line) => /^(=|error)/.test(line));
+      expect(answer, `${text}, in pages of ${size}`).toEqual(lines.slice(0, limit));
+    };
+    const sizes = range(SIZES_PER_READ).map(() => prng.below(Math.min(lines.length + 2, 2 * CLUSTERINGS)));
+    await Promise.all([...new Set(sizes)].map(checkInPagesOf));
   }
 
   /** Statements about these rows, each with its answer. */

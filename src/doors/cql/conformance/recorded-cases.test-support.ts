@@ -27,7 +27,7 @@ export function caseOf(seed: number, statementsMax = Number.POSITIVE_INFINITY): 
   return { keyspace: `conformance_random_${seed}`, schema, commands };
 }
 
-export async function answersOf(client: WireClient, { keyspace, schema, commands }: Case): Promise<string[]> {
+async function createSchema(client: WireClient, { keyspace, schema }: Case): Promise<void> {
   await client.query(`DROP KEYSPACE IF EXISTS ${keyspace}`);
   await client.query(
     `CREATE KEYSPACE ${keyspace} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}`,
@@ -42,10 +42,16 @@ export async function answersOf(client: WireClient, { keyspace, schema, commands
     );
   };
   await vi.waitFor(built, 120_000);
+}
+
+async function answerTo(client: WireClient, command: string): Promise<string> {
+  return (await runStep(client, command)).filter((line) => !line.startsWith('warning')).join('\n');
+}
+
+export async function answersOf(client: WireClient, each: Case): Promise<string[]> {
+  await createSchema(client, each);
   const answers: string[] = [];
-  for (const command of commands) {
-    answers.push((await runStep(client, command)).filter((line) => !line.startsWith('warning')).join('\n'));
-  }
+  for (const command of each.commands) answers.push(await answerTo(client, command));
   return answers;
 }
 
@@ -53,14 +59,25 @@ export const withoutText = (answer = ''): string => answer.replace(/^(error \w+)
 export const digestOf = (answer = ''): string =>
   createHash('sha256').update(withoutText(answer)).digest('base64url').slice(0, 4);
 
-/** `seed` chooses the page sizes. */
-export async function checkRecordedCase(client: WireClient, number: number, seed: number): Promise<void> {
+/** `seed` chooses the page sizes. `viewsMayLag`: a write waits only a second for its views, and a split can take longer. */
+export async function checkRecordedCase(
+  client: WireClient,
+  number: number,
+  seed: number,
+  { viewsMayLag = false } = {},
+): Promise<void> {
   const recorded = caseOf(number, DIGESTED.statements);
   const prng = new Prng(seed);
   const commands = recorded.commands.map((command) => randomlyPaged(command, prng));
   const digests = readFileSync(DIGESTS, 'utf8').split('\n')[number]?.split(' ') ?? [];
-  for (const [at, answer] of (await answersOf(client, { ...recorded, commands })).entries()) {
-    if (digests[at] !== DIFFERS)
-      expect(digestOf(answer), [...recorded.schema, commands[at], answer].join('\n')).toBe(digests[at]);
+  await createSchema(client, recorded);
+  for (const [at, command] of commands.entries()) {
+    const check = async (): Promise<void> => {
+      const answer = await answerTo(client, command);
+      if (digests[at] !== DIFFERS)
+        expect(digestOf(answer), [...recorded.schema, command, answer].join('\n')).toBe(digests[at]);
+    };
+    const readsView = / FROM t\d+_\d/.test(command);
+    await (viewsMayLag && readsView ? vi.waitFor(check, 60_000) : check());
   }
 }

@@ -1,6 +1,7 @@
 /** The doors of a cluster in one process: real tablets in memory, a catalog in memory, and the first node's port for clients. */
 
 import { silentLogger } from '../../../base/log.ts';
+import { Prng } from '../../../base/prng.ts';
 import { TestClock } from '../../../base/test-clock.test-support.ts';
 import { shrinkThresholds } from '../../../base/thresholds.ts';
 import { AccessControl } from '../../../cluster/access/access-control.ts';
@@ -91,6 +92,8 @@ export async function withShrunkDoor(seed: number, test: (door: TestDoor) => Pro
   let door: TestDoor | undefined;
   try {
     door = await startDoor(4, undefined, 3);
+    const prng = new Prng(seed);
+    door.rig.isDelayed = () => prng.chance(0.4);
     await test(door);
   } finally {
     await door?.stop();

@@ -2,6 +2,7 @@
 import type { CommandReader, CommandWriter } from './byte-codec.ts';
 import type { Stamp, StampRange } from './commands.ts';
 import { stampOf } from './row-value.ts';
+import { earlier, later } from './tombstone-record.ts';
 
 export function isWithin(range: StampRange | undefined, stamp: Stamp): boolean {
   return range !== undefined && range.first <= stamp && stamp <= range.last;
@@ -10,7 +11,7 @@ export function isWithin(range: StampRange | undefined, stamp: Stamp): boolean {
 /** The least range that holds both. */
 export function spanning(a: StampRange | undefined, b: StampRange | undefined): StampRange | undefined {
   if (a === undefined || b === undefined) return a ?? b;
-  return { first: a.first < b.first ? a.first : b.first, last: a.last > b.last ? a.last : b.last };
+  return { first: earlier(a.first, b.first), last: later(a.last, b.last) };
 }
 
 export function putStampRange(writer: CommandWriter, { first, last }: StampRange): void {

@@ -40,6 +40,10 @@ export function later(a: Stamp, b: Stamp): Stamp {
   return a > b ? a : b;
 }
 
+export function earlier(a: Stamp, b: Stamp): Stamp {
+  return a < b ? a : b;
+}
+
 export class TombstoneRecord {
   readonly parts = new Map<number, Stamp>();
   readonly #deleted_ms: number;
