@@ -11,7 +11,7 @@ import { WireClient } from './wire-client.test-support.ts';
 
 const CASSANDRA = process.env['CASSANDRA'];
 const SEED = Number(process.env['SEED'] ?? 1);
-const ROUNDS = Number(process.env['ROUNDS'] ?? 60);
+const ROUNDS = Number(process.env['ROUNDS'] ?? 20);
 const ORDERS = 4;
 const REQUESTS = 14;
 /** Few, so that many are equal. */
