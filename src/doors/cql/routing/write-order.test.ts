@@ -283,6 +283,18 @@ describe('lifetimes', () => {
     expect(await rows('SELECT c FROM d')).toEqual(['= 1.10', '= 2.00', '= 3', '= 4', '= 5']);
   });
 
+  it('an index does not find a partition by a static value that has expired', async () => {
+    const { client, clock, rows, pass } = await start();
+    await client.query('ALTER TABLE t ADD (y int static, z int static)');
+    await client.query('CREATE INDEX ON t (z)');
+    await client.query('UPDATE t SET y = 1 WHERE k = 1');
+    await client.query('UPDATE t USING TTL 100 SET z = 1 WHERE k = 1');
+    await expect.poll(() => rows('SELECT k FROM t WHERE z = 1')).toEqual(['= 1']);
+    clock.standStill = true;
+    pass(101_000);
+    expect(await rows('SELECT k FROM t WHERE z = 1')).toEqual([]);
+  });
+
   it('an expired decimal element is not brought back by an older write', async () => {
     const { client, rows, pass, expiring } = await start();
     await client.query('ALTER TABLE t ADD (s set<decimal>, m map<decimal, int>)');

@@ -347,7 +347,9 @@ class RowReader {
     if (!view.hasStatics || this.#mustStop()) return;
     view.enterStaticOnly(rowKey(view.partition, null));
     this.#hasRows = true;
-    if (passes(view, this.#read.filter)) {
+    const { source, filter } = this.#read;
+    // The entry that has led here may be stale: its value has expired, or a large deletion has left it behind.
+    if (passes(view, filter) && (source.kind !== 'index' || matches(view, source.predicate))) {
       view.write(this.#read.projection, page);
       this.#partitionRows += 1;
     }
