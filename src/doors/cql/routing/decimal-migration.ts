@@ -8,10 +8,13 @@
  *
  * So a slot that is done stays done, whoever leads it. What a node has done it remembers only in memory, until the schema knows.
  */
+
+import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
+import { CqlError, ErrorCode } from '../errors.ts';
 import type { RowCommand, RowPage, RowRead, RowWrite } from '../rows/commands.ts';
 import { headOfToken, slotOfKey, spaceBytes } from '../rows/layout.ts';
 import { readRows } from '../rows/read.ts';
@@ -25,7 +28,7 @@ import type { News } from './schema-news.ts';
 import type { TablesBySpace } from './tables.ts';
 
 /** Of one command. */
-const PIECES_MAX = 16;
+const PIECES_MAX = threshold('cql.migration.pieces', 16);
 
 /** The rows from the beginning of a slot up to a key have been moved, if the transaction commits. */
 export interface Piece {
@@ -65,7 +68,7 @@ export class DecimalMigration {
       const table = this.#context.tables.tableOfSpace(space);
       const piece = table && this.piece(transaction, [table, first, last], slotFirst);
       if (piece === undefined) continue;
-      const isLast = piece.isLast && pieces.length < PIECES_MAX;
+      const isLast = piece.isLast && pieces.length < PIECES_MAX.value;
       pieces.push({ ...piece, isLast });
       if (!isLast) break;
     }
@@ -94,6 +97,21 @@ export class DecimalMigration {
     progress.done.fill(1, slot, begun);
     progress.resumed.delete(slot);
     if (end > tabletHead(space, begun)) progress.resumed.set(begun, end);
+  }
+
+  /** What a command that has run out of time is told, if it may have waited for its rows to be moved. */
+  delayOf(command: RowCommand): CqlError | undefined {
+    // A read gives what it has after each piece.
+    if (command.kind === 'read') return undefined;
+    for (const [{ space, keyspace, name }, first, last] of needsOf(command)) {
+      if (!touchesSlots(this.#context.tables.tableOfSpace(space)?.unmigrated ?? [], first, last)) continue;
+      return new CqlError(
+        ErrorCode.unavailable,
+        `The decimal keys of ${keyspace}.${name} are being migrated after an upgrade, and no leader had the partition ready in time; ` +
+          'nothing was done: try again, the migration goes on meanwhile',
+      );
+    }
+    return undefined;
   }
 
   /** No table is being migrated. */

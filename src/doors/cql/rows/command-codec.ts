@@ -7,9 +7,10 @@
  *
  * A part whose batch was logged a while ago has a kind of its own: earlier versions refuse it, and get it once more without its age.
  *
- * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`.
+ * Version log: 1, first. With cluster version 3: the stamp of a write, and `stamp`. With 4: the stamps that a write beats.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import type { Column, Index, Table } from '../schema/model.ts';
 import { SIMILARITIES } from '../types/similarity.ts';
 import { CodecError, CommandReader, CommandWriter } from './byte-codec.ts';
@@ -39,6 +40,7 @@ import type {
 import { LEADER_TIME } from './commands.ts';
 import { Projection, type Wanted } from './projection.ts';
 import { stampOf } from './row-value.ts';
+import { putStampRange, takeStampRange } from './stamp-range.ts';
 
 /** The source of the tables as this node has them. */
 export interface TableSource {
@@ -71,7 +73,7 @@ const CHANGES = ['upsert', 'deleteRow', 'deleteSlice', 'deletePartition'] as con
 const WHATS = ['value', 'writetime', 'ttl', 'key'] as const;
 const COLLECTION_CHANGES = ['put', 'remove', 'append', 'prepend', 'setIndex', 'removeValues'] as const;
 
-const WriteFlag = { conditions: 1, leaderTime: 2, stamp: 4 } as const;
+const WriteFlag = { conditions: 1, leaderTime: 2, stamp: 4, beats: 8 } as const;
 const Replace = { no: 0, assignment: 1, deletion: 2 } as const;
 
 const writer = new CommandWriter();
@@ -296,7 +298,7 @@ function putProjection(projection: Projection): void {
 
 /** Projections are made once for each table and form of query. */
 const projections = new WeakMap<Table, Map<string, Projection>>();
-const PROJECTIONS_MAX = 1_000;
+const PROJECTIONS_MAX = threshold('cql.codec.projections', 1_000);
 
 function takeProjection(reader: CommandReader, table: Table): Projection {
   const start = reader.at;
@@ -315,7 +317,7 @@ function takeProjection(reader: CommandReader, table: Table): Projection {
   const wanted: Wanted[] = [];
   for (let i = 0; i < count; i += 1) wanted.push({ column: takeColumn(items, table), what: pick(WHATS, items.u8()) });
   const projection = new Projection(wanted);
-  if (known.size >= PROJECTIONS_MAX) known.clear();
+  if (known.size >= PROJECTIONS_MAX.value) known.clear();
   known.set(name, projection);
   return projection;
 }
@@ -331,13 +333,14 @@ function takePosition(reader: CommandReader): Position {
 
 // ---- writes
 
-function putWrite({ mutations, conditions, stamp }: RowWrite): void {
+function putWrite({ mutations, conditions, stamp, beats }: RowWrite): void {
   isByStamp = stamp !== undefined;
   putAll(mutations, putMutation);
   const stampFlag = stamp === undefined ? 0 : stamp === LEADER_TIME ? WriteFlag.leaderTime : WriteFlag.stamp;
-  writer.u8((conditions === null ? 0 : WriteFlag.conditions) | stampFlag);
+  writer.u8((conditions === null ? 0 : WriteFlag.conditions) | stampFlag | (beats === undefined ? 0 : WriteFlag.beats));
   if (conditions !== null) putConditions(conditions);
   if (stamp !== undefined && stamp !== LEADER_TIME) writer.i64(BigInt(stamp));
+  if (beats !== undefined) putStampRange(writer, beats);
 }
 
 function takeWrite(reader: CommandReader, tables: TableSource): RowWrite {
@@ -346,6 +349,8 @@ function takeWrite(reader: CommandReader, tables: TableSource): RowWrite {
   const conditions = (flags & WriteFlag.conditions) !== 0 ? takeConditions(reader, tables) : null;
   const leaderTime = (flags & WriteFlag.leaderTime) !== 0 ? LEADER_TIME : undefined;
   const stamp = (flags & WriteFlag.stamp) !== 0 ? stampOf(reader.i64()) : leaderTime;
+  if ((flags & WriteFlag.beats) !== 0)
+    return { kind: 'write', mutations, conditions, stamp, beats: takeStampRange(reader) };
   return stamp === undefined
     ? { kind: 'write', mutations, conditions }
     : { kind: 'write', mutations, conditions, stamp };

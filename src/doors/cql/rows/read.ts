@@ -5,6 +5,7 @@
  * Whether there are more rows is known by meeting the next one, not by having given out as many as were asked for.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
@@ -33,11 +34,11 @@ import { RowView } from './row-view.ts';
 import { WHOLE_PARTITION } from './slices.ts';
 
 /** A page is not made larger than this, but by the row that goes beyond it. */
-export const PAGE_BYTES_MAX = 1024 * 1024;
+export const PAGE_BYTES_MAX = threshold('cql.read.pageBytes', 1024 * 1024, 64);
 /** Keys looked at in one transaction: others wait meanwhile. */
-export const KEYS_MAX = 10_000;
+export const KEYS_MAX = threshold('cql.read.keys', 10_000);
 /** Entries of an index taken at a time, since rows cannot be read while it is scanned. */
-const ENTRIES_AT_A_TIME = 128;
+const ENTRIES_AT_A_TIME = threshold('cql.read.indexEntries', 128);
 
 const view = new RowView();
 const page = new PageWriter();
@@ -178,7 +179,7 @@ class RowReader {
     const start = partition + ROW_AREA;
     if (slice.isRow) {
       const key = start + slice.lo;
-      if (afterKey === null || compareRows(key, afterKey) === (reversed ? -1 : 1)) this.#readRow(key);
+      if (this.#isBeyond(key, afterKey)) this.#readRow(key);
       return;
     }
     let lo = start + slice.lo;
@@ -198,7 +199,13 @@ class RowReader {
     }
     // Many slices without rows are work, too. A read goes on from the start of one as from a row, which must not reach into the next.
     const isLikeRow = above === undefined || slice.lo + ROW_END <= above.lo;
-    if (this.#looked === looked + 1 && isLikeRow) this.#noteLast(start + slice.lo);
+    if (this.#looked === looked + 1 && isLikeRow && this.#isBeyond(start + slice.lo, afterKey))
+      this.#noteLast(start + slice.lo);
+  }
+
+  /** Whether the row comes after the one that the read goes on from. A position before that would give rows twice. */
+  #isBeyond(key: ByteKey, afterKey: ByteKey | null): boolean {
+    return afterKey === null || compareRows(key, afterKey) === (this.#read.reversed ? -1 : 1);
   }
 
   #readRow(key: ByteKey): void {
@@ -287,14 +294,14 @@ class RowReader {
   /** There is another row, and it is not looked at any more. */
   #mustStop(): boolean {
     if (this.#isTired()) return true;
-    const isOver = page.rowCount >= this.#read.limit || page.size >= PAGE_BYTES_MAX;
+    const isOver = page.rowCount >= this.#read.limit || page.size >= PAGE_BYTES_MAX.value;
     if (isOver) this.#more = true;
     return isOver;
   }
 
   /** Others have waited long enough. */
   #isTired(): boolean {
-    const isOver = this.#looked > KEYS_MAX && this.#last !== '';
+    const isOver = this.#looked > KEYS_MAX.value && this.#last !== '';
     if (isOver) this.#more = true;
     return isOver;
   }
@@ -340,7 +347,9 @@ class RowReader {
     if (!view.hasStatics || this.#mustStop()) return;
     view.enterStaticOnly(rowKey(view.partition, null));
     this.#hasRows = true;
-    if (passes(view, this.#read.filter)) {
+    const { source, filter } = this.#read;
+    // The entry that has led here may be stale: its value has expired, or a large deletion has left it behind.
+    if (passes(view, filter) && (source.kind !== 'index' || matches(view, source.predicate))) {
       view.write(this.#read.projection, page);
       this.#partitionRows += 1;
     }
@@ -374,7 +383,7 @@ class RowReader {
         this.#readIndexed(source, row, null);
         if (this.#more) return;
       }
-      if (rows.length < ENTRIES_AT_A_TIME) {
+      if (rows.length < ENTRIES_AT_A_TIME.value) {
         this.#endPartition();
         return;
       }
@@ -386,7 +395,7 @@ class RowReader {
   #indexedRows(heads: readonly ByteKey[], lo: ByteKey, hi: ByteKey): ByteKey[] {
     const rows: ByteKey[] = [];
     for (const head of heads) {
-      const enough = rows.length + ENTRIES_AT_A_TIME;
+      const enough = rows.length + ENTRIES_AT_A_TIME.value;
       this.#transaction.scan(
         head + lo,
         head + hi,
@@ -394,7 +403,7 @@ class RowReader {
         (entry, value) => rows.push(rowOfEntry(this.#read.table, entry, value)) < enough,
       );
     }
-    return heads.length === 1 ? rows : [...new Set(rows)].sort().slice(0, ENTRIES_AT_A_TIME);
+    return heads.length === 1 ? rows : [...new Set(rows)].sort().slice(0, ENTRIES_AT_A_TIME.value);
   }
 
   #readIndexed({ predicate }: IndexSource, row: ByteKey, afterKey: ByteKey | null): void {
