@@ -150,6 +150,16 @@ describe('a stamp from the future', () => {
   const OTHER = 'WHERE k = 1 AND c = 2';
 
   it.each([
+    [`UPDATE t SET e = e + {1} ${ROW}; DELETE e FROM t ${ROW}`, []],
+    [`UPDATE t SET e = {1, 2} ${ROW}; UPDATE t SET e = e - {1} ${ROW}`, ['= {2}']],
+  ])('does not let an addition beat a deletion of its own batch: %s', async (statements, left) => {
+    const { client, rows } = await start();
+    await client.query(`UPDATE t ${FUTURE} SET e = e + {1} ${ROW}`);
+    await client.query(`BEGIN BATCH ${statements}; APPLY BATCH`);
+    expect(await rows(`SELECT e FROM t ${ROW}`)).toEqual(left);
+  });
+
+  it.each([
     ['another column', `UPDATE t SET v = 2, e = {2} ${ROW}`, 't', ROW],
     ['another row', `UPDATE t SET v = 2 ${ROW} IF v = 1; UPDATE t SET e = {2} ${OTHER}`, 't', OTHER],
     ['another table', `UPDATE t SET v = 2 ${ROW}; UPDATE u SET e = {2} ${ROW}`, 'u', ROW],

@@ -36,6 +36,8 @@ export class FutureStamps {
   readonly #beats: StampRange;
   /** Keys of the rows that the write deletes. */
   readonly #deleted: [lo: ByteKey, hi: ByteKey][] = [];
+  /** Prefixes of the collections that it deletes. */
+  readonly #deletedCollections = new Set<ByteKey>();
   #tombstonesLeft = TOMBSTONES_MAX;
 
   constructor(transaction: Transaction, slotFirst: number, stamp: Stamp, beats: StampRange) {
@@ -59,8 +61,11 @@ export class FutureStamps {
       const collections = change.collections.flatMap((each) =>
         each.kind === 'put' && each.replace ? { ...each, keys: [], values: [] } : [],
       );
-      for (const { column } of collections)
-        this.#leaveTombstones(mutation, row, row + elementPrefix(column.id), row + elementPrefix(column.id + 1));
+      for (const { column, isDeletion } of collections) {
+        const prefix = row + elementPrefix(column.id);
+        if (isDeletion) this.#deletedCollections.add(prefix);
+        this.#leaveTombstones(mutation, row, prefix, row + elementPrefix(column.id + 1));
+      }
       return collections.length === 0 ? [] : [{ ...change, marker: false, columns: [], values: [], collections }];
     });
   }
@@ -74,6 +79,8 @@ export class FutureStamps {
       // A deletion wins over the other changes of its batch.
       if (this.#deleted.some(([lo, hi]) => lo <= row + ROW_VALUE && row + ROW_VALUE < hi)) return [change];
       const cells = cellsOf(change).map((cell) => {
+        if (cell.collections.some(({ column }) => this.#deletedCollections.has(row + elementPrefix(column.id))))
+          return cell;
         const met = later(this.#storedStamp(row, cell, places), tombstones.newestOver(cell));
         return this.#isBeaten(met) ? { ...cell, stamp: stampAfter(met) } : cell;
       });

@@ -105,7 +105,7 @@ export class Tombstones {
       // An assignment with the stamp of the last one would be joined with it, or taken for its repetition.
       if (record.parts.has(Part.assigned + each.column.id))
         newest = later(newest, stampAfter(record.stampOf(each.column.id)));
-      if (each.kind !== 'put') continue;
+      if (each.kind !== 'put' && each.kind !== 'remove') continue;
       for (const key of each.keys) newest = later(newest, this.#overElement(row, each.column, key));
     }
     return newest;

@@ -66,7 +66,7 @@ interface Watched {
 }
 
 /** What a queued command takes on the heap until EXEC is answered, however short it is. */
-const QUEUED_HEAP_BYTES = 768;
+export const QUEUED_HEAP_BYTES = 768;
 export const queuedHeapBytes = ({ count }: Request): number => Math.max(QUEUED_HEAP_BYTES, count * ARGUMENT_HEAP_BYTES);
 export const QUEUED_BYTES_MAX = 256 * 1_048_576;
 
