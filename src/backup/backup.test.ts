@@ -28,7 +28,13 @@ async function emptyCluster() {
     asked.push(name);
     return { result: await answers[name]?.(args), data: NO_DATA };
   };
-  const link = { clusterId: 'one', tablets: [TABLET], ask, refresh: async () => {} } as unknown as ClusterLink;
+  const link = {
+    clusterId: 'one',
+    clusterVersion: 4,
+    tablets: [TABLET],
+    ask,
+    refresh: async () => {},
+  } as unknown as ClusterLink;
   const repository = await openRepository({ target }, { create: true });
   const stop = new AbortController();
   const options = { link, repository, hold_ms: 1, signal: stop.signal, report: () => undefined };

@@ -47,7 +47,7 @@ export class RouterRig {
   /** Set while a node of an older version is left. */
   upgrade: ClusterView['upgrade'];
   formedVersion: number | undefined;
-  /** What the next operation ends with, instead of `done`; `unknown` waits for one that writes. Used up. */
+  /** What the next routed operation ends with, instead of `done`; `unknown` waits for one that writes. Used up. */
   nextOutcome: Outcome | undefined;
   /** The same for each operation. */
   outcomeOf: () => Outcome = () => Outcome.done;
@@ -150,7 +150,8 @@ export class RouterRig {
 
   /** Evaluates at the tablet, with the outcome that the test has asked for. */
   run(router: RigRouter, replica: Tablet, operation: TabletOperation): void {
-    const outcome = this.nextOutcome ?? this.outcomeOf();
+    // A background sweep, which comes at any time, must not use up what is meant for a client.
+    const outcome = ('slot' in operation ? this.nextOutcome : undefined) ?? this.outcomeOf();
     if (outcome !== Outcome.done && outcome !== Outcome.unknown) {
       this.nextOutcome = undefined;
       operation.complete(outcome);
