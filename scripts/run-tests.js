@@ -1,12 +1,13 @@
 // Runs tiers or areas of the tests, chosen by the names of their files (CONTRIBUTING.md). Further arguments go to vitest.
 //
-//   node scripts/run-tests.js fast|doors|servers|nodes|redis|cql|postgres|cluster ... [--maxWorkers=1 ...]
+//   node scripts/run-tests.js fast|doors|servers|nodes|release|redis|cql|postgres|cluster ... [--maxWorkers=1 ...]
 import { spawnSync } from 'node:child_process';
 import { readdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { summarize } from './test-summary.js';
 
 const END_TO_END = /^test\/[^/]+$/;
+const RELEASE = /\.release\.test\.ts$/;
 const NOT_FAST = /\.(pg|redis|slow)\.test\.ts$/;
 /** The end-to-end tests of `npm test`. They need nothing but Node.js, and take each door through a failover. */
 const DOOR_TIER = ['failover', 'cql-failover', 'pg-embedded', 'clocks', 'testing-example', 'released-surface'].map(
@@ -18,11 +19,12 @@ const DOORS = {
   postgres: /^src\/((doors|clients)\/postgres|pg)\/|^test\/(pg|postgres)-|\.pg\.test\.ts$/,
 };
 const SELECTIONS = {
-  // Every file is in one of these four tiers.
+  // Every file is in one of these five tiers.
   fast: (file) => !END_TO_END.test(file) && !NOT_FAST.test(file),
   doors: (file) => DOOR_TIER.includes(file),
   servers: (file) => !END_TO_END.test(file) && NOT_FAST.test(file),
-  nodes: (file) => END_TO_END.test(file) && !DOOR_TIER.includes(file),
+  nodes: (file) => END_TO_END.test(file) && !DOOR_TIER.includes(file) && !RELEASE.test(file),
+  release: (file) => RELEASE.test(file),
   // And in one of these areas.
   ...Object.fromEntries(Object.entries(DOORS).map(([name, pattern]) => [name, (file) => pattern.test(file)])),
   cluster: (file) => !Object.values(DOORS).some((pattern) => pattern.test(file)),

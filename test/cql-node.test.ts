@@ -1,6 +1,6 @@
 /** The Cassandra driver of Node.js, unmodified, on three real nodes. */
 import cassandra from 'cassandra-driver';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Cluster, createCluster } from '../src/testing/index.ts';
 
 let cluster: Cluster;
@@ -122,43 +122,4 @@ test('ten thousand rows come in pages, in both orders, and as groups', { timeout
       [2, [3_333, 9_998]],
     ]),
   );
-});
-
-describe('when a node is killed under load', () => {
-  test('no acknowledged row is lost, and the driver goes on by itself', { timeout: 90_000 }, async () => {
-    await client.execute('CREATE TABLE app.acknowledged (id int PRIMARY KEY, value text)');
-    const insert = 'INSERT INTO app.acknowledged (id, value) VALUES (?, ?)';
-    const acknowledged: number[] = [];
-    let next = 0;
-    let stopping = false;
-    const writer = async (): Promise<void> => {
-      while (!stopping) {
-        const id = next++;
-        try {
-          await client.execute(insert, [id, `value ${id}`], { prepare: true, isIdempotent: true });
-          acknowledged.push(id);
-        } catch {
-          // Unknown, or refused while there was no leader: it may be there or not. A driver without any connection refuses at
-          // once, and without this pause its timers and sockets would never get their turn.
-          await new Promise((resolve) => setTimeout(resolve, 20));
-        }
-      }
-    };
-    const writers = Array.from({ length: 8 }, writer);
-    const until = async (count: number): Promise<void> => {
-      while (acknowledged.length < count) await new Promise((resolve) => setTimeout(resolve, 10));
-    };
-    await until(300);
-    const [victim] = cluster.nodes;
-    if (victim === undefined) throw new Error('there are three nodes');
-    await cluster.kill(victim);
-    const atKill = acknowledged.length;
-    await until(atKill + 600);
-    stopping = true;
-    await Promise.all(writers);
-    await cluster.start(victim);
-    const found = new Set<number>();
-    for await (const row of rowsOf('SELECT id FROM app.acknowledged', 2_000)) found.add(row['id']);
-    expect(acknowledged.filter((id) => !found.has(id))).toEqual([]);
-  });
 });

@@ -22,6 +22,8 @@ import { hasPrometheus, startPrometheus } from './support/prometheus.ts';
 const RULES = fileURLToPath(new URL('../deploy/monitoring/alerts.yml', import.meta.url));
 const WAIT_MS = 90_000;
 const POLL = { timeout: WAIT_MS, interval: 250 };
+/** Each look starts a process. */
+const COMMAND_POLL = { ...POLL, interval: 1_500 };
 /** A file system of 400 MB in a namespace of the node's process, with 50 MB left. */
 const ON_LOW_DISK = [
   '-m',
@@ -34,7 +36,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 const hostFlag = ({ host, ports }: ClusterNode): string => `--host=${host}:${ports.admin}`;
 
-async function watched({ options, ...more }: ClusterOptions) {
+async function watched({ options, hasAlerts, ...more }: ClusterOptions & { hasAlerts?: true }) {
   const cluster = await createCluster({
     tablets: 3,
     startTimeout_ms: WAIT_MS,
@@ -42,8 +44,9 @@ async function watched({ options, ...more }: ClusterOptions) {
     ...more,
   });
   onTestFinished(() => cluster.close());
-  const prometheus = await startPrometheus(cluster, RULES);
-  onTestFinished(() => prometheus.stop());
+  const prometheus = hasAlerts ? await startPrometheus(cluster, RULES) : undefined;
+  onTestFinished(() => prometheus?.stop());
+  const alerts = async (): Promise<string[]> => prometheus?.alerts() ?? [];
   const nodes = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode, ...ClusterNode[]];
   const findings = async (node = nodes[0]): Promise<string[]> => {
     const ca = cluster.ca ? [`--ca=${cluster.ca}`] : [];
@@ -54,9 +57,9 @@ async function watched({ options, ...more }: ClusterOptions) {
     cluster,
     nodes,
     findings,
-    alerts: prometheus.alerts,
-    finds: (code: string, node?: ClusterNode) => expect.poll(() => findings(node), POLL).toContain(code),
-    fires: (alert: string) => expect.poll(prometheus.alerts, POLL).toContain(`Folkmoot${alert}`),
+    alerts,
+    finds: (code: string, node?: ClusterNode) => expect.poll(() => findings(node), COMMAND_POLL).toContain(code),
+    fires: (alert: string) => expect.poll(alerts, POLL).toContain(`Folkmoot${alert}`),
   };
 }
 
@@ -73,7 +76,7 @@ async function restartIn(cluster: Cluster, node: ClusterNode, zone: string): Pro
 
 describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'prometheus')}`, () => {
   test('see an old backup, an unfinished restore and too few replicas', async () => {
-    const { cluster, nodes, finds, fires } = await watched({});
+    const { cluster, nodes, finds, fires } = await watched({ hasAlerts: true });
     const [first] = nodes;
     expect(await folkmoot('backup', join(folder, 'backups'), hostFlag(first), '--max-pause-ms=1000')).toMatchObject({
       code: 0,
@@ -111,7 +114,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
   });
 
   test('see a slow disk, slow requests, and a node that is cut off', async () => {
-    const { cluster, nodes, alerts } = await watched({ options: { 'request-timeout-ms': 3_000 } });
+    const { cluster, nodes, alerts } = await watched({ hasAlerts: true, options: { 'request-timeout-ms': 3_000 } });
     const [first] = nodes;
     const redis = redisAt(first);
     const afterWrite = async (): Promise<string[]> => {
@@ -157,7 +160,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
   });
 
   test('see a certificate end, after which the node is not ready', async () => {
-    const { cluster, nodes, finds, fires } = await watched({ nodes: 1, tls: true });
+    const { cluster, nodes, finds, fires } = await watched({ nodes: 1, tls: true, hasAlerts: true });
     const [{ host, ports }] = nodes;
     const ca = cluster.ca ?? '';
     await makeCertificates({ folder: dirname(ca), hosts: [host], days: 5 });
@@ -165,7 +168,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     await fires('CertificateExpiring');
     await makeCertificates({ folder: dirname(ca), hosts: [host], days: 30 / 86_400 });
     const advice = async () => (await folkmoot('status', hostFlag(nodes[0]), `--ca=${ca}`)).stderr;
-    await expect.poll(advice, POLL).toContain('Run "folkmoot cert" again');
+    await expect.poll(advice, COMMAND_POLL).toContain('Run "folkmoot cert" again');
     // As the probes of Kubernetes, which check no certificate.
     for (const path of ['readyz', 'readyz/node']) {
       const { stdout } = await run('curl', [
@@ -181,7 +184,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
 
   const canMount = works('unshare', ...ON_LOW_DISK, folder, 'true');
   test.skipIf(!canMount)(`see a disk that is nearly full${needs(canMount, 'root on Linux')}`, async () => {
-    const { cluster, nodes, finds, fires } = await watched({ nodes: 1 });
+    const { cluster, nodes, finds, fires } = await watched({ nodes: 1, hasAlerts: true });
     await cluster.stop(nodes[0]);
     await cluster.start(nodes[0], { launcher: ['unshare', ...ON_LOW_DISK, nodes[0].dataFolder] });
     await finds('disk-low');

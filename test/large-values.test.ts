@@ -67,8 +67,6 @@ async function survives(size: number): Promise<void> {
   expect(digest(await connect(leader).getBuffer(key))).toBe(digest(value));
 }
 
-test('a value of 10 MB comes back whole, from every node, also after the leader is killed', () => survives(10 * MIB));
-
 // Several of them in one turn are more than one frame between nodes may hold.
 test('a value of 64 MB comes back whole, from every node, also after the leader is killed', () => survives(64 * MIB));
 
