@@ -117,7 +117,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'leader-does-not-hold-for-a-seal',
     edits: [
-      { file: TABLET, find: 'if (this.isHeld) return;', replace: '' },
+      { file: TABLET, find: 'if (!this.isHeld) this.#propose', replace: 'this.#propose' },
       { file: SEAL, find: 'tablet.raft.lastIndex !== index', replace: 'false' },
     ],
   },

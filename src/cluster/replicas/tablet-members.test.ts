@@ -87,3 +87,10 @@ it('a leader whose only heir is new hands over before it leaves', async () => {
   });
   expect(rig.station(4).tablet.confState.voters).toContain(ONE);
 });
+
+it('a leader that is to leave passes over a dead heir', async () => {
+  const { tablet } = await begin();
+  const members = new TabletMembers({ logger: silentLogger, aliveFor_ms: (node) => (node === 2 ? 0 : 60_000) });
+  members.manageMembers(tablet, { ...RECORD, replicas: [TWO, THREE] });
+  expect(tablet.transferee).toBe(THREE);
+});

@@ -51,14 +51,8 @@ export class TabletMembers {
     if (missing.some((replica) => !isCaughtUp(raft, replica))) return false;
     const superfluous = [...voters, ...learners].filter((replica) => !wanted.has(replica));
     if (missing.length === 0 && superfluous.length === 0) return isConfirmed(record) || this.#isKnown(tablet);
-    if (superfluous.includes(tablet.replica)) {
-      // A leader that is to go hands over first, so that its leaving is no outage.
-      const heir = voters.find((replica) => wanted.has(replica) && isCaughtUp(raft, replica));
-      if (heir !== undefined) {
-        tablet.transferLeadership(heir);
-        return false;
-      }
-    }
+    // A leader that is to go hands over first, so that its leaving is no outage.
+    if (superfluous.includes(tablet.replica) && this.handOver(tablet, record.replicas)) return false;
     const isSteady = (node: NodeId): boolean => this.#aliveFor_ms(node) >= STEADY_MS;
     if (superfluous.length > 0 && !isMajorityAtHand(raft, record.replicas, isSteady)) return this.#waits(tablet);
     this.#waiting.delete(tablet.id);
