@@ -75,7 +75,7 @@ export class GroupOperations {
       if (this.#record().epoch !== record.epoch)
         throw new FolkmootError('CONFLICT', 'the primary has changed meanwhile', 'See folkmoot pg status.');
       const plan = this.#plan(target, slots ?? this.#reportedSlots());
-      const obstacles = slots === null && this.#canCopySlots() ? [UNKNOWN_SLOTS] : plan.obstacles;
+      const obstacles = slots === null && this.#canCopySlots() ? [UNKNOWN_SLOTS, ...plan.obstacles] : plan.obstacles;
       if (blockersAmong(obstacles, options).length === 0) return { ...plan, obstacles };
       if (clock.monotonic_ms() >= end_ms) passObstacles(obstacles, options);
       await new Promise<void>((resolve) => clock.after(SLOT_LOOK_MS, resolve));
