@@ -1,4 +1,4 @@
-import { writeFile } from 'node:fs/promises';
+import { chmod, readdir, readFile, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -32,6 +32,33 @@ describe.skipIf(binaries === null)(`the start of a PostgreSQL server that was ki
     await standby.fence();
     await standby.startStandby(null);
     expect((await standby.position()).replayed).toBe(received);
+  });
+
+  test('a standby that was killed while it fetched the segment of a fork tells all that it had', async () => {
+    const primary = await rig.primary('a');
+    const [standby, next] = [await rig.standby('b', primary), await rig.standby('c', primary)];
+    await makeTable(primary);
+    await write(primary, 3);
+    const { received } = await primary.position();
+    for (const each of [standby, next]) await until(async () => (await each.position()).replayed >= received);
+    await next.follow(null);
+    await Promise.all([primary.fence(), standby.fence()]);
+    await next.setSynchronous([], 0);
+    await next.promote();
+    await write(next, 1);
+    const [from, to] = ['c', 'b'].map((name) => join(rig.folder, name, 'data', 'pg_wal')) as [string, string];
+    const [history = '', segment = ''] = (await readdir(from)).filter((name) => name.startsWith('00000002')).sort();
+    await writeFile(join(to, history), await readFile(join(from, history)), { mode: 0o644 });
+    const replayedWith = async (bytes: Buffer): Promise<bigint> => {
+      await writeFile(join(to, segment), bytes);
+      await chmod(join(to, segment), 0o666);
+      await standby.startStandby(null);
+      return (await standby.position().finally(() => standby.fence())).replayed;
+    };
+    const whole = await readFile(join(from, segment));
+    const before = await replayedWith(Buffer.from(whole).fill(0, 8_192));
+    expect(before).toBeGreaterThanOrEqual(received);
+    expect(await replayedWith(whole)).toBeGreaterThan(before);
   });
 
   test('a primary that made no checkpoint since its promotion tells all that it wrote', async () => {
