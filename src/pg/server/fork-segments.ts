@@ -18,20 +18,26 @@ export async function removePartialForkSegments(logFolder: string): Promise<void
   const segments = names.filter((name) => /^[0-9A-F]{24}$/.test(name));
   for (const timeline of new Set(segments.map((name) => name.slice(0, 8)))) {
     if (!names.includes(`${timeline}.history`)) continue;
-    const parent = parseHistory(await readFile(join(logFolder, `${timeline}.history`), 'utf8'))?.at(-1);
-    if (parent === undefined) continue;
-    // Log is sent in whole pages unless the sender has no more, so a file with the last page before the fork reaches the fork.
-    const page = ((parent.end - 1n) / PAGE_BYTES) * PAGE_BYTES;
-    const parentTimeline = parent.timeline.toString(16).toUpperCase().padStart(8, '0');
-    for (const name of segments.filter((each) => each.startsWith(timeline))) {
-      const older = parentTimeline + name.slice(8);
-      if (!segments.includes(older)) continue;
-      const [oldPath, newPath] = [join(logFolder, older), join(logFolder, name)];
-      const size = BigInt((await stat(oldPath)).size);
-      if (size === 0n || startOf(name, size) !== page - (page % size)) continue;
-      if ((await hasPage(oldPath, page, size)) && !(await hasPage(newPath, page, size))) await rm(newPath);
+    const ancestors = parseHistory(await readFile(join(logFolder, `${timeline}.history`), 'utf8')) ?? [];
+    const fork = ancestors.at(-1)?.end ?? 0n;
+    // The parent, and those before it if its timeline has no log of its own.
+    const sources = ancestors.filter(({ end }) => end >= fork).map((each) => each.timeline);
+    for (const older of segments.filter((name) => sources.includes(Number.parseInt(name.slice(0, 8), 16)))) {
+      const newer = timeline + older.slice(8);
+      if (segments.includes(newer) && (await hides(logFolder, newer, older, fork))) {
+        await rm(join(logFolder, newer));
+        segments.splice(segments.indexOf(newer), 1);
+      }
     }
   }
+}
+
+async function hides(folder: string, newer: string, older: string, fork: bigint): Promise<boolean> {
+  // Log is sent in whole pages unless the sender has no more, so a file with the last page before the fork reaches the fork.
+  const page = ((fork - 1n) / PAGE_BYTES) * PAGE_BYTES;
+  const size = BigInt((await stat(join(folder, older))).size);
+  if (size === 0n || startOf(older, size) !== page - (page % size)) return false;
+  return (await hasPage(join(folder, older), page, size)) && !(await hasPage(join(folder, newer), page, size));
 }
 
 function startOf(segment: string, size: bigint): bigint {

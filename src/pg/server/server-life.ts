@@ -191,7 +191,7 @@ export class ServerLife {
     if (as === 'standby') await this.configuration.learnRequired(this.#failure !== '');
     else await this.configuration.dropRequired();
     if (as === 'standby' && (await wasPrimary(this.folders.data))) await writeFile(this.folders.formerPrimary, '');
-    if (as === 'standby') await removePartialForkSegments(this.dataFile('pg_wal'));
+    if (as !== 'primary') await removePartialForkSegments(this.dataFile('pg_wal'));
     // Users have lowered the setting, without which there are no such slots; PostgreSQL would never start.
     const cannotHave = /logical replication slot .* exists, but wal_level/.test(this.#failure);
     if (cannotHave) await removeOthers(this.dataFile('pg_replslot'), '');
