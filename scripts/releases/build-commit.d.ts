@@ -1,0 +1,2 @@
+export const RELEASES: Readonly<Record<'0.1' | '0.2' | '0.3', string>>;
+export function buildCommit(name: string): Promise<string>;
