@@ -18,6 +18,16 @@ const GATEWAY = [
 /** A slow machine needs longer than vitest's second to reach a state. */
 const expect = { poll: { timeout: 30_000 } };
 
+const endToEnd = {
+  setupFiles: ['test/support/logs-on-failure.ts'],
+  expect,
+  testTimeout: 600_000,
+  hookTimeout: 300_000,
+};
+
+/** Runs after all others: it allows no failed request, and beside another cluster two cores starve its nodes. */
+const NINE_NODES = 'test/growth.test.ts';
+
 export default defineConfig({
   test: {
     // Also on a machine with two cores, for which vitest would use one process. Tests of real servers mostly wait; those of whole clusters do
@@ -48,17 +58,8 @@ export default defineConfig({
           testTimeout: 300_000,
         },
       },
-      {
-        test: {
-          name: 'end-to-end',
-          include: ['test/*.test.ts'],
-          setupFiles: ['test/support/logs-on-failure.ts'],
-          environment: 'node',
-          expect,
-          testTimeout: 600_000,
-          hookTimeout: 300_000,
-        },
-      },
+      { test: { ...endToEnd, name: 'end-to-end', include: ['test/*.test.ts'], exclude: [NINE_NODES] } },
+      { test: { ...endToEnd, name: 'nine-nodes', include: [NINE_NODES], sequence: { groupOrder: 1 } } },
       {
         test: {
           name: 'newest-postgres',
