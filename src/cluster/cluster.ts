@@ -626,6 +626,10 @@ export class Cluster implements Router {
     this.#slots.submit(operation);
   }
 
+  inBatch(work: () => void): void {
+    work();
+  }
+
   submitToTablet(tablet: TabletId, operation: TabletOperation): void {
     const replica = this.#host?.get(tablet);
     if (replica === undefined || !this.#mayServe) operation.complete(Outcome.notLeader);

@@ -132,6 +132,11 @@ export interface Router {
    * it waiting while nobody does, until its deadline (`Outcome.unavailable`).
    */
   submit(operation: RoutedOperation): void;
+  /**
+   * Runs `work`, which submits requests that have all arrived before this call. Time and leases are looked up once for all of them
+   * (tablet/request-batch.ts).
+   */
+  inBatch(work: () => void): void;
   /** As `submit`, for one tablet that this node leads now; `Outcome.notLeader` when it does not. For background work. */
   submitToTablet(tablet: TabletId, operation: TabletOperation): void;
   /** To be called every second at least by bounded work that keeps the main thread, so that this node is not taken for stuck. */

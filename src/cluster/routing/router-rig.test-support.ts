@@ -270,6 +270,10 @@ export class RigRouter implements Router {
     if (!this.isStopped) this.#slots.submit(operation);
   }
 
+  inBatch(work: () => void): void {
+    work();
+  }
+
   submitToTablet(tablet: number, operation: TabletOperation): void {
     if (this.isStopped) return;
     if (this.ledTablets().includes(tablet))

@@ -31,6 +31,7 @@ export class TestNodes {
     return {
       view: () => ({ self, nodes }) as unknown as ClusterView,
       submit: unused,
+      inBatch: unused,
       submitToTablet: unused,
       ledTablets: unused,
       readLocal: unused,

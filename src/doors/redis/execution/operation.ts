@@ -1,15 +1,5 @@
-/**
- * A command on one slot on its way: submitted to the router, run in a transaction on the tablet's leader here or on
- * another node (common/leader-operation.ts), and its reply put in its place. On the cluster port a client whose leader is elsewhere is
- * told MOVED instead. One object per command and nothing else, no promise and no closure.
- */
-
-import type { Clock } from '../../../base/clock.ts';
-import type { Logger } from '../../../base/log.ts';
-import type { Prng } from '../../../base/prng.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
-import type { NodeId, Router } from '../../../cluster/view.ts';
-import { DamagedError } from '../../../storage/errors.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
+import type { NodeId } from '../../../cluster/view.ts';
 import { Outcome, RefusedError, type Transaction } from '../../../tablet/operation.ts';
 import {
   completeWithoutResult,
@@ -19,43 +9,21 @@ import {
   RETRY_DELAY_MS,
   tryAgain,
 } from '../../common/leader-operation.ts';
-import type { Blocking } from '../blocking/blocking.ts';
-import { MemoryMeter } from '../eviction/memory-meter.ts';
-import { AbsentKeys } from '../keys/absent-keys.ts';
 import { homeSlot, isDatabaseSlot } from '../keys/databases.ts';
-import { Effects } from '../notifications/effects.ts';
 import { Claims } from '../order/claims.ts';
 import type { OrderContext } from '../order/command-order.ts';
 import { HERE, type Lane } from '../order/lane.ts';
 import { OVERTAKEN, type Step, StepState } from '../order/step.ts';
-import {
-  AbandonedError,
-  ErrorText,
-  ReplyError,
-  ReplyTooLongError,
-  replyError,
-  unavailableText,
-} from '../protocol/errors.ts';
+import { ErrorText, unavailableText } from '../protocol/errors.ts';
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { ReplyForm } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { slotOf } from '../protocol/slot.ts';
-import type { TurnBudget } from '../protocol/turn-budget.ts';
-import type { Message } from '../pubsub/kinds.ts';
 import { spanCode } from '../pubsub/newest-terms.ts';
 import type { Publication } from '../pubsub/publications.ts';
-import type { PubSub } from '../pubsub/pubsub.ts';
-import type { Configuration } from '../server/configuration.ts';
-import { SlowLog } from '../stats/slow-log.ts';
-import type { DoorStatistics } from '../stats/statistics.ts';
-import { Histogram, Timings } from '../stats/timings.ts';
-import type { Command, CommandTable } from '../table/command-table.ts';
-import { CommandContext, type RunnableCommand, type ScriptRunner } from './context.ts';
-import type { DatabaseMap } from './database-map.ts';
+import type { Command } from '../table/command-table.ts';
+import { Evaluator, type EvaluatorParts } from './evaluator.ts';
 import { onlyRemoves } from './removals.ts';
-import { hasKeysIn } from './routing.ts';
-import type { Topology } from './topology.ts';
-import { requireUpgraded } from './upgrade-gate.ts';
 
 export const WhenElsewhere = {
   /** Answer MOVED. */
@@ -396,90 +364,29 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 }
 
-/** Runs commands inside transactions; what all operations of a door share. */
-export class Executor implements LeaderAccess, OrderContext {
-  readonly absentKeys = new AbsentKeys();
-  readonly router: Router;
-  readonly clock: Clock;
+interface ExecutorParts extends EvaluatorParts {
   readonly deadline_ms: number;
-  readonly topology: Topology;
-  readonly statistics: DoorStatistics;
   readonly forwarder: CommandForwarder;
-  readonly scripts: ScriptRunner;
-  readonly pubsub: PubSub;
-  readonly blocking: Blocking;
-  readonly configuration: Configuration;
-  readonly databases: DatabaseMap;
-  readonly timings: Timings;
+  readonly forwardedReplyBytes_max: number;
+}
+
+/** What all operations of a door share: the evaluator, and the ways to it. */
+export class Executor extends Evaluator implements LeaderAccess, OrderContext {
+  readonly deadline_ms: number;
+  readonly forwarder: CommandForwarder;
+  readonly forwardedReplyBytes_max: number;
   readonly claims: Claims;
   stepsUnderWay = 0;
-  /** Undefined while neither `maxmemory` nor a policy is set. */
-  meter: MemoryMeter | undefined;
-  readonly slowLog: SlowLog;
-  readonly forwardedReplyBytes_max: number;
-  readonly #logger: Logger;
-  readonly turn: TurnBudget;
-  readonly #context: CommandContext;
   #lastLaneId: number;
 
-  constructor(parts: {
-    router: Router;
-    clock: Clock;
-    deadline_ms: number;
-    topology: Topology;
-    statistics: DoorStatistics;
-    forwarder: CommandForwarder;
-    forwardedReplyBytes_max: number;
-    logger: Logger;
-    turn: TurnBudget;
-    configuration: Configuration;
-    prng: Prng;
-    table: CommandTable;
-    scripts: ScriptRunner;
-    blocking: Blocking;
-    databases: DatabaseMap;
-    pubsub: PubSub;
-  }) {
-    this.router = parts.router;
-    this.clock = parts.clock;
+  constructor(parts: ExecutorParts) {
+    super(parts);
     this.deadline_ms = parts.deadline_ms;
-    this.topology = parts.topology;
-    this.statistics = parts.statistics;
     this.forwarder = parts.forwarder;
-    this.#logger = parts.logger;
     this.forwardedReplyBytes_max = parts.forwardedReplyBytes_max;
-    this.turn = parts.turn;
-    this.scripts = parts.scripts;
-    this.pubsub = parts.pubsub;
-    this.blocking = parts.blocking;
-    this.configuration = parts.configuration;
-    this.databases = parts.databases;
     // Leaders may remember the lanes of this node's last run.
     this.#lastLaneId = parts.prng.below(2 ** 31);
     this.claims = new Claims(parts.router, parts.clock, parts.topology, parts.prng.below(2 ** 31));
-    this.timings = new Timings(parts.configuration);
-    this.slowLog = new SlowLog(parts.configuration);
-    const find = (request: Request): RunnableCommand | undefined => runnable(parts.table, request);
-    this.#context = new CommandContext(parts.configuration, parts.prng, find, parts.scripts, new Effects(this));
-    this.settingsChanged();
-  }
-
-  settingsChanged(): void {
-    const { bytes_max, scope } = this.configuration.eviction;
-    const context = this.#context;
-    if (bytes_max === 0 && scope === 'noeviction') this.meter = undefined;
-    else this.meter ??= new MemoryMeter(this.configuration, this.topology, context.prng);
-    this.meter?.policyChanged();
-    context.keyspace.reader = this.meter && context;
-    context.isOutOfMemory = false;
-  }
-
-  requireUpgraded(feature: string, version?: ClusterVersion): void {
-    requireUpgraded(this.router, feature, version);
-  }
-
-  hasVersion(version: ClusterVersion): boolean {
-    return hasVersion(this.router.view(), version);
   }
 
   /** Not while the steps of a window would publish events that somebody hears. */
@@ -492,103 +399,4 @@ export class Executor implements LeaderAccess, OrderContext {
     this.#lastLaneId = (this.#lastLaneId % 0xffff_ffff) + 1;
     return this.#lastLaneId;
   }
-
-  /** Returns what is to be published when it is committed. */
-  run(operation: CommandOperation, transaction: Transaction): readonly Message[] | undefined {
-    const context = this.#context;
-    const reply = context.reply;
-    const command = operation.command;
-    context.request = operation.request;
-    context.slot = operation.keySlot;
-    context.commandName = command.fullName;
-    context.keyspace.bind(transaction);
-    reply.begin(operation.resp3);
-    context.user = null;
-    context.wait = undefined;
-    context.hasWaited = false;
-    context.wantedSlot = -1;
-    context.isPinned = false;
-    context.effects.begin(transaction.now_ms);
-    const start_ms = this.clock.monotonic_ms();
-    operation.replyForm = ReplyForm.none;
-    let evictionMessages = 0;
-    try {
-      this.#admit(operation, transaction);
-      evictionMessages = context.effects.messages?.length ?? 0;
-      (command.spec.run as (context: CommandContext) => void)(context);
-      context.effects.commandDone(command.fullName, operation.request);
-    } catch (error) {
-      const text = error instanceof ReplyError ? error.message : this.#failureText(operation, error);
-      reply.rewind(0);
-      reply.error(text);
-    }
-    reply.takeInto(operation);
-    operation.wantedSlot = context.wantedSlot;
-    const took_ms = this.clock.monotonic_ms() - start_ms;
-    operation.checkReply();
-    this.#record(operation, transaction.now_ms, took_ms);
-    if (command.isReadOnly) {
-      this.statistics.keyspaceHits += context.keyspace.hits;
-      this.statistics.keyspaceMisses += context.keyspace.misses;
-    }
-    // A script that starts again in another slot publishes there.
-    const { messages } = context.effects;
-    return context.wantedSlot < 0 ? messages : messages?.slice(0, evictionMessages);
-  }
-
-  /** Throws the error of a command that may not run now. */
-  #admit({ command, keySlot, mapEpoch, owner, staleRead }: CommandOperation, transaction: Transaction): void {
-    const context = this.#context;
-    const { meter } = this;
-    context.isDiskFull = transaction.isOnReserve === true;
-    meter?.begin(keySlot, transaction);
-    if (mapEpoch < this.databases.current.epoch_min) throw replyError(ErrorText.swapped);
-    if (meter !== undefined) {
-      context.noTouch = owner.requester?.noTouch === true;
-      // @ASUSER counts as a write, also when it carries EVAL_RO to a replica.
-      if (command.isWrite && !staleRead) context.effects.keysEvicted(meter.makeRoom(keySlot, context.keyspace));
-      context.isOutOfMemory = meter.isExhausted;
-      if (command.needsMemory) context.requireMemory();
-    }
-    if (this.pubsub.isTracked) context.effects.author = owner.requester;
-  }
-
-  #record({ command, request, owner, keySlot, replyBytes }: CommandOperation, now_ms: number, took_ms: number): void {
-    const { slowCommand_ms, hasSlotStatistics } = this.configuration;
-    this.turn.spend(replyBytes, took_ms);
-    command.times ??= new Histogram();
-    command.times.add(took_ms * 1_000);
-    this.timings.addEvent('command', now_ms, took_ms);
-    if (took_ms >= slowCommand_ms) this.slowLog.add(request, now_ms, took_ms, owner);
-    if (hasSlotStatistics && (command.hasKeys || command.isWrite))
-      this.timings.addToSlot(keySlot, took_ms, request.weight(), replyBytes);
-  }
-
-  /**
-   * A defect in a command ends that command only. If it ended the process, the client or the node that forwarded the command would
-   * bring it to the next leader, which would end, too. What a command has written before has to be taken back: that is for the
-   * tablet's leader. A read has written nothing, and may run on a replica that leads nothing.
-   */
-  #failureText(operation: CommandOperation, error: unknown): string {
-    if (error instanceof DamagedError || error instanceof RefusedError) throw error;
-    const { fullName, isReadOnly } = operation.command;
-    let text: string = ErrorText.tooLargeToReply;
-    if (error instanceof AbandonedError) text = error.message;
-    else if (!(error instanceof ReplyTooLongError)) {
-      this.#logger.error({ command: fullName, error }, 'a command failed by a defect of this program');
-      text = `ERR '${fullName}' failed by a defect of the server, see its log; nothing was executed`;
-    }
-    return isReadOnly || operation.staleRead ? text : operation.refuse(text);
-  }
-}
-
-function runnable(table: CommandTable, request: Request): RunnableCommand | undefined {
-  const command = table.resolve(request);
-  const run = command?.spec.run ?? command?.spec.runInDatabase;
-  if (command === undefined || run === undefined) return undefined;
-  const hasKeys =
-    command.spec.name === '@ASUSER'
-      ? runnable(table, request.tail(2))?.hasKeys === true
-      : !command.isPublish && (!command.isScript || hasKeysIn(command, request));
-  return { fullName: command.fullName, hasKeys, needsMemory: command.needsMemory, run };
 }
