@@ -1,11 +1,25 @@
-/** Below this a loop is faster than `Buffer.copy`, which makes a view first (measured with Node 20: 2 ns a byte against 95 ns). */
-const LOOP_BYTES_MAX = 40;
+/** Up to this a loop is faster than `set` with the view that it needs. */
+const LOOP_BYTES_MAX = 80;
+/** The same where no view is needed. */
+const LOOP_WHOLE_BYTES_MAX = 24;
 
 /** Copies source[start, end) to target[at, ...), where there is room. Returns where it ends there. */
 export function copyBytes(source: Uint8Array, start: number, end: number, target: Uint8Array, at: number): number {
   const size = end - start;
-  if (size > LOOP_BYTES_MAX) target.set(size === source.length ? source : source.subarray(start, end), at);
-  else for (let from = start, to = at; from < end; from += 1, to += 1) target[to] = source[from] as number;
+  if (size > LOOP_WHOLE_BYTES_MAX && size === source.length) target.set(source, at);
+  else if (size > LOOP_BYTES_MAX) target.set(source.subarray(start, end), at);
+  else {
+    let from = start;
+    let to = at;
+    // V8 checks both arrays anew in each round, which costs more than a byte: four at a time take less than half as long.
+    for (; from + 4 <= end; from += 4, to += 4) {
+      target[to] = source[from] as number;
+      target[to + 1] = source[from + 1] as number;
+      target[to + 2] = source[from + 2] as number;
+      target[to + 3] = source[from + 3] as number;
+    }
+    for (; from < end; from += 1, to += 1) target[to] = source[from] as number;
+  }
   return at + size;
 }
 

@@ -1,7 +1,10 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CellOrder } from './cell-order.ts';
-import { hashOfBytes, hashOfKey, KeyTable, NO_CELL } from './key-table.ts';
+import { HashedKey } from './hashed-key.ts';
+import { KeyTable, NO_CELL } from './key-table.ts';
+
+const hashed = new HashedKey();
 
 const byte = fc.constantFrom('\0', 'a', 'b', '\xff');
 const keyArbitrary = fc
@@ -21,15 +24,16 @@ it('finds and orders keys as a sorted list does, while more are added', () => {
       const table = new KeyTable();
       const order = new CellOrder(table);
       const all = [];
+      const cells = new Map();
       for (const [keys, lo, hi] of steps) {
         for (const key of keys) {
           const bytes = Buffer.from(`..${key}.`, 'latin1');
-          const place = [bytes, 2, 2 + key.length, hashOfBytes(bytes, 2, 2 + key.length)] as const;
-          const cell = all.indexOf(key);
-          expect([table.find(key, hashOfKey(key)), table.findBytes(...place)]).toEqual([cell, cell]);
-          if (cell !== NO_CELL) continue;
-          if (all.push(key) % 2 === 0) table.add(key, hashOfKey(key));
-          else table.addBytes(...place);
+          const cell = cells.get(key) ?? NO_CELL;
+          expect([table.find(hashed.of(key)), table.find(hashed.ofBytes(bytes, 2, 2 + key.length))]).toEqual([
+            cell,
+            cell,
+          ]);
+          if (cell === NO_CELL) cells.set(key, table.add(all.push(key) % 2 === 0 ? hashed.of(key) : hashed));
         }
         const within = all.filter((key) => lo <= key && key < hi).sort();
         const visited: string[] = [];
@@ -47,15 +51,15 @@ it('finds and orders keys as a sorted list does, while more are added', () => {
 it('tells keys of the same hash apart', () => {
   const table = new KeyTable();
   const keys = Array.from({ length: 100 }, (_, index) => String(index));
-  for (const key of keys) table.add(key, 7);
-  expect(keys.map((key) => table.find(key, 7))).toEqual(keys.map(Number));
-  expect(keys.map((key) => table.findBytes(Buffer.from(key), 0, key.length, 7))).toEqual(keys.map(Number));
-  expect(table.find('100', 7)).toBe(NO_CELL);
+  const colliding = (key: string) => Object.assign(hashed.of(key), { hash: 7 });
+  const cells = keys.map((key) => table.add(colliding(key)));
+  expect(keys.map((key) => table.find(colliding(key)))).toEqual(cells);
+  for (const other of ['100', '1\0']) expect(table.find(colliding(other))).toBe(NO_CELL);
 });
 
 it('compares only a few times for each key before a large group gives its first', () => {
   const table = new KeyTable();
-  for (let index = 0; index < 50_000; index++) table.add(`prefix${index}`, hashOfKey(`prefix${index}`));
+  for (let index = 0; index < 50_000; index++) table.add(hashed.of(`prefix${index}`));
   let comparisons = 0;
   const isBefore = table.isBefore.bind(table);
   table.isBefore = (...both) => {

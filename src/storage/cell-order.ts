@@ -3,7 +3,8 @@
  * slot), and a group is sorted when a scan or a flush reaches it. So writes of single keys never pay for order, and a scan pays for what
  * it passes.
  */
-import { hashOfNumber, type KeyTable } from './key-table.ts';
+import { hashOfNumber } from './hashed-key.ts';
+import { FIRST_CELL, type KeyTable } from './key-table.ts';
 import { type CellCursor, OrderedCells } from './ordered-cells.ts';
 import type { ByteKey } from './ordered-store.ts';
 
@@ -13,7 +14,7 @@ const DEALT_BYTES = 12;
 const GROUP_BYTES = 300;
 const LISTED_BYTES = 64;
 
-/** A key that a scan has passed, with its number in the table. */
+/** A key that a scan has passed, with its cell in the table. */
 export interface ListedCell {
   readonly key: ByteKey;
   readonly cell: number;
@@ -33,7 +34,7 @@ export class CellOrder {
   readonly #table: KeyTable;
   readonly #byPrefix = new Map<number, Group>();
   readonly #groups = new OrderedCells<Group>();
-  #dealt = 0;
+  #dealt = FIRST_CELL;
   #largestGroup = 0;
 
   constructor(table: KeyTable) {
@@ -99,7 +100,7 @@ export class CellOrder {
     let place = from;
     for (let at = from; at < to - 1; at += 1) {
       const cell = cells[at] as number;
-      if (!this.#table.isBefore(cell, pivot, PREFIX_BYTES)) continue;
+      if (!this.#table.isBefore(cell, pivot)) continue;
       cells[at] = cells[place] as number;
       cells[place] = cell;
       place += 1;
@@ -116,7 +117,7 @@ export class CellOrder {
   }
 
   #deal(): void {
-    for (; this.#dealt < this.#table.size; this.#dealt += 1) {
+    for (; this.#dealt < this.#table.end; this.#dealt = this.#table.after(this.#dealt)) {
       const cell = this.#dealt;
       const prefix = this.#table.prefix(cell, PREFIX_BYTES);
       let group = this.#byPrefix.get(prefix);

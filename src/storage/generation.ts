@@ -2,20 +2,20 @@
  * What a tablet has applied between the beginnings of two flushes: a cell for each key that was written, and the ranges that were
  * deleted. Values stay in the log entries that brought them.
  *
- * Invariants:
- *  1. A cell is newer than every range: a range turns the cells it covers into tombstones, and cells written later win over it.
- *  2. A key that has a cell is not in the read cache: it leaves it when its cell is made, and is not looked up there again before the
- *     cell is gone.
+ * A cell is newer than every range: a range turns the cells it covers into tombstones, and cells written later win over it.
  */
 import { CellOrder } from './cell-order.ts';
-import { hashOfBytes, hashOfKey, KeyTable, NO_CELL } from './key-table.ts';
-import type { ByteKey, StoreChange } from './ordered-store.ts';
+import { HashedKey } from './hashed-key.ts';
+import { FIRST_CELL, KeyTable, NO_CELL } from './key-table.ts';
+import { type ByteKey, type StoreChange, storeChange } from './ordered-store.ts';
 import { RangeSet } from './range-set.ts';
 import type { ReadCache } from './read-cache.ts';
 import type { WriteBatchPlaces } from './write-batch.ts';
 
 /** What a key may take in the store beside its bytes, with its share of pages that are not full. */
 const STORED_CELL_BYTES = 240;
+
+const written = new HashedKey();
 
 export class Generation implements WriteBatchPlaces {
   readonly table = new KeyTable();
@@ -27,19 +27,16 @@ export class Generation implements WriteBatchPlaces {
   /** What the store has to take, rather more than less. */
   bytes = 0;
   tombstones = 0;
-  readonly #cache: ReadCache;
-
-  constructor(cache: ReadCache) {
-    this.#cache = cache;
-  }
+  /** Its overlay was cleared while it was being flushed. */
+  isDiscarded = false;
 
   get heldBytes(): number {
     return this.table.memoryBytes + this.order.memoryBytes + this.logBytes;
   }
 
   /** Null when the key is deleted, undefined when this generation says nothing of it. */
-  get(key: ByteKey, hash: number): Buffer | null | undefined {
-    const cell = this.table.find(key, hash);
+  get(key: ByteKey, hashed: HashedKey): Buffer | null | undefined {
+    const cell = this.table.find(hashed);
     if (cell !== NO_CELL) return this.table.value(cell);
     return this.ranges?.has(key) === true ? null : undefined;
   }
@@ -52,53 +49,45 @@ export class Generation implements WriteBatchPlaces {
   }
 
   entry(data: Buffer, keyFrom: number, keyTo: number, isPut: boolean, from: number, to: number): void {
-    const hash = hashOfBytes(data, keyFrom, keyTo);
-    let cell = this.table.findBytes(data, keyFrom, keyTo, hash);
-    if (cell === NO_CELL) {
-      this.#cache.delete(data, keyFrom, keyTo, hash);
-      cell = this.table.addBytes(data, keyFrom, keyTo, hash);
-      this.#added(keyTo - keyFrom);
-    }
-    this.#set(cell, isPut ? data : null, from, to);
+    this.#set(this.#obtain(written.ofBytes(data, keyFrom, keyTo)), isPut ? data : null, from, to);
   }
 
   /** Takes in the generation after it. */
   absorb(newer: Generation): void {
     for (const { lo, hi } of newer.ranges?.toArray() ?? []) this.range(lo, hi);
     const { table } = newer;
-    for (let cell = 0; cell < table.size; cell += 1) {
-      const key = table.key(cell);
-      const hash = hashOfKey(key);
-      let own = this.table.find(key, hash);
-      if (own === NO_CELL) {
-        own = this.table.add(key, hash);
-        this.#added(key.length);
-      }
-      this.#set(own, table.source(cell), table.from(cell), table.to(cell));
+    for (let cell = FIRST_CELL; cell < table.end; cell = table.after(cell)) {
+      this.#set(this.#obtain(table.load(cell, written)), table.value(cell), 0, table.valueLength(cell));
     }
     this.logBytes += newer.logBytes;
   }
 
-  /** Keys and values, ascending, of a generation that changes no more. Tombstones that `ranges` says already are left out. */
-  *changes(): Generator<StoreChange> {
+  /**
+   * Keys and values, ascending, of a generation that changes no more. Tombstones that `ranges` says already are left out. `cache` gets
+   * each as it is taken.
+   */
+  *changes(cache: ReadCache): Generator<StoreChange> {
     const { table, ranges } = this;
     for (const cell of this.order.ascending()) {
       const key = table.key(cell);
-      const source = table.source(cell);
-      if (source !== null || ranges?.has(key) !== true)
-        yield { key, source, from: table.from(cell), to: table.to(cell) };
+      const value = table.value(cell);
+      if (cache.hasValues && !this.isDiscarded) cache.replace(table.load(cell, written), value);
+      if (value !== null || ranges?.has(key) !== true) yield storeChange(key, value);
     }
   }
 
   /** A new cell is a tombstone until it is set. */
-  #added(keyBytes: number): void {
-    this.bytes += STORED_CELL_BYTES + keyBytes;
+  #obtain(key: HashedKey): number {
+    const cell = this.table.find(key);
+    if (cell !== NO_CELL) return cell;
+    this.bytes += STORED_CELL_BYTES + key.length;
     this.tombstones += 1;
+    return this.table.add(key);
   }
 
   #set(cell: number, source: Buffer | null, from: number, to: number): void {
     const { table } = this;
-    this.bytes += to - from - (table.to(cell) - table.from(cell));
+    this.bytes += to - from - table.valueLength(cell);
     this.tombstones += (source === null ? 1 : 0) - (table.hasValue(cell) ? 0 : 1);
     table.set(cell, source, from, to);
   }

@@ -12,11 +12,13 @@
  * absent), scan 1.4 us an entry and 3.5 us to begin, range delete 2 us a key. A put costs 1.4-2.5 us of the main thread; with
  * LMDB's thread 8-10 us of CPU in all in flushes of 1,000 to 10,000, 27-36 us in flushes of 64.
  */
+
 import { chmodSync, closeSync, mkdirSync, openSync, readSync, statSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { type Database, open, type RootDatabase, type RootDatabaseOptions } from 'lmdb';
 import { arrivalChecksumOf } from '../base/arrival-checksums.ts';
 import { AssertionError, assert } from '../base/assert.ts';
+import { copyBytes } from '../base/copy-bytes.ts';
 import { combineCrc32 } from '../base/crc32-combine.ts';
 import { collectChanges } from './collect-changes.ts';
 import { DamagedError, StoreDamagedError, StoreFullError, StoreOpenError, StoreWriteError } from './errors.ts';
@@ -38,6 +40,7 @@ import {
   type WhenFull,
 } from './ordered-store.ts';
 import { TransactionSize } from './transaction-size.ts';
+import { checksumOf, checksumOfKey } from './value-checksum.ts';
 
 export interface LmdbStoreOptions {
   /** A folder that holds nothing else. */
@@ -296,8 +299,10 @@ export class LmdbStore implements OrderedStore {
   #unpacked(key: ByteKey, packed: Buffer, length: number): Buffer {
     if (length < CRC_BYTES) throw this.#damaged(key, 'a value is too short');
     const value = Buffer.allocUnsafe(length - CRC_BYTES);
-    const crc = copyWithChecksum(key, packed, CRC_BYTES, length, value, 0);
-    if (crc !== packed.readUInt32LE(0)) throw this.#damaged(key, 'a value has a wrong checksum');
+    // Not `copyBytes`: lmdb-js gives its buffer a `length` of its own, and that shape would slow down all other copies.
+    value.set(new Uint8Array(packed.buffer, packed.byteOffset + CRC_BYTES, value.length));
+    if (checksumOf(key, value, 0, value.length) !== packed.readInt32LE(0))
+      throw this.#damaged(key, 'a value has a wrong checksum');
     return value;
   }
 
@@ -479,7 +484,7 @@ export class LmdbStore implements OrderedStore {
     for (const { key, source, from, to } of changes) {
       if (source === null) continue;
       const start = end;
-      const begin = ~crcOfKey(key) >>> 0;
+      const begin = checksumOfKey(key);
       const known = arrivalChecksumOf(source.subarray(from, to));
       let crc = known === undefined ? begin : combineCrc32(begin, known, to - from);
       end += CRC_BYTES;
@@ -564,51 +569,10 @@ function packedBytes(changes: readonly StoreChange[]): number {
   return size;
 }
 
-/** Below this a loop is faster than the calls of `set` and `crc32` with the view that they need. */
-const LOOP_BYTES_MAX = 128;
-const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte;
-  for (let bit = 0; bit < 8; bit += 1) crc = (crc & 1) === 0 ? crc >>> 1 : (crc >>> 1) ^ 0xedb8_8320;
-  return crc;
-});
-
-/** The state of the CRC-32 after the key, which belongs to it: a value that is found under another key than its own is damage. */
-function crcOfKey(key: ByteKey): number {
-  let crc = -1;
-  for (let at = 0; at < key.length; at += 1) {
-    crc = (CRC_TABLE[(crc ^ key.charCodeAt(at)) & 0xff] as number) ^ (crc >>> 8);
-  }
-  return crc;
-}
-
-/** Copies bytes[from, to) to target[at, ...); returns the CRC-32 of key and bytes. */
-function copyWithChecksum(
-  key: ByteKey,
-  bytes: Uint8Array,
-  from: number,
-  to: number,
-  target: Uint8Array,
-  at: number,
-): number {
-  let crc = crcOfKey(key);
-  if (to - from > LOOP_BYTES_MAX) {
-    const view = bytes.subarray(from, to);
-    target.set(view, at);
-    return crc32(view, ~crc >>> 0);
-  }
-  let end = at;
-  for (let position = from; position < to; position += 1, end += 1) {
-    const byte = bytes[position] as number;
-    target[end] = byte;
-    crc = (CRC_TABLE[(crc ^ byte) & 0xff] as number) ^ (crc >>> 8);
-  }
-  return ~crc >>> 0;
-}
-
 /** Writes checksum and value to block[start, ...) and returns where they end. */
 function pack(block: Buffer, start: number, key: ByteKey, source: Uint8Array, from: number, to: number): number {
-  block.writeUInt32LE(copyWithChecksum(key, source, from, to, block, start + CRC_BYTES), start);
-  return start + CRC_BYTES + to - from;
+  block.writeInt32LE(checksumOf(key, source, from, to), start);
+  return copyBytes(source, from, to, block, start + CRC_BYTES);
 }
 
 /** LMDB's own words for a file that is not what it wrote. */

@@ -14,6 +14,7 @@
  *     The same holds for a key with an applied cell.
  *  3. Batches are committed in the order in which they were opened, or all discarded.
  *  4. What a flush writes stays visible here until `endFlush`, so it does not matter when the store begins to show it.
+ *  5. The read cache may be out of date only for keys that have a cell or lie in a range. The flush that ends those corrects it.
  *
  * Used by one tablet; nothing here is asynchronous.
  */
@@ -22,7 +23,7 @@ import { assert } from '../base/assert.ts';
 import { Slab } from '../base/slab.ts';
 import { CountedKeys } from './counted-keys.ts';
 import { Generation } from './generation.ts';
-import { hashOfKey } from './key-table.ts';
+import { HashedKey } from './hashed-key.ts';
 import { type CellRange, type InFlight, MergedCells } from './merged-cells.ts';
 import type { ByteKey, KeyRange, OrderedStore, StoreChange, Visitor } from './ordered-store.ts';
 import { PendingBatch } from './pending-batch.ts';
@@ -37,6 +38,8 @@ export { PendingBatch } from './pending-batch.ts';
 /** A log entry beside its data: the object, its Buffer and its place in the log. */
 export const LOG_ENTRY_BYTES = 200;
 
+const sought = new HashedKey();
+
 export class Overlay {
   /** The highest sequence of a batch in flight that a "newest" read has rested on. The caller sets it back to 0. */
   dependsOn = 0;
@@ -47,7 +50,7 @@ export class Overlay {
   readonly #store: OrderedStore;
   readonly #cache: ReadCache;
   readonly #pending = new PendingCells();
-  #young: Generation;
+  #young = new Generation();
   #frozen: Generation | null = null;
   /** Batches in flight, open one included, oldest first. */
   readonly #inFlight: PendingBatch[] = [];
@@ -65,7 +68,6 @@ export class Overlay {
   constructor(store: OrderedStore, appliedIndex = 0, cache = new ReadCachePool(0).open()) {
     this.#store = store;
     this.#cache = cache;
-    this.#young = new Generation(cache);
     this.#appliedIndex = appliedIndex;
     this.#flushedIndex = appliedIndex;
   }
@@ -109,20 +111,23 @@ export class Overlay {
 
   /** The committed value. It may be shared: read it only. */
   getApplied(key: ByteKey): Buffer | undefined {
-    const hash = hashOfKey(key);
-    let seen = this.#young.get(key, hash);
-    if (seen === undefined) seen = this.#frozen?.get(key, hash);
+    return this.#applied(key, sought.of(key));
+  }
+
+  #applied(key: ByteKey, hashed: HashedKey): Buffer | undefined {
+    let seen = this.#young.get(key, hashed);
+    if (seen === undefined) seen = this.#frozen?.get(key, hashed);
     if (seen !== undefined) return seen ?? undefined;
-    const cached = this.#cache.get(key, hash);
+    const cached = this.#cache.get(hashed);
     if (cached !== undefined) return cached;
     const value = this.#store.get(key);
-    if (value !== undefined) this.#cache.add(key, value, hash);
+    if (value !== undefined) this.#cache.add(key, hashed, value);
     return value;
   }
 
   /** The value after all writes in flight; `dependsOn` rises to the batch that the answer came from. */
   getNewest(key: ByteKey): Buffer | undefined {
-    const cell = this.#pending.get(key);
+    const cell = this.#pending.get(key, sought.of(key).hash);
     if (cell !== undefined) {
       if (cell.sequence > this.dependsOn) this.dependsOn = cell.sequence;
       return cell.value ?? undefined;
@@ -134,7 +139,7 @@ export class Overlay {
         return undefined;
       }
     }
-    return this.getApplied(key);
+    return this.#applied(key, sought);
   }
 
   /**
@@ -279,8 +284,8 @@ export class Overlay {
     assert(this.#flushing === null, 'one flush at a time');
     if (this.#appliedIndex === this.#flushedIndex) return null;
     this.#frozen = this.#young;
-    this.#young = new Generation(this.#cache);
-    this.#flushing = new FlushSet(this.#appliedIndex, this.#frozen);
+    this.#young = new Generation();
+    this.#flushing = new FlushSet(this.#appliedIndex, this.#frozen, this.#cache);
     return this.#flushing;
   }
 
@@ -314,7 +319,8 @@ export class Overlay {
   /** Forgets everything; the store's contents now correspond to log index `appliedIndex` (a snapshot was installed). */
   clear(appliedIndex: number): void {
     this.discardPending();
-    this.#young = new Generation(this.#cache);
+    if (this.#frozen !== null) this.#frozen.isDiscarded = true;
+    this.#young = new Generation();
     this.#frozen = null;
     this.#cache.clear();
     this.#flushing = null;
@@ -328,8 +334,10 @@ export class FlushSet {
   /** The store corresponds to this log index when the flush has ended. */
   readonly throughIndex: number;
   readonly #generation: Generation;
+  readonly #cache: ReadCache;
 
-  constructor(throughIndex: number, generation: Generation) {
+  constructor(throughIndex: number, generation: Generation, cache: ReadCache) {
+    this.#cache = cache;
     this.throughIndex = throughIndex;
     this.#generation = generation;
   }
@@ -349,7 +357,7 @@ export class FlushSet {
 
   /** Keys and values, ascending. */
   entries(): Iterable<StoreChange> {
-    return this.#generation.changes();
+    return this.#generation.changes(this.#cache);
   }
 }
 

@@ -1,81 +1,114 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { hashOfKey } from './key-table.ts';
+import { HashedKey } from './hashed-key.ts';
 import { MemoryStore } from './memory-store.test-support.ts';
 import { RangeSet } from './range-set.ts';
 import { type ReadCache, ReadCachePool } from './read-cache.ts';
 
 const value = Buffer.from('value');
+const hashed = new HashedKey();
+const get = (cache: ReadCache, key: string) => cache.get(hashed.of(key));
+const add = (cache: ReadCache, key: string, bytes: Buffer) => get(cache, key) ?? cache.add(key, hashed, bytes);
 
 describe('a read cache', () => {
-  it('keeps what is read again and forgets what is not', () => {
+  it('keeps what it has while many keys are read once', () => {
     const cache = new ReadCachePool(3_400).open();
-    cache.add('hot', value);
+    add(cache, 'hot', value);
     for (let i = 0; i < 1_000; i++) {
-      cache.add(`cold${i}`, value);
-      expect(cache.get('hot')).toEqual(value);
+      add(cache, `cold${i}`, value);
+      expect(get(cache, 'hot')).toEqual(value);
     }
-    expect(cache.get('cold0')).toBeUndefined();
-    // 3,400 bytes hold about 50 entries of 68 bytes.
-    expect(cache.size).toBeGreaterThan(20);
-    expect(cache.size).toBeLessThan(60);
+    expect(get(cache, 'cold999')).toBeUndefined();
   });
 
-  it('takes a key at its first reading while there is room, and at its second when something was forgotten for it', () => {
+  it('takes little more than the bytes of keys and values', () => {
+    const cache = new ReadCachePool(2_000_000).open();
+    for (let i = 0; i < 10_000; i++) add(cache, String(i).padStart(23), Buffer.alloc(73));
+    expect(cache.size).toBe(10_000);
+  });
+
+  it('gives the newest value of a key or none, never changes one that it gave, and stays within its memory', () => {
+    const step = fc.tuple(fc.nat(60), fc.option(fc.uint8Array({ maxLength: 200 })), fc.boolean());
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 500, size: 'max' }), fc.constantFrom(1_000, 1e6), (steps, bytes) => {
+        const pool = new ReadCachePool(bytes);
+        const cache = pool.open();
+        const store = new Map<string, Buffer | null>();
+        const [given, expected] = [[] as unknown[], [] as unknown[]];
+        for (const [number, written, isWrite] of steps) {
+          const key = `k${number}`;
+          if (isWrite) store.set(key, written && Buffer.from(written));
+          const stored = store.get(key) ?? null;
+          if (isWrite) cache.replace(hashed.of(key), stored);
+          else if (stored !== null) add(cache, key, stored);
+          given.push(get(cache, key) ?? stored);
+          expected.push(stored);
+          expect(pool.values.heldBytes).toBeLessThanOrEqual(bytes);
+        }
+        expect(JSON.stringify(given)).toBe(JSON.stringify(expected));
+        expect([...store.keys()].filter((key) => get(cache, key))).toHaveLength(cache.size);
+        cache.close();
+        expect(pool.values).toMatchObject({ heldBytes: 0, liveBytes: 0 });
+      }),
+      { numRuns: 40 },
+    );
+  });
+
+  it('takes a key at its first reading while there is room, and at its second when there is little', () => {
     const cache = new ReadCachePool(3_400).open();
-    cache.add('first', value);
-    expect(cache.get('first')).toEqual(value);
-    for (let i = 0; i < 200; i++) cache.add(`cold${i}`, value);
-    cache.add('late', value);
-    expect(cache.get('late')).toBeUndefined();
-    cache.add('late', value);
-    expect(cache.get('late')).toEqual(value);
+    add(cache, 'first', value);
+    expect(get(cache, 'first')).toEqual(value);
+    for (let i = 0; i < 200; i++) add(cache, `cold${i}`, value);
+    add(cache, 'late', value);
+    expect(get(cache, 'late')).toBeUndefined();
+    add(cache, 'late', value);
+    expect(get(cache, 'late')).toEqual(value);
     // What was seen long ago counts as new.
-    cache.add('once', value);
-    for (let i = 0; i < 80_000; i++) cache.add(`scan${i}`, value);
-    cache.add('once', value);
-    expect(cache.get('once')).toBeUndefined();
+    add(cache, 'once', value);
+    for (let i = 0; i < 80_000; i++) add(cache, `scan${i}`, value);
+    add(cache, 'once', value);
+    expect(get(cache, 'once')).toBeUndefined();
   });
 
   it('shares its memory with the others of the pool, and leaves it to them when it is not read or closed', () => {
     const pool = new ReadCachePool(3_400);
     const [read, idle, closed] = [pool.open(), pool.open(), pool.open()];
-    for (let i = 0; i < 15; i++) for (const cache of [read, idle, closed]) cache.add(`a${i}`, value);
+    for (let i = 0; i < 15; i++) for (const cache of [read, idle, closed]) add(cache, `a${i}`, value);
     expect(read.size + idle.size + closed.size).toBe(45);
     closed.close();
     expect(closed.size).toBe(0);
     // Asked for twice, as what has been forgotten once has to be.
     for (let i = 0; i < 200; i++) {
-      read.add(`b${i}`, value);
-      read.add(`b${i}`, value);
+      add(read, `b${i}`, value);
+      add(read, `b${i}`, value);
     }
     expect(idle.size).toBe(0);
     expect(read.size).toBeGreaterThan(20);
-    expect(read.size).toBeLessThan(60);
+    expect(read.size).toBeLessThan(100);
     idle.clear();
-    expect(read.get('b199')).toEqual(value);
+    expect(get(read, 'b199')).toEqual(value);
   });
 
-  it('forgets keys and ranges that the store changes, in both generations', () => {
+  it('forgets keys and ranges that the store changes', () => {
     const cache = new ReadCachePool(400).open();
-    for (const key of ['a', 'b', 'c', 'd', 'e']) cache.add(key, value);
-    for (const key of ['a', 'e']) cache.delete(Buffer.from(key), 0, 1, hashOfKey(key));
+    for (const key of ['a', 'b', 'c', 'd', 'e']) add(cache, key, value);
+    for (const key of ['a', 'e']) cache.replace(hashed.of(key), null);
     const ranges = new RangeSet();
     ranges.add('b', 'c');
     ranges.add('d', 'e');
     cache.deleteRanges(ranges);
-    expect(['a', 'b', 'c', 'd', 'e'].filter((key) => cache.get(key) !== undefined)).toEqual(['c']);
+    expect(['a', 'b', 'c', 'd', 'e'].filter((key) => get(cache, key) !== undefined)).toEqual(['c']);
   });
 
   it('caches nothing when it has no memory, and no value that would fill it', () => {
     const none = new ReadCachePool(0).open();
-    none.add('a', value);
-    expect(none.get('a')).toBeUndefined();
+    add(none, 'a', value);
+    expect(get(none, 'a')).toBeUndefined();
     const some = new ReadCachePool(1_000_000).open();
-    some.add('large', Buffer.alloc(20_000));
-    some.add('small', value);
-    expect(some.get('large')).toBeUndefined();
-    expect(some.get('small')).toEqual(value);
+    add(some, 'large', Buffer.alloc(20_000));
+    add(some, 'small', value);
+    expect(get(some, 'large')).toBeUndefined();
+    expect(get(some, 'small')).toEqual(value);
   });
 });
 
@@ -166,14 +199,14 @@ describe('runs of entries', () => {
     const store = filled();
     const pool = new ReadCachePool(8_000);
     const [cache, other] = [pool.open(), pool.open()];
-    other.add('kept', value);
+    add(other, 'kept', value);
     for (let round = 0; round < 50; round++) {
       read(cache, store, 'aa', 'ab', false, 10);
       cache.flushed();
     }
-    expect(other.get('kept')).toEqual(value);
+    expect(get(other, 'kept')).toEqual(value);
     expect(cache.size).toBe(0);
-    cache.add('late', value);
-    expect(cache.get('late')).toEqual(value);
+    add(cache, 'late', value);
+    expect(get(cache, 'late')).toEqual(value);
   });
 });

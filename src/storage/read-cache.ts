@@ -1,29 +1,23 @@
 /**
- * Values of the store that were read lately: a read through LMDB with its checksum costs 2 us, a third of a pipelined GET.
+ * What was read from the store lately: single values (value-cache.ts) and runs of entries (run-cache.ts). A read through LMDB with its
+ * checksum costs more than all the rest of a pipelined GET.
  *
  * Each overlay has a cache of its own, and those of a node share a pool of memory: what is read gets the room, and who changes a
- * range looks through the keys of one tablet only.
+ * range looks through the keys of one tablet only. Runs take up to half of the pool, in two generations; values take the rest.
  *
- * Two generations: what is found in the old one moves to the young one; when the young ones of all caches fill half of the pool
- * they become the old ones, and the old ones are forgotten. That is nearly "least recently used" without a list to maintain
- * at every hit.
+ * Once the room is nearly used, a key gets in only when it was asked for twice within a while: under reads that are spread
+ * over more keys than there is room for, nearly everything would be forgotten before it is read again.
  *
- * Once something has been forgotten, a key gets in only when it was asked for twice within a while: under reads that are spread
- * over more keys than there is room for, nearly everything would be forgotten before it is read again, and copying in and out
- * with the garbage that it leaves costs more than the reads that are saved.
- *
- * A cache has what the store has: whoever changes the store says so here (`delete`, `deleteRanges`, `flushed`, `clear`).
+ * Whoever changes the store says so here (`replace`, `deleteRanges`, `flushed`, `clear`).
  */
-import { copyBytes } from '../base/copy-bytes.ts';
-import { hashOfKey, KeyTable, NO_CELL } from './key-table.ts';
+import type { HashedKey } from './hashed-key.ts';
 import type { ByteKey, OrderedStore, Visitor } from './ordered-store.ts';
 import type { RangeSet } from './range-set.ts';
 import { RunCache, type RunMemory } from './run-cache.ts';
+import { ValueCache, ValueMemory } from './value-cache.ts';
 
-/** A slot and a record of a table, with the room that it keeps for growing. */
-const ENTRY_BYTES = 56;
-const BLOCK_BYTES = 8 * 1024;
-const NO_BLOCK = Buffer.alloc(0);
+/** Up to this part of their room, values get in at their first read. */
+const OPEN_PART = 3 / 4;
 /** Larger values cost little more from the store, for what they would push out. */
 const VALUE_BYTES_MAX = 16 * 1024;
 /** Bits that remember keys which were asked for once, by hash; emptied when a quarter of them may be set. */
@@ -32,41 +26,35 @@ const SEEN_MAX = SEEN_BITS / 4;
 
 export class ReadCache {
   readonly #pool: ReadCachePool;
-  #young = new KeyTable();
-  #old = new KeyTable();
-  /** Values are copied into blocks of their generation, so that it holds nothing else. */
-  #block: Buffer = NO_BLOCK;
-  #blockUsed = 0;
+  readonly #values: ValueCache;
   readonly #ascending: RunCache;
   readonly #descending: RunCache;
 
   /** Made by its pool. */
   constructor(pool: ReadCachePool) {
     this.#pool = pool;
+    this.#values = new ValueCache(pool.values);
     this.#ascending = new RunCache(pool, false);
     this.#descending = new RunCache(pool, true);
   }
 
-  /** Keys, also those whose value was deleted, and runs of keys. */
+  /** Keys, and runs of keys. */
   get size(): number {
-    return this.#young.size + this.#old.size + this.#ascending.size + this.#descending.size;
+    return this.#values.size + this.#ascending.size + this.#descending.size;
+  }
+
+  get hasValues(): boolean {
+    return this.#values.size > 0;
   }
 
   /** Shared with every other reader: not to be changed. */
-  get(key: ByteKey, hash = hashOfKey(key)): Buffer | undefined {
-    const young = this.#young.find(key, hash);
-    if (young !== NO_CELL) return this.#young.value(young) ?? undefined;
-    const old = this.#old.find(key, hash);
-    const value = old === NO_CELL ? null : this.#old.value(old);
-    if (value === null) return undefined;
-    this.#old.set(old, null, 0, 0);
-    this.#add(key, value, hash);
-    return value;
+  get(key: HashedKey): Buffer | undefined {
+    return this.#values.get(key);
   }
 
   /** `value` is what the store has for `key`, which the cache does not have. */
-  add(key: ByteKey, value: Buffer, hash = hashOfKey(key)): void {
-    if (value.length <= VALUE_BYTES_MAX && this.#pool.admits(key)) this.#add(key, value, hash);
+  add(key: ByteKey, hashed: HashedKey, value: Buffer): void {
+    if (this.#pool.admitsValue(key)) this.#add(hashed, value);
   }
 
   /** As `scan` of the store, without the cells above it. Values are shared: not to be changed. */
@@ -80,25 +68,18 @@ export class ReadCache {
     this.#descending.clear();
   }
 
-  /** The store has another value for the key data[from, to) from now on, or none. */
-  delete(data: Uint8Array, from: number, to: number, hash: number): void {
-    // The bytes of a deleted entry count until the generation changes.
-    const young = this.#young.findBytes(data, from, to, hash);
-    if (young !== NO_CELL) this.#young.set(young, null, 0, 0);
-    const old = this.#old.findBytes(data, from, to, hash);
-    if (old !== NO_CELL) this.#old.set(old, null, 0, 0);
+  /** The store gets another value for the key, or none. A key that is here stays, so that its next write need not read the store. */
+  replace(key: HashedKey, value: Buffer | null): void {
+    if (this.#values.remove(key) && value !== null) this.#add(key, value);
   }
 
   /** The store has nothing left in these ranges. */
   deleteRanges(ranges: RangeSet): void {
-    for (const table of [this.#young, this.#old]) {
-      for (let cell = 0; cell < table.size; cell += 1) if (ranges.has(table.key(cell))) table.set(cell, null, 0, 0);
-    }
+    this.#values.removeRanges(ranges);
   }
 
   clear(): void {
-    this.#old = new KeyTable();
-    this.#beginGeneration();
+    this.#values.clear();
     this.flushed();
   }
 
@@ -108,51 +89,36 @@ export class ReadCache {
     this.#pool.closed(this);
   }
 
-  /** Called by the pool: a generation is full. Returns whether something was forgotten. */
+  /** Called by the pool: a generation of runs is full. Returns whether something was forgotten. */
   turn(): boolean {
-    const forgotten = [this.#old.size > 0, this.#ascending.turn(), this.#descending.turn()];
-    this.#old = this.#young;
-    this.#beginGeneration();
-    return forgotten.includes(true);
+    return [this.#ascending.turn(), this.#descending.turn()].includes(true);
   }
 
-  #beginGeneration(): void {
-    this.#young = new KeyTable();
-    this.#block = NO_BLOCK;
-    this.#blockUsed = 0;
-  }
-
-  #add(key: ByteKey, value: Buffer, hash: number): void {
-    if (!this.#pool.claim(ENTRY_BYTES + key.length + value.length)) return;
-    const found = this.#young.find(key, hash);
-    const cell = found === NO_CELL ? this.#young.add(key, hash) : found;
-    if (value.length > BLOCK_BYTES / 4) {
-      const own = Buffer.allocUnsafeSlow(value.length);
-      this.#young.set(cell, own, 0, value.copy(own));
-      return;
-    }
-    if (this.#blockUsed + value.length > this.#block.length) {
-      this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-      this.#blockUsed = 0;
-    }
-    const from = this.#blockUsed;
-    this.#blockUsed = copyBytes(value, 0, value.length, this.#block, from);
-    this.#young.set(cell, this.#block, from, this.#blockUsed);
+  #add(key: HashedKey, value: Buffer): void {
+    if (value.length > VALUE_BYTES_MAX) return;
+    this.#values.add(key, value);
+    this.#pool.makeRoom();
   }
 }
 
 /** The memory of the read caches of a node. */
 export class ReadCachePool implements RunMemory {
+  readonly values: ValueMemory;
   readonly #caches = new Set<ReadCache>();
+  readonly #bytesMax: number;
+  /** Of runs. */
   readonly #generationBytes: number;
   #youngBytes = 0;
-  /** Null until something has been forgotten. */
+  #oldBytes = 0;
+  #hasForgottenRuns = false;
   #seen: Uint32Array | null = null;
   #seenCount = 0;
 
   /** `bytesMax` is the memory to use, approximately. 0 caches nothing. */
   constructor(bytesMax: number) {
-    this.#generationBytes = bytesMax / 2;
+    this.values = new ValueMemory(bytesMax);
+    this.#bytesMax = bytesMax;
+    this.#generationBytes = bytesMax / 4;
   }
 
   open(): ReadCache {
@@ -166,11 +132,27 @@ export class ReadCachePool implements RunMemory {
     this.#caches.delete(cache);
   }
 
-  /** Whether the value of `key`, which was read, is worth keeping; it is remembered that it was asked for. */
   admits(key: ByteKey): boolean {
-    if (this.#generationBytes === 0) return false;
+    return this.#bytesMax > 0 && (!this.#hasForgottenRuns || this.#wasAskedFor(key));
+  }
+
+  admitsValue(key: ByteKey): boolean {
+    return this.#bytesMax > 0 && (this.values.liveBytes < this.#valueBytesMax * OPEN_PART || this.#wasAskedFor(key));
+  }
+
+  /** Forgets the oldest values while the pool holds too much. */
+  makeRoom(): void {
+    this.values.shrinkTo(this.#valueBytesMax);
+  }
+
+  get #valueBytesMax(): number {
+    return this.#bytesMax - this.#youngBytes - this.#oldBytes;
+  }
+
+  /** Remembers that it is asked for now. */
+  #wasAskedFor(key: ByteKey): boolean {
+    this.#seen ??= new Uint32Array(SEEN_BITS / 32);
     const seen = this.#seen;
-    if (seen === null) return true;
     const hash = hashOf(key) % SEEN_BITS;
     const word = seen[hash >>> 5] as number;
     const bit = 1 << (hash & 31);
@@ -190,19 +172,20 @@ export class ReadCachePool implements RunMemory {
       if (bytes > this.#generationBytes) return false;
     }
     this.#youngBytes += bytes;
+    this.makeRoom();
     return true;
   }
 
   /** What was claimed is not used any more. */
-  release(bytes: number): void {
-    this.#youngBytes -= bytes;
+  release(youngBytes: number, oldBytes: number): void {
+    this.#youngBytes -= youngBytes;
+    this.#oldBytes -= oldBytes;
   }
 
   #turn(): void {
+    this.#oldBytes = this.#youngBytes;
     this.#youngBytes = 0;
-    let forgotten = false;
-    for (const cache of this.#caches) if (cache.turn()) forgotten = true;
-    if (forgotten) this.#seen ??= new Uint32Array(SEEN_BITS / 32);
+    for (const cache of this.#caches) if (cache.turn()) this.#hasForgottenRuns = true;
   }
 }
 

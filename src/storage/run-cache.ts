@@ -2,7 +2,7 @@
  * Runs of entries that were read from the store lately, by where the reading began, for one direction: a range of ten elements costs 20 us
  * through LMDB, with a checksum and a buffer for each.
  *
- * Used by the read cache (read-cache.ts), whose memory and generations it shares. It has what the store has, and nothing else: the store
+ * Used by the read cache (read-cache.ts), whose memory it shares. It has what the store has, and nothing else: the store
  * changes only where cells hide it, so runs stay true until the flush that wrote there ends, and `clear` forgets all of them then.
  */
 import { threshold } from '../base/thresholds.ts';
@@ -28,7 +28,7 @@ export interface RunMemory {
   /** Whether what begins at `key` is worth keeping. */
   admits(key: ByteKey): boolean;
   claim(bytes: number): boolean;
-  release(bytes: number): void;
+  release(youngBytes: number, oldBytes: number): void;
 }
 
 const NOTHING: Run = { keys: [], values: [], bytes: RUN_BYTES, through: null };
@@ -39,6 +39,7 @@ export class RunCache {
   #young = new Map<ByteKey, Run>();
   #old = new Map<ByteKey, Run>();
   #youngBytes = 0;
+  #oldBytes = 0;
 
   constructor(memory: RunMemory, reverse: boolean) {
     this.#memory = memory;
@@ -77,7 +78,8 @@ export class RunCache {
     if (this.size === 0) return;
     this.#young = new Map();
     this.#old = new Map();
-    this.#memory.release(this.#youngBytes);
+    this.#memory.release(this.#youngBytes, this.#oldBytes);
+    this.#oldBytes = 0;
     this.#youngBytes = 0;
   }
 
@@ -86,6 +88,7 @@ export class RunCache {
     const forgotten = this.#old.size > 0;
     this.#old = this.#young;
     this.#young = new Map();
+    this.#oldBytes = this.#youngBytes;
     this.#youngBytes = 0;
     return forgotten;
   }
