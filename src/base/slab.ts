@@ -27,3 +27,11 @@ export class Slab {
     return copy;
   }
 }
+
+/** The same bytes, in memory that holds nothing else. */
+export function unpooled(bytes: Buffer): Buffer {
+  if (bytes.length === bytes.buffer.byteLength) return bytes;
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}

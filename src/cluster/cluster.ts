@@ -13,7 +13,7 @@ import { NO_PORTS } from '../base/ports.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
 import { FILLER_GROUP } from '../storage/wal-format.ts';
-import { Outcome, type TabletOperation, type Transaction } from '../tablet/operation.ts';
+import { Outcome, type TabletOperation, type TabletRead, type Transaction } from '../tablet/operation.ts';
 import { nodeOf, replicaId } from '../tablet/replica-id.ts';
 import type { Tablet } from '../tablet/tablet.ts';
 import type { TabletHost } from '../tablet/tablet-host.ts';
@@ -158,6 +158,8 @@ export class Cluster implements Router {
   readonly #tunnels = new Map<string, TunnelHandler>();
   #onEntered: (() => void)[] = [];
   #stopped = false;
+  /** The batch of requests during which this node was last found fit to serve. */
+  #servedIn = Number.NaN;
 
   constructor(options: ClusterOptions) {
     this.#options = options;
@@ -506,7 +508,11 @@ export class Cluster implements Router {
   }
 
   get #mayServe(): boolean {
-    return this.#lease.state === 'held' && (this.clock.isKnown || this.#hasOlderPeer);
+    const batch = this.#host?.requests.id ?? Number.NaN;
+    if (batch === this.#servedIn) return true;
+    const mayServe = this.#lease.state === 'held' && (this.clock.isKnown || this.#hasOlderPeer);
+    if (mayServe) this.#servedIn = batch;
+    return mayServe;
   }
 
   get #hasOlderPeer(): boolean {
@@ -627,7 +633,12 @@ export class Cluster implements Router {
   }
 
   inBatch(work: () => void): void {
-    work();
+    if (this.#host === null) work();
+    else this.#host.requests.run(work);
+  }
+
+  readNow(slot: number, read: TabletRead): boolean {
+    return this.#slots.readNow(slot, read);
   }
 
   submitToTablet(tablet: TabletId, operation: TabletOperation): void {

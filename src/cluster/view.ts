@@ -3,7 +3,7 @@
  * every node in its own memory, so that answering costs nothing on the network.
  */
 import type { NodePorts } from '../base/ports.ts';
-import type { TabletOperation, Transaction } from '../tablet/operation.ts';
+import type { TabletOperation, TabletRead, Transaction } from '../tablet/operation.ts';
 
 /** Positive integer, given out once by the metadata group, never used again. */
 export type NodeId = number;
@@ -133,10 +133,12 @@ export interface Router {
    */
   submit(operation: RoutedOperation): void;
   /**
-   * Runs `work`, which submits requests that have all arrived before this call. Time and leases are looked up once for all of them
+   * Runs `work`, which submits requests that have all arrived before this call. Leases are looked up once for all of them
    * (tablet/request-batch.ts).
    */
   inBatch(work: () => void): void;
+  /** Evaluates a read here. True when its result is linearizable as it stands; otherwise it has had no effect, and is for `submit`. */
+  readNow(slot: Slot, read: TabletRead): boolean;
   /** As `submit`, for one tablet that this node leads now; `Outcome.notLeader` when it does not. For background work. */
   submitToTablet(tablet: TabletId, operation: TabletOperation): void;
   /** To be called every second at least by bounded work that keeps the main thread, so that this node is not taken for stuck. */

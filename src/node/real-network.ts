@@ -1,5 +1,7 @@
 /** TCP by node:net, with TCP_NODELAY: whoever writes batches by itself. */
+
 import { createServer, connect as netConnect, type Server, type Socket } from 'node:net';
+import { readDirectly, writeTo } from '../base/direct-socket.ts';
 import { AddressError, type Connection, formatAddress, type Listener, type Network } from '../base/network.ts';
 import { sharedLookup } from './shared-lookup.ts';
 
@@ -85,6 +87,9 @@ export class SocketConnection implements Connection {
   constructor(socket: Socket, remote: string, connected: 'connect' | 'secureConnect' = 'connect') {
     this.#socket = socket;
     this.remote = remote;
+    // A socket that dials may try several addresses, each with a handle of its own.
+    if (socket.connecting) socket.once('connect', () => readDirectly(socket));
+    else readDirectly(socket);
     socket.on(connected, () => this.onConnect());
     socket.on('data', (chunk: Buffer) => this.onData(chunk));
     socket.on('error', (error) => {
@@ -106,7 +111,7 @@ export class SocketConnection implements Connection {
     if (socket.destroyed || socket.writableEnded || this.#isEnding) return true;
     if (bytes.length > SLICE_BYTES || this.#slices.length > 0) this.#writeInSlices(bytes);
     // The kernel usually takes everything inside this call, and then `writableLength` is 0 already.
-    else socket.write(bytes, this.#written);
+    else writeTo(socket, bytes, this.#written);
     if (this.bytesQueued === 0) return true;
     this.#wantsDrain = true;
     return false;

@@ -20,6 +20,9 @@ export interface TabletOperation {
   complete(outcome: Outcome): void;
 }
 
+/** An operation that is answered at once or not at all. A write in it is refused. */
+export type TabletRead = Pick<TabletOperation, 'execute'>;
+
 export const Outcome = {
   /** Committed, durable and applied; or, for a read, linearizable. */
   done: 0,

@@ -34,6 +34,7 @@ import { readRaftFrame } from './raft-frame.ts';
 import { isInLog, type RaftState, recoveredState, withAppliedEntries } from './recovered-state.ts';
 import { ReplicaFactory } from './replica-factory.ts';
 import { nodeOf } from './replica-id.ts';
+import type { RequestBatch } from './request-batch.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { SNAPSHOT_WANTED, SnapshotTraffic } from './snapshot-traffic.ts';
 import { StoreFlusher } from './store-flusher.ts';
@@ -470,6 +471,10 @@ export class TabletHost {
   /** Another node offers the content of a snapshot. Null refuses it. */
   receiveSnapshot(from: number, header: Buffer): SnapshotSink | null {
     return this.#room.isFull ? null : this.#snapshots.receive(from, header);
+  }
+
+  get requests(): RequestBatch {
+    return this.#turns.requests;
   }
 
   markDirty(tablet: Tablet): void {

@@ -18,6 +18,7 @@
  *
  * Called by TabletHost only, on one thread.
  */
+
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -30,7 +31,8 @@ import type { KeyFinder, KeyRange } from '../storage/ordered-store.ts';
 import type { Overlay, PendingBatch } from '../storage/overlay.ts';
 import { Handover } from './handover.ts';
 import type { LongWork } from './long-work.ts';
-import { Outcome, RefusedError, type TabletOperation, type Transaction } from './operation.ts';
+import { Outcome, RefusedError, type TabletOperation, type TabletRead, type Transaction } from './operation.ts';
+import type { RequestBatch } from './request-batch.ts';
 import { AppliedTransaction, LeaderTransaction } from './tablet-transaction.ts';
 
 export interface TabletLimits {
@@ -51,6 +53,7 @@ export interface TabletLimits {
 export interface TabletHostLink {
   readonly clock: Clock;
   readonly work: LongWork;
+  readonly requests: RequestBatch;
   /** The tablet has output to be taken at the end of this turn. */
   markDirty(tablet: Tablet): void;
   /** `operation.complete(outcome)` at the end of this turn, after all state has settled. */
@@ -160,6 +163,8 @@ export class Tablet {
   /** Sequence of the newest batch when `expire` ran last. */
   #sequenceAtTick = 0;
   #readContext = 0;
+  /** The batch of requests during which the lease was last found to hold. */
+  #leasedIn = Number.NaN;
   #termStartIndex = 0;
   #leading = false;
   #serving = false;
@@ -322,9 +327,32 @@ export class Tablet {
     }
   }
 
+  /** Evaluates a read on a serving leader. True when its result may be given out at once; otherwise it is to be submitted. */
+  readNow(read: TabletRead): boolean {
+    const transaction = this.#transaction;
+    const { work } = this.#host;
+    transaction.isOnReserve = false;
+    transaction.begin(Outcome.refused);
+    work.begin(this.raft);
+    try {
+      read.execute(transaction);
+    } catch (error) {
+      if (!(error instanceof RefusedError)) this.#foundDamage(error);
+      return false;
+    } finally {
+      work.end();
+      transaction.end();
+    }
+    return this.overlay.dependsOn === 0 && this.#ranUnderLease;
+  }
+
   /** Of the operation that was just evaluated. */
   get #ranUnderLease(): boolean {
-    return this.#host.work.hadLease || this.raft.hasLease();
+    const { work, requests } = this.#host;
+    if (work.hadLease || this.#leasedIn === requests.id) return true;
+    if (!this.raft.hasLease()) return false;
+    this.#leasedIn = requests.id;
+    return true;
   }
 
   /** In flight, and in the open batch. */

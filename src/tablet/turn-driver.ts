@@ -6,6 +6,7 @@
  *   3. the WAL batch is closed, frames are sent, operations hear their outcome;
  *   4. later, when the WAL batch is durable: messages that waited for it are sent and Raft is told.
  */
+
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Raft } from '../raft/raft.ts';
@@ -17,6 +18,7 @@ import { CommitNews } from './commit-news.ts';
 import type { LongWork } from './long-work.ts';
 import { Outcome, type TabletOperation } from './operation.ts';
 import type { PeerOutbox } from './peer-outbox.ts';
+import { RequestBatch } from './request-batch.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 import type { Tablet, TabletHostLink } from './tablet.ts';
 import type { HostCounters, TabletHostEvents } from './tablet-host-options.ts';
@@ -49,6 +51,7 @@ export interface TurnDriverOptions {
 export class TurnDriver implements TabletHostLink {
   readonly clock: Clock;
   readonly work: LongWork;
+  readonly requests = new RequestBatch();
   readonly #wal: Wal;
   readonly #tablets: ReadonlyMap<number, Tablet>;
   readonly #outbox: PeerOutbox;

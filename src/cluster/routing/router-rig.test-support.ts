@@ -4,7 +4,7 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts';
 import { turns } from '../../tablet/host-rig.test-support.ts';
-import { Outcome, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
+import { Outcome, type TabletOperation, type TabletRead, type Transaction } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { LeaderTransaction } from '../../tablet/tablet-transaction.ts';
 import {
@@ -50,7 +50,7 @@ export class RouterRig {
   /** What the next routed operation ends with, instead of `done`; `unknown` waits for one that writes. Used up. */
   nextOutcome: Outcome | undefined;
   /** The same for each operation. */
-  outcomeOf: () => Outcome = () => Outcome.done;
+  outcomeOf: () => Outcome = alwaysDone;
   /** Drops the reply of the next call between nodes: the request was sent. */
   loseNextReply = false;
   /** The same for each call. */
@@ -148,6 +148,11 @@ export class RouterRig {
     for (const router of this.routers) router.endWaiting();
   }
 
+  /** The test decides how operations end. */
+  get hasOutcomes(): boolean {
+    return this.nextOutcome !== undefined || this.outcomeOf !== alwaysDone;
+  }
+
   /** Evaluates at the tablet, with the outcome that the test has asked for. */
   run(router: RigRouter, replica: Tablet, operation: TabletOperation): void {
     // A background sweep, which comes at any time, must not use up what is meant for a client.
@@ -232,12 +237,13 @@ export class RigRouter implements Router {
   /** The shared replica as this node has it: a follower, unless the node leads. */
   #asOwn(replica: Tablet): Tablet {
     const leads = (): boolean => this.#rig.tablets[replica.id - 1]?.leader === this.id;
-    const own: Pick<Tablet, 'serving' | 'raft' | 'submit' | 'readApplied'> = {
+    const own: Pick<Tablet, 'serving' | 'raft' | 'submit' | 'readNow' | 'readApplied'> = {
       get serving() {
         return leads() && replica.serving;
       },
       raft: replica.raft,
       submit: (operation) => this.#rig.run(this, replica, operation),
+      readNow: (read) => !this.#rig.hasOutcomes && replica.readNow(read),
       readApplied: (operation) => replica.readApplied(operation),
     };
     return own as Tablet;
@@ -272,6 +278,10 @@ export class RigRouter implements Router {
 
   inBatch(work: () => void): void {
     work();
+  }
+
+  readNow(slot: number, read: TabletRead): boolean {
+    return this.#slots.readNow(slot, read);
   }
 
   submitToTablet(tablet: number, operation: TabletOperation): void {
@@ -338,4 +348,8 @@ export class RigRouter implements Router {
   readLocal(slot: number, read: (transaction: Transaction) => void): boolean {
     return this.#rig.storeOf(slot).replica.readLocal(read);
   }
+}
+
+function alwaysDone(): Outcome {
+  return Outcome.done;
 }

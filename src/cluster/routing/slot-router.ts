@@ -4,7 +4,7 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.ts';
-import { Outcome } from '../../tablet/operation.ts';
+import { Outcome, type TabletRead } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { NodeId, RoutedOperation, TabletId } from '../view.ts';
 import type { LeaderTable } from './leader-table.ts';
@@ -111,6 +111,15 @@ export class SlotRouter {
     const leader = this.#leaderElsewhere(place);
     if (leader !== 0) operation.elsewhere(leader);
     else this.#wait(place.tablet, operation);
+  }
+
+  /** As `Router.readNow`. */
+  readNow(slot: number, read: TabletRead): boolean {
+    const place = this.#places[slot];
+    if (place === undefined || this.#waitingCount > 0 || !this.#servesHere(place)) return false;
+    const isFinal = (place.replica as Tablet).readNow(read);
+    if (isFinal) this.load.count(slot);
+    return isFinal;
   }
 
   /**

@@ -43,10 +43,16 @@ export class RequestMonitor {
     this.#errors.set(errorClass, (this.#errors.get(errorClass) ?? 0) + 1);
   }
 
-  /** For requests that cost too little to time each. True: `endSample` is to be called for this one. */
-  beginSample(request: object, clock: Clock): boolean {
+  /** For requests that cost too little to time each. True: this one is to be timed. */
+  isSampled(): boolean {
     if (--this.#untilSample > 0) return false;
     this.#untilSample = SAMPLE_EVERY;
+    return true;
+  }
+
+  /** True: `endSample` is to be called for this one. */
+  beginSample(request: object, clock: Clock): boolean {
+    if (!this.isSampled()) return false;
     this.#sampled.set(request, { clock, start_ms: clock.monotonic_ms() });
     return true;
   }

@@ -32,6 +32,7 @@ export class TestNodes {
       view: () => ({ self, nodes }) as unknown as ClusterView,
       submit: unused,
       inBatch: unused,
+      readNow: unused,
       submitToTablet: unused,
       ledTablets: unused,
       readLocal: unused,

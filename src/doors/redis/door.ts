@@ -26,6 +26,7 @@ import { RedisBackground } from './background.ts';
 import { Blocking } from './blocking/blocking.ts';
 import { commandSpecs } from './commands/all.ts';
 import { Connection, type ConnectionContext } from './connection/connection.ts';
+import { ImmediateReads } from './connection/immediate-reads.ts';
 import { Evictor } from './eviction/evictor.ts';
 import { DATABASES_SECTION, DatabaseMap } from './execution/database-map.ts';
 import { Forwarder } from './execution/forward.ts';
@@ -180,12 +181,15 @@ export class RedisDoor implements Door {
     };
     this.#ports.memory.watch(() => this.#connections);
     const flushes = new FlushQueue(clock);
+    const hotKeys = new HotKeys(clock);
+    const output = new OutputAssembler();
     this.#host = {
       door: this.#services,
       lobby: new Lobby(),
-      hotKeys: new HotKeys(clock),
+      hotKeys,
       memory: this.#ports.memory,
-      output: new OutputAssembler(),
+      output,
+      reads: new ImmediateReads(this.#services, output, hotKeys),
       writer: new ReplyWriter(),
       turn,
       flushLater: (connection) => flushes.add(connection),

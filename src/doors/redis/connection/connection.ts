@@ -14,7 +14,9 @@
  */
 
 import type { Socket } from 'node:net';
+import { readDirectly } from '../../../base/direct-socket.ts';
 import type { Lobby } from '../../../base/lobby.ts';
+import { unpooled } from '../../../base/slab.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { LeaseState } from '../../../cluster/catalog/catalog-lease.ts';
 import type { ClientMemory } from '../../common/client-memory.ts';
@@ -41,6 +43,7 @@ import { type Command, CommandKind } from '../table/command-table.ts';
 import { Admission } from './admission.ts';
 import { Authentication, deniedText } from './authentication.ts';
 import { type DispatchContext, Dispatcher } from './dispatcher.ts';
+import type { ImmediateReads } from './immediate-reads.ts';
 import { ReplyQueue } from './reply-queue.ts';
 
 type ConnectionCommand = Command<ClientConnection>;
@@ -59,6 +62,7 @@ export interface ConnectionContext {
   readonly hotKeys: HotKeys;
   readonly memory: ClientMemory;
   readonly output: OutputAssembler;
+  readonly reads: ImmediateReads;
   readonly turn: TurnBudget;
   /** For replies of commands that this node answers itself. */
   readonly writer: ReplyWriter;
@@ -148,6 +152,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     this.#admission = new Admission(this, this.#transaction);
     this.#dispatcher = new Dispatcher(this, this.#transaction, this.#admission, host);
     socket.setNoDelay(true);
+    readDirectly(socket);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('end', () => this.#onEnd());
     socket.on('error', () => this.destroy());
@@ -223,7 +228,8 @@ export class Connection implements DispatchContext, Waiter, Listener {
     statistics.bytesIn += chunk.length;
     statistics.readsProcessed += 1;
     this.#host.memory.noteTraffic(chunk.length + this.#parser.heapBytes);
-    this.#parser.push(chunk);
+    // Many chunks may be kept for long.
+    this.#parser.push(this.#paused || this.blocked || this.#transaction.active ? unpooled(chunk) : chunk);
     if (this.#parser.heldBytes > this.door.configuration.queryBytes_max) {
       this.door.logger.warn(
         { client: this.remote },
@@ -245,16 +251,17 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #take(): void {
     if (this.#taking) return;
     while (!this.#closed) {
-      this.#takeArrived();
+      this.door.router.inBatch(this.#takeArrived);
       if (!this.#write()) return;
     }
   }
 
-  #takeArrived(): void {
+  readonly #takeArrived = (): void => {
     this.#taking = true;
     this.#lease = this.isLoading ? 'held' : this.door.lease.state;
     if (this.#host.turn.isSpent) this.#waitForTurn();
     try {
+      if (this.#readsAtOnce() && this.#mayTake()) this.#answerReads();
       while (this.#mayTake()) {
         const request = this.#held ?? this.#parser.next();
         if (request === undefined) break;
@@ -272,6 +279,50 @@ export class Connection implements DispatchContext, Waiter, Listener {
     }
     this.#regulate();
     if (this.#ended) this.#endInput();
+  };
+
+  /** Nothing is in flight, and nothing but its user's rights stands between a read and its reply. */
+  #readsAtOnce(): boolean {
+    if (this.#replies.head !== undefined || this.#lease !== 'held' || this.isLoading || !this.authenticated)
+      return false;
+    if (this.#transaction.active || this.isSilent || this.isListening || this.tracked !== undefined) return false;
+    return this.door.monitors.size === 0 && this.door.clients.pauseMode === 'none';
+  }
+
+  /** Answers the reads at the front of the input (immediate-reads.ts). The first other request is left in `#held`. */
+  #answerReads(): void {
+    const { output, reads, turn } = this.#host;
+    this.#held ??= this.#parser.next();
+    // A pipeline that will mostly be forwarded stays together, and so do its replies.
+    if (this.#parser.heldBytes > 0 && this.#isSpread()) return;
+    output.begin(this.#socket);
+    try {
+      while (this.#held !== undefined && this.#answerRead(this.#held)) {
+        this.#held = undefined;
+        if (turn.isSpent || (output.hasSent && this.#awaitsClient())) break;
+        this.#held = this.#parser.next();
+      }
+    } finally {
+      reads.end();
+      const bytes = output.end();
+      if (bytes > 0) this.#sent(bytes);
+    }
+    if (turn.isSpent) this.#waitForTurn();
+  }
+
+  #isSpread(): boolean {
+    return this.kind === 'single' && this.physicalDatabase === 0 && this.door.topology.view().nodes.length > 1;
+  }
+
+  #answerRead(request: Request): boolean {
+    const command = this.door.table.find(request);
+    if (command?.isPlainRead !== true || !command.arityFits(request.count)) return false;
+    if (this.#authentication.denialOf(command, request) !== null) return false;
+    if (!this.#host.reads.answer(this, command, request)) return false;
+    this.#count();
+    command.calls += 1;
+    this.lastCommand = command.fullName;
+    return true;
   }
 
   #endInput(): void {
@@ -537,21 +588,10 @@ export class Connection implements DispatchContext, Waiter, Listener {
     const statistics = this.door.statistics;
     output.begin(this.#socket);
     const hasFailedOver = replies.drainInto(output, statistics, this.door.configuration.closesAtFailover);
-    const bytes = output.end();
-    this.bytesOut += bytes;
-    this.#host.memory.noteTraffic(bytes);
-    statistics.bytesOut += bytes;
-    statistics.writesProcessed += 1;
+    if (!this.#sent(output.end())) return false;
     if (hasFailedOver) {
       this.#onClose();
       this.#socket.end(() => this.#socket.destroy());
-      return false;
-    }
-    const { outputBytes_max, listenerOutputBytes_max } = this.door.configuration;
-    const limit = this.isListening ? listenerOutputBytes_max : outputBytes_max;
-    if (limit > 0 && this.#socket.writableLength > limit) {
-      statistics.outputLimitDisconnections += 1;
-      this.destroy();
       return false;
     }
     this.#endIfDue();
@@ -561,6 +601,20 @@ export class Connection implements DispatchContext, Waiter, Listener {
       if (this.#heldBy === 'order') this.#heldBy = undefined;
     }
     return this.#paused || (wasHeld && !this.#isHeld());
+  }
+
+  /** Counts what the socket was given. False when the client has been closed for leaving too much unread. */
+  #sent(bytes: number): boolean {
+    const { statistics, configuration } = this.door;
+    this.bytesOut += bytes;
+    this.#host.memory.noteTraffic(bytes);
+    statistics.bytesOut += bytes;
+    statistics.writesProcessed += 1;
+    const limit = this.isListening ? configuration.listenerOutputBytes_max : configuration.outputBytes_max;
+    if (limit === 0 || this.#socket.writableLength <= limit) return true;
+    statistics.outputLimitDisconnections += 1;
+    this.destroy();
+    return false;
   }
 
   // --- state

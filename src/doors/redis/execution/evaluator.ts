@@ -77,6 +77,8 @@ export class Evaluator {
   readonly timings: Timings;
   /** Undefined while neither `maxmemory` nor a policy is set. */
   meter: MemoryMeter | undefined;
+  /** Of the command that was evaluated last. */
+  took_ms = 0;
   readonly slowLog: SlowLog;
   readonly #logger: Logger;
   readonly turn: TurnBudget;
@@ -121,6 +123,13 @@ export class Evaluator {
 
   /** Returns what is to be published when it is committed. */
   run(operation: Evaluation, transaction: Transaction): readonly Message[] | undefined {
+    const messages = this.evaluate(operation, transaction);
+    this.record(operation);
+    return messages;
+  }
+
+  /** As `run`, for a command that counts in the statistics only if `record` follows. */
+  evaluate(operation: Evaluation, transaction: Transaction): readonly Message[] | undefined {
     const context = this.#context;
     const reply = context.reply;
     const command = operation.command;
@@ -141,7 +150,7 @@ export class Evaluator {
     try {
       this.#admit(operation, transaction);
       evictionMessages = context.effects.messages?.length ?? 0;
-      (command.spec.run as (context: CommandContext) => void)(context);
+      (command.run as (context: CommandContext) => void)(context);
       context.effects.commandDone(command.fullName, operation.request);
     } catch (error) {
       const text = error instanceof ReplyError ? error.message : this.#failureText(operation, error);
@@ -150,13 +159,9 @@ export class Evaluator {
     }
     reply.takeInto(operation);
     operation.wantedSlot = context.wantedSlot;
-    const took_ms = this.clock.monotonic_ms() - start_ms;
+    this.took_ms = this.clock.monotonic_ms() - start_ms;
     operation.checkReply();
-    this.#record(operation, transaction.now_ms, took_ms);
-    if (command.isReadOnly) {
-      this.statistics.keyspaceHits += context.keyspace.hits;
-      this.statistics.keyspaceMisses += context.keyspace.misses;
-    }
+    this.turn.spend(operation.replyBytes, this.took_ms);
     // A script that starts again in another slot publishes there.
     const { messages } = context.effects;
     return context.wantedSlot < 0 ? messages : messages?.slice(0, evictionMessages);
@@ -179,9 +184,15 @@ export class Evaluator {
     if (this.pubsub.isTracked) context.effects.author = owner.requester;
   }
 
-  #record({ command, request, owner, keySlot, replyBytes }: Evaluation, now_ms: number, took_ms: number): void {
+  /** Counts the command that was evaluated last. */
+  record({ command, request, owner, keySlot, replyBytes }: Evaluation): void {
     const { slowCommand_ms, hasSlotStatistics } = this.configuration;
-    this.turn.spend(replyBytes, took_ms);
+    const { hits, misses, now_ms } = this.#context.keyspace;
+    const { took_ms } = this;
+    if (command.isReadOnly) {
+      this.statistics.keyspaceHits += hits;
+      this.statistics.keyspaceMisses += misses;
+    }
     command.times ??= new Histogram();
     command.times.add(took_ms * 1_000);
     this.timings.addEvent('command', now_ms, took_ms);

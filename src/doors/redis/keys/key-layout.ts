@@ -62,11 +62,6 @@ export function slotOfKey(key: ByteKey): number {
   return (key.charCodeAt(3) < SPACES ? 0 : SLOT_COUNT) + ((key.charCodeAt(4) << 8) | key.charCodeAt(5));
 }
 
-// In one go, so that the table holds flat strings: a concatenated one is flattened again at every use.
-const metaPrefixes = Array.from({ length: SLOT_COUNT }, (_, slot) =>
-  String.fromCharCode(0, 0, 0, SPACE_KEYS, slot >>> 8, slot & 0xff, META_CODE),
-);
-
 /** Length of what precedes the user key in a metadata key of database 0. */
 export const META_PREFIX_BYTES = 7;
 
@@ -94,7 +89,7 @@ export function storedKeyOf(meta: ByteKey): string {
 
 /** First key of a slot's metadata; in the slot of a database, from a scan hash on. */
 export function metaRangeStart(slot: number, position: number): ByteKey {
-  if (!isDatabaseSlot(slot)) return metaPrefixes[slot] as string;
+  if (!isDatabaseSlot(slot)) return String.fromCharCode(0, 0, 0, SPACE_KEYS, slot >>> 8, slot & 0xff, META_CODE);
   return `${slotStart(SPACE_KEYS, slot)}m${u64(position).slice(-POSITION_BYTES)}`;
 }
 

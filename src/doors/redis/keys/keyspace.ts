@@ -69,9 +69,10 @@ export class Keyspace {
   reader: { keyRead(slot: number, key: string): void } | undefined;
   readonly indexes = new IndexCache();
   #transaction: Transaction = noTransaction;
-  /** The entry read last, expired or not: most writes follow a read of the same key. */
+  /** The entry read last, expired or not: each write follows a read of the same key. */
   #cachedSlot = -1;
   #cachedKey = '';
+  #cachedMetaKey = '';
   #cachedRaw: Buffer | undefined = undefined;
 
   /** Collections made in this transaction. */
@@ -145,15 +146,13 @@ export class Keyspace {
 
   #raw(slot: number, key: string): Buffer | undefined {
     if (this.#cachedSlot === slot && this.#cachedKey === key) return this.#cachedRaw;
-    const raw = this.#transaction.get(metaKey(slot, key));
-    this.#remember(slot, key, raw);
-    return raw;
-  }
-
-  #remember(slot: number, key: string, raw: Buffer | undefined): void {
+    const meta = metaKey(slot, key);
+    const raw = this.#transaction.get(meta);
+    this.#cachedMetaKey = meta;
     this.#cachedSlot = slot;
     this.#cachedKey = key;
     this.#cachedRaw = raw;
+    return raw;
   }
 
   /**
@@ -188,12 +187,12 @@ export class Keyspace {
   /** Writes a metadata value made by `newValue`. */
   put(slot: number, key: string, value: Buffer, expire_ms: number): void {
     const raw = this.#raw(slot, key);
-    this.#transaction.put(metaKey(slot, key), value);
+    this.#transaction.put(this.#cachedMetaKey, value);
     if (raw === undefined) this.#noteNewKey(slot, key);
     else if (hasFlag(raw, ValueFlag.elementsOutside)) this.#dropElements(slot, raw, value);
     this.#moveMoment(KEY_MOMENTS, slot, key, raw === undefined ? 0 : expireOf(raw), expire_ms);
     this.#moveMoment(FIELD_MOMENTS, slot, key, raw === undefined ? 0 : nextExpiryOf(raw), nextExpiryOf(value));
-    this.#remember(slot, key, value);
+    this.#cachedRaw = value;
     this.observer?.keyChanged(slot, key, raw, value);
   }
 
@@ -204,8 +203,8 @@ export class Keyspace {
     const value = Buffer.from(raw);
     change(value);
     if (value.equals(raw)) return;
-    this.#transaction.put(metaKey(slot, key), value);
-    this.#remember(slot, key, value);
+    this.#transaction.put(this.#cachedMetaKey, value);
+    this.#cachedRaw = value;
     this.observer?.keyAmended?.(slot, key, raw, value);
   }
 
@@ -240,12 +239,12 @@ export class Keyspace {
   }
 
   #removeEntry(slot: number, key: string, raw: Buffer): void {
-    this.#transaction.delete(metaKey(slot, key));
+    this.#transaction.delete(this.#cachedMetaKey);
     if (isLongKey(key)) this.#transaction.delete(longKeyEntry(slot, storedKey(key)));
     this.#moveMoment(KEY_MOMENTS, slot, key, expireOf(raw), 0);
     this.#moveMoment(FIELD_MOMENTS, slot, key, nextExpiryOf(raw), 0);
     this.#changeCount(slot, -1);
-    this.#remember(slot, key, undefined);
+    this.#cachedRaw = undefined;
     this.observer?.keyChanged(slot, key, raw, undefined);
   }
 

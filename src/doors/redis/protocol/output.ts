@@ -5,12 +5,13 @@
  * One buffer serves the whole door. The kernel usually takes a write at once, and then the buffer is free again; when it
  * does not, the socket keeps the buffer and the door takes a new one.
  */
+
 import type { Socket } from 'node:net';
 import { copyBytes } from '../../../base/copy-bytes.ts';
+import { writeDirectly } from '../../../base/direct-socket.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { putDecimal } from './decimal.ts';
-import type { PendingReply } from './pending-reply.ts';
-import { ReplyForm } from './reply-writer.ts';
+import { ReplyForm, type ReplyHolder } from './reply-writer.ts';
 
 const BUFFER_BYTES = threshold('redis.outputBufferBytes', 65_536, 32);
 /** Values above this go to the socket without being copied. */
@@ -20,7 +21,6 @@ const HEADER_BYTES_MAX = 32;
 const CR = 0x0d;
 const LF = 0x0a;
 const MINUS = 0x2d;
-const LINE_END = Buffer.from('\r\n');
 
 export class OutputAssembler {
   #buffer: Buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES.value);
@@ -35,7 +35,12 @@ export class OutputAssembler {
     this.#corked = false;
   }
 
-  add(reply: PendingReply): void {
+  /** Whether the socket has been given something since `begin`. */
+  get hasSent(): boolean {
+    return this.#sent > 0;
+  }
+
+  add(reply: ReplyHolder): void {
     if (reply.replyForm === ReplyForm.integer) this.#integer(reply.replyStart);
     else if (reply.replyForm === ReplyForm.bulk) this.#bulk(reply.replyBuffer, reply.replyStart, reply.replyEnd);
     else this.#bytes(reply.replyBuffer, 0, reply.replyBuffer.length);
@@ -59,9 +64,7 @@ export class OutputAssembler {
       this.#length += 1;
     }
     this.#length = putDecimal(buffer, this.#length, Math.abs(value));
-    buffer[this.#length] = CR;
-    buffer[this.#length + 1] = LF;
-    this.#length += 2;
+    this.#endLine();
   }
 
   #bulk(source: Buffer, start: number, end: number): void {
@@ -70,11 +73,16 @@ export class OutputAssembler {
     this.#buffer[this.#length] = 0x24;
     this.#length += 1;
     this.#length = putDecimal(this.#buffer, this.#length, length);
+    this.#endLine();
+    this.#bytes(source, start, end);
+    this.#reserve(2);
+    this.#endLine();
+  }
+
+  #endLine(): void {
     this.#buffer[this.#length] = CR;
     this.#buffer[this.#length + 1] = LF;
     this.#length += 2;
-    this.#bytes(source, start, end);
-    this.#bytes(LINE_END, 0, 2);
   }
 
   #bytes(source: Buffer, start: number, end: number): void {
@@ -98,10 +106,13 @@ export class OutputAssembler {
   #flush(): void {
     if (this.#length === 0) return;
     const socket = this.#socket;
-    const bytes = this.#buffer.subarray(0, this.#length);
+    const length = this.#length;
     this.#length = 0;
     if (socket === undefined) return;
-    this.#write(bytes);
+    const written = this.#corked ? 0 : writeDirectly(socket, this.#buffer, length);
+    this.#sent += written;
+    if (written === length) return;
+    this.#write(this.#buffer.subarray(written, length));
     // Corked writes, and writes that the kernel did not take at once, keep the buffer.
     if (this.#corked || socket.writableLength > 0) this.#buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES.value);
   }

@@ -47,6 +47,8 @@ const BELIEVED_FACTOR = 16;
 const LAST_CHUNK_BYTES = 64 * 1024;
 /** A line longer than this cannot be a length. */
 const LENGTH_LINE_MAX = 32;
+/** Enough for an argument that fits into a chunk. */
+const SHORT_DIGITS_MAX = 5;
 
 export class RespParser {
   readonly #limits: ParserLimits;
@@ -181,11 +183,42 @@ export class RespParser {
           if (inline === null) continue;
           return inline;
         }
+        const whole = this.#readWhole();
+        if (whole !== undefined) return whole;
         if (!this.#readCount()) return undefined;
         if (this.#missing < 0) continue;
       }
       return this.#readArguments();
     }
+  }
+
+  /** The usual request, in one pass: it has up to nine arguments and is all here. Any other is left as it is, to be read in steps. */
+  #readWhole(): Request | undefined {
+    const buffer = this.#buffer;
+    const end = this.#end;
+    let at = this.#at + 4;
+    if (at >= end || buffer[at - 2] !== CR || this.isStranger) return undefined;
+    const count = (buffer[at - 3] as number) - ZERO;
+    if (count < 1 || count > 9) return undefined;
+    const offsets = new Array<number>(2 * count);
+    for (let index = 0; index < 2 * count; index += 2) {
+      if (at >= end || buffer[at] !== DOLLAR) return undefined;
+      const first = at + 1;
+      let length = 0;
+      for (at = first; at < end && buffer[at] !== CR; at += 1) {
+        const digit = (buffer[at] as number) - ZERO;
+        if (digit < 0 || digit > 9 || at - first >= SHORT_DIGITS_MAX) return undefined;
+        length = length * 10 + digit;
+      }
+      if (at === first || length > this.#limits.bulkBytes_max) return undefined;
+      offsets[index] = at + 2;
+      offsets[index + 1] = at + 2 + length;
+      at += length + 4;
+    }
+    if (at > end) return undefined;
+    this.#at = at;
+    this.#begin = at;
+    return new Request(buffer, offsets);
   }
 
   /** Reads `*N\r\n`. False when it is not all here. An empty array leaves `#missing` at -1. */

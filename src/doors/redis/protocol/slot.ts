@@ -16,21 +16,24 @@ const BRACE_CLOSE = 0x7d;
 
 /** The slot of the key in bytes[start, end). */
 export function slotOf(bytes: Uint8Array, start: number, end: number): number {
+  let crc = 0;
+  let tagCrc = 0;
+  // Where the tag begins; 0 before its brace, and -1 when it has turned out empty.
+  let tagStart = 0;
   for (let at = start; at < end; at += 1) {
-    if (bytes[at] !== BRACE_OPEN) continue;
-    const close = bytes.indexOf(BRACE_CLOSE, at + 1);
-    if (close > at + 1 && close < end) return crc16(bytes, at + 1, close) & (SLOT_COUNT - 1);
-    break;
+    const byte = bytes[at] as number;
+    crc = advanced(crc, byte);
+    if (tagStart > 0) {
+      if (byte !== BRACE_CLOSE) tagCrc = advanced(tagCrc, byte);
+      else if (at > tagStart) return tagCrc & (SLOT_COUNT - 1);
+      else tagStart = -1;
+    } else if (byte === BRACE_OPEN && tagStart === 0) tagStart = at + 1;
   }
-  return crc16(bytes, start, end) & (SLOT_COUNT - 1);
+  return crc & (SLOT_COUNT - 1);
 }
 
-function crc16(bytes: Uint8Array, start: number, end: number): number {
-  let crc = 0;
-  for (let at = start; at < end; at += 1) {
-    crc = ((crc << 8) & 0xffff) ^ (CRC16[(crc >>> 8) ^ (bytes[at] as number)] as number);
-  }
-  return crc;
+function advanced(crc: number, byte: number): number {
+  return ((crc << 8) & 0xffff) ^ (CRC16[(crc >>> 8) ^ byte] as number);
 }
 
 /** The slot of a key given as a latin1 string. */

@@ -48,6 +48,9 @@ export class Command<Connection = unknown> {
   /** Refused when `maxmemory` is exhausted. */
   readonly needsMemory: boolean;
   readonly startsIf: CommandShape<Connection>['startsIf'];
+  /** It reads the keys that it names, on their tablet, and neither waits nor runs other commands. */
+  readonly isPlainRead: boolean;
+  readonly run: CommandShape<Connection>['run'];
   calls = 0;
   /** Its evaluations on this node. */
   times: Histogram | undefined;
@@ -72,6 +75,9 @@ export class Command<Connection = unknown> {
     this.noMulti = spec.flags.includes('no_multi') || (isLater && (spec.keys === undefined || spec.group === 'pubsub'));
     const keys = spec.keys ?? [];
     this.hasKeys = keys.length > 0;
+    this.run = spec.run;
+    const isPlain = !(this.isScript || spec.mayBlock || spec.startsIf || spec.subcommands);
+    this.isPlainRead = this.kind === CommandKind.keyed && this.isReadOnly && this.hasKeys && isPlain;
     const first = keys[0];
     const single = keys.length === 1 && first !== undefined && first.kind === 'range' && first.last === 0;
     this.singleKeyIndex = single ? first.index : 0;

@@ -1,0 +1,69 @@
+/**
+ * Reads and writes of a plain TCP socket that go past Node's streams while those have nothing queued. A stream allocates 64 KB for each
+ * read, and an object and a tick for each write, which together cost more than a GET.
+ *
+ * Node offers a reused read buffer (`onread`) only to sockets that dial, and no socket's file descriptor. This is the one file that
+ * reaches for them. Where they are not found as expected, and for TLS, the socket stays an ordinary stream.
+ */
+import { writeSync } from 'node:fs';
+import { Socket, type SocketConstructorOpts } from 'node:net';
+import { Duplex } from 'node:stream';
+import { copyBytes } from './copy-bytes.ts';
+
+interface Handle {
+  readonly fd?: number;
+  useUserBuffer?(buffer: Buffer): void;
+}
+
+const arrived = Buffer.allocUnsafeSlow(64 * 1024);
+const ONREAD = findOnread();
+
+/** From now on the chunks of `data` events may be slices of Node's buffer pool. False when nothing has changed. */
+export function readDirectly(socket: Socket): boolean {
+  const handle = handleOf(socket);
+  if (ONREAD === undefined || handle?.useUserBuffer === undefined) return false;
+  const onRead = (length: number): boolean => {
+    const chunk = Buffer.allocUnsafe(length);
+    copyBytes(arrived, 0, length, chunk, 0);
+    if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(chunk);
+    socket.emit('data', chunk);
+    return true;
+  };
+  // With `onread` the socket's own three start and stop the reading, whatever the stream has queued.
+  const { pause, resume, read } = Duplex.prototype;
+  Object.assign(socket, { [ONREAD.buffer]: arrived, [ONREAD.callback]: onRead, pause, resume, read });
+  handle.useUserBuffer(arrived);
+  return true;
+}
+
+/** Writes as much of bytes[0, length) as the system takes at once, and returns how much. The rest is for `socket.write`. */
+export function writeDirectly(socket: Socket, bytes: Uint8Array, length: number): number {
+  const fd = handleOf(socket)?.fd ?? -1;
+  if (fd < 0 || socket.writableLength > 0 || !socket.writable || socket.connecting) return 0;
+  try {
+    return writeSync(fd, bytes, 0, length);
+  } catch {
+    // The stream waits for room, or meets the broken connection itself and reports it.
+    return 0;
+  }
+}
+
+/** As `socket.write`. */
+export function writeTo(socket: Socket, bytes: Uint8Array, whenQueuedIsWritten?: (error?: Error | null) => void): void {
+  const written = writeDirectly(socket, bytes, bytes.length);
+  if (written < bytes.length) socket.write(written === 0 ? bytes : bytes.subarray(written), whenQueuedIsWritten);
+}
+
+function handleOf(socket: Socket): Handle | null | undefined {
+  return socket.constructor === Socket ? (socket as { _handle?: Handle | null })._handle : undefined;
+}
+
+/** The properties in which this version of Node keeps the `onread` option. */
+function findOnread(): { buffer: symbol; callback: symbol } | undefined {
+  const onread = { buffer: arrived, callback: () => true };
+  const probe = new Socket({ onread } as SocketConstructorOpts);
+  const [buffer, callback] = [onread.buffer, onread.callback].map((value) =>
+    Object.getOwnPropertySymbols(probe).find((name) => Reflect.get(probe, name) === value),
+  );
+  return buffer && callback && { buffer, callback };
+}
