@@ -1,5 +1,5 @@
 /**
- * Speed, size and cost of backups: `npm run bench:backup`. Three nodes, the clients and the command share this machine, and
+ * Speed, size and cost of backups: `npm run bench -- backup`. Three nodes, the clients and the command share this machine, and
  * the target is an encrypted folder. Values are 512 random hexadecimal digits, so at best they compress to half.
  */
 import { spawn } from 'node:child_process';

@@ -1,4 +1,4 @@
-/** Draws the main ratios of the saved results: `npm run bench:chart`. A benchmark without a result is left out. */
+/** Draws the main ratios of the saved results: `npm run bench -- chart`. A benchmark without a result is left out. */
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { readGroups } from './chart/ratios.ts';

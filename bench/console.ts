@@ -1,5 +1,5 @@
 /**
- * What a console costs the nodes: `npm run bench:console`. An idle cluster is asked what a page asks, as often as the page does, and the
+ * What a console costs the nodes: `npm run bench -- console`. An idle cluster is asked what a page asks, as often as the page does, and the
  * CPU time of each node is compared with that of a closed console before and after. A closed one asks nothing, but the nodes
  * record their history all the same, which is a part of the first figure.
  */

@@ -1,5 +1,5 @@
 /**
- * The Cassandra door against Apache Cassandra, side by side: `npm run bench:cql -- --cassandra=FOLDER`. Each call adds its rounds to
+ * The Cassandra door against Apache Cassandra, side by side: `npm run bench -- cql --cassandra=FOLDER`. Each call adds its rounds to
  * those of the same build in the result file, so that a measurement may be made in pieces. The report says how to read it (docs/performance/cql.md).
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * Writes beside three members of etcd, the one peer with the same guarantee: `npm run bench:etcd -- --etcd=PROGRAM`.
+ * Writes beside three members of etcd, the one peer with the same guarantee: `npm run bench -- etcd --etcd=PROGRAM`.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -2,8 +2,8 @@
  * What a dead or sick node costs the clients of a healthy one, as Markdown tables (docs/performance/failover.md). Faults of the
  * network need root, `ip` and `nft`.
  *
- *   npm run bench:gaps -- [--rounds=3] [--only=loss] [--etcd=PROGRAM] [--postgres=off]
- *   npm run bench:gaps -- --false-alarms=600
+ *   npm run bench -- gaps [--rounds=3] [--only=loss] [--etcd=PROGRAM] [--postgres=off]
+ *   npm run bench -- gaps --false-alarms=600
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';

@@ -4,32 +4,43 @@ import { parseArgs } from 'node:util';
 export interface Flag {
   readonly default: string;
   readonly help: string;
+  /** Given without a value. */
+  readonly isSwitch?: boolean;
 }
 
 export class Flags {
+  /** The arguments that are no flags. */
+  readonly words: readonly string[];
   readonly #values: ReadonlyMap<string, string>;
 
-  private constructor(values: ReadonlyMap<string, string>) {
+  private constructor(values: ReadonlyMap<string, string>, words: readonly string[]) {
+    this.words = words;
     this.#values = values;
   }
 
   /** Prints help and ends the process when asked to, or when a flag is wrong. */
-  static parse(purpose: string, flags: Readonly<Record<string, Flag>>): Flags {
-    const options = Object.fromEntries(Object.keys(flags).map((name) => [name, { type: 'string' as const }]));
+  static parse(purpose: string, flags: Readonly<Record<string, Flag>>, knownWords: readonly string[] = []): Flags {
+    const options = Object.fromEntries(
+      Object.entries(flags).map(([name, { isSwitch }]) => [name, { type: isSwitch ? 'boolean' : 'string' } as const]),
+    );
     try {
-      const { values }: { values: Record<string, string | boolean | undefined> } = parseArgs({
-        options: { ...options, help: { type: 'boolean' } },
-        strict: true,
-      });
+      const { values, positionals }: { values: Record<string, string | boolean | undefined>; positionals: string[] } =
+        parseArgs({
+          options: { ...options, help: { type: 'boolean' } },
+          strict: true,
+          allowPositionals: true,
+        });
+      const unknown = positionals.find((word) => !knownWords.includes(word));
+      if (unknown !== undefined) throw new Error(`Unknown argument '${unknown}'`);
       if (values['help'] === true) {
         console.log(helpText(purpose, flags));
         process.exit(0);
       }
       const all = Object.entries(flags).map(([name, flag]): [string, string] => {
         const given = values[name];
-        return [name, typeof given === 'string' ? given : flag.default];
+        return [name, String(given ?? flag.default)];
       });
-      return new Flags(new Map(all));
+      return new Flags(new Map(all), positionals);
     } catch (error) {
       console.error(`${error instanceof Error ? error.message : error}\n\n${helpText(purpose, flags)}`);
       process.exit(2);
@@ -38,6 +49,10 @@ export class Flags {
 
   text(name: string): string {
     return this.#values.get(name) ?? '';
+  }
+
+  isOn(name: string): boolean {
+    return this.text(name) === 'true';
   }
 
   number(name: string): number {
@@ -57,7 +72,7 @@ export class Flags {
 function helpText(purpose: string, flags: Readonly<Record<string, Flag>>): string {
   const lines = Object.entries(flags).map(([name, flag]) => {
     const value = flag.default === '' ? '' : ` (${flag.default})`;
-    return `  --${name}=...`.padEnd(28) + flag.help + value;
+    return `  --${name}${flag.isSwitch ? '' : '=...'}`.padEnd(28) + flag.help + value;
   });
   return [purpose, '', ...lines].join('\n');
 }

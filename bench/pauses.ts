@@ -1,5 +1,5 @@
 /**
- * How long the event loop of a node stands still while large values are written or read: `npm run bench:pauses`. The longest delay of each
+ * How long the event loop of a node stands still while large values are written or read: `npm run bench -- pauses`. The longest delay of each
  * second, as the node itself measures it (`nodejs_eventloop_lag_max_seconds`): the time between two rounds of a timer of 10 ms, so a pause
  * is up to 10 ms shorter, and an idle node has 10.
  *

@@ -1,5 +1,5 @@
 /**
- * How long nobody can write to PostgreSQL when something happens to its primary: `npm run bench:postgres-failover -- --rounds=20`. Clients write
+ * How long nobody can write to PostgreSQL when something happens to its primary: `npm run bench -- postgres-failover --rounds=20`. Clients write
  * through every node and connect again when they are told to; the outage is the longest time between two acknowledgements. At the end every
  * acknowledged row is looked for on every node.
  */

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:postgres -- --groups=yes`: two real clusters take turns under pgbench. One has two databases in one group, the
+ * `npm run bench -- postgres --groups=yes`: two real clusters take turns under pgbench. One has two databases in one group, the
  * other has a group for each. It gives the CPU of each node's process (its gateway and tunnels) and of each PostgreSQL server.
  */
 import { execFile, type PromiseWithChild } from 'node:child_process';

@@ -1,5 +1,5 @@
 /**
- * How long a database's clients are held by `folkmoot pg move`, and by a switchover: `npm run bench:postgres-move`. Each round
+ * How long a database's clients are held by `folkmoot pg move`, and by a switchover: `npm run bench -- postgres-move`. Each round
  * moves the database to a new group and then changes that group's primary, while one client commits without a pause. Its
  * gateway is another one in each round, since one on the new primary's node is faster.
  */

@@ -57,7 +57,7 @@ ${spreads.join('\n')}
 
 Where the gateway's part goes, and what programs cost that only pass bytes on: [the manual](../../docs/performance/postgres.md).
 
-To run it: \`npm run build && npm run bench:postgres\` (Debian: postgresql, pgbouncer, haproxy; \`-- --help\` shows the options).
+To run it: \`npm run build && npm run bench -- postgres\` (Debian: postgresql, pgbouncer, haproxy; \`--help\` shows the options).
 `;
 }
 

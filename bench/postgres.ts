@@ -1,5 +1,5 @@
 /**
- * The gateway of the PostgreSQL door against what it replaces, side by side in one run: `npm run bench:postgres -- --rounds=3 --seconds=5`.
+ * The gateway of the PostgreSQL door against what it replaces, side by side in one run: `npm run bench -- postgres --rounds=3 --seconds=5`.
  * pgbench through each of: nothing (direct), the gateway, PgBouncer, HAProxy before PgBouncer. What counts is the CPU time that each
  * spends on a transaction, and how many transactions there are.
  */

@@ -1,5 +1,5 @@
 /**
- * Where the time of the nodes goes at one point of load: `npm run bench:profile -- --point=set-50,get-50`. Every node runs
+ * Where the time of the nodes goes at one point of load: `npm run bench -- profile --point=set-50,get-50`. Every node runs
  * with `--cpu-prof`; only samples within the measured window count. Beside the profile of each main thread stand the CPU
  * times of all threads, since the profile shows nothing of the others (disk, store, garbage collector).
  */

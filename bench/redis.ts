@@ -1,5 +1,5 @@
 /**
- * Folkmoot against the Redis of this machine, side by side in one run: `npm run bench:redis -- --rounds=5 --seconds=5`.
+ * Folkmoot against the Redis of this machine, side by side in one run: `npm run bench -- redis --rounds=5 --seconds=5`.
  * What is measured, and how the result is to be read, is said in the report that this writes (bench/results/redis.md).
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';

@@ -38,8 +38,8 @@ tables like the others.
   ${settings.seconds} s. Median, and least to most in parentheses. Cores busy before the run: ${machine.coresBusyBefore.toFixed(1)}.
 * ${keys}
 
-To run it: \`npm run build && npm run bench:redis${types ? ' -- --suite=types' : ''}\` (Linux with redis-server and redis-tools; \`-- --help\` shows the options,
-\`-- --rounds=1 --seconds=1 --keys=100000\` is a quick look). A CPU profile of a point: \`npm run bench:profile -- --point=set-50\`.
+To run it: \`npm run build && npm run bench -- redis${types ? ' --suite=types' : ''}\` (Linux with redis-server and redis-tools; \`--help\` shows the options,
+\`--rounds=1 --seconds=1 --keys=100000\` is a quick look). A CPU profile of a point: \`npm run bench -- profile --point=set-50\`.
 Where the time goes: [the manual](../../docs/performance/redis.md).
 `;
 }

@@ -1,5 +1,5 @@
 /**
- * A store larger than the node's memory: `npm run bench:small-memory`, as root. Each node runs in a control group, whose limit it finds
+ * A store larger than the node's memory: `npm run bench -- small-memory`, as root. Each node runs in a control group, whose limit it finds
  * by itself. It is loaded, overwritten and read; starts and idle CPU are measured with an empty store and with the full one.
  */
 import { rmSync } from 'node:fs';

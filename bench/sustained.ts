@@ -1,5 +1,5 @@
 /**
- * Writes that last long enough to reach the store, beside Redis and another commit: `npm run bench:sustained -- --against=HEAD~1`.
+ * Writes that last long enough to reach the store, beside Redis and another commit: `npm run bench -- sustained --against=HEAD~1`.
  * A few seconds of load stay in the overlay, and hide what the store costs.
  */
 import { rmSync } from 'node:fs';

@@ -1,7 +1,7 @@
 /** The rows of the comparison, and how each is measured: closed-loop clients on two connections to each node. */
 import type { Endpoint } from '../load/client.ts';
 import { Histogram } from '../load/histogram.ts';
-import { pause } from '../load/run.ts';
+import { type LoadTimes, pause } from '../load/run.ts';
 import { cpuOf_ms } from '../measure/processes.ts';
 import { waitUntil } from '../servers/deployment.ts';
 import { sum } from '../statistics.ts';
@@ -34,16 +34,15 @@ export interface CqlResult {
 }
 
 const KEYS = 10_000;
+const FILL_ROWS = 500;
 const BATCH_ROWS = 10;
 const SCHEMA_TIMEOUT_MS = 30_000;
 const CONNECTIONS_PER_NODE = 2;
 const TEXT = textValue('x'.repeat(100));
 const KEYSPACE = 'bench';
 
-export interface LoadSettings {
+export interface LoadSettings extends LoadTimes {
   readonly clients: number;
-  readonly warmup_ms: number;
-  readonly window_ms: number;
 }
 
 /** The connections to each node. */
@@ -63,18 +62,23 @@ export class CqlLoad {
   readonly #keys: readonly Key[];
   #fresh = 0;
 
-  private constructor(connections: Connections, ids: Ids, ring: Ring) {
+  private constructor(connections: Connections, ids: Ids, ring: Ring, keyCount: number) {
     this.#connections = connections;
     this.#ids = ids;
     this.#ring = ring;
-    this.#keys = Array.from({ length: KEYS }, (_, index) => {
+    this.#keys = Array.from({ length: keyCount }, (_, index) => {
       const key = `user${index}`;
       return { value: textValue(key), node: ring.nodeOf(key) };
     });
   }
 
-  /** Makes the tables and fills those that are read. */
-  static async open(nodes: readonly Endpoint[], root: string): Promise<CqlLoad> {
+  /** Makes the tables and fills those that `points` read. */
+  static async open(
+    nodes: readonly Endpoint[],
+    root: string,
+    keyCount = KEYS,
+    points: readonly CqlPoint[] = CQL_POINTS,
+  ): Promise<CqlLoad> {
     const connections = await Promise.all(
       nodes.map((node) => Promise.all(Array.from({ length: CONNECTIONS_PER_NODE }, () => BenchClient.connect(node)))),
     );
@@ -112,9 +116,10 @@ export class CqlLoad {
         });
       }
     }
-    const load = new CqlLoad(connections, ids as Ids, await Ring.of(firsts, root));
+    const load = new CqlLoad(connections, ids as Ids, await Ring.of(firsts, root), keyCount);
     await load.#fill(texts.insert, (key) => [key, FIRST_ROW, TEXT]);
-    await load.#fill(`INSERT INTO ${KEYSPACE}.found (k, other, v) VALUES (?, ?, ?)`, (key) => [key, key, TEXT]);
+    if (points.includes('lookup') || points.includes('scan'))
+      await load.#fill(`INSERT INTO ${KEYSPACE}.found (k, other, v) VALUES (?, ?, ?)`, (key) => [key, key, TEXT]);
     // Again: a Cassandra node forgets the statements of a table when it hears of its index.
     for (const client of firsts) for (const text of Object.values(texts)) await client.prepare(text);
     return load;
@@ -123,12 +128,13 @@ export class CqlLoad {
   async measure(
     point: CqlPoint,
     pids: readonly number[],
-    { clients, warmup_ms, window_ms }: LoadSettings,
+    { clients, warmup_ms, window_ms, onWindow }: LoadSettings,
   ): Promise<CqlResult> {
     const latencies = new Histogram();
     const state = { recording: false, running: true, errors: 0, errorSample: undefined as string | undefined };
     const lanes = Array.from({ length: clients }, () => this.#lane(point, state, latencies));
     await pause(warmup_ms);
+    onWindow?.('begin');
     const cpuBefore = sum(pids.map(cpuOf_ms));
     const ownBefore = process.cpuUsage();
     const begin_ms = performance.now();
@@ -136,6 +142,7 @@ export class CqlLoad {
     await pause(window_ms);
     state.recording = false;
     const seconds = (performance.now() - begin_ms) / 1_000;
+    onWindow?.('end');
     const own = process.cpuUsage(ownBefore);
     const cpu_ms = sum(pids.map(cpuOf_ms)) - cpuBefore;
     state.running = false;
@@ -158,9 +165,9 @@ export class CqlLoad {
 
   async #fill(text: string, valuesOf: (key: Buffer) => Buffer[]): Promise<void> {
     const ids = await Promise.all(this.#connections.map((_, node) => this.#connection(node).prepare(text)));
-    for (let at = 0; at < KEYS; at += 100) {
+    for (let at = 0; at < this.#keys.length; at += FILL_ROWS) {
       await Promise.all(
-        this.#keys.slice(at, at + 100).map(
+        this.#keys.slice(at, at + FILL_ROWS).map(
           ({ value, node }) =>
             new Promise<void>((resolve, reject) => {
               this.#connection(node).execute(ids[node] as Buffer, valuesOf(value), (error) =>
@@ -180,7 +187,8 @@ export class CqlLoad {
   ): Promise<void> {
     return new Promise((resolve) => {
       let sent_ms = 0;
-      const answered: Answered = (error) => {
+      const answered: Answered = (refusal, body) => {
+        const error = refusal ?? (point === 'select' && body.length < TEXT.length ? 'no row was found' : undefined);
         if (error !== undefined) {
           state.errors += 1;
           state.errorSample ??= error;
@@ -220,7 +228,7 @@ export class CqlLoad {
   }
 
   #anyKey(): Key {
-    return this.#keys[Math.floor(Math.random() * KEYS)] as Key;
+    return this.#keys[Math.floor(Math.random() * this.#keys.length)] as Key;
   }
 
   #connection(node: number): BenchClient {

@@ -11,6 +11,7 @@ import { slotOfKey } from './slots.ts';
 
 const MINUS = 45;
 const DOLLAR = 36;
+const STAR = 42;
 const ERROR_SAMPLES_MAX = 5;
 /** Scores are below this, so that setting one nearly always changes it. */
 const SCORES = 1_000_000_000;
@@ -24,7 +25,7 @@ export interface Endpoint {
 export interface Tally {
   recording: boolean;
   operations: number;
-  /** GETs that found nothing. */
+  /** Reads that found nothing. */
   misses: number;
   moved: number;
   /** WAITs that ended with fewer replicas than asked for: their batch does not count. */
@@ -112,8 +113,8 @@ export class LoadClient {
   }
 
   #isExpected(type: number | undefined, length: number): boolean {
-    // `$-1\r\n` is a null; nothing shorter than six bytes is a value.
-    if (type === DOLLAR && length < 6) this.#setup.tally.misses++;
+    // `$-1\r\n` is a null and `*0\r\n` is empty; nothing shorter than six bytes is a value.
+    if ((type === DOLLAR || type === STAR) && length < 6) this.#setup.tally.misses++;
     return type === this.#expects;
   }
 

@@ -112,7 +112,7 @@ export async function fill(target: Deployment, keyCount: number): Promise<{ seco
 
 /** Sends the command of `point` for every member of every key once, without waiting for replicas. */
 export async function fillWith(
-  target: Deployment,
+  target: Routes,
   point: Point,
   keyCount: number,
 ): Promise<{ seconds: number; errors: number }> {
@@ -120,7 +120,9 @@ export async function fillWith(
   return fillKeys({ ...plan, shape: { ...plan.shape, waitReplicas: 0 } }, FILL_TIMEOUT_MS);
 }
 
-async function planFor(target: Deployment, point: Point, keyCount: number): Promise<LoadPlan> {
+export type Routes = Pick<Deployment, 'nodes' | 'slots' | 'waitReplicas'>;
+
+export async function planFor(target: Routes, point: Point, keyCount: number): Promise<LoadPlan> {
   return {
     shape: { ...point.shape, waitReplicas: point.isWrite ? target.waitReplicas : 0 },
     clients: point.clients,

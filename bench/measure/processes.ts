@@ -13,6 +13,10 @@ export function cpuOf_ms(pid: number): number {
   return cpuFields_ms(`/proc/${pid}/stat`);
 }
 
+export function mainThreadCpuOf_ms(pid: number): number {
+  return cpuFields_ms(`/proc/${pid}/task/${pid}/stat`);
+}
+
 /** With its children, those that run and those that have ended. */
 export function familyCpuOf_ms(pid: number): number {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g) ?? [];
@@ -82,14 +86,19 @@ export function diskOf_bytes(path: string): number {
   return total;
 }
 
-/** Waits until the processes together use less than `share` of a core over a second, at most `timeout_ms`. */
-export async function settle(pids: readonly number[], timeout_ms: number, share = 0.25): Promise<boolean> {
+/** Waits until the processes together use less than `share` of a core over `look_ms`, at most `timeout_ms`. */
+export async function settle(
+  pids: readonly number[],
+  timeout_ms: number,
+  share = 0.25,
+  look_ms = 1_000,
+): Promise<boolean> {
   const end_ms = performance.now() + timeout_ms;
   const total = (): number => pids.reduce((sum, pid) => sum + cpuOf_ms(pid), 0);
   while (performance.now() < end_ms) {
     const before = total();
-    await pause(1_000);
-    if (total() - before < share * 1_000) return true;
+    await pause(look_ms);
+    if (total() - before < share * look_ms) return true;
   }
   return false;
 }

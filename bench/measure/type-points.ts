@@ -1,5 +1,5 @@
 /**
- * Points of load on collections, many keys, many connections and large values: `npm run bench:redis -- --suite=types`.
+ * Points of load on collections, many keys, many connections and large values: `npm run bench -- redis --suite=types`.
  *
  * 1,000 collections of 200 members each (too many for one packed value), filled before the first point, and a sorted set of 1,000,000 members.
  */

@@ -46,7 +46,7 @@ On Folkmoot the script takes ${scriptCost.toFixed(2)} times the CPU time of the 
 
 ## Method
 
-Run \`npm run build && npm run bench:redis-queues\` on Linux with redis-server; \`-- --help\` shows the options.
+Run \`npm run build && npm run bench -- redis-queues\` on Linux with redis-server; \`--help\` shows the options.
 
 * Each side has three servers that sync every write. Redis has \`appendfsync always\`, and \`WAIT 1\` follows its writes in
   the same pipeline. BullMQ cannot send WAIT, so in that row Redis waits for one disk and Folkmoot for two.

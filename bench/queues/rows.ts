@@ -1,4 +1,4 @@
-/** What the clients of `npm run bench:redis-queues` do. */
+/** What the clients of `npm run bench -- redis-queues` do. */
 import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 import type { RespValue } from '#built/clients/redis/resp-connection';
@@ -75,7 +75,7 @@ const scripting: Row = async (target) => {
   return repeating(`EVALSHA ${await ask(loader, 'SCRIPT', 'LOAD', SCRIPT)} 1 {q}n`)(target);
 };
 
-const bullMq: Row = async ({ leader, closers }) => {
+export const bullMq = async ({ leader, closers }: Pick<Target, 'leader' | 'closers'>): ReturnType<Row> => {
   const options = { connection: leader, prefix: '{q}' };
   const queue = new Queue<number>('jobs', options);
   const worker = new Worker<number>('jobs', async () => undefined, { ...options, concurrency: CLIENTS });

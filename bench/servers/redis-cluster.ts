@@ -21,6 +21,9 @@ export interface RedisClusterSetup {
   readonly replicasPerMaster: number;
   /** Three when left out. */
   readonly masters?: number;
+  /** Instead of the redis-server on the path. */
+  readonly program?: string;
+  readonly flags?: readonly string[];
 }
 
 export class RedisCluster {
@@ -57,7 +60,8 @@ export class RedisCluster {
     mkdirSync(folder, { recursive: true });
     const own = ['--bind', HOST, '--port', `${port}`, '--dir', folder];
     const cluster = ['--cluster-enabled', 'yes', '--cluster-node-timeout', `${this.#setup.nodeTimeout_ms}`];
-    this.#processes[index] = new ServerProcess(REDIS_SERVER, [...own, ...REDIS_FLAGS, ...cluster]);
+    const { program = REDIS_SERVER, flags = [] } = this.#setup;
+    this.#processes[index] = new ServerProcess(program, [...own, ...REDIS_FLAGS, ...cluster, ...flags]);
   }
 
   processOf(index: number): ServerProcess {

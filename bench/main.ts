@@ -1,0 +1,33 @@
+/** `npm run bench -- NAME [options]` runs a benchmark; without a name it lists them. */
+const BENCHMARKS: Readonly<Record<string, string>> = {
+  speed: 'rates and CPU of the working tree beside an earlier commit and Redis Cluster',
+  redis: 'rates, latency, memory, start and failover beside Redis',
+  'redis-queues': 'streams, queues, pub/sub, scripts and BullMQ beside Redis',
+  sustained: 'writes that last long enough to reach the store',
+  'small-memory': 'a store larger than the memory of its node',
+  etcd: 'writes beside etcd',
+  scale: 'what another machine adds, and what growing costs',
+  cql: 'the Cassandra door beside Apache Cassandra',
+  vectors: 'vector search',
+  postgres: 'the PostgreSQL gateway beside PgBouncer and HAProxy',
+  'postgres-failover': 'how long nobody can write when a primary fails',
+  'postgres-move': 'how long a move of a database holds its clients',
+  backup: 'speed, size and cost of backups',
+  gaps: 'how long writes stop when a node is sick',
+  pauses: 'stalls of the event loop under large values',
+  console: 'what an open console costs the nodes',
+  profile: 'the functions in which nodes spend their time',
+  chart: 'draws the saved results',
+};
+
+// The benchmark sees only its own arguments.
+const [name = '--help'] = process.argv.splice(2, 1);
+if (Object.hasOwn(BENCHMARKS, name)) await import(name === 'vectors' ? '../vector-search.js' : `./${name}.js`);
+else {
+  if (name !== '--help') {
+    console.error(`There is no benchmark "${name}".\n`);
+    process.exitCode = 2;
+  }
+  console.log('npm run build && npm run bench -- NAME [options]\n');
+  for (const [each, purpose] of Object.entries(BENCHMARKS)) console.log(`  ${each.padEnd(20)}${purpose}`);
+}

@@ -1,0 +1,78 @@
+/** The working tree beside an earlier commit and Redis Cluster: `npm run bench -- speed [ROW or GROUP...]`. The method is in speed/report.ts. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { describeMachine, makeWorkFolder } from './measure/machine.ts';
+import { Flags } from './options.ts';
+import { endServersWithThisProcess } from './servers/child.ts';
+import { rowText, saveRow } from './speed/report.ts';
+import { GROUPS, type Row } from './speed/rows.ts';
+import { redisVersion, type Subject, startCommit, startRedis, startTree } from './speed/subjects.ts';
+import { measureRow, type Settings } from './speed/turns.ts';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const groups = Object.entries(GROUPS);
+const namesOf = (rows: readonly Row[]): string[] => rows.map(({ name }) => name);
+
+const flags = Flags.parse(
+  `Measures the built working tree beside an earlier commit and Redis Cluster (REDIS_8_BIN). Name groups or rows, or none for all:
+
+${groups.map(([group, rows]) => `  ${group.padEnd(14)}${namesOf(rows).join(' ')}`).join('\n')}`,
+  {
+    commit: { default: '3a7c31e0', help: 'the earlier commit, or none' },
+    'no-redis': { default: '', isSwitch: true, help: 'leave Redis out' },
+    rounds: { default: '3', help: 'turns of each subject in a row' },
+    seconds: { default: '', help: 'how long a turn is measured; 3, and 70 for million-set-p16' },
+    warmup: { default: '1', help: 'seconds of load before each turn; four times as many in the first round' },
+    keys: { default: '', help: 'instead of 200,000 or a million' },
+    save: { default: '', isSwitch: true, help: 'replace these rows in bench/results/speed.md and speed.json' },
+    profile: { default: '', help: 'a folder for ROW.cpuprofile: one node of the working tree in the last round' },
+  },
+  groups.flatMap(([group, rows]) => [group, ...namesOf(rows)]),
+);
+
+function settingsOf(row: Row): Settings {
+  const given = (name: string): number | undefined => (flags.text(name) === '' ? undefined : flags.number(name));
+  return {
+    rounds: Math.max(1, Math.floor(flags.number('rounds'))),
+    seconds: given('seconds') ?? row.seconds ?? 3,
+    warmup: flags.number('warmup'),
+    keys: given('keys') ?? row.keys ?? 200_000,
+  };
+}
+
+const usesRedis = (row: Row): boolean => row.runsOnRedis && !flags.isOn('no-redis');
+
+function startSubjects(row: Row, data: string): Promise<Subject[]> {
+  const commit = flags.text('commit');
+  return Promise.all([
+    startTree(ROOT, join(data, 'tree'), flags.text('profile')),
+    ...(commit === 'none' ? [] : [startCommit(commit, join(data, 'commit'))]),
+    ...(usesRedis(row) ? [startRedis(join(data, 'redis'))] : []),
+  ]);
+}
+
+const folder = makeWorkFolder(ROOT, undefined);
+const removeData = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+endServersWithThisProcess(removeData);
+const machine = flags.isOn('save') ? describeMachine(ROOT, folder) : undefined;
+const isNamed = (name: string): boolean => flags.words.length === 0 || flags.words.includes(name);
+
+// Each group has new servers, so that its figures do not depend on which others are run.
+for (const [group, rows] of groups) {
+  let subjects: Subject[] | undefined;
+  for (const row of rows.filter(({ name }) => isNamed(group) || isNamed(name))) {
+    subjects ??= await startSubjects(row, join(folder, group));
+    try {
+      const result = await measureRow(row, subjects, settingsOf(row));
+      console.log(rowText(result));
+      if (machine !== undefined) saveRow(result, { ...machine, redis: usesRedis(row) ? redisVersion() : 'none' });
+    } catch (error) {
+      console.error(`${row.name} FAILED: ${error instanceof Error ? error.message : error}`);
+      process.exitCode = 1;
+    }
+  }
+  await Promise.all((subjects ?? []).map((subject) => subject.kill()));
+  removeData();
+}
+process.exit();

@@ -1,0 +1,111 @@
+/** The rows of `npm run bench -- speed`. Those of a group share their servers, and its reads come first. */
+import { KEY, MEMBER, SCORE, valueText } from '../load/requests.ts';
+import { VALUE_BYTES } from '../measure/points.ts';
+import { atSinglePorts, type Command, commandWork, fillBy, MEMBERS } from './command-work.ts';
+import { cqlWork } from './cql-work.ts';
+import { BULLMQ_WORK, sharedWork } from './library-work.ts';
+import type { Work } from './work.ts';
+
+export interface Row {
+  readonly name: string;
+  readonly title: string;
+  readonly work: Work;
+  /** What the rate is divided by: that of another subject, or of other work on the same one. */
+  readonly over: 'redis' | 'commit' | { readonly name: string; readonly work: Work };
+  /** The same for all rows of a group, as is `keys`. */
+  readonly runsOnRedis: boolean;
+  readonly keys?: number;
+  readonly seconds?: number;
+}
+
+const PIPELINE = 16;
+/** Has random digits, so that each write changes something. */
+const VALUE = SCORE + valueText(VALUE_BYTES - SCORE.length);
+const members = Array.from({ length: MEMBERS }, (_, index) => `${MEMBER.slice(0, -1)}${index}`);
+
+const strings = fillBy('+', 'SET', KEY, VALUE);
+const hashes = fillBy(':', 'HSET', KEY, ...members.flatMap((member) => [member, VALUE]));
+const lists = fillBy(':', 'RPUSH', KEY, ...members.map(() => VALUE));
+const sortedSets = fillBy(':', 'ZADD', KEY, ...members.flatMap((member, score) => [`${score}`, member]));
+
+const GET: Command = { command: ['GET', KEY], expects: '$', isWrite: false, fill: strings };
+const SET: Command = { command: ['SET', KEY, VALUE], expects: '+', isWrite: true, fill: strings };
+
+function besideRedis(command: Command, pipeline: number): Row {
+  const [verb = ''] = command.command;
+  return {
+    name: verb.toLowerCase() + (pipeline > 1 ? `-p${pipeline}` : ''),
+    title: verb + (pipeline > 1 ? `, pipeline ${pipeline}` : ''),
+    work: commandWork(command, pipeline),
+    over: 'redis',
+    runsOnRedis: true,
+  };
+}
+
+function plainAndPipelined(...commands: Command[]): Row[] {
+  return commands.flatMap((command) => [besideRedis(command, 1), besideRedis(command, PIPELINE)]);
+}
+
+function million(row: Row): Row {
+  return { ...row, name: `million-${row.name}`, title: `${row.title}, a million keys`, keys: 1_000_000 };
+}
+
+function single(command: Command): Row {
+  const { name, title, work } = besideRedis(command, PIPELINE);
+  return {
+    name: `single-${name}`,
+    title: `${title}, single-endpoint port`,
+    work: atSinglePorts(work),
+    over: { name: 'cluster port', work },
+    runsOnRedis: false,
+  };
+}
+
+function shared(other: Parameters<typeof sharedWork>[0], what: string): Row {
+  const over = other === 'incr' ? 'commit' : { name: 'plain INCR', work: sharedWork('incr') };
+  return {
+    name: `shared-${other}`,
+    title: `${what}, one ioredis connection`,
+    work: sharedWork(other),
+    over,
+    runsOnRedis: false,
+  };
+}
+
+function cql(point: Parameters<typeof cqlWork>[0]): Row {
+  return {
+    name: `cql-${point}`,
+    title: `CQL ${point.toUpperCase()} of one row`,
+    work: cqlWork(point),
+    over: 'commit',
+    runsOnRedis: false,
+  };
+}
+
+export const GROUPS: Readonly<Record<string, readonly Row[]>> = {
+  strings: plainAndPipelined(GET, SET),
+  million: [...plainAndPipelined(GET), { ...besideRedis(SET, PIPELINE), seconds: 70 }].map(million),
+  hashes: plainAndPipelined(
+    { command: ['HGET', KEY, MEMBER], expects: '$', isWrite: false, fill: hashes },
+    { command: ['HSET', KEY, MEMBER, VALUE], expects: ':', isWrite: true, fill: hashes },
+  ),
+  lists: plainAndPipelined(
+    { command: ['LRANGE', KEY, '0', `${MEMBERS - 1}`], expects: '*', isWrite: false, fill: lists },
+    { command: ['LPUSH', KEY, VALUE], expects: ':', isWrite: true, fill: lists },
+  ),
+  zsets: plainAndPipelined(
+    { command: ['ZRANGE', KEY, '0', `${MEMBERS - 1}`], expects: '*', isWrite: false, fill: sortedSets },
+    { command: ['ZADD', KEY, SCORE, MEMBER], expects: ':', isWrite: true, fill: sortedSets },
+  ),
+  single: [GET, SET].map(single),
+  shared: [
+    shared('incr', 'INCR'),
+    shared('script', 'INCR and a script'),
+    shared('publish', 'INCR and PUBLISH'),
+    shared('mget', 'INCR and MGET of two keys'),
+  ],
+  queues: [
+    { name: 'bullmq', title: 'BullMQ jobs (Redis without WAIT)', work: BULLMQ_WORK, over: 'commit', runsOnRedis: true },
+  ],
+  cql: [cql('select'), cql('insert')],
+};

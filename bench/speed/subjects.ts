@@ -1,0 +1,106 @@
+/** The clusters that take turns. */
+import type { Endpoint } from '../load/client.ts';
+import { output } from '../measure/machine.ts';
+import type { Routes } from '../measure/points.ts';
+import { settle } from '../measure/processes.ts';
+import { FolkmootCluster, type FolkmootSetup } from '../servers/folkmoot.ts';
+import { REDIS_SERVER } from '../servers/redis.ts';
+import { RedisCluster } from '../servers/redis-cluster.ts';
+import { Profiler } from './profiler.ts';
+
+const REDIS_PROGRAM = process.env['REDIS_8_BIN'] ?? REDIS_SERVER;
+const QUIET_TIMEOUT_MS = 60_000;
+const QUIET_CORES = 0.25;
+const QUIET_FOR_MS = 300;
+
+export interface Subject extends Routes {
+  readonly kind: 'tree' | 'commit' | 'redis';
+  readonly name: string;
+  readonly pids: readonly number[];
+  /** Where clients that know of no cluster connect, in the order of `nodes`. */
+  readonly singleNodes: readonly Endpoint[];
+  readonly cql?: { readonly nodes: readonly Endpoint[]; readonly root: string };
+  readonly profiler?: Profiler;
+  /** Until the work that it has put off is done. */
+  untilQuiet(): Promise<void>;
+  kill(): Promise<void>;
+}
+
+export async function startTree(root: string, folder: string, profiles: string): Promise<Subject> {
+  if (profiles === '') return startFolkmoot('tree', 'tree', { root, folder });
+  const profiler = new Profiler(folder, profiles);
+  return {
+    ...(await startFolkmoot('tree', 'tree', { root, folder, runtimeFlags: () => profiler.runtimeFlags })),
+    profiler,
+  };
+}
+
+export async function startCommit(commit: string, folder: string): Promise<Subject> {
+  const script = new URL('../../../scripts/releases/build-commit.js', import.meta.url);
+  const { buildCommit } = (await import(script.href)) as { buildCommit(name: string): Promise<string> };
+  return startFolkmoot('commit', commit, { root: await buildCommit(commit), folder });
+}
+
+async function startFolkmoot(
+  kind: Subject['kind'],
+  name: string,
+  setup: Omit<FolkmootSetup, 'nodeCount'>,
+): Promise<Subject> {
+  const cluster = await FolkmootCluster.create({ ...setup, nodeCount: 3 });
+  const { nodes, pids, waitReplicas } = cluster;
+  return {
+    kind,
+    name,
+    nodes,
+    pids,
+    waitReplicas,
+    singleNodes: nodes.map(({ host, port }) => ({ host, port: port + 1 })),
+    cql: { nodes: cluster.cqlNodes, root: setup.root },
+    slots: () => cluster.slots(),
+    async untilQuiet() {
+      // CPU alone would not tell: a node is idle until its flush is due.
+      await cluster.untilStored();
+      await untilIdle(pids);
+    },
+    kill: () => cluster.kill(),
+  };
+}
+
+export function redisVersion(): string {
+  const version = /v=(\S+)/.exec(output(REDIS_PROGRAM, '--version'))?.[1];
+  if (version === undefined) throw new Error(`${REDIS_PROGRAM} does not run: set REDIS_8_BIN, or give --no-redis`);
+  return version;
+}
+
+export async function startRedis(folder: string): Promise<Subject> {
+  const name = `Redis ${redisVersion()}`;
+  const cluster = await RedisCluster.prepare({
+    folder,
+    nodeTimeout_ms: 15_000,
+    replicasPerMaster: 2,
+    program: REDIS_PROGRAM,
+    flags: ['--repl-diskless-sync-delay', '0'],
+  });
+  await cluster.start(true);
+  await cluster.untilHealthy();
+  const ranges = await cluster.slots();
+  if (ranges === undefined) throw new Error('the Redis Cluster does not serve all slots');
+  const nodes = ranges.map(({ node }) => cluster.nodes[node] as Endpoint);
+  const pids = cluster.nodes.map((_, index) => cluster.processOf(index).pid);
+  return {
+    kind: 'redis',
+    name,
+    nodes,
+    pids,
+    waitReplicas: 1,
+    singleNodes: nodes,
+    slots: async () => ranges.map((range, node) => ({ ...range, node })),
+    untilQuiet: () => untilIdle(pids),
+    kill: () => cluster.kill(),
+  };
+}
+
+async function untilIdle(pids: readonly number[]): Promise<void> {
+  if (!(await settle(pids, QUIET_TIMEOUT_MS, QUIET_CORES, QUIET_FOR_MS)))
+    throw new Error(`still busy ${QUIET_TIMEOUT_MS} ms after the load`);
+}

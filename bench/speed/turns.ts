@@ -1,0 +1,117 @@
+/** Measures a row: the subjects take turns, and each turn begins when all are quiet. */
+import { cpuOf_ms, mainThreadCpuOf_ms } from '../measure/processes.ts';
+import { ratiosOf, sum } from '../statistics.ts';
+import type { Row } from './rows.ts';
+import type { Subject } from './subjects.ts';
+import type { Work } from './work.ts';
+
+/** In the first round the code of the row is still to be compiled. */
+const FIRST_WARMUP_FACTOR = 4;
+
+export interface Settings {
+  readonly rounds: number;
+  readonly seconds: number;
+  readonly warmup: number;
+  readonly keys: number;
+}
+
+export interface Turn {
+  readonly rate: number;
+  /** For a request, of all servers together. */
+  readonly cpu_us: number;
+  readonly servingCpu_us: number;
+}
+
+export interface Series {
+  readonly name: string;
+  readonly turns: readonly Turn[];
+  readonly ratios: readonly { readonly over: string; readonly rounds: readonly number[] }[];
+}
+
+export interface RowResult {
+  readonly name: string;
+  readonly title: string;
+  readonly settings: Settings;
+  readonly series: readonly Series[];
+}
+
+interface Entrant {
+  readonly name: string;
+  readonly subject: Subject;
+  readonly work: Work;
+  readonly turns: Turn[];
+}
+
+export async function measureRow(row: Row, subjects: readonly Subject[], settings: Settings): Promise<RowResult> {
+  const { name, title, work, over } = row;
+  const entrants = subjects.flatMap((subject): Entrant[] => [
+    { name: subject.name, subject, work, turns: [] },
+    ...(typeof over === 'string'
+      ? []
+      : [{ name: `${subject.name}, ${over.name}`, subject, work: over.work, turns: [] }]),
+  ]);
+  await Promise.all(subjects.map((subject) => work.fill?.(subject, settings.keys).catch(blame(subject))));
+  for (let round = 0; round < settings.rounds; round++) {
+    const warmup = settings.warmup * (round === 0 ? FIRST_WARMUP_FACTOR : 1);
+    for (const entrant of round % 2 === 0 ? entrants : [...entrants].reverse()) {
+      await Promise.all(subjects.map((subject) => subject.untilQuiet().catch(blame(subject))));
+      const profile = round === settings.rounds - 1 && entrant.work === work ? name : undefined;
+      entrant.turns.push(await takeTurn(entrant, { ...settings, warmup }, profile).catch(blame(entrant)));
+    }
+  }
+  return { name, title, settings, series: entrants.map((entrant) => seriesOf(entrant, entrants, row)) };
+}
+
+function blame({ name }: { readonly name: string }): (cause: Error) => never {
+  return (cause) => {
+    throw new Error(`${name}: ${cause.message}`, { cause });
+  };
+}
+
+async function takeTurn(
+  { subject, work }: Entrant,
+  { keys, warmup, seconds }: Settings,
+  profile: string | undefined,
+): Promise<Turn> {
+  const { pids, profiler } = subject;
+  const busiest = pids[(await work.busiestNode?.(subject)) ?? 0] as number;
+  const read = () => ({
+    at_ms: performance.now(),
+    all_ms: sum(pids.map(cpuOf_ms)),
+    serving_ms: sum(pids.map(mainThreadCpuOf_ms)),
+  });
+  const clocks = { begin: read(), end: read() };
+  const rate = await work.run(subject, keys, {
+    warmup_ms: warmup * 1_000,
+    window_ms: seconds * 1_000,
+    onWindow(edge) {
+      clocks[edge] = read();
+      if (profile !== undefined) profiler?.toggle(busiest);
+    },
+  });
+  if (profile !== undefined) await profiler?.keepAs(profile);
+  if (!(rate > 0)) throw new Error('no request was answered');
+  const { begin, end } = clocks;
+  const requests = (rate * (end.at_ms - begin.at_ms)) / 1_000;
+  return {
+    rate,
+    cpu_us: ((end.all_ms - begin.all_ms) * 1_000) / requests,
+    servingCpu_us: ((end.serving_ms - begin.serving_ms) * 1_000) / requests,
+  };
+}
+
+/** The ratio that the row names comes first; the working tree is also set against the commit. */
+function seriesOf(entrant: Entrant, all: readonly Entrant[], { over }: Row): Series {
+  const { name, subject, work, turns } = entrant;
+  const named = all.filter((other) =>
+    typeof over === 'string' ? other.subject.kind === over : other.subject === subject && other.work === over.work,
+  );
+  const earlier = all.filter(
+    (other) => subject.kind === 'tree' && other.subject.kind === 'commit' && other.work === work,
+  );
+  const ratesOf = (each: Entrant): number[] => each.turns.map(({ rate }) => rate);
+  const ratios = [...new Set([...named, ...earlier])]
+    .filter((other) => other !== entrant)
+    .map((other) => ({ over: other.name, rounds: ratiosOf(ratesOf(entrant), ratesOf(other)) }));
+  return { name, turns, ratios };
+}
