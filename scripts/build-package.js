@@ -46,7 +46,7 @@ async function bundle(input, folder, format, extension) {
   const { output } = await built.write({
     dir: join(dist, folder),
     format,
-    // The package carries the code twice and stays below 7 MB. Nodes run from the ESM copy, which keeps its lines for
+    // The package carries the code twice and stays below 8 MB. Nodes run from the ESM copy, which keeps its lines for
     // stack traces; the other copy keeps only the names of its functions and classes.
     comments: false,
     ...(format === 'cjs' ? { minify: MINIFY } : {}),

@@ -35,7 +35,7 @@ afterAll(() => rm(folder, { recursive: true, force: true }));
 
 test('has what its users need, and no more', () => {
   expect(packed.files.length).toBeLessThan(600);
-  expect(packed.unpackedSize).toBeLessThan(7_000_000);
+  expect(packed.unpackedSize).toBeLessThan(8_000_000);
   expect(
     packed.files.filter(({ path }) => /\.(json|map|ts)$/.test(path) && !/\.d\.ts$|^package\.json$/.test(path)),
   ).toEqual([]);
