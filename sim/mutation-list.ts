@@ -1,4 +1,5 @@
 /** Ways to break the code on purpose: each is a textual edit of the sources. sim/mutations.md says what catches each. */
+import { BATCH_MUTATIONS } from './batch-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 
@@ -16,7 +17,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'cache-keeps-a-written-key',
     focus: 'disks',
-    edits: [{ file: GENERATION, find: 'this.#cache.delete(data, keyFrom, keyTo, hash);', replace: '' }],
+    edits: [{ file: GENERATION, find: 'cache.hasValues && !this.isDiscarded', replace: 'false' }],
   },
   {
     name: 'frozen-generation-is-not-read',
@@ -24,7 +25,7 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/storage/overlay.ts',
-        find: 'if (seen === undefined) seen = this.#frozen?.get(key, hash);',
+        find: 'if (seen === undefined) seen = this.#frozen?.get(key, hashed);',
         replace: '',
       },
     ],
@@ -723,4 +724,5 @@ export const MUTATIONS: readonly Mutation[] = [
       },
     ],
   },
+  ...BATCH_MUTATIONS,
 ];

@@ -148,8 +148,14 @@ export class ClientAttempt implements RoutedOperation {
       }
       this.#process = process;
       process.attempts.add(this);
-      scheduler.enter(EventKind.client, process.main, () => process.cluster.submit(this));
+      scheduler.enter(EventKind.client, process.main, () => process.cluster.inBatch(() => this.#submit(process)));
     });
+  }
+
+  /** As the Redis door does it, on every other slot. A write is refused by `readNow`, and then submitted. */
+  #submit({ cluster }: NodeProcess): void {
+    if (this.slot % 2 === 0 && cluster.readNow(this.slot, this)) this.complete(Outcome.done);
+    else cluster.submit(this);
   }
 
   get calledAt_ms(): number {

@@ -17,7 +17,8 @@ import type { Disk, DiskFile } from '../base/disk.ts';
 import { bytesIn } from '../base/insertions.ts';
 import { freeSpace, noSpace } from '../storage/free-space.ts';
 
-const FILL_BYTES = 1024 * 1024;
+/** Linux caches a file in pieces as large as the writes that made them, and walks through a whole piece for each later write. */
+const FILL_BYTES = 64 * 1024;
 
 export interface RealDiskOptions {
   /** Default: on Linux. */

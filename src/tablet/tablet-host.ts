@@ -125,6 +125,7 @@ export class TabletHost {
       stir,
       clock,
       work,
+      worked_ms: options.worked_ms ?? (() => 0),
       wal,
       tablets,
       outbox,

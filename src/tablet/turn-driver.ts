@@ -19,6 +19,7 @@ import type { LongWork } from './long-work.ts';
 import { Outcome, type TabletOperation } from './operation.ts';
 import type { PeerOutbox } from './peer-outbox.ts';
 import { RequestBatch } from './request-batch.ts';
+import { Rounds } from './rounds.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 import type { Tablet, TabletHostLink } from './tablet.ts';
 import type { HostCounters, TabletHostEvents } from './tablet-host-options.ts';
@@ -34,6 +35,7 @@ interface Waiting {
 export interface TurnDriverOptions {
   readonly clock: Clock;
   readonly work: LongWork;
+  readonly worked_ms: () => number;
   readonly wal: Wal;
   /** The replicas of this node; a tablet that is not in it any more is passed over. */
   readonly tablets: ReadonlyMap<number, Tablet>;
@@ -59,11 +61,12 @@ export class TurnDriver implements TabletHostLink {
   readonly #events: TabletHostEvents;
   readonly #counters: HostCounters;
   readonly #advanced: (tablet: Tablet) => void;
+  readonly #rounds: Rounds;
   readonly #commitNews: CommitNews;
   readonly #damaged: (tablet: Tablet, error: DamagedError) => void;
   readonly #stir: (tablet: Tablet) => void;
   #dirty: Tablet[] = [];
-  /** Dirty tablets whose open batch waits for the disk; the end of the write in flight begins the turn that takes them. */
+  /** Dirty tablets whose open batch waits for the disk or for the last round (rounds.ts), whose end begins the turn that takes them. */
   #unsealed: Tablet[] = [];
   /** A write of the log has ended since the last turn. */
   #writeEnded = false;
@@ -92,6 +95,7 @@ export class TurnDriver implements TabletHostLink {
     this.#counters = options.counters;
     this.#advanced = options.advanced;
     this.#commitNews = new CommitNews(options.clock, (tablet) => this.markDirty(tablet));
+    this.#rounds = new Rounds(options.clock, options.worked_ms, () => this.schedule());
     this.#damaged = options.damaged;
     this.#stir = options.stir;
     options.wal.onDurable = (batch) => this.#walDurable(batch);
@@ -195,17 +199,21 @@ export class TurnDriver implements TabletHostLink {
     // One seal for each write of the log: in the turn after its end, also when the next one has begun already.
     const diskIsBusy = wal.isWriting && !this.#writeEnded;
     this.#writeEnded = false;
+    const mustWait = diskIsBusy || this.#rounds.mustWait();
     // Tablets that get dirty while others are handled join the end of the list and are handled in the same turn.
     for (let i = 0; i < this.#dirty.length; i++) {
       const tablet = this.#dirty[i] as Tablet;
       tablet.dirty = false;
       if (this.#tablets.get(tablet.id) !== tablet) continue;
       tablet.confirmReads();
-      if (!diskIsBusy) {
+      if (!tablet.hasOpenBatch) {
+        // A handover may have waited for reads.
         tablet.seal();
-      } else if (tablet.hasOpenBatch) {
-        // Sealed when the write in flight is done: what arrives until then is one entry, one write and one frame
-        // instead of several, and would wait for the disk anyway.
+      } else if (!mustWait) {
+        this.#rounds.add(tablet.raft);
+        tablet.seal();
+      } else {
+        // What arrives until the wait is over is one entry, one write and one frame instead of several.
         tablet.dirty = true;
         this.#unsealed.push(tablet);
       }
@@ -215,7 +223,8 @@ export class TurnDriver implements TabletHostLink {
     }
     this.#dirty = this.#unsealed;
     this.#unsealed = [];
-    if (this.#syncNeeded) {
+    // Not behind a write in flight: the next one would begin at its end, without the batches that are sealed then.
+    if (this.#syncNeeded && !wal.isWriting) {
       this.#syncNeeded = false;
       wal.flush();
     }

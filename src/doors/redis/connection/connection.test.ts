@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
-import { CommandOperation } from '../execution/operation.ts';
+import { Evaluator } from '../execution/evaluator.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 
 let doors: TestDoors;
@@ -76,10 +76,10 @@ describe('a connection', () => {
       timer = setImmediate(count);
     });
     const perTurn = new Map<number, number>();
-    const run = doors.cluster.run.bind(doors.cluster);
-    vi.spyOn(doors.cluster, 'run').mockImplementation((router, replica, operation) => {
-      if (operation instanceof CommandOperation) perTurn.set(turn, (perTurn.get(turn) ?? 0) + 1);
-      run(router, replica, operation);
+    const { record } = Evaluator.prototype;
+    const spy = vi.spyOn(Evaluator.prototype, 'record').mockImplementation(function (this: Evaluator, evaluation) {
+      perTurn.set(turn, (perTurn.get(turn) ?? 0) + 1);
+      record.call(this, evaluation);
     });
     const clients = [client, await doors.single()];
     const rounds = 4;
@@ -95,6 +95,7 @@ describe('a connection', () => {
       expect(lengths).toEqual(expected);
     }
     clearImmediate(timer);
+    spy.mockRestore();
     // Two are what is allowed, and two more when a new turn begins after this one was counted.
     expect(Math.max(...perTurn.values())).toBeLessThanOrEqual(4);
     expect([...perTurn.values()].reduce((sum, count) => sum + count, 0)).toBe(clients.length * rounds);

@@ -1,0 +1,40 @@
+/** Mistakes in serving requests by the batch. */
+import type { Mutation } from './mutation.ts';
+
+const TABLET = 'src/tablet/tablet.ts';
+const IS_FINAL = 'return this.overlay.dependsOn === 0 && this.#ranUnderLease;';
+
+export const BATCH_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'lease-outlives-its-batch',
+    focus: 'leaders',
+    edits: [{ file: 'src/tablet/request-batch.ts', find: 'this.#count += 1;', replace: '' }],
+  },
+  {
+    name: 'immediate-read-without-lease',
+    focus: 'leaders',
+    edits: [{ file: TABLET, find: IS_FINAL, replace: 'return this.overlay.dependsOn === 0;' }],
+  },
+  {
+    name: 'immediate-read-of-a-write-in-flight',
+    focus: 'leaders',
+    edits: [{ file: TABLET, find: IS_FINAL, replace: 'return this.#ranUnderLease;' }],
+  },
+  {
+    name: 'immediate-read-passes-earlier-replies',
+    focus: 'redis',
+    edits: [
+      { file: 'src/doors/redis/connection/connection.ts', find: 'this.#replies.head !== undefined || ', replace: '' },
+    ],
+  },
+  {
+    name: 'batch-is-forgotten-between-rounds',
+    edits: [
+      {
+        file: 'src/tablet/turn-driver.ts',
+        find: 'this.#unsealed.push(tablet);',
+        replace: 'if (diskIsBusy) this.#unsealed.push(tablet);',
+      },
+    ],
+  },
+];
