@@ -2,23 +2,22 @@
 import type { Mutation } from './mutation.ts';
 
 const TABLET = 'src/tablet/tablet.ts';
-const IS_FINAL = 'return this.overlay.dependsOn === 0 && this.#ranUnderLease;';
 
 export const BATCH_MUTATIONS: readonly Mutation[] = [
   {
     name: 'lease-outlives-its-batch',
     focus: 'leaders',
-    edits: [{ file: 'src/tablet/request-batch.ts', find: 'this.#count += 1;', replace: '' }],
+    edits: [{ file: TABLET, find: '=== requests.id && this.#leasedAt_ms === now_ms', replace: '> 0' }],
   },
   {
     name: 'immediate-read-without-lease',
     focus: 'leaders',
-    edits: [{ file: TABLET, find: IS_FINAL, replace: 'return this.overlay.dependsOn === 0;' }],
+    edits: [{ file: TABLET, find: 'if (!this.#ranUnderLease) return false;', replace: '' }],
   },
   {
     name: 'immediate-read-of-a-write-in-flight',
     focus: 'leaders',
-    edits: [{ file: TABLET, find: IS_FINAL, replace: 'return this.#ranUnderLease;' }],
+    edits: [{ file: TABLET, find: 'return this.overlay.dependsOn === 0;', replace: 'return true;' }],
   },
   {
     name: 'immediate-read-passes-earlier-replies',

@@ -17,7 +17,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'cache-keeps-a-written-key',
     focus: 'disks',
-    edits: [{ file: GENERATION, find: 'cache.hasValues && !this.isDiscarded', replace: 'false' }],
+    edits: [{ file: GENERATION, find: 'cache.isInUse && !this.isDiscarded', replace: 'false' }],
   },
   {
     name: 'frozen-generation-is-not-read',

@@ -2,18 +2,31 @@
  * Small buffers that are kept for long, cut from blocks of their own. A slice of Node's shared pool keeps alive all 8 KB of it, which
  * is mostly garbage of other work; slices of one slab live about equally long, so what is counted is what is held.
  */
-const BLOCK_BYTES = 8 * 1024;
+const BLOCK_BYTES_MIN = 8 * 1024;
+const BLOCK_BYTES_MAX = 120 * 1024;
+/** Blocks grow with use, since each costs the garbage collector. The unused one stays this part of what was allocated. */
+const GROWTH_PART = 1 / 16;
 const NO_BLOCK = Buffer.alloc(0);
 
 export class Slab {
   #block: Buffer = NO_BLOCK;
   #used = 0;
+  #allocated = 0;
+
+  /** What follows lives longer than what came before, and may be little. */
+  restart(): void {
+    this.#block = NO_BLOCK;
+    this.#used = 0;
+    this.#allocated = 0;
+  }
 
   /** Not zeroed. */
   allocate(bytes: number): Buffer {
-    if (bytes > BLOCK_BYTES / 4) return Buffer.allocUnsafeSlow(bytes);
+    const blockBytes = Math.min(BLOCK_BYTES_MAX, Math.max(BLOCK_BYTES_MIN, Math.floor(this.#allocated * GROWTH_PART)));
+    this.#allocated += bytes;
+    if (bytes > blockBytes / 4) return Buffer.allocUnsafeSlow(bytes);
     if (this.#used + bytes > this.#block.length) {
-      this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+      this.#block = Buffer.allocUnsafeSlow(blockBytes);
       this.#used = 0;
     }
     const from = this.#used;

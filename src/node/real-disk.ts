@@ -19,6 +19,8 @@ import { freeSpace, noSpace } from '../storage/free-space.ts';
 
 /** Linux caches a file in pieces as large as the writes that made them, and walks through a whole piece for each later write. */
 const FILL_BYTES = 64 * 1024;
+/** So many are under way together, since a busy event loop turns seldom. */
+const FILL_WRITES = 16;
 
 export interface RealDiskOptions {
   /** Default: on Linux. */
@@ -68,9 +70,11 @@ export class RealDisk implements Disk {
       // Zeros are written, not only reserved: a later write into reserved blocks changes metadata and costs a journal
       // commit in its fdatasync.
       const zeros = Buffer.alloc(Math.min(FILL_BYTES, size));
-      for (let at = 0; at < size; ) {
-        const { bytesWritten } = await handle.write(zeros, 0, Math.min(zeros.length, size - at), at);
-        at += bytesWritten;
+      for (let from = 0; from < size; from += FILL_WRITES * FILL_BYTES) {
+        const starts = Array.from({ length: FILL_WRITES }, (_, index) => from + index * FILL_BYTES);
+        const writes = starts.map((at) => fill(handle, zeros, at, Math.min(size, at + FILL_BYTES)));
+        await Promise.allSettled(writes);
+        await Promise.all(writes);
       }
       await handle.sync();
     } catch (error) {
@@ -114,6 +118,10 @@ export class RealDisk implements Disk {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
   }
+}
+
+async function fill(handle: fs.promises.FileHandle, zeros: Buffer, from: number, to: number): Promise<void> {
+  for (let at = from; at < to; ) at += (await handle.write(zeros, 0, to - at, at)).bytesWritten;
 }
 
 const NOTHING: readonly Uint8Array[] = [];

@@ -27,7 +27,7 @@ export class Generation implements WriteBatchPlaces {
   /** What the store has to take, rather more than less. */
   bytes = 0;
   tombstones = 0;
-  /** Its overlay was cleared while it was being flushed. */
+  /** Its overlay was cleared or closed while it was being flushed. */
   isDiscarded = false;
 
   get heldBytes(): number {
@@ -71,7 +71,7 @@ export class Generation implements WriteBatchPlaces {
     for (const cell of this.order.ascending()) {
       const key = table.key(cell);
       const value = table.value(cell);
-      if (cache.hasValues && !this.isDiscarded) cache.replace(table.load(cell, written), value);
+      if (cache.isInUse && !this.isDiscarded) cache.replace(table.load(cell, written), value);
       if (value !== null || ranges?.has(key) !== true) yield storeChange(key, value);
     }
   }

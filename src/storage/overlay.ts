@@ -283,6 +283,7 @@ export class Overlay {
     assert(!this.isClosed, 'nothing is stored for a replica that has left');
     assert(this.#flushing === null, 'one flush at a time');
     if (this.#appliedIndex === this.#flushedIndex) return null;
+    this.slab.restart();
     this.#frozen = this.#young;
     this.#young = new Generation();
     this.#flushing = new FlushSet(this.#appliedIndex, this.#frozen, this.#cache);
@@ -313,6 +314,7 @@ export class Overlay {
   /** The replica has left this node. */
   close(): void {
     this.isClosed = true;
+    if (this.#frozen !== null) this.#frozen.isDiscarded = true;
     this.#cache.close();
   }
 

@@ -27,6 +27,14 @@ describe('a read cache', () => {
     expect(cache.size).toBe(10_000);
   });
 
+  it('takes what is flushed only while it is read', () => {
+    const cache = new ReadCachePool(1_000_000).open();
+    cache.replace(hashed.of('a'), value);
+    expect(get(cache, 'a')).toBeUndefined();
+    cache.replace(hashed.of('a'), value);
+    expect(get(cache, 'a')).toEqual(value);
+  });
+
   it('gives the newest value of a key or none, never changes one that it gave, and stays within its memory', () => {
     const step = fc.tuple(fc.nat(60), fc.option(fc.uint8Array({ maxLength: 200 })), fc.boolean());
     fc.assert(
@@ -193,6 +201,13 @@ describe('runs of entries', () => {
     read(small, store, 'k1000', 'l', false, 1);
     read(small, store, 'k1000', 'l', false, 1);
     expect(store.scanned - before).toBe(2);
+  });
+
+  it('keep nothing of the buffer pool that the store has read into', () => {
+    const [store, cache] = [filled(), new ReadCachePool(1_000_000).open()];
+    const memory: ArrayBufferLike[] = [];
+    for (const _ of [1, 2]) cache.scan(store, 'aa', 'ab', false, (_key, found) => memory.push(found.buffer) > 0);
+    expect(new Set(memory).size).toBe(2);
   });
 
   it('give back their memory when the store has changed', () => {

@@ -29,6 +29,8 @@ export class ReadCache {
   readonly #values: ValueCache;
   readonly #ascending: RunCache;
   readonly #descending: RunCache;
+  /** Since the last flush. */
+  #isRead = false;
 
   /** Made by its pool. */
   constructor(pool: ReadCachePool) {
@@ -43,12 +45,14 @@ export class ReadCache {
     return this.#values.size + this.#ascending.size + this.#descending.size;
   }
 
-  get hasValues(): boolean {
-    return this.#values.size > 0;
+  /** False on a follower that nobody reads: `replace` would do nothing. */
+  get isInUse(): boolean {
+    return this.#isRead || this.#values.size > 0;
   }
 
   /** Shared with every other reader: not to be changed. */
   get(key: HashedKey): Buffer | undefined {
+    this.#isRead = true;
     return this.#values.get(key);
   }
 
@@ -64,13 +68,18 @@ export class ReadCache {
 
   /** A flush has ended: cells hide no longer what it wrote. */
   flushed(): void {
+    this.#isRead = false;
     this.#ascending.clear();
     this.#descending.clear();
   }
 
-  /** The store gets another value for the key, or none. A key that is here stays, so that its next write need not read the store. */
+  /**
+   * The store gets another value for the key, or none. A key that is here stays, and others get in while there is room to spare: what
+   * was written is soon read, if only by its next write.
+   */
   replace(key: HashedKey, value: Buffer | null): void {
-    if (this.#values.remove(key) && value !== null) this.#add(key, value);
+    const isKept = this.#values.remove(key) || (this.#isRead && this.#pool.hasSpareRoom);
+    if (isKept && value !== null) this.#add(key, value);
   }
 
   /** The store has nothing left in these ranges. */
@@ -137,7 +146,11 @@ export class ReadCachePool implements RunMemory {
   }
 
   admitsValue(key: ByteKey): boolean {
-    return this.#bytesMax > 0 && (this.values.liveBytes < this.#valueBytesMax * OPEN_PART || this.#wasAskedFor(key));
+    return this.#bytesMax > 0 && (this.hasSpareRoom || this.#wasAskedFor(key));
+  }
+
+  get hasSpareRoom(): boolean {
+    return this.values.liveBytes < this.#valueBytesMax * OPEN_PART;
   }
 
   /** Forgets the oldest values while the pool holds too much. */

@@ -133,9 +133,20 @@ export class RunCache {
     this.#young.delete(start);
     this.#add(start, {
       keys: before.keys.concat(keys),
-      values: before.values.concat(values),
+      values: before.values.concat(ownCopies(values)),
       bytes,
       through,
     });
   }
+}
+
+/** The store's values are slices of Node's buffer pool, each of which keeps 8 KB of other work alive. */
+function ownCopies(values: readonly Buffer[]): Buffer[] {
+  const block = Buffer.allocUnsafeSlow(values.reduce((sum, { length }) => sum + length, 0));
+  let end = 0;
+  return values.map((value) => {
+    block.set(value, end);
+    end += value.length;
+    return block.subarray(end - value.length, end);
+  });
 }

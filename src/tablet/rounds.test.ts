@@ -23,13 +23,15 @@ it('a node with time to spare does not wait', () => {
   expect(begin(0.3).rounds.mustWait()).toBe(false);
 });
 
-it('a round that does not commit ends by itself, with one timer', () => {
-  const { rounds, clock, wake } = begin(0.9);
+it('a round that does not commit ends by itself, and its tablets hold up no other', () => {
+  const { rounds, clock, wake, tablets } = begin(0.9);
   expect([rounds.mustWait(), rounds.mustWait()]).toEqual([true, true]);
   expect(clock.after).toHaveBeenCalledOnce();
   const [delay_ms, fire] = clock.after.mock.lastCall ?? [];
   clock.now_ms += delay_ms;
   fire();
   expect(wake).toHaveBeenCalledOnce();
+  expect(rounds.mustWait()).toBe(false);
+  for (const tablet of tablets) rounds.add(tablet);
   expect(rounds.mustWait()).toBe(false);
 });

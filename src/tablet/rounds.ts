@@ -19,6 +19,8 @@ export class Rounds {
   readonly #wake: () => void;
   /** Of the open round, as far as they are not known to have committed. */
   readonly #proposers: Proposer[] = [];
+  /** They join no round until they have committed this index. */
+  readonly #late = new WeakMap<Proposer, number>();
   #until_ms = 0;
   #hasTimer = false;
   #window = { begun_ms: 0, worked_ms: 0, wasBusy: false };
@@ -37,7 +39,7 @@ export class Rounds {
     if (proposers.length === 0) return false;
     const left_ms = this.#until_ms - this.#clock.monotonic_ms();
     if (left_ms <= 0) {
-      proposers.length = 0;
+      for (const late of proposers.splice(0)) this.#late.set(late, late.lastIndex);
       return false;
     }
     // That of an earlier round is left to run, since it is due sooner.
@@ -48,6 +50,7 @@ export class Rounds {
 
   /** A batch is being sealed. */
   add(proposer: Proposer): void {
+    if (proposer.commitIndex < (this.#late.get(proposer) ?? 0)) return;
     if (this.#proposers.length === 0) {
       const now_ms = this.#clock.monotonic_ms();
       if (!this.#isBusy(now_ms)) return;

@@ -20,6 +20,8 @@ export function limitEntries(bytes: number): void {
 /** Time waits so long for a clock that stepped back. After a larger step it goes back, too, or nothing would expire meanwhile. */
 const STANDSTILL_MS_MAX = 1_000;
 
+const MUST_WAIT = new RefusedError('the read has to wait for a commit');
+
 /** One per tablet, used for every operation in turn. */
 export class LeaderTransaction implements Transaction {
   now_ms = 0;
@@ -75,11 +77,21 @@ export class LeaderTransaction implements Transaction {
     this.#overlay.dependsOn = 0;
   }
 
+  /** For a read that is answered at once or not at all: it may not write, nor read on once it has met a write in flight. */
+  beginRead(): void {
+    this.begin(Outcome.refused);
+  }
+
+  #endIfInVain(): void {
+    if (this.#refusal === Outcome.refused && this.#overlay.dependsOn !== 0) throw MUST_WAIT;
+  }
+
   end(): void {
     this.#active = false;
   }
 
   get(key: ByteKey): Buffer | undefined {
+    this.#endIfInVain();
     const value = this.#overlay.getNewest(key);
     this.#work.step(value);
     return value;
@@ -105,6 +117,7 @@ export class LeaderTransaction implements Transaction {
   }
 
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
+    this.#endIfInVain();
     this.#work.scan(this.#overlay, lo, hi, reverse, true, visit);
   }
 

@@ -163,8 +163,9 @@ export class Tablet {
   /** Sequence of the newest batch when `expire` ran last. */
   #sequenceAtTick = 0;
   #readContext = 0;
-  /** The batch of requests during which the lease was last found to hold. */
+  /** The batch of requests during which the lease was last found to hold, and the time by which expiry was judged then. */
   #leasedIn = Number.NaN;
+  #leasedAt_ms = 0;
   #termStartIndex = 0;
   #leading = false;
   #serving = false;
@@ -332,9 +333,10 @@ export class Tablet {
     const transaction = this.#transaction;
     const { work } = this.#host;
     transaction.isOnReserve = false;
-    transaction.begin(Outcome.refused);
+    transaction.beginRead();
     work.begin(this.raft);
     try {
+      if (!this.#ranUnderLease) return false;
       read.execute(transaction);
     } catch (error) {
       if (!(error instanceof RefusedError)) this.#foundDamage(error);
@@ -343,15 +345,17 @@ export class Tablet {
       work.end();
       transaction.end();
     }
-    return this.overlay.dependsOn === 0 && this.#ranUnderLease;
+    return this.overlay.dependsOn === 0;
   }
 
-  /** Of the operation that was just evaluated. */
+  /** Of the operation that began last. */
   get #ranUnderLease(): boolean {
     const { work, requests } = this.#host;
-    if (work.hadLease || this.#leasedIn === requests.id) return true;
+    const { now_ms } = this.#transaction;
+    if (work.hadLease || (this.#leasedIn === requests.id && this.#leasedAt_ms === now_ms)) return true;
     if (!this.raft.hasLease()) return false;
     this.#leasedIn = requests.id;
+    this.#leasedAt_ms = now_ms;
     return true;
   }
 

@@ -80,6 +80,7 @@ export class RigTablet {
 
 export interface RigHost {
   readonly tablets: readonly RigTablet[];
+  readonly requests: TabletHost['requests'];
   /** Of all tablets. */
   readonly store: SortedStore;
   /** Runs what the host does at intervals: above all, it begins a flush. */
@@ -166,5 +167,5 @@ export async function startHost(
       await turns(1);
     }
   };
-  return { tablets, store, tick, flush };
+  return { tablets, requests: host.requests, store, tick, flush };
 }

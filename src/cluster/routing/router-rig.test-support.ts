@@ -277,7 +277,7 @@ export class RigRouter implements Router {
   }
 
   inBatch(work: () => void): void {
-    work();
+    this.#rig.host.requests.run(work);
   }
 
   readNow(slot: number, read: TabletRead): boolean {

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { RigTablet } from '../../../cluster/routing/rig-tablets.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { CommandOperation } from '../execution/operation.ts';
 import { encode, type RawClient } from '../raw-client.test-support.ts';
@@ -7,7 +8,7 @@ let doors: TestDoors;
 let client: RawClient;
 
 beforeEach(async () => {
-  doors = await startDoors(1, 4);
+  doors = await startDoors(1, 1);
   client = await doors.single();
   await pipeline(['SET s v', 'HSET h f v', 'RPUSH l v', 'ZADD z 1 v']);
 });
@@ -48,4 +49,33 @@ test('reads keep their places among other commands, and count once', async () =>
 test('the reads before a protocol error are answered', async () => {
   client.write(Buffer.concat([encode(['GET', 's']), Buffer.from('*1\r\n$x\r\n')]));
   expect(`${await client.next()}${await client.next()}`).toMatch(/^\$1\r\nv\r\n-ERR Protocol error/);
+});
+
+const replica = () => (doors.cluster.stores[0] as RigTablet).replica;
+
+test('the lease is looked up once for a chunk, and again when the time has moved', async () => {
+  let now_ms = doors.clock.wall_ms();
+  const wall = vi.spyOn(doors.clock, 'wall_ms').mockImplementation(() => now_ms);
+  const hasLease = vi.spyOn(replica().raft, 'hasLease');
+  await pipeline(new Array(100).fill('GET s'));
+  expect(hasLease.mock.calls.length).toBeLessThan(20);
+  // A leader that was paused must not judge expiry by a time at which it no longer led.
+  wall.mockImplementation(() => ++now_ms);
+  await pipeline(new Array(100).fill('GET s'));
+  expect(hasLease.mock.calls.length).toBeGreaterThan(100);
+});
+
+test('a large collection with a write in flight is read once', async () => {
+  await pipeline([`RPUSH l${' v'.repeat(1_000)}`]);
+  replica().isHeld = true;
+  const written = (await doors.single()).call('RPUSH', 'l', 'w');
+  await vi.waitUntil(() => replica().hasOpenBatch);
+  const scan = vi.spyOn(replica().overlay, 'scan');
+  const scansOfElements = () => scan.mock.calls.filter(([lo]) => lo[6] === 'e').length;
+  const read = pipeline(['LRANGE l 0 -1']);
+  await vi.waitUntil(scansOfElements);
+  replica().isHeld = false;
+  doors.cluster.host.tick();
+  await Promise.all([written, read, (await doors.single()).call('SET', 's', 'v')]);
+  expect(scansOfElements()).toBe(1);
 });

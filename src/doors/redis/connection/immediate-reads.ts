@@ -1,7 +1,7 @@
 /**
  * Answers a read in the moment in which it is taken, straight into the output: without an operation, a lane or a place in the queue of
  * replies. That is for a connection with nothing in flight, whose order is thereby kept. A read that would have to wait, go elsewhere or
- * tell anybody leaves no trace here, and takes the general way (dispatcher.ts).
+ * tell anybody is not counted here, and takes the general way (dispatcher.ts).
  *
  * One object serves a whole door.
  */
