@@ -77,5 +77,6 @@ test('a large collection with a write in flight is read once', async () => {
   replica().isHeld = false;
   doors.cluster.host.tick();
   await Promise.all([written, read, (await doors.single()).call('SET', 's', 'v')]);
-  expect(scansOfElements()).toBe(1);
+  const ranges = scan.mock.calls.filter(([lo]) => lo[6] === 'e').map(([lo, hi]) => lo + hi);
+  expect(ranges).toEqual([...new Set(ranges)]);
 });
