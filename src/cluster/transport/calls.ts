@@ -8,6 +8,7 @@
  * caller's own deadline is the caller's business.
  */
 import { assert } from '../../base/assert.ts';
+import { IdTable } from '../../base/id-table.ts';
 import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../view.ts';
 import type { Transport } from './transport.ts';
@@ -33,10 +34,14 @@ export const defaultPeerCallsOptions: PeerCallsOptions = { outstanding_max: 16_3
 
 /** One stretch of being connected to a peer; what belongs to an earlier one is void. */
 class CallSession {
-  readonly pending = new Map<number, OnReply>();
+  readonly pending: IdTable<OnReply>;
   isOpen = true;
   /** Requests of the peer that have no reply yet. */
   serving = 0;
+
+  constructor(lastId: number) {
+    this.pending = new IdTable(lastId);
+  }
 }
 
 export interface PeerCallsStats {
@@ -53,6 +58,7 @@ export class PeerCalls {
   readonly #options: PeerCallsOptions;
   readonly #services = new Map<number, ServiceHandler>();
   readonly #sessions = new Map<NodeId, CallSession>();
+  /** Of all sessions: a new one begins above it. */
   #lastId = 0;
   #calls = 0;
   #failed = 0;
@@ -93,7 +99,8 @@ export class PeerCalls {
       onReply(null, false);
       return;
     }
-    const id = this.#nextId(session);
+    const id = session.pending.add(onReply);
+    this.#lastId = Math.max(this.#lastId, id);
     const at = out.reserve(REQUEST_HEADER_BYTES + request.length);
     const bytes = out.bytes;
     bytes[at] = CallKind.request;
@@ -102,7 +109,6 @@ export class PeerCalls {
     bytes.set(request, at + REQUEST_HEADER_BYTES);
     out.length = at + REQUEST_HEADER_BYTES + request.length;
     this.#transport.end(node);
-    session.pending.set(id, onReply);
   }
 
   /** A frame of `Channel.calls`. False when it is malformed. */
@@ -117,9 +123,8 @@ export class PeerCalls {
       return true;
     }
     if (kind !== CallKind.reply && kind !== CallKind.noService && kind !== CallKind.lost) return false;
-    const onReply = session.pending.get(id);
+    const onReply = session.pending.remove(id);
     if (onReply === undefined) return true;
-    session.pending.delete(id);
     if (kind === CallKind.reply) {
       onReply(payload.subarray(REPLY_HEADER_BYTES), true);
       return true;
@@ -131,7 +136,7 @@ export class PeerCalls {
 
   peerUp(node: NodeId): void {
     this.peerDown(node);
-    this.#sessions.set(node, new CallSession());
+    this.#sessions.set(node, new CallSession(this.#lastId));
   }
 
   peerDown(node: NodeId): void {
@@ -153,8 +158,7 @@ export class PeerCalls {
 
   #endPending(session: CallSession): void {
     // Whoever is told may ask the same peer again at once.
-    const pending = [...session.pending.values()];
-    session.pending.clear();
+    const pending = session.pending.removeAll();
     this.#failed += pending.length;
     for (const onReply of pending) onReply(null, true);
   }
@@ -187,7 +191,12 @@ export class PeerCalls {
   }
 
   #reply(node: NodeId, id: number, reply: Uint8Array): void {
-    if (reply.length <= SMALL_REPLY_BYTES) {
+    if (!this.#fits(node, REPLY_HEADER_BYTES + reply.length)) {
+      this.#refuse(node, id, CallKind.lost);
+      return;
+    }
+    const out = this.#transport.begin(node, Channel.calls);
+    if (out === null && reply.length <= SMALL_REPLY_BYTES) {
       // The work is done and its result takes little more room than the news that it was lost: no limit is worth that.
       const bytes = Buffer.allocUnsafe(REPLY_HEADER_BYTES + reply.length);
       bytes[0] = CallKind.reply;
@@ -196,11 +205,6 @@ export class PeerCalls {
       this.#transport.sendUrgent(node, Channel.calls, bytes);
       return;
     }
-    if (!this.#fits(node, REPLY_HEADER_BYTES + reply.length)) {
-      this.#refuse(node, id, CallKind.lost);
-      return;
-    }
-    const out = this.#transport.begin(node, Channel.calls);
     if (out === null) {
       // The queue is full. The caller must still learn that this call is over.
       this.#logger.warn(
@@ -232,12 +236,5 @@ export class PeerCalls {
     bytes[0] = kind;
     bytes.writeUInt32LE(id, 1);
     this.#transport.sendUrgent(node, Channel.calls, bytes);
-  }
-
-  /** Ids are used again after 2^32 calls, unless the one before still waits. */
-  #nextId(session: CallSession): number {
-    do this.#lastId = (this.#lastId + 1) >>> 0;
-    while (session.pending.has(this.#lastId));
-    return this.#lastId;
   }
 }
