@@ -2,6 +2,7 @@
 import type { NodeId } from '../../../cluster/view.ts';
 import { globMatches } from '../keys/glob.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
+import { hearsCommandEvents } from './event-names.ts';
 import { MessageFrames } from './frames.ts';
 import type { Kind } from './kinds.ts';
 
@@ -39,6 +40,8 @@ export interface Listener {
 const KEY_EVENT = /^__key(space|event)@/;
 
 export class Listeners {
+  /** How many of the names hear the keyspace events of commands. */
+  eventNames = 0;
   readonly #byKind: Readonly<Record<Kind, Map<string, Set<Listener>>>> = {
     channel: new Map(),
     pattern: new Map(),
@@ -48,6 +51,7 @@ export class Listeners {
   add(kind: Kind, name: string, listener: Listener): void {
     const names = this.#byKind[kind];
     const listeners = names.get(name);
+    if (listeners === undefined && hearsCommandEvents(kind, name)) this.eventNames += 1;
     if (listeners === undefined) names.set(name, new Set([listener]));
     else listeners.add(listener);
   }
@@ -56,7 +60,9 @@ export class Listeners {
     const names = this.#byKind[kind];
     const listeners = names.get(name);
     listeners?.delete(listener);
-    if (listeners?.size === 0) names.delete(name);
+    if (listeners?.size !== 0) return;
+    names.delete(name);
+    if (hearsCommandEvents(kind, name)) this.eventNames -= 1;
   }
 
   names(kind: Kind): IterableIterator<string> {

@@ -5,6 +5,7 @@
 
 import type { NodeId } from '../../../cluster/view.ts';
 import { globMatches } from '../keys/glob.ts';
+import { hearsCommandEvents } from './event-names.ts';
 import type { Kind, MessageKind } from './kinds.ts';
 
 /** How many listen, by name. */
@@ -14,6 +15,8 @@ export interface Neighbour {
   /** Tells which life of the node this is. */
   readonly life: string;
   readonly counts: Counts;
+  /** How many of the names hear the keyspace events of commands. */
+  eventNames: number;
 }
 
 export class Neighbours {
@@ -31,7 +34,11 @@ export class Neighbours {
   /** What the node has told is all there is: earlier news is void. */
   begin(node: NodeId, life: string): void {
     this.doubted.delete(node);
-    this.#known.set(node, { life, counts: { channel: new Map(), pattern: new Map(), shard: new Map() } });
+    this.#known.set(node, {
+      life,
+      eventNames: 0,
+      counts: { channel: new Map(), pattern: new Map(), shard: new Map() },
+    });
   }
 
   lifeOf(node: NodeId): string | undefined {
@@ -39,9 +46,18 @@ export class Neighbours {
   }
 
   set(node: NodeId, kind: Kind, name: string, count: number): void {
-    const names = this.#known.get(node)?.counts[kind];
-    if (count === 0) names?.delete(name);
-    else names?.set(name, count);
+    const neighbour = this.#known.get(node);
+    const names = neighbour?.counts[kind];
+    if (neighbour === undefined || names === undefined) return;
+    const before = names.size;
+    if (count === 0) names.delete(name);
+    else names.set(name, count);
+    if (hearsCommandEvents(kind, name)) neighbour.eventNames += names.size - before;
+  }
+
+  get hearCommandEvents(): boolean {
+    for (const [node, { eventNames }] of this.#known) if (eventNames > 0 && this.#isAlive(node)) return true;
+    return false;
   }
 
   keepOnly(nodes: ReadonlySet<NodeId>): void {

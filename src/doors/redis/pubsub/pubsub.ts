@@ -199,11 +199,9 @@ export class PubSub {
     this.#viewVersion = version;
   }
 
-  /** Whether somebody in the cluster may listen to keyspace events. */
+  /** Whether somebody in the cluster may listen to the keyspace events of commands. */
   get mayHearEvents(): boolean {
-    const mayMatch = (name: string): boolean => name.startsWith('__key');
-    const mayMatchPattern = (name: string): boolean => mayMatch(name) || /^_{0,2}k?e?[*?[\\]/.test(name);
-    return [...this.names('pattern', true)].some(mayMatchPattern) || [...this.names('channel', true)].some(mayMatch);
+    return this.listeners.eventNames > 0 || this.#neighbours.hearCommandEvents;
   }
 
   get isTracked(): boolean {
