@@ -29,8 +29,8 @@ import { Connection, type ConnectionContext } from './connection/connection.ts';
 import { ImmediateReads } from './connection/immediate-reads.ts';
 import { Evictor } from './eviction/evictor.ts';
 import { DATABASES_SECTION, DatabaseMap } from './execution/database-map.ts';
-import { Forwarder } from './execution/forward.ts';
 import { Executor } from './execution/operation.ts';
+import { RunServer } from './execution/run-server.ts';
 import { ScanShares } from './execution/scan-shares.ts';
 import { Topology } from './execution/topology.ts';
 import { Tracking } from './notifications/tracking.ts';
@@ -109,7 +109,6 @@ export class RedisDoor implements Door {
     const topology = new Topology(router);
     const deadline_ms = options.deadline_ms ?? DEADLINE_MS_DEFAULT;
     const { statistics } = this;
-    const forwarder = new Forwarder(router, table, statistics);
     const prng = new Prng(options.seed ?? Math.floor(clock.wall_ms()));
     const turn = new TurnBudget(clock);
     const acl = new Acl<ClientConnection>(options.access, table, new AclLog(clock, configuration));
@@ -132,7 +131,6 @@ export class RedisDoor implements Door {
       deadline_ms,
       topology,
       statistics,
-      forwarder,
       logger,
       forwardedReplyBytes_max: options.forwardedReplyBytes_max ?? CALL_BYTES_MAX - REPLY_HEADER_BYTES_MAX,
       turn,
@@ -144,7 +142,7 @@ export class RedisDoor implements Door {
       databases: new DatabaseMap(options.catalog),
       blocking: new Blocking(router, topology, life),
     });
-    forwarder.serve(executor);
+    new RunServer(executor, table).start();
     this.loader = new KeyLoader(executor);
     options.catalog.watch(BACKUP_SECTION, () => this.#admitAll());
     this.clients = new ClientRegistry<ClientConnection>(clock, () => options.router.view());

@@ -1,15 +1,19 @@
 /** Sends each command of a connection on its way: to a tablet's leader, to this node's own answer, or to its transaction. */
 
+import { threshold } from '../../../base/thresholds.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { HotKeys } from '../../common/hot-keys.ts';
 import { startSplit } from '../execution/fan-out.ts';
 import { CommandOperation, WhenElsewhere } from '../execution/operation.ts';
 import { CROSS_SLOT, commonSlot, hasKeysIn } from '../execution/routing.ts';
 import type { TransactionContext, TransactionState } from '../execution/transaction-state.ts';
 import { Effect } from '../order/command-order.ts';
+import { MessageStep, type Publisher } from '../order/message-step.ts';
 import { arityText, clientErrorText, ErrorText } from '../protocol/errors.ts';
 import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
-import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
+import { Constant, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
+import type { Sender } from '../pubsub/sender.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import { type Command, CommandKind } from '../table/command-table.ts';
 import type { Admission } from './admission.ts';
@@ -20,6 +24,11 @@ type ConnectionCommand = Command<ClientConnection>;
 const REQUEST_BYTES_MAX = 513 * 1_048_576;
 /** Of one command, for the list of hot keys. */
 const COUNTED_KEYS_MAX = 16;
+/** A split command with more keys would claim too many slots, and is worth a flight of its own. */
+const LANE_KEYS_MAX = threshold('redis.splitKeysInLane', 128, 2);
+
+/** A lane may publish while the connections' own writer is in use. */
+const publishing = new ReplyWriter();
 
 export type DispatchContext = TransactionContext & ReplyOwner & Replies;
 
@@ -36,7 +45,7 @@ interface Shared {
   readonly hotKeys: HotKeys;
 }
 
-export class Dispatcher {
+export class Dispatcher implements Publisher {
   readonly #connection: DispatchContext;
   readonly #transaction: TransactionState;
   readonly #admission: Admission;
@@ -54,13 +63,16 @@ export class Dispatcher {
     if (command.kind === CommandKind.control) return this.#transaction.effectOf(command);
     if (command.kind !== CommandKind.keyed) {
       if (command.spec.start !== undefined) return Effect.exclusive;
-      return command.isPublish ? Effect.message : Effect.none;
+      if (!command.isPublish) return Effect.none;
+      return connection.order.isInOneLane && !connection.isListening ? Effect.tablet : Effect.message;
     }
     const isExclusive =
       command.startsIf?.(connection, request) ||
       command.mayBlock?.(request) ||
       this.#isFree(command, request) ||
-      (this.#maySplit(command) && commonSlot(command, request, connection.physicalDatabase) === CROSS_SLOT);
+      (this.#maySplit(command) &&
+        !this.#splitsInLane(command, request) &&
+        commonSlot(command, request, connection.physicalDatabase) === CROSS_SLOT);
     return isExclusive ? Effect.exclusive : Effect.tablet;
   }
 
@@ -72,7 +84,15 @@ export class Dispatcher {
 
   #maySplit(command: ConnectionCommand): boolean {
     const connection = this.#connection;
-    return connection.kind === 'single' && command.spec.split !== undefined;
+    return connection.kind === 'single' && command.singleKeyIndex === 0 && command.spec.split !== undefined;
+  }
+
+  /** The lane would put the parts in an order, which they need not have. That pays beside other commands, if they fit a window. */
+  #splitsInLane(command: ConnectionCommand, request: Request): boolean {
+    const { door, order, readOnly, inFlightCount, inputBytes } = this.#connection;
+    if (inFlightCount + inputBytes === 0 || request.count - 1 > LANE_KEYS_MAX.value) return false;
+    const fitsWindow = command.isWrite ? !door.executor.hasHeardEvents : !readOnly;
+    return fitsWindow && order.hasLanePerTablet && door.executor.hasVersion(ClusterVersion.v0_4);
   }
 
   perform(command: ConnectionCommand, request: Request, effect: Effect): void {
@@ -80,6 +100,7 @@ export class Dispatcher {
     if (command.kind === CommandKind.keyed && !command.startsIf?.(connection, request))
       this.#submit(command, request, effect);
     else if (command.spec.start !== undefined) this.#start(command, request);
+    else if (command.isPublish) this.#submitMessage(command, request, effect);
     else if (command.kind === CommandKind.here) this.#answer(command, request);
     else if (command.kind === CommandKind.refused) connection.replyError(command.spec.refusal as string);
     else if (command.kind === CommandKind.control) this.#transaction.control(command, request);
@@ -99,7 +120,8 @@ export class Dispatcher {
       ? connection.door.topology.ownSlot()
       : commonSlot(command, request, connection.physicalDatabase);
     if (slot === CROSS_SLOT) {
-      if (this.#maySplit(command)) startSplit(connection, command, request, connection.newReply(request.weight()));
+      if (this.#maySplit(command))
+        startSplit(connection, command, request, connection.newReply(request.weight()), effect === Effect.tablet);
       else connection.replyError(ErrorText.crossSlot);
       return;
     }
@@ -142,16 +164,32 @@ export class Dispatcher {
     const connection = this.#connection;
     const writer = this.#shared.writer;
     const reply = connection.newReply(0);
-    if (command.isPublish && connection.isListening) connection.pushBehind(reply);
     writer.begin(connection.resp3);
     this.answerInto(command, request, writer);
     // Decided before the command may have changed it: CLIENT REPLY OFF is silent, ON is not.
     reply.silent = connection.isSilent;
     if (writer.isEmpty) reply.finishWith(Constant.empty);
-    else if (command.isPublish) {
-      writer.takeInto(reply);
-      connection.door.pubsub.afterDelivery(reply);
-    } else reply.finishFrom(writer);
+    else reply.finishFrom(writer);
+  }
+
+  #submitMessage(command: ConnectionCommand, request: Request, effect: Effect): void {
+    const connection = this.#connection;
+    const reply = connection.newReply(request.weight());
+    if (connection.isListening) connection.pushBehind(reply);
+    if (effect === Effect.message) this.publish(command, request, reply, reply);
+    else connection.order.submit(new MessageStep(this, command, request, reply));
+  }
+
+  /** A subscriber that caches keys would not meet the claims. */
+  get publishesUnderClaims(): boolean {
+    return !this.#connection.door.pubsub.isTracked;
+  }
+
+  publish(command: ConnectionCommand, request: Request, reply: PendingReply, sender: Sender): void {
+    publishing.begin(this.#connection.resp3);
+    this.answerInto(command, request, publishing);
+    publishing.takeInto(reply);
+    this.#connection.door.pubsub.afterDelivery(sender);
   }
 
   /** Runs a command that this node answers itself and writes its reply, or its error. */

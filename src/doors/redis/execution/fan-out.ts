@@ -3,6 +3,7 @@
  * and steps that visit every tablet (KEYS, DBSIZE, FLUSHALL ...). Each part is atomic; the whole is not.
  */
 
+import { copyBytes } from '../../../base/copy-bytes.ts';
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { ErrorText } from '../protocol/errors.ts';
 import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
@@ -12,20 +13,21 @@ import { arrayElements, errorText, integerValue } from '../protocol/resp-reader.
 import { slotOf } from '../protocol/slot.ts';
 import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import type { Command } from '../table/command-table.ts';
-import { CommandOperation, REFUSED, WhenElsewhere } from './operation.ts';
+import { CommandOperation, type PartOwner, WhenElsewhere } from './operation.ts';
 
 /** For merged replies: the executor's writer is busy while parts run. */
 const merging = new ReplyWriter();
 
-/** Splits a command whose keys are all its arguments over tablets, and merges the replies. */
+/** Splits a command whose keys are all its arguments over tablets, and merges the replies. `isInLane`: the parts are steps. */
 export function startSplit(
   connection: ClientConnection,
   command: Command,
   request: Request,
   reply: PendingReply,
+  isInLane: boolean,
 ): void {
+  const { resp3 } = connection;
   const { topology, executor } = connection.door;
-  const name = request.bytes(0);
   const stale = connection.readOnly && command.isReadOnly && connection.tracked === undefined;
   const byTablet = (indexes: readonly number[]): KeyPart[] => {
     const parts = new Map<number, KeyPart>();
@@ -40,22 +42,22 @@ export function startSplit(
     }
     return [...parts.values()];
   };
-  gather(byTablet(Array.from({ length: request.count - 1 }, (_, at) => at + 1)), {
+  const keys: number[] = [];
+  for (let index = 1; index < request.count; index += 1) keys.push(index);
+  const operations = gather(byTablet(keys), {
     requester: connection,
     regroup: ({ indexes }) => byTablet(indexes),
-    submit: ({ slot, indexes }, owner) => {
-      const part = Request.from([name, ...indexes.map((index) => request.bytes(index))]);
+    operationOf: ({ slot, indexes }, owner) =>
       new CommandOperation(
         owner,
         executor,
         command,
-        part,
+        withKeys(request, indexes),
         slot,
-        connection.resp3,
+        resp3,
         stale,
         WhenElsewhere.forward,
-      ).submit();
-    },
+      ),
     done: (replies, parts) => {
       const error = errorOfParts(replies, command.isWrite);
       if (error !== undefined) reply.finishError(error);
@@ -65,11 +67,29 @@ export function startSplit(
           replies,
           parts.map(({ indexes }) => indexes),
           request.count - 1,
-          connection.resp3,
+          resp3,
           reply,
         );
     },
   });
+  for (const operation of operations) {
+    if (isInLane) connection.order.submit(operation);
+    else operation.submit();
+  }
+}
+
+/** The same command with only these arguments. */
+function withKeys(request: Request, indexes: readonly number[]): Request {
+  let size = request.length(0);
+  for (const index of indexes) size += request.length(index);
+  const bytes = Buffer.allocUnsafe(size);
+  let at = copyBytes(request.buffer, request.start(0), request.end(0), bytes, 0);
+  const offsets = [0, at];
+  for (const index of indexes) {
+    offsets.push(at, at + request.length(index));
+    at = copyBytes(request.buffer, request.start(index), request.end(index), bytes, at);
+  }
+  return new Request(bytes, offsets);
 }
 
 /** The keys of one tablet, by their places in the request. */
@@ -80,9 +100,11 @@ interface KeyPart {
 
 /** The error of a command whose parts had these replies; undefined when all have succeeded. */
 function errorOfParts(replies: readonly ReplyHolder[], isWrite: boolean): string | undefined {
-  const errors = replies.flatMap((part) =>
-    part.replyForm === ReplyForm.bytes ? (errorText(part.replyBuffer) ?? []) : [],
-  );
+  const errors: string[] = [];
+  for (const part of replies) {
+    const error = part.replyForm === ReplyForm.bytes ? errorText(part.replyBuffer) : undefined;
+    if (error !== undefined) errors.push(error);
+  }
   if (errors.length === 0) return undefined;
   // Most errors say that nothing was executed: that is not so when another part was, or may have been.
   if (isWrite && errors.length < replies.length) return ErrorText.partlyDone;
@@ -120,38 +142,38 @@ function mergeArray(
 interface Gathering<Part> {
   /** For whom the parts are run, if for a client. */
   readonly requester?: ClientConnection;
-  submit(part: Part, owner: ReplyOwner): void;
+  operationOf(part: Part, owner: PartOwner): CommandOperation;
   /** The parts that take the place of one whose tablet has been split. */
   regroup(part: Part): readonly Part[];
   /** In the order of the parts. */
   done(replies: readonly ReplyHolder[], parts: readonly Part[]): void;
 }
 
-/** Runs the parts, of which there is at least one, and waits for all replies. */
-function gather<Part>(first: readonly Part[], gathering: Gathering<Part>): void {
+/** The operations of the parts, of which there is at least one. The caller starts them. */
+function gather<Part>(first: readonly Part[], gathering: Gathering<Part>): CommandOperation[] {
   const { requester } = gathering;
   const parts = [...first];
-  const replies = new Map<Part, ReplyHolder>();
-  const submit = (part: Part): void => {
-    const replyReady = (reply: ReplyHolder): void => {
-      if (isRegroup(reply)) {
-        const halves = gathering.regroup(part);
-        parts.splice(parts.indexOf(part), 1, ...halves);
-        for (const half of halves) submit(half);
-      } else if (replies.set(part, reply).size === parts.length) {
-        gathering.done(
-          parts.map((each) => replies.get(each) as ReplyHolder),
-          parts,
-        );
-      }
-    };
-    gathering.submit(part, requester === undefined ? { replyReady } : { requester, replyReady });
+  let missing = 0;
+  const replyReady = (): void => {
+    missing -= 1;
+    if (missing === 0) gathering.done(operations, parts);
   };
-  for (const part of first) submit(part);
-}
-
-function isRegroup(reply: ReplyHolder): boolean {
-  return (reply as CommandOperation).ending === REFUSED && errorText(replyBytes(reply)) === ErrorText.regroup;
+  const operationOf = (part: Part): CommandOperation => {
+    missing += 1;
+    const regroup = (): CommandOperation[] => {
+      const halves = gathering.regroup(part);
+      const added = halves.map(operationOf);
+      operations.splice(parts.indexOf(part), 1, ...added);
+      parts.splice(parts.indexOf(part), 1, ...halves);
+      return added;
+    };
+    return gathering.operationOf(
+      part,
+      requester === undefined ? { replyReady, regroup } : { requester, replyReady, regroup },
+    );
+  };
+  const operations = first.map(operationOf);
+  return [...operations];
 }
 
 /** The range cut where tablets begin. */
@@ -220,12 +242,13 @@ export function runOnRanges(
     return;
   }
   const command = door.table.internal(name);
-  gather(ranges, {
+  const operations = gather(ranges, {
     regroup: (range) => rangesByTablet(door, range),
-    submit: ({ first, last }, owner) => {
+    operationOf: ({ first, last }, owner) => {
       const request = Request.from([name, String(first), String(last), ...args]);
-      new CommandOperation(owner, door.executor, command, request, first, false, false, WhenElsewhere.forward).submit();
+      return new CommandOperation(owner, door.executor, command, request, first, false, false, WhenElsewhere.forward);
     },
     done: (holders) => done(holders.map(replyBytes), errorOfParts(holders, command.isWrite)),
   });
+  for (const operation of operations) operation.submit();
 }

@@ -13,16 +13,21 @@ import { homeSlot, isDatabaseSlot } from '../keys/databases.ts';
 import { Claims } from '../order/claims.ts';
 import type { OrderContext } from '../order/command-order.ts';
 import { HERE, type Lane } from '../order/lane.ts';
-import { OVERTAKEN, type Step, StepState } from '../order/step.ts';
+import { QuietScripts } from '../order/quiet-scripts.ts';
+import { OVERTAKEN, type RunPlace, type Step, StepState, UNMARKED } from '../order/step.ts';
+import { WriteMarks } from '../order/write-marks.ts';
 import { ErrorText, unavailableText } from '../protocol/errors.ts';
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { ReplyForm } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { slotOf } from '../protocol/slot.ts';
+import type { Waiter } from '../protocol/turn-budget.ts';
+import type { Message } from '../pubsub/kinds.ts';
 import { spanCode } from '../pubsub/newest-terms.ts';
 import type { Publication } from '../pubsub/publications.ts';
 import type { Command } from '../table/command-table.ts';
-import { Evaluator, type EvaluatorParts } from './evaluator.ts';
+import { type Evaluation, Evaluator, type EvaluatorParts } from './evaluator.ts';
+import { Forwarder } from './forward.ts';
 import { onlyRemoves } from './removals.ts';
 
 export const WhenElsewhere = {
@@ -35,23 +40,35 @@ export const WhenElsewhere = {
 } as const;
 export type WhenElsewhere = (typeof WhenElsewhere)[keyof typeof WhenElsewhere];
 
-/** Sends commands to other nodes (forward.ts). */
-export interface CommandForwarder {
-  forward(operation: CommandOperation, executor: Executor, node: NodeId): void;
+/** The run in which a command was forwarded to this node (served-run.ts). It is told when a parked one has gone on. */
+export interface OperationRun extends Waiter {
+  admits(operation: CommandOperation, term: number): boolean;
+  evaluated(operation: CommandOperation): void;
+  /** One was refused, or what was evaluated has been dropped. */
+  dropped(): void;
 }
+
+/** The owner of the parts of a split command (fan-out.ts). */
+export interface PartOwner extends ReplyOwner {
+  /** The part's tablet has been split: those that take its place. */
+  regroup?(): readonly CommandOperation[];
+}
+
+const ALONE: RunPlace = { lane: 0, position: 0, isFollowing: false, ticket: 0, mark: undefined };
 
 /** An ending of this door: not executed, it belongs to the slot whose digits follow. */
 export const OTHER_SLOT = 5;
 /** Another one: the leader has refused it for good, with the error that follows. Between nodes from cluster version 3 on. */
 export const REFUSED = 6;
 /** Out of `execute`, for a command that must not be evaluated before an earlier one. */
-export const OUT_OF_ORDER = new RefusedError('an earlier command has to come first', Outcome.notLeader);
+const OUT_OF_ORDER = new RefusedError('an earlier command has to come first', Outcome.notLeader);
 /** A script that touches another first key each time it is run. */
 const SLOT_CHANGES_MAX = 4;
 /** Room comes with what the disks write; that can take longer than an election. */
 const ROOM_DEADLINES = 6;
 
 export class CommandOperation extends PendingReply implements LeaderOperation, Step {
+  declare readonly owner: PartOwner;
   /** By which it is routed. */
   slot: number;
   /** Where its keys are: the same, or the slot of a database (databases.ts). */
@@ -79,11 +96,16 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   lane: Lane | undefined;
   state: StepState = StepState.queued;
   nextStep: Step | undefined;
+  term = 0;
   ticket = 0;
   endsClaim = false;
-  /** A script, or a transaction with a script or a message. */
-  mayPublish: boolean;
-  /** It has met a claim in `execute`, and is submitted again when that ends. */
+  mark = UNMARKED;
+  /** Of a forwarded one: its run, and where it stands in its lane. */
+  run: OperationRun | undefined;
+  position = 0;
+  /** A transaction with a script or a message. */
+  mayPublish = false;
+  /** It waits for its script, or for the end of a claim that it has met in `execute`. */
   isParked = false;
   #hasWaitedForTablet = false;
   /** Nothing was executed, since it spans tablets. */
@@ -106,7 +128,6 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     this.slot = homeSlot(slot);
     this.keySlot = slot;
     this.mapEpoch = executor.databases.current.epoch;
-    this.mayPublish = command.isScript;
     this.resp3 = resp3;
     this.staleRead = staleRead;
     this.whenElsewhere = whenElsewhere;
@@ -130,7 +151,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   get hasManySlots(): boolean {
-    const { spec } = this.command;
+    const { spec, singleKeyIndex } = this.command;
+    if (singleKeyIndex !== 0) return false;
     return spec.lastSlotArgument !== undefined || (spec.split !== undefined && this.request.count > 2);
   }
 
@@ -149,8 +171,23 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     return false;
   }
 
-  get fitsWindow(): boolean {
-    return !this.mayPublish && !this.staleRead;
+  get otherSlots(): readonly number[] | undefined {
+    return otherSlotsOf(this);
+  }
+
+  get requestBytes(): number {
+    return this.request.weight();
+  }
+
+  get isScript(): boolean {
+    return this.command.isScript;
+  }
+
+  fitsWindow(): boolean {
+    if (this.mayPublish || this.staleRead || this.#spansTablets) return false;
+    const { command } = this;
+    if (command.isWrite && this.#executor.hasHeardEvents) return false;
+    return !command.isScript || this.#executor.isQuietAndKnown(command, this.request);
   }
 
   get mayHaveEffect(): boolean {
@@ -159,13 +196,28 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   submit(): void {
     this.ending = Ending.done;
-    if (this.retryUntil_ms !== 0 && this.#spansTablets) {
-      this.#finishRefused(ErrorText.regroup);
-      return;
+    this.#hasWaitedForTablet = false;
+    // A window has asked `fitsWindow`, and does not wait for a step.
+    if (this.lane !== undefined && (this.ticket !== 0 || this.mark !== UNMARKED)) this.#route();
+    else if ((this.retryUntil_ms !== 0 || this.lane !== undefined) && this.#spansTablets) this.#regroup();
+    else {
+      const known = this.command.isScript ? this.#executor.scripts.whenKnown(this.request) : undefined;
+      if (known === undefined) this.#route();
+      else this.#parkUntil(known);
     }
-    const known = this.command.isScript ? this.#executor.scripts.whenKnown(this.request) : undefined;
-    if (known === undefined) this.#route();
-    else void known.then(() => this.#route());
+  }
+
+  #parkUntil(known: Promise<void>): void {
+    this.isParked = true;
+    void known.then(() => this.nextTurn());
+  }
+
+  #regroup(): void {
+    for (const part of this.owner.regroup?.() ?? []) {
+      if (this.lane === undefined) part.submit();
+      else this.lane.insert(this, part);
+    }
+    this.#finishRefused(ErrorText.regroup);
   }
 
   #route(): void {
@@ -175,7 +227,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   nextTurn(): void {
     this.isParked = false;
-    this.submit();
+    this.#route();
+    this.run?.nextTurn();
   }
 
   /** A script without declared keys has met its first one. Who does not settle is told so. */
@@ -198,10 +251,11 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     const { pubsub, topology } = this.#executor;
     this.#isMisrouted = this.#spansTablets;
     if (this.#isMisrouted) return;
-    if (!this.#passesClaims(transaction.term)) throw OUT_OF_ORDER;
+    if (this.run?.admits(this, transaction.term) === false || !this.#passesClaims(transaction.term)) throw OUT_OF_ORDER;
     // A replica takes no refusal. Its read does no harm: the lane repeats it behind the step that has returned.
     if (lane?.place(this, HERE) === false && !this.staleRead) throw OUT_OF_ORDER;
     const messages = this.#executor.run(this, transaction);
+    this.run?.evaluated(this);
     if (messages === undefined) return;
     // A replica's read has no term, and no place among the tablet's writes.
     const slots = transaction.term === 0 ? undefined : topology.tabletOf(this.slot);
@@ -213,9 +267,12 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   #passesClaims(term: number): boolean {
     const { claims } = this.#executor;
     if (this.ticket !== 0) {
+      const isHeld = claims.use(this.ticket, this.keySlot, term);
       if (this.endsClaim) claims.releaseHere(this.ticket);
-      return claims.holds(this.ticket, this.keySlot, term);
+      return isHeld;
     }
+    // Marks know nothing of the writes of another leader.
+    if (this.mark !== UNMARKED) return term === this.term && this.#isUnchanged();
     if (claims.isEmpty || this.staleRead || this.#hasWaitedForTablet) return true;
     const { hasManySlots } = this;
     this.isParked = hasManySlots
@@ -223,6 +280,13 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
       : claims.blocks(this.keySlot, !this.isPureRead, this);
     this.#hasWaitedForTablet = hasManySlots && this.isParked;
     return !this.isParked;
+  }
+
+  #isUnchanged(): boolean {
+    const { mark, otherSlots } = this;
+    if (otherSlots !== undefined)
+      for (const slot of otherSlots) if (this.#executor.changesSince(mark, slot)) return false;
+    return !this.#executor.changesSince(mark, this.keySlot);
   }
 
   /** Checks the size of what `execute` has left here. To another node it goes in one frame. */
@@ -239,6 +303,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   complete(outcome: Outcome): void {
     if (this.isParked) return;
+    if (outcome === Outcome.notLeader) this.run?.dropped();
     if (this.#isMisrouted) {
       this.#isMisrouted = false;
       tryAgain(this, this.#executor);
@@ -277,8 +342,11 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     if (this.isForwarded) this.end(Ending.notExecuted);
     // Clients of the cluster port, who meet the slot of a database after SWAPDB, know hash slots only.
     else if (this.whenElsewhere === WhenElsewhere.redirect && !isDatabaseSlot(this.keySlot)) this.#redirect(node);
-    else if (this.lane?.place(this, node) === false) this.handBack();
-    else this.#executor.forwarder.forward(this, this.#executor, node);
+    else {
+      this.term = this.#executor.topology.tabletOf(this.slot)?.term ?? 0;
+      if (this.lane === undefined) this.#executor.forwarder.send(node, [this], ALONE);
+      else if (!this.lane.place(this, node)) this.handBack();
+    }
   }
 
   answered(ending: number, bytes: Buffer): boolean {
@@ -364,35 +432,80 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 }
 
+/** Of a command whose keys are all its arguments: their slots beside `keySlot`, if there are any. */
+function otherSlotsOf({ command, request, keySlot }: Evaluation): number[] | undefined {
+  if (command.singleKeyIndex !== 0 || request.count <= 2 || command.spec.split === undefined || isDatabaseSlot(keySlot)) return undefined;
+  const slots: number[] = [];
+  for (let index = 1; index < request.count; index += 1) {
+    const slot = slotOf(request.buffer, request.start(index), request.end(index));
+    if (slot !== keySlot) slots.push(slot);
+  }
+  return slots.length === 0 ? undefined : slots;
+}
+
 interface ExecutorParts extends EvaluatorParts {
   readonly deadline_ms: number;
-  readonly forwarder: CommandForwarder;
+  readonly scripts: EvaluatorParts['scripts'] & { readonly store: { text(sha: string): string | undefined } };
   readonly forwardedReplyBytes_max: number;
 }
 
 /** What all operations of a door share: the evaluator, and the ways to it. */
 export class Executor extends Evaluator implements LeaderAccess, OrderContext {
   readonly deadline_ms: number;
-  readonly forwarder: CommandForwarder;
+  readonly forwarder = new Forwarder(this);
   readonly forwardedReplyBytes_max: number;
   readonly claims: Claims;
+  readonly marks: WriteMarks;
   stepsUnderWay = 0;
+  readonly #quietScripts: QuietScripts;
   #lastLaneId: number;
 
   constructor(parts: ExecutorParts) {
     super(parts);
     this.deadline_ms = parts.deadline_ms;
-    this.forwarder = parts.forwarder;
     this.forwardedReplyBytes_max = parts.forwardedReplyBytes_max;
     // Leaders may remember the lanes of this node's last run.
     this.#lastLaneId = parts.prng.below(2 ** 31);
     this.claims = new Claims(parts.router, parts.clock, parts.topology, parts.prng.below(2 ** 31));
+    this.marks = new WriteMarks(this.#lastLaneId);
+    this.#quietScripts = new QuietScripts((sha) => parts.scripts.store.text(sha));
   }
 
-  /** Not while the steps of a window would publish events that somebody hears. */
+  override run(operation: Evaluation, transaction: Transaction): readonly Message[] | undefined {
+    if (operation.command.isWrite) this.#noteWrite(operation);
+    return super.run(operation, transaction);
+  }
+
+  #noteWrite(operation: Evaluation): void {
+    const { marks } = this;
+    marks.noteWrite(operation.keySlot);
+    if (operation.command.singleKeyIndex !== 0) return;
+    for (const slot of otherSlotsOf(operation) ?? []) marks.noteWrite(slot);
+    if (operation.command.spec.lastSlotArgument !== undefined) marks.noteWriteOfAll();
+  }
+
+  /** The slot has been written since the mark, or is about to be by a window that others may have seen already. */
+  changesSince(mark: number, slot: number): boolean {
+    return this.marks.isWrittenSince(mark, slot) || this.claims.isToBeWritten(slot);
+  }
+
   mayClaim(): boolean {
-    const hasEvents = /[^KEx]/.test(this.configuration.eventClasses) && this.pubsub.mayHearEvents;
-    return !hasEvents && this.hasVersion(ClusterVersion.v0_3);
+    return this.hasVersion(ClusterVersion.v0_3);
+  }
+
+  /** Whether writes publish events that somebody hears. */
+  get hasHeardEvents(): boolean {
+    const classes = this.configuration.eventClasses;
+    return classes !== '' && this.pubsub.mayHearEvents && /[^KEx]/.test(classes);
+  }
+
+  /** Of a script. A leader before cluster version 4 that has to ask for one lets the rest of the window pass it. */
+  isQuietAndKnown({ fullName }: Command, request: Request): boolean {
+    const isQuiet =
+      fullName === '@asuser'
+        ? this.#quietScripts.isQuiet(request.string(2).toLowerCase(), request.tail(2))
+        : this.#quietScripts.isQuiet(fullName, request);
+    return isQuiet && this.hasVersion(ClusterVersion.v0_4) && this.scripts.whenKnown(request) === undefined;
   }
 
   nextLaneId(): number {

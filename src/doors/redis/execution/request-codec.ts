@@ -6,7 +6,7 @@
  * 8 it follows another command of its lane; 16 it ends its claim. The place (version 3): lane u32 | position u32 | term u48 | ticket u32
  */
 import { isDatabaseSlot } from '../keys/databases.ts';
-import type { Place } from '../order/arrivals.ts';
+import type { RunPlace } from '../order/step.ts';
 import type { Requester } from '../protocol/pending-reply.ts';
 import { Request } from '../protocol/request.ts';
 
@@ -23,6 +23,12 @@ const FLAG_ENDS_CLAIM = 16;
 const PLACE_BYTES = 18;
 const HEADER_BYTES = 8;
 const ORIGIN_BYTES = 10;
+
+/** Where a command stands that is forwarded by itself. */
+export interface Place extends Omit<RunPlace, 'mark'> {
+  readonly term: number;
+  readonly endsClaim: boolean;
+}
 
 export interface DecodedRequest extends Requester {
   readonly request: Request;

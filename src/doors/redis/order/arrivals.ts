@@ -6,72 +6,63 @@
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 
-/** Where a forwarded command stands. */
-export interface Place {
-  /** 0 for a command that is alone. */
-  readonly lane: number;
-  readonly position: number;
-  readonly isFollowing: boolean;
-  /** The leader's term as the sender knew it. In a later one, the sender may have given the command up and gone on. */
-  readonly term: number;
-  /** Of a step of a window, whose claim stands for all of the above; otherwise 0. */
-  readonly ticket: number;
-  readonly endsClaim: boolean;
-}
-
 const LANES_MAX = threshold('redis.rememberedLanes', 65_536);
 
-interface LaneState {
+export interface ArrivedRun {
+  /** Evaluates what it can. False: it has to wait, and so have the runs behind it. */
+  proceed(): boolean;
+}
+
+export class ArrivedLane {
+  /** The runs of its newest flight that are not wholly evaluated. */
+  runs: ArrivedRun[] = [];
   /** The highest that was evaluated. */
-  position: number;
+  #position: number | undefined;
   /** A step was refused or dropped since: nothing may follow it. */
-  isBroken: boolean;
+  #isBroken = false;
+
+  admits(position: number, isFollowing: boolean): boolean {
+    if (this.#position === undefined) return !isFollowing;
+    const ahead = (position - this.#position) | 0;
+    // One that is behind was given up by its sender, who has gone on.
+    return isFollowing ? ahead === 1 && !this.#isBroken : ahead > 0;
+  }
+
+  /** Whether a later step has been evaluated. Positions wrap around. */
+  hasPassed(position: number): boolean {
+    return this.#position !== undefined && ((position - this.#position) | 0) < 0;
+  }
+
+  evaluated(position: number): void {
+    // A step of a window may be late.
+    if (this.hasPassed(position)) return;
+    this.#position = position;
+    this.#isBroken = false;
+  }
+
+  /** A step was refused, or what was evaluated has been dropped. */
+  dropped(): void {
+    this.#isBroken = true;
+  }
 }
 
 export class Arrivals {
   /** By node and lane. */
-  #recent = new Map<number, LaneState>();
-  #older = new Map<number, LaneState>();
+  #recent = new Map<number, ArrivedLane>();
+  #older = new Map<number, ArrivedLane>();
 
-  admits(from: NodeId, place: Place, term: number): boolean {
-    if (term > place.term) return false;
-    const lane = this.#laneOf(from, place);
-    if (lane === undefined || place.lane === 0) return !place.isFollowing;
-    const ahead = aheadOf(lane, place);
-    // One that is behind was given up by its sender, who has gone on.
-    return place.isFollowing ? ahead === 1 && !lane.isBroken : ahead > 0;
-  }
-
-  evaluated(from: NodeId, place: Place): void {
+  /** `id`: 0 for a command that is alone. */
+  laneOf(from: NodeId, id: number): ArrivedLane {
+    if (id === 0) return new ArrivedLane();
+    const key = from * 2 ** 32 + id;
+    let lane = this.#recent.get(key);
+    if (lane !== undefined) return lane;
+    lane = this.#older.get(key) ?? new ArrivedLane();
     if (this.#recent.size >= LANES_MAX.value) {
       this.#older = this.#recent;
       this.#recent = new Map();
     }
-    const lane = this.#laneOf(from, place) ?? { position: place.position, isBroken: false };
-    // A step of a window may be late.
-    if (aheadOf(lane, place) < 0) return;
-    lane.position = place.position;
-    lane.isBroken = false;
-    this.#recent.set(keyOf(from, place), lane);
+    this.#recent.set(key, lane);
+    return lane;
   }
-
-  /** The step was refused, or what was evaluated has been dropped. */
-  dropped(from: NodeId, place: Place): void {
-    const lane = this.#laneOf(from, place);
-    if (lane !== undefined) lane.isBroken = true;
-  }
-
-  #laneOf(from: NodeId, place: Place): LaneState | undefined {
-    const key = keyOf(from, place);
-    return this.#recent.get(key) ?? this.#older.get(key);
-  }
-}
-
-/** Positions wrap around. */
-function aheadOf(lane: LaneState, { position }: Place): number {
-  return (position - lane.position) | 0;
-}
-
-function keyOf(from: NodeId, { lane }: Place): number {
-  return from * 2 ** 32 + lane;
 }

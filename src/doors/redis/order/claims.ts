@@ -10,15 +10,20 @@
  * Request: 1 | (slot u16, with 0x8000 for a write)*     Reply: ticket u32 | slots granted u16
  *          2 | ticket u32                               releases it
  */
-import type { Clock, Timer } from '../../../base/clock.ts';
-import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { IdTable } from '../../../base/id-table.ts';
+import { type NodeId, type Router, Service, SLOT_COUNT, type TabletId } from '../../../cluster/view.ts';
 import type { Topology } from '../execution/topology.ts';
 import type { Waiter } from '../protocol/turn-budget.ts';
+import { type Hold, TabletHolds } from './tablet-holds.ts';
 
 /** Added to a slot that is to be written. */
 export const WRITES = 0x8000;
-/** Only a window whose node has died or stands still needs so long. */
-const CLAIM_TIMEOUT_MS = 2_000;
+/** In place of a slot, from cluster version 4 on: the slots on both sides are of one step, and so have to be of one tablet. */
+export const SAME_TABLET = 0x7fff;
+const SWEEP_MS = 500;
+/** Only a window whose node has died or stands still leaves its claim unused for so long. */
+const IDLE_SWEEPS_MAX = 4;
 const Ask = { claim: 1, release: 2 } as const;
 const GRANT_BYTES = 6;
 
@@ -31,28 +36,39 @@ export interface Grant {
 
 const DENIED: Grant = { ticket: 0, count: 0 };
 
-class Claim {
-  /** Whether it writes, by slot. */
-  readonly slots = new Map<number, boolean>();
-  readonly tablets = new Map<TabletId, { readonly term: number; readonly resume: (() => void) | undefined }>();
-  readonly waiters: Waiter[] = [];
-  timer: Timer | undefined;
+interface Claim {
+  ticket: number;
+  readonly reads: number[];
+  readonly writes: number[];
+  readonly holds: Hold[];
+  readonly waiters: Waiter[];
+  idleSweeps: number;
+  isReleased: boolean;
 }
 
 export class Claims {
   readonly #router: Router;
   readonly #clock: Clock;
   readonly #topology: Topology;
-  readonly #byTicket = new Map<number, Claim>();
-  readonly #bySlot = new Map<number, Claim[]>();
-  #lastTicket: number;
+  readonly #holds: TabletHolds;
+  readonly #byTicket: IdTable<Claim>;
+  /** By slot, those of the databases included: the ticket that writes it, how many read it, and the last of those. */
+  readonly #writer = new Uint32Array(2 * SLOT_COUNT);
+  readonly #readers = new Uint32Array(2 * SLOT_COUNT);
+  readonly #lastReader = new Uint32Array(2 * SLOT_COUNT);
+  /** 1 while a write waits for the slot's readers. No others join them. */
+  readonly #isAwaited = new Uint8Array(2 * SLOT_COUNT);
+  #released: Claim[] = [];
+  #endsTurn = false;
+  #sweeps = false;
 
   /** `firstTicket`: drawn, since steps with tickets of other nodes, or of this one's last run, may arrive. */
   constructor(router: Router, clock: Clock, topology: Topology, firstTicket: number) {
     this.#router = router;
     this.#clock = clock;
     this.#topology = topology;
-    this.#lastTicket = firstTicket;
+    this.#holds = new TabletHolds(router);
+    this.#byTicket = new IdTable(firstTicket);
     router.serve(Service.redisClaims, (_from, request, respond) => respond(this.#answer(request)));
   }
 
@@ -68,13 +84,14 @@ export class Claims {
     }
     const request = Buffer.allocUnsafe(1 + 2 * slots.length);
     request[0] = Ask.claim;
-    for (const [index, slot] of slots.entries()) request.writeUInt16BE(slot, 1 + 2 * index);
+    for (let index = 0; index < slots.length; index += 1) request.writeUInt16BE(slots[index] as number, 1 + 2 * index);
     this.#router.call(node, Service.redisClaims, request, (reply) => {
       done(reply?.length === GRANT_BYTES ? { ticket: reply.readUInt32BE(0), count: reply.readUInt16BE(4) } : DENIED);
     });
   }
 
   release(node: NodeId, ticket: number): void {
+    if (ticket === 0) return;
     if (node === this.#router.view().self) {
       this.releaseHere(ticket);
       return;
@@ -84,19 +101,38 @@ export class Claims {
     this.#router.call(node, Service.redisClaims, request, () => undefined);
   }
 
-  /** At the end of the turn: this may be the middle of a command. */
+  /** This may be the middle of a command: those who wait go on at the end of the turn, and nobody passes them meanwhile. */
   releaseHere(ticket: number): void {
-    this.#clock.endOfTurn(() => this.#end(ticket));
+    const claim = this.#byTicket.get(ticket);
+    if (claim === undefined || claim.isReleased) return;
+    claim.isReleased = true;
+    if (claim.waiters.length === 0) this.#free(claim);
+    this.#released.push(claim);
+    this.#planEndOfTurn();
   }
 
-  holds(ticket: number, slot: number, term: number): boolean {
+  /** Whether a step may be evaluated under this ticket. */
+  use(ticket: number, slot: number, term: number): boolean {
     const claim = this.#byTicket.get(ticket);
-    return claim?.slots.has(slot) === true && claim.tablets.get(this.#tabletOf(slot))?.term === term;
+    if (claim === undefined || claim.isReleased) return false;
+    claim.idleSweeps = 0;
+    const hasSlot = this.#writer[slot] === ticket || this.#readers[slot] !== 0;
+    return hasSlot && holdOf(claim, this.#tabletOf(slot))?.term === term;
+  }
+
+  /** Whether a read of this slot would have to wait. */
+  isToBeWritten(slot: number): boolean {
+    return !this.isEmpty && this.#writer[slot] !== 0;
   }
 
   /** True when a command on this slot has to wait: `waiter` is then told when to try again. */
   blocks(slot: number, isWrite: boolean, waiter: Waiter): boolean {
-    const claim = this.#bySlot.get(slot)?.find(({ slots }) => isWrite || slots.get(slot));
+    let claim: Claim | undefined;
+    if (this.isToBeWritten(slot)) claim = this.#byTicket.get(this.#writer[slot] as number);
+    else if (isWrite && this.#readers[slot] !== 0) {
+      this.#isAwaited[slot] = 1;
+      claim = this.#byTicket.values().find(({ reads }) => reads.includes(slot));
+    }
     claim?.waiters.push(waiter);
     return claim !== undefined;
   }
@@ -104,7 +140,7 @@ export class Claims {
   /** The same for a command on any slots of the tablet. It waits only for the claims that are there now, or it might wait for ever. */
   blocksTablet(slot: number, waiter: Waiter): boolean {
     const tablet = this.#tabletOf(slot);
-    const claims = [...this.#byTicket.values()].filter(({ tablets }) => tablets.has(tablet));
+    const claims = this.#byTicket.values().filter((claim) => holdOf(claim, tablet) !== undefined);
     let missing = claims.length;
     const nextTurn = (): void => {
       missing -= 1;
@@ -115,74 +151,108 @@ export class Claims {
   }
 
   #answer(request: Buffer): Buffer {
-    const reply = Buffer.alloc(GRANT_BYTES);
+    const slots: number[] = [];
     if (request[0] === Ask.release && request.length === 5) this.releaseHere(request.readUInt32BE(1));
-    else if (request[0] === Ask.claim) {
-      const slots = Array.from({ length: (request.length - 1) >> 1 }, (_, index) =>
-        request.readUInt16BE(1 + 2 * index),
-      );
-      const { ticket, count } = this.#grant(slots);
-      reply.writeUInt16BE(count, reply.writeUInt32BE(ticket));
-    }
+    else if (request[0] === Ask.claim)
+      for (let at = 1; at + 1 < request.length; at += 2) slots.push(request.readUInt16BE(at));
+    const { ticket, count } = this.#grant(slots);
+    const reply = Buffer.allocUnsafe(GRANT_BYTES);
+    reply.writeUInt16BE(count, reply.writeUInt32BE(ticket));
     return reply;
   }
 
   #grant(slots: readonly number[]): Grant {
-    const claim = new Claim();
+    const claim: Claim = { ticket: 0, reads: [], writes: [], holds: [], waiters: [], idleSweeps: 0, isReleased: false };
+    claim.ticket = this.#byTicket.add(claim);
     let count = 0;
-    while (count < slots.length && this.#take(claim, slots[count] as number)) count += 1;
-    if (count === 0) return DENIED;
-    const ticket = (this.#lastTicket % 0xffff_ffff) + 1;
-    this.#lastTicket = ticket;
-    this.#byTicket.set(ticket, claim);
-    claim.timer = this.#clock.after(CLAIM_TIMEOUT_MS, () => this.#end(ticket));
-    return { ticket, count };
+    for (; count < slots.length; count += 1) {
+      const wanted = slots[count] as number;
+      if (wanted === SAME_TABLET ? !this.#joinsOneTablet(slots, count) : !this.#take(claim, wanted)) break;
+    }
+    if (count === 0) {
+      this.#free(claim);
+      return DENIED;
+    }
+    this.#planEndOfTurn();
+    this.#planSweep();
+    return { ticket: claim.ticket, count };
+  }
+
+  #joinsOneTablet(slots: readonly number[], at: number): boolean {
+    return this.#tabletOf((slots[at - 1] ?? 0) & ~WRITES) === this.#tabletOf((slots[at + 1] ?? 0) & ~WRITES);
   }
 
   #take(claim: Claim, wanted: number): boolean {
     const slot = wanted & ~WRITES;
-    const isWrite = wanted >= WRITES;
-    const holders = this.#bySlot.get(slot);
-    // Readers do not join those that a write waits for.
-    const excludes = (other: Claim): boolean =>
-      other !== claim && (isWrite || other.slots.get(slot) === true || other.waiters.length > 0);
-    if (holders?.some(excludes) || !this.#enter(claim, this.#tabletOf(slot))) return false;
-    if (holders === undefined) this.#bySlot.set(slot, [claim]);
-    else if (!claim.slots.has(slot)) holders.push(claim);
-    claim.slots.set(slot, isWrite || claim.slots.get(slot) === true);
+    const { ticket } = claim;
+    if (this.isToBeWritten(slot)) return this.#writer[slot] === ticket;
+    const readers = this.#readers[slot] as number;
+    const isReading = readers > 0 && this.#lastReader[slot] === ticket;
+    if (wanted >= WRITES) {
+      if (readers > (isReading ? 1 : 0) || !this.#enter(claim, slot)) return false;
+      this.#writer[slot] = ticket;
+      claim.writes.push(slot);
+    } else if (!isReading) {
+      if (this.#isAwaited[slot] === 1 || !this.#enter(claim, slot)) return false;
+      this.#readers[slot] = readers + 1;
+      this.#lastReader[slot] = ticket;
+      claim.reads.push(slot);
+    }
     return true;
   }
 
-  /** False unless this node leads the tablet, and is not about to hand it over. */
-  #enter({ tablets }: Claim, tablet: TabletId): boolean {
-    if (tablets.has(tablet)) return true;
-    this.#router.submitToTablet(tablet, {
-      execute: (transaction) => {
-        const resume = transaction.deferHandover?.();
-        if (resume !== undefined || transaction.deferHandover === undefined) {
-          tablets.set(tablet, { term: transaction.term, resume });
-        }
-      },
-      complete: () => undefined,
-    });
-    return tablets.has(tablet);
+  #enter(claim: Claim, slot: number): boolean {
+    const tablet = this.#tabletOf(slot);
+    if (holdOf(claim, tablet) !== undefined) return true;
+    const hold = this.#holds.take(tablet);
+    if (hold !== undefined) claim.holds.push(hold);
+    return hold !== undefined;
   }
 
-  #end(ticket: number): void {
-    const claim = this.#byTicket.get(ticket);
-    if (claim === undefined) return;
-    this.#byTicket.delete(ticket);
-    claim.timer?.cancel();
-    for (const slot of claim.slots.keys()) {
-      const holders = this.#bySlot.get(slot) as Claim[];
-      if (holders.length === 1) this.#bySlot.delete(slot);
-      else holders.splice(holders.indexOf(claim), 1);
+  #free({ ticket, reads, writes }: Claim): void {
+    this.#byTicket.remove(ticket);
+    for (const slot of writes) this.#writer[slot] = 0;
+    for (const slot of reads) {
+      this.#readers[slot] = (this.#readers[slot] as number) - 1;
+      if (this.#readers[slot] === 0) this.#isAwaited[slot] = 0;
     }
-    for (const waiter of claim.waiters) waiter.nextTurn();
-    for (const { resume } of claim.tablets.values()) resume?.();
   }
+
+  #planEndOfTurn(): void {
+    if (!this.#endsTurn) this.#clock.endOfTurn(this.#endTurn);
+    this.#endsTurn = true;
+  }
+
+  readonly #endTurn = (): void => {
+    const released = this.#released;
+    this.#released = [];
+    this.#endsTurn = false;
+    this.#holds.endTurn();
+    for (const claim of released) {
+      if (claim.waiters.length > 0) this.#free(claim);
+      for (const waiter of claim.waiters) waiter.nextTurn();
+      for (const hold of claim.holds) this.#holds.release(hold);
+    }
+  };
+
+  #planSweep(): void {
+    if (!this.#sweeps) this.#clock.after(SWEEP_MS, this.#sweep);
+    this.#sweeps = true;
+  }
+
+  readonly #sweep = (): void => {
+    this.#sweeps = false;
+    for (const claim of this.#byTicket.values())
+      if (++claim.idleSweeps > IDLE_SWEEPS_MAX) this.releaseHere(claim.ticket);
+    if (!this.isEmpty) this.#planSweep();
+  };
 
   #tabletOf(slot: number): TabletId {
     return this.#topology.tabletOf(slot)?.id ?? 0;
   }
+}
+
+function holdOf({ holds }: Claim, tablet: TabletId): Hold | undefined {
+  for (const hold of holds) if (hold.tablet === tablet) return hold;
+  return undefined;
 }

@@ -3,15 +3,14 @@
  * may be under way together, since their way keeps their order; a command of another kind waits until they are answered.
  */
 import type { Configuration } from '../server/configuration.ts';
-import { Lane, type LaneContext } from './lane.ts';
-import type { Step } from './step.ts';
+import { Lane, type LaneContext, type LaneStep } from './lane.ts';
 
 export const Effect = {
   /** On the connection only, or none. */
   none: 0,
-  /** On one tablet, through a lane. */
+  /** Through a lane: on tablets, or a message behind such commands. */
   tablet: 1,
-  /** A message, through the outbox. */
+  /** A message, straight to the outbox. */
   message: 2,
   /** Anywhere, by a way of its own: nothing else is under way meanwhile. */
   exclusive: 3,
@@ -49,6 +48,18 @@ export class CommandOrder {
     return this.#underWay === Effect.exclusive;
   }
 
+  /** Commands are under way, all in one lane. */
+  get isInOneLane(): boolean {
+    return this.#underWay === Effect.tablet && this.#layout === undefined;
+  }
+
+  /** False while the slots of a merged tablet still have two lanes. */
+  get hasLanePerTablet(): boolean {
+    return (
+      this.#underWay === Effect.none || this.#layout === undefined || this.#layout === this.#context.topology.layout
+    );
+  }
+
   mayStart(effect: Effect): boolean {
     return effect === Effect.none || this.#underWay === Effect.none || this.#underWay === effect;
   }
@@ -62,12 +73,13 @@ export class CommandOrder {
     this.#underWay = Effect.none;
   }
 
-  /** No more requests are taken for now: what was gathered for a window starts. */
+  /** No more requests are taken for now: what was gathered for a window or a run starts. */
   startGathered(): void {
     this.#lane?.advance();
+    if (this.#tabletLanes !== undefined) for (const lane of this.#tabletLanes.values()) lane.advance();
   }
 
-  submit(step: Step & { lane: Lane | undefined }): void {
+  submit(step: LaneStep): void {
     const context = this.#context;
     if (this.#underWay === Effect.none) {
       const hasOneLane = this.isAcrossTablets ?? context.configuration.ordersAcrossTablets;
@@ -76,7 +88,7 @@ export class CommandOrder {
     const tablet = this.#layout?.[step.slot] ?? -1;
     if (tablet < 0) {
       this.#lane ??= new Lane(context, this.#spansTablets);
-      this.#lane.add(step, true);
+      this.#lane.add(step);
       return;
     }
     this.#tabletLanes ??= new Map();
@@ -85,6 +97,6 @@ export class CommandOrder {
       lane = new Lane(context, this.#spansTablets);
       this.#tabletLanes.set(tablet, lane);
     }
-    lane.add(step, false);
+    lane.add(step);
   }
 }

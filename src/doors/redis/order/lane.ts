@@ -1,13 +1,13 @@
 /**
- * Commands of one connection that go to tablets, from the moment they are taken until they are answered. The lane starts them in their
- * order, and it alone starts one again.
+ * Commands of one connection that go to tablets or subscribers, from the moment they are taken until they are answered. The lane starts
+ * them in their order, and it alone starts one again.
  *
  *   queued -> started -> ended        answered when all before it are
  *                     -> returned     it had no effect: queued again, or failed
  *
  * Invariants:
  * 1. The steps that are under way together, a flight, go to one node, which evaluates them in their order. They are of one tablet,
- *    unless the lane spans the tablets that this node leads. The one other kind of flight is a window (window.ts).
+ *    unless the lane spans the tablets that this node leads. Or they are all messages, or a window (window.ts).
  * 2. Nothing starts while a step waits for a leader, or after one has returned, until the whole flight is back.
  * 3. A step starts again only if no later one can have changed anything; otherwise it fails. Later reads are repeated behind it.
  *
@@ -17,19 +17,24 @@ import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { Ending, RETRY_DELAY_MS } from '../../common/leader-operation.ts';
-import type { TurnBudget, Waiter } from '../protocol/turn-budget.ts';
+import type { Waiter } from '../protocol/turn-budget.ts';
 import type { Publication } from '../pubsub/publications.ts';
-import { OVERTAKEN, type Step, StepState } from './step.ts';
-import { WINDOW_STEPS_MAX, Window, type WindowContext } from './window.ts';
+import { MESSAGE, OVERTAKEN, type RunSender, type Step, StepState } from './step.ts';
+import { RUN_BYTES_MAX, type Share, WINDOW_STEPS_MAX, Window, type WindowContext, type WindowOwner } from './window.ts';
 
 /** Stands for this node where a flight's node is named. */
 export const HERE: NodeId = 0;
 
 /** Of all lanes of a node. Further flights have one step, so that the calls to a peer are not used up (calls.ts). */
 const STEPS_UNDER_WAY_MAX = threshold('redis.stepsUnderWay', 12_288, 4);
+/** After a window of reads has met a write, so many take claims at once: their keys are likely to be written again. */
+const CLAIMING_WINDOWS = threshold('redis.claimingWindows', 8);
+const HELD_REPLY_BYTES_MAX = threshold('redis.heldReplyBytes', 16_384);
+
+export type LaneStep = Step & { lane: Lane | undefined };
 
 export interface LaneContext extends WindowContext {
-  readonly turn: TurnBudget;
+  readonly forwarder: RunSender;
   /** Started, or in a window. */
   stepsUnderWay: number;
   /** Whether windows may be used now. */
@@ -38,14 +43,14 @@ export interface LaneContext extends WindowContext {
   nextLaneId(): number;
 }
 
-export class Lane implements Waiter {
-  id: number;
-  /** Counts the steps that were sent to other nodes. */
-  position = 0;
+export class Lane implements Waiter, WindowOwner {
   /** The messages of the last step that this node has evaluated. */
   publication: Publication | undefined;
   readonly #context: LaneContext;
   readonly #spansTablets: () => boolean;
+  #id: number;
+  /** Counts the steps that were sent to other nodes. */
+  #position = 0;
   #head: Step | undefined;
   #tail: Step | undefined;
   /** All steps before it have been started. */
@@ -57,52 +62,85 @@ export class Lane implements Waiter {
   #flightTablet = -1;
   /** Started, but neither evaluated nor sent yet. */
   #unplaced: Step | undefined;
+  /** Steps for the flight's node, which leave together when no more can start. */
+  #run: Step[] = [];
+  #runBytes = 0;
   #hasReturned = false;
   /** A step may still reach a leader, which has to know it for one of this lane. */
   #hasGivenUp = false;
   #window: Window | undefined;
+  #claimingWindows = 0;
   /** Its slot was not granted: it starts without a window. */
   #denied: Step | undefined;
   /** `advance` runs, or will. */
   #isAdvancing = false;
+  /** `advance` runs. */
+  #isStarting = false;
 
   /** `spansTablets`: whether a flight may go to several tablets that this node leads. */
   constructor(context: LaneContext, spansTablets: () => boolean) {
     this.#context = context;
     this.#spansTablets = spansTablets;
-    this.id = context.nextLaneId();
+    this.#id = context.nextLaneId();
   }
 
-  /** Whether the step that was placed last has others before it in its flight. */
-  get isFollowing(): boolean {
-    return this.#flightSize > 1;
-  }
-
-  /** `isGathering`: more may be added in this turn, and `advance` will be called then. */
-  add(step: Step & { lane: Lane | undefined }, isGathering: boolean): void {
+  /** More may be added in this turn: `advance` has to follow. */
+  add(step: LaneStep): void {
     step.lane = this;
     if (this.#tail === undefined) this.#head = step;
     else this.#tail.nextStep = step;
     this.#tail = step;
     this.#next ??= step;
-    if (!isGathering || this.#spansTablets()) this.advance();
+    if (this.#spansTablets()) this.advance();
   }
 
-  /** The step is about to be evaluated here, or sent to `node`. False: it must return instead. */
+  /** Puts `added` next, behind the step that is being started. */
+  insert(step: Step, added: LaneStep): void {
+    assert(step === this.#unplaced, 'nothing has started behind a step that is replaced');
+    added.lane = this;
+    added.nextStep = step.nextStep;
+    step.nextStep = added;
+    if (step === this.#tail) this.#tail = added;
+    this.#next = added;
+  }
+
+  /** The step is about to be evaluated here, or is to be sent to `node`. False: it must return instead. */
   place(step: Step, node: NodeId): boolean {
+    if (this.#window !== undefined) return node === HERE;
     // It has found this node's replica damaged, and is now to go to the leader.
     if (step.staleRead && step !== this.#unplaced) return false;
     assert(step === this.#unplaced, 'the step that was started last is placed, once');
-    if (this.#hasReturned || (step.ticket === 0 && this.isFollowing && node !== this.#flightNode)) return false;
+    if (this.#hasReturned || (this.#flightSize > 1 && node !== this.#flightNode)) return false;
     this.#unplaced = undefined;
     this.#flightNode = node;
-    if (node !== HERE) this.position = (this.position + 1) >>> 0;
+    if (node !== HERE) this.#gather(step);
     // Not at once: the step has waited, and is only now being evaluated or sent.
     if (!this.#isAdvancing && this.#next !== undefined) {
       this.#isAdvancing = true;
       this.#context.clock.endOfTurn(() => this.nextTurn());
     }
     return true;
+  }
+
+  #gather(step: Step): void {
+    this.#run.push(step);
+    this.#runBytes += step.requestBytes;
+    if (!this.#isStarting) this.#sendRun();
+  }
+
+  #sendRun(): void {
+    const steps = this.#run;
+    if (steps.length === 0) return;
+    this.#run = [];
+    this.#runBytes = 0;
+    const isFollowing = this.#flightSize > steps.length + (this.#unplaced === undefined ? 0 : 1);
+    this.sendShare({ node: this.#flightNode, steps, ticket: 0, mark: undefined }, isFollowing);
+  }
+
+  sendShare({ node, steps, ticket, mark }: Share, isFollowing = false): void {
+    const position = (this.#position + 1) >>> 0;
+    this.#position = (this.#position + steps.length) >>> 0;
+    this.#context.forwarder.send(node, steps, { lane: this.#id, position, isFollowing, ticket, mark });
   }
 
   /** The step had no effect, and may be tried again. */
@@ -128,10 +166,16 @@ export class Lane implements Waiter {
     step.state = state;
     this.#flightSize -= 1;
     if (step === this.#unplaced) this.#unplaced = undefined;
-    if (step.ticket === 0) this.#context.stepsUnderWay -= 1;
+    const window = this.#window;
+    if (window === undefined) this.#context.stepsUnderWay -= 1;
     if (this.#flightSize === 0) {
-      if (this.#hasReturned || this.#window?.hasQueuedSteps === false) this.#closeWindow();
-      if (this.#hasReturned) this.#rewind();
+      this.#closeWindow();
+      if (this.#hasReturned && window?.isMarked) this.#repeatWithClaims();
+      else if (this.#hasReturned) this.#retryLater();
+    } else if (window !== undefined) {
+      if (step.slot === MESSAGE) window.messageConfirmed();
+      // The replies of a window leave in one write, unless they are large.
+      if (step.replyBytes < HELD_REPLY_BYTES_MAX.value) return;
     }
     this.#deliver();
     this.advance();
@@ -147,6 +191,8 @@ export class Lane implements Waiter {
         this.#denied = undefined;
         this.#flightSize_max = Number.POSITIVE_INFINITY;
       }
+      // One that has grown old would keep all behind it from being collected young.
+      step.nextStep = undefined;
       step.deliver();
     }
   }
@@ -154,61 +200,85 @@ export class Lane implements Waiter {
   advance(): void {
     if (this.#isAdvancing) return;
     this.#isAdvancing = true;
+    this.#isStarting = true;
+    const waitsForTurn = this.#startSteps();
+    this.#sendRun();
+    this.#isStarting = false;
+    if (waitsForTurn) this.#context.turn.wait(this);
+    else this.#isAdvancing = false;
+  }
+
+  /** True when it has stopped since the turn is spent. */
+  #startSteps(): boolean {
     const { topology, turn } = this.#context;
     for (let step = this.#next; step !== undefined; step = this.#next) {
       if (step.state !== StepState.queued) {
         this.#next = step.nextStep;
         continue;
       }
-      const tablet = topology.tabletIndexOf(step.slot);
-      if (!this.#mayStart(step, tablet) || this.#awaitsClaims(step)) break;
-      if (turn.isSpent) {
-        turn.wait(this);
-        return;
-      }
-      this.#next = step.nextStep;
+      const { length } = this.#run;
+      if (length > 0 && (length >= WINDOW_STEPS_MAX.value || this.#runBytes + step.requestBytes > RUN_BYTES_MAX.value))
+        this.#sendRun();
+      const tablet = step.slot === MESSAGE ? MESSAGE : topology.tabletIndexOf(step.slot);
+      if (!this.#mayStart(step, tablet)) break;
+      if (turn.isSpent) return true;
+      if (this.#beginsWindow(step)) continue;
       this.#flightTablet = tablet;
-      this.#flightSize += 1;
-      if (step.ticket === 0) this.#context.stepsUnderWay += 1;
-      this.#unplaced = step;
-      step.state = StepState.started;
+      this.#context.stepsUnderWay += 1;
+      if (tablet !== MESSAGE) this.#unplaced = step;
+      this.#noteStart(step);
       step.submit();
     }
-    this.#isAdvancing = false;
+    return false;
+  }
+
+  #noteStart(step: Step): void {
+    this.#next = step.nextStep;
+    this.#flightSize += 1;
+    step.state = StepState.started;
+    step.ending = Ending.done;
   }
 
   #mayStart(step: Step, tablet: number): boolean {
-    if (this.#hasReturned || this.#unplaced !== undefined) return false;
-    if (this.#window !== undefined) return step.ticket !== 0;
+    if (this.#hasReturned || this.#unplaced !== undefined || this.#window !== undefined) return false;
     if (this.#flightSize === 0) return true;
     if (this.#flightSize >= this.#flightSize_max) return false;
     const isSameTablet = tablet === this.#flightTablet;
+    if (tablet === MESSAGE || this.#flightTablet === MESSAGE) return isSameTablet;
     if (this.#flightNode === HERE) return isSameTablet || this.#spansTablets();
     return isSameTablet && !step.staleRead && this.#context.stepsUnderWay < STEPS_UNDER_WAY_MAX.value;
   }
 
-  /** Begins the next flight as a window, where that is of use. False: the step starts now, with a ticket or without. */
-  #awaitsClaims(step: Step): boolean {
+  /** Begins the next flight as a window, where that is of use. */
+  #beginsWindow(step: Step): boolean {
     const context = this.#context;
-    if (this.#flightSize > 0 || this.#window !== undefined || step.nextStep === undefined) return false;
-    if (step === this.#denied || this.#spansTablets() || !context.mayClaim()) return false;
+    if (this.#flightSize > 0 || step.nextStep === undefined || step === this.#denied || !context.mayClaim())
+      return false;
     const steps_max = Math.min(
       WINDOW_STEPS_MAX.value,
       this.#flightSize_max,
       STEPS_UNDER_WAY_MAX.value - context.stepsUnderWay,
     );
-    const window = Window.from(step, steps_max, context);
+    const window = Window.from(step, steps_max, this.#spansTablets(), context, this);
     if (window === undefined) return false;
     this.#window = window;
     context.stepsUnderWay += window.size;
-    window.claim(() => {
-      if (step.ticket === 0) {
-        this.#denied = step;
-        this.#closeWindow();
-      }
+    if (this.#claimingWindows > 0) this.#claimingWindows -= 1;
+    else window.takeMarks();
+    if (window.isMarked) this.#startWindow(window);
+    else window.claim(() => this.#startWindow(window));
+    return true;
+  }
+
+  #startWindow(window: Window): void {
+    if (window.steps.length === 0) {
+      this.#denied = this.#next;
+      this.#closeWindow();
       this.advance();
-    });
-    return window.isClaiming;
+      return;
+    }
+    for (const step of window.steps) this.#noteStart(step);
+    window.start();
   }
 
   #closeWindow(): void {
@@ -218,8 +288,8 @@ export class Lane implements Waiter {
     this.#window = undefined;
   }
 
-  /** The flight is back, and some of it has returned. */
-  #rewind(): void {
+  /** The flight is back, and some of it has returned. Gives the first step that is queued again. */
+  #rewind(): Step | undefined {
     const flight: Step[] = [];
     for (let step = this.#head; step !== undefined && step !== this.#next; step = step.nextStep) flight.push(step);
     const lastEffect = flight.findLastIndex((step) => step.state === StepState.ended && step.mayHaveEffect);
@@ -234,9 +304,20 @@ export class Lane implements Waiter {
       }
     }
     this.#next = first ?? this.#next;
+    return first;
+  }
+
+  #repeatWithClaims(): void {
+    this.#rewind();
+    this.#claimingWindows = CLAIMING_WINDOWS.value;
+    this.#hasReturned = false;
+  }
+
+  #retryLater(): void {
+    const first = this.#rewind();
     this.#flightSize_max = 1;
     // The leader may remember the number from before this node was restarted, and refuse the lane for that.
-    if (!this.#hasGivenUp) this.id = this.#context.nextLaneId();
+    if (!this.#hasGivenUp) this.#id = this.#context.nextLaneId();
     if (first?.isOverdue()) this.#failQueuedWith(first);
     this.#context.clock.after(RETRY_DELAY_MS, () => {
       this.#hasReturned = false;
@@ -249,7 +330,7 @@ export class Lane implements Waiter {
     const { topology } = this.#context;
     const failed = topology.tabletOf(slot);
     for (let step = this.#next; step !== undefined; step = step.nextStep) {
-      if (step.state !== StepState.queued) continue;
+      if (step.state !== StepState.queued || step.slot === MESSAGE) continue;
       const tablet = topology.tabletOf(step.slot);
       if (tablet === failed) fail(step, ending);
       else if (ending === Ending.unavailable && tablet !== undefined && !topology.isLed(tablet)) fail(step, ending);

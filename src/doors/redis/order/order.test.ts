@@ -1,5 +1,5 @@
 /** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis-order.test.ts. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
@@ -132,4 +132,97 @@ test('a write that was given up does not take effect behind a later window', asy
   expect(await pipeline(client, 'RPUSH b 1|RPUSH a later')).toEqual([1, 1]);
   await arrive();
   expect(await client.line('LRANGE a 0 -1')).toEqual(['later']);
+});
+
+/** Holds back node 1's calls to a service until `release`. */
+function holdCalls(held: number) {
+  const router = doors.cluster.router(1);
+  const call = router.call.bind(router);
+  const calls: Parameters<typeof call>[] = [];
+  router.call = (...args) => (args[1] === held ? void calls.push(args) : call(...args));
+  const release = (): void => {
+    router.call = call;
+    for (const args of calls) call(...args);
+  };
+  const sent = (text: string) =>
+    expect.poll(() => calls.some((args) => Buffer.from(args[2]).includes(text))).toBe(true);
+  return { sent, release };
+}
+
+test.each([
+  ['GET a', 'SET b 2|SET a 2', ['2', '2']],
+  ['MGET d a', 'SET b 2|SET a 2', [[null, '2'], '2']],
+  ['GET a', 'DEL b|DEL d a', [null, null]],
+  ['GET a', 'FLUSHALL', [null, null]],
+])('a read without claims is not older than the one before it: %s, overtaken by %s', async (read, writes, expected) => {
+  const [reader, writer] = [await doors.single(1), await doors.single(2)];
+  await pipeline(reader, 'SET a 1|SET b 1');
+  const { sent, release } = holdCalls(Service.redisCommand);
+  const replies = pipeline(reader, `${read}|GET b`);
+  await sent('GET');
+  await writer.last(writes);
+  release();
+  expect(await replies).toEqual(expected);
+});
+
+test('nor when another leader has written in between', async () => {
+  const [reader, writer] = [await doors.single(1), await doors.single(1)];
+  await pipeline(reader, 'SET a 1|SET b 1');
+  const { sent, release } = holdCalls(Service.redisCommand);
+  const replies = pipeline(reader, 'GET a|GET b');
+  await sent('GET');
+  doors.cluster.setLeader(tabletOf('a'), 1);
+  await doors.cluster.elected();
+  await writer.last('SET b 2|SET a 2');
+  doors.cluster.setLeader(tabletOf('a'), 2);
+  await doors.cluster.elected();
+  release();
+  expect(await replies).toEqual(['2', '2']);
+});
+
+test('nothing of a window is written before its messages have arrived, and who hears them finds the earlier writes', async () => {
+  const [writer, listener, reader] = [await doors.single(1), await doors.single(1), await doors.single(1)];
+  for (const each of [listener, await doors.single(2)]) await each.line('SUBSCRIBE c');
+  const { sent, release } = holdCalls(Service.redisPubSub);
+  const written = pipeline(writer, 'SET b 1|PUBLISH c between|SET a 1');
+  await listener.next();
+  const read = reader.line('GET b');
+  await sent('between');
+  await expect.poll(() => doors.doors[0]?.clients.all()[2]?.lastCommand).toBe('get');
+  expect(doors.doors[0]?.statistics.forwardedOut).toBe(0);
+  release();
+  expect([await written, await read]).toEqual([['OK', 2, 'OK'], '1']);
+});
+
+test('large replies of a run come in pieces, and in their order', async () => {
+  const client = await doors.single(1);
+  await client.line('SETRANGE a 999999 x');
+  const before = doors.cluster.calls;
+  const replies = await pipeline(client, Array(8).fill('APPEND a x|GET a').join('|'));
+  const lengths = replies.map((reply) => (typeof reply === 'string' ? reply.length : reply));
+  expect(lengths).toEqual(replies.map((_, index) => 1_000_001 + (index >> 1)));
+  expect(doors.cluster.calls - before).toBeGreaterThanOrEqual(4);
+});
+
+test('at cluster version 3 each command is forwarded by itself', async () => {
+  doors.cluster.upgrade = { from: 3, waitsFor: ['n2'] };
+  doors.cluster.version += 1;
+  doors.cluster.refusalOf = (request) => ((request[0] as number) > 3 ? Buffer.from('\0-ERR unknown\r\n') : null);
+  const replies = await pipeline(await doors.single(1), 'INCR a|PUBLISH c m|INCR b|INCR a|MGET a b|GET a|GET b');
+  expect(replies).toEqual([1, 0, 1, 2, ['2', '1'], '2', '1']);
+});
+
+test('a part whose tablet has been split is divided in its place', async () => {
+  const client = await doors.single(1);
+  await client.line('SET b 1');
+  const router = doors.cluster.router(1);
+  const view = router.view();
+  const tablets = view.tablets.slice(1).map((tablet) => ({ ...tablet, slotFirst: 0 }));
+  const beforeSplit = vi.spyOn(router, 'view').mockReturnValue({ ...view, version: 0, tablets });
+  const { sent, release } = holdCalls(Service.redisCommand);
+  const replies = pipeline(client, 'SET a 1|DEL a b|INCR a|INCR b');
+  await sent('DEL');
+  beforeSplit.mockRestore();
+  release();
+  expect(await replies).toEqual(['OK', 2, 1, 1]);
 });

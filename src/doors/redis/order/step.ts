@@ -1,30 +1,46 @@
-/** A command as its lane sees it (lane.ts). */
+/** A command as its lane sees it (lane.ts), and commands on their way to a leader. */
+import type { NodeId } from '../../../cluster/view.ts';
+import type { Mark } from './write-marks.ts';
+
 export const StepState = { queued: 0, started: 1, returned: 2, ended: 3 } as const;
 export type StepState = (typeof StepState)[keyof typeof StepState];
 
 /** An ending of a step: not executed, since a later one was. */
 export const OVERTAKEN = 7;
+/** In place of the slot of a step that is a message. */
+export const MESSAGE = -2;
+/** In place of the count of a mark. */
+export const UNMARKED = -1;
 
 export interface Step {
-  /** By which it is routed. */
+  /** By which it is routed, or MESSAGE. */
   readonly slot: number;
   /** Where its keys are. */
   readonly keySlot: number;
+  /** Of its keys in other slots of the same tablet. */
+  readonly otherSlots: readonly number[] | undefined;
+  readonly requestBytes: number;
+  readonly replyBytes: number;
   readonly staleRead: boolean;
   /** It neither writes nor publishes. */
   readonly isPureRead: boolean;
-  /** It goes to the leader and publishes nothing: claims keep no order of messages. */
-  readonly fitsWindow: boolean;
+  readonly isScript: boolean;
   /** Of an ended step: it has, or may have, written or published. */
   readonly mayHaveEffect: boolean;
   /** How it ended, or why it returned. */
-  readonly ending: number;
+  ending: number;
   state: StepState;
   nextStep: Step | undefined;
-  /** Of the claim that it starts under; 0 outside of a window. */
+  /** The leader's term as the lane's node knew it. In a later one, the lane may have given the step up and gone on. */
+  term: number;
+  /** Of the claim that it starts under; otherwise 0. */
   ticket: number;
   /** It is the last step under that claim. */
   endsClaim: boolean;
+  /** In a window without claims: the count of its leader's mark. */
+  mark: number;
+  /** It can start at once, and its leader will publish nothing for it: claims keep no order among the messages of leaders. */
+  fitsWindow(): boolean;
   submit(): void;
   /** Of a returned step: whether it has waited long enough for a leader, or for room. The first call starts the time. */
   isOverdue(): boolean;
@@ -32,4 +48,22 @@ export interface Step {
   fail(ending: number): void;
   /** Hands the reply to its owner. */
   deliver(): void;
+}
+
+/** Where a run stands: steps of one flight that go to one leader in one call. */
+export interface RunPlace {
+  /** 0 for a command that is alone. */
+  readonly lane: number;
+  /** Of its first step. */
+  readonly position: number;
+  /** Its flight has begun with an earlier run. */
+  readonly isFollowing: boolean;
+  /** Of a window's claim; otherwise 0. */
+  readonly ticket: number;
+  /** Of a window without claims. */
+  readonly mark: Mark | undefined;
+}
+
+export interface RunSender {
+  send(node: NodeId, steps: readonly Step[], place: RunPlace): void;
 }

@@ -1,0 +1,106 @@
+/**
+ * Answers what other nodes forward (forward.ts).
+ *
+ * Before cluster version 4 a call has one command, and its reply is:
+ * ending u8 (common/leader-operation.ts) | for `done` and `REFUSED`: the reply as RESP; for `OTHER_SLOT`: the slot's digits
+ */
+
+import type { Timer } from '../../../base/clock.ts';
+import { type NodeId, Service } from '../../../cluster/view.ts';
+import { Ending, encodeAnswer } from '../../common/leader-operation.ts';
+import { Arrivals } from '../order/arrivals.ts';
+import { Constant, replyBytes } from '../protocol/reply-writer.ts';
+import type { CommandTable } from '../table/command-table.ts';
+import { type CommandOperation, type Executor, OTHER_SLOT, REFUSED } from './operation.ts';
+import { decodeRequest, type Place } from './request-codec.ts';
+import { type DecodedRun, decodeMore, decodeRun, encodeReplies, RunAsk } from './run-codec.ts';
+import { ServedRun, UNKNOWN_COMMAND } from './served-run.ts';
+
+type Respond = (reply: Uint8Array) => void;
+
+/** The sender asks for further replies as soon as it has got a piece, which may be one value of 512 MB. */
+const REST_TIMEOUT_MS = 30_000;
+/** Of a command before cluster version 3. */
+const NO_PLACE: Place = {
+  lane: 0,
+  position: 0,
+  isFollowing: false,
+  term: Number.POSITIVE_INFINITY,
+  ticket: 0,
+  endsClaim: false,
+};
+
+export class RunServer {
+  readonly #executor: Executor;
+  readonly #table: CommandTable;
+  readonly #arrivals = new Arrivals();
+  /** Runs of which only the first replies have been sent. */
+  readonly #rests = new Map<number, { readonly run: ServedRun; readonly timer: Timer }>();
+  #lastRest: number;
+
+  constructor(executor: Executor, table: CommandTable) {
+    this.#executor = executor;
+    this.#table = table;
+    this.#lastRest = executor.marks.own.life;
+  }
+
+  start(): void {
+    this.#executor.router.serve(Service.redisCommand, (from, request, respond) => {
+      if (request[0] === RunAsk.run) this.#serveRun(from, request, respond);
+      else if (request[0] === RunAsk.more) this.#answer(this.#takeRest(decodeMore(request)), respond);
+      else this.#serveCommand(from, request, respond);
+    });
+  }
+
+  #serveRun(from: NodeId, request: Buffer, respond: Respond): void {
+    const run = decodeRun(request);
+    this.#answer(run && this.#accept(from, run), respond);
+  }
+
+  #accept(from: NodeId, run: DecodedRun): ServedRun {
+    this.#executor.statistics.forwardedIn += run.commands.length;
+    return new ServedRun(this.#executor, this.#table, from, run, this.#arrivals.laneOf(from, run.lane));
+  }
+
+  #answer(run: ServedRun | undefined, respond: Respond): void {
+    if (run === undefined) respond(Constant.empty);
+    else {
+      run.ask((replies, isLast) => {
+        respond(encodeReplies(replies, isLast ? 0 : this.#keepRest(run), this.#executor.marks.own));
+      });
+    }
+  }
+
+  #keepRest(run: ServedRun): number {
+    const id = (this.#lastRest % 0xffff_ffff) + 1;
+    this.#lastRest = id;
+    const timer = this.#executor.clock.after(REST_TIMEOUT_MS, () => this.#takeRest(id)?.abandon());
+    this.#rests.set(id, { run, timer });
+    return id;
+  }
+
+  #takeRest(id: number): ServedRun | undefined {
+    const rest = this.#rests.get(id);
+    this.#rests.delete(id);
+    rest?.timer.cancel();
+    return rest?.run;
+  }
+
+  #serveCommand(from: NodeId, bytes: Buffer, respond: Respond): void {
+    const decoded = decodeRequest(bytes);
+    if (decoded === undefined) {
+      respond(encodeAnswer(Ending.done, UNKNOWN_COMMAND));
+      return;
+    }
+    const { request, slot, resp3, mapEpoch, noTouch, noLoopId, place } = decoded;
+    const { lane, position, isFollowing, ticket, endsClaim, term } = place ?? NO_PLACE;
+    const commands = [{ request, keySlot: slot, resp3, term, mapEpoch }];
+    const run = { commands, lane, position, isFollowing, ticket, endsClaim, mark: undefined, noTouch, noLoopId };
+    this.#accept(from, run).ask((replies) => {
+      const reply = replies[0] as CommandOperation;
+      const ending = reply.ending === REFUSED && place === undefined ? Ending.done : reply.ending;
+      const hasReply = ending === Ending.done || ending === OTHER_SLOT || ending === REFUSED;
+      respond(encodeAnswer(ending, hasReply ? replyBytes(reply) : undefined));
+    });
+  }
+}

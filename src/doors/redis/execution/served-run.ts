@@ -1,0 +1,169 @@
+/** A run of commands that another node has forwarded: evaluates them in their order, and hands their replies over together. */
+
+import { threshold } from '../../../base/thresholds.ts';
+import type { NodeId } from '../../../cluster/view.ts';
+import type { ArrivedLane, ArrivedRun } from '../order/arrivals.ts';
+import { UNMARKED } from '../order/step.ts';
+import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
+import type { CommandTable } from '../table/command-table.ts';
+import { CommandOperation, type Executor, type OperationRun, WhenElsewhere } from './operation.ts';
+import type { DecodedRun } from './run-codec.ts';
+
+/** Replies beyond this are handed over in pieces. */
+const PIECE_BYTES = threshold('redis.runReplyBytes', 2 * 1_048_576, 8);
+/** Nothing more is evaluated while so many pieces wait to be asked for. */
+const PIECES_AHEAD_MAX = 2;
+
+/** For a newer node's command: it was not executed, and asking again would not help. */
+export const UNKNOWN_COMMAND = Buffer.from('-ERR this node does not know the command yet\r\n');
+
+type TakeReplies = (replies: readonly CommandOperation[], isLast: boolean) => void;
+
+export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requester {
+  readonly requester = this;
+  readonly node: NodeId;
+  readonly noTouch: boolean;
+  readonly noLoopId: number;
+  readonly #executor: Executor;
+  readonly #run: DecodedRun;
+  readonly #lane: ArrivedLane;
+  /** The runs of its flight that are not wholly evaluated. */
+  readonly #flight: ArrivedRun[];
+  /** Those whose replies have not been handed over. */
+  #operations: CommandOperation[] = [];
+  #started = 0;
+  #finished = 0;
+  #replyBytes = 0;
+  #isEvaluating = false;
+  #take: TakeReplies | undefined;
+
+  constructor(executor: Executor, table: CommandTable, from: NodeId, run: DecodedRun, lane: ArrivedLane) {
+    this.node = from;
+    this.noTouch = run.noTouch;
+    this.noLoopId = run.noLoopId;
+    this.#executor = executor;
+    this.#run = run;
+    this.#lane = lane;
+    // What is left of an earlier flight has been given up.
+    if (!run.isFollowing && lane.runs.length > 0) lane.runs = [];
+    this.#flight = lane.runs;
+    this.#flight.push(this);
+    this.#makeOperations(table);
+  }
+
+  #makeOperations(table: CommandTable): void {
+    const { commands, position, ticket, endsClaim, mark } = this.#run;
+    const operations = this.#operations;
+    const count = mark === undefined ? UNMARKED : this.#executor.marks.countOf(mark);
+    for (const { request, keySlot, resp3, mapEpoch, term } of commands) {
+      const command = table.resolve(request);
+      const operation = new CommandOperation(
+        this,
+        this.#executor,
+        command ?? table.internal('@WATCH'),
+        request,
+        keySlot,
+        resp3,
+        false,
+        WhenElsewhere.tellOrigin,
+      );
+      operation.run = this;
+      operation.position = position + operations.length;
+      operation.mapEpoch = mapEpoch;
+      operation.term = term;
+      operation.ticket = ticket;
+      operation.mark = count;
+      operations.push(operation);
+      operation.endsClaim = endsClaim && operations.length === commands.length;
+      if (command?.spec.run === undefined) operation.finishWith(UNKNOWN_COMMAND);
+    }
+  }
+
+  /** `take` is called once, with the next replies. */
+  ask(take: TakeReplies): void {
+    this.#take = take;
+    this.replyReady();
+    if (this.#flight[0] === this) this.nextTurn();
+  }
+
+  /** Nobody asks for the rest. */
+  abandon(): void {
+    this.#operations = [];
+    this.#started = 0;
+    this.nextTurn();
+  }
+
+  nextTurn(): void {
+    const flight = this.#flight;
+    this.#executor.router.inBatch(() => {
+      while (flight.length > 0 && flight[0]?.proceed()) flight.shift();
+    });
+  }
+
+  proceed(): boolean {
+    this.#isEvaluating = true;
+    const isEvaluated = this.#evaluate();
+    this.#isEvaluating = false;
+    this.replyReady();
+    return isEvaluated;
+  }
+
+  #evaluate(): boolean {
+    const { turn } = this.#executor;
+    const operations = this.#operations;
+    while (this.#started === 0 || !operations[this.#started - 1]?.isParked) {
+      if (this.#started === operations.length) return true;
+      if (this.#replyBytes >= PIECES_AHEAD_MAX * PIECE_BYTES.value) break;
+      if (turn.isSpent) {
+        turn.wait(this);
+        break;
+      }
+      const operation = operations[this.#started++] as CommandOperation;
+      if (!operation.done) operation.submit();
+      operation.weight = operation.replyBytes;
+      this.#replyBytes += operation.weight;
+    }
+    return false;
+  }
+
+  admits({ position, term: knownTerm }: CommandOperation, term: number): boolean {
+    const run = this.#run;
+    // The order within a window rests on its claim or its mark.
+    if (run.ticket !== 0 || run.mark !== undefined)
+      return !this.#lane.hasPassed(run.position + run.commands.length - 1);
+    return term <= knownTerm && this.#lane.admits(position, run.isFollowing || position !== run.position);
+  }
+
+  evaluated({ position }: CommandOperation): void {
+    this.#lane.evaluated(position);
+  }
+
+  dropped(): void {
+    this.#lane.dropped();
+  }
+
+  replyReady(): void {
+    const take = this.#take;
+    if (this.#isEvaluating || take === undefined) return;
+    const operations = this.#operations;
+    while (this.#finished < this.#started && operations[this.#finished]?.done) this.#finished += 1;
+    if (this.#finished === 0 || (this.#finished < operations.length && this.#replyBytes < PIECE_BYTES.value)) return;
+    this.#take = undefined;
+    take(this.#cutPiece(), this.#operations.length === 0);
+  }
+
+  #cutPiece(): CommandOperation[] {
+    const operations = this.#operations;
+    let count = 0;
+    for (let bytes = 0; count < this.#finished; count += 1) {
+      const { replyBytes, weight } = operations[count] as CommandOperation;
+      bytes += replyBytes;
+      if (count > 0 && bytes > PIECE_BYTES.value) break;
+      this.#replyBytes -= weight;
+    }
+    this.#operations = count === operations.length ? [] : operations.splice(count);
+    this.#started -= count;
+    this.#finished -= count;
+    return operations;
+  }
+}
