@@ -52,9 +52,10 @@ export class ImmediateReads implements Evaluation {
   /** For a plain read that the connection may run. False when it was not answered. */
   answer(connection: ClientConnection & ReplyOwner, command: Command, request: Request): boolean {
     const { executor, router, statistics } = this.#door;
-    if (!executor.claims.isEmpty || request.weight() > REQUEST_BYTES_MAX) return false;
+    if (request.weight() > REQUEST_BYTES_MAX) return false;
     this.keySlot = commonSlot(command, request, connection.physicalDatabase);
     if (this.keySlot === CROSS_SLOT) return false;
+    if (executor.claims.isToBeWritten(this.keySlot)) return false;
     this.command = command;
     this.request = request;
     this.owner = connection;
