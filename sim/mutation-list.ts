@@ -1,6 +1,7 @@
 /** Ways to break the code on purpose: each is a textual edit of the sources. sim/mutations.md says what catches each. */
 import { BATCH_MUTATIONS } from './batch-mutations.ts';
 import type { Mutation } from './mutation.ts';
+import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 
 const GENERATION = 'src/storage/generation.ts';
@@ -13,6 +14,7 @@ const FOLLOWING = 'src/raft/following.ts';
 const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
+  ...ORDER_MUTATIONS,
   ...RESHAPE_MUTATIONS,
   {
     name: 'cache-keeps-a-written-key',
@@ -586,9 +588,9 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'redis',
     edits: [
       {
-        file: 'src/doors/common/leader-operation.ts',
-        find: 'else if (sent) loseOutcome(operation, access);',
-        replace: 'else if (sent) operation.end(Ending.unavailable);',
+        file: 'src/doors/redis/execution/forward.ts',
+        find: 'this.#end(step, Ending.unknown);',
+        replace: 'this.#end(step, Ending.unavailable);',
       },
     ],
   },

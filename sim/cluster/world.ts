@@ -5,10 +5,12 @@ import type { Tablet } from '../../src/tablet/tablet.ts';
 import type { RegisterHistory } from '../oracles/register-history.ts';
 import type { SlotHistory } from '../oracles/slot-history.ts';
 import type { Transition } from '../transitions/transition-watch.ts';
+import type { Links } from '../world/links.ts';
 import type { SimDatagrams } from '../world/sim-datagrams.ts';
 import type { Machine, MachineWorld, NodeProcess } from './machine.ts';
 
 export interface World extends MachineWorld {
+  readonly links: Links;
   readonly datagrams: SimDatagrams;
   readonly machines: readonly Machine[];
   machineOfNode(node: number): number;

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { Prng } from '../../src/base/prng.ts';
 import { CqlConnection } from '../../src/clients/cql/cql-connection.ts';
 import type { Endpoint } from '../../src/clients/redis/cluster-client.ts';
-import { RespConnection } from '../../src/clients/redis/resp-connection.ts';
+import { RespConnection, type RespValue } from '../../src/clients/redis/resp-connection.ts';
 import { CqlSession } from '../../src/testing/torture/cql-session.ts';
 import type { Line } from '../../src/testing/torture/line.ts';
 import { type RespLine, Session } from '../../src/testing/torture/session.ts';
@@ -39,6 +39,11 @@ export class ClientMachine {
 
   readonly respLine = (host: string, port: number): RespLine =>
     this.#impatient(new RespConnection(host, port, { socket: this.#socket(host, port) }));
+
+  /** It has no time-out. */
+  subscriber(host: string, port: number, onPush: (push: RespValue) => void): RespLine {
+    return new RespConnection(host, port, { socket: this.#socket(host, port), onPush });
+  }
 
   redisSession(port: number): Session {
     return new Session({

@@ -15,6 +15,7 @@ import type { World } from '../cluster/world.ts';
 import { Violation } from '../oracles/violation.ts';
 import { ClientMachine } from './client-machine.ts';
 import { DOOR_PORTS } from './make-door.ts';
+import { checkMixedPipeline } from './mixed-pipeline.ts';
 import { listKeys, readKeys, type Scan, scanMasters, scanSingleEndpoint, scanTable } from './scans.ts';
 import { deleteMany, writeMany } from './wide-writes.ts';
 
@@ -25,14 +26,14 @@ const PROTOCOLS = {
     hot: ['register', 'counter', 'append', 'transactions', 'list', 'set', 'zset', 'hash'],
     always: ['pipeline', 'pipeline'],
     scans: [scanSingleEndpoint, scanMasters, scanMasters, listKeys, readKeys],
-    wide: deleteMany,
+    checks: [deleteMany, checkMixedPipeline],
   },
   cql: {
     fresh: 'cqlonce',
     hot: ['cqlregister', 'cqlcounter', 'cqllist', 'cqlbatch', 'cqllogged'],
     always: [],
     scans: [scanTable],
-    wide: writeMany,
+    checks: [writeMany],
   },
 } as const;
 
@@ -94,7 +95,7 @@ export class DoorLoad {
 
   async #run(): Promise<void> {
     const machine = this.#machine;
-    const { fresh, hot, always, scans, wide } = PROTOCOLS[this.#protocol];
+    const { fresh, hot, always, scans, checks } = PROTOCOLS[this.#protocol];
     if (this.#protocol === 'cql') {
       const session = machine.cqlSession();
       do await machine.pause(RETRY_MS);
@@ -106,7 +107,7 @@ export class DoorLoad {
       // Writers are all held up when a tablet is, which is when their order is at stake.
       ...always.map((name, index) => this.#work(this.#client(name), names.length + index + 1, true)),
       ...scans.map((scan) => this.#repeat(() => this.#checkScan(scan))),
-      this.#repeat(() => wide(machine)),
+      ...checks.map((check) => this.#repeat(() => check(machine))),
     ]);
   }
 

@@ -17,6 +17,8 @@ export function serverOn(network: Network, onSocket: (socket: Socket) => void): 
 class SimSocket extends EventEmitter {
   readonly writableHighWaterMark = 16 * 1024;
   readonly #connection: Connection;
+  /** What was written since `cork`: it leaves in one piece. */
+  #corked: Buffer[] | undefined;
 
   constructor(connection: Connection) {
     super();
@@ -32,7 +34,18 @@ class SimSocket extends EventEmitter {
   }
 
   write(data: string | Uint8Array): boolean {
-    return this.#connection.write(typeof data === 'string' ? Buffer.from(data) : data);
+    if (this.#corked === undefined) return this.#connection.write(typeof data === 'string' ? Buffer.from(data) : data);
+    this.#corked.push(Buffer.from(data));
+    return true;
+  }
+
+  cork(): void {
+    this.#corked ??= [];
+  }
+
+  uncork(): void {
+    if (this.#corked !== undefined) this.#connection.write(Buffer.concat(this.#corked));
+    this.#corked = undefined;
   }
 
   pause(): void {
@@ -52,8 +65,6 @@ class SimSocket extends EventEmitter {
   }
 
   readonly setNoDelay = (): this => this;
-  readonly cork = (): void => undefined;
-  readonly uncork = (): void => undefined;
 }
 
 class SimServer extends EventEmitter {

@@ -1,0 +1,33 @@
+/** Mistakes in the order of a Redis connection's commands. */
+import type { Mutation } from './mutation.ts';
+
+function mistake(name: string, file: string, find: string, replace: string): Mutation {
+  return { name, focus: 'redis', edits: [{ file: `src/doors/redis/${file}`, find, replace }] };
+}
+
+export const ORDER_MUTATIONS: readonly Mutation[] = [
+  mistake('run-is-sent-backwards', 'order/lane.ts', 'this.#run.push(step);', 'this.#run.unshift(step);'),
+  mistake('lost-run-is-repeated', 'execution/forward.ts', 'if (sent || reply !== null)', 'if (reply !== null)'),
+  mistake(
+    'claim-holds-up-nobody',
+    'order/claims.ts',
+    'return !this.isEmpty && this.#writer[slot] !== 0;',
+    'return false;',
+  ),
+  mistake('write-leaves-no-mark', 'order/write-marks.ts', 'this.#written[slot] = ++this.#count;', ''),
+  mistake('marked-read-passes-a-claim', 'execution/operation.ts', ' || this.claims.isToBeWritten(slot)', ''),
+  mistake(
+    'window-writes-before-its-messages',
+    'order/window.ts',
+    'this.#unconfirmed += 1;\n      step.submit();',
+    'this.#context.clock.after(20, () => step.submit());',
+  ),
+  mistake(
+    'message-joins-any-flight',
+    'order/lane.ts',
+    'this.#flightTablet === MESSAGE) return isSameTablet;',
+    'this.#flightTablet === MESSAGE) return tablet === MESSAGE;',
+  ),
+  mistake('publishing-script-is-quiet', 'order/quiet-scripts.ts', '(?!s?publish)', ''),
+  mistake('parts-pass-the-lane', 'execution/fan-out.ts', 'if (isInLane)', 'if (false)'),
+];
