@@ -98,7 +98,12 @@ class MixedPipeline {
       if (kind === 'set') return ask(line, 'SET', this.#keyOf(step), `${step}`);
       return ask(line, 'EVAL', kind === 'quiet' ? QUIET : LOUD, '1', this.#keyOf(step), `${step}`, this.#name);
     };
-    this.#replies = await Promise.all(this.#kinds.map(send));
+    const replies = Promise.all(this.#kinds.map(send));
+    // A read that arrives alone, while those are under way.
+    await this.#client.pause(SUBSCRIBE_MS);
+    const type = await ask(line, 'TYPE', this.#name);
+    if (type !== undefined && type !== 'none') this.#fail('door-reply', `TYPE got the reply ${type}`);
+    this.#replies = await replies;
   }
 
   async #watch(): Promise<void> {

@@ -49,9 +49,12 @@ export class ReplyQueue {
       if (reply.isTimed) statistics.monitor.endSample(reply);
       if (!reply.silent) output.add(reply);
       if (reply === this.pushesBehind) this.pushesBehind = undefined;
-      reply = reply.next;
+      const { next }: PendingReply = reply;
+      // A reply that has reached the old generation would keep all later ones from being collected young.
+      reply.next = undefined;
+      reply = next;
+      this.head = next;
     }
-    this.head = reply;
     if (reply === undefined) this.tail = undefined;
     return false;
   }
