@@ -27,6 +27,7 @@ export class LeaderTransaction implements Transaction {
   now_ms = 0;
   term = 0;
   sequence = 0;
+  lineage = {};
   /** Whether the operation that ran last has written. */
   wrote = false;
   /** The batch that collects writes, null until the first one. The tablet takes it away when it seals. */
@@ -64,6 +65,7 @@ export class LeaderTransaction implements Transaction {
   beginTerm(term: number): void {
     this.term = term;
     this.sequence = 0;
+    this.lineage = {};
   }
 
   /** Where there is a `refusal`, the first write throws it, and what only reads is served. */

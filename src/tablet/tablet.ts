@@ -487,6 +487,7 @@ export class Tablet {
   #dropped(operations: readonly TabletOperation[]): void {
     for (const operation of operations) this.#host.completeLater(operation, Outcome.notLeader);
     this.#poisoned = true;
+    this.#transaction.lineage = {};
     this.#host.completeLater(this.#healing, Outcome.done);
   }
 
