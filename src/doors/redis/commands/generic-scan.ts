@@ -217,7 +217,7 @@ export const dbsize = {
   group: 'server',
   since: '1.0.0',
   summary: 'Counts the keys.',
-  complexity: 'O(S), S slots with keys',
+  complexity: 'O(T), T tablets',
   arity: 1,
   flags: ['readonly', 'fast'],
   categories: ['keyspace'],

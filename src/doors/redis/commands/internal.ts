@@ -9,6 +9,7 @@ import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../executi
 import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../keys/databases.ts';
 import { globMatches } from '../keys/glob.ts';
 import { slotRanges } from '../keys/key-layout.ts';
+import { countsDeleted } from '../keys/key-totals.ts';
 import { POSITION_BITS } from '../keys/scan-hash.ts';
 import { STAMP_ABSENT, stampOf } from '../keys/value.ts';
 import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
@@ -157,6 +158,7 @@ export const databasesStep = {
 export function flushSlots({ keyspace, effects }: CommandContext, first: number, last: number): void {
   for (const { lo, hi } of slotRanges(first, last)) keyspace.transaction.deleteRange(lo, hi);
   keyspace.forgetReads();
+  countsDeleted(keyspace.transaction, first);
   effects.slotsFlushed(first, last);
 }
 

@@ -9,6 +9,7 @@ import {
   momentRangeStart,
   slotOfKey,
 } from '../keys/key-layout.ts';
+import { totalOfKeys } from '../keys/key-totals.ts';
 import { WALK_START, walkKeys } from '../keys/key-walk.ts';
 import { countOf } from '../keys/keyspace.ts';
 import { expireOf } from '../keys/value.ts';
@@ -36,7 +37,13 @@ export function slotsWithKeys(context: CommandContext, first: number, last: numb
   return slots;
 }
 
-export function countKeys(context: CommandContext, { first, last }: SlotRange): number {
+export function countKeys(context: CommandContext, range: SlotRange): number {
+  const { keyspace } = context;
+  if (range.first === range.last) return keyspace.count(range.first);
+  return totalOfKeys(keyspace.transaction, range, () => addUpCounts(context, range));
+}
+
+function addUpCounts(context: CommandContext, { first, last }: SlotRange): number {
   let sum = 0;
   visitCounts(context, first, last, (_slot, count) => {
     sum += count;

@@ -11,6 +11,7 @@
  * 5. A collection id that no metadata names any more is in the reclaim queue, until the background has removed its elements.
  * 6. A key that has a stand-in has one entry with its whole name.
  */
+
 import { assert } from '../../../base/assert.ts';
 import { copyBytes } from '../../../base/copy-bytes.ts';
 import { claimRoom, ROOM_DATA_BYTES_MIN } from '../../../base/room-before.ts';
@@ -38,6 +39,7 @@ import {
   storedKey,
   storedKeyOf,
 } from './key-layout.ts';
+import { countChanged } from './key-totals.ts';
 import { expireOf, hasFlag, headerBytes, payloadStart, typeOf, ValueFlag, ValueType, writeHeader } from './value.ts';
 
 const EMPTY = Buffer.alloc(0);
@@ -326,6 +328,11 @@ export class Keyspace {
   #changeCount(slot: number, by: number): void {
     const count = this.count(slot) + by;
     assert(count >= 0, 'a slot has no fewer than zero keys');
+    this.#putCount(slot, count);
+    countChanged(this.#transaction, slot, by);
+  }
+
+  #putCount(slot: number, count: number): void {
     if (count === 0) {
       this.#transaction.delete(countKey(slot));
       return;
