@@ -1,8 +1,9 @@
 /** CLIENT TRACKING, CACHING and TRACKINGINFO. The table of keys is in notifications/tracking.ts. */
 
 import { requireUpgraded } from '../execution/upgrade-gate.ts';
+import { refuseOverlaps } from '../notifications/prefixes.ts';
 import type { TrackingOptions } from '../notifications/tracking.ts';
-import { ErrorText, oneLine, replyError } from '../protocol/errors.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { writeTree } from '../protocol/reply-tree.ts';
 import { Constant } from '../protocol/reply-writer.ts';
@@ -32,22 +33,14 @@ function parseOptions(connection: ClientConnection, request: Request): TrackingO
     if ([...MODES, 'noloop'].includes(word)) continue;
     index += 1;
     if (index === request.count || !['prefix', 'redirect'].includes(word)) throw replyError(ErrorText.syntax);
-    if (word === 'prefix') addPrefix(prefixes, request.string(index));
+    if (word === 'prefix') prefixes.add(request.string(index));
     else redirect = redirectAt(connection, request, index);
   }
   const mode = modeOf(words, connection.tracked?.options);
   if (mode === 'bcast' && !words.has('prefix')) prefixes.add('');
-  return { mode, prefixes: [...prefixes], redirect, noLoop: words.has('noloop') };
-}
-
-function addPrefix(prefixes: Set<string>, prefix: string): void {
-  const other = [...prefixes].find((each) => each !== prefix && (each.startsWith(prefix) || prefix.startsWith(each)));
-  if (other !== undefined) {
-    throw replyError(
-      oneLine(`ERR Prefix '${prefix}' overlaps with prefix '${other}'. Prefixes for a single client must not overlap.`),
-    );
-  }
-  prefixes.add(prefix);
+  const sorted = [...prefixes].sort();
+  if (words.has('prefix')) refuseOverlaps(sorted);
+  return { mode, prefixes: sorted, redirect, noLoop: words.has('noloop') };
 }
 
 function modeOf(words: ReadonlySet<string>, before: TrackingOptions | undefined): TrackingOptions['mode'] {

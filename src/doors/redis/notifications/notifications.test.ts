@@ -1,5 +1,5 @@
 import { createClient } from 'redis';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { scriptCommands } from '../differential/comparison.test-support.ts';
 import { hasRedis, startRedis } from '../differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
@@ -95,6 +95,26 @@ describe('client-side caching', () => {
     await track(options, ...lines.split('|'));
     for (const key of ['a', 'b']) await writer.line(`SET ${key} 1`);
     expect(await next(reader)).toEqual(['invalidate', ['b']]);
+  });
+
+  test('many prefixes are compared with their neighbours only, and a key with one of them', async () => {
+    const prefixes = Array.from({ length: 300 }, (_, index) => `PREFIX p${index}:`);
+    const startsWith = vi.spyOn(String.prototype, 'startsWith');
+    onTestFinished(() => startsWith.mockRestore());
+    const comparisons = () => startsWith.mock.calls.filter(([text]) => /^p\d+:$/.test(text)).length;
+    await track(`ON BCAST ${prefixes.join(' ')}`);
+    for (const key of ['a', 'p29', 'q', 'p299:x']) await writer.line(`SET ${key} 1`);
+    expect(await next(reader)).toEqual(['invalidate', ['p299:x']]);
+    expect(comparisons()).toBeLessThan(prefixes.length + 10);
+  });
+
+  test('prefixes may be repeated, but not overlap', async () => {
+    await track('ON BCAST PREFIX b PREFIX ab PREFIX b');
+    for (const prefixes of ['a', 'bc', 'cd PREFIX e PREFIX c'])
+      expect(JSON.stringify(await reader.line(`CLIENT TRACKING ON BCAST PREFIX ${prefixes}`))).toContain('overlaps');
+    await track('ON BCAST');
+    await writer.line('SET z 1');
+    expect(await next(reader)).toEqual(['invalidate', ['z']]);
   });
 
   test('RESP2 is told on another connection', async () => {

@@ -8,9 +8,11 @@ import type { Request } from '../protocol/request.ts';
 import { READ_BY_SCRIPT } from '../pubsub/kinds.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { Command } from '../table/command-table.ts';
+import { hasPrefixOf } from './prefixes.ts';
 
 export interface TrackingOptions {
   readonly mode: 'default' | 'bcast' | 'optin' | 'optout';
+  /** Sorted. */
   readonly prefixes: readonly string[];
   /** The id of the connection that gets the messages; 0 for this one. */
   readonly redirect: number;
@@ -131,7 +133,7 @@ export class Tracking {
     for (const client of this.#readers.get(key) ?? []) if (client.ownChanges !== channel) this.#drop(client, key);
     for (const client of this.#broadcast) {
       if (client.ownChanges === channel) continue;
-      if (client.options.prefixes.some((prefix) => key.startsWith(prefix)))
+      if (hasPrefixOf(client.options.prefixes, key))
         this.#gathered.set(client, (this.#gathered.get(client) ?? new Set<string>()).add(key));
     }
   }
