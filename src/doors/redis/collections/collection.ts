@@ -10,15 +10,16 @@
  *  3. All changes of a large collection but its metadata are written at once; nothing is right before `save`.
  *  4. The counted index counts the elements of the order that the type names, all of them.
  */
+
 import type { Keyspace } from '../keys/keyspace.ts';
-import { expireOf, hasFlag, headerBytes, ValueFlag, type ValueType } from '../keys/value.ts';
+import { expireOf, hasFlag, headerBytes, ValueFlag, type ValueType, writeHeader } from '../keys/value.ts';
 import { COPY_BYTES_MAX } from './copy.ts';
 import { CountedIndex } from './counted-index.ts';
 import { ElementSpace } from './element-space.ts';
 import { IndexTree } from './index-cache.ts';
 import type { CollectionLimits } from './limits.ts';
+import { PackedElements } from './packed-elements.ts';
 import {
-  bodyStart,
   type Encoding,
   encodingOfCollection,
   headBytes,
@@ -87,6 +88,17 @@ export class LargePart {
   }
 }
 
+export interface CollectionTraits {
+  readonly type: ValueType;
+  /** What the counted index counts. */
+  readonly order: string;
+  /** Of a new collection. */
+  readonly encoding: Encoding;
+  /** What a packed element is made of. */
+  readonly texts: 1 | 2;
+  readonly tailBytes: number;
+}
+
 export abstract class Collection {
   readonly slot: number;
   readonly key: string;
@@ -97,23 +109,24 @@ export abstract class Collection {
   /** The metadata value as it was read; undefined for a collection that is new. */
   protected readonly raw: Buffer | undefined;
   protected large: LargePart | undefined;
-  readonly #type: ValueType;
-  readonly #order: string;
+  /** Means nothing once it is large. */
+  protected packed: PackedElements;
+  readonly #traits: CollectionTraits;
 
   protected constructor(
     host: CollectionContext,
     slot: number,
     key: string,
     raw: Buffer | undefined,
-    traits: { readonly type: ValueType; readonly order: string; readonly encoding: Encoding },
+    traits: CollectionTraits,
   ) {
     this.slot = slot;
     this.key = key;
     this.keyspace = host.keyspace;
     this.limits = host.limits;
     this.raw = raw;
-    this.#type = traits.type;
-    this.#order = traits.order;
+    this.#traits = traits;
+    this.packed = new PackedElements(raw, traits.texts, traits.tailBytes);
     this.expire_ms = raw === undefined ? 0 : expireOf(raw);
     this.encoding = raw === undefined ? traits.encoding : encodingOfCollection(raw);
     if (raw !== undefined && hasFlag(raw, ValueFlag.elementsOutside)) {
@@ -121,11 +134,6 @@ export abstract class Collection {
     }
   }
 
-  /** Elements that are stored while the collection is small. */
-  protected abstract packedCount(): number;
-  /** Their size, packed. */
-  protected abstract packedBytes(): number;
-  protected abstract writePacked(value: Buffer, position: number): void;
   /** When the next element expires; 0: none does. */
   protected nextExpiry_ms(): number {
     return 0;
@@ -137,17 +145,22 @@ export abstract class Collection {
 
   /** Sum of the elements' bytes, roughly what they take on disk. */
   get bytes(): number {
-    return this.large === undefined ? this.packedBytes() : this.large.bytes;
-  }
-
-  /** Where the packed elements begin in `raw`. */
-  protected get body(): number {
-    return this.raw === undefined ? 0 : bodyStart(this.raw);
+    return this.large === undefined ? this.packed.bytes : this.large.bytes;
   }
 
   protected isPast(count: number, bytes: number): boolean {
     return count > this.limits.packedEntries_max || bytes > this.limits.packedBytes_max;
   }
+
+  /** The large part, which is made now if the packed elements would pass a limit with these more. */
+  protected largeFor(moreElements: number, moreBytes: number): LargePart | undefined {
+    const { packed } = this;
+    if (this.large === undefined && this.isPast(packed.count + moreElements, packed.bytes + moreBytes)) this.unpack();
+    return this.large;
+  }
+
+  /** Moves the packed elements to a large part. */
+  protected abstract unpack(): void;
 
   /** Whether `kept` elements of a large collection are better written anew than the others removed one by one. */
   protected isCheaperAnew(kept: number): boolean {
@@ -159,7 +172,7 @@ export abstract class Collection {
   /** Makes this collection a large one without elements, which the caller then puts in. */
   protected startLarge(): LargePart {
     const id = this.keyspace.newCollectionId(this.slot);
-    this.large = new LargePart(this.keyspace, this.slot, this.#order, {
+    this.large = new LargePart(this.keyspace, this.slot, this.#traits.order, {
       id,
       count: 0,
       bytes: 0,
@@ -186,18 +199,20 @@ export abstract class Collection {
   /** Writes the metadata, or removes the key when no element is left. */
   save(): void {
     const { keyspace, large } = this;
-    if ((large === undefined ? this.packedCount() : large.count) === 0) {
+    if ((large === undefined ? this.packed.bytes : large.count) === 0) {
       if (large !== undefined && !this.#isStored(large)) keyspace.discard(this.slot, large.id);
       if (this.raw !== undefined) keyspace.remove(this.slot, this.key);
       return;
     }
     const next_ms = this.nextExpiry_ms();
-    const length = headBytes(next_ms) + (large === undefined ? this.packedBytes() : LARGE_BYTES);
+    const header = headerBytes(this.expire_ms);
+    const at = header + headBytes(next_ms);
     const flags = (large === undefined ? 0 : ValueFlag.elementsOutside) | (next_ms === 0 ? 0 : ValueFlag.fieldsExpire);
-    const value = keyspace.newValue(this.#type, flags, this.expire_ms, length);
-    const at = writeHead(value, headerBytes(this.expire_ms), this.encoding, next_ms);
-    if (large === undefined) this.writePacked(value, at);
-    else {
+    const value = large === undefined ? this.packed.toValue(at) : Buffer.allocUnsafe(at + LARGE_BYTES);
+    const { term, sequence } = keyspace.transaction;
+    writeHeader(value, this.#traits.type, flags, term, sequence, this.expire_ms);
+    writeHead(value, header, this.encoding, next_ms);
+    if (large !== undefined) {
       const { id, count, bytes, levels, expiring } = large;
       writeLargeHead(value, at, { id, count, bytes, levels, expiring });
       large.saved(value);

@@ -5,8 +5,9 @@
  * A field whose time has come is not there for any reader. In a small hash the next write drops it; in a large one the
  * background does (reclaim.ts), and counts and picks leave it out until then.
  */
+
 import { hasFlag, ValueFlag, ValueType } from '../keys/value.ts';
-import { Collection, type CollectionContext, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
 import { memberSuffix, Order } from './element-keys.ts';
 import {
   endMoment,
@@ -18,14 +19,8 @@ import {
   visitExpired,
 } from './hash-fields.ts';
 import { byBytes, scanMembers, visitMembers } from './member-entries.ts';
-import { Encoding, PackedReader, packedTextBytes, putText, writeMoment } from './payload.ts';
-
-/** Bytes of a buffer that is not to be changed. */
-export interface Slice {
-  readonly buffer: Buffer;
-  readonly start: number;
-  readonly end: number;
-}
+import { NOT_FOUND, PackedElements, type Slice } from './packed-elements.ts';
+import { Encoding, nextExpiryOf, packedTextBytes, putText, readMoment, writeMoment } from './payload.ts';
 
 export interface Field {
   value: string;
@@ -38,15 +33,27 @@ export type FieldVisitor = (field: string, value: Slice, expire_ms: number) => b
 const MOMENT_BYTES = 8;
 const PICK_ATTEMPTS = 20;
 
+const TRAITS: CollectionTraits = {
+  type: ValueType.hash,
+  order: Order.member,
+  encoding: Encoding.listpack,
+  texts: 2,
+  tailBytes: 0,
+};
+const TIMED_TRAITS: CollectionTraits = { ...TRAITS, tailBytes: MOMENT_BYTES };
+
 export class RedisHash extends Collection {
-  #fields: Map<string, Field> | undefined;
-  #bytes = 0;
-  /** Known while no field's moment has changed. */
-  #next_ms: number | undefined;
+  /** Packed fields that had expired when it was opened, and were left out. */
+  #expired = 0;
 
   constructor(host: CollectionContext, slot: number, key: string, raw: Buffer | undefined) {
-    super(host, slot, key, raw, { type: ValueType.hash, order: Order.member, encoding: Encoding.listpack });
-    if (raw === undefined) this.#fields = new Map();
+    super(host, slot, key, raw, raw !== undefined && hasFlag(raw, ValueFlag.fieldsExpire) ? TIMED_TRAITS : TRAITS);
+    if (raw === undefined || this.isLarge || this.#isAlive(nextExpiryOf(raw))) return;
+    for (const at of this.packed.offsets().reverse()) {
+      if (this.#isAlive(this.#momentAt(at))) continue;
+      this.packed.remove(at);
+      this.#expired += 1;
+    }
   }
 
   get #now_ms(): number {
@@ -62,14 +69,7 @@ export class RedisHash extends Collection {
   /** Number of fields that are there. */
   get count(): number {
     const { large } = this;
-    if (large === undefined) {
-      let count = 0;
-      this.visit(() => {
-        count += 1;
-        return true;
-      });
-      return count;
-    }
+    if (large === undefined) return this.packed.count;
     if (large.expiring === 0) return large.count;
     let expired = 0;
     visitExpired(large.space, this.#now_ms, () => {
@@ -88,19 +88,14 @@ export class RedisHash extends Collection {
       if (!this.#isAlive(expire_ms)) return undefined;
       return { value: { buffer: data, start: valueAt, end: data.length }, expire_ms };
     }
-    let found: { value: Slice; expire_ms: number } | undefined;
-    if (this.#fields !== undefined) {
-      const entry = this.#fields.get(field);
-      return entry === undefined ? undefined : { value: sliceOf(entry.value), expire_ms: entry.expire_ms };
-    }
-    this.#visitPacked(
-      (reader) => reader.is(field),
-      (_field, value, expire_ms) => {
-        found = { value, expire_ms };
-        return false;
-      },
-    );
-    return found;
+    const { packed } = this;
+    const at = packed.find(field);
+    return at === NOT_FOUND ? undefined : { value: packed.slice(packed.textEnd(at)), expire_ms: this.#momentAt(at) };
+  }
+
+  #momentAt(at: number): number {
+    const { packed } = this;
+    return packed.tailBytes === 0 ? 0 : readMoment(packed.buffer, packed.next(at) - MOMENT_BYTES);
   }
 
   get(field: string): string | undefined {
@@ -120,26 +115,11 @@ export class RedisHash extends Collection {
         if (!this.#isAlive(expire_ms)) return true;
         return visit(fieldOf(suffix, data), { buffer: data, start: valueAt, end: data.length }, expire_ms);
       });
-    } else if (this.#fields === undefined) this.#visitPacked(() => true, visit);
-    else {
-      for (const [field, { value, expire_ms }] of this.#fields) {
-        if (!visit(field, sliceOf(value), expire_ms)) return;
-      }
+      return;
     }
-  }
-
-  #visitPacked(wanted: (field: PackedReader) => boolean, visit: FieldVisitor): void {
-    const raw = this.raw as Buffer;
-    const timed = hasFlag(raw, ValueFlag.fieldsExpire);
-    const reader = new PackedReader(raw, this.body);
-    while (!reader.done) {
-      reader.next();
-      const field = wanted(reader) ? reader.text() : undefined;
-      reader.next();
-      const value = field === undefined ? undefined : { buffer: raw, start: reader.start, end: reader.end };
-      const expire_ms = timed ? reader.moment() : 0;
-      if (field === undefined || value === undefined || !this.#isAlive(expire_ms)) continue;
-      if (!visit(field, value, expire_ms)) return;
+    const { packed } = this;
+    for (let at = packed.start; at < packed.end; at = packed.next(at)) {
+      if (!visit(packed.text(at), packed.slice(packed.textEnd(at)), this.#momentAt(at))) return;
     }
   }
 
@@ -178,16 +158,30 @@ export class RedisHash extends Collection {
   set(field: string, value: string, expire_ms: number): boolean {
     this.#noteEncoding(field, value);
     if (this.large !== undefined) return this.#setLarge(this.large, field, value, expire_ms);
-    const fields = this.#unpacked();
-    const before = fields.get(field);
-    if (before === undefined) this.#bytes += packedTextBytes(field);
-    else this.#bytes -= packedTextBytes(before.value);
-    this.#bytes += packedTextBytes(value);
-    fields.set(field, { value, expire_ms });
-    this.#next_ms = undefined;
-    if (fields.size > this.limits.hashListpackEntries_max) this.encoding = Encoding.hashtable;
-    if (this.isPast(fields.size, this.#bytes)) this.#grow(fields);
-    return before === undefined;
+    if (expire_ms !== 0 && this.packed.tailBytes === 0) this.#pack(this.#fields(), MOMENT_BYTES);
+    const { packed } = this;
+    const at = packed.find(field);
+    const isNew = at === NOT_FOUND;
+    const count = packed.count + (isNew ? 1 : 0);
+    const others = packed.bytes - (isNew ? 0 : packed.next(at) - at) - (count - 1) * packed.tailBytes;
+    if (count > this.limits.hashListpackEntries_max) this.encoding = Encoding.hashtable;
+    if (this.isPast(count, others + packedTextBytes(field) + packedTextBytes(value))) {
+      this.unpack();
+      return this.set(field, value, expire_ms);
+    }
+    if (isNew) this.#append(field, value, expire_ms);
+    else this.#putMoment(packed.replaceText(packed.textEnd(at), value), expire_ms);
+    return isNew;
+  }
+
+  #append(field: string, value: string, expire_ms: number): void {
+    const { packed } = this;
+    const valueAt = packed.insert(packed.end, field, packedTextBytes(value) + packed.tailBytes);
+    this.#putMoment(putText(packed.buffer, valueAt, value), expire_ms);
+  }
+
+  #putMoment(offset: number, expire_ms: number): void {
+    if (this.packed.tailBytes !== 0) writeMoment(this.packed.buffer, offset, expire_ms);
   }
 
   /** Sets all fields of a new hash. */
@@ -197,25 +191,18 @@ export class RedisHash extends Collection {
       this.#noteEncoding(field, value);
       bytes += packedTextBytes(field) + packedTextBytes(value);
     }
-    this.#next_ms = undefined;
     if (fields.size > this.limits.hashListpackEntries_max) this.encoding = Encoding.hashtable;
     if (this.isPast(fields.size, bytes)) this.#grow(fields);
-    else {
-      this.#fields = fields;
-      this.#bytes = bytes;
-    }
+    else this.#pack(fields, [...fields.values()].some(({ expire_ms }) => expire_ms !== 0) ? MOMENT_BYTES : 0);
   }
 
   /** Removes a field. True when it was there. */
   delete(field: string): boolean {
     const { large } = this;
     if (large === undefined) {
-      const fields = this.#unpacked();
-      const before = fields.get(field);
-      if (before === undefined) return false;
-      this.#bytes -= packedTextBytes(field) + packedTextBytes(before.value);
-      this.#next_ms = undefined;
-      return fields.delete(field);
+      const at = this.packed.find(field);
+      if (at !== NOT_FOUND) this.packed.remove(at);
+      return at !== NOT_FOUND;
     }
     const suffix = memberSuffix(field);
     const data = large.space.get(Order.member + suffix);
@@ -228,17 +215,7 @@ export class RedisHash extends Collection {
   /** Removes up to `limit` fields of a large hash whose time has come; of a small one all. The number removed. */
   removeExpired(limit: number): number {
     const { large } = this;
-    if (large === undefined) {
-      let before = 0;
-      const reader = new PackedReader(this.raw as Buffer, this.body);
-      const timed = hasFlag(this.raw as Buffer, ValueFlag.fieldsExpire);
-      for (; !reader.done; before += 1) {
-        reader.next();
-        reader.next();
-        if (timed) reader.moment();
-      }
-      return before - this.#unpacked().size;
-    }
+    if (large === undefined) return this.#expired;
     const suffixes: string[] = [];
     visitExpired(large.space, this.#now_ms, (suffix) => suffixes.push(suffix) < limit);
     for (const suffix of suffixes) {
@@ -278,7 +255,6 @@ export class RedisHash extends Collection {
   #changeMoment(suffix: string, before_ms: number, after_ms: number): void {
     const large = this.large as LargePart;
     if (before_ms === after_ms) return;
-    this.#next_ms = undefined;
     if (before_ms !== 0) {
       large.space.delete(expiryElement(before_ms, suffix));
       large.expiring -= 1;
@@ -294,21 +270,22 @@ export class RedisHash extends Collection {
     if (field.length > limit || value.length > limit) this.encoding = Encoding.hashtable;
   }
 
-  /** The fields of a small hash, ready to be changed: those that have expired are gone. */
-  #unpacked(): Map<string, Field> {
-    if (this.#fields !== undefined) return this.#fields;
-    const fields = new Map<string, Field>();
-    this.#visitPacked(
-      () => true,
-      (field, value, expire_ms) => {
-        const text = value.buffer.latin1Slice(value.start, value.end);
-        fields.set(field, { value: text, expire_ms });
-        this.#bytes += packedTextBytes(field) + packedTextBytes(text);
-        return true;
-      },
+  #fields(): Map<string, Field> {
+    const { packed } = this;
+    return new Map(
+      packed
+        .offsets()
+        .map((at) => [packed.text(at), { value: packed.text(packed.textEnd(at)), expire_ms: this.#momentAt(at) }]),
     );
-    this.#fields = fields;
-    return fields;
+  }
+
+  #pack(fields: Map<string, Field>, tailBytes: number): void {
+    this.packed = new PackedElements(undefined, TRAITS.texts, tailBytes);
+    for (const [field, { value, expire_ms }] of fields) this.#append(field, value, expire_ms);
+  }
+
+  protected override unpack(): void {
+    this.#grow(this.#fields());
   }
 
   #grow(fields: Map<string, Field>): void {
@@ -323,46 +300,24 @@ export class RedisHash extends Collection {
       suffixes.push(suffix);
     }
     large.index.build(suffixes.sort(byBytes));
-    this.#fields = undefined;
   }
 
   // ---- saving
 
-  protected override nextExpiry_ms(): number {
-    if (this.#next_ms === undefined) this.#next_ms = this.#findNext();
-    return this.#next_ms;
+  override save(): void {
+    if (!this.isLarge && this.packed.tailBytes !== 0 && this.nextExpiry_ms() === 0) this.#pack(this.#fields(), 0);
+    super.save();
   }
 
-  #findNext(): number {
-    const { large } = this;
+  protected override nextExpiry_ms(): number {
+    const { large, packed } = this;
     if (large !== undefined) return large.expiring === 0 ? 0 : endMoment(large.space, false);
+    if (packed.tailBytes === 0) return 0;
     let next_ms = 0;
-    for (const { expire_ms } of this.#unpacked().values()) {
+    for (let at = packed.start; at < packed.end; at = packed.next(at)) {
+      const expire_ms = this.#momentAt(at);
       if (expire_ms !== 0 && (next_ms === 0 || expire_ms < next_ms)) next_ms = expire_ms;
     }
     return next_ms;
   }
-
-  protected override packedCount(): number {
-    return this.#unpacked().size;
-  }
-
-  protected override packedBytes(): number {
-    const fields = this.#unpacked();
-    return this.#bytes + (this.nextExpiry_ms() === 0 ? 0 : fields.size * MOMENT_BYTES);
-  }
-
-  protected override writePacked(target: Buffer, position: number): void {
-    const timed = this.nextExpiry_ms() !== 0;
-    let at = position;
-    for (const [field, { value, expire_ms }] of this.#unpacked()) {
-      at = putText(target, putText(target, at, field), value);
-      if (timed) at = writeMoment(target, at, expire_ms);
-    }
-  }
-}
-
-function sliceOf(text: string): Slice {
-  const buffer = Buffer.from(text, 'latin1');
-  return { buffer, start: 0, end: buffer.length };
 }

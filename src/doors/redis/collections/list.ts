@@ -2,11 +2,13 @@
  * Lists. Packed: (text element)*. Large: 'l' entries, position -> element (positions.ts); the counted index turns a place
  * in the list into a position.
  */
+
 import { afterPrefix } from '../keys/key-layout.ts';
 import { ValueType } from '../keys/value.ts';
-import { Collection, type CollectionContext, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
 import { Order, OrderEnd } from './element-keys.ts';
-import { Encoding, PackedReader, packedTextBytes, putText } from './payload.ts';
+import { NOT_FOUND, type Slice } from './packed-elements.ts';
+import { Encoding, packedTextBytes } from './payload.ts';
 import {
   FIRST_POSITION,
   POSITION_BYTES_MAX,
@@ -17,7 +19,7 @@ import {
   subtreeOf,
 } from './positions.ts';
 
-/** The element is buffer[start, end). `reference` names it for `removeAll`. Returns false to end. */
+/** The element is buffer[start, end), until the list changes. `reference` names it for `removeAll`. Returns false to end. */
 export type ListVisitor = (buffer: Buffer, start: number, end: number, reference: string | number) => boolean;
 
 /** Bytes of a Redis listpack node by class -1 to -5. */
@@ -25,39 +27,41 @@ const LISTPACK_BYTES = [4_096, 8_192, 16_384, 32_768, 65_536] as const;
 const LISTPACK_HEADER_BYTES = 7;
 const LISTPACK_ENTRY_BYTES = 2;
 
-export class RedisList extends Collection {
-  #elements: string[] | undefined;
-  #bytes = 0;
+const TRAITS: CollectionTraits = {
+  type: ValueType.list,
+  order: Order.position,
+  encoding: Encoding.listpack,
+  texts: 1,
+  tailBytes: 0,
+};
 
+export class RedisList extends Collection {
   constructor(host: CollectionContext, slot: number, key: string, raw: Buffer | undefined) {
-    super(host, slot, key, raw, { type: ValueType.list, order: Order.position, encoding: Encoding.listpack });
-    if (raw === undefined) this.#elements = [];
+    super(host, slot, key, raw, TRAITS);
   }
 
   // ---- reading
 
   get count(): number {
-    return this.large === undefined ? this.#unpacked().length : this.large.count;
+    return this.large === undefined ? this.packed.count : this.large.count;
   }
 
   /** The element at 0 to count - 1. */
-  at(index: number): Buffer {
-    let found: Buffer | undefined;
-    this.visit(index, false, (buffer, start, end) => {
-      found = buffer.subarray(start, end);
-      return false;
-    });
-    return found as unknown as Buffer;
+  at(index: number): Slice {
+    const { large, packed } = this;
+    if (large === undefined) return packed.slice(packed.offsetOf(index));
+    const buffer = large.space.get(Order.position + (large.index.at(index) as string)) as Buffer;
+    return { buffer, start: 0, end: buffer.length };
   }
 
   /** Visits the elements from `index` on to the end, or with `reverse` to the start. */
   visit(index: number, reverse: boolean, visit: ListVisitor): void {
+    if (index < 0 || index >= this.count) return;
     const { large } = this;
     if (large === undefined) {
       this.#visitPacked(index, reverse, visit);
       return;
     }
-    if (index < 0 || index >= large.count) return;
     const step = (key: string, data: Buffer): boolean => visit(data, 0, data.length, key.slice(1));
     const start = Order.position + (large.index.at(index) as string);
     if (reverse) large.space.scan(Order.position, `${start}\0`, true, step);
@@ -65,31 +69,23 @@ export class RedisList extends Collection {
   }
 
   #visitPacked(index: number, reverse: boolean, visit: ListVisitor): void {
-    if (this.#elements === undefined && !reverse) {
-      const reader = new PackedReader(this.raw as Buffer, this.body);
-      for (let at = 0; !reader.done; at += 1) {
-        reader.next();
-        if (at >= index && !visit(reader.buffer, reader.start, reader.end, at)) return;
-      }
-      return;
-    }
-    const elements = this.#unpacked();
-    for (let at = index; at >= 0 && at < elements.length; at += reverse ? -1 : 1) {
-      const bytes = Buffer.from(elements[at] as string, 'latin1');
-      if (!visit(bytes, 0, bytes.length, at)) return;
+    const { packed } = this;
+    const offsets = reverse ? packed.offsets() : undefined;
+    for (let at = packed.offsetOf(index), place = index; at < packed.end; ) {
+      const end = packed.textEnd(at);
+      if (!visit(packed.buffer, packed.textStart(at), end, at)) return;
+      at = offsets === undefined ? end : (offsets[--place] ?? packed.end);
     }
   }
 
   // ---- changing
 
   push(value: string, left: boolean): void {
-    const { large } = this;
+    const { packed } = this;
+    const large = this.largeFor(1, packedTextBytes(value));
     if (large === undefined) {
-      const elements = this.#unpacked();
-      if (left) elements.unshift(value);
-      else elements.push(value);
-      this.#bytes += packedTextBytes(value);
-      this.#afterGrowth(elements);
+      packed.insert(left ? packed.start : packed.end, value);
+      this.#noteGrowth();
       return;
     }
     const end = large.index.end(!left);
@@ -100,12 +96,12 @@ export class RedisList extends Collection {
 
   /** Removes the element at an end of a list that has one. */
   pop(left: boolean): string {
-    const { large } = this;
+    const { large, packed } = this;
     let value: string;
     if (large === undefined) {
-      const elements = this.#unpacked();
-      value = (left ? elements.shift() : elements.pop()) as string;
-      this.#bytes -= packedTextBytes(value);
+      const at = packed.offsetOf(left ? 0 : packed.count - 1);
+      value = packed.text(at);
+      packed.remove(at);
     } else {
       const position = large.index.end(!left) as string;
       value = (large.space.get(Order.position + position) as Buffer).latin1Slice();
@@ -119,10 +115,8 @@ export class RedisList extends Collection {
   set(index: number, value: string): void {
     const { large } = this;
     if (large === undefined) {
-      const elements = this.#unpacked();
-      this.#bytes += packedTextBytes(value) - packedTextBytes(elements[index] as string);
-      elements[index] = value;
-      this.#afterGrowth(elements);
+      this.packed.replaceText(this.packed.offsetOf(index), value);
+      this.#afterGrowth();
       return;
     }
     const key = Order.position + (large.index.at(index) as string);
@@ -135,12 +129,10 @@ export class RedisList extends Collection {
   insert(pivot: string, value: string, before: boolean): boolean {
     const { large } = this;
     if (large === undefined) {
-      const elements = this.#unpacked();
-      const at = elements.indexOf(pivot);
-      if (at < 0) return false;
-      elements.splice(before ? at : at + 1, 0, value);
-      this.#bytes += packedTextBytes(value);
-      this.#afterGrowth(elements);
+      const at = this.packed.find(pivot);
+      if (at === NOT_FOUND) return false;
+      this.packed.insert(before ? at : this.packed.next(at), value);
+      this.#afterGrowth();
       return true;
     }
     const sought = Buffer.from(pivot, 'latin1');
@@ -165,11 +157,7 @@ export class RedisList extends Collection {
   removeAll(references: readonly (string | number)[]): void {
     const { large } = this;
     if (large === undefined) {
-      const gone = new Set(references);
-      this.#elements = this.#unpacked().filter((element, index) => {
-        if (gone.has(index)) this.#bytes -= packedTextBytes(element);
-        return !gone.has(index);
-      });
+      for (const at of (references as readonly number[]).toSorted((a, b) => b - a)) this.packed.remove(at);
     } else {
       for (const position of references as readonly string[]) {
         const data = large.space.get(Order.position + position) as Buffer;
@@ -183,8 +171,9 @@ export class RedisList extends Collection {
   trim(from: number, to: number): void {
     const { large } = this;
     if (large === undefined) {
-      this.#elements = this.#unpacked().slice(from, to);
-      this.#bytes = this.#elements.reduce((sum, element) => sum + packedTextBytes(element), 0);
+      const { packed } = this;
+      packed.remove(packed.offsetOf(to), packed.count - to);
+      packed.remove(packed.start, from);
     } else if (this.isCheaperAnew(to - from)) {
       // Less is left than goes: the rest is written anew, and the background removes the old.
       const kept: string[] = [];
@@ -211,10 +200,7 @@ export class RedisList extends Collection {
     let bytes = 0;
     for (const element of elements) bytes += packedTextBytes(element);
     if (this.large !== undefined || this.isPast(elements.length, bytes)) this.#grow(elements);
-    else {
-      this.#elements = [...elements];
-      this.#bytes = bytes;
-    }
+    else this.packed.replaceAll(elements);
     this.#noteGrowth();
   }
 
@@ -249,9 +235,13 @@ export class RedisList extends Collection {
     large.index.removed(position);
   }
 
-  #afterGrowth(elements: readonly string[]): void {
+  #afterGrowth(): void {
     this.#noteGrowth();
-    if (this.isPast(elements.length, this.#bytes)) this.#grow(elements);
+    if (this.isPast(this.packed.count, this.packed.bytes)) this.unpack();
+  }
+
+  protected override unpack(): void {
+    this.#grow(this.packed.texts());
   }
 
   #grow(elements: readonly string[]): void {
@@ -265,7 +255,6 @@ export class RedisList extends Collection {
       position = positionAfter(position);
     }
     large.index.build(positions);
-    this.#elements = undefined;
   }
 
   // ---- what Redis would call it
@@ -273,7 +262,7 @@ export class RedisList extends Collection {
   /** Bytes of the listpack that Redis would keep, nearly. */
   #listpackBytes(): number {
     const { large } = this;
-    const bytes = large === undefined ? this.#bytes : large.bytes - large.count * FIRST_POSITION.length;
+    const bytes = large === undefined ? this.packed.bytes : large.bytes - large.count * FIRST_POSITION.length;
     const overhead = large === undefined ? LISTPACK_ENTRY_BYTES - 1 : LISTPACK_ENTRY_BYTES;
     return LISTPACK_HEADER_BYTES + bytes + this.count * overhead;
   }
@@ -290,34 +279,5 @@ export class RedisList extends Collection {
 
   #noteShrinkage(): void {
     if (this.encoding === Encoding.quicklist && !this.#exceedsListpack(0.5)) this.encoding = Encoding.listpack;
-  }
-
-  #unpacked(): string[] {
-    if (this.#elements !== undefined) return this.#elements;
-    const elements: string[] = [];
-    const reader = new PackedReader(this.raw as Buffer, this.body);
-    this.#bytes = reader.buffer.length - reader.at;
-    while (!reader.done) {
-      reader.next();
-      elements.push(reader.text());
-    }
-    this.#elements = elements;
-    return elements;
-  }
-
-  // ---- saving
-
-  protected override packedCount(): number {
-    return this.#unpacked().length;
-  }
-
-  protected override packedBytes(): number {
-    this.#unpacked();
-    return this.#bytes;
-  }
-
-  protected override writePacked(target: Buffer, position: number): void {
-    let at = position;
-    for (const element of this.#unpacked()) at = putText(target, at, element);
   }
 }

@@ -284,7 +284,8 @@ describe('a list', () => {
           const backward: string[] = [];
           after?.visit(model.length - 1, true, (buffer, start, end) => backward.push(textOf(buffer, start, end)) > 0);
           expect(backward.reverse()).toEqual(model);
-          if (model.length > 0) expect(after?.at(at % model.length).latin1Slice()).toBe(model[at % model.length]);
+          const found = after?.at(at % model.length);
+          expect(found?.buffer.latin1Slice(found.start, found.end)).toBe(model[at % model.length]);
         }
       }),
       { numRuns: 200 },

@@ -136,24 +136,9 @@ export class PackedReader implements ByteCursor {
     return this.buffer.latin1Slice(this.start, this.end);
   }
 
-  /** True when the bytes at [start, end) are the text. */
-  is(text: string): boolean {
-    if (this.end - this.start !== text.length) return false;
-    for (let index = 0; index < text.length; index += 1) {
-      if (this.buffer[this.start + index] !== text.charCodeAt(index)) return false;
-    }
-    return true;
-  }
-
   /** Eight bytes that follow. */
   moment(): number {
     const value = readMoment(this.buffer, this.at);
-    this.at += 8;
-    return value;
-  }
-
-  double(): number {
-    const value = this.buffer.readDoubleBE(this.at);
     this.at += 8;
     return value;
   }

@@ -5,35 +5,35 @@
 
 import { ValueType } from '../keys/value.ts';
 import { parseInteger } from '../protocol/request.ts';
-import { Collection, type CollectionContext, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
 import { memberSuffix, Order } from './element-keys.ts';
 import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';
-import { Encoding, PackedReader, packedTextBytes, putText } from './payload.ts';
+import { NOT_FOUND } from './packed-elements.ts';
+import { Encoding, packedTextBytes } from './payload.ts';
+
+const TRAITS: CollectionTraits = {
+  type: ValueType.set,
+  order: Order.member,
+  encoding: Encoding.intset,
+  texts: 1,
+  tailBytes: 0,
+};
+const MINUS = 0x2d;
 
 export class RedisSet extends Collection {
-  #members: Set<string> | undefined;
-  #bytes = 0;
-
   constructor(host: CollectionContext, slot: number, key: string, raw: Buffer | undefined) {
-    super(host, slot, key, raw, { type: ValueType.set, order: Order.member, encoding: Encoding.intset });
-    if (raw === undefined) this.#members = new Set();
+    super(host, slot, key, raw, TRAITS);
   }
 
   // ---- reading
 
   get count(): number {
-    return this.large === undefined ? this.#unpacked().size : this.large.count;
+    return this.large === undefined ? this.packed.count : this.large.count;
   }
 
   has(member: string): boolean {
     if (this.large !== undefined) return this.large.space.get(Order.member + memberSuffix(member)) !== undefined;
-    if (this.#members !== undefined) return this.#members.has(member);
-    const reader = new PackedReader(this.raw as Buffer, this.body);
-    while (!reader.done) {
-      reader.next();
-      if (reader.is(member)) return true;
-    }
-    return false;
+    return this.packed.find(member) !== NOT_FOUND;
   }
 
   visit(visit: (member: string) => boolean): void {
@@ -41,11 +41,11 @@ export class RedisSet extends Collection {
       visitMembers(this.large.space, 0, (suffix, data) => visit(memberOf(partOf(suffix), data, 0)));
       return;
     }
-    for (const member of this.#unpacked()) if (!visit(member)) return;
+    for (const member of this.packed.texts()) if (!visit(member)) return;
   }
 
   members(): string[] {
-    if (this.large === undefined) return [...this.#unpacked()];
+    if (this.large === undefined) return this.packed.texts();
     const list: string[] = [];
     this.visit((member) => list.push(member) > 0);
     return list;
@@ -60,7 +60,7 @@ export class RedisSet extends Collection {
   /** The member at a place in the set's own order, 0 to count - 1. */
   at(rank: number): string {
     const { large } = this;
-    if (large === undefined) return [...this.#unpacked()][rank] as string;
+    if (large === undefined) return this.packed.text(this.packed.offsetOf(rank));
     const suffix = large.index.at(rank) as string;
     return memberOf(partOf(suffix), large.space.get(Order.member + suffix) as Buffer, 0);
   }
@@ -69,16 +69,14 @@ export class RedisSet extends Collection {
 
   /** True when it was not there. */
   add(member: string): boolean {
-    if (this.large === undefined) {
-      const members = this.#unpacked();
-      if (members.has(member)) return false;
-      members.add(member);
-      this.#bytes += packedTextBytes(member);
-      this.#noteEncoding(member, members.size);
-      if (this.isPast(members.size, this.#bytes)) this.#grow(members);
+    const { packed } = this;
+    if (!this.isLarge && packed.find(member) !== NOT_FOUND) return false;
+    const large = this.largeFor(1, packedTextBytes(member));
+    if (large === undefined) {
+      this.#noteEncoding(member, packed.count + 1);
+      packed.insert(this.encoding === Encoding.intset ? this.#offsetOfInteger(member) : packed.end, member);
       return true;
     }
-    const { large } = this;
     const suffix = memberSuffix(member);
     const key = Order.member + suffix;
     if (large.space.get(key) !== undefined) return false;
@@ -92,9 +90,9 @@ export class RedisSet extends Collection {
   delete(member: string): boolean {
     const { large } = this;
     if (large === undefined) {
-      const was = this.#unpacked().delete(member);
-      if (was) this.#bytes -= packedTextBytes(member);
-      return was;
+      const at = this.packed.find(member);
+      if (at !== NOT_FOUND) this.packed.remove(at);
+      return at !== NOT_FOUND;
     }
     const suffix = memberSuffix(member);
     const key = Order.member + suffix;
@@ -118,10 +116,24 @@ export class RedisSet extends Collection {
       this.#noteEncoding(member, count);
     }
     if (this.large !== undefined || this.isPast(all.size, bytes)) this.#grow(all);
-    else {
-      this.#members = all;
-      this.#bytes = bytes;
+    else this.packed.replaceAll(this.encoding === Encoding.intset ? [...all].sort(byNumber) : all);
+  }
+
+  /** Of the first packed integer above `member`. Those of one sign are ordered by their lengths, then by their digits. */
+  #offsetOfInteger(member: string): number {
+    const { packed } = this;
+    const sign = member.charCodeAt(0) === MINUS ? -1 : 1;
+    for (let at = packed.start; at < packed.end; at = packed.next(at)) {
+      const start = packed.textStart(at);
+      const itsSign = packed.buffer[start] === MINUS ? -1 : 1;
+      const order = itsSign - sign || sign * (packed.textEnd(at) - start - member.length || packed.compare(at, member));
+      if (order > 0) return at;
     }
+    return packed.end;
+  }
+
+  protected override unpack(): void {
+    this.#grow(this.packed.texts());
   }
 
   #put(large: LargePart, member: string, suffix: string): void {
@@ -139,7 +151,6 @@ export class RedisSet extends Collection {
       suffixes.push(suffix);
     }
     large.index.build(suffixes.sort(byBytes));
-    this.#members = undefined;
   }
 
   /** By the rules of Redis 7.2: intset, then listpack while small, then hashtable. */
@@ -155,37 +166,6 @@ export class RedisSet extends Collection {
     if (count > limits.setListpackEntries_max || member.length > limits.setListpackValueBytes_max) {
       this.encoding = Encoding.hashtable;
     }
-  }
-
-  #unpacked(): Set<string> {
-    if (this.#members !== undefined) return this.#members;
-    const members = new Set<string>();
-    const reader = new PackedReader(this.raw as Buffer, this.body);
-    this.#bytes = reader.buffer.length - reader.at;
-    while (!reader.done) {
-      reader.next();
-      members.add(reader.text());
-    }
-    this.#members = members;
-    return members;
-  }
-
-  // ---- saving
-
-  protected override packedCount(): number {
-    return this.#unpacked().size;
-  }
-
-  protected override packedBytes(): number {
-    this.#unpacked();
-    return this.#bytes;
-  }
-
-  protected override writePacked(target: Buffer, position: number): void {
-    const members = this.#unpacked();
-    const ordered = this.encoding === Encoding.intset ? [...members].sort(byNumber) : members;
-    let at = position;
-    for (const member of ordered) at = putText(target, at, member);
   }
 }
 

@@ -12,12 +12,14 @@
  *
  * Every range of ranks, scores or members becomes a range of ranks [from, to), and `visitRanks` walks over it.
  */
+
 import { afterPrefix } from '../keys/key-layout.ts';
 import { ValueType } from '../keys/value.ts';
-import { Collection, type CollectionContext, type LargePart } from './collection.ts';
+import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
 import { KEPT_BYTES, memberSuffix, Order, OrderEnd, SCORE_BYTES, scoreBytes, scoreOfBytes } from './element-keys.ts';
 import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';
-import { Encoding, PackedReader, packedTextBytes, putText } from './payload.ts';
+import { NOT_FOUND } from './packed-elements.ts';
+import { Encoding, packedTextBytes } from './payload.ts';
 
 export interface ScoredMember {
   readonly member: string;
@@ -27,45 +29,63 @@ export interface ScoredMember {
 /** Returns false to end. */
 export type ScoredVisitor = (member: string, score: number) => boolean;
 
+/** The member is buffer[start, end), until the set changes. Returns false to end. */
+type PackedVisitor = (buffer: Buffer, start: number, end: number, score: number) => boolean;
+
 const DOUBLE_BYTES = 8;
 const NEGATIVE_ZERO = 1;
 /** What the keys of a run have in common. */
 const RUN_BYTES = SCORE_BYTES + KEPT_BYTES;
 
-export class RedisSortedSet extends Collection {
-  #entries: ScoredMember[] | undefined;
-  #bytes = 0;
+const TRAITS: CollectionTraits = {
+  type: ValueType.sortedSet,
+  order: Order.score,
+  encoding: Encoding.listpack,
+  texts: 1,
+  tailBytes: DOUBLE_BYTES,
+};
 
+export class RedisSortedSet extends Collection {
   constructor(host: CollectionContext, slot: number, key: string, raw: Buffer | undefined) {
-    super(host, slot, key, raw, { type: ValueType.sortedSet, order: Order.score, encoding: Encoding.listpack });
-    if (raw === undefined) this.#entries = [];
+    super(host, slot, key, raw, TRAITS);
   }
 
   // ---- reading
 
   get count(): number {
-    return this.large === undefined ? this.#unpacked().length : this.large.count;
+    return this.large === undefined ? this.packed.count : this.large.count;
   }
 
   score(member: string): number | undefined {
     const { large } = this;
     if (large !== undefined) return large.space.get(Order.member + memberSuffix(member))?.readDoubleBE(0);
-    if (this.#entries !== undefined) return this.#entries.find((entry) => entry.member === member)?.score;
-    const reader = new PackedReader(this.raw as Buffer, this.body);
-    while (!reader.done) {
-      reader.next();
-      const found = reader.is(member);
-      const score = reader.double();
-      if (found) return score;
+    const at = this.packed.find(member);
+    return at === NOT_FOUND ? undefined : this.#scoreAt(at);
+  }
+
+  #scoreAt(at: number): number {
+    return this.packed.buffer.readDoubleBE(this.packed.textEnd(at));
+  }
+
+  #entryAt(at: number): ScoredMember {
+    return { member: this.packed.text(at), score: this.#scoreAt(at) };
+  }
+
+  /** The offset of the first packed element that is not below this one. A `member` of null is above all others. */
+  #lowerBound(score: number, member: string | null): number {
+    const { packed } = this;
+    for (let at = packed.start; at < packed.end; at = packed.next(at)) {
+      const its = this.#scoreAt(at);
+      if (its > score || (its === score && member !== null && packed.compare(at, member) >= 0)) return at;
     }
-    return undefined;
+    return packed.end;
   }
 
   /** The place of a member that is there. */
   rankOf(member: string, score: number): number {
     const { large } = this;
     if (large !== undefined) return rankIn(large, scoreBytes(score), member);
-    return lowerBound(this.#unpacked(), { member, score });
+    return this.packed.indexOf(this.#lowerBound(score, member));
   }
 
   /** The number of elements whose score is below `score`, or with `orEqual` not above it. */
@@ -75,9 +95,7 @@ export class RedisSortedSet extends Collection {
       const bytes = scoreBytes(score);
       return large.index.rankOf(orEqual ? afterPrefix(bytes) : bytes);
     }
-    const entries = this.#unpacked();
-    const at = entries.findIndex((entry) => (orEqual ? entry.score > score : entry.score >= score));
-    return at < 0 ? entries.length : at;
+    return this.packed.indexOf(this.#lowerBound(score, orEqual ? null : ''));
   }
 
   /** The number of elements whose member is below `member`, or with `orEqual` not above it. All scores are equal. */
@@ -88,30 +106,37 @@ export class RedisSortedSet extends Collection {
       if (first === undefined) return 0;
       return rankIn(large, first.slice(0, SCORE_BYTES), orEqual ? `${member}\0` : member);
     }
-    const entries = this.#unpacked();
-    const at = entries.findIndex((entry) => (orEqual ? entry.member > member : entry.member >= member));
-    return at < 0 ? entries.length : at;
+    const { packed } = this;
+    const rank = packed.offsets().findIndex((at) => packed.compare(at, member) >= (orEqual ? 1 : 0));
+    return rank < 0 ? packed.count : rank;
   }
 
   /** Visits the elements of the ranks from <= rank < to, from the last when `reverse`. */
   visitRanks(from: number, to: number, reverse: boolean, visit: ScoredVisitor): void {
     if (from >= to) return;
     const { large } = this;
-    if (large === undefined) {
-      const entries = this.#unpacked();
-      for (let step = 0; step < to - from; step += 1) {
-        const { member, score } = entries[reverse ? to - 1 - step : from + step] as ScoredMember;
-        if (!visit(member, score)) return;
-      }
-      return;
+    if (large !== undefined) visitLarge(large, from, to, reverse, visit);
+    else
+      this.visitPacked(from, to, reverse, (buffer, start, end, score) => visit(buffer.latin1Slice(start, end), score));
+  }
+
+  /** Small sorted sets: as `visitRanks`, without a string for each member. */
+  visitPacked(from: number, to: number, reverse: boolean, visit: PackedVisitor): void {
+    if (from >= to) return;
+    const { packed } = this;
+    const offsets = reverse ? packed.offsets() : undefined;
+    for (let step = 0, at = packed.offsetOf(from); step < to - from; step += 1) {
+      if (offsets !== undefined) at = offsets[to - 1 - step] as number;
+      const end = packed.textEnd(at);
+      if (!visit(packed.buffer, packed.textStart(at), end, packed.buffer.readDoubleBE(end))) return;
+      at = end + DOUBLE_BYTES;
     }
-    visitLarge(large, from, to, reverse, visit);
   }
 
   /** Each element has one place below `count`. That is its rank, except within a run. */
   at(place: number): ScoredMember {
     const { large } = this;
-    if (large === undefined) return this.#unpacked()[place] as ScoredMember;
+    if (large === undefined) return this.#entryAt(this.packed.offsetOf(place));
     let found: ScoredMember | undefined;
     large.space.scan(Order.score + (large.index.at(place) as string), OrderEnd.score, false, (key, data) => {
       found = { member: memberOfEntry(key, data), score: scoreOfEntry(key, data) };
@@ -142,16 +167,18 @@ export class RedisSortedSet extends Collection {
 
   /** Sets the score of a member; `before` is what `score` says now. */
   set(member: string, given: number, before: number | undefined): void {
-    const { large } = this;
+    const { packed } = this;
+    const large = before === undefined ? this.largeFor(1, packedTextBytes(member) + DOUBLE_BYTES) : this.largeFor(0, 0);
     this.#noteEncoding(member, this.count + (before === undefined ? 1 : 0));
     const score = this.#kept(given);
     if (large !== undefined) this.#setLarge(large, member, score, before);
     else {
-      const entries = this.#unpacked();
-      if (before !== undefined) entries.splice(lowerBound(entries, { member, score: before }), 1);
-      else this.#bytes += packedTextBytes(member) + DOUBLE_BYTES;
-      entries.splice(lowerBound(entries, { member, score }), 0, { member, score });
-      if (this.isPast(entries.length, this.#bytes)) this.#grow(entries);
+      const place = this.#lowerBound(score, member);
+      const scoreAt =
+        before === undefined
+          ? packed.insert(place, member, DOUBLE_BYTES)
+          : packed.move(packed.find(member), place, member);
+      packed.buffer.writeDoubleBE(score, scoreAt);
     }
   }
 
@@ -164,9 +191,7 @@ export class RedisSortedSet extends Collection {
   delete(member: string, score: number): void {
     const { large } = this;
     if (large === undefined) {
-      const entries = this.#unpacked();
-      entries.splice(lowerBound(entries, { member, score }), 1);
-      this.#bytes -= packedTextBytes(member) + DOUBLE_BYTES;
+      this.packed.remove(this.packed.find(member));
       return;
     }
     const suffix = memberSuffix(member);
@@ -180,6 +205,10 @@ export class RedisSortedSet extends Collection {
 
   /** Removes the elements of the ranks from <= rank < to. */
   deleteRanks(from: number, to: number): void {
+    if (!this.isLarge) {
+      this.packed.remove(this.packed.offsetOf(from), to - from);
+      return;
+    }
     const kept = this.count - (to - from);
     const gone: ScoredMember[] = [];
     const collect = (list: ScoredMember[]) => (member: string, score: number) => list.push({ member, score }) > 0;
@@ -205,9 +234,17 @@ export class RedisSortedSet extends Collection {
     const sorted = entries.map(({ member, score }) => ({ member, score: this.#kept(score) })).sort(compare);
     if (this.large !== undefined || this.isPast(sorted.length, bytes)) this.#grow(sorted);
     else {
-      this.#entries = sorted;
-      this.#bytes = bytes;
+      const { packed } = this;
+      packed.remove(packed.start, packed.count);
+      for (const { member, score } of sorted) {
+        const scoreAt = packed.insert(packed.end, member, DOUBLE_BYTES);
+        packed.buffer.writeDoubleBE(score, scoreAt);
+      }
     }
+  }
+
+  protected override unpack(): void {
+    this.#grow(this.packed.offsets().map((at) => this.#entryAt(at)));
   }
 
   #setLarge(large: LargePart, member: string, score: number, before: number | undefined): void {
@@ -255,7 +292,6 @@ export class RedisSortedSet extends Collection {
       keys.push(scoreBytes(score) + partOf(suffix));
     }
     large.index.build(keys.sort(byBytes));
-    this.#entries = undefined;
   }
 
   #noteEncoding(member: string, count: number): void {
@@ -263,35 +299,6 @@ export class RedisSortedSet extends Collection {
     if (count > sortedSetListpackEntries_max || member.length > sortedSetListpackValueBytes_max) {
       this.encoding = Encoding.skiplist;
     }
-  }
-
-  #unpacked(): ScoredMember[] {
-    if (this.#entries !== undefined) return this.#entries;
-    const entries: ScoredMember[] = [];
-    const reader = new PackedReader(this.raw as Buffer, this.body);
-    this.#bytes = reader.buffer.length - reader.at;
-    while (!reader.done) {
-      reader.next();
-      entries.push({ member: reader.text(), score: reader.double() });
-    }
-    this.#entries = entries;
-    return entries;
-  }
-
-  // ---- saving
-
-  protected override packedCount(): number {
-    return this.#unpacked().length;
-  }
-
-  protected override packedBytes(): number {
-    this.#unpacked();
-    return this.#bytes;
-  }
-
-  protected override writePacked(target: Buffer, position: number): void {
-    let at = position;
-    for (const { member, score } of this.#unpacked()) at = target.writeDoubleBE(score, putText(target, at, member));
   }
 }
 
@@ -349,16 +356,4 @@ function scoreOfEntry(key: string, data: Buffer): number {
 export function compare(a: ScoredMember, b: ScoredMember): number {
   if (a.score !== b.score) return a.score < b.score ? -1 : 1;
   return byBytes(a.member, b.member);
-}
-
-/** The place of the first that is not below `entry`. */
-function lowerBound(entries: readonly ScoredMember[], entry: ScoredMember): number {
-  let low = 0;
-  let high = entries.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compare(entries[middle] as ScoredMember, entry) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -1,6 +1,8 @@
 /** HRANDFIELD. */
-import type { RedisHash, Slice } from '../collections/hash.ts';
+
+import type { RedisHash } from '../collections/hash.ts';
 import { findHash } from '../collections/open.ts';
+import type { Slice } from '../collections/packed-elements.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';

@@ -26,6 +26,13 @@ function span(start: number, end: number, count: number): { from: number; to: nu
   return from < to ? { from, to } : { from: 0, to: 0 };
 }
 
+/** Most elements differ in their length or their last byte, which saves the call into native code. */
+function isElement(sought: Buffer, buffer: Buffer, start: number, end: number): boolean {
+  const { length } = sought;
+  if (length !== end - start) return false;
+  return length === 0 || (sought[length - 1] === buffer[end - 1] && sought.compare(buffer, start, end) === 0);
+}
+
 export const llen = {
   ...shared,
   name: 'LLEN',
@@ -51,7 +58,10 @@ export const lindex = {
     const list = find(context);
     const place = list === undefined ? undefined : placeAt(context, 2, list.count);
     if (list === undefined || place === undefined) context.reply.null();
-    else context.reply.bulk(list.at(place));
+    else {
+      const { buffer, start, end } = list.at(place);
+      context.reply.bulkSlice(buffer, start, end);
+    }
   },
 } as const satisfies CommandSpec;
 
@@ -143,7 +153,7 @@ export const lrem = {
     const limit = count === 0 ? Number.POSITIVE_INFINITY : Math.abs(count);
     const gone: (string | number)[] = [];
     list?.visit(count < 0 ? list.count - 1 : 0, count < 0, (buffer, start, end, reference) => {
-      if (sought.compare(buffer, start, end) === 0) gone.push(reference);
+      if (isElement(sought, buffer, start, end)) gone.push(reference);
       return gone.length < limit;
     });
     if (gone.length > 0) {
@@ -237,7 +247,7 @@ export const lpos = {
     let skipped = 1;
     let looked = 0;
     list?.visit(reverse ? size - 1 : 0, reverse, (buffer, start, end) => {
-      if (sought.compare(buffer, start, end) === 0) {
+      if (isElement(sought, buffer, start, end)) {
         if (skipped < Math.abs(rank)) skipped += 1;
         else places.push(reverse ? size - 1 - looked : looked);
       }

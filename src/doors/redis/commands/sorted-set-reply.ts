@@ -23,8 +23,17 @@ export function writeRanks(
 ): void {
   const { from, to } = range;
   beginMembers(reply, Math.max(0, to - from), withScores);
-  set.visitRanks(from, to, reverse, (member, score) => {
-    writeMember(reply, member, score, withScores);
+  if (set.isLarge) {
+    set.visitRanks(from, to, reverse, (member, score) => {
+      writeMember(reply, member, score, withScores);
+      return true;
+    });
+    return;
+  }
+  set.visitPacked(from, to, reverse, (buffer, start, end, score) => {
+    if (withScores && reply.resp3) reply.array(2);
+    reply.bulkSlice(buffer, start, end);
+    if (withScores) reply.double(score);
     return true;
   });
 }

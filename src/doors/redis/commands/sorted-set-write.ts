@@ -1,9 +1,11 @@
 /** Sorted sets: adding, scoring and removing members. */
+
 import { findSortedSet, openSortedSet } from '../collections/open.ts';
 import type { RedisSortedSet } from '../collections/sorted-set.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { parseScore } from '../protocol/number-format.ts';
+import { parseSmallInteger } from '../protocol/request.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 interface AddOptions {
@@ -15,13 +17,15 @@ interface AddOptions {
   incr: boolean;
 }
 
+const isDigit = (byte = 0): boolean => byte >= 0x30 && byte <= 0x39;
+
 function parseAddOptions(context: CommandContext): { options: AddOptions; first: number } {
   const { request } = context;
   const options: AddOptions = { nx: false, xx: false, gt: false, lt: false, ch: false, incr: false };
   let first = 2;
-  for (; first < request.count; first += 1) {
-    const word = request.word(first).toLowerCase();
-    if (!(word in options)) break;
+  for (; first < request.count && !isDigit(request.buffer[request.start(first)]); first += 1) {
+    const word = request.string(first).toLowerCase();
+    if (!Object.hasOwn(options, word)) break;
     options[word as keyof AddOptions] = true;
   }
   const words = request.count - first;
@@ -35,7 +39,9 @@ function parseAddOptions(context: CommandContext): { options: AddOptions; first:
 }
 
 export function scoreArgument(context: CommandContext, index: number): number {
-  const score = parseScore(context.request.string(index));
+  const { request } = context;
+  const whole = parseSmallInteger(request.buffer, request.start(index), request.end(index));
+  const score = Number.isNaN(whole) ? parseScore(request.string(index)) : whole;
   if (score === undefined) throw replyError(ErrorText.notFloat);
   return score;
 }
@@ -86,8 +92,8 @@ export const zadd = {
     let isNew = 0;
     let changed = 0;
     let last: Added | undefined;
-    for (const [position, score] of scores.entries()) {
-      last = add(set, members[position] as string, score, options);
+    for (let position = 0; position < scores.length; position += 1) {
+      last = add(set, members[position] as string, scores[position] as number, options);
       if (last.isNew) isNew += 1;
       if (last.changed) changed += 1;
     }
