@@ -171,8 +171,7 @@ export class CommandCaller implements ReplyHolder {
         // All digits: Lua itself would write 14.
         const text = formatDouble(lua.lua_tonumber(state, index));
         machine.pushText(state, text);
-        lua.lua_remove(state, index);
-        lua.lua_insert(state, index);
+        lua.lua_replace(state, index);
       } else if (type !== LuaType.string) return Refusal.argumentType;
       places.push(machine.stringAt(state, index));
       offsets.push(size, size + machine.lengthRead);

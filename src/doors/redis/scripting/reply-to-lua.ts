@@ -1,4 +1,5 @@
 /** Replies of commands as values of Lua, by Redis's rules for RESP2 and RESP3. */
+import { parseSmallInteger } from '../protocol/request.ts';
 import type { LuaMachine } from './lua/machine.ts';
 
 const CR = 0x0d;
@@ -22,22 +23,32 @@ const LEVEL_SLOTS = 8;
 /** Puts the reply that begins at `from` on the stack. Returns where the next one begins. */
 export function pushReply(machine: LuaMachine, state: number, reply: Buffer, from: number): number {
   const { lua } = machine;
-  const lineEnd = reply.indexOf(CR, from);
+  let lineEnd = from + 1;
+  while (lineEnd < reply.length && reply[lineEnd] !== CR) lineEnd += 1;
+  const next = lineEnd + 2;
+  const sign = reply[from];
+  if (sign !== Sign.bulk && sign !== Sign.array && sign !== Sign.integer)
+    return pushOther(machine, state, reply, from, lineEnd);
+  const number = parseSmallInteger(reply, from + 1, lineEnd);
+  if (sign === Sign.integer) {
+    lua.lua_pushnumber(state, Number.isNaN(number) ? Number(reply.latin1Slice(from + 1, lineEnd)) : number);
+    return next;
+  }
+  if (number < 0) {
+    lua.lua_pushboolean(state, 0);
+    return next;
+  }
+  if (sign === Sign.array) return pushArray(machine, state, reply, number, next);
+  machine.pushBytes(state, reply, next, next + number);
+  return next + number + 2;
+}
+
+/** Apart from the frequent kinds, which need no closure. */
+function pushOther(machine: LuaMachine, state: number, reply: Buffer, from: number, lineEnd: number): number {
+  const { lua } = machine;
   const next = lineEnd + 2;
   const line = (): string => reply.latin1Slice(from + 1, lineEnd);
   switch (reply[from]) {
-    case Sign.integer:
-      lua.lua_pushnumber(state, Number(line()));
-      return next;
-    case Sign.bulk: {
-      const length = Number(line());
-      if (length < 0) {
-        lua.lua_pushboolean(state, 0);
-        return next;
-      }
-      machine.pushBytes(state, reply, next, next + length);
-      return next + length + 2;
-    }
     case Sign.status:
       pushField(machine, state, 'ok', () => machine.pushText(state, line()));
       return next;
@@ -70,39 +81,42 @@ export function pushReply(machine: LuaMachine, state: number, reply: Buffer, fro
       return end + 2;
     }
     default:
-      return pushElements(machine, state, reply, from, Number(line()), next);
+      return pushPairs(machine, state, reply, reply[from] === Sign.map, Number(line()), next);
   }
 }
 
-function pushElements(
+/** A map, or a set. */
+function pushPairs(
   machine: LuaMachine,
   state: number,
   reply: Buffer,
-  from: number,
+  isMap: boolean,
   count: number,
   first: number,
 ): number {
   const { lua } = machine;
-  if (count < 0) {
-    lua.lua_pushboolean(state, 0);
-    return first;
-  }
-  if (lua.lua_checkstack(state, LEVEL_SLOTS) === 0) machine.raise(state, 'reached lua stack limit');
+  reserveLevel(machine, state);
   let at = first;
-  const sign = reply[from];
-  if (sign === Sign.map || sign === Sign.set) {
-    const isMap = sign === Sign.map;
-    pushField(machine, state, isMap ? 'map' : 'set', () => {
-      lua.lua_createtable(state, 0, Math.min(count, 65_536));
-      for (let index = 0; index < count; index += 1) {
-        at = pushReply(machine, state, reply, at);
-        if (isMap) at = pushReply(machine, state, reply, at);
-        else lua.lua_pushboolean(state, 1);
-        lua.lua_rawset(state, -3);
-      }
-    });
-    return at;
-  }
+  pushField(machine, state, isMap ? 'map' : 'set', () => {
+    lua.lua_createtable(state, 0, Math.min(count, 65_536));
+    for (let index = 0; index < count; index += 1) {
+      at = pushReply(machine, state, reply, at);
+      if (isMap) at = pushReply(machine, state, reply, at);
+      else lua.lua_pushboolean(state, 1);
+      lua.lua_rawset(state, -3);
+    }
+  });
+  return at;
+}
+
+function reserveLevel(machine: LuaMachine, state: number): void {
+  if (machine.lua.lua_checkstack(state, LEVEL_SLOTS) === 0) machine.raise(state, 'reached lua stack limit');
+}
+
+function pushArray(machine: LuaMachine, state: number, reply: Buffer, count: number, first: number): number {
+  const { lua } = machine;
+  reserveLevel(machine, state);
+  let at = first;
   lua.lua_createtable(state, Math.min(count, 65_536), 0);
   for (let index = 1; index <= count; index += 1) {
     at = pushReply(machine, state, reply, at);

@@ -239,7 +239,9 @@ export class LuaMachine {
 
   copy(state: number, index: number): Buffer {
     const at = this.stringAt(state, index);
-    return at === 0 ? Buffer.alloc(0) : Buffer.from(this.bytes.subarray(at, at + this.lengthRead));
+    const copy = Buffer.allocUnsafe(at === 0 ? 0 : this.lengthRead);
+    copyBytes(this.bytes, at, at + copy.length, copy, 0);
+    return copy;
   }
 
   /** Ends the function that Lua has called with an error of Lua: a text, without a place. */
