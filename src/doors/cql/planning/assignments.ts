@@ -12,9 +12,24 @@ import type { PrepareContext } from './prepare-context.ts';
 
 /** The values of one row's change; simple columns are in the order of the operations of the plan. */
 export interface RowValues {
+  /** In the order of their ids. */
+  readonly columns: Column[];
   /** For a counter, what is to be added. */
-  readonly cells: Map<Column, Cell>;
+  readonly values: Cell[];
   readonly collections: CollectionChange[];
+}
+
+function setCell({ columns, values }: RowValues, column: Column, cell: Cell): void {
+  let at = columns.length;
+  while (at > 0 && (columns[at - 1] as Column).id >= column.id) at -= 1;
+  if (at < columns.length && columns[at] !== column) {
+    for (let to = columns.length; to > at; to -= 1) {
+      columns[to] = columns[to - 1] as Column;
+      values[to] = values[to - 1] as Cell;
+    }
+  }
+  columns[at] = column;
+  values[at] = cell;
 }
 
 export interface ColumnOperation {
@@ -41,7 +56,7 @@ export function setValue(column: Column, value: Evaluable): ColumnOperation {
       column,
       apply: (at, row) => {
         const cell = value.evaluate(at);
-        if (cell !== UNSET) row.cells.set(column, cell);
+        if (cell !== UNSET) setCell(row, column, cell);
       },
     };
   }
@@ -141,7 +156,7 @@ function additionOperation(
         if (cell === UNSET) return;
         if (cell === null)
           throw invalidRequest(`Invalid null value for counter ${kind === 'subtract' ? 'decrement' : 'increment'}`);
-        row.cells.set(column, kind === 'subtract' ? negated(cell) : cell);
+        setCell(row, column, kind === 'subtract' ? negated(cell) : cell);
       },
     };
   }
@@ -283,7 +298,7 @@ export function deletionOperation(deletion: Deletion, table: Table, context: Pre
       apply: (_at, row) => {
         if (isMultiCell(type))
           row.collections.push({ kind: 'put', column, replace: true, isDeletion: true, keys: [], values: [] });
-        else row.cells.set(column, null);
+        else setCell(row, column, null);
       },
     };
   }

@@ -11,6 +11,13 @@ export function keyValue(column: Column, value: Evaluable, at: Evaluation): Buff
   return cell;
 }
 
+/** Of the first of these columns, or of all. */
+export function keyValues(columns: readonly Column[], values: readonly Evaluable[], at: Evaluation): Buffer[] {
+  const cells = new Array<Buffer>(values.length);
+  for (let i = 0; i < values.length; i += 1) cells[i] = keyValue(columns[i] as Column, values[i] as Evaluable, at);
+  return cells;
+}
+
 /** In WHERE: null compares with nothing, and is refused as Cassandra does. */
 export function comparedValue(name: string, value: Evaluable, at: Evaluation): Buffer {
   const cell = value.evaluate(at);

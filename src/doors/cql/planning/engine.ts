@@ -16,7 +16,7 @@ import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { type BatchRequest, Consistency, type QueryOptions } from '../protocol/messages.ts';
 import { PagedRead } from '../routing/paged-read.ts';
 import type { RowServices } from '../routing/row-services.ts';
-import type { RowRead, RowWrite } from '../rows/commands.ts';
+import type { RowRead, RowWrite, Stamp } from '../rows/commands.ts';
 import { DESCRIPTION_TABLE, describe } from '../schema/describe.ts';
 import type { SchemaRegistry } from '../schema/schema-registry.ts';
 import type { SystemContext } from '../schema/system/context.ts';
@@ -37,6 +37,7 @@ import { requestStamp } from './request-stamp.ts';
 import { ResultWriter } from './result-writer.ts';
 import { executeRoleStatement, isRoleStatement } from './roles.ts';
 import { sandbox } from './routines/sandbox.ts';
+import { RowSelect } from './row-select.ts';
 import { type PageSource, SelectExecution } from './select-execution.ts';
 import { SelectPlan } from './select-plan.ts';
 import { isSettingsTable, SettingPlan } from './settings.ts';
@@ -205,6 +206,21 @@ export class Engine implements StatementEngine {
   }
 
   #select(
+    plan: Extract<Plan, { kind: 'select' }>,
+    at: Evaluation,
+    options: QueryOptions,
+    requester: Requester,
+    sink: ResultSink,
+  ): void {
+    const { warning, isOneRow } = plan.select;
+    if (warning !== undefined) sink.warn(warning);
+    // A page of one row is full, and has another one behind it.
+    const isPaged = !isOneRow || options.pageSize === 1 || options.pagingState !== null;
+    if (isPaged) this.#selectPage(plan, at, options, requester, sink);
+    else new RowSelect(plan.select, sink).start(this.#options.rows, at);
+  }
+
+  #selectPage(
     { select: plan, callsFunctions }: Extract<Plan, { kind: 'select' }>,
     at: Evaluation,
     { pageSize: asked, pagingState }: QueryOptions,
@@ -212,8 +228,6 @@ export class Engine implements StatementEngine {
     sink: ResultSink,
   ): void {
     const { rows, router, system, clock } = this.#options;
-    const warning = plan.warning;
-    if (warning !== undefined) sink.warn(warning);
     let isClients = pagingState !== null;
     const source: PageSource = plan.table.isSystem
       ? (reads, from, limit, owner) => owner.pageDone(readSystem(reads, from, limit, system(requester)))
@@ -252,7 +266,7 @@ export class Engine implements StatementEngine {
       .catch((error: unknown) => sink.error(this.#errorOf(error, 'estimating sizes')));
   }
 
-  #modify(plan: ModificationPlan, at: Evaluation, timestamp: bigint | null, sink: ResultSink): void {
+  #modify(plan: ModificationPlan, at: Evaluation, timestamp: Stamp | null, sink: ResultSink): void {
     const planned = plan.mutations(at);
     checkKeyVersion(this.#options.router, planned);
     if (planned.length === 0) {
@@ -263,7 +277,7 @@ export class Engine implements StatementEngine {
     new WriteExecution(sink, conditionsOf(planned)).start(this.#options.rows, writes);
   }
 
-  #stampOf(planned: readonly PlannedMutation[], timestamp: bigint | null): RowWrite['stamp'] {
+  #stampOf(planned: readonly PlannedMutation[], timestamp: Stamp | null): RowWrite['stamp'] {
     const { catalog, router, clock } = this.#options;
     const latest_ms = this.#environment.now_ms + (clock.doubt_ms ?? 0);
     return requestStamp(writeOrderOf(catalog, router.view()), planned, timestamp, latest_ms);
@@ -272,7 +286,7 @@ export class Engine implements StatementEngine {
   #write(
     type: Batch['type'],
     parts: readonly { modification: ModificationPlan; at: Evaluation }[],
-    timestamp: bigint | null,
+    timestamp: Stamp | null,
     sink: ResultSink,
   ): void {
     for (const { modification } of parts) {

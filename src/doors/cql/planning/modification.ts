@@ -18,7 +18,7 @@ import {
   type RowValues,
   setOperation,
 } from './assignments.ts';
-import { keyValue, stampOf, ttlOf } from './column-values.ts';
+import { keyValues, stampOf, ttlOf } from './column-values.ts';
 import { ConditionPlan } from './conditions.ts';
 import { insertJsonPlan } from './insert-json.ts';
 import type { PrepareContext } from './prepare-context.ts';
@@ -122,8 +122,8 @@ class RowChanges {
   }
 
   upserts(clustering: string | null, at: Evaluation, ttl_s: number, stamp: number | bigint | null): Upsert[] {
-    const statics: RowValues = { cells: new Map(), collections: [] };
-    const regulars: RowValues = { cells: new Map(), collections: [] };
+    const statics: RowValues = { columns: [], values: [], collections: [] };
+    const regulars: RowValues = { columns: [], values: [], collections: [] };
     for (const operation of this.#operations)
       operation.apply(at, operation.column.kind === 'static' ? statics : regulars);
     const upserts: Upsert[] = [];
@@ -134,28 +134,18 @@ class RowChanges {
   }
 }
 
-function isEmpty({ cells, collections }: RowValues): boolean {
-  return cells.size === 0 && collections.length === 0;
+function isEmpty({ columns, collections }: RowValues): boolean {
+  return columns.length === 0 && collections.length === 0;
 }
 
 function upsert(
   clustering: string | null,
   marker: boolean,
-  { cells, collections }: RowValues,
+  { columns, values, collections }: RowValues,
   ttl_s: number,
   stamp: number | bigint | null,
 ): Upsert {
-  const columns = [...cells.keys()].sort((a, b) => a.id - b.id);
-  return {
-    kind: 'upsert',
-    clustering,
-    marker,
-    columns,
-    values: columns.map((column) => cells.get(column)),
-    collections,
-    ttl_s,
-    stamp,
-  };
+  return { kind: 'upsert', clustering, marker, columns, values, collections, ttl_s, stamp };
 }
 
 class InsertPlan extends ModificationPlan {
@@ -199,11 +189,8 @@ class InsertPlan extends ModificationPlan {
 
   override mutations(at: Evaluation): PlannedMutation[] {
     const { table } = this;
-    const place = partitionPlace(
-      table,
-      this.#partition.map((value, i) => keyValue(table.partitionKey[i] as Column, value, at)),
-    );
-    const values = this.#clustering?.map((value, i) => keyValue(table.clustering[i] as Column, value, at));
+    const place = partitionPlace(table, keyValues(table.partitionKey, this.#partition, at));
+    const values = this.#clustering === null ? undefined : keyValues(table.clustering, this.#clustering, at);
     const clustering = values === undefined ? null : clusteringKey(table, values) + this.#leftOut;
     const changes = this.#changes.upserts(
       clustering,

@@ -1,21 +1,19 @@
 /** Which stamp the writes of a request get where their statements have no USING TIMESTAMP. */
 import { invalidRequest } from '../errors.ts';
-import { LEADER_TIME, type RowMutation, type RowWrite } from '../rows/commands.ts';
-import { stampOf } from '../rows/row-value.ts';
+import { LEADER_TIME, type RowMutation, type RowWrite, type Stamp } from '../rows/commands.ts';
 import { STAMP_AHEAD_MS_MAX } from '../rows/write-rules.ts';
 import type { WriteOrder } from '../schema/write-order.ts';
 import type { PlannedMutation } from './modification.ts';
 
-/** `asked`: what the driver has sent with the request. Throws `CqlError`. */
+/** `stamp`: what the driver has sent with the request. Throws `CqlError`. */
 export function requestStamp(
   order: WriteOrder,
   planned: readonly PlannedMutation[],
-  asked: bigint | null,
+  stamp: Stamp | null,
   now_ms: number,
 ): RowWrite['stamp'] {
   if (order === 'arrival' || planned[0]?.mutation.table.isCounter === true) return undefined;
-  if (asked === null || planned.some(isConditional)) return LEADER_TIME;
-  const stamp = stampOf(asked);
+  if (stamp === null || planned.some(isConditional)) return LEADER_TIME;
   const ahead_ms = Number(stamp) / 1_000 - now_ms;
   if (ahead_ms <= STAMP_AHEAD_MS_MAX || !planned.some(({ mutation }) => lacksStamp(mutation))) return stamp;
   throw invalidRequest(

@@ -82,7 +82,7 @@ export class SelectExecution {
   constructor(source: PageSource, plan: SelectPlan, at: Evaluation, options: SelectOptions, sink: ResultSink) {
     this.#source = source;
     this.#plan = plan;
-    this.#at = { ...at, cells: [], aggregates: [] };
+    this.#at = { bound: at.bound, environment: at.environment, cells: [], aggregates: [] };
     this.#options = options;
     this.#sink = sink;
     this.#left = plan.limit(at);

@@ -8,6 +8,7 @@ import { columnOf } from '../schema/column-of.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { compareValues } from '../types/compare.ts';
 import { Native } from '../types/data-type.ts';
+import { hasDecimals } from '../types/decimal-scales.ts';
 import { tokenToBigInt } from '../types/token.ts';
 import type { Evaluable, Evaluation } from '../types/value.ts';
 import { limitOf } from './column-values.ts';
@@ -15,7 +16,7 @@ import { positionItems } from './group-position.ts';
 import type { PrepareContext } from './prepare-context.ts';
 import { Selection } from './selection.ts';
 import { VectorSearch } from './vector-search.ts';
-import { Where } from './where/where.ts';
+import { Where, type WhereValues } from './where/where.ts';
 import { isWithin } from './where/where-values.ts';
 
 export const ALL_TOKENS = { first: -(2n ** 63n), last: 2n ** 63n - 1n };
@@ -31,6 +32,8 @@ export class SelectPlan {
   /** Rows of several partitions are put in order here. */
   readonly order: readonly { readonly column: Column; readonly isDescending: boolean }[];
   readonly search: VectorSearch | undefined;
+  /** The result is one row of a tablet as it is read, or none. */
+  readonly isOneRow: boolean;
   readonly #allowsFiltering: boolean;
   readonly #limit: Evaluable | null;
   readonly #partitionLimit: Evaluable | null;
@@ -71,6 +74,10 @@ export class SelectPlan {
       throw invalidRequest('PER PARTITION LIMIT is not allowed with aggregate queries.');
     if (this.search !== undefined && (this.isGathered || this.#distinct || this.#partitionLimit !== null))
       throw invalidRequest('ANN ordering is not supported with aggregates, GROUP BY, DISTINCT or PER PARTITION LIMIT');
+    const isPassedOn = this.selection.isPlain && !this.isGathered && this.search === undefined;
+    // A partition whose decimals are being migrated is read in pieces.
+    const mayMigrate = table.clustering.some(({ type }) => hasDecimals(type));
+    this.isOneRow = this.where.isOneRow && isPassedOn && !table.isSystem && !mayMigrate;
   }
 
   /** Each row of the result is made of a group of rows, or of all. */
@@ -100,34 +107,47 @@ export class SelectPlan {
 
   /** Reads of the rows of the table; those of groups are limited when they are made. */
   reads(at: Evaluation): RowRead[] {
-    const { table, where, selection } = this;
-    const { partitions, tokens, slices, filter } = where.evaluate(at);
+    const { table, where } = this;
+    const values = where.evaluate(at);
+    const { partitions, tokens } = values;
     const { first, last } = tokens ?? ALL_TOKENS;
+    const { index } = where;
     const predicate = where.indexPredicate(at);
-    const common = {
-      kind: 'read' as const,
-      table,
+    const rowsPerPartition = this.#rowsPerPartition(at);
+    const sourceOf = (partition: string | null): RowRead['source'] => {
+      if (predicate !== null && index !== null) return { kind: 'index', index, predicate, partition, first, last };
+      return partition === null ? { kind: 'tokens', first, last } : { kind: 'partition', partition };
+    };
+    if (partitions === null) return [this.#read(sourceOf(null), values, NO_LIMIT, rowsPerPartition)];
+    return sortedPartitions(table, partitions)
+      .map((key) => partitionPlace(table, key))
+      .filter(({ token }) => tokens === null || isWithin(tokens, tokenToBigInt(token)))
+      .map(({ prefix }) => this.#read(sourceOf(prefix), values, NO_LIMIT, rowsPerPartition));
+  }
+
+  /** The read of a plan with `isOneRow`. */
+  rowRead(at: Evaluation): { read: RowRead; slot: number } {
+    const limit = this.limit(at);
+    const values = this.where.evaluate(at);
+    const rowsPerPartition = this.#rowsPerPartition(at);
+    const { prefix, slot } = partitionPlace(this.table, values.partitions?.[0] as readonly Buffer[]);
+    return { read: this.#read({ kind: 'partition', partition: prefix }, values, limit, rowsPerPartition), slot };
+  }
+
+  #read(source: RowRead['source'], { slices, filter }: WhereValues, limit: number, perPartitionLimit: number): RowRead {
+    return {
+      kind: 'read',
+      table: this.table,
+      source,
       slices,
       filter,
-      projection: selection.projection,
+      projection: this.selection.projection,
       reversed: this.#reversed,
-      staticOnly: where.isOfPartitions,
-      limit: NO_LIMIT,
-      perPartitionLimit: this.#rowsPerPartition(at),
+      staticOnly: this.where.isOfPartitions,
+      limit,
+      perPartitionLimit,
       after: null,
     };
-    if (partitions === null) {
-      if (predicate === null || where.index === null) return [{ ...common, source: { kind: 'tokens', first, last } }];
-      return [{ ...common, source: { kind: 'index', index: where.index, predicate, partition: null, first, last } }];
-    }
-    const places = sortedPartitions(table, partitions)
-      .map((values) => partitionPlace(table, values))
-      .filter(({ token }) => tokens === null || isWithin(tokens, tokenToBigInt(token)));
-    return places.map(({ prefix }) =>
-      predicate === null || where.index === null
-        ? { ...common, source: { kind: 'partition', partition: prefix } }
-        : { ...common, source: { kind: 'index', index: where.index, predicate, partition: prefix, first, last } },
-    );
   }
 
   #rowsPerPartition(at: Evaluation): number {

@@ -31,8 +31,11 @@ export class ByteReader {
     return this.#bytes.readInt32BE(this.#skip(4));
   }
 
-  long(): bigint {
-    return this.#bytes.readBigInt64BE(this.#skip(8));
+  /** A number wherever that is exact. */
+  long(): number | bigint {
+    const at = this.#skip(8);
+    const value = this.#bytes.readInt32BE(at) * 0x1_0000_0000 + this.#bytes.readUInt32BE(at + 4);
+    return Number.isSafeInteger(value) ? value : this.#bytes.readBigInt64BE(at);
   }
 
   string(): string {
@@ -65,6 +68,12 @@ export class ByteReader {
 
   shortBytes(): Buffer {
     return this.#take(this.short());
+  }
+
+  /** [short bytes], one char a byte. */
+  shortText(): string {
+    const at = this.#skip(this.short());
+    return this.#bytes.latin1Slice(at, this.#at);
   }
 
   /** [value]: a length of -2 leaves a column as it is. */

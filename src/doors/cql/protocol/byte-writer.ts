@@ -6,7 +6,8 @@ import type { Cell } from '../types/composite.ts';
 import type { DataType } from '../types/data-type.ts';
 import { optionBytes } from '../types/option.ts';
 
-const FIRST_BYTES = threshold('cql.output.firstBytes', 4_096, 16);
+/** Small enough for Node's pool of buffers. */
+const FIRST_BYTES = threshold('cql.output.firstBytes', 1_024, 16);
 const NOTHING = Buffer.alloc(0);
 const STRING_BYTES_MAX = 0xffff;
 /** The longest encoding of one unit of a JavaScript string. */

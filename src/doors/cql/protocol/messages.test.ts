@@ -29,7 +29,7 @@ interface Said {
   readonly pageSize: number | null;
   readonly pagingState: Buffer | null;
   readonly serialConsistency: number | null;
-  readonly timestamp: number | null;
+  readonly timestamp: number | bigint | null;
   readonly keyspace: string | null;
   readonly nowInSeconds: number | null;
 }
@@ -42,7 +42,7 @@ const said: fc.Arbitrary<Said> = fc.record({
   pageSize: maybe(fc.integer({ min: -1, max: 2 ** 31 - 1 })),
   pagingState: maybe(bytes),
   serialConsistency: maybe(consistency),
-  timestamp: maybe(fc.integer()),
+  timestamp: maybe(fc.oneof(fc.maxSafeInteger(), fc.constantFrom(2n ** 53n, -(2n ** 53n), 2n ** 63n - 1n))),
   keyspace: maybe(text),
   nowInSeconds: maybe(fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })),
 });
@@ -65,8 +65,8 @@ function writeTail(
 ): void {
   if (serialConsistency !== null) writer.short(serialConsistency);
   if (timestamp !== null) {
-    writer.int(timestamp < 0 ? -1 : 0);
-    writer.int(timestamp);
+    writer.int(Number(BigInt(timestamp) >> 32n));
+    writer.int(Number(BigInt.asIntN(32, BigInt(timestamp))));
   }
   if (version < 5) return;
   if (keyspace !== null) writer.string(keyspace);
@@ -114,7 +114,7 @@ function optionsOf(version: number, options: Said): QueryOptions {
     pageSize: Math.max(0, options.pageSize ?? 0),
     pagingState: options.pagingState,
     serialConsistency: serialConsistency ?? Consistency.SERIAL,
-    timestamp: options.timestamp === null ? null : BigInt(options.timestamp),
+    timestamp: options.timestamp,
     keyspace: version >= 5 ? options.keyspace : null,
     nowInSeconds: version >= 5 ? options.nowInSeconds : null,
   };
@@ -168,7 +168,11 @@ describe('what is read', () => {
           if (version >= 5) writer.shortBytes(metadataId);
           writeOptions(writer, version, options);
         });
-        const expected = { id, metadataId: version >= 5 ? metadataId : null, options: optionsOf(version, options) };
+        const expected = {
+          id: id.latin1Slice(),
+          metadataId: version >= 5 ? metadataId : null,
+          options: optionsOf(version, options),
+        };
         expect(readExecute(body, version)).toEqual(expected);
         expectCut(body, (cut) => readExecute(cut, version));
       }),
@@ -198,7 +202,9 @@ describe('what is read', () => {
         const expected: BatchRequest = {
           type,
           entries: entries.map(({ query, values }) =>
-            typeof query === 'string' ? { kind: 'text', text: query, values } : { kind: 'prepared', id: query, values },
+            typeof query === 'string'
+              ? { kind: 'text', text: query, values }
+              : { kind: 'prepared', id: query.latin1Slice(), values },
           ),
           consistency,
           serialConsistency,

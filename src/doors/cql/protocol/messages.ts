@@ -47,7 +47,7 @@ export interface QueryOptions {
   readonly pagingState: Buffer | null;
   readonly serialConsistency: number;
   /** The time stamp for what it writes, in microseconds. */
-  readonly timestamp: bigint | null;
+  readonly timestamp: number | bigint | null;
   /** Version 5: instead of the connection's. */
   readonly keyspace: string | null;
   /** Version 5: what the client says that the time is. */
@@ -56,14 +56,14 @@ export interface QueryOptions {
 
 export type BatchEntry =
   | { readonly kind: 'text'; readonly text: string; readonly values: readonly Value[] }
-  | { readonly kind: 'prepared'; readonly id: Buffer; readonly values: readonly Value[] };
+  | { readonly kind: 'prepared'; readonly id: string; readonly values: readonly Value[] };
 
 export interface BatchRequest {
   readonly type: 'logged' | 'unlogged' | 'counter';
   readonly entries: readonly BatchEntry[];
   readonly consistency: number;
   readonly serialConsistency: number;
-  readonly timestamp: bigint | null;
+  readonly timestamp: number | bigint | null;
   readonly keyspace: string | null;
   readonly nowInSeconds: number | null;
 }
@@ -101,9 +101,9 @@ export function readPrepare(body: Buffer, version: number): { text: string; keys
 export function readExecute(
   body: Buffer,
   version: number,
-): { id: Buffer; metadataId: Buffer | null; options: QueryOptions } {
+): { id: string; metadataId: Buffer | null; options: QueryOptions } {
   const reader = new ByteReader(body);
-  const id = reader.shortBytes();
+  const id = reader.shortText();
   const metadataId = version >= 5 ? reader.shortBytes() : null;
   return { id, metadataId, options: readOptions(reader, version) };
 }
@@ -144,10 +144,10 @@ function readOptions(reader: ByteReader, version: number): QueryOptions {
 /** What drivers have in place of a stamp when the server is to give one. */
 const NO_TIMESTAMP = -(2n ** 63n);
 
-function readTimestamp(reader: ByteReader, flags: number): bigint | null {
+function readTimestamp(reader: ByteReader, flags: number): number | bigint | null {
   if ((flags & QueryFlag.timestamp) === 0) return null;
   const timestamp = reader.long();
-  return timestamp === NO_TIMESTAMP ? null : timestamp;
+  return typeof timestamp === 'bigint' && timestamp === NO_TIMESTAMP ? null : timestamp;
 }
 
 const BATCH_TYPES = ['logged', 'unlogged', 'counter'] as const;
@@ -160,11 +160,9 @@ export function readBatch(body: Buffer, version: number): BatchRequest {
   for (let left = reader.short(); left > 0; left -= 1) {
     const kind = reader.byte();
     if (kind > 1) throw new ProtocolError(`Invalid query kind in BATCH messages. Must be 0 or 1 but got ${kind}`);
-    const query = kind === 0 ? reader.longString() : reader.shortBytes();
+    const query = kind === 0 ? reader.longString() : reader.shortText();
     const values = Array.from({ length: reader.short() }, () => reader.value());
-    entries.push(
-      typeof query === 'string' ? { kind: 'text', text: query, values } : { kind: 'prepared', id: query, values },
-    );
+    entries.push(kind === 0 ? { kind: 'text', text: query, values } : { kind: 'prepared', id: query, values });
   }
   const consistency = reader.short();
   const flags = readFlags(reader, version);

@@ -128,7 +128,8 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     try {
       const own = longKeys.over(transaction, slotFirst);
       const keys = division === undefined ? own : division.mirrored(own, transaction);
-      const queuing = mayChangeViews ? new QueuingTransaction(keys, this.#services, slotFirst) : null;
+      const queues = mayChangeViews && (mayMigrate || command.kind !== 'write' || this.#feedsViews(command));
+      const queuing = queues ? new QueuingTransaction(keys, this.#services, slotFirst) : null;
       if (mayMigrate) {
         this.#migrated = migration.prepare(queuing ?? keys, command, slotFirst);
         this.#lags = this.#migrated.at(-1)?.isLast === false;
@@ -146,6 +147,12 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
       if (!(error instanceof CqlError)) this.#takeBack(error);
       this.error = error;
     }
+  }
+
+  /** By the schema of this moment, which the write is carried out with. */
+  #feedsViews({ mutations }: RowWrite): boolean {
+    const { tables } = this.#services;
+    return mutations.some(({ table }) => tables.tableOfSpace(table.space)?.views.length !== 0);
   }
 
   /**

@@ -89,15 +89,24 @@ export function keyTooLong(length: number, max = KEY_VALUE_BYTES_MAX): Error {
   return invalidRequest(`Key length of ${length} is longer than maximum of ${max}`);
 }
 
-const headScratch = Buffer.allocUnsafe(HEAD_BYTES);
-
 /** All keys from this token on begin at it or after. */
 export function headOf(space: number, slot: number, { high, low }: Token): ByteKey {
-  headScratch.writeUInt32BE(space, 0);
-  headScratch.writeUInt16BE(slot, 4);
-  headScratch.writeUInt32BE((high ^ 0x80000000) >>> 0, 6);
-  headScratch.writeUInt32BE(low >>> 0, 10);
-  return headScratch.latin1Slice();
+  return String.fromCharCode(
+    space >>> 24,
+    (space >>> 16) & 0xff,
+    (space >>> 8) & 0xff,
+    space & 0xff,
+    slot >>> 8,
+    slot & 0xff,
+    (high >>> 24) ^ 0x80,
+    (high >>> 16) & 0xff,
+    (high >>> 8) & 0xff,
+    high & 0xff,
+    low >>> 24,
+    (low >>> 16) & 0xff,
+    (low >>> 8) & 0xff,
+    low & 0xff,
+  );
 }
 
 export function headOfToken(space: number, token: bigint): ByteKey {

@@ -544,7 +544,8 @@ export class Connection implements Requester, AnswerOwner {
   }
 }
 
-function unprepared(id: Buffer): CqlError {
+function unprepared(text: string): CqlError {
+  const id = Buffer.from(text, 'latin1');
   return new CqlError(
     ErrorCode.unprepared,
     `Prepared query with ID ${id.toString('hex')} not found (either the query was not prepared on this host (maybe the host has been restarted?) or you have prepared too many queries and it has been evicted from the internal cache)`,

@@ -21,11 +21,11 @@ it('is bounded by what they take, and the newest are there', () => {
   // Each takes about a megabyte.
   expect(statements.size).toBeGreaterThan(30);
   expect(statements.size).toBeLessThan(100);
-  expect(statements.find(statementId(null, long(499)))?.text).toBe(long(499));
-  expect(statements.find(statementId(null, long(0)))).toBeUndefined();
+  expect(statements.find(statementId(null, long(499)).latin1Slice())?.text).toBe(long(499));
+  expect(statements.find(statementId(null, long(0)).latin1Slice())).toBeUndefined();
   for (let i = 0; i < 12_000; i += 1) statements.prepare(`SELECT ${i}`, null);
   expect(statements.size).toBe(10_000);
-  const kept = statementId(null, 'SELECT 11999');
+  const kept = statementId(null, 'SELECT 11999').latin1Slice();
   for (let i = 0; i < 12_000; i += 1) {
     statements.prepare(`SELECT ${i} + 1`, null);
     expect(statements.find(kept)).toBeDefined();

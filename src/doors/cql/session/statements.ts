@@ -63,18 +63,17 @@ export class PreparedStatements {
     return statement;
   }
 
-  /** Undefined: it is not known (any more). Throws CqlError when the schema does not allow it any more. */
-  find(id: Buffer): Statement | undefined {
-    const key = id.latin1Slice();
-    const entry = this.#byId.get(key);
+  /** `id`: one char a byte. Undefined: it is not known (any more). Throws CqlError when the schema does not allow it any more. */
+  find(id: string): Statement | undefined {
+    const entry = this.#byId.get(id);
     if (entry === undefined) return undefined;
     if (entry.version === this.#engine.version) return entry.statement;
     return this.prepare(entry.statement.text, entry.keyspace);
   }
 
   /** Whether the columns of its result are not those that everybody who has prepared it was told of. */
-  hasOtherColumns(id: Buffer): boolean {
-    return this.#byId.get(id.latin1Slice())?.hasOtherColumns === true;
+  hasOtherColumns(id: string): boolean {
+    return this.#byId.get(id)?.hasOtherColumns === true;
   }
 
   /** For a statement that is sent as text. Throws CqlError. */

@@ -489,7 +489,9 @@ export class KeyReader {
       end = key.indexOf(zero, from);
     }
     assert(end >= 0, 'a text in a key has an end');
+    const bytes =
+      from === start ? this.#take(end - start) : this.#unmasked(Buffer.from(text + key.slice(from, end), 'latin1'));
     this.at = end + 2;
-    return this.#unmasked(Buffer.from(text + key.slice(from, end), 'latin1'));
+    return bytes;
   }
 }

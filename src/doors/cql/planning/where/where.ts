@@ -7,11 +7,13 @@ import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import type { Relation } from '../../language/ast.ts';
 import type { Predicate, Slice } from '../../rows/commands.ts';
 import { clusteringKey } from '../../rows/layout.ts';
+import { rowSlice } from '../../rows/slices.ts';
 import type { Column, Index, Table } from '../../schema/model.ts';
 import type { Evaluable, Evaluation } from '../../types/value.ts';
+import { keyValues } from '../column-values.ts';
 import type { PrepareContext } from '../prepare-context.ts';
 import { restrictionsOf } from './relations.ts';
-import type { WhereUse } from './restriction.ts';
+import type { Restriction, WhereUse } from './restriction.ts';
 import { applyRules, isExact, type WhereRules } from './rules.ts';
 import {
   namedPartitions,
@@ -37,12 +39,24 @@ export class Where {
   readonly table: Table;
   /** Every clustering column is given by `=` or IN. */
   readonly isSingleRows: boolean;
+  /** Only columns that every row of a partition has the same values of are looked at. */
+  readonly isOfPartitions: boolean;
   readonly #rules: WhereRules;
+  /** The values of the partition key and of the clustering, where `=` gives all of them. */
+  readonly #partition: readonly Evaluable[] | undefined;
+  readonly #clustering: readonly Evaluable[] | undefined;
 
   constructor(table: Table, relations: readonly Relation[], context: PrepareContext, use: WhereUse) {
     this.table = table;
     this.#rules = applyRules(table, restrictionsOf(relations, table, context, use), use);
     this.isSingleRows = table.clustering.every((column) => this.isNamed(column));
+    const { partition, clustering, filters, indexed } = this.#rules;
+    const looked = indexed === null ? filters : [...filters, indexed];
+    this.isOfPartitions =
+      this.isWholePartition &&
+      looked.every(({ columns }) => columns.every(({ kind }) => kind === 'partition_key' || kind === 'static'));
+    this.#partition = equalValues(table.partitionKey, partition);
+    this.#clustering = equalValues(table.clustering, clustering);
   }
 
   /** Null: rows are found by their keys, or by looking at all. */
@@ -85,14 +99,10 @@ export class Where {
     return this.#rules.clustering.some((restriction) => isExact(restriction) && restriction.columns.includes(column));
   }
 
-  /** Only columns that every row of a partition has the same values of are looked at. */
-  get isOfPartitions(): boolean {
-    const { filters, indexed } = this.#rules;
-    const looked = indexed === null ? filters : [...filters, indexed];
-    return (
-      this.isWholePartition &&
-      looked.every(({ columns }) => columns.every(({ kind }) => kind === 'partition_key' || kind === 'static'))
-    );
+  /** It gives one whole primary key by `=`, and neither tokens nor an index have a say. */
+  get isOneRow(): boolean {
+    const { tokens, index } = this.#rules;
+    return this.#partition !== undefined && this.#clustering !== undefined && tokens.length === 0 && index === null;
   }
 
   /** For a column of the partition key the value that it is compared to, where `=` does. */
@@ -104,11 +114,22 @@ export class Where {
   evaluate(at: Evaluation): WhereValues {
     const { partition, tokens, clustering, filters } = this.#rules;
     return {
-      partitions: partition.length > 0 ? namedPartitions(partition, at) : null,
+      partitions: partition.length > 0 ? this.#partitions(at) : null,
       tokens: tokens.length > 0 ? tokenRange(tokens, at) : null,
-      slices: clustering.length > 0 ? namedSlices(this.table, clustering, at) : null,
+      slices: clustering.length > 0 ? this.#slices(at) : null,
       filter: filters.map((restriction) => predicateOf(restriction, at)),
     };
+  }
+
+  #partitions(at: Evaluation): Buffer[][] {
+    if (this.#partition === undefined) return namedPartitions(this.#rules.partition, at);
+    return [keyValues(this.table.partitionKey, this.#partition, at)];
+  }
+
+  #slices(at: Evaluation): Slice[] {
+    const { table } = this;
+    if (this.#clustering === undefined) return namedSlices(table, this.#rules.clustering, at);
+    return [rowSlice(table, keyValues(table.clustering, this.#clustering, at))];
   }
 
   /** The predicate of an index lookup. */
@@ -129,7 +150,16 @@ export class Where {
 
   /** The clustering of each row, as part of a key; for those who name rows. `rest`: of columns that are left out. */
   rowKeys(at: Evaluation, rest = ''): ByteKey[] {
+    const { table } = this;
+    if (this.#clustering !== undefined)
+      return [clusteringKey(table, keyValues(table.clustering, this.#clustering, at)) + rest];
     const keys = namedRows(this.#rules.clustering, at);
     return rest === '' ? keys : keys.map((key) => key + rest);
   }
+}
+
+/** `restrictions`: in the order of the columns. */
+function equalValues(columns: readonly Column[], restrictions: readonly Restriction[]): Evaluable[] | undefined {
+  if (restrictions.length !== columns.length || restrictions.some(({ operator }) => operator !== '=')) return undefined;
+  return restrictions.map(({ values }) => values[0]?.[0] as Evaluable);
 }
