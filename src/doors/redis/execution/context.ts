@@ -12,7 +12,7 @@ import { typeOf, type ValueType } from '../keys/value.ts';
 import type { Effects } from '../notifications/effects.ts';
 import { ErrorText, invalidExpireText, keyTooLongText, replyError } from '../protocol/errors.ts';
 import { ReplyWriter } from '../protocol/reply-writer.ts';
-import { Request } from '../protocol/request.ts';
+import { parseSmallInteger, Request } from '../protocol/request.ts';
 import { slotOf } from '../protocol/slot.ts';
 
 /** Limits that commands obey; changed by CONFIG SET. */
@@ -191,6 +191,9 @@ export class CommandContext {
 
   /** As `integer`, clamped to what a double holds exactly: for offsets and counts. */
   number(index: number, text: string = ErrorText.notInteger): number {
+    const { request } = this;
+    const small = parseSmallInteger(request.buffer, request.start(index), request.end(index));
+    if (!Number.isNaN(small)) return small;
     const value = this.integer(index, text);
     if (value > 9_007_199_254_740_991n) return Number.MAX_SAFE_INTEGER;
     return value < -9_007_199_254_740_991n ? Number.MIN_SAFE_INTEGER : Number(value);
