@@ -1,8 +1,10 @@
 /** Ranges of sorted sets, by rank, score or member: from arguments to ranks. */
+
 import type { RedisSortedSet } from '../collections/sorted-set.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { parseLooseFloat } from '../protocol/number-format.ts';
+import { parseSmallInteger } from '../protocol/request.ts';
 
 /** Ranks from <= rank < to. */
 export interface RankRange {
@@ -45,7 +47,10 @@ interface Bound<T> {
   readonly exclusive: boolean;
 }
 
-function scoreBound(text: string): Bound<number> {
+function scoreBound({ request }: CommandContext, index: number): Bound<number> {
+  const whole = parseSmallInteger(request.buffer, request.start(index), request.end(index));
+  if (!Number.isNaN(whole)) return { value: whole, exclusive: false };
+  const text = request.string(index);
   const exclusive = text.startsWith('(');
   const value = parseLooseFloat(exclusive ? text.slice(1) : text);
   if (value === undefined) throw replyError(ErrorText.scoreRange);
@@ -53,8 +58,8 @@ function scoreBound(text: string): Bound<number> {
 }
 
 function scoreRange(context: CommandContext, minIndex: number, maxIndex: number): RangeOf {
-  const min = scoreBound(context.request.string(minIndex));
-  const max = scoreBound(context.request.string(maxIndex));
+  const min = scoreBound(context, minIndex);
+  const max = scoreBound(context, maxIndex);
   return (set) => {
     if (min.value > max.value) return { from: 0, to: 0 };
     const from =

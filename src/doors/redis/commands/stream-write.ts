@@ -14,6 +14,7 @@ import { streamCommand } from './stream-shared.ts';
 const TRIM_STEP = 100;
 const TRIM_STEP_BYTES = 4_096;
 const TRIM_LIMIT_DEFAULT = 100 * TRIM_STEP;
+const STAR = 0x2a;
 
 interface Options {
   maxLength?: number;
@@ -62,6 +63,7 @@ function parseOptions(context: CommandContext, isAdd: boolean): Options {
   const { request } = context;
   const options: Options = { isApproximate: false, creates: true, end: 2 };
   for (; options.end < request.count; options.end += 1) {
+    if (request.buffer[request.start(options.end)] === STAR) break;
     const word = request.word(options.end);
     const hasMore = options.end + 1 < request.count;
     if ((word === 'MAXLEN' || word === 'MINID') && hasMore) parseThreshold(context, options, word);

@@ -162,8 +162,8 @@ export class CommandCaller implements ReplyHolder {
     const { lua } = machine;
     const count = lua.lua_gettop(state);
     if (count === 0) return Refusal.noCommand;
-    const offsets: number[] = [];
-    const places: number[] = [];
+    // At first they are places in Lua's memory.
+    const offsets = new Array<number>(2 * count);
     let size = 0;
     for (let index = 1; index <= count; index += 1) {
       const type = lua.lua_type(state, index);
@@ -173,17 +173,18 @@ export class CommandCaller implements ReplyHolder {
         machine.pushText(state, text);
         lua.lua_replace(state, index);
       } else if (type !== LuaType.string) return Refusal.argumentType;
-      places.push(machine.stringAt(state, index));
-      offsets.push(size, size + machine.lengthRead);
+      const start = machine.stringAt(state, index);
+      offsets[2 * index - 2] = start;
+      offsets[2 * index - 1] = start + machine.lengthRead;
       size += machine.lengthRead;
     }
     const buffer = Buffer.allocUnsafe(size);
     const { bytes } = machine;
-    for (let index = 0; index < count; index += 1) {
-      const from = places[index] as number;
-      const to = offsets[index * 2] as number;
-      const length = (offsets[index * 2 + 1] as number) - to;
-      copyBytes(bytes, from, from + length, buffer, to);
+    for (let at = 0, start = 0; at < offsets.length; at += 2) {
+      const end = copyBytes(bytes, offsets[at] as number, offsets[at + 1] as number, buffer, start);
+      offsets[at] = start;
+      offsets[at + 1] = end;
+      start = end;
     }
     return new Request(buffer, offsets);
   }
@@ -196,9 +197,11 @@ export class CommandCaller implements ReplyHolder {
     if ((command.isWrite || command.isPublish) && this.#isReadOnly) return Refusal.readOnly;
     const refusal = this.#denialOf(context, command, request) ?? memoryRefusal(context, command);
     if (refusal !== undefined) return refusal;
-    const hasSlot = command.hasKeys && command.spec.group !== 'pubsub' && hasKeysIn(command, request);
-    if (!hasSlot) return undefined;
-    return this.#slotRefusal(context, commonSlot(command, request, databaseOf(context.slot)));
+    if (!command.hasKeys) return undefined;
+    const slot = commonSlot(command, request, databaseOf(context.slot));
+    if (slot === context.slot && context.isPinned) return undefined;
+    const hasSlot = command.spec.group !== 'pubsub' && hasKeysIn(command, request);
+    return hasSlot ? this.#slotRefusal(context, slot) : undefined;
   }
 
   #denialOf({ user }: CommandContext, command: Command, request: Request): string | undefined {

@@ -13,7 +13,12 @@ export function writeLuaValue(machine: LuaMachine, state: number, reply: ReplyWr
   const { lua } = machine;
   switch (lua.lua_type(state, -1)) {
     case LuaType.string:
-      reply.bulk(machine.copy(state, -1));
+      if (depth === 0) reply.bulk(machine.copy(state, -1));
+      else {
+        // A part of a larger reply is copied at once.
+        const start = machine.stringAt(state, -1);
+        reply.bulkSlice(machine.bytes, start, start + machine.lengthRead);
+      }
       break;
     case LuaType.number:
       writeWhole(reply, lua.lua_tonumber(state, -1));

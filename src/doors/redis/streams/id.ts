@@ -5,6 +5,7 @@ import { replyError } from '../protocol/errors.ts';
 export type StreamId = bigint;
 
 export const ID_BYTES = 16;
+const PART_BYTES = 8;
 export const PART_MAX = 2n ** 64n - 1n;
 export const ID_MAX = 2n ** 128n - 1n;
 const INVALID = 'ERR Invalid stream ID specified as stream command argument';
@@ -71,6 +72,17 @@ export function readId(bytes: Buffer, at: number): StreamId {
 /** Returns the position behind it. */
 export function writeId(bytes: Buffer, at: number, id: StreamId): number {
   return copyBytes(toScratch(id), 0, ID_BYTES, bytes, at);
+}
+
+/** A number of 64 bits. */
+export function readPart(bytes: Buffer, at: number): bigint {
+  copyBytes(bytes, at, at + PART_BYTES, scratch, 0);
+  return view.getBigUint64(0);
+}
+
+export function writePart(bytes: Buffer, at: number, part: bigint): number {
+  view.setBigUint64(0, part);
+  return copyBytes(scratch, 0, PART_BYTES, bytes, at);
 }
 
 /** Sixteen chars whose order is that of the ids. */

@@ -27,7 +27,7 @@ import {
 } from '../collections/payload.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { expireOf, headerBytes, ValueFlag, ValueType } from '../keys/value.ts';
-import { ID_BYTES, ID_MAX, idKey, idOfKey, readId, type StreamId, writeId } from './id.ts';
+import { ID_BYTES, ID_MAX, idKey, idOfKey, readId, readPart, type StreamId, writeId, writePart } from './id.ts';
 import { type Entry, type IdRange, readRange } from './id-range.ts';
 
 /** What a stream needs of the command that uses it. */
@@ -96,7 +96,7 @@ export class RedisStream {
     this.firstId = readId(raw, at);
     this.lastId = readId(raw, at + ID_BYTES);
     this.maxDeletedId = readId(raw, at + 2 * ID_BYTES);
-    this.entriesAdded = raw.readBigUInt64BE(at + 3 * ID_BYTES);
+    this.entriesAdded = readPart(raw, at + 3 * ID_BYTES);
     this.groupsCreated = raw.readUIntBE(at + 3 * ID_BYTES + 8, 6);
     return id;
   }
@@ -111,7 +111,7 @@ export class RedisStream {
     at = writeId(value, at + LARGE_BYTES, this.firstId);
     at = writeId(value, at, this.lastId);
     at = writeId(value, at, this.maxDeletedId);
-    value.writeUIntBE(this.groupsCreated, value.writeBigUInt64BE(this.entriesAdded, at), 6);
+    value.writeUIntBE(this.groupsCreated, writePart(value, at, this.entriesAdded), 6);
     this.#keyspace.put(this.#slot, this.key, value, this.expire_ms);
     this.isStored = true;
   }
@@ -194,20 +194,20 @@ export class RedisStream {
   drop(id: StreamId): boolean {
     const value = this.get(id);
     if (value === undefined) return false;
-    this.#remove({ id, value });
+    this.space.delete(ENTRIES + idKey(id));
+    this.length -= 1;
+    this.#bytes -= value.length;
     if (id === this.firstId) this.firstId = this.after(id, 1)[0]?.id ?? 0n;
     return true;
   }
 
   /** Removes the oldest `count` entries, of which there are at least as many. */
   trim(count: number): void {
+    const lo = ENTRIES + idKey(this.firstId);
     if (count <= SINGLE_DELETES_MAX.value) {
-      const entries = this.after(0n, count + 1);
-      for (const entry of entries.slice(0, count)) this.#remove(entry);
-      this.firstId = entries[count]?.id ?? 0n;
+      this.#trimSingly(lo, count);
       return;
     }
-    const lo = ENTRIES + idKey(this.firstId);
     const kept = count === this.length ? undefined : this.space.keyAt(lo, ENTRIES_END, count);
     this.space.deleteRange(lo, kept ?? ENTRIES_END);
     this.#bytes -= Math.floor(this.#bytes * (count / this.length));
@@ -215,10 +215,19 @@ export class RedisStream {
     this.firstId = kept === undefined ? 0n : idOfKey(kept);
   }
 
-  #remove({ id, value }: Entry): void {
-    this.space.delete(ENTRIES + idKey(id));
-    this.length -= 1;
-    this.#bytes -= value.length;
+  #trimSingly(lo: string, count: number): void {
+    const keys: string[] = [];
+    this.firstId = 0n;
+    this.space.scan(lo, ENTRIES_END, false, (key, value) => {
+      if (keys.length === count) {
+        this.firstId = idOfKey(key);
+        return false;
+      }
+      this.#bytes -= value.length;
+      return keys.push(key) < this.length;
+    });
+    for (const key of keys) this.space.delete(key);
+    this.length -= keys.length;
   }
 
   /** Whether XDEL may have left a gap at or after `id`. */

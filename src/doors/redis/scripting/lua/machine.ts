@@ -62,7 +62,8 @@ export class LuaMachine {
   constructor() {
     const instance = new WasmInstance(moduleOfLua(), this.#imports());
     setMeter(instance.exports, () => this.atWork());
-    const lua = instance.exports as unknown as LuaExports;
+    // V8 keeps so many exports in a hash table, but compiles calls to the functions of a prototype as direct ones.
+    const lua = Object.create({ ...instance.exports }) as LuaExports;
     this.lua = lua;
     this.bytes = Buffer.from(lua.memory.buffer);
     this.#words = new Uint32Array(lua.memory.buffer);
