@@ -116,6 +116,7 @@ export class CqlDoor implements Door {
         return options.lease.state === 'lost' ? NO_LEASE_TEXT : '';
       },
       isHeld: () => this.#isCurrent && options.lease.state === 'renewing',
+      inBatch: (work) => router.inBatch(work),
       flushLater: (connection) => flushes.add(connection),
       closed: (connection) => this.#connections.delete(connection),
     };

@@ -15,7 +15,7 @@ it('gives the bytes in their order, however they were cut and are taken', () => 
         let at = 0;
         const take = (count: number): void => {
           if (queue.length < count) return;
-          taken.push(Buffer.from(queue.front(count).subarray(0, count)));
+          taken.push(Buffer.from(queue.front(count).subarray(queue.start, queue.start + count)));
           queue.drop(count);
         };
         for (const [i, cut] of [...cuts, 60].entries()) {

@@ -1,4 +1,5 @@
 /** Reads the notations of the native protocol. What is not there is a `ProtocolError`, never a crash. */
+import { viewOf } from '../../../base/view-of.ts';
 import type { Cell } from '../types/composite.ts';
 import { UNSET, type Value } from '../types/value.ts';
 
@@ -9,10 +10,13 @@ export class ProtocolError extends Error {
 
 export class ByteReader {
   readonly #bytes: Buffer;
+  /** Asking a Buffer for it is a call into the runtime, which `subarray` makes each time. */
+  readonly #memory: ArrayBufferLike;
   #at = 0;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
+    this.#memory = bytes.buffer;
   }
 
   get left(): number {
@@ -92,7 +96,7 @@ export class ByteReader {
 
   #take(length: number): Buffer {
     const at = this.#skip(length);
-    return this.#bytes.subarray(at, at + length);
+    return viewOf(this.#memory, this.#bytes.byteOffset + at, length);
   }
 
   #skip(length: number): number {

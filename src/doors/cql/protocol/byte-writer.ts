@@ -54,12 +54,17 @@ export class ByteWriter {
 
   int(value: number): void {
     this.#room(4);
-    this.length = this.#bytes.writeInt32BE(value | 0, this.length);
+    this.intAt(this.length, value);
+    this.length += 4;
   }
 
   /** Overwrites an int that was written before. */
   intAt(at: number, value: number): void {
-    this.#bytes.writeInt32BE(value, at);
+    const bytes = this.#bytes;
+    bytes[at] = value >>> 24;
+    bytes[at + 1] = value >>> 16;
+    bytes[at + 2] = value >>> 8;
+    bytes[at + 3] = value;
   }
 
   /** [string]: one that is longer than the notation can say (a name that a client made up) is cut. */

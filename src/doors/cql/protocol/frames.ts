@@ -56,7 +56,8 @@ export class FrameParser {
   /** The stream of a frame whose body has not arrived in full. */
   get awaitedStream(): number | undefined {
     if (this.#awaited === HEADER_BYTES) return undefined;
-    return (this.segmented ? this.#inner : this.#held).front(HEADER_BYTES).readInt16BE(2);
+    const queue = this.segmented ? this.#inner : this.#held;
+    return queue.front(HEADER_BYTES).readInt16BE(queue.start + 2);
   }
 
   push(chunk: Buffer): void {
@@ -69,10 +70,11 @@ export class FrameParser {
     const queue = this.segmented ? this.#inner : this.#held;
     if (queue.length < this.#awaited) return undefined;
     const source = queue.front(this.#awaited);
-    const version = (source[0] as number) & 0x7f;
-    const stream = source.readInt16BE(2);
+    const at = queue.start;
+    const version = (source[at] as number) & 0x7f;
+    const stream = source.readInt16BE(at + 2);
     if (version < VERSION_MIN || version > VERSION_MAX) throw new UnsupportedVersion(version, stream);
-    const length = source.readInt32BE(5);
+    const length = source.readInt32BE(at + 5);
     const length_max = this.isStranger ? STRANGER_BYTES_MAX : FRAME_BYTES_MAX;
     if (length < 0 || length > length_max)
       throw new ProtocolError(`Request is too big: length ${length} exceeds maximum allowed length ${length_max}.`);
@@ -80,9 +82,9 @@ export class FrameParser {
     this.#awaited = end;
     if (queue.length < end) return undefined;
     const whole = queue.front(end);
-    const flags = source[1] as number;
-    const opcode = source[4] as number;
-    const body = this.#body(whole.subarray(HEADER_BYTES, end), flags);
+    const flags = source[at + 1] as number;
+    const opcode = source[at + 4] as number;
+    const body = this.#body(whole.subarray(queue.start + HEADER_BYTES, queue.start + end), flags);
     queue.drop(end);
     this.#awaited = HEADER_BYTES;
     return { version, flags, stream, opcode, body };
@@ -108,14 +110,14 @@ export class FrameParser {
   #takeSegments(): void {
     // A segment is at most 128 KB: what is held is little.
     const held = this.#held.front(this.#held.length);
-    let at = 0;
+    let at = this.#held.start;
     for (;;) {
       const segment = decodeSegment(held, at, this.compression === 'lz4');
       if (segment === undefined) break;
       this.#inner.push(segment.payload);
       at = segment.end;
     }
-    this.#held.drop(at);
+    this.#held.drop(at - this.#held.start);
   }
 }
 
@@ -127,9 +129,7 @@ export function writeFrame(
 ): void {
   const { version, stream, opcode, flags, compression } = options;
   const start = writer.length;
-  writer.byte(0x80 | version);
-  writer.byte(flags);
-  writer.short(stream & 0xffff);
+  writer.int(((0x80 | version) << 24) | (flags << 16) | (stream & 0xffff));
   writer.byte(opcode);
   writer.int(0);
   body(writer);

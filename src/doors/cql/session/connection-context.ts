@@ -37,6 +37,8 @@ export interface ConnectionContext<Connection> {
   whyClosed(): string;
   /** Requests stay unread for the moment: the node's lease on schema and users is being renewed. */
   isHeld(): boolean;
+  /** `Router.inBatch`. */
+  inBatch(work: () => void): void;
   /** Asks for `connection.flush()` at the end of this turn. */
   flushLater(connection: Connection): void;
   closed(connection: Connection): void;

@@ -141,7 +141,6 @@ export class Connection implements Requester, AnswerOwner {
   }
 
   #isFull(): boolean {
-    if (this.#host.isHeld()) return true;
     const output_bytes = this.#socket.writableLength + this.#out.length;
     // One password at a time.
     if (this.#state !== 'ready') return this.#requests > 0 || output_bytes > STRANGER_OUTPUT_BYTES_MAX;
@@ -152,9 +151,11 @@ export class Connection implements Requester, AnswerOwner {
   #take(): void {
     if (this.#isTaking) return;
     this.#isTaking = true;
-    this.#takeFrames();
+    // All frames have arrived by now, so one look at the leases serves them all.
+    const isHeld = this.#host.isHeld();
+    if (!isHeld) this.#host.inBatch(this.#takeFrames);
     this.#isTaking = false;
-    const stop = this.#isFull();
+    const stop = isHeld || this.#isFull();
     if (stop !== this.#paused) {
       this.#paused = stop;
       if (stop) this.#socket.pause();
@@ -162,12 +163,13 @@ export class Connection implements Requester, AnswerOwner {
     }
   }
 
-  #takeFrames(): void {
+  readonly #takeFrames = (): void => {
+    const whyClosed = this.#host.whyClosed();
     try {
       while (!this.#closing && !this.#isFull()) {
         const frame = this.#parser.next();
         if (frame === undefined) break;
-        this.#dispatch(frame);
+        this.#dispatch(frame, whyClosed);
       }
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
@@ -177,9 +179,9 @@ export class Connection implements Requester, AnswerOwner {
       this.#respondError(stream, new CqlError(ErrorCode.protocolError, error.message));
       this.closeAfterReplies();
     }
-  }
+  };
 
-  #dispatch(frame: Frame): void {
+  #dispatch(frame: Frame, whyClosed: string): void {
     const { stream, opcode } = frame;
     this.#host.statistics.requests += 1;
     this.requestCount += 1;
@@ -190,13 +192,12 @@ export class Connection implements Requester, AnswerOwner {
           `Invalid message version. Got ${frame.version}/v${frame.version} but previous messages on this connection had version ${this.version}/v${this.version}`,
         );
       }
-      const whyClosed = this.#host.whyClosed();
       if (whyClosed !== '') throw new CqlError(ErrorCode.isBootstrapping, whyClosed);
       this.#handle(frame, stream, opcode);
     } catch (error) {
       this.#respondError(stream, errorFor(error));
       // Where nothing can be asked yet, the client connects anew.
-      if (error instanceof ProtocolError || this.#host.whyClosed() !== '') this.closeAfterReplies();
+      if (error instanceof ProtocolError || whyClosed !== '') this.closeAfterReplies();
     }
   }
 
