@@ -13,6 +13,7 @@
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { readDirectly, writeTo } from '../../../base/direct-socket.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { localUserOf } from '../../common/local-socket.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
@@ -83,6 +84,7 @@ export class Connection implements Requester, AnswerOwner {
     this.#parser.isStranger = true;
     if (host.access.isRequired) host.lobby.enter(this, this.remote);
     socket.setNoDelay(true);
+    readDirectly(socket);
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('error', () => this.destroy());
     socket.on('close', () => this.#onClose());
@@ -504,10 +506,10 @@ export class Connection implements Requester, AnswerOwner {
     this.#host.statistics.bytesOut += bytes.length;
     this.#host.memory.noteTraffic(bytes.length);
     if (!this.#parser.segmented) {
-      this.#socket.write(bytes);
+      writeTo(this.#socket, bytes);
       return;
     }
-    for (const segment of encodeSegments(bytes, this.#parser.compression === 'lz4')) this.#socket.write(segment);
+    for (const segment of encodeSegments(bytes, this.#parser.compression === 'lz4')) writeTo(this.#socket, segment);
   }
 
   closeAfterReplies(): void {
