@@ -6,7 +6,7 @@
  * kept as what it is, and becomes bytes only in the connection's output buffer. That saves a copy and an allocation.
  */
 import { assert } from '../../../base/assert.ts';
-import { copyBytes } from '../../../base/copy-bytes.ts';
+import { copyBytes, copyText } from '../../../base/copy-bytes.ts';
 import { growBuffer } from '../../../base/grow-buffer.ts';
 import { REQUEST_MEMORY_BYTES } from '../../../base/process-memory.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -91,7 +91,7 @@ export class ReplyWriter implements ReplyHolder {
       assert(this.#length > 0, 'a command writes a reply');
       holder.replyForm = ReplyForm.bytes;
       holder.replyBuffer = Buffer.allocUnsafe(this.#length);
-      this.#buffer.copy(holder.replyBuffer, 0, 0, this.#length);
+      copyBytes(this.#buffer, 0, this.#length, holder.replyBuffer, 0);
       if (this.#buffer.length > SIZE_KEPT_MAX.value) this.#buffer = Buffer.allocUnsafeSlow(SIZE_START.value);
       return;
     }
@@ -155,8 +155,7 @@ export class ReplyWriter implements ReplyHolder {
     const { length } = text;
     this.#reserve(COUNT_BYTES_MAX + length + 2);
     this.#count(DOLLAR, length);
-    this.#buffer.latin1Write(text, this.#length);
-    this.#length += length;
+    this.#length = copyText(text, this.#buffer, this.#length);
     this.#endLine();
   }
 
@@ -318,7 +317,7 @@ export class ReplyWriter implements ReplyHolder {
 
   #text(text: string): void {
     this.#reserve(text.length);
-    this.#length += this.#buffer.latin1Write(text, this.#length);
+    this.#length = copyText(text, this.#buffer, this.#length);
   }
 
   #append(bytes: Uint8Array): void {
