@@ -208,3 +208,22 @@ describe('the counted index', () => {
 function hash(text: string): number {
   return Math.imul(Number(text) + 1, 0x9e3779b1) >>> 0;
 }
+
+test('knows both ends while elements come, move and go near them', () => {
+  const key = fc.stringMatching(/^[a-h]{2}$/);
+  const steps = fc.array(fc.tuple(fc.nat(4), key, key), { minLength: 60 });
+  fc.assert(
+    fc.property(fc.array(key, { minLength: 40 }), steps, (keys, steps) => {
+      const pair = new Pair();
+      pair.build(keys);
+      for (const [kind, one, other] of steps) {
+        if (kind < 2) pair.remove(pair.model.at(-kind) ?? one);
+        else if (kind === 2) pair.insert(one);
+        else if (kind === 3) pair.remove(one);
+        else pair.move(one, other);
+        expect([pair.index.end(false), pair.index.end(true)]).toEqual([pair.model[0], pair.model.at(-1)]);
+      }
+    }),
+    { numRuns: 30 },
+  );
+});

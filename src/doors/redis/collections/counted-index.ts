@@ -27,6 +27,9 @@ import type { IndexNode, IndexTree } from './index-cache.ts';
 export const LEAF_MAX = threshold('redis.indexLeaf', 128, 4);
 /** What is read at once of a level that is not in memory. */
 export const FAN_MAX = threshold('redis.indexFan', 32, 8);
+/** What is read at once at an end from which elements are taken: to begin a scan costs more than to go on with it. */
+const AHEAD_MAX = threshold('redis.elementsAhead', 16);
+const AHEAD_BYTES_MAX = threshold('redis.bytesAhead', 16_384);
 const leastOf = (size_max: number): number => size_max >> 2;
 const builtOf = (size_max: number): number => size_max - leastOf(size_max);
 const COUNTER_BYTES = 6;
@@ -65,7 +68,7 @@ export class CountedIndex {
 
   /** The element `key`, which was not there, has been put into the space. */
   inserted(key: string): void {
-    this.#noteEnds('', key);
+    this.#noteEnds(undefined, key);
     this.count += 1;
     const size = this.#add(key, 1);
     if (size <= LEAF_MAX.value) return;
@@ -109,13 +112,26 @@ export class CountedIndex {
   /** The first element, or the last. */
   end(last: boolean): string | undefined {
     const tree = this.#tree;
-    const known = last ? tree.last : tree.first;
-    if (known !== undefined) return known;
-    const hi = tree.ceiling === undefined ? this.#orderEnd : `${this.#order}${tree.ceiling}\0`;
-    const found = this.#space.first(this.#order + tree.floor, hi, last)?.key.slice(1);
-    if (last) [tree.last, tree.ceiling] = [found, found];
-    else [tree.first, tree.floor] = [found, found ?? ''];
+    const known = last ? tree.tail : tree.head;
+    if (known.length === 0) this.#readEnd(known, last);
+    const found = known[0];
+    if (last) tree.ceiling = found;
+    else tree.floor = found ?? '';
     return found;
+  }
+
+  #readEnd(known: string[], last: boolean): void {
+    const tree = this.#tree;
+    const wasKnown = last ? tree.ceiling !== undefined : tree.floor !== '';
+    if (wasKnown && !tree.hasReadAhead) tree.entries += AHEAD_MAX.value;
+    tree.hasReadAhead ||= wasKnown;
+    const wanted = wasKnown ? Math.min(AHEAD_MAX.value, this.count) : 1;
+    const hi = tree.ceiling === undefined ? this.#orderEnd : `${this.#order}${tree.ceiling}\0`;
+    let bytes = 0;
+    this.#space.scan(this.#order + tree.floor, hi, last, (key, value) => {
+      bytes += key.length + value.length;
+      return known.push(key.slice(1)) < wanted && bytes < AHEAD_BYTES_MAX.value;
+    });
   }
 
   /** Where to begin reading the block with this separator. */
@@ -323,22 +339,16 @@ export class CountedIndex {
     return count;
   }
 
-  /** The element `gone` is no more ('': none is), and `come` is there. */
-  #noteEnds(gone: string, come: string | undefined): void {
+  /** The element `gone` is no more, and `come` is there. */
+  #noteEnds(gone: string | undefined, come: string | undefined): void {
     const tree = this.#tree;
     tree.stamp = undefined;
     if (come !== undefined) {
       if (come < tree.floor) tree.floor = come;
       if (tree.ceiling !== undefined && come > tree.ceiling) tree.ceiling = come;
     }
-    if (tree.first !== undefined) {
-      if (come !== undefined && come < tree.first) tree.first = come;
-      else if (gone === tree.first) tree.first = undefined;
-    }
-    if (tree.last !== undefined) {
-      if (come !== undefined && come > tree.last) tree.last = come;
-      else if (gone === tree.last) tree.last = undefined;
-    }
+    followChange(tree.head, false, gone, come);
+    followChange(tree.tail, true, gone, come);
   }
 
   #top(): IndexNode | undefined {
@@ -426,4 +436,18 @@ function shortestBetween(left: string, right: string): string {
   let same = 0;
   while (same < left.length && left.charCodeAt(same) === right.charCodeAt(same)) same += 1;
   return right.slice(0, same + 1);
+}
+
+/** Keeps the elements that are known at one end without gaps. They never become more. */
+function followChange(known: string[], last: boolean, gone: string | undefined, come: string | undefined): void {
+  if (come !== undefined) {
+    for (let at = known.length - 1; at >= 0; at -= 1) {
+      const inner = known[at] as string;
+      if (last ? come < inner : come > inner) break;
+      if (at + 1 < known.length) known[at + 1] = inner;
+      known[at] = come;
+    }
+  }
+  const at = gone === undefined ? -1 : known.indexOf(gone);
+  if (at >= 0) known.splice(at, 1);
 }

@@ -75,21 +75,25 @@ export function hashOfSuffix(suffix: string): number {
   return hash;
 }
 
-const scratch = Buffer.alloc(SCORE_BYTES);
+const scratch = new DataView(new ArrayBuffer(SCORE_BYTES));
+const SIGN = 1 << 31;
 
 /** Eight bytes whose order is that of the numbers. -0 and 0 are one number. Never NaN. */
 export function scoreBytes(score: number): string {
-  scratch.writeDoubleBE(score === 0 ? 0 : score);
+  scratch.setFloat64(0, score === 0 ? 0 : score);
   // Positive: the sign bit is set. Negative: all bits are turned, since larger magnitudes are smaller numbers.
-  if ((scratch[0] as number) < 0x80) scratch[0] = (scratch[0] as number) | 0x80;
-  else for (let at = 0; at < SCORE_BYTES; at += 1) scratch[at] = (scratch[at] as number) ^ 0xff;
-  return scratch.latin1Slice(0, SCORE_BYTES);
+  const mask = score < 0 ? -1 : 0;
+  return wordBytes(scratch.getInt32(0) ^ (mask | SIGN)) + wordBytes(scratch.getInt32(4) ^ mask);
+}
+
+function wordBytes(word: number): string {
+  return String.fromCharCode(word >>> 24, (word >>> 16) & 0xff, (word >>> 8) & 0xff, word & 0xff);
 }
 
 /** The number of the first eight chars. */
 export function scoreOfBytes(text: string): number {
-  scratch.latin1Write(text, 0, SCORE_BYTES);
-  if ((scratch[0] as number) >= 0x80) scratch[0] = (scratch[0] as number) & 0x7f;
-  else for (let at = 0; at < SCORE_BYTES; at += 1) scratch[at] = (scratch[at] as number) ^ 0xff;
-  return scratch.readDoubleBE(0);
+  const mask = text.charCodeAt(0) < 0x80 ? 0xff : 0;
+  scratch.setUint8(0, text.charCodeAt(0) ^ (mask | 0x80));
+  for (let at = 1; at < SCORE_BYTES; at += 1) scratch.setUint8(at, text.charCodeAt(at) ^ mask);
+  return scratch.getFloat64(0);
 }

@@ -15,26 +15,26 @@ describe('trees of counted indexes', () => {
   test('are found again at the metadata they are true for, and at no other', () => {
     const cache = new IndexCache();
     const tree = cache.open(SLOT, 'a', metadata(1));
-    tree.first = 'x';
+    tree.head[0] = 'x';
     expect(cache.open(SLOT, 'a', metadata(1))).toBe(tree);
-    expect(cache.open(SLOT + 1, 'a', metadata(1)).first).toBeUndefined();
-    expect(cache.open(SLOT, 'b', metadata(1)).first).toBeUndefined();
-    expect(cache.open(SLOT, 'a', metadata(2)).first).toBeUndefined();
+    expect(cache.open(SLOT + 1, 'a', metadata(1)).head[0]).toBeUndefined();
+    expect(cache.open(SLOT, 'b', metadata(1)).head[0]).toBeUndefined();
+    expect(cache.open(SLOT, 'a', metadata(2)).head[0]).toBeUndefined();
     // Nor the old one: another has taken its place.
-    expect(cache.open(SLOT, 'a', metadata(1)).first).toBeUndefined();
+    expect(cache.open(SLOT, 'a', metadata(1)).head[0]).toBeUndefined();
   });
 
   test('follow a writer when it saves, and are lost when it does not', () => {
     const cache = new IndexCache();
     const tree = cache.open(SLOT, 'a', metadata(1));
     tree.stamp = undefined;
-    tree.first = 'changed';
+    tree.head[0] = 'changed';
     cache.save(SLOT, 'a', tree, metadata(2));
-    expect(cache.open(SLOT, 'a', metadata(2)).first).toBe('changed');
+    expect(cache.open(SLOT, 'a', metadata(2)).head[0]).toBe('changed');
     // A change that was never saved: the metadata stays what it was.
     tree.stamp = undefined;
-    tree.first = 'not saved';
-    expect(cache.open(SLOT, 'a', metadata(2)).first).toBeUndefined();
+    tree.head[0] = 'not saved';
+    expect(cache.open(SLOT, 'a', metadata(2)).head[0]).toBeUndefined();
   });
 
   test('stay true through a change that touches no index', () => {
@@ -51,17 +51,17 @@ describe('trees of counted indexes', () => {
     const open = (id: string): IndexTree => cache.open(SLOT, id, metadata(1));
     const load = (id: string): void => {
       const tree = open(id);
-      tree.first = id;
+      tree.head[0] = id;
       tree.entries += 30;
       expect(open(id)).toBe(tree);
     };
     load('a');
     load('b');
     // These two are more than half: they are the old ones now, of which one is used again.
-    expect(open('a').first).toBe('a');
+    expect(open('a').head[0]).toBe('a');
     load('c');
-    expect(open('a').first).toBe('a');
-    expect(open('c').first).toBe('c');
-    expect(open('b').first).toBeUndefined();
+    expect(open('a').head[0]).toBe('a');
+    expect(open('c').head[0]).toBe('c');
+    expect(open('b').head[0]).toBeUndefined();
   });
 });

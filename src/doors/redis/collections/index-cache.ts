@@ -26,9 +26,10 @@ export interface IndexNode {
 
 export class IndexTree {
   top: IndexNode | undefined;
-  /** The first and the last element, when they are known. */
-  first: string | undefined;
-  last: string | undefined;
+  /** The elements at each end, from the outermost inwards, as far as they are known. */
+  head: string[] = [];
+  tail: string[] = [];
+  hasReadAhead = false;
   /**
    * No element is below `floor` or above `ceiling`. A new end is looked for from there: beyond lie the tombstones of all
    * that was popped since the last flush.
@@ -37,7 +38,7 @@ export class IndexTree {
   ceiling: string | undefined;
   /** Undefined when it is not that of any metadata value (yet). */
   stamp: string | undefined;
-  /** The entries of all nodes that were read, and so many of them as the cache has counted. */
+  /** The entries of all nodes and ends that were read, and so many of them as the cache has counted. */
   entries = 1;
   counted = 0;
 

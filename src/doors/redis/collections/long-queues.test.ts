@@ -1,5 +1,5 @@
 /** What a command on a long queue reads of the store, while its earlier changes are not flushed yet. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
 import { Overlay } from '../../../storage/overlay.ts';
 import { OfflineExecutor, type OrderedMap } from '../offline-executor.ts';
@@ -49,6 +49,13 @@ test.each([
 ])('after %s, %s does not walk over what was removed before', (fill, pop) => {
   const pops = 100;
   expect(entriesRead(fill, 600, Array(pops).fill(pop))).toBeLessThan(10 * pops);
+});
+
+test.each(['LPOP q', 'RPOP q'])('%s finds many elements with one scan', (pop) => {
+  const scan = vi.spyOn(Overlay.prototype, 'scan');
+  onTestFinished(() => scan.mockRestore());
+  entriesRead('RPUSH q #', 600, Array(100).fill(pop));
+  expect(scan.mock.calls.length).toBeLessThan(25);
 });
 
 test('trimming a stream does not count the entries that stay', () => {

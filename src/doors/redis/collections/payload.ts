@@ -82,7 +82,7 @@ export function writeHead(value: Buffer, position: number, encoding: Encoding, n
 }
 
 export function writeLargeHead(value: Buffer, position: number, head: LargeHead): void {
-  let at = position + value.latin1Write(head.id, position);
+  let at = copyText(head.id, value, position);
   at = value.writeUIntBE(head.count, at, 6);
   at = value.writeUIntBE(head.bytes, at, 6);
   at = value.writeUInt8(head.levels, at);
