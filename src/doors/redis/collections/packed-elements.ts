@@ -97,7 +97,11 @@ export class PackedElements {
   }
 
   next(at: number): number {
-    const end = this.textEnd(at);
+    return this.#behindRest(this.textEnd(at));
+  }
+
+  /** `end`: of an element's first text. */
+  #behindRest(end: number): number {
     return (this.#hasTwoTexts ? this.textEnd(end) : end) + this.tailBytes;
   }
 
@@ -130,10 +134,11 @@ export class PackedElements {
   find(text: string): number {
     const { buffer, end } = this;
     const size = packedTextBytes(text);
-    for (let at = this.start; at < end; at = this.next(at)) {
-      if (this.textEnd(at) !== at + size) continue;
+    for (let at = this.start, textEnd = at; at < end; at = this.#behindRest(textEnd)) {
+      textEnd = this.textEnd(at);
+      if (textEnd !== at + size) continue;
       // Names tend to differ at their ends.
-      const start = at + size - text.length;
+      const start = textEnd - text.length;
       let index = text.length - 1;
       while (index >= 0 && buffer[start + index] === text.charCodeAt(index)) index -= 1;
       if (index < 0) return at;
