@@ -119,9 +119,9 @@ export class Overlay {
     if (seen === undefined) seen = this.#frozen?.get(key, hashed);
     if (seen !== undefined) return seen ?? undefined;
     const cached = this.#cache.get(hashed);
-    if (cached !== undefined) return cached;
+    if (cached !== undefined) return cached ?? undefined;
     const value = this.#store.get(key);
-    if (value !== undefined) this.#cache.add(key, hashed, value);
+    this.#cache.add(key, hashed, value ?? null);
     return value;
   }
 

@@ -27,6 +27,14 @@ describe('a read cache', () => {
     expect(cache.size).toBe(10_000);
   });
 
+  it('tells an absent key from an empty value, until it is written', () => {
+    const cache = new ReadCachePool(1_000_000).open();
+    cache.add('a', hashed.of('a'), null);
+    expect(get(cache, 'a')).toBeNull();
+    cache.replace(hashed.of('a'), Buffer.alloc(0));
+    expect(get(cache, 'a')).toHaveLength(0);
+  });
+
   it('takes what is flushed only while it is read', () => {
     const cache = new ReadCachePool(1_000_000).open();
     cache.replace(hashed.of('a'), value);

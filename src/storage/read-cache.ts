@@ -50,14 +50,14 @@ export class ReadCache {
     return this.#isRead || this.#values.size > 0;
   }
 
-  /** Shared with every other reader: not to be changed. */
-  get(key: HashedKey): Buffer | undefined {
+  /** Shared with every other reader: not to be changed. Null for a key that the store is known not to have. */
+  get(key: HashedKey): Buffer | null | undefined {
     this.#isRead = true;
     return this.#values.get(key);
   }
 
   /** `value` is what the store has for `key`, which the cache does not have. */
-  add(key: ByteKey, hashed: HashedKey, value: Buffer): void {
+  add(key: ByteKey, hashed: HashedKey, value: Buffer | null): void {
     if (this.#pool.admitsValue(key)) this.#add(hashed, value);
   }
 
@@ -103,8 +103,8 @@ export class ReadCache {
     return [this.#ascending.turn(), this.#descending.turn()].includes(true);
   }
 
-  #add(key: HashedKey, value: Buffer): void {
-    if (value.length > VALUE_BYTES_MAX) return;
+  #add(key: HashedKey, value: Buffer | null): void {
+    if (value !== null && value.length > VALUE_BYTES_MAX) return;
     this.#values.add(key, value);
     this.#pool.makeRoom();
   }

@@ -2,7 +2,8 @@
  * The values of one read cache (read-cache.ts). Records are appended to blocks, and the oldest block is forgotten as a whole. A hit
  * costs two cache misses and changes nothing. A block is never written twice, so a value that was handed out stays as it is.
  *
- * A record, in words:   the value's length in bytes, inverted once it is removed | the key (hashed-key.ts) | the value
+ * A record, in words:   mark | the key (hashed-key.ts) | the value
+ * The mark is the value's length in bytes plus one, or 0 for a key that the store does not have. It is inverted when the record is removed.
  */
 import { viewOf } from '../base/view-of.ts';
 import { HashSlots, NO_SLOT } from './hash-slots.ts';
@@ -73,26 +74,29 @@ export class ValueCache {
     return this.#slots.size;
   }
 
-  get(key: HashedKey): Buffer | undefined {
+  /** Null for a key that is known to be absent. */
+  get(key: HashedKey): Buffer | null | undefined {
     const slot = this.#find(key);
     if (slot === NO_SLOT) return undefined;
     const address = this.#slots.address(slot);
     const { memory, words } = this.#blockOf(address);
     const at = address & PLACE_MASK;
-    return viewOf(memory, (at + KEY + key.recordWords) * WORD_BYTES, words[at] as number);
+    const mark = words[at] as number;
+    return mark === 0 ? null : viewOf(memory, (at + KEY + key.recordWords) * WORD_BYTES, mark - 1);
   }
 
   /** For a key that is not here. Key and value together fit into the largest block. */
-  add(key: HashedKey, value: Uint8Array): void {
-    const size = KEY + key.recordWords + wordsOf(value.length);
+  add(key: HashedKey, value: Uint8Array | null): void {
+    const mark = value === null ? 0 : value.length + 1;
+    const size = KEY + key.recordWords + wordsOf(mark - 1);
     let block = this.#open;
     if (block === undefined || block.used + size > block.words.length) block = this.#openBlock(size);
     if (block === undefined) return;
     const at = block.used;
     block.used += size;
-    block.words[at] = value.length;
+    block.words[at] = mark;
     key.writeTo(block.words, at + KEY);
-    block.bytes.set(value, (at + KEY + key.recordWords) * WORD_BYTES);
+    if (value !== null) block.bytes.set(value, (at + KEY + key.recordWords) * WORD_BYTES);
     this.#slots.add(key.hash, (block.number << PLACE_BITS) | at);
     this.#count(1, size);
   }
@@ -184,6 +188,6 @@ export class ValueCache {
 }
 
 function recordWords(words: Int32Array, at: number): number {
-  const length = words[at] as number;
-  return KEY + 1 + wordsOf(words[at + KEY] as number) + wordsOf(length < 0 ? ~length : length);
+  const mark = words[at] as number;
+  return KEY + 1 + wordsOf(words[at + KEY] as number) + wordsOf((mark < 0 ? ~mark : mark) - 1);
 }
