@@ -7,8 +7,12 @@ import type { Clock } from '../base/clock.ts';
 import type { Raft } from '../raft/raft.ts';
 
 /** Neither a distant follower nor a tablet without a majority holds up the others for longer. */
-const ROUND_MS_MAX = 5;
+const ROUND_MS_MAX = 10;
+/** A tablet that has missed the end of its round is left out for so long. */
+const LEFT_OUT_MS = 100;
 const BUSY_UTILIZATION = 0.5;
+/** Lower, since gathering itself relieves the thread. */
+const STILL_BUSY_UTILIZATION = 0.35;
 const UTILIZATION_WINDOW_MS = 100;
 
 type Proposer = Pick<Raft, 'commitIndex' | 'lastIndex'>;
@@ -19,7 +23,7 @@ export class Rounds {
   readonly #wake: () => void;
   /** Of the open round, as far as they are not known to have committed. */
   readonly #proposers: Proposer[] = [];
-  /** They join no round until they have committed this index. */
+  /** They join no round until this time. */
   readonly #late = new WeakMap<Proposer, number>();
   #until_ms = 0;
   #hasTimer = false;
@@ -39,7 +43,8 @@ export class Rounds {
     if (proposers.length === 0) return false;
     const left_ms = this.#until_ms - this.#clock.monotonic_ms();
     if (left_ms <= 0) {
-      for (const late of proposers.splice(0)) this.#late.set(late, late.lastIndex);
+      for (const late of proposers.splice(0))
+        if (!hasCommitted(late)) this.#late.set(late, this.#until_ms + LEFT_OUT_MS);
       return false;
     }
     // That of an earlier round is left to run, since it is due sooner.
@@ -50,9 +55,9 @@ export class Rounds {
 
   /** A batch is being sealed. */
   add(proposer: Proposer): void {
-    if (proposer.commitIndex < (this.#late.get(proposer) ?? 0)) return;
+    const now_ms = this.#clock.monotonic_ms();
+    if (now_ms < (this.#late.get(proposer) ?? 0)) return;
     if (this.#proposers.length === 0) {
-      const now_ms = this.#clock.monotonic_ms();
       if (!this.#isBusy(now_ms)) return;
       this.#until_ms = now_ms + ROUND_MS_MAX;
     }
@@ -68,7 +73,8 @@ export class Rounds {
     const window_ms = now_ms - this.#window.begun_ms;
     if (window_ms >= UTILIZATION_WINDOW_MS) {
       const worked_ms = this.#worked_ms();
-      const wasBusy = worked_ms - this.#window.worked_ms >= BUSY_UTILIZATION * window_ms;
+      const utilization = this.#window.wasBusy ? STILL_BUSY_UTILIZATION : BUSY_UTILIZATION;
+      const wasBusy = worked_ms - this.#window.worked_ms >= utilization * window_ms;
       this.#window = { begun_ms: now_ms, worked_ms, wasBusy };
     }
     return this.#window.wasBusy;
