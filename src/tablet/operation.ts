@@ -76,6 +76,8 @@ export interface Transaction {
    * when a handover waits already, or has just happened.
    */
   deferHandover?(): (() => void) | undefined;
+  /** A write would be refused as `overloaded`. */
+  readonly isOverloaded?: boolean;
   /** The value or undefined. Shared with others: read it, never change it, copy it to keep a part of it for long. */
   get(key: ByteKey): Buffer | undefined;
   /**

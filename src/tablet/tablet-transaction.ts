@@ -84,6 +84,10 @@ export class LeaderTransaction implements Transaction {
     this.begin(Outcome.refused);
   }
 
+  get isOverloaded(): boolean {
+    return this.#refusal === Outcome.overloaded;
+  }
+
   #endIfInVain(): void {
     if (this.#refusal === Outcome.refused && this.#overlay.dependsOn !== 0) throw MUST_WAIT;
   }

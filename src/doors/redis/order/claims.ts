@@ -9,6 +9,7 @@
  *
  * Request: 1 | (slot u16, with 0x8000 for a write)*     Reply: ticket u32 | slots granted u16
  *          2 | ticket u32                               releases it
+ *          3 | ticket u32                               renews it; a node before cluster version 4 does nothing
  */
 import type { Clock } from '../../../base/clock.ts';
 import { IdTable } from '../../../base/id-table.ts';
@@ -24,7 +25,7 @@ export const SAME_TABLET = 0x7fff;
 const SWEEP_MS = 500;
 /** Only a window whose node has died or stands still leaves its claim unused for so long. */
 const IDLE_SWEEPS_MAX = 4;
-const Ask = { claim: 1, release: 2 } as const;
+const Ask = { claim: 1, release: 2, renew: 3 } as const;
 const GRANT_BYTES = 6;
 
 export interface Grant {
@@ -92,11 +93,23 @@ export class Claims {
 
   release(node: NodeId, ticket: number): void {
     if (ticket === 0) return;
-    if (node === this.#router.view().self) {
-      this.releaseHere(ticket);
-      return;
-    }
-    const request = Buffer.of(Ask.release, 0, 0, 0, 0);
+    if (node === this.#router.view().self) this.releaseHere(ticket);
+    else this.#tell(node, Ask.release, ticket);
+  }
+
+  /** Its steps are still to come. */
+  renew(node: NodeId, ticket: number): void {
+    if (node === this.#router.view().self) this.#renewHere(ticket);
+    else this.#tell(node, Ask.renew, ticket);
+  }
+
+  #renewHere(ticket: number): void {
+    const claim = this.#byTicket.get(ticket);
+    if (claim !== undefined) claim.idleSweeps = 0;
+  }
+
+  #tell(node: NodeId, ask: number, ticket: number): void {
+    const request = Buffer.of(ask, 0, 0, 0, 0);
     request.writeUInt32BE(ticket, 1);
     this.#router.call(node, Service.redisClaims, request, () => undefined);
   }
@@ -153,6 +166,7 @@ export class Claims {
   #answer(request: Buffer): Buffer {
     const slots: number[] = [];
     if (request[0] === Ask.release && request.length === 5) this.releaseHere(request.readUInt32BE(1));
+    else if (request[0] === Ask.renew && request.length === 5) this.#renewHere(request.readUInt32BE(1));
     else if (request[0] === Ask.claim)
       for (let at = 1; at + 1 < request.length; at += 2) slots.push(request.readUInt16BE(at));
     const { ticket, count } = this.#grant(slots);
@@ -170,7 +184,7 @@ export class Claims {
       if (wanted === SAME_TABLET ? !this.#joinsOneTablet(slots, count) : !this.#take(claim, wanted)) break;
     }
     if (count === 0) {
-      this.#free(claim);
+      this.releaseHere(claim.ticket);
       return DENIED;
     }
     this.#planEndOfTurn();
@@ -189,11 +203,12 @@ export class Claims {
     const readers = this.#readers[slot] as number;
     const isReading = readers > 0 && this.#lastReader[slot] === ticket;
     if (wanted >= WRITES) {
-      if (readers > (isReading ? 1 : 0) || !this.#enter(claim, slot)) return false;
+      // A write can wait for room only outside of a window: in one, the later steps pass it.
+      if (readers > (isReading ? 1 : 0) || this.#enter(claim, slot)?.isOverloaded !== false) return false;
       this.#writer[slot] = ticket;
       claim.writes.push(slot);
     } else if (!isReading) {
-      if (this.#isAwaited[slot] === 1 || !this.#enter(claim, slot)) return false;
+      if (this.#isAwaited[slot] === 1 || this.#enter(claim, slot) === undefined) return false;
       this.#readers[slot] = readers + 1;
       this.#lastReader[slot] = ticket;
       claim.reads.push(slot);
@@ -201,12 +216,13 @@ export class Claims {
     return true;
   }
 
-  #enter(claim: Claim, slot: number): boolean {
+  #enter(claim: Claim, slot: number): Hold | undefined {
     const tablet = this.#tabletOf(slot);
-    if (holdOf(claim, tablet) !== undefined) return true;
+    const held = holdOf(claim, tablet);
+    if (held !== undefined) return held;
     const hold = this.#holds.take(tablet);
     if (hold !== undefined) claim.holds.push(hold);
-    return hold !== undefined;
+    return hold;
   }
 
   #free({ ticket, reads, writes }: Claim): void {

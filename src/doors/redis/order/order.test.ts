@@ -5,6 +5,7 @@ import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { slotOf, slotOfString } from '../protocol/slot.ts';
+import { PubSub } from '../pubsub/pubsub.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 
 let doors: TestDoors;
@@ -225,4 +226,32 @@ test('a part whose tablet has been split is divided in its place', async () => {
   beforeSplit.mockRestore();
   release();
   expect(await replies).toEqual(['OK', 2, 1, 1]);
+});
+
+test.each([
+  ['b', 'INCR b|PUBLISH c m|INCR b|PUBLISH c m|INCR b', [1, 0, 2, 0, 3]],
+  ['a', 'INCR a|PUBLISH c m|INCR b', [1, 0, 1]],
+  ['b', 'INCR b|INCR a', [1, 1]],
+  ['a', 'DEL {a}x {b}x|GET b', [2, null]],
+])('a pipeline waits while the tablet of %s has no room: %s', async (key, lines, expected) => {
+  const client = await doors.single(1);
+  await client.last('SET {a}x 1|SET {b}x 1');
+  const { replica } = doors.cluster.storeOf(slotOfString(key));
+  const submit = vi.spyOn(replica, 'submit');
+  replica.hasMemory = false;
+  const replies = pipeline(client, lines);
+  await expect.poll(() => submit.mock.calls.length).toBeGreaterThan(1);
+  replica.hasMemory = true;
+  expect(await replies).toEqual(expected);
+});
+
+test('claims last while the messages of their window are held up', async () => {
+  const [writer, listener, reader] = [await doors.single(1), await doors.single(1), await doors.single(2)];
+  await listener.line('SUBSCRIBE c');
+  const held = vi.spyOn(PubSub.prototype, 'afterDelivery');
+  held.mockImplementationOnce((sender) => void setTimeout(() => sender.finish(), 3_000));
+  const written = pipeline(writer, 'SET a 1|SET b 1|PUBLISH c m|INCR b');
+  await listener.next();
+  held.mockRestore();
+  expect([await reader.line('GET a'), await written]).toEqual(['1', ['OK', 'OK', 1, 2]]);
 });

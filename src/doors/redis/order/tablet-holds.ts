@@ -4,6 +4,7 @@ import type { Router, TabletId } from '../../../cluster/view.ts';
 export interface Hold {
   readonly tablet: TabletId;
   readonly term: number;
+  readonly isOverloaded: boolean;
   readonly resume: (() => void) | undefined;
   /** Its claims, and the turn in which it was made. */
   users: number;
@@ -43,7 +44,8 @@ export class TabletHolds {
       execute: (transaction) => {
         const resume = transaction.deferHandover?.();
         if (resume !== undefined || transaction.deferHandover === undefined) {
-          this.#ofTurn.set(tablet, { tablet, term: transaction.term, resume, users: 1 });
+          const { term, isOverloaded = false } = transaction;
+          this.#ofTurn.set(tablet, { tablet, term, isOverloaded, resume, users: 1 });
         }
       },
       complete: () => undefined,

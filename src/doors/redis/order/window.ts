@@ -9,7 +9,7 @@
  * Whoever sees the effect of a step has been sent the earlier messages, and at the slot of an earlier step meets the claim, or the effect.
  * A window of reads can begin with 3 (write-marks.ts).
  */
-import type { Clock } from '../../../base/clock.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId, Router, TabletView } from '../../../cluster/view.ts';
 import { Ending } from '../../common/leader-operation.ts';
@@ -29,6 +29,8 @@ const RUN_STEPS_MIN = threshold('redis.runSteps', 16);
 const INTERRUPTIONS_MIN = 2;
 /** The slots at the other leaders are not held any longer for one that does not answer. */
 const GRANT_TIMEOUT_MS = 500;
+/** Messages can be held up for longer than an unused claim lasts (pubsub/gap-guard.ts). */
+const RENEW_MS = 500;
 
 export interface WindowContext {
   readonly router: Pick<Router, 'inBatch'>;
@@ -61,6 +63,7 @@ export class Window implements Waiter {
   readonly #owner: WindowOwner;
   readonly #shares: Share[];
   #unconfirmed = 0;
+  #renewal: Timer | undefined;
   #ownShare: Share | undefined;
   #ownStarted = 0;
 
@@ -158,7 +161,14 @@ export class Window implements Waiter {
       this.#unconfirmed += 1;
       step.submit();
     }
+    if (this.#unconfirmed > 1) this.#renewal = this.#context.clock.after(RENEW_MS, () => this.#renew());
     this.messageConfirmed();
+  }
+
+  #renew(): void {
+    const { claims, clock } = this.#context;
+    this.#renewal = clock.after(RENEW_MS, () => this.#renew());
+    for (const { node, ticket } of this.#shares) if (ticket !== 0) claims.renew(node, ticket);
   }
 
   messageConfirmed(): void {
@@ -167,6 +177,7 @@ export class Window implements Waiter {
   }
 
   #startShares(): void {
+    this.#renewal?.cancel();
     const { topology, clock } = this.#context;
     const { self } = topology.view();
     for (const share of this.#shares) {
