@@ -1,9 +1,11 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
-import { Ending, encodeAnswer } from '../../common/leader-operation.ts';
+import { Ending } from '../../common/leader-operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { encodeReplies } from '../execution/run-codec.ts';
 import { Keyspace } from '../keys/keyspace.ts';
+import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
 import { EMPTY_BYTES } from './memory-meter.ts';
@@ -172,7 +174,8 @@ test('an excess is evicted once although reports of sizes fail', async () => {
   vi.spyOn(router, 'call').mockImplementation((node, service, request, onReply) => {
     if (!String(request).includes('@USAGE')) return call(node, service, request, onReply);
     failed += 1;
-    onReply(encodeAnswer(Ending.unavailable), true);
+    const reply = Object.assign(new ReplyWriter(), { ending: Ending.unavailable });
+    onReply(encodeReplies([reply], 0, { life: 0, count: 0 }), true);
   });
   await shrinkTo(400_000);
   failed = 0;
