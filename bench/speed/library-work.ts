@@ -14,20 +14,28 @@ const CALLERS = 100;
 const DRAIN_TIMEOUT_MS = 30_000;
 const SCRIPT = "return redis.call('incr', KEYS[1])";
 const fillCounters = fillBy('+', 'SET', KEY, '1');
+let runs = 0;
 
 /** Each caller sends an INCR, awaits it, and does the same with `other`. Both count. */
-export function sharedWork(other: 'incr' | 'script' | 'publish' | 'mget'): Work {
+export function sharedWork(other: 'incr' | 'script' | 'publish' | 'publish-unheard' | 'mget'): Work {
   return {
     fill: fillCounters,
     async run({ singleNodes }, keys, times) {
-      const client = new Redis({ ...singleNodes[0], enableReadyCheck: false, retryStrategy: () => null });
+      const connect = (node: number): Redis =>
+        new Redis({ ...singleNodes[node], enableReadyCheck: false, retryStrategy: () => null });
+      const client = connect(0);
+      const subscriber = other === 'publish' ? connect(1) : undefined;
+      // The subscriber of the last run may still be counted.
+      const channel = `news:${++runs}`;
       try {
+        await subscriber?.subscribe(channel);
         const sha = String(await client.script('LOAD', SCRIPT));
         const key = (): string => keyText(Math.floor(Math.random() * keys));
         const isGood = {
           incr: async () => (await client.incr(key())) > 1,
           script: async () => Number(await client.evalsha(sha, 1, key())) > 1,
-          publish: async () => (await client.publish('news', 'message')) === 0,
+          publish: async () => (await client.publish(channel, 'message')) === 1,
+          'publish-unheard': async () => (await client.publish(channel, 'message')) === 0,
           mget: async () => (await client.mget(key(), key())).filter(Boolean).length === 2,
         };
         const callers = Array.from({ length: CALLERS }, (_, index) => {
@@ -41,6 +49,7 @@ export function sharedWork(other: 'incr' | 'script' | 'publish' | 'mget'): Work 
         return await rateOf(callers, times);
       } finally {
         client.disconnect();
+        subscriber?.disconnect();
       }
     },
   };

@@ -101,7 +101,8 @@ export const GROUPS: Readonly<Record<string, readonly Row[]>> = {
   shared: [
     shared('incr', 'INCR'),
     shared('script', 'INCR and a script'),
-    shared('publish', 'INCR and PUBLISH'),
+    shared('publish', 'INCR and PUBLISH to a subscriber on another node'),
+    shared('publish-unheard', 'INCR and PUBLISH to nobody'),
     shared('mget', 'INCR and MGET of two keys'),
   ],
   queues: [
