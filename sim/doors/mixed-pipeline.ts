@@ -1,6 +1,7 @@
 /**
  * One pipeline of numbered writes, scripts and messages over all tablets, while clients of other nodes look on. Whoever has seen or
- * heard a step must find the earlier ones that succeeded, and what it publishes then must arrive behind their messages.
+ * heard a step must find the earlier ones that succeeded, and what it publishes then must arrive behind their messages. Or nobody listens
+ * at first: whoever subscribes and then misses a step must be sent the messages behind it.
  */
 import { ConnectionLost } from '../../src/clients/connection-lost.ts';
 import { RespError, type RespValue } from '../../src/clients/redis/resp-connection.ts';
@@ -22,6 +23,7 @@ type Kind = (typeof MIXES)[number][number];
 
 export async function checkMixedPipeline(client: ClientMachine): Promise<void> {
   await new MixedPipeline(client).run();
+  if (client.prng.chance(0.5)) await new MixedPipeline(client).runUnheard();
 }
 
 class MixedPipeline {
@@ -68,6 +70,43 @@ class MixedPipeline {
     if (this.#hasOvertaking() && (await this.#staysConnected(subscriber)))
       this.#fail('message-order', `heard ${this.#heard}`);
     for (const line of this.#lines) line.close();
+  }
+
+  /** The subscriber comes to the writer's node, which knows of it whatever the links do. */
+  async runUnheard(): Promise<void> {
+    const { prng, world } = this.#client;
+    const machine = this.#anyMachine();
+    const [writer, counter] = [this.#connect(machine), this.#connect(machine)];
+    const subscriber = this.#connect(machine, () => undefined);
+    // One for each step, since a read that meets a claim holds up its connection.
+    const readers = this.#kinds.map(() => this.#connect(this.#anyMachine()));
+    await Promise.all(this.#lines.map((line) => ask(line, ...(line === subscriber ? ['HELLO', '3'] : ['PING']))));
+    const subscribeAndRead = async (): Promise<unknown[]> => {
+      await this.#client.pause(STALL_MS / 6);
+      void ask(subscriber, 'SUBSCRIBE', this.#name);
+      await this.#client.pause(STALL_MS / 6);
+      if (!(await this.#hasSubscriber(counter))) return [];
+      return Promise.all(readers.map((line, step) => ask(line, 'GET', this.#keyOf(step))));
+    };
+    const { latency_ms, jitter_ms } = world.links.conditions;
+    const [values] = await Promise.all([
+      subscribeAndRead(),
+      // A claim is held up, or the run behind it.
+      this.#stall(machine, prng.pick([0, 3 * latency_ms + jitter_ms])),
+      this.#write(writer),
+    ]);
+    const missed = this.#kinds.findIndex(
+      (kind, step) => kind !== 'publish' && values[step] === null && this.#hasSucceeded(step),
+    );
+    const unheard = this.#replies?.lastIndexOf(0) ?? -1;
+    if (missed >= 0 && unheard > missed && (await this.#hasSubscriber(counter)))
+      this.#fail('message-order', `a subscriber missed step ${missed}, and step ${unheard} went to nobody`);
+    for (const line of this.#lines) line.close();
+  }
+
+  async #hasSubscriber(line: RespLine): Promise<boolean> {
+    const reply = await ask(line, 'PUBSUB', 'NUMSUB', this.#name);
+    return Array.isArray(reply) && reply[1] === 1;
   }
 
   #anyMachine(): Machine {

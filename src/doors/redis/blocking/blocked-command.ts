@@ -160,6 +160,10 @@ class Attempt extends CommandOperation {
     return !this.owner.command.isWrite;
   }
 
+  override get isWoken(): boolean {
+    return this.owner.isWaiting;
+  }
+
   override execute(transaction: Transaction): void {
     if (!this.#takeInterruption()) super.execute(transaction);
   }

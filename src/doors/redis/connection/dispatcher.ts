@@ -13,17 +13,17 @@ import { arityText, clientErrorText, ErrorText } from '../protocol/errors.ts';
 import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
 import { Constant, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
+import type { Channel } from '../pubsub/kinds.ts';
 import type { Sender } from '../pubsub/sender.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import { type Command, CommandKind } from '../table/command-table.ts';
 import type { Admission } from './admission.ts';
+import { countHotKeys } from './immediate-reads.ts';
 
 type ConnectionCommand = Command<ClientConnection>;
 
 /** A command becomes one log entry, which has to fit into one frame between nodes (1 GiB): the largest value, and its key. */
 const REQUEST_BYTES_MAX = 513 * 1_048_576;
-/** Of one command, for the list of hot keys. */
-const COUNTED_KEYS_MAX = 16;
 /** A split command with more keys would claim too many slots, and is worth a flight of its own. */
 const LANE_KEYS_MAX = threshold('redis.splitKeysInLane', 128, 2);
 
@@ -142,15 +142,10 @@ export class Dispatcher implements Publisher {
     );
     operation.weight = request.weight();
     operation.isTimed = connection.door.statistics.monitor.beginSample(operation, connection.door.executor.clock);
-    if (operation.isTimed && this.#shared.hotKeys.isWatched) this.#countKeys(command, request);
+    if (operation.isTimed && this.#shared.hotKeys.isWatched) countHotKeys(this.#shared.hotKeys, command, request);
     connection.append(operation);
     if (effect === Effect.tablet) connection.order.submit(operation);
     else operation.submit();
-  }
-
-  #countKeys(command: ConnectionCommand, request: Request): void {
-    const keys = command.keyIndexes(request) ?? [];
-    for (const { index } of keys.slice(0, COUNTED_KEYS_MAX)) this.#shared.hotKeys.count(request.bytes(index));
   }
 
   /** The leader itself answers readers of replicas as it answers all others: with what is newest. */
@@ -180,9 +175,8 @@ export class Dispatcher implements Publisher {
     else connection.order.submit(new MessageStep(this, command, request, reply));
   }
 
-  /** A subscriber that caches keys would not meet the claims. */
-  get publishesUnderClaims(): boolean {
-    return !this.#connection.door.pubsub.isTracked;
+  mayBeHeard(kind: Channel['kind'], channel: string): boolean {
+    return this.#connection.door.pubsub.mayBeHeard(kind, channel);
   }
 
   publish(command: ConnectionCommand, request: Request, reply: PendingReply, sender: Sender): void {

@@ -1,3 +1,9 @@
+/**
+ * A command on one slot on its way: submitted to the router, run in a transaction on the tablet's leader here or on
+ * another node (common/leader-operation.ts), and its reply put in its place. On the cluster port a client whose leader is elsewhere is
+ * told MOVED instead. One object per command and nothing else, no promise and no closure.
+ */
+
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { Outcome, RefusedError, type Transaction } from '../../../tablet/operation.ts';
@@ -141,6 +147,11 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     return !this.command.isWrite;
   }
 
+  /** It is a further attempt of a command that has been blocked. */
+  get isWoken(): boolean {
+    return false;
+  }
+
   get usesReserve(): boolean {
     // A script is refused when it calls anything but a removal.
     return this.command.isScript || (this.command.isWrite && onlyRemoves(this.request));
@@ -261,7 +272,9 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     const slots = transaction.term === 0 ? undefined : topology.tabletOf(this.slot);
     const tablet = slots === undefined ? 0 : spanCode(slots);
     this.#publication = pubsub.reserve(messages, { tablet, term: transaction.term }, lane?.publication);
-    if (lane !== undefined) lane.publication = this.#publication;
+    if (lane === undefined) return;
+    lane.publication = this.#publication;
+    lane.isPublishing = true;
   }
 
   #passesClaims(term: number): boolean {
@@ -274,6 +287,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     // Marks know nothing of the writes of another leader.
     if (this.mark !== UNMARKED) return term === this.term && this.#isUnchanged();
     if (claims.isEmpty || this.staleRead || this.#hasWaitedForTablet) return true;
+    // It has waited since before the claim, and nobody else sees the slot: it may come between the window's steps.
+    if (this.isWoken && claims.isToBeWritten(this.keySlot)) return true;
     const { hasManySlots } = this;
     this.isParked = hasManySlots
       ? claims.blocksTablet(this.slot, this)
@@ -434,7 +449,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
 /** Of a command whose keys are all its arguments: their slots beside `keySlot`, if there are any. */
 function otherSlotsOf({ command, request, keySlot }: Evaluation): number[] | undefined {
-  if (command.singleKeyIndex !== 0 || request.count <= 2 || command.spec.split === undefined || isDatabaseSlot(keySlot)) return undefined;
+  if (command.singleKeyIndex !== 0 || request.count <= 2 || command.spec.split === undefined || isDatabaseSlot(keySlot))
+    return undefined;
   const slots: number[] = [];
   for (let index = 1; index < request.count; index += 1) {
     const slot = slotOf(request.buffer, request.start(index), request.end(index));

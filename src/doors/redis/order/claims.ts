@@ -9,7 +9,6 @@
  *
  * Request: 1 | (slot u16, with 0x8000 for a write)*     Reply: ticket u32 | slots granted u16
  *          2 | ticket u32                               releases it
- *          3 | ticket u32                               renews it; a node before cluster version 4 does nothing
  */
 import type { Clock } from '../../../base/clock.ts';
 import { IdTable } from '../../../base/id-table.ts';
@@ -25,7 +24,7 @@ export const SAME_TABLET = 0x7fff;
 const SWEEP_MS = 500;
 /** Only a window whose node has died or stands still leaves its claim unused for so long. */
 const IDLE_SWEEPS_MAX = 4;
-const Ask = { claim: 1, release: 2, renew: 3 } as const;
+const Ask = { claim: 1, release: 2 } as const;
 const GRANT_BYTES = 6;
 
 export interface Grant {
@@ -94,24 +93,11 @@ export class Claims {
   release(node: NodeId, ticket: number): void {
     if (ticket === 0) return;
     if (node === this.#router.view().self) this.releaseHere(ticket);
-    else this.#tell(node, Ask.release, ticket);
-  }
-
-  /** Its steps are still to come. */
-  renew(node: NodeId, ticket: number): void {
-    if (node === this.#router.view().self) this.#renewHere(ticket);
-    else this.#tell(node, Ask.renew, ticket);
-  }
-
-  #renewHere(ticket: number): void {
-    const claim = this.#byTicket.get(ticket);
-    if (claim !== undefined) claim.idleSweeps = 0;
-  }
-
-  #tell(node: NodeId, ask: number, ticket: number): void {
-    const request = Buffer.of(ask, 0, 0, 0, 0);
-    request.writeUInt32BE(ticket, 1);
-    this.#router.call(node, Service.redisClaims, request, () => undefined);
+    else {
+      const request = Buffer.of(Ask.release, 0, 0, 0, 0);
+      request.writeUInt32BE(ticket, 1);
+      this.#router.call(node, Service.redisClaims, request, () => undefined);
+    }
   }
 
   /** This may be the middle of a command: those who wait go on at the end of the turn, and nobody passes them meanwhile. */
@@ -166,7 +152,6 @@ export class Claims {
   #answer(request: Buffer): Buffer {
     const slots: number[] = [];
     if (request[0] === Ask.release && request.length === 5) this.releaseHere(request.readUInt32BE(1));
-    else if (request[0] === Ask.renew && request.length === 5) this.#renewHere(request.readUInt32BE(1));
     else if (request[0] === Ask.claim)
       for (let at = 1; at + 1 < request.length; at += 2) slots.push(request.readUInt16BE(at));
     const { ticket, count } = this.#grant(slots);

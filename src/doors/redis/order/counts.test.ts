@@ -5,6 +5,7 @@ import { Service } from '../../../cluster/view.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RedisDoor } from '../door.ts';
 import { PubSub } from '../pubsub/pubsub.ts';
+import { Claims } from './claims.ts';
 
 type Mix = (index: number) => string[];
 
@@ -15,7 +16,7 @@ const withIncr =
   (other: Mix): Mix =>
   (index) =>
     (index % 2 === 0 ? incr : other)(index);
-const publish = withIncr(() => ['publish', 'c', 'm']);
+const publish = withIncr(() => ['publish', 'unheard', 'm']);
 
 let doors: TestDoors;
 let door: RedisDoor;
@@ -32,7 +33,8 @@ async function start(nodes: number, setUp: string): Promise<void> {
   const [name = '', ...args] = setUp.split(' ');
   await client.call(name, ...args);
   await client.script('LOAD', SCRIPT);
-  await (await doors.single(nodes)).line('SUBSCRIBE c __keyevent@0__:expired');
+  for (let node = 1; node <= nodes; node += 1)
+    await (await doors.single(node)).line('SUBSCRIBE c __keyevent@0__:expired');
 }
 
 async function costOf(mix: Mix) {
@@ -67,6 +69,16 @@ test.each<[string, number, string, Mix]>([
   expect(entries).toBeLessThan(150);
   expect(calls).toBeLessThan(60);
   expect(writes).toBeLessThan(40);
+});
+
+test.each([
+  ['c', 3],
+  ['unheard', 1],
+])('single writes between messages to %s take no claims on %i nodes', async (channel, nodes) => {
+  await start(nodes, 'PING');
+  const claim = vi.spyOn(Claims.prototype, 'claim').mockClear();
+  await costOf(withIncr(() => ['publish', channel, 'm']));
+  expect(claim.mock.calls.length).toBe(0);
 });
 
 test('GET needs no claims, and one call for each leader and window', async () => {

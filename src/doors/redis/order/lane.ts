@@ -7,7 +7,8 @@
  *
  * Invariants:
  * 1. The steps that are under way together, a flight, go to one node, which evaluates them in their order. They are of one tablet,
- *    unless the lane spans the tablets that this node leads. Or they are all messages, or a window (window.ts).
+ *    unless the lane spans the tablets that this node leads. Or they are all messages, or a window (window.ts). A message that
+ *    nobody can hear is a read, which this node evaluates.
  * 2. Nothing starts while a step waits for a leader, or after one has returned, until the whole flight is back.
  * 3. A step starts again only if no later one can have changed anything; otherwise it fails. Later reads are repeated behind it.
  *
@@ -46,6 +47,8 @@ export interface LaneContext extends WindowContext {
 export class Lane implements Waiter, WindowOwner {
   /** The messages of the last step that this node has evaluated. */
   publication: Publication | undefined;
+  /** A step of the flight has such messages. Who subscribes in time for them must get the later ones, too. */
+  isPublishing = false;
   readonly #context: LaneContext;
   readonly #spansTablets: () => boolean;
   #id: number;
@@ -169,13 +172,13 @@ export class Lane implements Waiter, WindowOwner {
     const window = this.#window;
     if (window === undefined) this.#context.stepsUnderWay -= 1;
     if (this.#flightSize === 0) {
+      this.isPublishing = false;
       this.#closeWindow();
       if (this.#hasReturned && window?.isMarked) this.#repeatWithClaims();
       else if (this.#hasReturned) this.#retryLater();
-    } else if (window !== undefined) {
-      if (step.slot === MESSAGE) window.messageConfirmed();
+    } else if (window !== undefined && step.replyBytes < HELD_REPLY_BYTES_MAX.value) {
       // The replies of a window leave in one write, unless they are large.
-      if (step.replyBytes < HELD_REPLY_BYTES_MAX.value) return;
+      return;
     }
     this.#deliver();
     this.advance();
@@ -223,7 +226,7 @@ export class Lane implements Waiter, WindowOwner {
       if (!this.#mayStart(step, tablet)) break;
       if (turn.isSpent) return true;
       if (this.#beginsWindow(step)) continue;
-      this.#flightTablet = tablet;
+      if (tablet !== MESSAGE || this.#flightSize === 0) this.#flightTablet = tablet;
       this.#context.stepsUnderWay += 1;
       if (tablet !== MESSAGE) this.#unplaced = step;
       this.#noteStart(step);
@@ -244,7 +247,8 @@ export class Lane implements Waiter, WindowOwner {
     if (this.#flightSize === 0) return true;
     if (this.#flightSize >= this.#flightSize_max) return false;
     const isSameTablet = tablet === this.#flightTablet;
-    if (tablet === MESSAGE || this.#flightTablet === MESSAGE) return isSameTablet;
+    if (this.#flightTablet === MESSAGE) return isSameTablet;
+    if (tablet === MESSAGE) return this.#flightNode === HERE && !this.isPublishing && step.fitsWindow();
     if (this.#flightNode === HERE) return isSameTablet || this.#spansTablets();
     return isSameTablet && !step.staleRead && this.#context.stepsUnderWay < STEPS_UNDER_WAY_MAX.value;
   }
@@ -252,14 +256,14 @@ export class Lane implements Waiter, WindowOwner {
   /** Begins the next flight as a window, where that is of use. */
   #beginsWindow(step: Step): boolean {
     const context = this.#context;
-    if (this.#flightSize > 0 || step.nextStep === undefined || step === this.#denied || !context.mayClaim())
-      return false;
+    if (this.#flightSize > 0 || step.nextStep === undefined || step === this.#denied) return false;
+    if (step.slot === MESSAGE || this.#spansTablets() || !context.mayClaim()) return false;
     const steps_max = Math.min(
       WINDOW_STEPS_MAX.value,
       this.#flightSize_max,
       STEPS_UNDER_WAY_MAX.value - context.stepsUnderWay,
     );
-    const window = Window.from(step, steps_max, this.#spansTablets(), context, this);
+    const window = Window.from(step, steps_max, context, this);
     if (window === undefined) return false;
     this.#window = window;
     context.stepsUnderWay += window.size;

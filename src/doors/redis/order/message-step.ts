@@ -1,16 +1,22 @@
-/** PUBLISH behind commands that are under way. It ends when the subscribers' nodes have confirmed the message. */
+/**
+ * PUBLISH behind commands that are under way. One that may be heard ends when the subscribers' nodes have confirmed it. Any other only
+ * reads the subscriptions: it is answered with 0, and can be repeated.
+ */
 import { unreachable } from '../../../base/assert.ts';
 import { Ending } from '../../common/leader-operation.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
+import { ReplyForm } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
+import type { Channel } from '../pubsub/kinds.ts';
 import type { Sender } from '../pubsub/sender.ts';
 import type { Command } from '../table/command-table.ts';
 import type { Lane } from './lane.ts';
 import { MESSAGE, type Step, StepState, UNMARKED } from './step.ts';
 
+const NOBODY = Buffer.from(':0\r\n');
+
 export interface Publisher {
-  /** Whether a message may leave while the writes before it are only claimed. */
-  readonly publishesUnderClaims: boolean;
+  mayBeHeard(kind: Channel['kind'], channel: string): boolean;
   /** Leaves the command's result in `reply`, and finishes `sender` when the message has arrived. */
   publish(command: Command, request: Request, reply: PendingReply, sender: Sender): void;
 }
@@ -21,9 +27,8 @@ export class MessageStep implements Step, Sender {
   readonly otherSlots = undefined;
   readonly replyBytes = 0;
   readonly staleRead = false;
-  readonly isPureRead = false;
   readonly isScript = false;
-  readonly mayHaveEffect = true;
+  mayHaveEffect = false;
   ending: number = Ending.done;
   lane: Lane | undefined;
   state: StepState = StepState.queued;
@@ -36,6 +41,7 @@ export class MessageStep implements Step, Sender {
   readonly #command: Command;
   readonly #request: Request;
   readonly #reply: PendingReply;
+  readonly #channel: string;
   #isInDoubt = false;
 
   constructor(publisher: Publisher, command: Command, request: Request, reply: PendingReply) {
@@ -43,18 +49,33 @@ export class MessageStep implements Step, Sender {
     this.#command = command;
     this.#request = request;
     this.#reply = reply;
+    this.#channel = request.string(1);
   }
 
   get requestBytes(): number {
     return this.#request.weight();
   }
 
+  get isPureRead(): boolean {
+    return !this.mayHaveEffect;
+  }
+
   fitsWindow(): boolean {
-    return this.#publisher.publishesUnderClaims;
+    return !this.#mayBeHeard();
+  }
+
+  #mayBeHeard(): boolean {
+    return this.#publisher.mayBeHeard(this.#command.fullName === 'spublish' ? 'shard' : 'channel', this.#channel);
   }
 
   submit(): void {
-    this.#publisher.publish(this.#command, this.#request, this.#reply, this);
+    this.mayHaveEffect = this.#mayBeHeard();
+    if (this.mayHaveEffect) this.#publisher.publish(this.#command, this.#request, this.#reply, this);
+    else {
+      this.#reply.replyForm = ReplyForm.bytes;
+      this.#reply.replyBuffer = NOBODY;
+      this.finish();
+    }
   }
 
   finish(): void {

@@ -5,7 +5,6 @@ import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { slotOf, slotOfString } from '../protocol/slot.ts';
-import { PubSub } from '../pubsub/pubsub.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 
 let doors: TestDoors;
@@ -181,18 +180,113 @@ test('nor when another leader has written in between', async () => {
   expect(await replies).toEqual(['2', '2']);
 });
 
-test('nothing of a window is written before its messages have arrived, and who hears them finds the earlier writes', async () => {
-  const [writer, listener, reader] = [await doors.single(1), await doors.single(1), await doors.single(1)];
-  for (const each of [listener, await doors.single(2)]) await each.line('SUBSCRIBE c');
+/** Until node 2 has told, any message may be heard there. */
+async function tellSubscriptions(): Promise<void> {
+  await (await doors.single(2)).line('SUBSCRIBE other');
+}
+
+/** The next command for the key's slot is evaluated, and waits. Resolves with what tells it its outcome. */
+function holdCommit(key: string) {
+  const { cluster } = doors;
+  const run = cluster.run.bind(cluster);
+  return new Promise<(outcome: Outcome) => void>((held) => {
+    cluster.run = (router, replica, operation) => {
+      if (!('slot' in operation) || operation.slot !== slotOfString(key)) return run(router, replica, operation);
+      cluster.run = run;
+      run(router, replica, {
+        execute: (transaction) => operation.execute(transaction),
+        complete: () => held((outcome) => operation.complete(outcome)),
+      });
+    };
+  });
+}
+
+const nextMessage = async (listener: RawClient) => (decode(await listener.next()) as unknown[]).at(-1);
+
+test.each([
+  ['a', 1, 'SUBSCRIBE c', 'PUBLISH'],
+  ['b', 1, 'PSUBSCRIBE c*', 'PUBLISH'],
+  ['a', 2, 'PSUBSCRIBE c*', 'PUBLISH'],
+  ['b', 2, 'SSUBSCRIBE c', 'SPUBLISH'],
+])('nothing is heard before the write to %s is committed: node %i, %s', async (key, node, subscribe, publish) => {
+  await tellSubscriptions();
+  const [writer, listener, other] = [await doors.single(1), await doors.single(node), await doors.single(1)];
+  await listener.line(subscribe);
+  const held = holdCommit(key);
+  const written = pipeline(writer, `SET ${key} 1|${publish} c committed|SET a 2|SET b 2`);
+  const end = await held;
+  await other.line(`${publish} c held`);
+  end(Outcome.done);
+  expect([await nextMessage(listener), await nextMessage(listener)]).toEqual(['held', 'committed']);
+  expect(await written).toEqual(['OK', 1, 'OK', 'OK']);
+});
+
+test('a write waits until the message before it is confirmed, also by a node that has not told', async () => {
+  const [writer, reader] = [await doors.single(1), await doors.single(1)];
+  vi.spyOn(doors.cluster.router(2), 'call').mockImplementation(() => undefined);
   const { sent, release } = holdCalls(Service.redisPubSub);
-  const written = pipeline(writer, 'SET b 1|PUBLISH c between|SET a 1');
-  await listener.next();
-  const read = reader.line('GET b');
+  const written = pipeline(writer, 'SET b 1|PUBLISH c between|SET b 2');
   await sent('between');
-  await expect.poll(() => doors.doors[0]?.clients.all()[2]?.lastCommand).toBe('get');
-  expect(doors.doors[0]?.statistics.forwardedOut).toBe(0);
+  expect(await reader.line('GET b')).toBe('1');
   release();
-  expect([await written, await read]).toEqual([['OK', 2, 'OK'], '1']);
+  expect(await written).toEqual(['OK', 0, 'OK']);
+});
+
+test('who subscribes and then misses a write gets the message behind it, after the commit', async () => {
+  await tellSubscriptions();
+  const [writer, listener, reader] = [await doors.single(1), await doors.single(2), await doors.single(2)];
+  const { sent, release } = holdCalls(Service.redisClaims);
+  const written = pipeline(writer, 'SET a 1|PUBLISH c committed|SET b 1');
+  await sent('');
+  await listener.line('SUBSCRIBE c');
+  expect(await reader.line('GET a')).toBe(null);
+  const held = holdCommit('a');
+  release();
+  const end = await held;
+  await reader.line('PUBLISH c held');
+  end(Outcome.done);
+  expect(await written).toEqual(['OK', 1, 'OK']);
+  expect([await nextMessage(listener), await nextMessage(listener)]).toEqual(['held', 'committed']);
+});
+
+test('an unheard message is repeated behind a write that is retried', async () => {
+  await tellSubscriptions();
+  const [writer, listener] = [await doors.single(1), await doors.single(1)];
+  const held = holdCommit('b');
+  const written = pipeline(writer, 'SET b 1|PUBLISH c m|GET a');
+  const end = await held;
+  await listener.line('SUBSCRIBE c');
+  end(Outcome.notLeader);
+  expect(await written).toEqual(['OK', 1, null]);
+});
+
+test('who subscribes in time for the message of a script also gets the next one', async () => {
+  await tellSubscriptions();
+  const [writer, listener] = [await doors.clustered(), await doors.single(1)];
+  const script = "EVAL redis.call('publish','c','first') 1 b";
+  await writer.line(script);
+  const held = holdCommit('b');
+  const written = pipeline(writer, `${script}|PUBLISH c second`);
+  const end = await held;
+  await listener.line('SUBSCRIBE c');
+  end(Outcome.done);
+  expect([await nextMessage(listener), await written]).toEqual(['first', [null, 1]]);
+});
+
+test.each([
+  ['clustered', 'b', 1],
+  ['single', 'b', 1],
+  ['single', 'a', 2],
+] as const)('a blocked client is served between unheard messages: %s, %s', async (port, key, leader) => {
+  await tellSubscriptions();
+  const [writer, blocked] = [await doors[port](1), await doors.single(leader)];
+  const held = holdCommit(key);
+  const popped = blocked.line(`BLPOP ${key} 0`);
+  (await held)(Outcome.done);
+  const lines = [`SET {${key}}x 1`, `RPUSH ${key} job`, `LPOP ${key}`, `SET {${key}}x 2`];
+  const replies = await pipeline(writer, lines.join('|PUBLISH c m|'));
+  expect(replies).toEqual(['OK', 0, 1, 0, null, 0, 'OK']);
+  expect(await popped).toEqual([key, 'job']);
 });
 
 test('large replies of a run come in pieces, and in their order', async () => {
@@ -234,6 +328,7 @@ test.each([
   ['b', 'INCR b|INCR a', [1, 1]],
   ['a', 'DEL {a}x {b}x|GET b', [2, null]],
 ])('a pipeline waits while the tablet of %s has no room: %s', async (key, lines, expected) => {
+  await tellSubscriptions();
   const client = await doors.single(1);
   await client.last('SET {a}x 1|SET {b}x 1');
   const { replica } = doors.cluster.storeOf(slotOfString(key));
@@ -243,15 +338,4 @@ test.each([
   await expect.poll(() => submit.mock.calls.length).toBeGreaterThan(1);
   replica.hasMemory = true;
   expect(await replies).toEqual(expected);
-});
-
-test('claims last while the messages of their window are held up', async () => {
-  const [writer, listener, reader] = [await doors.single(1), await doors.single(1), await doors.single(2)];
-  await listener.line('SUBSCRIBE c');
-  const held = vi.spyOn(PubSub.prototype, 'afterDelivery');
-  held.mockImplementationOnce((sender) => void setTimeout(() => sender.finish(), 3_000));
-  const written = pipeline(writer, 'SET a 1|SET b 1|PUBLISH c m|INCR b');
-  await listener.next();
-  held.mockRestore();
-  expect([await reader.line('GET a'), await written]).toEqual(['1', ['OK', 'OK', 1, 2]]);
 });

@@ -39,7 +39,7 @@ export interface Step {
   endsClaim: boolean;
   /** In a window without claims: the count of its leader's mark. */
   mark: number;
-  /** It can start at once, and its leader will publish nothing for it: claims keep no order among the messages of leaders. */
+  /** It can start at once, and publishes nothing that anybody may hear: claims keep no order among messages. */
   fitsWindow(): boolean;
   submit(): void;
   /** Of a returned step: whether it has waited long enough for a leader, or for room. The first call starts the time. */

@@ -1,15 +1,15 @@
 /**
- * Steps of a lane that go to several tablets together, with the messages between them. One after the other they would each wait for a
- * commit. Instead:
+ * Steps of a lane that go to several tablets together, with the unheard messages between them. One after the other they would each wait
+ * for a commit. Instead:
  *
  * 1. Their slots are claimed, at all leaders at once (claims.ts). The window ends before the first step whose slot was not granted.
- * 2. Its messages are published, and confirmed.
+ * 2. It also ends before the first message that may be heard by now. The others are answered with 0.
  * 3. Each leader gets its steps as one run.
  *
- * Whoever sees the effect of a step has been sent the earlier messages, and at the slot of an earlier step meets the claim, or the effect.
- * A window of reads can begin with 3 (write-marks.ts).
+ * Whoever sees the effect of a step, or subscribes too late for a message, meets the claim or the effect at the slot of an earlier step.
+ * A window of reads needs no claims (write-marks.ts).
  */
-import type { Clock, Timer } from '../../../base/clock.ts';
+import type { Clock } from '../../../base/clock.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId, Router, TabletView } from '../../../cluster/view.ts';
 import { Ending } from '../../common/leader-operation.ts';
@@ -25,12 +25,10 @@ export const WINDOW_STEPS_MAX = threshold('redis.windowSteps', 512, 2);
 export const RUN_BYTES_MAX = threshold('redis.runBytes', 4 * 1_048_576, 64);
 /** So many steps of one tablet in a row are a flight of their own, which needs no claim. */
 const RUN_STEPS_MIN = threshold('redis.runSteps', 16);
-/** Within one tablet, a single wait for a commit costs less than claims that hold up others. */
+/** Between the steps of one tablet of another node, a single message that waits for a commit costs less than claims that hold up others. */
 const INTERRUPTIONS_MIN = 2;
 /** The slots at the other leaders are not held any longer for one that does not answer. */
 const GRANT_TIMEOUT_MS = 500;
-/** Messages can be held up for longer than an unused claim lasts (pubsub/gap-guard.ts). */
-const RENEW_MS = 500;
 
 export interface WindowContext {
   readonly router: Pick<Router, 'inBatch'>;
@@ -62,19 +60,11 @@ export class Window implements Waiter {
   readonly #context: WindowContext;
   readonly #owner: WindowOwner;
   readonly #shares: Share[];
-  #unconfirmed = 0;
-  #renewal: Timer | undefined;
   #ownShare: Share | undefined;
   #ownStarted = 0;
 
-  /** The window that begins with `first`; undefined where none is of use. `isLocal`: only of this node's tablets, which count as one. */
-  static from(
-    first: Step,
-    steps_max: number,
-    isLocal: boolean,
-    context: WindowContext,
-    owner: WindowOwner,
-  ): Window | undefined {
+  /** The window that begins with `first`; undefined where none is of use. */
+  static from(first: Step, steps_max: number, context: WindowContext, owner: WindowOwner): Window | undefined {
     const { topology } = context;
     const { self, tablets } = topology.view();
     const { layout } = topology;
@@ -91,12 +81,12 @@ export class Window implements Waiter {
       if (!isSpread && interruptions === 0 && steps.length > RUN_STEPS_MIN.value) break;
       if (step.slot !== MESSAGE) {
         const tablet: TabletView | undefined = tablets[layout[step.slot] as number];
-        if (tablet === undefined || (isLocal && tablet.leader !== self)) break;
+        if (tablet === undefined) break;
         const share = shareOf(shares, tablet.leader, topology);
         if (share === undefined) break;
         if (lastTablet !== undefined) {
-          isSpread ||= !isLocal && tablet !== lastTablet;
-          if (steps[steps.length - 1]?.slot === MESSAGE) interruptions += 1;
+          isSpread ||= tablet !== lastTablet;
+          if (tablet.leader !== self && steps[steps.length - 1]?.slot === MESSAGE) interruptions += 1;
         }
         lastTablet = tablet;
         step.term = tablet.term;
@@ -114,7 +104,6 @@ export class Window implements Waiter {
     this.#shares = shares;
     this.#context = context;
     this.#owner = owner;
-    this.#dropLastMessages();
   }
 
   /** Makes `claim` needless if it only reads, at leaders whose marks are known. */
@@ -137,6 +126,8 @@ export class Window implements Waiter {
       missing = 0;
       timer.cancel();
       if (denied.some((step) => step !== undefined)) this.#endAt(this.steps.findIndex((step) => denied.includes(step)));
+      const heard = this.steps.findIndex((step) => step.slot === MESSAGE && !step.fitsWindow());
+      if (heard >= 0) this.#endAt(heard);
       done();
     };
     const timer = clock.after(GRANT_TIMEOUT_MS, settle);
@@ -155,29 +146,7 @@ export class Window implements Waiter {
   }
 
   start(): void {
-    this.#unconfirmed = 1;
-    for (const step of this.steps) {
-      if (step.slot !== MESSAGE) continue;
-      this.#unconfirmed += 1;
-      step.submit();
-    }
-    if (this.#unconfirmed > 1) this.#renewal = this.#context.clock.after(RENEW_MS, () => this.#renew());
-    this.messageConfirmed();
-  }
-
-  #renew(): void {
-    const { claims, clock } = this.#context;
-    this.#renewal = clock.after(RENEW_MS, () => this.#renew());
-    for (const { node, ticket } of this.#shares) if (ticket !== 0) claims.renew(node, ticket);
-  }
-
-  messageConfirmed(): void {
-    this.#unconfirmed -= 1;
-    if (this.#unconfirmed === 0) this.#startShares();
-  }
-
-  #startShares(): void {
-    this.#renewal?.cancel();
+    for (const step of this.steps) if (step.slot === MESSAGE) step.submit();
     const { topology, clock } = this.#context;
     const { self } = topology.view();
     for (const share of this.#shares) {
@@ -224,18 +193,12 @@ export class Window implements Waiter {
 
   #endAt(index: number): void {
     const left = new Set(this.steps.splice(index));
-    this.#dropLastMessages();
     for (const share of this.#shares) {
       while (left.has(share.steps.at(-1) as Step)) share.steps.pop();
       if (share.steps.length > 0) continue;
       this.#context.claims.release(share.node, share.ticket);
       share.ticket = 0;
     }
-  }
-
-  /** No step waits for them, so they can wait for the commits. */
-  #dropLastMessages(): void {
-    while (this.steps.at(-1)?.slot === MESSAGE) this.steps.pop();
   }
 }
 

@@ -114,6 +114,10 @@ export class Listeners {
     return this.#audience(kind, channel).flatMap(([listeners]) => [...listeners]);
   }
 
+  hear(kind: 'channel' | 'shard', channel: string): boolean {
+    return this.#audience(kind, channel).length > 0;
+  }
+
   closeAll(): void {
     const sets = Object.values(this.#byKind).flatMap((names) => [...names.values()]);
     for (const listener of new Set(sets.flatMap((listeners) => [...listeners]))) listener.missedMessage();

@@ -204,6 +204,15 @@ export class PubSub {
     return this.listeners.eventNames > 0 || this.#neighbours.hearCommandEvents;
   }
 
+  /** Whether a message would now be delivered here, or be sent to another node or kept for one. */
+  mayBeHeard(kind: 'channel' | 'shard', channel: string): boolean {
+    const { nodes, self } = this.#router.view();
+    for (const { id, alive, connected } of nodes) {
+      if (id !== self && (!alive || !connected || this.#neighbours.listenersAt(id, kind, channel) !== 0)) return true;
+    }
+    return this.listeners.hear(kind, channel);
+  }
+
   get isTracked(): boolean {
     return this.#news.isTracking || this.#neighbours.tracking.size > 0;
   }
