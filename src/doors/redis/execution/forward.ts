@@ -11,6 +11,7 @@ import {
   Ending,
   type LeaderAccess,
   type LeaderOperation,
+  RETRY_DELAY_MS,
   sendToLeader,
   tryAgain,
 } from '../../common/leader-operation.ts';
@@ -19,7 +20,8 @@ import type { WriteMarks } from '../order/write-marks.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
 import { encodeRequest } from './request-codec.ts';
-import { encodeMore, encodeRun, RepliesReader, type RunCommand } from './run-codec.ts';
+import { encodeAbandon, encodeMore, encodeRun, RepliesReader, type RunCommand } from './run-codec.ts';
+import type { Topology } from './topology.ts';
 
 /** Every step that goes to a tablet is one. */
 type Forwarded = Step & RunCommand & LeaderOperation & PendingReply;
@@ -27,6 +29,7 @@ type Forwarded = Step & RunCommand & LeaderOperation & PendingReply;
 interface ForwardContext extends LeaderAccess {
   readonly statistics: DoorStatistics;
   readonly marks: WriteMarks;
+  readonly topology: Topology;
 }
 
 export class Forwarder implements RunSender {
@@ -44,19 +47,20 @@ export class Forwarder implements RunSender {
       return;
     }
     router.call(node, Service.redisCommand, encodeRun(steps, place, steps[0]?.owner.requester), (reply, sent) => {
-      if (sent || reply !== null) this.#takeReplies(node, steps, reply);
+      if (sent || reply !== null) this.#takeReplies(node, steps, place, reply);
       else for (const step of steps) tryAgain(step, this.#context);
     });
   }
 
-  #takeReplies(node: NodeId, steps: readonly Forwarded[], bytes: Buffer | null): void {
-    const { router, marks } = this.#context;
+  #takeReplies(node: NodeId, steps: readonly Forwarded[], place: RunPlace, bytes: Buffer | null): void {
     const replies = bytes === null ? undefined : new RepliesReader(bytes);
     if (replies?.hasNext !== true) {
+      // The leader may have stopped until the next piece is asked for, with the flight's later runs behind this one.
+      if (steps.length > 1) this.#callUntilSent(node, encodeAbandon(place), () => undefined);
       for (const step of steps) this.#end(step, Ending.unknown);
       return;
     }
-    marks.heard.set(node, replies.mark);
+    this.#context.marks.heard.set(node, replies.mark);
     let count = 0;
     for (; count < steps.length && replies.hasNext; count += 1) {
       const step = steps[count] as Forwarded;
@@ -64,7 +68,16 @@ export class Forwarder implements RunSender {
     }
     if (count === steps.length) return;
     const rest = steps.slice(count);
-    router.call(node, Service.redisCommand, encodeMore(replies.rest), (more) => this.#takeReplies(node, rest, more));
+    this.#callUntilSent(node, encodeMore(replies.rest), (more) => this.#takeReplies(node, rest, place, more));
+  }
+
+  /** Waits for room in the queue to a living node, until the deadline. */
+  #callUntilSent(node: NodeId, request: Buffer, take: (reply: Buffer | null) => void, waited_ms = 0): void {
+    const { router, clock, topology, deadline_ms } = this.#context;
+    router.call(node, Service.redisCommand, request, (reply, sent) => {
+      if (reply !== null || sent || waited_ms >= deadline_ms || !topology.isAlive(node)) take(reply);
+      else clock.after(RETRY_DELAY_MS, () => this.#callUntilSent(node, request, take, waited_ms + RETRY_DELAY_MS));
+    });
   }
 
   #end(step: Forwarded, ending: number): void {

@@ -5,6 +5,7 @@
  * Run:      4 | flags u8 (1 following, 2 NO-TOUCH, 4 marked) | lane u32 | position u32 | ticket u32 | NOLOOP id u48 | mark | command*
  * Command:  slot u16 (0x8000 RESP3) | term u48 | epoch of the database map u32 | offsets u32 | (offset u32)* | bytes up to the last offset
  * More:     5 | rest u32
+ * Abandon:  6 | lane u32 | position u32
  * Replies:  rest u32 (0 when these are the last) | mark | (ending and shape u8 | nothing, a u32, or length u32 and bytes)*
  * Mark:     life u32 | count u48
  */
@@ -17,7 +18,7 @@ import { Constant, ReplyForm, type ReplyHolder, replyBytes } from '../protocol/r
 import { Request } from '../protocol/request.ts';
 
 /** The first byte. Lower ones are versions of request-codec.ts. */
-export const RunAsk = { run: 4, more: 5 } as const;
+export const RunAsk = { run: 4, more: 5, abandon: 6 } as const;
 const Flag = { following: 1, noTouch: 2, marked: 4 } as const;
 const RESP3 = 0x8000;
 const RUN_HEADER_BYTES = 30;
@@ -28,6 +29,8 @@ const REPLY_HEADER_BYTES = 5;
 const Shape = { bytes: 0, bulk: 1, integer: 2, constant: 3 } as const;
 const CONSTANTS: readonly Buffer[] = [Constant.ok, Constant.nullBulk2, Constant.null3];
 const NO_MARK: Mark = { life: 0, count: 0 };
+
+export type RunName = Pick<RunPlace, 'lane' | 'position'>;
 
 export interface RunCommand {
   readonly request: Request;
@@ -123,6 +126,17 @@ export function encodeMore(rest: number): Buffer {
 
 export function decodeMore(bytes: Buffer): number {
   return get32(bytes, 1);
+}
+
+export function encodeAbandon({ lane, position }: RunName): Buffer {
+  const bytes = Buffer.alloc(9, RunAsk.abandon);
+  put32(bytes, 1, lane);
+  put32(bytes, 5, position);
+  return bytes;
+}
+
+export function decodeAbandon(bytes: Buffer): RunName {
+  return { lane: get32(bytes, 1), position: get32(bytes, 5) };
 }
 
 export function encodeReplies(replies: readonly RunReply[], rest: number, mark: Mark): Buffer {

@@ -13,7 +13,7 @@ import { Constant, replyBytes } from '../protocol/reply-writer.ts';
 import type { CommandTable } from '../table/command-table.ts';
 import { type CommandOperation, type Executor, OTHER_SLOT, REFUSED } from './operation.ts';
 import { decodeRequest, type Place } from './request-codec.ts';
-import { type DecodedRun, decodeMore, decodeRun, encodeReplies, RunAsk } from './run-codec.ts';
+import { type DecodedRun, decodeAbandon, decodeMore, decodeRun, encodeReplies, RunAsk } from './run-codec.ts';
 import { ServedRun, UNKNOWN_COMMAND } from './served-run.ts';
 
 type Respond = (reply: Uint8Array) => void;
@@ -48,6 +48,7 @@ export class RunServer {
     this.#executor.router.serve(Service.redisCommand, (from, request, respond) => {
       if (request[0] === RunAsk.run) this.#serveRun(from, request, respond);
       else if (request[0] === RunAsk.more) this.#answer(this.#takeRest(decodeMore(request)), respond);
+      else if (request[0] === RunAsk.abandon) this.#serveAbandon(from, request, respond);
       else this.#serveCommand(from, request, respond);
     });
   }
@@ -55,6 +56,12 @@ export class RunServer {
   #serveRun(from: NodeId, request: Buffer, respond: Respond): void {
     const run = decodeRun(request);
     this.#answer(run && this.#accept(from, run), respond);
+  }
+
+  #serveAbandon(from: NodeId, request: Buffer, respond: Respond): void {
+    const name = decodeAbandon(request);
+    for (const [id, { run }] of this.#rests) if (run.isNamed(from, name)) this.#takeRest(id)?.abandon();
+    respond(Constant.empty);
   }
 
   #accept(from: NodeId, run: DecodedRun): ServedRun {

@@ -7,7 +7,7 @@ import { UNMARKED } from '../order/step.ts';
 import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
 import type { CommandTable } from '../table/command-table.ts';
 import { CommandOperation, type Executor, type OperationRun, WhenElsewhere } from './operation.ts';
-import type { DecodedRun } from './run-codec.ts';
+import type { DecodedRun, RunName } from './run-codec.ts';
 
 /** Replies beyond this are handed over in pieces. */
 const PIECE_BYTES = threshold('redis.runReplyBytes', 2 * 1_048_576, 8);
@@ -84,6 +84,10 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     this.#take = take;
     this.replyReady();
     if (this.#flight[0] === this) this.nextTurn();
+  }
+
+  isNamed(from: NodeId, { lane, position }: RunName): boolean {
+    return from === this.node && lane === this.#run.lane && position === this.#run.position;
   }
 
   /** Nobody asks for the rest. */
