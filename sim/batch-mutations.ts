@@ -12,7 +12,7 @@ export const BATCH_MUTATIONS: readonly Mutation[] = [
   {
     name: 'immediate-read-without-lease',
     focus: 'leaders',
-    edits: [{ file: TABLET, find: 'if (!this.#ranUnderLease) return false;', replace: '' }],
+    edits: [{ file: TABLET, find: 'if (!this.#ranUnderLease()) return false;', replace: '' }],
   },
   {
     name: 'immediate-read-of-a-write-in-flight',
@@ -32,7 +32,7 @@ export const BATCH_MUTATIONS: readonly Mutation[] = [
       {
         file: 'src/tablet/turn-driver.ts',
         find: 'this.#unsealed.push(tablet);',
-        replace: 'if (diskIsBusy) this.#unsealed.push(tablet);',
+        replace: '',
       },
     ],
   },

@@ -24,8 +24,6 @@ export interface TabletHostOptions {
   readonly peers: PeerLink;
   readonly support: SupportSource;
   readonly workListener?: WorkListener;
-  /** For how long the main thread has worked so far. Left out, it never counts as busy. */
-  readonly worked_ms?: (() => number) | undefined;
   /**
    * The key ranges of a tablet that may hold something of `content`, from the metadata; asked when its data is sent or removed.
    * Null while the metadata does not know the tablet.

@@ -125,7 +125,6 @@ export class TabletHost {
       stir,
       clock,
       work,
-      worked_ms: options.worked_ms ?? (() => 0),
       wal,
       tablets,
       outbox,

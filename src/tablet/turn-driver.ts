@@ -19,7 +19,6 @@ import type { LongWork } from './long-work.ts';
 import { Outcome, type TabletOperation } from './operation.ts';
 import type { PeerOutbox } from './peer-outbox.ts';
 import { RequestBatch } from './request-batch.ts';
-import { Rounds } from './rounds.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 import type { Tablet, TabletHostLink } from './tablet.ts';
 import type { HostCounters, TabletHostEvents } from './tablet-host-options.ts';
@@ -35,7 +34,6 @@ interface Waiting {
 export interface TurnDriverOptions {
   readonly clock: Clock;
   readonly work: LongWork;
-  readonly worked_ms: () => number;
   readonly wal: Wal;
   /** The replicas of this node; a tablet that is not in it any more is passed over. */
   readonly tablets: ReadonlyMap<number, Tablet>;
@@ -61,12 +59,11 @@ export class TurnDriver implements TabletHostLink {
   readonly #events: TabletHostEvents;
   readonly #counters: HostCounters;
   readonly #advanced: (tablet: Tablet) => void;
-  readonly #rounds: Rounds;
   readonly #commitNews: CommitNews;
   readonly #damaged: (tablet: Tablet, error: DamagedError) => void;
   readonly #stir: (tablet: Tablet) => void;
   #dirty: Tablet[] = [];
-  /** Dirty tablets whose open batch waits for the disk or for the last round (rounds.ts), whose end begins the turn that takes them. */
+  /** Dirty tablets whose open batch waits for the disk. The end of its write begins the turn that takes them. */
   #unsealed: Tablet[] = [];
   /** A write of the log has ended since the last turn. */
   #writeEnded = false;
@@ -95,7 +92,6 @@ export class TurnDriver implements TabletHostLink {
     this.#counters = options.counters;
     this.#advanced = options.advanced;
     this.#commitNews = new CommitNews(options.clock, (tablet) => this.markDirty(tablet));
-    this.#rounds = new Rounds(options.clock, options.worked_ms, () => this.schedule());
     this.#damaged = options.damaged;
     this.#stir = options.stir;
     options.wal.onDurable = (batch) => this.#walDurable(batch);
@@ -199,21 +195,17 @@ export class TurnDriver implements TabletHostLink {
     // One seal for each write of the log: in the turn after its end, also when the next one has begun already.
     const diskIsBusy = wal.isWriting && !this.#writeEnded;
     this.#writeEnded = false;
-    const mustWait = diskIsBusy || this.#rounds.mustWait();
     // Tablets that get dirty while others are handled join the end of the list and are handled in the same turn.
     for (let i = 0; i < this.#dirty.length; i++) {
       const tablet = this.#dirty[i] as Tablet;
       tablet.dirty = false;
       if (this.#tablets.get(tablet.id) !== tablet) continue;
       tablet.confirmReads();
-      if (!tablet.hasOpenBatch) {
-        // A handover may have waited for reads.
-        tablet.seal();
-      } else if (!mustWait) {
-        this.#rounds.add(tablet.raft);
+      if (!tablet.hasOpenBatch || !diskIsBusy) {
+        // Also without a batch: a handover may have waited for reads.
         tablet.seal();
       } else {
-        // What arrives until the wait is over is one entry, one write and one frame instead of several.
+        // What arrives until the disk is free is one entry, one write and one frame instead of several.
         tablet.dirty = true;
         this.#unsealed.push(tablet);
       }

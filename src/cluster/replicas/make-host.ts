@@ -71,7 +71,6 @@ export function makeHost(from: {
       isSound: from.isSound,
     }),
     support: options.liveness,
-    worked_ms: options.worked_ms,
     workListener: options.liveness,
     rangesOf: from.rangesOf,
     // A first life has promised nothing.
