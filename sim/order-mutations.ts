@@ -11,7 +11,7 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
   mistake(
     'claim-holds-up-nobody',
     'order/claims.ts',
-    'return !this.isEmpty && this.#writer[slot] !== 0;',
+    'return !this.isEmpty && this.#written[slot] !== 0;',
     'return false;',
   ),
   mistake('write-leaves-no-mark', 'order/write-marks.ts', 'this.#written[slot] = ++this.#count;', ''),
@@ -28,6 +28,8 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
     'return this.#flightNode === HERE && !this.isPublishing && step.fitsWindow();',
     'return true;',
   ),
+  mistake('prepared-message-has-no-place', 'pubsub/prepared.ts', 'this.#link.afterDelivery(done);', 'done(true);'),
+  mistake('claimed-key-is-shared', 'order/claims.ts', 'if ((written & ~own & parts) !== 0) return false;', ''),
   mistake('publishing-script-is-quiet', 'order/quiet-scripts.ts', '(?!s?publish)', ''),
   mistake('parts-pass-the-lane', 'execution/fan-out.ts', 'if (isInLane)', 'if (false)'),
 ];

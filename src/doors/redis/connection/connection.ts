@@ -31,7 +31,7 @@ import { CommandOrder, Effect } from '../order/command-order.ts';
 import { clientErrorText, ErrorText, oneLine } from '../protocol/errors.ts';
 import type { OutputAssembler } from '../protocol/output.ts';
 import { PendingReply } from '../protocol/pending-reply.ts';
-import { Constant, ReplyForm, type ReplyWriter } from '../protocol/reply-writer.ts';
+import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
 import { ProtocolError, RespParser } from '../protocol/resp-parser.ts';
 import type { TurnBudget, Waiter } from '../protocol/turn-budget.ts';
@@ -44,7 +44,7 @@ import { Admission } from './admission.ts';
 import { Authentication, deniedText } from './authentication.ts';
 import { type DispatchContext, Dispatcher } from './dispatcher.ts';
 import type { ImmediateReads } from './immediate-reads.ts';
-import { ReplyQueue } from './reply-queue.ts';
+import { Push, ReplyQueue } from './reply-queue.ts';
 
 type ConnectionCommand = Command<ClientConnection>;
 
@@ -538,12 +538,17 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   push(bytes: Buffer): void {
     if (this.#closed) return;
-    const pushed = new PendingReply(this);
-    pushed.replyForm = ReplyForm.bytes;
-    pushed.replyBuffer = bytes;
-    pushed.done = true;
+    const pushed = new Push(this, bytes, true);
     this.#replies.push(pushed);
     this.replyReady(pushed);
+  }
+
+  prepare(bytes: Buffer): PendingReply {
+    const pushed = new Push(this, bytes, false);
+    // It closes when its queue is empty, which it might never be.
+    if (this.#closing) this.#subscriptions?.leaveAll();
+    else this.#replies.push(pushed);
+    return pushed;
   }
 
   pushBehind(reply: PendingReply): void {
@@ -567,7 +572,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     return this.#subscriptions !== undefined && !this.#subscriptions.isEmpty;
   }
 
-  get #getsMessages(): boolean {
+  #getsMessages(): boolean {
     return this.isListening || (this.door.monitors.size > 0 && this.door.monitors.has(this));
   }
 
@@ -583,7 +588,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
       this.#endIfDue();
       return false;
     }
-    if (this.#getsMessages && this.door.lease.state !== 'held') return false;
+    if (this.#getsMessages() && this.door.lease.state !== 'held') return false;
     const output = this.#host.output;
     const statistics = this.door.statistics;
     output.begin(this.#socket);
@@ -596,7 +601,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     }
     this.#endIfDue();
     const wasHeld = this.#isHeld();
-    if (replies.head === undefined) {
+    if (replies.answers === 0) {
       this.order.allAnswered();
       if (this.#heldBy === 'order') this.#heldBy = undefined;
     }
@@ -664,7 +669,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   /** The lease is back, or has been missing for too long. Messages that were kept back may not be for this user any more. */
   leaseChanged(): void {
-    if (this.#getsMessages && (this.#closing || this.door.lease.state === 'lost')) this.destroy();
+    if (this.#getsMessages() && (this.#closing || this.door.lease.state === 'lost')) this.destroy();
     else this.#take();
   }
 

@@ -1,17 +1,29 @@
 /** The replies of one connection in the order of their requests, whatever order they are finished in, and what is pushed between them. */
 
 import type { OutputAssembler } from '../protocol/output.ts';
-import type { PendingReply } from '../protocol/pending-reply.ts';
+import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { ReplyForm } from '../protocol/reply-writer.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
 
 const MINUS = 0x2d;
 const OF_FAILOVER = /^-(TIMEOUT|CLUSTERDOWN|TRYAGAIN) /;
 
+/** Bytes that answer no request. */
+export class Push extends PendingReply {
+  constructor(owner: ReplyOwner, bytes: Buffer, isDone: boolean) {
+    super(owner);
+    this.replyForm = ReplyForm.bytes;
+    this.replyBuffer = bytes;
+    this.done = isDone;
+  }
+}
+
 export class ReplyQueue {
   head: PendingReply | undefined;
   tail: PendingReply | undefined;
   count = 0;
+  /** How many of them answer requests. */
+  answers = 0;
   /** Of their requests. */
   bytes = 0;
   /** Still in the queue: what is pushed goes behind it. */
@@ -22,12 +34,16 @@ export class ReplyQueue {
     else this.tail.next = reply;
     this.tail = reply;
     this.count += 1;
+    this.answers += 1;
     this.bytes += reply.weight;
   }
 
   /** Goes before the replies that are still waited for. */
-  push(pushed: PendingReply): void {
-    const before = this.pushesBehind;
+  push(pushed: Push): void {
+    let before = this.pushesBehind;
+    // Unfinished pushes may overlap without end, so they let finished replies go first.
+    for (let next = before === undefined ? this.head : before.next; !pushed.done && next?.done; next = next.next)
+      before = next;
     pushed.next = before === undefined ? this.head : before.next;
     if (before === undefined) this.head = pushed;
     else before.next = pushed;
@@ -41,6 +57,7 @@ export class ReplyQueue {
     let reply = this.head;
     while (reply?.done === true) {
       this.count -= 1;
+      if (!(reply instanceof Push)) this.answers -= 1;
       this.bytes -= reply.weight;
       if (reply.replyForm === ReplyForm.bytes && reply.replyBuffer[0] === MINUS) {
         statistics.noteError(reply.replyBuffer);

@@ -16,7 +16,7 @@ import {
   tryAgain,
 } from '../../common/leader-operation.ts';
 import { homeSlot, isDatabaseSlot } from '../keys/databases.ts';
-import { Claims } from '../order/claims.ts';
+import { Claims, keyPartOf } from '../order/claims.ts';
 import type { OrderContext } from '../order/command-order.ts';
 import { HERE, type Lane } from '../order/lane.ts';
 import { QuietScripts } from '../order/quiet-scripts.ts';
@@ -168,7 +168,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   /** It was put together for a tablet that has been split since, as this node sees it. */
-  get #spansTablets(): boolean {
+  #spansTablets(): boolean {
     if (!this.hasManySlots || isDatabaseSlot(this.keySlot)) return false;
     const { request, command } = this;
     const tablet = this.#executor.topology.tabletOf(this.slot);
@@ -186,6 +186,12 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     return otherSlotsOf(this);
   }
 
+  get keyPart(): number {
+    const { request, command } = this;
+    const index = command.singleKeyIndex;
+    return command.writesOneKey ? keyPartOf(request.buffer, request.start(index), request.end(index)) : 0;
+  }
+
   get requestBytes(): number {
     return this.request.weight();
   }
@@ -195,7 +201,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   fitsWindow(): boolean {
-    if (this.mayPublish || this.staleRead || this.#spansTablets) return false;
+    if (this.mayPublish || this.staleRead || this.#spansTablets()) return false;
     const { command } = this;
     if (command.isWrite && this.#executor.hasHeardEvents) return false;
     return !command.isScript || this.#executor.isQuietAndKnown(command, this.request);
@@ -210,7 +216,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     this.#hasWaitedForTablet = false;
     // A window has asked `fitsWindow`, and does not wait for a step.
     if (this.lane !== undefined && (this.ticket !== 0 || this.mark !== UNMARKED)) this.#route();
-    else if ((this.retryUntil_ms !== 0 || this.lane !== undefined) && this.#spansTablets) this.#regroup();
+    else if ((this.retryUntil_ms !== 0 || this.lane !== undefined) && this.#spansTablets()) this.#regroup();
     else {
       const known = this.command.isScript ? this.#executor.scripts.whenKnown(this.request) : undefined;
       if (known === undefined) this.#route();
@@ -260,7 +266,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   execute(transaction: Transaction): void {
     const { lane } = this;
     const { pubsub, topology } = this.#executor;
-    this.#isMisrouted = this.#spansTablets;
+    this.#isMisrouted = this.#spansTablets();
     if (this.#isMisrouted) return;
     if (this.run?.admits(this, transaction.term) === false || !this.#passesClaims(transaction.term)) throw OUT_OF_ORDER;
     // A replica takes no refusal. Its read does no harm: the lane repeats it behind the step that has returned.

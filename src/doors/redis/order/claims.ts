@@ -3,15 +3,18 @@
  * until those have been evaluated, and so does a handover of the tablet.
  *
  * Invariants:
- * 1. A slot is claimed by one window that writes it, or by any number that read it.
+ * 1. A slot is claimed by windows that write different parts of its keys, or by any number that read it.
  * 2. A claim never waits: it is granted up to the first slot that is not free. So nobody who holds one waits for another.
  * 3. A step of a window is evaluated only under its claim, in the term in which that was granted.
  *
  * Request: 1 | (slot u16, with 0x8000 for a write)*     Reply: ticket u32 | slots granted u16
  *          2 | ticket u32                               releases it
+ *          3 | (key part u8 | slot u16)*                as 1, from cluster version 4 on
  */
+
 import type { Clock } from '../../../base/clock.ts';
 import { IdTable } from '../../../base/id-table.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service, SLOT_COUNT, type TabletId } from '../../../cluster/view.ts';
 import type { Topology } from '../execution/topology.ts';
 import type { Waiter } from '../protocol/turn-budget.ts';
@@ -21,10 +24,18 @@ import { type Hold, TabletHolds } from './tablet-holds.ts';
 export const WRITES = 0x8000;
 /** In place of a slot, from cluster version 4 on: the slots on both sides are of one step, and so have to be of one tablet. */
 export const SAME_TABLET = 0x7fff;
+/** Added to a slot that is to be written, times the part that its key is in. Part 0 is the whole slot. */
+export const KEY_PART = 0x1_0000;
+/** With whole slots, a third of the pipelines of 50 clients would meet another's claim. Each part is a bit of a small integer. */
+const KEY_PARTS = 29;
+const ALL_PARTS = 2 ** KEY_PARTS - 1;
+const SLOT_BITS = WRITES - 1;
+/** Keys tend to differ at their ends. */
+const HASHED_BYTES_MAX = 32;
 const SWEEP_MS = 500;
 /** Only a window whose node has died or stands still leaves its claim unused for so long. */
 const IDLE_SWEEPS_MAX = 4;
-const Ask = { claim: 1, release: 2 } as const;
+const Ask = { claim: 1, release: 2, claimParts: 3 } as const;
 const GRANT_BYTES = 6;
 
 export interface Grant {
@@ -40,6 +51,8 @@ interface Claim {
   ticket: number;
   readonly reads: number[];
   readonly writes: number[];
+  /** For each of `writes`, a bit for each part. A slot can be there again, with others. */
+  readonly parts: number[];
   readonly holds: Hold[];
   readonly waiters: Waiter[];
   idleSweeps: number;
@@ -52,11 +65,14 @@ export class Claims {
   readonly #topology: Topology;
   readonly #holds: TabletHolds;
   readonly #byTicket: IdTable<Claim>;
-  /** By slot, those of the databases included: the ticket that writes it, how many read it, and the last of those. */
-  readonly #writer = new Uint32Array(2 * SLOT_COUNT);
+  /** By slot, those of the databases included: the parts that are to be written, the last ticket that took some, and all of its own. */
+  readonly #written = new Int32Array(2 * SLOT_COUNT);
+  readonly #lastWriter = new Uint32Array(2 * SLOT_COUNT);
+  readonly #ofLastWriter = new Int32Array(2 * SLOT_COUNT);
+  /** How many read it, and the last of those. */
   readonly #readers = new Uint32Array(2 * SLOT_COUNT);
   readonly #lastReader = new Uint32Array(2 * SLOT_COUNT);
-  /** 1 while a write waits for the slot's readers. No others join them. */
+  /** 1 while a command waits for the slot's claims. No others join them. */
   readonly #isAwaited = new Uint8Array(2 * SLOT_COUNT);
   #released: Claim[] = [];
   #endsTurn = false;
@@ -82,9 +98,15 @@ export class Claims {
       done(this.#grant(slots));
       return;
     }
-    const request = Buffer.allocUnsafe(1 + 2 * slots.length);
-    request[0] = Ask.claim;
-    for (let index = 0; index < slots.length; index += 1) request.writeUInt16BE(slots[index] as number, 1 + 2 * index);
+    const hasParts = hasVersion(this.#router.view(), ClusterVersion.v0_4);
+    const request = Buffer.allocUnsafe(1 + (hasParts ? 3 : 2) * slots.length);
+    let at = 0;
+    request[at++] = hasParts ? Ask.claimParts : Ask.claim;
+    for (const slot of slots) {
+      if (hasParts) request[at++] = slot >> 16;
+      request[at++] = slot >> 8;
+      request[at++] = slot;
+    }
     this.#router.call(node, Service.redisClaims, request, (reply) => {
       done(reply?.length === GRANT_BYTES ? { ticket: reply.readUInt32BE(0), count: reply.readUInt16BE(4) } : DENIED);
     });
@@ -115,25 +137,27 @@ export class Claims {
     const claim = this.#byTicket.get(ticket);
     if (claim === undefined || claim.isReleased) return false;
     claim.idleSweeps = 0;
-    const hasSlot = this.#writer[slot] === ticket || this.#readers[slot] !== 0;
+    const hasSlot = this.#written[slot] !== 0 || this.#readers[slot] !== 0;
     return hasSlot && holdOf(claim, this.#tabletOf(slot))?.term === term;
   }
 
   /** Whether a read of this slot would have to wait. */
   isToBeWritten(slot: number): boolean {
-    return !this.isEmpty && this.#writer[slot] !== 0;
+    return !this.isEmpty && this.#written[slot] !== 0;
   }
 
   /** True when a command on this slot has to wait: `waiter` is then told when to try again. */
   blocks(slot: number, isWrite: boolean, waiter: Waiter): boolean {
+    const claims = this.#byTicket;
     let claim: Claim | undefined;
-    if (this.isToBeWritten(slot)) claim = this.#byTicket.get(this.#writer[slot] as number);
-    else if (isWrite && this.#readers[slot] !== 0) {
-      this.#isAwaited[slot] = 1;
-      claim = this.#byTicket.values().find(({ reads }) => reads.includes(slot));
-    }
-    claim?.waiters.push(waiter);
-    return claim !== undefined;
+    if (this.isToBeWritten(slot))
+      claim =
+        claims.get(this.#lastWriter[slot] as number) ?? claims.values().find(({ writes }) => writes.includes(slot));
+    else if (isWrite && this.#readers[slot] !== 0) claim = claims.values().find(({ reads }) => reads.includes(slot));
+    if (claim === undefined) return false;
+    this.#isAwaited[slot] = 1;
+    claim.waiters.push(waiter);
+    return true;
   }
 
   /** The same for a command on any slots of the tablet. It waits only for the claims that are there now, or it might wait for ever. */
@@ -152,8 +176,10 @@ export class Claims {
   #answer(request: Buffer): Buffer {
     const slots: number[] = [];
     if (request[0] === Ask.release && request.length === 5) this.releaseHere(request.readUInt32BE(1));
-    else if (request[0] === Ask.claim)
-      for (let at = 1; at + 1 < request.length; at += 2) slots.push(request.readUInt16BE(at));
+    else if (request[0] === Ask.claim || request[0] === Ask.claimParts) {
+      const width = request[0] === Ask.claim ? 2 : 3;
+      for (let at = 1; at + width <= request.length; at += width) slots.push(request.readUIntBE(at, width));
+    }
     const { ticket, count } = this.#grant(slots);
     const reply = Buffer.allocUnsafe(GRANT_BYTES);
     reply.writeUInt16BE(count, reply.writeUInt32BE(ticket));
@@ -161,7 +187,16 @@ export class Claims {
   }
 
   #grant(slots: readonly number[]): Grant {
-    const claim: Claim = { ticket: 0, reads: [], writes: [], holds: [], waiters: [], idleSweeps: 0, isReleased: false };
+    const claim: Claim = {
+      ticket: 0,
+      reads: [],
+      writes: [],
+      parts: [],
+      holds: [],
+      waiters: [],
+      idleSweeps: 0,
+      isReleased: false,
+    };
     claim.ticket = this.#byTicket.add(claim);
     let count = 0;
     for (; count < slots.length; count += 1) {
@@ -178,22 +213,30 @@ export class Claims {
   }
 
   #joinsOneTablet(slots: readonly number[], at: number): boolean {
-    return this.#tabletOf((slots[at - 1] ?? 0) & ~WRITES) === this.#tabletOf((slots[at + 1] ?? 0) & ~WRITES);
+    return this.#tabletOf((slots[at - 1] ?? 0) & SLOT_BITS) === this.#tabletOf((slots[at + 1] ?? 0) & SLOT_BITS);
   }
 
   #take(claim: Claim, wanted: number): boolean {
-    const slot = wanted & ~WRITES;
+    const slot = wanted & SLOT_BITS;
+    if (this.#isAwaited[slot] === 1) return false;
     const { ticket } = claim;
-    if (this.isToBeWritten(slot)) return this.#writer[slot] === ticket;
+    const written = this.#written[slot] as number;
+    const own = written !== 0 && this.#lastWriter[slot] === ticket ? (this.#ofLastWriter[slot] as number) : 0;
+    const parts = wanted < KEY_PART ? ALL_PARTS : 1 << ((wanted >> 16) - 1);
+    if ((written & ~own & parts) !== 0) return false;
+    if ((parts & ~own) === 0) return true;
     const readers = this.#readers[slot] as number;
     const isReading = readers > 0 && this.#lastReader[slot] === ticket;
     if (wanted >= WRITES) {
       // A write can wait for room only outside of a window: in one, the later steps pass it.
       if (readers > (isReading ? 1 : 0) || this.#enter(claim, slot)?.isOverloaded !== false) return false;
-      this.#writer[slot] = ticket;
+      this.#written[slot] = written | parts;
+      this.#lastWriter[slot] = ticket;
+      this.#ofLastWriter[slot] = own | parts;
       claim.writes.push(slot);
+      claim.parts.push(parts);
     } else if (!isReading) {
-      if (this.#isAwaited[slot] === 1 || this.#enter(claim, slot) === undefined) return false;
+      if (this.#enter(claim, slot) === undefined) return false;
       this.#readers[slot] = readers + 1;
       this.#lastReader[slot] = ticket;
       claim.reads.push(slot);
@@ -210,9 +253,13 @@ export class Claims {
     return hold;
   }
 
-  #free({ ticket, reads, writes }: Claim): void {
+  #free({ ticket, reads, writes, parts }: Claim): void {
     this.#byTicket.remove(ticket);
-    for (const slot of writes) this.#writer[slot] = 0;
+    for (let index = 0; index < writes.length; index += 1) {
+      const slot = writes[index] as number;
+      this.#written[slot] = (this.#written[slot] as number) & ~(parts[index] as number);
+      if (this.#written[slot] === 0) this.#isAwaited[slot] = 0;
+    }
     for (const slot of reads) {
       this.#readers[slot] = (this.#readers[slot] as number) - 1;
       if (this.#readers[slot] === 0) this.#isAwaited[slot] = 0;
@@ -251,6 +298,14 @@ export class Claims {
   #tabletOf(slot: number): TabletId {
     return this.#topology.tabletOf(slot)?.id ?? 0;
   }
+}
+
+/** The part of its slot that the key in bytes[start, end) is in. All nodes must agree on it. */
+export function keyPartOf(bytes: Uint8Array, start: number, end: number): number {
+  let hash = 0;
+  for (let at = Math.max(start, end - HASHED_BYTES_MAX); at < end; at += 1)
+    hash = (hash * 37 + (bytes[at] as number)) & 0xff_ffff;
+  return 1 + (hash % KEY_PARTS);
 }
 
 function holdOf({ holds }: Claim, tablet: TabletId): Hold | undefined {

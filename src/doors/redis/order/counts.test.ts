@@ -17,6 +17,7 @@ const withIncr =
   (index) =>
     (index % 2 === 0 ? incr : other)(index);
 const publish = withIncr(() => ['publish', 'unheard', 'm']);
+const heard = withIncr(() => ['publish', 'c', 'm']);
 
 let doors: TestDoors;
 let door: RedisDoor;
@@ -60,6 +61,9 @@ test.each<[string, number, string, Mix]>([
   ['INCR and PUBLISH', 3, 'PING', publish],
   ['INCR and PUBLISH in database 2', 3, 'SELECT 2', publish],
   ['INCR and PUBLISH on one node', 1, 'PING', publish],
+  ['INCR and PUBLISH to subscribers', 3, 'PING', heard],
+  ['INCR and PUBLISH to subscribers in database 2', 3, 'SELECT 2', heard],
+  ['INCR and PUBLISH to a subscriber on one node', 1, 'PING', heard],
   ['INCR and MGET', 3, 'PING', withIncr((index) => ['mget', `k${index}`, `${index}k`])],
   ['INCR and DEL', 3, 'PING', withIncr((index) => ['del', `k${index - 1}`, `${index}k`])],
 ])('%s: log entries, calls and socket writes are shared', async (_, nodes, setUp, mix) => {
@@ -71,13 +75,10 @@ test.each<[string, number, string, Mix]>([
   expect(writes).toBeLessThan(40);
 });
 
-test.each([
-  ['c', 3],
-  ['unheard', 1],
-])('single writes between messages to %s take no claims on %i nodes', async (channel, nodes) => {
-  await start(nodes, 'PING');
+test('single writes between unheard messages take no claims on one node', async () => {
+  await start(1, 'PING');
   const claim = vi.spyOn(Claims.prototype, 'claim').mockClear();
-  await costOf(withIncr(() => ['publish', channel, 'm']));
+  await costOf(publish);
   expect(claim.mock.calls.length).toBe(0);
 });
 

@@ -20,8 +20,9 @@ import type { NodeId } from '../../../cluster/view.ts';
 import { Ending, RETRY_DELAY_MS } from '../../common/leader-operation.ts';
 import type { Waiter } from '../protocol/turn-budget.ts';
 import type { Publication } from '../pubsub/publications.ts';
-import { MESSAGE, OVERTAKEN, type RunSender, type Step, StepState } from './step.ts';
-import { RUN_BYTES_MAX, type Share, WINDOW_STEPS_MAX, Window, type WindowContext, type WindowOwner } from './window.ts';
+import { lastEffectOf, MESSAGE, OVERTAKEN, type RunSender, type Step, StepState } from './step.ts';
+import { Window, type WindowContext, type WindowOwner } from './window.ts';
+import { RUN_BYTES_MAX, type Share, WINDOW_STEPS_MAX } from './window-plan.ts';
 
 /** Stands for this node where a flight's node is named. */
 export const HERE: NodeId = 0;
@@ -176,9 +177,10 @@ export class Lane implements Waiter, WindowOwner {
       this.#closeWindow();
       if (this.#hasReturned && window?.isMarked) this.#repeatWithClaims();
       else if (this.#hasReturned) this.#retryLater();
-    } else if (window !== undefined && step.replyBytes < HELD_REPLY_BYTES_MAX.value) {
+    } else if (window !== undefined) {
+      window.landed(this.#flightSize);
       // The replies of a window leave in one write, unless they are large.
-      return;
+      if (step.replyBytes < HELD_REPLY_BYTES_MAX.value) return;
     }
     this.#deliver();
     this.advance();
@@ -257,13 +259,13 @@ export class Lane implements Waiter, WindowOwner {
   #beginsWindow(step: Step): boolean {
     const context = this.#context;
     if (this.#flightSize > 0 || step.nextStep === undefined || step === this.#denied) return false;
-    if (step.slot === MESSAGE || this.#spansTablets() || !context.mayClaim()) return false;
+    if (!context.mayClaim()) return false;
     const steps_max = Math.min(
       WINDOW_STEPS_MAX.value,
       this.#flightSize_max,
       STEPS_UNDER_WAY_MAX.value - context.stepsUnderWay,
     );
-    const window = Window.from(step, steps_max, context, this);
+    const window = Window.from(step, steps_max, this.#spansTablets(), context, this);
     if (window === undefined) return false;
     this.#window = window;
     context.stepsUnderWay += window.size;
@@ -296,7 +298,7 @@ export class Lane implements Waiter, WindowOwner {
   #rewind(): Step | undefined {
     const flight: Step[] = [];
     for (let step = this.#head; step !== undefined && step !== this.#next; step = step.nextStep) flight.push(step);
-    const lastEffect = flight.findLastIndex((step) => step.state === StepState.ended && step.mayHaveEffect);
+    const lastEffect = lastEffectOf(flight);
     let first: Step | undefined;
     for (const [index, step] of flight.entries()) {
       if (step.state === StepState.ended) {

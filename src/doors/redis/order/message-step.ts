@@ -2,18 +2,19 @@
  * PUBLISH behind commands that are under way. One that may be heard ends when the subscribers' nodes have confirmed it. Any other only
  * reads the subscriptions: it is answered with 0, and can be repeated.
  */
+
 import { unreachable } from '../../../base/assert.ts';
 import { Ending } from '../../common/leader-operation.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { ReplyForm } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import type { Channel } from '../pubsub/kinds.ts';
+import type { PreparedMessages } from '../pubsub/prepared.ts';
 import type { Sender } from '../pubsub/sender.ts';
 import type { Command } from '../table/command-table.ts';
 import type { Lane } from './lane.ts';
 import { MESSAGE, type Step, StepState, UNMARKED } from './step.ts';
-
-const NOBODY = Buffer.from(':0\r\n');
+import type { PreparableStep } from './window-messages.ts';
 
 export interface Publisher {
   mayBeHeard(kind: Channel['kind'], channel: string): boolean;
@@ -21,10 +22,11 @@ export interface Publisher {
   publish(command: Command, request: Request, reply: PendingReply, sender: Sender): void;
 }
 
-export class MessageStep implements Step, Sender {
+export class MessageStep implements PreparableStep, Sender {
   readonly slot = MESSAGE;
   readonly keySlot = MESSAGE;
   readonly otherSlots = undefined;
+  readonly keyPart = 0;
   readonly replyBytes = 0;
   readonly staleRead = false;
   readonly isScript = false;
@@ -41,7 +43,7 @@ export class MessageStep implements Step, Sender {
   readonly #command: Command;
   readonly #request: Request;
   readonly #reply: PendingReply;
-  readonly #channel: string;
+  readonly #channel: Channel;
   #isInDoubt = false;
 
   constructor(publisher: Publisher, command: Command, request: Request, reply: PendingReply) {
@@ -49,7 +51,7 @@ export class MessageStep implements Step, Sender {
     this.#command = command;
     this.#request = request;
     this.#reply = reply;
-    this.#channel = request.string(1);
+    this.#channel = { kind: command.fullName === 'spublish' ? 'shard' : 'channel', channel: request.string(1) };
   }
 
   get requestBytes(): number {
@@ -65,17 +67,35 @@ export class MessageStep implements Step, Sender {
   }
 
   #mayBeHeard(): boolean {
-    return this.#publisher.mayBeHeard(this.#command.fullName === 'spublish' ? 'shard' : 'channel', this.#channel);
+    return this.#publisher.mayBeHeard(this.#channel.kind, this.#channel.channel);
   }
 
   submit(): void {
     this.mayHaveEffect = this.#mayBeHeard();
     if (this.mayHaveEffect) this.#publisher.publish(this.#command, this.#request, this.#reply, this);
     else {
-      this.#reply.replyForm = ReplyForm.bytes;
-      this.#reply.replyBuffer = NOBODY;
+      this.#setReply(0);
       this.finish();
     }
+  }
+
+  prepare(messages: PreparedMessages): void {
+    this.#setReply(messages.add(this.#channel, this.#request.bytes(2)));
+  }
+
+  committed(isDelivered: boolean): void {
+    this.mayHaveEffect = true;
+    this.#isInDoubt = !isDelivered;
+    this.finish();
+  }
+
+  aborted(): void {
+    this.finish();
+  }
+
+  #setReply(listeners: number): void {
+    this.#reply.replyForm = ReplyForm.integer;
+    this.#reply.replyStart = listeners;
   }
 
   finish(): void {

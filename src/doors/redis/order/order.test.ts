@@ -1,11 +1,14 @@
 /** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis-order.test.ts. */
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { slotOf, slotOfString } from '../protocol/slot.ts';
+import { PreparedInbox, PreparedMessages } from '../pubsub/prepared.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
+import type { ClientConnection } from '../server/connection-view.ts';
 
 let doors: TestDoors;
 beforeEach(async () => {
@@ -338,4 +341,129 @@ test.each([
   await expect.poll(() => submit.mock.calls.length).toBeGreaterThan(1);
   replica.hasMemory = true;
   expect(await replies).toEqual(expected);
+});
+
+test('windows share a slot where they write different keys, and not where they write the same', async () => {
+  const [first, other, same] = [await doors.single(1), await doors.single(2), await doors.single(2)];
+  const { sent, release } = holdCalls(Service.redisCommand);
+  const written = pipeline(first, 'APPEND {a}1 first|SET b 1');
+  await sent('first');
+  expect(await pipeline(other, 'APPEND {a}2 other|SET {b}2 1')).toEqual([5, 'OK']);
+  const later = pipeline(same, 'APPEND {a}1 !|SET {b}3 1');
+  await expect.poll(() => doors.doors[1]?.clients.all()[1]?.inFlightCount).toBe(2);
+  release();
+  expect([await written, await later]).toEqual([
+    [5, 'OK'],
+    [6, 'OK'],
+  ]);
+});
+
+describe.each([1, 2])('prepared messages for a subscriber on node %i', (node) => {
+  const MIXED = 'SET b 1|PUBLISH c one|SET a 1|PUBLISH c two|GET b';
+  let writer: RawClient;
+  let listener: RawClient;
+  let other: RawClient;
+  beforeEach(async () => {
+    await tellSubscriptions();
+    [writer, listener, other] = [await doors.single(1), await doors.single(node), await doors.single(node)];
+    await listener.line('SUBSCRIBE c');
+  });
+  const subscriber = () =>
+    doors.doors[node - 1]?.clients.all().findLast(({ lastCommand }) => lastCommand === 'subscribe');
+  const heard = async (count: number) => {
+    const messages = [];
+    while (messages.length < count) messages.push(await nextMessage(listener));
+    return messages;
+  };
+
+  test('keep their place, and are not sent before the writes are committed', async () => {
+    const held = holdCommit('a');
+    const before = subscriber()?.bytesOut;
+    const written = pipeline(writer, MIXED);
+    const end = await held;
+    await other.line('PUBLISH c three');
+    await other.line('PING');
+    expect([subscriber()?.bytesOut, subscriber()?.inFlightCount]).toEqual([before, 3]);
+    end(Outcome.done);
+    expect([await written, await heard(3)]).toEqual([
+      ['OK', 1, 'OK', 1, '1'],
+      ['one', 'two', 'three'],
+    ]);
+  });
+
+  test('are published again, and heard once, behind a write that is retried', async () => {
+    const held = holdCommit('a');
+    const written = pipeline(writer, MIXED);
+    const end = await held;
+    await other.line('PUBLISH c between');
+    end(Outcome.notLeader);
+    expect([await written, await heard(3)]).toEqual([
+      ['OK', 1, 'OK', 1, '1'],
+      ['one', 'between', 'two'],
+    ]);
+  });
+
+  test('outlast a slow commit', async () => {
+    const refresh = vi.spyOn(PreparedInbox.prototype, 'refresh').mockClear();
+    const held = holdCommit('a');
+    const written = pipeline(writer, MIXED);
+    await expect.poll(() => refresh.mock.calls.length, { timeout: 30_000 }).toBeGreaterThan(12);
+    (await held)(Outcome.done);
+    expect([await written, await heard(2)]).toEqual([
+      ['OK', 1, 'OK', 1, '1'],
+      ['one', 'two'],
+    ]);
+  });
+
+  test('are dropped when their node falls silent, and are then not acknowledged', async () => {
+    const renew = vi.spyOn(PreparedMessages.prototype, 'renew').mockReturnValue();
+    const held = holdCommit('a');
+    const written = pipeline(writer, MIXED);
+    const end = await held;
+    await other.line('PUBLISH c later');
+    expect(await heard(1)).toEqual(['later']);
+    renew.mockRestore();
+    end(Outcome.done);
+    expect((await written).map((reply) => JSON.stringify(reply).includes('TIMEOUT'))).toEqual([
+      false,
+      true,
+      false,
+      true,
+      false,
+    ]);
+  });
+
+  test('do not keep its own commands waiting where they overlap', async () => {
+    const { pubsub } = (subscriber() as ClientConnection).door;
+    const prepare = (text: string) => {
+      const messages = pubsub.prepare();
+      messages.add({ kind: 'channel', channel: 'c' }, Buffer.from(text));
+      messages.whenPlaced(() => undefined);
+      return messages;
+    };
+    const connection = subscriber();
+    const first = prepare('one');
+    listener.write(Buffer.concat([encode(['PING', 'early']), encode(['SUBSCRIBE', 'd']), encode(['PING', 'late'])]));
+    await expect.poll(() => connection?.inFlightCount).toBe(3);
+    const second = prepare('two');
+    first.commit(1);
+    expect(await heard(3)).toEqual(['one', 'early', 2]);
+    await expect.poll(() => connection?.lastCommand).toBe('ping');
+    prepare('three');
+    second.commit(1);
+    expect(await heard(2)).toEqual(['two', 'late']);
+  });
+});
+
+test('a window gives up its claims when its messages are not placed, and they are heard once', async () => {
+  const [writer, listener, reader] = [await doors.single(1), await doors.single(2), await doors.single(2)];
+  await listener.line('SUBSCRIBE c');
+  const { sent, release } = holdCalls(Service.redisPubSub);
+  const written = pipeline(writer, 'SET b 1|PUBLISH c one|SET a 1|PUBLISH c two|SET b 2');
+  await sent('two');
+  expect([await reader.line('GET a'), await reader.line('GET b')]).toEqual([null, '1']);
+  release();
+  expect(await written).toEqual(['OK', 1, 'OK', 1, 'OK']);
+  await reader.line('PUBLISH c end');
+  for (const text of ['one', 'two', 'end']) expect(await nextMessage(listener)).toBe(text);
 });

@@ -19,6 +19,8 @@ export interface Step {
   readonly keySlot: number;
   /** Of its keys in other slots of the same tablet. */
   readonly otherSlots: readonly number[] | undefined;
+  /** From 1 to KEY_PARTS if it writes one key and can touch no other; 0 if it needs its whole slot (claims.ts). */
+  readonly keyPart: number;
   readonly requestBytes: number;
   readonly replyBytes: number;
   readonly staleRead: boolean;
@@ -48,6 +50,11 @@ export interface Step {
   fail(ending: number): void;
   /** Hands the reply to its owner. */
   deliver(): void;
+}
+
+/** The index of the last step that has, or may have, written or published; -1 for none. No step before it may start again. */
+export function lastEffectOf(steps: readonly Step[]): number {
+  return steps.findLastIndex((step) => step.state === StepState.ended && step.mayHaveEffect);
 }
 
 /** Where a run stands: steps of one flight that go to one leader in one call. */

@@ -1,32 +1,28 @@
 /**
- * Steps of a lane that go to several tablets together, with the unheard messages between them. One after the other they would each wait
- * for a commit. Instead:
+ * Steps of a lane that go to several tablets together, with the messages between them. One after the other they would each wait for a
+ * commit. Instead:
  *
  * 1. Their slots are claimed, at all leaders at once (claims.ts). The window ends before the first step whose slot was not granted.
- * 2. It also ends before the first message that may be heard by now. The others are answered with 0.
+ * 2. Messages that may be heard are prepared (window-messages.ts), or else it ends before the first. Others are answered with 0.
  * 3. Each leader gets its steps as one run.
+ * 4. When all runs are back, the prepared messages are committed.
  *
  * Whoever sees the effect of a step, or subscribes too late for a message, meets the claim or the effect at the slot of an earlier step.
  * A window of reads needs no claims (write-marks.ts).
  */
+
 import type { Clock } from '../../../base/clock.ts';
-import { threshold } from '../../../base/thresholds.ts';
-import type { NodeId, Router, TabletView } from '../../../cluster/view.ts';
+import type { Router } from '../../../cluster/view.ts';
 import { Ending } from '../../common/leader-operation.ts';
 import type { Topology } from '../execution/topology.ts';
 import type { TurnBudget, Waiter } from '../protocol/turn-budget.ts';
-import { type Claims, SAME_TABLET, WRITES } from './claims.ts';
-import { MESSAGE, type Step, StepState, UNMARKED } from './step.ts';
-import type { Mark, WriteMarks } from './write-marks.ts';
+import type { PubSub } from '../pubsub/pubsub.ts';
+import { type Claims, KEY_PART, SAME_TABLET, WRITES } from './claims.ts';
+import { type Step, StepState, UNMARKED } from './step.ts';
+import { isMessage, WindowMessages } from './window-messages.ts';
+import { isHeard, isWorthPreparing, type Plan, planWindow, type Share } from './window-plan.ts';
+import type { WriteMarks } from './write-marks.ts';
 
-/** One in 32 slots: other commands seldom meet the claims, and a commit has enough to carry. */
-export const WINDOW_STEPS_MAX = threshold('redis.windowSteps', 512, 2);
-/** Of the requests of a window or of a run, unless that is a single one. */
-export const RUN_BYTES_MAX = threshold('redis.runBytes', 4 * 1_048_576, 64);
-/** So many steps of one tablet in a row are a flight of their own, which needs no claim. */
-const RUN_STEPS_MIN = threshold('redis.runSteps', 16);
-/** Between the steps of one tablet of another node, a single message that waits for a commit costs less than claims that hold up others. */
-const INTERRUPTIONS_MIN = 2;
 /** The slots at the other leaders are not held any longer for one that does not answer. */
 const GRANT_TIMEOUT_MS = 500;
 
@@ -37,14 +33,7 @@ export interface WindowContext {
   readonly topology: Topology;
   readonly claims: Claims;
   readonly marks: WriteMarks;
-}
-
-/** The steps of one leader. */
-export interface Share {
-  readonly node: NodeId;
-  readonly steps: Step[];
-  ticket: number;
-  mark: Mark | undefined;
+  readonly pubsub: Pick<PubSub, 'mayPrepare' | 'prepare'>;
 }
 
 export interface WindowOwner {
@@ -60,45 +49,27 @@ export class Window implements Waiter {
   readonly #context: WindowContext;
   readonly #owner: WindowOwner;
   readonly #shares: Share[];
+  readonly #preparesMessages: boolean;
+  /** From when they are placed until their commit. */
+  #messages: WindowMessages | undefined;
   #ownShare: Share | undefined;
   #ownStarted = 0;
 
-  /** The window that begins with `first`; undefined where none is of use. */
-  static from(first: Step, steps_max: number, context: WindowContext, owner: WindowOwner): Window | undefined {
-    const { topology } = context;
-    const { self, tablets } = topology.view();
-    const { layout } = topology;
-    const steps: Step[] = [];
-    const shares: Share[] = [];
-    let lastTablet: TabletView | undefined;
-    let isSpread = false;
-    let interruptions = 0;
-    let bytes = 0;
-    let slots = 0;
-    for (let step: Step | undefined = first; step !== undefined && slots < steps_max; step = step.nextStep) {
-      bytes += step.requestBytes;
-      if (step.state !== StepState.queued || bytes > RUN_BYTES_MAX.value || !step.fitsWindow()) break;
-      if (!isSpread && interruptions === 0 && steps.length > RUN_STEPS_MIN.value) break;
-      if (step.slot !== MESSAGE) {
-        const tablet: TabletView | undefined = tablets[layout[step.slot] as number];
-        if (tablet === undefined) break;
-        const share = shareOf(shares, tablet.leader, topology);
-        if (share === undefined) break;
-        if (lastTablet !== undefined) {
-          isSpread ||= tablet !== lastTablet;
-          if (tablet.leader !== self && steps[steps.length - 1]?.slot === MESSAGE) interruptions += 1;
-        }
-        lastTablet = tablet;
-        step.term = tablet.term;
-        share.steps.push(step);
-      }
-      slots += 1 + (step.otherSlots?.length ?? 0);
-      steps.push(step);
-    }
-    return isSpread || interruptions >= INTERRUPTIONS_MIN ? new Window(steps, shares, context, owner) : undefined;
+  /** The window that begins with `first`; undefined where none is of use. `isLocal`: as for `planWindow`. */
+  static from(
+    first: Step,
+    steps_max: number,
+    isLocal: boolean,
+    context: WindowContext,
+    owner: WindowOwner,
+  ): Window | undefined {
+    if (isMessage(first) && first.fitsWindow()) return undefined;
+    const plan = planWindow(first, steps_max, isLocal, context.pubsub.mayPrepare, context.topology);
+    return plan && new Window(plan, context, owner);
   }
 
-  private constructor(steps: Step[], shares: Share[], context: WindowContext, owner: WindowOwner) {
+  private constructor({ steps, shares, hasHeard }: Plan, context: WindowContext, owner: WindowOwner) {
+    this.#preparesMessages = hasHeard;
     this.size = steps.length;
     this.steps = steps;
     this.#shares = shares;
@@ -108,6 +79,7 @@ export class Window implements Waiter {
 
   /** Makes `claim` needless if it only reads, at leaders whose marks are known. */
   takeMarks(): void {
+    if (this.#preparesMessages) return;
     for (const step of this.steps) if (!step.isPureRead) return;
     const { marks, topology } = this.#context;
     const { self } = topology.view();
@@ -126,9 +98,7 @@ export class Window implements Waiter {
       missing = 0;
       timer.cancel();
       if (denied.some((step) => step !== undefined)) this.#endAt(this.steps.findIndex((step) => denied.includes(step)));
-      const heard = this.steps.findIndex((step) => step.slot === MESSAGE && !step.fitsWindow());
-      if (heard >= 0) this.#endAt(heard);
-      done();
+      this.#placeMessages(done);
     };
     const timer = clock.after(GRANT_TIMEOUT_MS, settle);
     this.#shares.forEach((share, index) => {
@@ -145,8 +115,34 @@ export class Window implements Waiter {
     });
   }
 
+  #placeMessages(done: () => void): void {
+    const { pubsub, clock } = this.#context;
+    const goOn = (): void => {
+      const heard = this.#messages === undefined ? this.steps.findIndex(isHeard) : -1;
+      if (heard >= 0) this.#endAt(heard);
+      done();
+    };
+    if (!this.#preparesMessages || !pubsub.mayPrepare || !isWorthPreparing(this.steps)) {
+      goOn();
+      return;
+    }
+    const messages = new WindowMessages(this.steps, pubsub.prepare());
+    messages.prepare(clock, (arePlaced) => {
+      if (arePlaced) this.#messages = messages;
+      goOn();
+    });
+  }
+
+  /** A step is back, and so many are not. */
+  landed(missing: number): void {
+    const messages = this.#messages;
+    if (messages?.count !== missing) return;
+    this.#messages = undefined;
+    messages.commit();
+  }
+
   start(): void {
-    for (const step of this.steps) if (step.slot === MESSAGE) step.submit();
+    if (this.#messages === undefined) for (const step of this.steps) if (isMessage(step)) step.submit();
     const { topology, clock } = this.#context;
     const { self } = topology.view();
     for (const share of this.#shares) {
@@ -204,21 +200,12 @@ export class Window implements Waiter {
 
 const isScript = (step: Step): boolean => step.isScript;
 
-/** Adds one where there is none yet, unless the leader is dead. */
-function shareOf(shares: Share[], node: NodeId, topology: Topology): Share | undefined {
-  for (const share of shares) if (share.node === node) return share;
-  if (!topology.isAlive(node)) return undefined;
-  const share = { node, steps: [], ticket: 0, mark: undefined };
-  shares.push(share);
-  return share;
-}
-
 /** As `Claims.claim` takes them. */
 function slotsOf(steps: readonly Step[]): number[] {
   const slots: number[] = [];
-  for (const { keySlot, otherSlots, isPureRead } of steps) {
+  for (const { keySlot, keyPart, otherSlots, isPureRead } of steps) {
     const use = isPureRead ? 0 : WRITES;
-    slots.push(keySlot + use);
+    slots.push(keySlot + use + keyPart * KEY_PART);
     if (otherSlots !== undefined) for (const slot of otherSlots) slots.push(SAME_TABLET, slot + use);
   }
   return slots;

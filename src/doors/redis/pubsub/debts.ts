@@ -89,6 +89,10 @@ export class Debts {
 
   /** Finishes the sender; if its messages are only kept, then when what is owed now is known. */
   answer({ sender, isLate }: Receipt): void {
+    if (isLate && sender.needsArrival) {
+      sender.finishInDoubt();
+      return;
+    }
     let round = 0;
     if (isLate) this.#renewLapsed();
     if (isLate) for (const debt of this.#debts.values()) round = Math.max(round, debt.round);

@@ -123,6 +123,7 @@ test('a node that was restarted passes over what was kept for its last run', asy
     heard: new Heard(),
     push: (bytes) => heard.push(bytes.toString()),
     pushBehind: () => undefined,
+    prepare: () => expect.unreachable(),
     missedMessage: () => heard.push('closed'),
   });
   doors.cluster.setAlive(2, true);

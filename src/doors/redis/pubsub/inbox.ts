@@ -12,12 +12,14 @@ import { FLUSHED, type MessageKind } from './kinds.ts';
 import type { Listeners } from './listeners.ts';
 import { NewestTerms } from './newest-terms.ts';
 import { Word } from './news.ts';
-import { BATCH_SPAN_MS, type Envelope } from './outbox.ts';
+import { BATCH_SPAN_MS, type Envelope, IN_DOUBT } from './outbox.ts';
+import { PreparedInbox } from './prepared.ts';
 
 const HEAD_PARTS = 6;
 const ENVELOPE_PARTS = 6;
 
 export class Inbox {
+  readonly prepared = new PreparedInbox();
   readonly #listeners: Listeners;
   readonly #clock: Clock;
   readonly #invalidate: (key: string | undefined, channel: string) => void;
@@ -85,7 +87,7 @@ export class Inbox {
   /** `made_ms`: of a message whose sender has not waited for it. Returns to how many it went. */
   deliver(
     from: NodeId,
-    { kind, channel, bytes, tablet, term, isInDoubt }: Envelope,
+    { kind, channel, bytes, tablet, term, isInDoubt, prepared }: Envelope,
     hasGap?: HasGap,
     made_ms?: number,
     isOwn = false,
@@ -94,6 +96,7 @@ export class Inbox {
       this.#invalidate(channel === FLUSHED ? undefined : bytes.latin1Slice(), channel);
       return 0;
     }
+    if (prepared !== undefined && made_ms !== undefined) return 0;
     const isOvertaken = !this.#terms.admit(tablet, term);
     if (isOvertaken || isInDoubt) {
       this.#listeners.close(kind, channel, () => true);
@@ -101,17 +104,20 @@ export class Inbox {
     }
     if (hasGap !== undefined) this.#listeners.close(kind, channel, (listener) => hasGap(listener, from));
     if (made_ms !== undefined) this.#closeOvertaken(from, kind, channel, made_ms);
-    return this.#listeners.deliver(kind, channel, bytes, from, this.#clock.monotonic_ms(), isOwn);
+    const places = prepared === undefined ? undefined : this.prepared.add(from, prepared);
+    return this.#listeners.deliver(kind, channel, bytes, from, this.#clock.monotonic_ms(), isOwn, places);
   }
 }
 
 function envelopeAt(request: Request, at: number, isStamped: boolean): Envelope {
+  const state = isStamped && request.length(at + 5) > 0 ? request.string(at + 5) : undefined;
   return {
     kind: request.string(at) as MessageKind,
     channel: request.string(at + 1),
     bytes: request.bytes(at + 2),
     tablet: isStamped ? Number(request.string(at + 3)) : 0,
     term: isStamped ? Number(request.string(at + 4)) : 0,
-    isInDoubt: isStamped && request.length(at + 5) > 0,
+    isInDoubt: state === IN_DOUBT,
+    prepared: state === IN_DOUBT ? undefined : state,
   };
 }

@@ -31,6 +31,8 @@ export interface Listener {
   readonly hearsOwnKeysOnly?: boolean;
   /** Sends bytes that are no answer, in their order. */
   push(bytes: Buffer): void;
+  /** As `push`, but the bytes and all behind them wait until the result is finished. */
+  prepare(bytes: Buffer): PendingReply;
   /** What is pushed from now on goes out after this answer. */
   pushBehind(reply: PendingReply): void;
   /** It has missed a message: it listens no more, and is closed when it has been sent what it has got. */
@@ -81,7 +83,7 @@ export class Listeners {
     return this.#byKind[kind].size;
   }
 
-  /** Returns to how many it went. */
+  /** Returns to how many it went. With `places` it is only prepared, and they are added there. */
   deliver(
     kind: 'channel' | 'shard',
     channel: string,
@@ -89,6 +91,7 @@ export class Listeners {
     from: NodeId,
     now_ms: number,
     isOwn: boolean,
+    places?: PendingReply[],
   ): number {
     const isForeignEvent = !isOwn && KEY_EVENT.test(channel);
     let count = 0;
@@ -96,7 +99,8 @@ export class Listeners {
       const frames = new MessageFrames(pattern === undefined ? kind : 'pattern', channel, message, pattern);
       for (const listener of listeners) {
         if (isForeignEvent && listener.hearsOwnKeysOnly) continue;
-        listener.push(frames.of(listener.resp3));
+        if (places === undefined) listener.push(frames.of(listener.resp3));
+        else places.push(listener.prepare(frames.of(listener.resp3)));
         listener.heard.note(from, now_ms);
       }
       count += listeners.size;

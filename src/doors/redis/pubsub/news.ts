@@ -19,6 +19,8 @@ export const Word = {
   settle: 'SETTLE',
   keepers: 'KEEPERS',
   kept: 'KEPT',
+  commit: 'COMMIT',
+  renew: 'RENEW',
   messages: 'MESSAGES',
   messagesAndAsk: 'MESSAGES?',
 } as const;

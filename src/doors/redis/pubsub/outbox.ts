@@ -33,9 +33,13 @@ const QUEUE_BYTES_MAX = 8 * BACKLOG_BYTES_MAX;
 /** More channels are not named to a node that asks what is kept for it. */
 const KEPT_CHANNELS_MAX = 1_024;
 
+export const IN_DOUBT = 'doubt';
+
 export interface Envelope extends Message, Stamp {
   /** It stands for a message that may have been lost. */
   readonly isInDoubt: boolean;
+  /** The id under which it waits for a commit (prepared.ts). */
+  readonly prepared?: string | undefined;
 }
 
 interface Batch {
@@ -270,8 +274,8 @@ export class Outbox {
     const late_ms = isLate ? String(Math.ceil(this.#clock.monotonic_ms() - begun_ms)) : '';
     const head = [Word.batch, this.#life, String(number), asks ? 'ask' : '', followsLoss ? 'loss' : '', late_ms];
     const parts: (string | Buffer)[] = head;
-    for (const { kind, channel, bytes, tablet, term, isInDoubt } of envelopes) {
-      parts.push(kind, channel, bytes, String(tablet), String(term), isInDoubt ? 'doubt' : '');
+    for (const { kind, channel, bytes, tablet, term, isInDoubt, prepared = '' } of envelopes) {
+      parts.push(kind, channel, bytes, String(tablet), String(term), isInDoubt ? IN_DOUBT : prepared);
     }
     return parts;
   }

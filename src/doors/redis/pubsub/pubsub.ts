@@ -4,23 +4,26 @@
  */
 
 import type { Clock, Timer } from '../../../base/clock.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
-import { decodeRequest } from '../execution/request-codec.ts';
+import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
 import { globMatches } from '../keys/glob.ts';
 import type { Request } from '../protocol/request.ts';
 import { Debts, SETTLED, Witness } from './debts.ts';
 import { ANYTHING, encodeKeepers, encodeKept, GapGuard, type HasGap } from './gap-guard.ts';
 import { Inbox } from './inbox.ts';
-import type { Kind, Message, MessageKind } from './kinds.ts';
+import type { Channel, Kind, Message, MessageKind } from './kinds.ts';
 import { Listeners } from './listeners.ts';
 import { Neighbours } from './neighbours.ts';
 import { News, readNews, TELL_ALL, Word } from './news.ts';
 import { type Envelope, Outbox } from './outbox.ts';
+import { type PreparedLink, PreparedMessages } from './prepared.ts';
 import { type Publication, Publications, type Stamp } from './publications.ts';
 import type { Receipt, Sender } from './sender.ts';
 
 const REFRESH_MS = 500;
 const DONE = Buffer.from('ok');
+const DROPPED = Buffer.from('dropped');
 
 export class PubSub {
   readonly listeners = new Listeners();
@@ -42,6 +45,7 @@ export class PubSub {
   /** The term in which each tablet has last published here. */
   readonly #terms = new Map<TabletId, number>();
   readonly #life: string;
+  #lastPrepared = 0;
   #viewVersion = -1;
   readonly #news: News;
   readonly #router: Router;
@@ -53,7 +57,7 @@ export class PubSub {
     this.#router = router;
     this.#clock = clock;
     this.#news = new News(router, this.listeners, life, () => this.onInvalidation(undefined));
-    this.#neighbours = new Neighbours((node) => router.view().nodes.some(({ id, alive }) => alive && id === node));
+    this.#neighbours = new Neighbours(this.#isAlive);
     this.#life = life;
     this.#debts = new Debts(router, clock, life);
     this.#witness = new Witness(router, clock, (node) => {
@@ -78,6 +82,8 @@ export class PubSub {
       this.#news.refresh();
       this.#coverLostInvalidations();
       this.#witness.refresh();
+      for (const prepared of this.#link.open) prepared.renew();
+      this.#inbox.prepared.refresh(this.#isAlive);
       this.#debts.refresh(this.#isOwed, this.#keepsFor);
       const members = new Set(this.#router.view().nodes.map(({ id }) => id));
       this.#neighbours.keepOnly(members);
@@ -96,6 +102,8 @@ export class PubSub {
     this.#debts.settle(this.#isOwed, this.#keepsFor);
   }
 
+  readonly #isAlive = (node: NodeId): boolean =>
+    this.#router.view().nodes.some(({ id, alive }) => alive && id === node);
   readonly #isOwed = (node: NodeId): boolean => !this.publications.isEmpty || this.#outboxes.get(node)?.owes === true;
 
   readonly #keepsFor = (node: NodeId): boolean => this.#outboxes.get(node)?.keeps === true;
@@ -143,6 +151,10 @@ export class PubSub {
     switch (request.string(0)) {
       case Word.settle:
         this.#settle(request, respond);
+        break;
+      case Word.commit:
+      case Word.renew:
+        respond(this.#inbox.prepared.answer(request) ? DONE : DROPPED);
         break;
       case Word.news:
         respond(this.#takeNews(from, request));
@@ -213,6 +225,35 @@ export class PubSub {
     return this.listeners.hear(kind, channel);
   }
 
+  /** Not while clients cache keys: a write's invalidation has to arrive before the next message. */
+  get mayPrepare(): boolean {
+    return !this.isTracked && hasVersion(this.#router.view(), ClusterVersion.v0_4) && this.#reachesAll();
+  }
+
+  #reachesAll(): boolean {
+    const { nodes, self } = this.#router.view();
+    return nodes.every(({ id, alive, connected }) => id === self || (alive && connected && !this.#keepsFor(id)));
+  }
+
+  prepare(): PreparedMessages {
+    return new PreparedMessages(`${this.#router.view().self}:${this.#life}:${++this.#lastPrepared}`, this.#link);
+  }
+
+  readonly #link: PreparedLink = {
+    open: new Set(),
+    post: (envelope, recipients) => this.#post(envelope, recipients),
+    afterDelivery: (done) =>
+      this.afterDelivery({ finish: () => done(true), finishInDoubt: () => done(false), needsArrival: true }),
+    ask: (node, request, done) => {
+      const router = this.#router;
+      if (node === router.view().self) done(this.#inbox.prepared.answer(request));
+      else
+        router.call(node, Service.redisPubSub, encodeRequest(request, 0, false), (reply) =>
+          done(reply?.equals(DONE) === true),
+        );
+    },
+  };
+
   get isTracked(): boolean {
     return this.#news.isTracking || this.#neighbours.tracking.size > 0;
   }
@@ -266,9 +307,14 @@ export class PubSub {
     else this.afterDelivery(sender);
   }
 
-  #post(envelope: Envelope): number {
+  #post(envelope: Envelope, recipients?: NodeId[]): number {
     const { nodes, self } = this.#router.view();
-    let count = this.#deliverHere(self, envelope);
+    let count = 0;
+    // A commit must find all that was prepared, and nobody waits for a message that the guard holds for no listener.
+    if (recipients === undefined || this.listeners.hear(envelope.kind as Channel['kind'], envelope.channel)) {
+      count = this.#deliverHere(self, envelope);
+      recipients?.push(self);
+    }
     let copy: Envelope | undefined;
     for (const { id, alive, connected } of nodes) {
       if (id === self) continue;
@@ -279,6 +325,7 @@ export class PubSub {
       const outbox = this.#outboxOf(id);
       copy ??= { ...envelope, bytes: Buffer.from(envelope.bytes) };
       outbox.add(copy, there > 0);
+      recipients?.push(id);
       if (envelope.kind !== 'tracking') this.#unconfirmed.add(outbox);
     }
     return count;

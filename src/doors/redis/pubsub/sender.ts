@@ -1,6 +1,8 @@
 /** Whoever has published, and waits to be answered. */
 
 export interface Sender {
+  /** Messages that are only kept for an absent node leave it in doubt. */
+  readonly needsArrival?: boolean;
   /** Its messages are with the listeners of all nodes that answer. */
   finish(): void;
   /** They may be lost without anybody noticing. */

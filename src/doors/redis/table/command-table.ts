@@ -40,9 +40,13 @@ export class Command<Connection = unknown> {
   readonly isPublish: boolean;
   readonly needsAuth: boolean;
   readonly noMulti: boolean;
+  readonly noScript: boolean;
+  readonly isInternal: boolean;
   readonly hasKeys: boolean;
   /** Index of the key when there is exactly one at a fixed place, otherwise 0. */
   readonly singleKeyIndex: number;
+  /** It touches no other key, nor does it serve a blocked client who might. */
+  readonly writesOneKey: boolean;
   readonly subcommands: ReadonlyMap<string, Command<Connection>> | undefined;
   readonly nameBytes: Buffer;
   /** Refused when `maxmemory` is exhausted. */
@@ -73,6 +77,8 @@ export class Command<Connection = unknown> {
     // What answers later works on several tablets: it cannot be part of a transaction on one.
     const isLater = this.kind === CommandKind.later && spec.startsInTransaction === undefined;
     this.noMulti = spec.flags.includes('no_multi') || (isLater && (spec.keys === undefined || spec.group === 'pubsub'));
+    this.noScript = spec.flags.includes('noscript');
+    this.isInternal = spec.internal === true;
     const keys = spec.keys ?? [];
     this.hasKeys = keys.length > 0;
     this.run = spec.run;
@@ -81,6 +87,7 @@ export class Command<Connection = unknown> {
     const first = keys[0];
     const single = keys.length === 1 && first !== undefined && first.kind === 'range' && first.last === 0;
     this.singleKeyIndex = single ? first.index : 0;
+    this.writesOneKey = single && this.isWrite && ['string', 'hash', 'set'].includes(spec.group);
     this.nameBytes = Buffer.from(own, 'latin1');
     this.subcommands =
       spec.subcommands === undefined
