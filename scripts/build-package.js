@@ -13,6 +13,8 @@ const MINIFY = {
   mangle: { toplevel: true, keepNames: true },
   codegen: { removeWhitespace: true },
 };
+/** Node.js has them as getters, which optimized code calls at each use. */
+const GLOBALS = 'const { Buffer, performance } = globalThis;';
 /** Declarations that the public ones only lead to. The package leaves their comments out. */
 const INTERNAL_TYPES = /^(cluster\/(?!view\.)|console|doors|pg|raft|storage|tablet)/;
 
@@ -49,7 +51,7 @@ async function bundle(input, folder, format, extension) {
     // The package carries the code twice and stays below 8 MB. Nodes run from the ESM copy, which keeps its lines for
     // stack traces; the other copy keeps only the names of its functions and classes.
     comments: false,
-    ...(format === 'cjs' ? { minify: MINIFY } : {}),
+    ...(format === 'cjs' ? { minify: MINIFY } : { intro: GLOBALS }),
     entryFileNames: `[name].${extension}`,
     chunkFileNames: `part-[name].${extension}`,
   });

@@ -143,9 +143,9 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/tracker.ts',
-        find: 'for (const progress of half) scratch.push(progress.match);\n    return majorityIndex(scratch);',
+        find: 'return majorityIndex(half.map(({ match }) => match));',
         replace:
-          'for (const progress of this.#all) scratch.push(progress.match);\n    scratch.sort((a, b) => b - a);\n    return half.length === 0 ? majorityIndex([]) : (scratch[half.length >>> 1] as number);',
+          'const scratch = this.#all.map(({ match }) => match);\n    scratch.sort((a, b) => b - a);\n    return half.length === 0 ? majorityIndex([]) : (scratch[half.length >>> 1] as number);',
       },
     ],
   },
@@ -180,7 +180,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'reads-without-lease',
     focus: 'leaders',
-    edits: [{ file: TABLET, find: '} else if (this.#ranUnderLease) {', replace: '} else if (this.serving) {' }],
+    edits: [{ file: TABLET, find: '} else if (this.#ranUnderLease()) {', replace: '} else if (this.serving) {' }],
   },
   {
     name: 'serving-before-replay',

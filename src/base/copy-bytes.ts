@@ -3,11 +3,29 @@ const LOOP_BYTES_MAX = 80;
 /** The same where no view is needed. */
 const LOOP_WHOLE_BYTES_MAX = 24;
 
+/** A part of a small source is copied fastest in two steps: all of the source to `stage`, and from there by a view that exists already. */
+const STAGED_BYTES_MIN = 48;
+const STAGED_BYTES_MAX = 256;
+const STAGED_SOURCE_BYTES_MAX = 2_048;
+const stage = new Uint8Array(2 * STAGED_SOURCE_BYTES_MAX);
+const stagedBySize = Array.from(
+  { length: STAGED_BYTES_MAX + 1 },
+  (_, size) => new Uint8Array(stage.buffer, STAGED_SOURCE_BYTES_MAX, size),
+);
+
 /** Copies source[start, end) to target[at, ...), where there is room. Returns where it ends there. */
 export function copyBytes(source: Uint8Array, start: number, end: number, target: Uint8Array, at: number): number {
   const size = end - start;
   if (size > LOOP_WHOLE_BYTES_MAX && size === source.length) target.set(source, at);
-  else if (size > LOOP_BYTES_MAX) target.set(source.subarray(start, end), at);
+  else if (
+    size >= STAGED_BYTES_MIN &&
+    size <= STAGED_BYTES_MAX &&
+    source.length <= STAGED_SOURCE_BYTES_MAX &&
+    end <= source.length
+  ) {
+    stage.set(source, STAGED_SOURCE_BYTES_MAX - start);
+    target.set(stagedBySize[size] as Uint8Array, at);
+  } else if (size > LOOP_BYTES_MAX) target.set(source.subarray(start, end), at);
   else {
     let from = start;
     let to = at;

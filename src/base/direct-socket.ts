@@ -8,14 +8,14 @@
 import { writeSync } from 'node:fs';
 import { Socket, type SocketConstructorOpts } from 'node:net';
 import { Duplex } from 'node:stream';
-import { copyBytes } from './copy-bytes.ts';
 
 interface Handle {
   readonly fd?: number;
   useUserBuffer?(buffer: Buffer): void;
 }
 
-const arrived = Buffer.allocUnsafeSlow(64 * 1024);
+const arrivedMemory = new ArrayBuffer(64 * 1024);
+const arrived = Buffer.from(arrivedMemory);
 const ONREAD = findOnread();
 
 /** From now on the chunks of `data` events may be slices of Node's buffer pool. False when nothing has changed. */
@@ -24,7 +24,7 @@ export function readDirectly(socket: Socket): boolean {
   if (ONREAD === undefined || handle?.useUserBuffer === undefined) return false;
   const onRead = (length: number): boolean => {
     const chunk = Buffer.allocUnsafe(length);
-    copyBytes(arrived, 0, length, chunk, 0);
+    chunk.set(new Uint8Array(arrivedMemory, 0, length));
     if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(chunk);
     socket.emit('data', chunk);
     return true;

@@ -2,6 +2,9 @@
  * Small buffers that are kept for long, cut from blocks of their own. A slice of Node's shared pool keeps alive all 8 KB of it, which
  * is mostly garbage of other work; slices of one slab live about equally long, so what is counted is what is held.
  */
+import { copyBytes } from './copy-bytes.ts';
+import { viewOf } from './view-of.ts';
+
 const BLOCK_BYTES_MIN = 8 * 1024;
 const BLOCK_BYTES_MAX = 120 * 1024;
 /** Blocks grow with use, since each costs the garbage collector. The unused one stays this part of what was allocated. */
@@ -10,12 +13,14 @@ const NO_BLOCK = Buffer.alloc(0);
 
 export class Slab {
   #block: Buffer = NO_BLOCK;
+  #memory: ArrayBufferLike = NO_BLOCK.buffer;
   #used = 0;
   #allocated = 0;
 
   /** What follows lives longer than what came before, and may be little. */
   restart(): void {
     this.#block = NO_BLOCK;
+    this.#memory = NO_BLOCK.buffer;
     this.#used = 0;
     this.#allocated = 0;
   }
@@ -27,16 +32,17 @@ export class Slab {
     if (bytes > blockBytes / 4) return Buffer.allocUnsafeSlow(bytes);
     if (this.#used + bytes > this.#block.length) {
       this.#block = Buffer.allocUnsafeSlow(blockBytes);
+      this.#memory = this.#block.buffer;
       this.#used = 0;
     }
     const from = this.#used;
     this.#used += bytes;
-    return this.#block.subarray(from, this.#used);
+    return viewOf(this.#memory, from, bytes);
   }
 
   copyOf(source: Buffer, from = 0, to = source.length): Buffer {
     const copy = this.allocate(to - from);
-    source.copy(copy, 0, from, to);
+    copyBytes(source, from, to, copy, 0);
     return copy;
   }
 }

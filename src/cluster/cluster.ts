@@ -228,7 +228,7 @@ export class Cluster implements Router {
       self,
       leaders,
       reachable: (node) => this.#watch.isReachable(node),
-      mayServe: () => this.#mayServe,
+      mayServe: () => this.#mayServe(),
       patience_ms: options.requestTimeout_ms,
     });
     this.readiness = new Readiness({
@@ -238,7 +238,7 @@ export class Cluster implements Router {
       self: () => this.#self,
       metadata: () => this.metadata,
       isAlive: (node) => this.isAlive(node),
-      mayServe: () => this.#mayServe,
+      mayServe: () => this.#mayServe(),
     });
     const rpc = new Rpc({ clock, calls: this.#calls, self, versionOf: (node) => this.#transport.versionOf(node) });
     this.rpc = rpc;
@@ -507,7 +507,7 @@ export class Cluster implements Router {
     return this.#storage;
   }
 
-  get #mayServe(): boolean {
+  #mayServe(): boolean {
     const batch = this.#host?.requests.id ?? Number.NaN;
     if (batch === this.#servedIn) return true;
     const mayServe = this.#lease.state === 'held' && (this.clock.isKnown || this.#hasOlderPeer);
@@ -643,7 +643,7 @@ export class Cluster implements Router {
 
   submitToTablet(tablet: TabletId, operation: TabletOperation): void {
     const replica = this.#host?.get(tablet);
-    if (replica === undefined || !this.#mayServe) operation.complete(Outcome.notLeader);
+    if (replica === undefined || !this.#mayServe()) operation.complete(Outcome.notLeader);
     else replica.submit(operation, false);
   }
 
@@ -653,7 +653,7 @@ export class Cluster implements Router {
 
   ledTablets(): readonly TabletId[] {
     // The background leaves alone what is being restored.
-    return this.backup.isRestoring || !this.#mayServe ? [] : this.#news.ledTablets();
+    return this.backup.isRestoring || !this.#mayServe() ? [] : this.#news.ledTablets();
   }
 
   holdRemovals(isNeeded: (node: NodeId) => boolean): void {

@@ -134,8 +134,11 @@ export function hasLease(core: RaftCore): boolean {
   if (log.applied < core.termStartIndex) return false;
   // Others may already have applied the change and vote without this replica (rule d).
   if (core.pendingConfIndex > log.applied && core.pendingConfIndex <= log.committed) return false;
-  for (const progress of tracker.all) {
-    progress.counted = progress.id === core.id || holdsPromise(support, progress);
+  for (const progress of tracker.all) progress.counted = progress.id === core.id;
+  // Each promise costs a look at the clocks, and only a quorum's are needed.
+  for (const progress of tracker.others) {
+    progress.counted = holdsPromise(support, progress);
+    if (progress.counted && tracker.countedIsQuorum()) return true;
   }
   return tracker.countedIsQuorum();
 }

@@ -19,7 +19,6 @@ export class Tracker {
   #all: Progress[] = [];
   #others: Progress[] = [];
   readonly #votes = new Map<ReplicaId, boolean>();
-  readonly #scratch: number[] = [];
 
   constructor(self: ReplicaId, maxInflightMessages: number, maxInflightBytes: number) {
     this.#self = self;
@@ -136,17 +135,11 @@ export class Tracker {
   }
 
   #majorityMatch(half: readonly Progress[]): LogIndex {
-    const scratch = this.#scratch;
-    scratch.length = 0;
-    for (const progress of half) scratch.push(progress.match);
-    return majorityIndex(scratch);
+    return majorityIndex(half.map(({ match }) => match));
   }
 
   #majorityRound(half: readonly Progress[]): number {
-    const scratch = this.#scratch;
-    scratch.length = 0;
-    for (const progress of half) scratch.push(progress.id === this.#self ? anyIndex : progress.readRound);
-    return majorityIndex(scratch);
+    return majorityIndex(half.map(({ id, readRound }) => (id === this.#self ? anyIndex : readRound)));
   }
 
   #halfVote(half: readonly Progress[]): VoteResult {

@@ -93,15 +93,15 @@ export class Overlay {
 
   /** What the store has yet to take, rather more than less. */
   get bytes(): number {
-    return this.#young.bytes + (this.#frozen?.bytes ?? 0) + this.#uncommittedBytes;
+    return this.#young.bytes + (this.#frozen?.bytes ?? 0) + this.#uncommittedBytes();
   }
 
   /** Memory that a flush would free, or will. The log keeps every value that a key has had since the last one. */
   get heldBytes(): number {
-    return this.#young.heldBytes + (this.#frozen?.heldBytes ?? 0) + this.#uncommittedBytes;
+    return this.#young.heldBytes + (this.#frozen?.heldBytes ?? 0) + this.#uncommittedBytes();
   }
 
-  get #uncommittedBytes(): number {
+  #uncommittedBytes(): number {
     if (this.#inFlight.length === 0) return 0;
     const last = this.#inFlight[this.#inFlight.length - 1] as PendingBatch;
     return this.#pending.size * PENDING_CELL_BYTES + this.#inFlightBytes + last.bytes;
@@ -187,11 +187,11 @@ export class Overlay {
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {
     if (lo >= hi) return undefined;
     const inFlight = { cells: this.#pending, ranges: null, rests: this };
-    const key = new MergedCells(inFlight, this.#generations, { lo, hi, reverse: false }).nextKey();
+    const key = new MergedCells(inFlight, this.#generations(), { lo, hi, reverse: false }).nextKey();
     return this.#store.firstKey(lo, key ?? hi) ?? key ?? undefined;
   }
 
-  get #generations(): Generation[] {
+  #generations(): Generation[] {
     return this.#frozen === null ? [this.#young] : [this.#young, this.#frozen];
   }
 
@@ -208,7 +208,7 @@ export class Overlay {
       }
       inFlight = { cells: this.#pending, ranges: hidden, rests: this };
     }
-    const generations = this.#generations;
+    const generations = this.#generations();
     for (const { ranges } of generations) if (ranges?.overlaps(lo, hi) === true) hidden = joined(hidden, ranges, range);
     return { hidden, cells: new MergedCells(inFlight, generations, range) };
   }

@@ -150,15 +150,15 @@ export class ReadCachePool implements RunMemory {
   }
 
   get hasSpareRoom(): boolean {
-    return this.values.liveBytes < this.#valueBytesMax * OPEN_PART;
+    return this.values.liveBytes < this.#valueBytesMax() * OPEN_PART;
   }
 
   /** Forgets the oldest values while the pool holds too much. */
   makeRoom(): void {
-    this.values.shrinkTo(this.#valueBytesMax);
+    this.values.shrinkTo(this.#valueBytesMax());
   }
 
-  get #valueBytesMax(): number {
+  #valueBytesMax(): number {
     return this.#bytesMax - this.#youngBytes - this.#oldBytes;
   }
 

@@ -28,6 +28,7 @@ const NO_ENTRIES: readonly Entry[] = [];
 /** Collects the messages for one node; the buffer is used again after `reset`. Data of large entries is not copied. */
 export class RaftFrameWriter {
   #buffer: Buffer = Buffer.allocUnsafe(4096);
+  #view = dataViewOf(this.#buffer);
   #length = 0;
   #insertions: Insertion[] = [];
   #insertedBytes = 0;
@@ -54,22 +55,23 @@ export class RaftFrameWriter {
     if (confState !== null) size += 20 + confState.length;
     this.#reserve(size);
     const buffer = this.#buffer;
+    const view = this.#view;
     let at = this.#length;
     if (at === 0) buffer[at++] = RAFT_FRAME_VERSION;
     at = buffer.writeUInt32LE(group, at);
     buffer[at++] = message.type;
     buffer[at++] = (message.reject ? FLAG_REJECT : 0) | (confState === null ? 0 : FLAG_SNAPSHOT);
-    at = buffer.writeDoubleLE(message.to, at);
-    at = buffer.writeDoubleLE(message.from, at);
-    at = buffer.writeDoubleLE(message.term, at);
-    at = buffer.writeDoubleLE(message.logTerm, at);
-    at = buffer.writeDoubleLE(message.index, at);
-    at = buffer.writeDoubleLE(message.commit, at);
-    at = buffer.writeDoubleLE(message.rejectHint, at);
-    at = buffer.writeDoubleLE(message.context, at);
+    at = putNumber(view, message.to, at);
+    at = putNumber(view, message.from, at);
+    at = putNumber(view, message.term, at);
+    at = putNumber(view, message.logTerm, at);
+    at = putNumber(view, message.index, at);
+    at = putNumber(view, message.commit, at);
+    at = putNumber(view, message.rejectHint, at);
+    at = putNumber(view, message.context, at);
     at = buffer.writeUInt32LE(message.entries.length, at);
     for (const entry of message.entries) {
-      at = buffer.writeDoubleLE(entry.term, at);
+      at = putNumber(view, entry.term, at);
       buffer[at++] = entry.type;
       at = buffer.writeUInt32LE(entry.data.length, at);
       if (entry.data.length < INSERTION_BYTES_MIN) {
@@ -81,8 +83,8 @@ export class RaftFrameWriter {
       }
     }
     if (confState !== null && message.snapshot !== null) {
-      at = buffer.writeDoubleLE(message.snapshot.index, at);
-      at = buffer.writeDoubleLE(message.snapshot.term, at);
+      at = putNumber(view, message.snapshot.index, at);
+      at = putNumber(view, message.snapshot.term, at);
       at = buffer.writeUInt32LE(confState.length, at);
       buffer.set(confState, at);
       at += confState.length;
@@ -102,13 +104,18 @@ export class RaftFrameWriter {
       this.#insertedBytes = 0;
     }
     // One large burst must not keep its buffer for ever.
-    if (this.#buffer.length > 4 * 1024 * 1024) this.#buffer = Buffer.allocUnsafe(4096);
+    if (this.#buffer.length > 4 * 1024 * 1024) this.#use(Buffer.allocUnsafe(4096));
   }
 
   #reserve(size: number): void {
     const needed = this.#length + size;
     if (needed <= this.#buffer.length) return;
-    this.#buffer = growBuffer(this.#buffer, this.#length, needed);
+    this.#use(growBuffer(this.#buffer, this.#length, needed));
+  }
+
+  #use(buffer: Buffer): void {
+    this.#buffer = buffer;
+    this.#view = dataViewOf(buffer);
   }
 }
 
@@ -123,6 +130,7 @@ export function readRaftFrame(
 ): boolean {
   const end = frame.length;
   if (end === 0 || frame[0] !== RAFT_FRAME_VERSION) return false;
+  const view = dataViewOf(frame);
   let at = 1;
   while (at < end) {
     if (at + HEADER_BYTES > end) return false;
@@ -132,15 +140,15 @@ export function readRaftFrame(
     if (type < 1 || type > 14 || flags > 3) return false;
     const message: Message = {
       type,
-      to: frame.readDoubleLE(at + 6),
-      from: frame.readDoubleLE(at + 14),
-      term: frame.readDoubleLE(at + 22),
-      logTerm: frame.readDoubleLE(at + 30),
-      index: frame.readDoubleLE(at + 38),
-      commit: frame.readDoubleLE(at + 46),
+      to: view.getFloat64(at + 6, true),
+      from: view.getFloat64(at + 14, true),
+      term: view.getFloat64(at + 22, true),
+      logTerm: view.getFloat64(at + 30, true),
+      index: view.getFloat64(at + 38, true),
+      commit: view.getFloat64(at + 46, true),
       reject: (flags & FLAG_REJECT) !== 0,
-      rejectHint: frame.readDoubleLE(at + 54),
-      context: frame.readDoubleLE(at + 62),
+      rejectHint: view.getFloat64(at + 54, true),
+      context: view.getFloat64(at + 62, true),
       entries: NO_ENTRIES,
       snapshot: null,
     };
@@ -153,7 +161,7 @@ export function readRaftFrame(
       const slab = slabOf?.(group) ?? new Slab();
       for (let i = 0; i < count; i++) {
         if (at + ENTRY_HEADER_BYTES > end) return false;
-        const term = frame.readDoubleLE(at);
+        const term = view.getFloat64(at, true);
         const entryType = frame[at + 8] as EntryType;
         const length = frame.readUInt32LE(at + 9);
         at += ENTRY_HEADER_BYTES;
@@ -170,8 +178,8 @@ export function readRaftFrame(
     }
     if ((flags & FLAG_SNAPSHOT) !== 0) {
       if (at + 20 > end) return false;
-      const index = frame.readDoubleLE(at);
-      const term = frame.readDoubleLE(at + 8);
+      const index = view.getFloat64(at, true);
+      const term = view.getFloat64(at + 8, true);
       const length = frame.readUInt32LE(at + 16);
       at += 20;
       if (at + length > end || !isCount(index) || !isCount(term)) return false;
@@ -184,6 +192,16 @@ export function readRaftFrame(
     visit(group, message);
   }
   return true;
+}
+
+/** Buffer's own methods move a double byte by byte. */
+function dataViewOf({ buffer, byteOffset, length }: Buffer): DataView {
+  return new DataView(buffer, byteOffset, length);
+}
+
+function putNumber(view: DataView, value: number, at: number): number {
+  view.setFloat64(at, value, true);
+  return at + 8;
 }
 
 function dataOf(frame: Buffer, from: number, to: number, slab: Slab): Buffer {

@@ -268,7 +268,7 @@ export class Tablet {
 
   /** Nothing waits here that could time out. */
   get isIdle(): boolean {
-    return this.#inFlight.length + this.#orphans.size === 0 && !this.#needsLeadership && this.#heir === 0;
+    return this.#inFlight.length + this.#orphans.size === 0 && !this.#needsLeadership() && this.#heir === 0;
   }
 
   get inFlightBytes(): number {
@@ -295,7 +295,7 @@ export class Tablet {
     try {
       operation.execute(transaction);
       // An entry that outgrows the log's reserve would stall the log, and with it every later removal.
-      if (usesReserve && transaction.wrote && !this.reserveTakes(this.#uncommittedBytes)) {
+      if (usesReserve && transaction.wrote && !this.reserveTakes(this.#uncommittedBytes())) {
         throw new RefusedError('the log has no room for the removal', Outcome.full);
       }
     } catch (error) {
@@ -321,7 +321,7 @@ export class Tablet {
     const dependsOn = this.overlay.dependsOn;
     if (dependsOn !== 0) {
       this.#completeWithBatch(dependsOn, operation);
-    } else if (this.#ranUnderLease) {
+    } else if (this.#ranUnderLease()) {
       operation.complete(Outcome.done);
     } else {
       this.#awaitQuorum(0, operation);
@@ -336,7 +336,7 @@ export class Tablet {
     transaction.beginRead();
     work.begin(this.raft);
     try {
-      if (!this.#ranUnderLease) return false;
+      if (!this.#ranUnderLease()) return false;
       read.execute(transaction);
     } catch (error) {
       if (!(error instanceof RefusedError)) this.#foundDamage(error);
@@ -349,7 +349,7 @@ export class Tablet {
   }
 
   /** Of the operation that began last. */
-  get #ranUnderLease(): boolean {
+  #ranUnderLease(): boolean {
     const { work, requests } = this.#host;
     const { now_ms } = this.#transaction;
     if (work.hadLease || (this.#leasedIn === requests.id && this.#leasedAt_ms === now_ms)) return true;
@@ -360,7 +360,7 @@ export class Tablet {
   }
 
   /** In flight, and in the open batch. */
-  get #uncommittedBytes(): number {
+  #uncommittedBytes(): number {
     const { batch } = this.#transaction;
     return this.#inFlightBytes + (batch === null ? 0 : batch.bytes);
   }
@@ -368,7 +368,7 @@ export class Tablet {
   /** What a write that comes now is refused with; `done` when it is not. */
   #refusal(usesReserve: boolean): Outcome {
     if (!this.hasRoom && !usesReserve) return Outcome.full;
-    const inFlightBytes = this.#uncommittedBytes;
+    const inFlightBytes = this.#uncommittedBytes();
     // Waiting for memory would be in vain: the store takes nothing until something is removed.
     if (usesReserve) return this.reserveTakes(inFlightBytes + 1) ? Outcome.done : Outcome.full;
     const isOver =
@@ -413,7 +413,7 @@ export class Tablet {
     this.#heir = 0;
     this.seal();
     this.#host.markDirty(this);
-    const mustWait = this.#needsLeadership && to !== this.replica && this.confState.voters.includes(to);
+    const mustWait = this.#needsLeadership() && to !== this.replica && this.confState.voters.includes(to);
     if (!mustWait) return this.raft.transferLeader(to);
     this.#heir = to;
     return true;
@@ -423,7 +423,7 @@ export class Tablet {
    * Something was evaluated that a successor cannot finish: a batch that is not proposed yet, or a read that is not confirmed. It would
    * be given back, maybe after its client's next commands have run elsewhere.
    */
-  get #needsLeadership(): boolean {
+  #needsLeadership(): boolean {
     return this.hasOpenBatch || this.#unconfirmedReads.length + this.#askedReads.length > 0;
   }
 
@@ -434,7 +434,7 @@ export class Tablet {
   }
 
   #transferIfDue(): void {
-    if (this.#heir !== 0 && !this.#needsLeadership) this.#beginTransfer(this.#heir);
+    if (this.#heir !== 0 && !this.#needsLeadership()) this.#beginTransfer(this.#heir);
   }
 
   #proposeOpenBatch(): void {
@@ -698,7 +698,7 @@ export class Tablet {
     }
     // Votes for the batch may already be under way while their givers elect someone else: its commit alone does not prove
     // that this replica led when the read ran. A lease does; so does a batch that is proposed after the read (above).
-    if (this.#ranUnderLease) this.#completeAfterCommit(sequence, operation);
+    if (this.#ranUnderLease()) this.#completeAfterCommit(sequence, operation);
     else this.#awaitQuorum(sequence, operation);
   }
 

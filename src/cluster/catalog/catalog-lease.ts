@@ -154,14 +154,14 @@ export class CatalogLease implements Lease {
   #renewHere(): void {
     const { fences, self } = this.#options;
     const asked = this.#now();
-    const grant = fences.grant(self(), this.#needsMetadata);
+    const grant = fences.grant(self(), this.#needsMetadata());
     if (grant !== null) this.#take({ ...grant, ...asked });
   }
 
   async #ask(node: NodeId): Promise<void> {
     const asked = this.#now();
     this.#asking.add(node);
-    const fromMetadata = this.#needsMetadata && node === this.#options.metadataLeader();
+    const fromMetadata = this.#needsMetadata() && node === this.#options.metadataLeader();
     const grant = await this.#options.rpc.call(node, GRANT_LEASE, { fromMetadata }, CATALOG_LEASE_MS);
     this.#asking.delete(node);
     if (grant !== null) this.#take({ ...grant, ...asked });
@@ -169,7 +169,7 @@ export class CatalogLease implements Lease {
   }
 
   /** Also while behind: in a cluster that was made from copies of different ages, a fence can be above the catalog. */
-  get #needsMetadata(): boolean {
+  #needsMetadata(): boolean {
     return !this.#hasCaughtUp || this.isBehind;
   }
 

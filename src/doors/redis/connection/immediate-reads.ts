@@ -76,7 +76,8 @@ export class ImmediateReads implements Evaluation {
   }
 
   execute(transaction: Transaction): void {
-    if (this.#door.executor.evaluate(this, transaction) !== undefined) this.refuse('the read has messages to publish');
+    if (this.#door.executor.evaluate(this, transaction, this.#output.copiedBytes_max) !== undefined)
+      this.refuse('the read has messages to publish');
   }
 
   checkReply(): void {

@@ -128,8 +128,8 @@ export class Evaluator {
     return messages;
   }
 
-  /** As `run`, for a command that counts in the statistics only if `record` follows. */
-  evaluate(operation: Evaluation, transaction: Transaction): readonly Message[] | undefined {
+  /** As `run`, for a command that counts in the statistics only if `record` follows. `lentBytes_max`: as for `ReplyWriter.takeInto`. */
+  evaluate(operation: Evaluation, transaction: Transaction, lentBytes_max = 0): readonly Message[] | undefined {
     const context = this.#context;
     const reply = context.reply;
     const command = operation.command;
@@ -157,7 +157,7 @@ export class Evaluator {
       reply.rewind(0);
       reply.error(text);
     }
-    reply.takeInto(operation);
+    reply.takeInto(operation, lentBytes_max);
     operation.wantedSlot = context.wantedSlot;
     this.took_ms = this.clock.monotonic_ms() - start_ms;
     operation.checkReply();

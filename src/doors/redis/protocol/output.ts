@@ -40,6 +40,11 @@ export class OutputAssembler {
     return this.#sent > 0;
   }
 
+  /** `add` copies a reply of up to this size. The socket may keep a longer one. */
+  get copiedBytes_max(): number {
+    return Math.min(COPY_BYTES_MAX.value, this.#buffer.length);
+  }
+
   add(reply: ReplyHolder): void {
     if (reply.replyForm === ReplyForm.integer) this.#integer(reply.replyStart);
     else if (reply.replyForm === ReplyForm.bulk) this.#bulk(reply.replyBuffer, reply.replyStart, reply.replyEnd);
@@ -87,7 +92,7 @@ export class OutputAssembler {
 
   #bytes(source: Buffer, start: number, end: number): void {
     const length = end - start;
-    if (length > COPY_BYTES_MAX.value || length > this.#buffer.length) {
+    if (length > this.copiedBytes_max) {
       if (!this.#corked) this.#socket?.cork();
       this.#corked = true;
       this.#flush();

@@ -5,11 +5,13 @@
  * A reply that is a single constant, integer or bulk string, which is nearly all of them, is not written out here but
  * kept as what it is, and becomes bytes only in the connection's output buffer. That saves a copy and an allocation.
  */
+
 import { assert } from '../../../base/assert.ts';
 import { copyBytes, copyText } from '../../../base/copy-bytes.ts';
 import { growBuffer } from '../../../base/grow-buffer.ts';
 import { REQUEST_MEMORY_BYTES } from '../../../base/process-memory.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { viewOf } from '../../../base/view-of.ts';
 import { DECIMAL_DIGITS_MAX, putDecimal } from './decimal.ts';
 import { oneLine, ReplyTooLongError } from './errors.ts';
 import { formatDouble } from './number-format.ts';
@@ -68,6 +70,8 @@ export class ReplyWriter implements ReplyHolder {
   /** True: RESP3. */
   resp3 = false;
   #buffer: Buffer = Buffer.allocUnsafeSlow(SIZE_START.value);
+  /** Of `#buffer`: asking for it is a call into the runtime. */
+  #memory = this.#buffer.buffer;
   #length = 0;
   /** True while what is written is part of a larger reply. */
   #composite = false;
@@ -85,14 +89,15 @@ export class ReplyWriter implements ReplyHolder {
     return this.replyForm === ReplyForm.none && this.#length === 0;
   }
 
-  /** Moves the reply to its holder. Exactly one reply must have been written. */
-  takeInto(holder: ReplyHolder): void {
+  /** Moves the reply to its holder. Exactly one reply must have been written. Up to `lentBytes_max` it is good only until the next `begin`. */
+  takeInto(holder: ReplyHolder, lentBytes_max = 0): void {
     if (this.replyForm === ReplyForm.none) {
       assert(this.#length > 0, 'a command writes a reply');
       holder.replyForm = ReplyForm.bytes;
-      holder.replyBuffer = Buffer.allocUnsafe(this.#length);
-      copyBytes(this.#buffer, 0, this.#length, holder.replyBuffer, 0);
-      if (this.#buffer.length > SIZE_KEPT_MAX.value) this.#buffer = Buffer.allocUnsafeSlow(SIZE_START.value);
+      const written = viewOf(this.#memory, this.#buffer.byteOffset, this.#length);
+      holder.replyBuffer = this.#length <= lentBytes_max ? written : Buffer.allocUnsafe(this.#length);
+      if (holder.replyBuffer !== written) holder.replyBuffer.set(written);
+      if (this.#buffer.length > SIZE_KEPT_MAX.value) this.#use(Buffer.allocUnsafeSlow(SIZE_START.value));
       return;
     }
     holder.replyForm = this.replyForm;
@@ -330,7 +335,12 @@ export class ReplyWriter implements ReplyHolder {
     const needed = this.#length + length;
     if (needed <= this.#buffer.length) return;
     if (needed > REPLY_BYTES_MAX) throw new ReplyTooLongError('a reply is longer than a buffer');
-    this.#buffer = growBuffer(this.#buffer, this.#length, needed, REPLY_BYTES_MAX);
+    this.#use(growBuffer(this.#buffer, this.#length, needed, REPLY_BYTES_MAX));
+  }
+
+  #use(buffer: Buffer): void {
+    this.#buffer = buffer;
+    this.#memory = buffer.buffer;
   }
 }
 

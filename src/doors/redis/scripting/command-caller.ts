@@ -124,7 +124,7 @@ export class CommandCaller implements ReplyHolder {
     this.#reply.begin(this.resp3);
     let text: string | undefined;
     try {
-      if (command.spec.run !== undefined) command.spec.run(context);
+      if (command.run !== undefined) command.run(context);
       else if (!runForScript(command, context, this.#door?.())) text = Refusal.notAllowed;
       if (command.isReadOnly && context.effects.audience.pubsub.isTracked) reportReads(context, command, outer.request);
       context.effects.commandDone(command.fullName, request);
@@ -191,9 +191,9 @@ export class CommandCaller implements ReplyHolder {
 
   #refusalOf(context: CommandContext, command: Command | undefined, request: Request): string | undefined {
     if (context.wantedSlot >= 0) return Refusal.elsewhere;
-    if (command === undefined || command.spec.internal === true) return Refusal.unknown;
+    if (command === undefined || command.isInternal) return Refusal.unknown;
     if (!command.arityFits(request.count)) return Refusal.arity;
-    if (command.spec.flags.includes('noscript')) return Refusal.notAllowed;
+    if (command.noScript) return Refusal.notAllowed;
     if ((command.isWrite || command.isPublish) && this.#isReadOnly) return Refusal.readOnly;
     const refusal = this.#denialOf(context, command, request) ?? memoryRefusal(context, command);
     if (refusal !== undefined) return refusal;
