@@ -28,7 +28,12 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
     'return this.#flightNode === HERE && !this.isPublishing && step.fitsWindow();',
     'return true;',
   ),
-  mistake('prepared-message-has-no-place', 'pubsub/prepared.ts', 'this.#link.afterDelivery(done);', 'done(true);'),
+  mistake(
+    'prepared-message-has-no-place',
+    'pubsub/prepared.ts',
+    'this.#link.afterDelivery(done);',
+    'this.#link.afterDelivery(() => undefined); done(true);',
+  ),
   mistake('claimed-key-is-shared', 'order/claims.ts', 'if ((written & ~own & parts) !== 0) return false;', ''),
   mistake('publishing-script-is-quiet', 'order/quiet-scripts.ts', '(?!s?publish)', ''),
   mistake('parts-pass-the-lane', 'execution/fan-out.ts', 'if (isInLane)', 'if (false)'),

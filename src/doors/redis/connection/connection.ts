@@ -204,7 +204,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   }
 
   get outputBytes(): number {
-    return this.#socket.writableLength;
+    return this.#socket.writableLength + this.#replies.pushedBytes;
   }
 
   get bufferedBytes(): number {
@@ -351,7 +351,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   #isFull(): boolean {
     return (
-      this.#replies.count >= IN_FLIGHT_MAX.value ||
+      this.#replies.answers >= IN_FLIGHT_MAX.value ||
       this.#replies.bytes >= IN_FLIGHT_BYTES_MAX.value ||
       this.#awaitsClient()
     );
@@ -404,7 +404,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
       this.#transaction.queue(command, request);
     } else {
       this.#dispatcher.perform(command, request, effect);
-      if (this.#replies.tail?.done === false) this.order.started(effect);
+      if (this.#replies.lastAnswer?.done === false) this.order.started(effect);
       this.observe(command, request);
     }
     if (this.tracked !== undefined && !this.#transaction.active && command.parent?.fullName !== 'client')
@@ -537,18 +537,24 @@ export class Connection implements DispatchContext, Waiter, Listener {
   }
 
   push(bytes: Buffer): void {
-    if (this.#closed) return;
-    const pushed = new Push(this, bytes, true);
-    this.#replies.push(pushed);
-    this.replyReady(pushed);
+    this.replyReady(this.#queue(new Push(this, bytes, true)));
   }
 
-  prepare(bytes: Buffer): PendingReply {
-    const pushed = new Push(this, bytes, false);
-    // It closes when its queue is empty, which it might never be.
-    if (this.#closing) this.#subscriptions?.leaveAll();
-    else this.#replies.push(pushed);
+  prepare(bytes: Buffer): Push {
+    return this.#queue(new Push(this, bytes, false));
+  }
+
+  #queue(pushed: Push): Push {
+    // Its user may have lost the right to hear it, and it closes only when its queue is empty.
+    if (this.#closing) return pushed;
+    this.#replies.push(pushed);
+    if (this.#replies.head?.done === false) this.#limitOutput(this.#replies.pushedBytes);
     return pushed;
+  }
+
+  lostPrepared(): void {
+    if (!this.#closing) this.missedMessage();
+    this.destroy();
   }
 
   pushBehind(reply: PendingReply): void {
@@ -610,13 +616,18 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   /** Counts what the socket was given. False when the client has been closed for leaving too much unread. */
   #sent(bytes: number): boolean {
-    const { statistics, configuration } = this.door;
+    const { statistics } = this.door;
     this.bytesOut += bytes;
     this.#host.memory.noteTraffic(bytes);
     statistics.bytesOut += bytes;
     statistics.writesProcessed += 1;
+    return this.#limitOutput(this.#socket.writableLength);
+  }
+
+  #limitOutput(unsentBytes: number): boolean {
+    const { statistics, configuration } = this.door;
     const limit = this.isListening ? configuration.listenerOutputBytes_max : configuration.outputBytes_max;
-    if (limit === 0 || this.#socket.writableLength <= limit) return true;
+    if (limit === 0 || unsentBytes <= limit) return true;
     statistics.outputLimitDisconnections += 1;
     this.destroy();
     return false;

@@ -3,18 +3,34 @@
 import type { OutputAssembler } from '../protocol/output.ts';
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { ReplyForm } from '../protocol/reply-writer.ts';
+import type { Place } from '../pubsub/listeners.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
 
 const MINUS = 0x2d;
 const OF_FAILOVER = /^-(TIMEOUT|CLUSTERDOWN|TRYAGAIN) /;
 
+interface PushOwner extends ReplyOwner {
+  lostPrepared(): void;
+}
+
 /** Bytes that answer no request. */
-export class Push extends PendingReply {
-  constructor(owner: ReplyOwner, bytes: Buffer, isDone: boolean) {
+export class Push extends PendingReply implements Place {
+  declare readonly owner: PushOwner;
+
+  constructor(owner: PushOwner, bytes: Buffer, isDone: boolean) {
     super(owner);
     this.replyForm = ReplyForm.bytes;
     this.replyBuffer = bytes;
     this.done = isDone;
+  }
+
+  settle(isCommitted: boolean): void {
+    this.silent = !isCommitted;
+    this.finish();
+  }
+
+  lose(): void {
+    this.owner.lostPrepared();
   }
 }
 
@@ -24,6 +40,9 @@ export class ReplyQueue {
   count = 0;
   /** How many of them answer requests. */
   answers = 0;
+  /** The last of those. Pushes can be behind it. */
+  lastAnswer: PendingReply | undefined;
+  pushedBytes = 0;
   /** Of their requests. */
   bytes = 0;
   /** Still in the queue: what is pushed goes behind it. */
@@ -34,6 +53,7 @@ export class ReplyQueue {
     else this.tail.next = reply;
     this.tail = reply;
     this.count += 1;
+    this.lastAnswer = reply;
     this.answers += 1;
     this.bytes += reply.weight;
   }
@@ -48,6 +68,7 @@ export class ReplyQueue {
     if (before === undefined) this.head = pushed;
     else before.next = pushed;
     if (pushed.next === undefined) this.tail = pushed;
+    this.pushedBytes += pushed.replyBuffer.length;
     this.pushesBehind = pushed;
     this.count += 1;
   }
@@ -57,7 +78,8 @@ export class ReplyQueue {
     let reply = this.head;
     while (reply?.done === true) {
       this.count -= 1;
-      if (!(reply instanceof Push)) this.answers -= 1;
+      if (reply instanceof Push) this.pushedBytes -= reply.replyBuffer.length;
+      else if (--this.answers === 0) this.lastAnswer = undefined;
       this.bytes -= reply.weight;
       if (reply.replyForm === ReplyForm.bytes && reply.replyBuffer[0] === MINUS) {
         statistics.noteError(reply.replyBuffer);

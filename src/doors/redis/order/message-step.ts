@@ -83,13 +83,8 @@ export class MessageStep implements PreparableStep, Sender {
     this.#setReply(messages.add(this.#channel, this.#request.bytes(2)));
   }
 
-  committed(isDelivered: boolean): void {
-    this.mayHaveEffect = true;
-    this.#isInDoubt = !isDelivered;
-    this.finish();
-  }
-
-  aborted(): void {
+  settle(isCommitted: boolean): void {
+    this.mayHaveEffect = isCommitted;
     this.finish();
   }
 

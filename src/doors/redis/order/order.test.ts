@@ -6,7 +6,7 @@ import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { slotOf, slotOfString } from '../protocol/slot.ts';
-import { PreparedInbox, PreparedMessages } from '../pubsub/prepared.ts';
+import { PreparedInbox } from '../pubsub/prepared.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 
@@ -366,10 +366,9 @@ describe.each([1, 2])('prepared messages for a subscriber on node %i', (node) =>
   beforeEach(async () => {
     await tellSubscriptions();
     [writer, listener, other] = [await doors.single(1), await doors.single(node), await doors.single(node)];
-    await listener.line('SUBSCRIBE c');
+    await listener.last('CLIENT SETNAME subscriber|SUBSCRIBE c');
   });
-  const subscriber = () =>
-    doors.doors[node - 1]?.clients.all().findLast(({ lastCommand }) => lastCommand === 'subscribe');
+  const subscriber = () => doors.doors[node - 1]?.clients.all().find(({ name }) => name === 'subscriber');
   const heard = async (count: number) => {
     const messages = [];
     while (messages.length < count) messages.push(await nextMessage(listener));
@@ -415,22 +414,36 @@ describe.each([1, 2])('prepared messages for a subscriber on node %i', (node) =>
     ]);
   });
 
-  test('are dropped when their node falls silent, and are then not acknowledged', async () => {
-    const renew = vi.spyOn(PreparedMessages.prototype, 'renew').mockReturnValue();
+  test('close it, before it hears anything later, when their commit does not come', async () => {
+    vi.spyOn(PreparedInbox.prototype, 'take').mockReturnValueOnce();
+    const connection = subscriber();
+    const before = connection?.bytesOut;
+    expect(await pipeline(writer, MIXED)).toEqual(['OK', 1, 'OK', 1, '1']);
+    await other.line('PUBLISH c later');
+    await expect.poll(subscriber, { timeout: 30_000 }).toBeUndefined();
+    expect(connection?.bytesOut).toBe(before);
+  });
+
+  test('do not let more than its output limit pile up', async () => {
+    await other.raw('CONFIG', 'SET', 'client-output-buffer-limit', 'pubsub 1000 0 0');
     const held = holdCommit('a');
     const written = pipeline(writer, MIXED);
     const end = await held;
-    await other.line('PUBLISH c later');
-    expect(await heard(1)).toEqual(['later']);
-    renew.mockRestore();
+    await other.line(`PUBLISH c ${'m'.repeat(2_000)}`);
+    await expect.poll(subscriber).toBeUndefined();
     end(Outcome.done);
-    expect((await written).map((reply) => JSON.stringify(reply).includes('TIMEOUT'))).toEqual([
-      false,
-      true,
-      false,
-      true,
-      false,
-    ]);
+    await written;
+  });
+
+  test('are the last that it hears once it is being closed', async () => {
+    const held = holdCommit('a');
+    const written = pipeline(writer, MIXED);
+    const end = await held;
+    subscriber()?.closeAfterReplies();
+    await other.line('PUBLISH c secret');
+    expect(subscriber()?.inFlightCount).toBe(2);
+    end(Outcome.done);
+    await written;
   });
 
   test('do not keep its own commands waiting where they overlap', async () => {
@@ -462,8 +475,21 @@ test('a window gives up its claims when its messages are not placed, and they ar
   const written = pipeline(writer, 'SET b 1|PUBLISH c one|SET a 1|PUBLISH c two|SET b 2');
   await sent('two');
   expect([await reader.line('GET a'), await reader.line('GET b')]).toEqual([null, '1']);
+  expect(doors.doors[0]?.clients.all()[0]?.door.pubsub.mayPrepare).toBe(false);
   release();
   expect(await written).toEqual(['OK', 1, 'OK', 1, 'OK']);
   await reader.line('PUBLISH c end');
   for (const text of ['one', 'two', 'end']) expect(await nextMessage(listener)).toBe(text);
+});
+
+test('a write waits for the message before it when the publisher hears that itself', async () => {
+  const [writer, listener, reader] = [await doors.single(1), await doors.single(2), await doors.single(1)];
+  await listener.line('SUBSCRIBE c');
+  await writer.last('HELLO 3|SUBSCRIBE c');
+  const { sent, release } = holdCalls(Service.redisPubSub);
+  void pipeline(writer, 'PUBLISH c mine|SET b 1');
+  await sent('mine');
+  expect(await reader.line('GET b')).toBe(null);
+  release();
+  await expect.poll(() => reader.line('GET b')).toBe('1');
 });

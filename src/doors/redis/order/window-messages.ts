@@ -8,11 +8,10 @@ const PREPARE_TIMEOUT_MS = 500;
 
 /** Every step whose slot is MESSAGE is one. */
 export interface PreparableStep extends Step {
-  /** In place of `submit`. One of the other two follows, unless the step is not started. */
+  /** In place of `submit`. `settle` follows, unless the step is not started. */
   prepare(messages: PreparedMessages): void;
-  committed(isDelivered: boolean): void;
-  /** It has had no effect, and ends as a read that the lane repeats. */
-  aborted(): void;
+  /** One that is not committed ends as a read, which the lane repeats. */
+  settle(isCommitted: boolean): void;
 }
 
 export const isMessage = (step: Step): step is PreparableStep => step.slot === MESSAGE;
@@ -38,14 +37,14 @@ export class WindowMessages {
     let isLate = false;
     const timer = clock.after(PREPARE_TIMEOUT_MS, () => {
       isLate = true;
-      this.#prepared.commit(0);
+      this.#prepared.abort();
       done(false);
     });
     for (const message of this.#messages) message.prepare(this.#prepared);
     this.#prepared.whenPlaced((arePlaced) => {
       timer.cancel();
       // After a timeout once more: the slow node had nothing to drop then.
-      if (isLate || !arePlaced) this.#prepared.commit(0);
+      if (isLate || !arePlaced) this.#prepared.abort();
       if (!isLate) done(arePlaced);
     });
   }
@@ -56,11 +55,7 @@ export class WindowMessages {
     const lastEffect = lastEffectOf(steps);
     const retried = steps.findIndex(({ state }, index) => index > lastEffect && state === StepState.returned);
     const count = retried < 0 ? this.count : steps.slice(0, retried).filter(isMessage).length;
-    this.#prepared.commit(count, (isDelivered) => {
-      for (const [index, message] of this.#messages.entries()) {
-        if (index < count) message.committed(isDelivered(index));
-        else message.aborted();
-      }
-    });
+    this.#prepared.commit(count);
+    for (const [index, message] of this.#messages.entries()) message.settle(index < count);
   }
 }

@@ -10,6 +10,8 @@ import type { Mark } from './write-marks.ts';
 export const WINDOW_STEPS_MAX = threshold('redis.windowSteps', 512, 2);
 /** Of the requests of a window or of a run, unless that is a single one. */
 export const RUN_BYTES_MAX = threshold('redis.runBytes', 4 * 1_048_576, 64);
+/** Of the messages that are prepared: they reach another node in one round trip. */
+const HEARD_BYTES_MAX = threshold('redis.preparedBytes', 131_072, 256);
 /** So many steps of one tablet in a row are a flight of their own, which needs no claim. */
 const RUN_STEPS_MIN = threshold('redis.runSteps', 16);
 /** A single message that waits for a commit costs less than claims that hold up others. */
@@ -47,14 +49,14 @@ export function isWorthPreparing(steps: readonly Step[]): boolean {
 }
 
 /**
- * Undefined where no window is of use. `isLocal`: only of this node's tablets, which count as one. `takesHeard`: it need not end before a
- * message that may be heard.
+ * Undefined where no window is of use. `isLocal`: only of this node's tablets, which count as one. Unless `messages` may be prepared, it
+ * ends before one that may be heard.
  */
 export function planWindow(
   first: Step,
   steps_max: number,
   isLocal: boolean,
-  takesHeard: boolean,
+  messages: { readonly mayPrepare: boolean },
   topology: Topology,
 ): Plan | undefined {
   const { self, tablets } = topology.view();
@@ -65,6 +67,7 @@ export function planWindow(
   let isSpread = false;
   let hasHeard = false;
   let interruptions = 0;
+  let heardBytes = 0;
   let bytes = 0;
   let slots = 0;
   for (let step: Step | undefined = first; step !== undefined && slots < steps_max; step = step.nextStep) {
@@ -73,7 +76,8 @@ export function planWindow(
     const isMixed = isSpread || interruptions > 0 || (hasHeard && lastTablet !== undefined);
     if (!isMixed && steps.length > RUN_STEPS_MIN.value) break;
     if (!step.fitsWindow()) {
-      if (!takesHeard || !isMessage(step)) break;
+      heardBytes += step.requestBytes;
+      if (!isMessage(step) || heardBytes > HEARD_BYTES_MAX.value || !(hasHeard || messages.mayPrepare)) break;
       hasHeard = true;
     } else if (step.slot !== MESSAGE) {
       const tablet: TabletView | undefined = tablets[layout[step.slot] as number];
@@ -91,7 +95,8 @@ export function planWindow(
     slots += 1 + (step.otherSlots?.length ?? 0);
     steps.push(step);
   }
-  if (hasHeard && !isWorthPreparing(steps)) return planWindow(first, steps_max, isLocal, false, topology);
+  if (hasHeard && !isWorthPreparing(steps))
+    return planWindow(first, steps_max, isLocal, { mayPrepare: false }, topology);
   return hasHeard || isSpread || interruptions >= INTERRUPTIONS_MIN ? { steps, shares, hasHeard } : undefined;
 }
 

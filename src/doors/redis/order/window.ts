@@ -64,7 +64,7 @@ export class Window implements Waiter {
     owner: WindowOwner,
   ): Window | undefined {
     if (isMessage(first) && first.fitsWindow()) return undefined;
-    const plan = planWindow(first, steps_max, isLocal, context.pubsub.mayPrepare, context.topology);
+    const plan = planWindow(first, steps_max, isLocal, context.pubsub, context.topology);
     return plan && new Window(plan, context, owner);
   }
 

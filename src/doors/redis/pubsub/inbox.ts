@@ -96,6 +96,7 @@ export class Inbox {
       this.#invalidate(channel === FLUSHED ? undefined : bytes.latin1Slice(), channel);
       return 0;
     }
+    // Its sender has aborted it.
     if (prepared !== undefined && made_ms !== undefined) return 0;
     const isOvertaken = !this.#terms.admit(tablet, term);
     if (isOvertaken || isInDoubt) {
@@ -104,7 +105,7 @@ export class Inbox {
     }
     if (hasGap !== undefined) this.#listeners.close(kind, channel, (listener) => hasGap(listener, from));
     if (made_ms !== undefined) this.#closeOvertaken(from, kind, channel, made_ms);
-    const places = prepared === undefined ? undefined : this.prepared.add(from, prepared);
+    const places = prepared === undefined ? undefined : this.prepared.add(prepared);
     return this.#listeners.deliver(kind, channel, bytes, from, this.#clock.monotonic_ms(), isOwn, places);
   }
 }

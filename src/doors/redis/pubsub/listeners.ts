@@ -24,6 +24,13 @@ export class Heard {
   }
 }
 
+/** Of a prepared message in the queue of a listener. */
+export interface Place {
+  settle(isCommitted: boolean): void;
+  /** Nobody will say whether it is committed: the listener is closed, without what is behind it. */
+  lose(): void;
+}
+
 export interface Listener {
   readonly heard: Heard;
   readonly resp3: boolean;
@@ -31,8 +38,8 @@ export interface Listener {
   readonly hearsOwnKeysOnly?: boolean;
   /** Sends bytes that are no answer, in their order. */
   push(bytes: Buffer): void;
-  /** As `push`, but the bytes and all behind them wait until the result is finished. */
-  prepare(bytes: Buffer): PendingReply;
+  /** As `push`, but the bytes and all behind them wait until the result is settled. */
+  prepare(bytes: Buffer): Place;
   /** What is pushed from now on goes out after this answer. */
   pushBehind(reply: PendingReply): void;
   /** It has missed a message: it listens no more, and is closed when it has been sent what it has got. */
@@ -91,7 +98,7 @@ export class Listeners {
     from: NodeId,
     now_ms: number,
     isOwn: boolean,
-    places?: PendingReply[],
+    places?: Place[],
   ): number {
     const isForeignEvent = !isOwn && KEY_EVENT.test(channel);
     let count = 0;

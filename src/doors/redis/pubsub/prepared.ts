@@ -4,16 +4,15 @@
  *   prepare   they take the usual way, and get their places in the subscribers' queues, where they hold up what follows
  *   commit    the first so many are sent on, and the others are dropped
  *
- * A node drops what their sender has not renewed, and what comes late. It then refuses the commit, so the publisher is never told that
- * a dropped message was delivered.
+ * Where no commit comes, the subscribers are closed. So a placed message is as good as delivered, and nobody waits for its commit.
  *
  * Wire (`Service.redisPubSub`, from cluster version 4 on): `COMMIT id prepared committed`, with the counts for that node; `RENEW id`.
  */
+
 import type { NodeId } from '../../../cluster/view.ts';
-import type { PendingReply } from '../protocol/pending-reply.ts';
-import { Constant } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
 import type { Channel } from './kinds.ts';
+import type { Place } from './listeners.ts';
 import { Word } from './news.ts';
 import type { Envelope } from './outbox.ts';
 
@@ -25,7 +24,9 @@ export interface PreparedLink {
   post(envelope: Envelope, recipients: NodeId[]): number;
   /** Tells whether all nodes have what was just posted. */
   afterDelivery(done: (hasArrived: boolean) => void): void;
-  ask(node: NodeId, request: Request, done: (hasAgreed: boolean) => void): void;
+  tell(node: NodeId, request: Request): void;
+  /** Messages were not placed in time. */
+  aborted(): void;
   /** Those that are to be renewed. */
   readonly open: Set<PreparedMessages>;
 }
@@ -51,32 +52,26 @@ export class PreparedMessages {
     return this.#link.post({ kind, channel, bytes, tablet: 0, term: 0, isInDoubt: false, prepared: this.#id }, nodes);
   }
 
-  /** Follows the last `add` at once. `commit` has to follow `done`, which may be called before this returns. */
+  /** Follows the last `add` at once. `commit` or `abort` has to follow `done`, which may be called before this returns. */
   whenPlaced(done: (arePlaced: boolean) => void): void {
     this.#link.afterDelivery(done);
   }
 
   renew(): void {
-    for (const node of this.#countByNode().keys())
-      this.#link.ask(node, Request.of(Word.renew, this.#id), () => undefined);
+    for (const node of this.#countByNode().keys()) this.#link.tell(node, Request.of(Word.renew, this.#id));
   }
 
-  /** Of the first `count` messages. `done` is told how to find those that all their nodes have sent on. */
-  commit(count: number, done?: (isDelivered: (index: number) => boolean) => void): void {
+  /** Of the first `count` messages. */
+  commit(count: number): void {
     this.#link.open.delete(this);
-    const [prepared, committed] = [this.#countByNode(), this.#countByNode(count)];
-    const agreed = new Set<NodeId>();
-    let missing = prepared.size + 1;
-    const answered = (): void => {
-      if (--missing === 0) done?.((index) => (this.#recipients[index] ?? []).every((node) => agreed.has(node)));
-    };
-    for (const [node, all] of prepared) {
-      this.#link.ask(node, Request.of(Word.commit, this.#id, `${all}`, `${committed.get(node) ?? 0}`), (hasAgreed) => {
-        if (hasAgreed) agreed.add(node);
-        answered();
-      });
-    }
-    answered();
+    const committed = this.#countByNode(count);
+    for (const [node, all] of this.#countByNode())
+      this.#link.tell(node, Request.of(Word.commit, this.#id, `${all}`, `${committed.get(node) ?? 0}`));
+  }
+
+  abort(): void {
+    this.#link.aborted();
+    this.commit(0);
   }
 
   #countByNode(end?: number): Map<NodeId, number> {
@@ -88,9 +83,8 @@ export class PreparedMessages {
 }
 
 interface Places {
-  readonly from: NodeId;
   /** For each message, its places in the queues of listeners. */
-  readonly byMessage: PendingReply[][];
+  readonly byMessage: Place[][];
   idleRefreshes: number;
 }
 
@@ -99,35 +93,37 @@ export class PreparedInbox {
   readonly #byId = new Map<string, Places>();
 
   /** Returns the list for the places of the next message. */
-  add(from: NodeId, id: string): PendingReply[] {
-    const places = this.#byId.get(id) ?? { from, byMessage: [], idleRefreshes: 0 };
+  add(id: string): Place[] {
+    const places = this.#byId.get(id) ?? { byMessage: [], idleRefreshes: 0 };
     this.#byId.set(id, places);
-    const pushes: PendingReply[] = [];
+    const pushes: Place[] = [];
     places.byMessage.push(pushes);
     return pushes;
   }
 
-  /** Takes COMMIT or RENEW. False when messages have been dropped, or have not come. */
-  answer(request: Request): boolean {
+  /** Takes COMMIT or RENEW. */
+  take(request: Request): void {
     const id = request.string(1);
     const places = this.#byId.get(id);
-    if (places === undefined) return false;
+    if (places === undefined) return;
     places.idleRefreshes = 0;
-    if (request.string(0) === Word.renew) return true;
-    const isWhole = places.byMessage.length === Number(request.string(2));
-    this.#end(id, places, isWhole ? Number(request.string(3)) : 0);
-    return isWhole;
+    if (request.string(0) === Word.renew) return;
+    const committed = Number(request.string(3));
+    if (committed > 0 && places.byMessage.length !== Number(request.string(2))) {
+      this.#lose(id, places);
+      return;
+    }
+    this.#byId.delete(id);
+    for (const [index, pushes] of places.byMessage.entries()) for (const push of pushes) push.settle(index < committed);
   }
 
   /** Called as often as senders renew. */
-  refresh(isAlive: (node: NodeId) => boolean): void {
-    for (const [id, places] of this.#byId)
-      if (++places.idleRefreshes > IDLE_REFRESHES_MAX || !isAlive(places.from)) this.#end(id, places, 0);
+  refresh(): void {
+    for (const [id, places] of this.#byId) if (++places.idleRefreshes > IDLE_REFRESHES_MAX) this.#lose(id, places);
   }
 
-  #end(id: string, { byMessage }: Places, committed: number): void {
+  #lose(id: string, { byMessage }: Places): void {
     this.#byId.delete(id);
-    for (const [index, pushes] of byMessage.entries())
-      for (const push of pushes) push.finishWith(index < committed ? push.replyBuffer : Constant.empty);
+    for (const pushes of byMessage) for (const push of pushes) push.lose();
   }
 }

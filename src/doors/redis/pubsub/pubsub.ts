@@ -23,7 +23,8 @@ import type { Receipt, Sender } from './sender.ts';
 
 const REFRESH_MS = 500;
 const DONE = Buffer.from('ok');
-const DROPPED = Buffer.from('dropped');
+/** After an abort: what is prepared in vain makes a slow link slower. */
+const PREPARE_BACKOFF_MS = 5_000;
 
 export class PubSub {
   readonly listeners = new Listeners();
@@ -46,6 +47,7 @@ export class PubSub {
   readonly #terms = new Map<TabletId, number>();
   readonly #life: string;
   #lastPrepared = 0;
+  #preparesFrom_ms = 0;
   #viewVersion = -1;
   readonly #news: News;
   readonly #router: Router;
@@ -57,7 +59,7 @@ export class PubSub {
     this.#router = router;
     this.#clock = clock;
     this.#news = new News(router, this.listeners, life, () => this.onInvalidation(undefined));
-    this.#neighbours = new Neighbours(this.#isAlive);
+    this.#neighbours = new Neighbours((node) => router.view().nodes.some(({ id, alive }) => alive && id === node));
     this.#life = life;
     this.#debts = new Debts(router, clock, life);
     this.#witness = new Witness(router, clock, (node) => {
@@ -83,7 +85,7 @@ export class PubSub {
       this.#coverLostInvalidations();
       this.#witness.refresh();
       for (const prepared of this.#link.open) prepared.renew();
-      this.#inbox.prepared.refresh(this.#isAlive);
+      this.#inbox.prepared.refresh();
       this.#debts.refresh(this.#isOwed, this.#keepsFor);
       const members = new Set(this.#router.view().nodes.map(({ id }) => id));
       this.#neighbours.keepOnly(members);
@@ -102,8 +104,6 @@ export class PubSub {
     this.#debts.settle(this.#isOwed, this.#keepsFor);
   }
 
-  readonly #isAlive = (node: NodeId): boolean =>
-    this.#router.view().nodes.some(({ id, alive }) => alive && id === node);
   readonly #isOwed = (node: NodeId): boolean => !this.publications.isEmpty || this.#outboxes.get(node)?.owes === true;
 
   readonly #keepsFor = (node: NodeId): boolean => this.#outboxes.get(node)?.keeps === true;
@@ -154,7 +154,8 @@ export class PubSub {
         break;
       case Word.commit:
       case Word.renew:
-        respond(this.#inbox.prepared.answer(request) ? DONE : DROPPED);
+        this.#inbox.prepared.take(request);
+        respond(DONE);
         break;
       case Word.news:
         respond(this.#takeNews(from, request));
@@ -227,6 +228,7 @@ export class PubSub {
 
   /** Not while clients cache keys: a write's invalidation has to arrive before the next message. */
   get mayPrepare(): boolean {
+    if (this.#clock.monotonic_ms() < this.#preparesFrom_ms) return false;
     return !this.isTracked && hasVersion(this.#router.view(), ClusterVersion.v0_4) && this.#reachesAll();
   }
 
@@ -244,13 +246,12 @@ export class PubSub {
     post: (envelope, recipients) => this.#post(envelope, recipients),
     afterDelivery: (done) =>
       this.afterDelivery({ finish: () => done(true), finishInDoubt: () => done(false), needsArrival: true }),
-    ask: (node, request, done) => {
-      const router = this.#router;
-      if (node === router.view().self) done(this.#inbox.prepared.answer(request));
-      else
-        router.call(node, Service.redisPubSub, encodeRequest(request, 0, false), (reply) =>
-          done(reply?.equals(DONE) === true),
-        );
+    tell: (node, request) => {
+      if (node === this.#router.view().self) this.#inbox.prepared.take(request);
+      else this.#router.call(node, Service.redisPubSub, encodeRequest(request, 0, false), () => undefined);
+    },
+    aborted: () => {
+      this.#preparesFrom_ms = this.#clock.monotonic_ms() + PREPARE_BACKOFF_MS;
     },
   };
 
