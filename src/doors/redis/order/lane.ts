@@ -32,11 +32,18 @@ const STEPS_UNDER_WAY_MAX = threshold('redis.stepsUnderWay', 12_288, 4);
 /** After a window of reads has met a write, so many take claims at once: their keys are likely to be written again. */
 const CLAIMING_WINDOWS = threshold('redis.claimingWindows', 8);
 const HELD_REPLY_BYTES_MAX = threshold('redis.heldReplyBytes', 16_384);
+/**
+ * A lane whose scripts have run for so long lets the event loop turn. The first of them then commit and are answered while the others
+ * run, and other connections get in between: a queue's producers refill it while its worker's pipeline empties it.
+ */
+const SCRIPT_SLICE_US = threshold('redis.scriptSlice', 1_000);
 
 export type LaneStep = Step & { lane: Lane | undefined };
 
 export interface LaneContext extends WindowContext {
   readonly forwarder: RunSender;
+  /** Of the command that this node has evaluated last. */
+  readonly took_ms: number;
   /** Started, or in a window. */
   stepsUnderWay: number;
   /** Whether windows may be used now. */
@@ -69,6 +76,8 @@ export class Lane implements Waiter, WindowOwner {
   /** Steps for the flight's node, which leave together when no more can start. */
   #run: Step[] = [];
   #runBytes = 0;
+  /** For how long its scripts have run here since it was empty, or let others in. */
+  #scripts_us = 0;
   #hasReturned = false;
   /** A step may still reach a leader, which has to know it for one of this lane. */
   #hasGivenUp = false;
@@ -161,6 +170,7 @@ export class Lane implements Waiter, WindowOwner {
   }
 
   nextTurn(): void {
+    this.#scripts_us = 0;
     this.#isAdvancing = false;
     this.advance();
   }
@@ -194,6 +204,7 @@ export class Lane implements Waiter, WindowOwner {
         this.#tail = undefined;
         this.publication = undefined;
         this.#denied = undefined;
+        this.#scripts_us = 0;
         this.#flightSize_max = Number.POSITIVE_INFINITY;
       }
       // One that has grown old would keep all behind it from being collected young.
@@ -209,11 +220,13 @@ export class Lane implements Waiter, WindowOwner {
     const waitsForTurn = this.#startSteps();
     this.#sendRun();
     this.#isStarting = false;
-    if (waitsForTurn) this.#context.turn.wait(this);
-    else this.#isAdvancing = false;
+    const { turn, clock } = this.#context;
+    if (!waitsForTurn) this.#isAdvancing = false;
+    else if (turn.isSpent) turn.wait(this);
+    else clock.endOfTurn(() => this.nextTurn());
   }
 
-  /** True when it has stopped since the turn is spent. */
+  /** True when it has stopped since the turn, or its slice, is spent. */
   #startSteps(): boolean {
     const { topology, turn } = this.#context;
     for (let step = this.#next; step !== undefined; step = this.#next) {
@@ -226,13 +239,15 @@ export class Lane implements Waiter, WindowOwner {
         this.#sendRun();
       const tablet = step.slot === MESSAGE ? MESSAGE : topology.tabletIndexOf(step.slot);
       if (!this.#mayStart(step, tablet)) break;
-      if (turn.isSpent) return true;
+      if (turn.isSpent || this.#scripts_us >= SCRIPT_SLICE_US.value) return true;
       if (this.#beginsWindow(step)) continue;
       if (tablet !== MESSAGE || this.#flightSize === 0) this.#flightTablet = tablet;
       this.#context.stepsUnderWay += 1;
       if (tablet !== MESSAGE) this.#unplaced = step;
       this.#noteStart(step);
       step.submit();
+      if (step.isScript && this.#flightNode === HERE && this.#head !== undefined)
+        this.#scripts_us += Math.max(1, 1_000 * this.#context.took_ms);
     }
     return false;
   }

@@ -493,3 +493,15 @@ test('a write waits for the message before it when the publisher hears that itse
   release();
   await expect.poll(() => reader.line('GET b')).toBe('1');
 });
+
+test('a pipeline of scripts lets another connection in between', async () => {
+  const [first, second] = [await doors.single(1), await doors.single(1)];
+  const script = "EVAL return(redis.call('incr','b')) 1 b";
+  await first.line(script);
+  // Each command seems to take 2 ms, however fast the machine is.
+  const { executor } = (doors.doors[0]?.clients.all()[0] as ClientConnection).door;
+  Object.defineProperty(executor, 'took_ms', { get: () => 2, set: () => undefined });
+  const scripts = pipeline(first, Array(6).fill(script).join('|'));
+  expect(await second.line('INCR b')).toBeLessThan(8);
+  await scripts;
+});
