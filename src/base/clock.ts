@@ -17,8 +17,16 @@ export interface Clock {
   every(interval_ms: number, callback: () => void): Timer;
   /** Calls `callback` when all input that has already arrived in this turn of the event loop has been taken. */
   endOfTurn(callback: () => void): void;
+  /** Use `planFlush`. */
+  endOfThisTurn?(callback: () => void): void;
 }
 
 export interface Timer {
   cancel(): void;
+}
+
+/** As `endOfTurn`, for output: what the end of a turn has produced leaves before the next input is read, where the clock can do that. */
+export function planFlush(clock: Pick<Clock, 'endOfTurn' | 'endOfThisTurn'>, flush: () => void): void {
+  if (clock.endOfThisTurn === undefined) clock.endOfTurn(flush);
+  else clock.endOfThisTurn(flush);
 }

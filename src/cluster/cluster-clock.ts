@@ -12,7 +12,7 @@
  * Leases do not use this clock. Liveness has to see the steps that are hidden here.
  */
 
-import type { Clock, Timer } from '../base/clock.ts';
+import { type Clock, planFlush, type Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import { metadataVoters } from './metadata/placement.ts';
 import type { PeerCalls } from './transport/calls.ts';
@@ -112,6 +112,10 @@ export class ClusterClock implements Clock {
 
   every(interval_ms: number, callback: () => void): Timer {
     return this.#machine.every(interval_ms, callback);
+  }
+
+  endOfThisTurn(callback: () => void): void {
+    planFlush(this.#machine, callback);
   }
 
   endOfTurn(callback: () => void): void {

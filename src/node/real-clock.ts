@@ -17,6 +17,8 @@ export class RealClock implements Clock {
   #wallShift_ms = 0;
   #callbacks: (() => void)[] = [];
   #running: (() => void)[] = [];
+  /** The callback that runs may add to `#running`. Those that it adds may not, so the turn ends. */
+  #mayExtend = false;
 
   monotonic_ms(): number {
     // `performance.now` reads the same clock as `process.hrtime`, from a zero of its own per thread, and does not
@@ -62,18 +64,26 @@ export class RealClock implements Clock {
     this.#callbacks.push(callback);
   }
 
+  endOfThisTurn(callback: () => void): void {
+    if (this.#mayExtend) this.#running.push(callback);
+    else this.endOfTurn(callback);
+  }
+
   readonly #runCallbacks = (): void => {
     const callbacks = this.#callbacks;
     this.#callbacks = this.#running;
     this.#running = callbacks;
+    const planned = callbacks.length;
     let done = 0;
     try {
       while (done < callbacks.length) {
         const callback = callbacks[done] as () => void;
+        this.#mayExtend = done < planned;
         done++;
         callback();
       }
     } finally {
+      this.#mayExtend = false;
       // A callback that throws ends the process unless a test catches it; the others must not be lost then.
       if (done < callbacks.length) {
         if (this.#callbacks.length === 0) setImmediate(this.#runCallbacks);

@@ -9,7 +9,7 @@
  * What is sent in one turn of the event loop leaves as one write per peer, at the end of the turn or at `flush`.
  */
 import { assert } from '../../base/assert.ts';
-import type { Timer } from '../../base/clock.ts';
+import { planFlush, type Timer } from '../../base/clock.ts';
 import type { Insertion } from '../../base/insertions.ts';
 import type { Connection, Listener } from '../../base/network.ts';
 import type { NodeId } from '../view.ts';
@@ -372,7 +372,7 @@ export class Transport {
     this.#dirty.push(link);
     if (this.#flushIsPlanned) return;
     this.#flushIsPlanned = true;
-    this.world.clock.endOfTurn(this.#flushAtEndOfTurn);
+    planFlush(this.world.clock, this.#flushAtEndOfTurn);
   }
 
   linkUp(link: PeerLink): void {

@@ -1,5 +1,5 @@
 /** Flushes connections at the end of the turn, so that all replies of a connection leave in one write. */
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, planFlush } from '../../base/clock.ts';
 
 interface Flushable {
   flush(): void;
@@ -14,7 +14,7 @@ export class FlushQueue {
   }
 
   add(connection: Flushable): void {
-    if (this.#waiting.push(connection) === 1) this.#clock.endOfTurn(this.#flushAll);
+    if (this.#waiting.push(connection) === 1) planFlush(this.#clock, this.#flushAll);
   }
 
   // One function for all turns, so that none makes a closure.

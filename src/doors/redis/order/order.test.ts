@@ -499,7 +499,7 @@ test('a pipeline of scripts lets another connection in between', async () => {
   const script = "EVAL return(redis.call('incr','b')) 1 b";
   await first.line(script);
   // Each command seems to take 2 ms, however fast the machine is.
-  const { executor } = (doors.doors[0]?.clients.all()[0] as ClientConnection).door;
+  const executor = doors.doors[0]?.clients.all()[0]?.door.executor;
   Object.defineProperty(executor, 'took_ms', { get: () => 2, set: () => undefined });
   const scripts = pipeline(first, Array(6).fill(script).join('|'));
   expect(await second.line('INCR b')).toBeLessThan(8);
