@@ -15,6 +15,12 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
     'return false;',
   ),
   mistake('write-leaves-no-mark', 'order/write-marks.ts', 'this.#written[slot] = ++this.#count;', ''),
+  mistake(
+    'forwarded-read-ignores-its-mark',
+    'execution/marked-reads.ts',
+    ' || executor.changesSince(mark, keySlot)',
+    '',
+  ),
   mistake('marked-read-passes-a-claim', 'execution/operation.ts', ' || this.claims.isToBeWritten(slot)', ''),
   mistake(
     'unheard-message-is-checked-once',

@@ -5,92 +5,58 @@
  *
  * One object serves a whole door.
  */
-import { RefusedError, type Transaction } from '../../../tablet/operation.ts';
+
 import type { HotKeys } from '../../common/hot-keys.ts';
-import type { Evaluation } from '../execution/evaluator.ts';
+import { ImmediateRead } from '../execution/immediate-read.ts';
 import { CROSS_SLOT, commonSlot } from '../execution/routing.ts';
-import { homeSlot } from '../keys/databases.ts';
 import type { OutputAssembler } from '../protocol/output.ts';
 import type { ReplyOwner } from '../protocol/pending-reply.ts';
-import { Constant, ReplyForm } from '../protocol/reply-writer.ts';
-import { Request } from '../protocol/request.ts';
+import { ReplyForm } from '../protocol/reply-writer.ts';
+import type { Request } from '../protocol/request.ts';
 import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import type { Command } from '../table/command-table.ts';
 
 const MINUS = 0x2d;
 /** A larger one gains nothing here. */
 const REQUEST_BYTES_MAX = 65_536;
-const NO_REQUEST = Request.of();
 
-export class ImmediateReads implements Evaluation {
-  command!: Command;
-  owner!: ReplyOwner;
-  request = NO_REQUEST;
-  keySlot = 0;
-  mapEpoch = 0;
-  resp3 = false;
-  readonly staleRead = false;
-  wantedSlot = -1;
-  replyForm: ReplyForm = ReplyForm.none;
-  replyBuffer: Buffer = Constant.empty;
-  replyStart = 0;
-  replyEnd = 0;
+export class ImmediateReads {
   readonly #door: DoorServices;
   readonly #output: OutputAssembler;
   readonly #hotKeys: HotKeys;
+  readonly #read: ImmediateRead;
 
   constructor(door: DoorServices, output: OutputAssembler, hotKeys: HotKeys) {
     this.#door = door;
     this.#output = output;
     this.#hotKeys = hotKeys;
-  }
-
-  get replyBytes(): number {
-    return this.replyForm === ReplyForm.bulk ? this.replyEnd - this.replyStart : this.replyBuffer.length;
+    this.#read = new ImmediateRead(door.executor);
   }
 
   /** For a plain read that the connection may run. False when it was not answered. */
   answer(connection: ClientConnection & ReplyOwner, command: Command, request: Request): boolean {
-    const { executor, router, statistics } = this.#door;
+    const { executor, statistics } = this.#door;
+    const read = this.#read;
     if (request.weight() > REQUEST_BYTES_MAX) return false;
-    this.keySlot = commonSlot(command, request, connection.physicalDatabase);
-    if (this.keySlot === CROSS_SLOT) return false;
-    if (executor.claims.isToBeWritten(this.keySlot)) return false;
-    this.command = command;
-    this.request = request;
-    this.owner = connection;
-    this.resp3 = connection.resp3;
-    this.mapEpoch = executor.databases.current.epoch;
-    if (!router.readNow(homeSlot(this.keySlot), this)) return false;
-    executor.record(this);
-    if (statistics.monitor.isSampled()) this.#sample(executor.took_ms);
-    if (this.replyForm === ReplyForm.bytes && this.replyBuffer[0] === MINUS) statistics.noteError(this.replyBuffer);
-    this.#output.add(this);
+    const slot = commonSlot(command, request, connection.physicalDatabase);
+    if (slot === CROSS_SLOT || executor.claims.isToBeWritten(slot)) return false;
+    read.resp3 = connection.resp3;
+    read.mapEpoch = executor.databases.current.epoch;
+    read.lentBytes_max = this.#output.copiedBytes_max;
+    if (!read.answer(connection, command, request, slot)) return false;
+    if (statistics.monitor.isSampled()) this.#sample(command, request);
+    if (read.replyForm === ReplyForm.bytes && read.replyBuffer[0] === MINUS) statistics.noteError(read.replyBuffer);
+    this.#output.add(read);
     return true;
   }
 
-  /** Lets go of the last request and its reply, which may be large. */
   end(): void {
-    this.request = NO_REQUEST;
-    this.replyBuffer = Constant.empty;
+    this.#read.end();
   }
 
-  execute(transaction: Transaction): void {
-    if (this.#door.executor.evaluate(this, transaction, this.#output.copiedBytes_max) !== undefined)
-      this.refuse('the read has messages to publish');
-  }
-
-  checkReply(): void {
-    // Only what goes to another node has a limit of its own.
-  }
-
-  refuse(text: string): never {
-    throw new RefusedError(text);
-  }
-
-  #sample(took_ms: number): void {
-    this.#door.statistics.monitor.took(took_ms);
-    if (this.#hotKeys.isWatched) countHotKeys(this.#hotKeys, this.command, this.request);
+  #sample(command: Command, request: Request): void {
+    this.#door.statistics.monitor.took(this.#door.executor.took_ms);
+    if (this.#hotKeys.isWatched) countHotKeys(this.#hotKeys, command, request);
   }
 }
 

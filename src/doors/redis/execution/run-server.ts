@@ -11,9 +11,18 @@ import { Ending, encodeAnswer } from '../../common/leader-operation.ts';
 import { Arrivals } from '../order/arrivals.ts';
 import { Constant, replyBytes } from '../protocol/reply-writer.ts';
 import type { CommandTable } from '../table/command-table.ts';
+import { MarkedReads } from './marked-reads.ts';
 import { type CommandOperation, type Executor, OTHER_SLOT, REFUSED } from './operation.ts';
 import { decodeRequest, type Place } from './request-codec.ts';
-import { type DecodedRun, decodeAbandon, decodeMore, decodeRun, encodeReplies, RunAsk } from './run-codec.ts';
+import {
+  type DecodedRun,
+  decodeAbandon,
+  decodeMore,
+  decodeRun,
+  encodeReplies,
+  RunAsk,
+  type RunReply,
+} from './run-codec.ts';
 import { ServedRun, UNKNOWN_COMMAND } from './served-run.ts';
 
 type Respond = (reply: Uint8Array) => void;
@@ -33,6 +42,7 @@ const NO_PLACE: Place = {
 export class RunServer {
   readonly #executor: Executor;
   readonly #table: CommandTable;
+  readonly #markedReads: MarkedReads;
   readonly #arrivals = new Arrivals();
   /** Runs of which only the first replies have been sent. */
   readonly #rests = new Map<number, { readonly run: ServedRun; readonly timer: Timer }>();
@@ -41,12 +51,13 @@ export class RunServer {
   constructor(executor: Executor, table: CommandTable) {
     this.#executor = executor;
     this.#table = table;
+    this.#markedReads = new MarkedReads(executor, table);
     this.#lastRest = executor.marks.own.life;
   }
 
   start(): void {
     this.#executor.router.serve(Service.redisCommand, (from, request, respond) => {
-      if (request[0] === RunAsk.run) this.#serveRun(from, request, respond);
+      if (request[0] === RunAsk.run) this.#executor.router.inBatch(() => this.#serveRun(from, request, respond));
       else if (request[0] === RunAsk.more) this.#answer(this.#takeRest(decodeMore(request)), respond);
       else if (request[0] === RunAsk.abandon) this.#serveAbandon(from, request, respond);
       else this.#serveCommand(from, request, respond);
@@ -55,7 +66,11 @@ export class RunServer {
 
   #serveRun(from: NodeId, request: Buffer, respond: Respond): void {
     const run = decodeRun(request);
-    this.#answer(run && this.#accept(from, run), respond);
+    const answered: RunReply[] = [];
+    if (run?.mark !== undefined && this.#markedReads.answer(run, this.#arrivals.laneOf(from, run.lane), answered)) {
+      this.#executor.statistics.forwardedIn += answered.length;
+      respond(encodeReplies(answered, 0, this.#executor.marks.own));
+    } else this.#answer(run && this.#accept(from, run, answered), respond);
   }
 
   #serveAbandon(from: NodeId, request: Buffer, respond: Respond): void {
@@ -64,9 +79,9 @@ export class RunServer {
     respond(Constant.empty);
   }
 
-  #accept(from: NodeId, run: DecodedRun): ServedRun {
+  #accept(from: NodeId, run: DecodedRun, answered: readonly RunReply[] = []): ServedRun {
     this.#executor.statistics.forwardedIn += run.commands.length;
-    return new ServedRun(this.#executor, this.#table, from, run, this.#arrivals.laneOf(from, run.lane));
+    return new ServedRun(this.#executor, this.#table, from, run, this.#arrivals.laneOf(from, run.lane), answered);
   }
 
   #answer(run: ServedRun | undefined, respond: Respond): void {

@@ -7,7 +7,7 @@ import { UNMARKED } from '../order/step.ts';
 import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
 import type { CommandTable } from '../table/command-table.ts';
 import { CommandOperation, type Executor, type OperationRun, WhenElsewhere } from './operation.ts';
-import type { DecodedRun, RunName } from './run-codec.ts';
+import type { DecodedRun, RunName, RunReply } from './run-codec.ts';
 
 /** Replies beyond this are handed over in pieces. */
 const PIECE_BYTES = threshold('redis.runReplyBytes', 2 * 1_048_576, 8);
@@ -37,7 +37,15 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   #isEvaluating = false;
   #take: TakeReplies | undefined;
 
-  constructor(executor: Executor, table: CommandTable, from: NodeId, run: DecodedRun, lane: ArrivedLane) {
+  /** `answered`: the replies to its first commands, which have been evaluated already. */
+  constructor(
+    executor: Executor,
+    table: CommandTable,
+    from: NodeId,
+    run: DecodedRun,
+    lane: ArrivedLane,
+    answered: readonly RunReply[],
+  ) {
     this.node = from;
     this.noTouch = run.noTouch;
     this.noLoopId = run.noLoopId;
@@ -49,6 +57,8 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     this.#flight = lane.runs;
     this.#flight.push(this);
     this.#makeOperations(table);
+    for (const [index, reply] of answered.entries())
+      Object.assign(this.#operations[index] as CommandOperation, reply).finish();
   }
 
   #makeOperations(table: CommandTable): void {

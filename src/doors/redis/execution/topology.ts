@@ -31,7 +31,7 @@ export class Topology {
   readonly #router: Router;
   #version = -1;
   #clusterId = '';
-  #tabletOfSlot: Int32Array = new Int32Array(SLOT_COUNT).fill(-1);
+  #tabletOfSlot: Int16Array = new Int16Array(SLOT_COUNT).fill(-1);
   #tablets: readonly TabletView[] = [];
   #ranges: LedRange[] = [];
   /** Nodes that own slots. */
@@ -64,7 +64,7 @@ export class Topology {
 
   #index(tablets: readonly TabletView[]): void {
     this.#tablets = tablets;
-    this.#tabletOfSlot = new Int32Array(SLOT_COUNT).fill(-1);
+    this.#tabletOfSlot = new Int16Array(SLOT_COUNT).fill(-1);
     for (const [index, { slotFirst, slotLast }] of tablets.entries())
       this.#tabletOfSlot.fill(index, slotFirst, slotLast + 1);
     const ids = new Set(tablets.map(({ id }) => id));
@@ -72,7 +72,7 @@ export class Topology {
   }
 
   /** `tabletIndexOf` for all slots. It never changes: a split or merge makes a new one. */
-  get layout(): Readonly<Int32Array> {
+  get layout(): Readonly<Int16Array> {
     this.view();
     return this.#tabletOfSlot;
   }

@@ -29,7 +29,7 @@ export class CommandOrder {
   /** Of the commands that are not answered yet. */
   #underWay: Effect = Effect.none;
   /** The lane of each slot, where each tablet has one. Fixed while steps are under way, also when tablets are split or merged. */
-  #layout: Readonly<Int32Array> | undefined;
+  #layout: Readonly<Int16Array> | undefined;
   #lane: Lane | undefined;
   /** By index of the tablet, where only the order within each is asked for. */
   #tabletLanes: Map<number, Lane> | undefined;
