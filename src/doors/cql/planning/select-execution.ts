@@ -89,14 +89,14 @@ export class SelectExecution {
     const nearest = plan.search?.nearest(at, this.#left);
     this.#nearest = nearest && new NearestRows(nearest);
     const reads = plan.reads(at);
-    if (this.#lacksKeys) this.#reads = reads.map(withoutKeys);
+    if (this.#lacksKeys()) this.#reads = reads.map(withoutKeys);
     else this.#reads = nearest && options.leadersAreNew ? reads.map((read) => ({ ...read, nearest })) : reads;
   }
 
   start(): void {
     const { pagingState, key } = this.#options;
 
-    if (pagingState !== null && !this.#isWhole) {
+    if (pagingState !== null && !this.#isWhole()) {
       const state = decodePagingState(pagingState, key, this.#plan.table);
       if (state.position.read === BEHIND_ALL.read) {
         this.#sink.rows(this.#plan.selection.columns, 0, Buffer.alloc(0), null);
@@ -109,12 +109,12 @@ export class SelectExecution {
   }
 
   /** One page: rows that are put in order, aggregates of all rows, and groups whose position cannot be told. */
-  get #isWhole(): boolean {
+  #isWhole(): boolean {
     const { order, isGathered, groupBy } = this.#plan;
-    return order.length > 0 || this.#nearest !== undefined || (isGathered && groupBy.length === 0) || this.#lacksKeys;
+    return order.length > 0 || this.#nearest !== undefined || (isGathered && groupBy.length === 0) || this.#lacksKeys();
   }
 
-  get #lacksKeys(): boolean {
+  #lacksKeys(): boolean {
     const { groupBy, table } = this.#plan;
     // A paging state comes from a node that has learned of the upgrade before this one.
     const { leadersAreNew, pagingState } = this.#options;
@@ -122,9 +122,9 @@ export class SelectExecution {
   }
 
   /** The most rows that this page of the result may have. */
-  get #room(): number {
+  #room(): number {
     const { pageSize } = this.#options;
-    return pageSize > 0 && !this.#isWhole ? Math.min(pageSize, this.#left) : this.#left;
+    return pageSize > 0 && !this.#isWhole() ? Math.min(pageSize, this.#left) : this.#left;
   }
 
   #read(from: PagePosition | null): void {
@@ -132,10 +132,10 @@ export class SelectExecution {
   }
 
   #rowsToRead(): number {
-    if (this.#isWhole) return GATHERED_ROWS.value;
-    if (!this.#plan.isGathered) return this.#room;
+    if (this.#isWhole()) return GATHERED_ROWS.value;
+    if (!this.#plan.isGathered) return this.#room();
     // The size of groups is not known: doubling reads at most about twice what the page needs.
-    this.#gathered = Math.min(GATHERED_ROWS.value, Math.max(this.#room + 1, 2 * this.#gathered));
+    this.#gathered = Math.min(GATHERED_ROWS.value, Math.max(this.#room() + 1, 2 * this.#gathered));
     return this.#gathered;
   }
 
@@ -152,7 +152,7 @@ export class SelectExecution {
 
   pageDone(read: PageOfRows): void {
     if (read.error !== null) this.#fail(read.error);
-    else if (this.#plan.selection.isPlain && !this.#plan.isGathered && !this.#isWhole) {
+    else if (this.#plan.selection.isPlain && !this.#plan.isGathered && !this.#isWhole()) {
       this.#passOn(read);
     } else this.#evaluate(read, new RowCursor(read.pages, this.#plan.selection.projection.wanted.length));
   }
@@ -184,7 +184,7 @@ export class SelectExecution {
         }
       }
       if (this.#grouping !== null) this.#endPageOfGroups(read, this.#grouping);
-      else if (!this.#isWhole) this.#givePage(read);
+      else if (!this.#isWhole()) this.#givePage(read);
       else if (read.next !== null) this.#readOn(read.next);
       else this.#finish(null);
     } catch (error) {
@@ -198,13 +198,13 @@ export class SelectExecution {
     const nearest = this.#nearest;
     if (nearest !== undefined) return () => this.#addIfNear(nearest);
     if (!isGathered) {
-      if (this.#isWhole) return () => this.#addToSorted(selection.values(at), at.cells);
+      if (this.#isWhole()) return () => this.#addToSorted(selection.values(at), at.cells);
       return () => this.#writer.row(selection.values(at));
     }
     // Made only now, when the source has checked the client's position.
     this.#grouping ??= new Grouping(this.#plan, at, this.#from?.after ?? null);
     const grouping = this.#grouping;
-    const room = this.#room;
+    const room = this.#room();
     return () => {
       if (grouping.isAtBoundary) this.#endGroup(grouping);
       if (this.#writer.rowCount < room) grouping.add();
@@ -245,7 +245,7 @@ export class SelectExecution {
   }
 
   #endPageOfGroups(read: PageOfRows, grouping: Grouping): void {
-    const room = this.#room;
+    const room = this.#room();
     if (this.#writer.rowCount === room) this.#finish(room < this.#left ? grouping.position(this.#reads) : null);
     else if (read.next !== null) this.#readOn(read.next);
     else {

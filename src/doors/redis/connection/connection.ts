@@ -207,9 +207,14 @@ export class Connection implements DispatchContext, Waiter, Listener {
     return this.#socket.writableLength + this.#replies.pushedBytes;
   }
 
+  /** Without queued messages, whose bytes all their subscribers share. */
   get bufferedBytes(): number {
     return (
-      this.inputBytes + this.#parser.heapBytes + this.#transaction.queuedBytes + this.#replies.bytes + this.outputBytes
+      this.inputBytes +
+      this.#parser.heapBytes +
+      this.#transaction.queuedBytes +
+      this.#replies.bytes +
+      this.#socket.writableLength
     );
   }
 
@@ -259,7 +264,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   readonly #takeArrived = (): void => {
     this.#taking = true;
     this.#lease = this.isLoading ? 'held' : this.door.lease.state;
-    if (this.#host.turn.isSpent) this.#waitForTurn();
+    if (this.order.waitsForTurn) this.#waitForTurn();
     try {
       if (this.#readsAtOnce() && this.#mayTake()) this.#answerReads();
       while (this.#mayTake()) {
@@ -267,7 +272,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
         if (request === undefined) break;
         this.#held = undefined;
         this.#dispatchOrRefuse(request);
-        if (this.#host.turn.isSpent) this.#waitForTurn();
+        if (this.order.waitsForTurn) this.#waitForTurn();
       }
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;

@@ -31,6 +31,8 @@ export class CommandOrder {
   /** The lane of each slot, where each tablet has one. Fixed while steps are under way, also when tablets are split or merged. */
   #layout: Readonly<Int16Array> | undefined;
   #lane: Lane | undefined;
+  /** Of the step that was submitted last. */
+  #lastLane: Lane | undefined;
   /** By index of the tablet, where only the order within each is asked for. */
   #tabletLanes: Map<number, Lane> | undefined;
 
@@ -58,6 +60,11 @@ export class CommandOrder {
     return (
       this.#underWay === Effect.none || this.#layout === undefined || this.#layout === this.#context.topology.layout
     );
+  }
+
+  /** Further commands would only pile up, beyond the reach of limits and pauses. */
+  get waitsForTurn(): boolean {
+    return this.#context.turn.isSpent || this.#lastLane?.waitsForTurn === true;
   }
 
   mayStart(effect: Effect): boolean {
@@ -88,6 +95,7 @@ export class CommandOrder {
     const tablet = this.#layout?.[step.slot] ?? -1;
     if (tablet < 0) {
       this.#lane ??= new Lane(context, this.#spansTablets);
+      this.#lastLane = this.#lane;
       this.#lane.add(step);
       return;
     }
@@ -97,6 +105,7 @@ export class CommandOrder {
       lane = new Lane(context, this.#spansTablets);
       this.#tabletLanes.set(tablet, lane);
     }
+    this.#lastLane = lane;
     lane.add(step);
   }
 }

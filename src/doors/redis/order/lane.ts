@@ -57,6 +57,8 @@ export class Lane implements Waiter, WindowOwner {
   publication: Publication | undefined;
   /** A step of the flight has such messages. Who subscribes in time for them must get the later ones, too. */
   isPublishing = false;
+  /** It could start steps, and lets others go first. */
+  waitsForTurn = false;
   readonly #context: LaneContext;
   readonly #spansTablets: () => boolean;
   #id: number;
@@ -220,10 +222,9 @@ export class Lane implements Waiter, WindowOwner {
     const waitsForTurn = this.#startSteps();
     this.#sendRun();
     this.#isStarting = false;
-    const { turn, clock } = this.#context;
-    if (!waitsForTurn) this.#isAdvancing = false;
-    else if (turn.isSpent) turn.wait(this);
-    else clock.endOfTurn(() => this.nextTurn());
+    this.waitsForTurn = waitsForTurn;
+    if (waitsForTurn) this.#context.turn.wait(this);
+    else this.#isAdvancing = false;
   }
 
   /** True when it has stopped since the turn, or its slice, is spent. */

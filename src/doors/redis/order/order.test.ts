@@ -1,6 +1,6 @@
 /** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis-order.test.ts. */
 
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
@@ -415,7 +415,8 @@ describe.each([1, 2])('prepared messages for a subscriber on node %i', (node) =>
   });
 
   test('close it, before it hears anything later, when their commit does not come', async () => {
-    vi.spyOn(PreparedInbox.prototype, 'take').mockReturnValueOnce();
+    const take = vi.spyOn(PreparedInbox.prototype, 'take').mockReturnValue();
+    onTestFinished(() => take.mockRestore());
     const connection = subscriber();
     const before = connection?.bytesOut;
     expect(await pipeline(writer, MIXED)).toEqual(['OK', 1, 'OK', 1, '1']);
@@ -504,4 +505,29 @@ test('a pipeline of scripts lets another connection in between', async () => {
   const scripts = pipeline(first, Array(6).fill(script).join('|'));
   expect(await second.line('INCR b')).toBeLessThan(8);
   await scripts;
+});
+
+test('a connection takes no more commands than its slices of scripts get through', async () => {
+  const [writer, other] = [await doors.clustered(), await doors.single(1)];
+  const script = "EVAL return(redis.call('incr','b')) 1 b";
+  await writer.line(script);
+  const [connection] = doors.doors[0]?.clients.all() ?? [];
+  Object.defineProperty(connection?.door.executor, 'took_ms', { get: () => 2, set: () => undefined });
+  const scripts = pipeline(writer, Array(200).fill(script).join('|'));
+  await other.line('CLIENT PAUSE 60000 WRITE');
+  expect(connection?.commandCount).toBeLessThan(100);
+  await other.line('CLIENT UNPAUSE');
+  expect((await scripts).at(-1)).toBe(201);
+});
+
+test('the commit of prepared messages is sent again, and meanwhile they do not count as each subscriber’s memory', async () => {
+  const [writer, listener] = [await doors.single(1), await doors.single(2)];
+  await listener.line('SUBSCRIBE c');
+  const router = doors.cluster.router(1);
+  const call = router.call.bind(router);
+  router.call = (...args) => (Buffer.from(args[2]).includes('COMMIT') ? args[3](null, false) : call(...args));
+  await pipeline(writer, 'SET b 1|PUBLISH c one|SET a 1|PUBLISH c two|SET b 2');
+  router.call = call;
+  expect.soft(Reflect.get(doors.doors[1]?.clients.all()[0] ?? {}, 'bufferedBytes')).toBe(0);
+  expect([await nextMessage(listener), await nextMessage(listener)]).toEqual(['one', 'two']);
 });

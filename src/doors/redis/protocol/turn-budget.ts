@@ -34,14 +34,19 @@ export class TurnBudget {
     if (bytes < LARGE_BYTES.value && this.#left_ms > 0) return;
     this.#left -= bytes;
     this.isSpent = this.#left <= 0 || this.#left_ms <= 0;
+    this.#planRenewal();
+  }
+
+  #planRenewal(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
     this.#clock.endOfTurn(this.#renew);
   }
 
-  /** To be called once for each time that it was found spent. */
+  /** Calls `waiter` once, in a later turn that has budget left. */
   wait(waiter: Waiter): void {
     this.#waiting.push(waiter);
+    this.#planRenewal();
   }
 
   readonly #renew = (): void => {

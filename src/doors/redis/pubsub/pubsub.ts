@@ -22,6 +22,9 @@ import { type Publication, Publications, type Stamp } from './publications.ts';
 import type { Receipt, Sender } from './sender.ts';
 
 const REFRESH_MS = 500;
+/** For about as long as a node keeps prepared messages. */
+const TELL_RETRIES_MAX = 10;
+const TELL_RETRY_MS = 200;
 const DONE = Buffer.from('ok');
 /** After an abort: what is prepared in vain makes a slow link slower. */
 const PREPARE_BACKOFF_MS = 5_000;
@@ -246,14 +249,21 @@ export class PubSub {
     post: (envelope, recipients) => this.#post(envelope, recipients),
     afterDelivery: (done) =>
       this.afterDelivery({ finish: () => done(true), finishInDoubt: () => done(false), needsArrival: true }),
-    tell: (node, request) => {
-      if (node === this.#router.view().self) this.#inbox.prepared.take(request);
-      else this.#router.call(node, Service.redisPubSub, encodeRequest(request, 0, false), () => undefined);
-    },
+    tell: (node, request) => this.#tell(node, request, TELL_RETRIES_MAX),
     aborted: () => {
       this.#preparesFrom_ms = this.#clock.monotonic_ms() + PREPARE_BACKOFF_MS;
     },
   };
+
+  #tell(node: NodeId, request: Request, retries: number): void {
+    if (node === this.#router.view().self) this.#inbox.prepared.take(request);
+    else {
+      this.#router.call(node, Service.redisPubSub, encodeRequest(request, 0, false), (reply) => {
+        if (reply === null && retries > 0)
+          this.#clock.after(TELL_RETRY_MS, () => this.#tell(node, request, retries - 1));
+      });
+    }
+  }
 
   get isTracked(): boolean {
     return this.#news.isTracking || this.#neighbours.tracking.size > 0;
