@@ -1,4 +1,5 @@
 /** The rows of the chart, from the files of the benchmarks. Each is a ratio of rates: above 1, Folkmoot does more. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Comparison } from '../comparison.ts';
@@ -7,6 +8,7 @@ import type { CqlResults } from '../cql/results.ts';
 import type { Machine } from '../measure/machine.ts';
 import type { PostgresResults } from '../postgres-report.ts';
 import type { Results } from '../results.ts';
+import type { SavedRow } from '../speed/report.ts';
 import { ratiosOf, type Spread, spreadOf } from '../statistics.ts';
 
 export interface Row {
@@ -63,6 +65,18 @@ function postgresRows({ rounds }: PostgresResults): Row[] {
   );
 }
 
+function speedGroups(file: string): Group[] {
+  const saved = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as { rows: SavedRow[] }).rows : [];
+  const rows = saved.flatMap(({ title, series: [tree] }) =>
+    (tree?.ratios ?? [])
+      .filter(({ over }) => over.startsWith('Redis'))
+      .map(({ rounds }) => ({ title, ratio: spreadOf(rounds) })),
+  );
+  return saved[0] === undefined || rows.length === 0
+    ? []
+    : [{ title: 'Redis door / Redis Cluster', machine: saved[0].machine, rows }];
+}
+
 export function readGroups(folder: string): Group[] {
   const group = <T extends { machine: Machine }>(name: string, title: string, of: (results: T) => Row[]): Group[] => {
     const file = join(folder, `${name}.json`);
@@ -72,6 +86,7 @@ export function readGroups(folder: string): Group[] {
     return rows.length === 0 ? [] : [{ title, machine: results.machine, rows }];
   };
   return [
+    ...speedGroups(join(folder, 'speed.json')),
     ...group('redis', 'Redis door / Redis with WAIT', redisRows),
     ...group('sustained-1000000', 'Redis door / Redis, sustained', sustainedRows),
     ...group('etcd', 'Redis door / etcd', etcdRows),

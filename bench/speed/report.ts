@@ -7,7 +7,7 @@ import { spreadOf, spreadText } from '../statistics.ts';
 import { GROUPS } from './rows.ts';
 import type { RowResult, Series, Turn } from './turns.ts';
 
-interface SavedRow extends RowResult {
+export interface SavedRow extends RowResult {
   readonly machine: Machine;
 }
 
