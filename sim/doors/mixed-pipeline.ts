@@ -80,7 +80,10 @@ class MixedPipeline {
     const subscriber = this.#connect(machine, () => undefined);
     // One for each step, since a read that meets a claim holds up its connection.
     const readers = this.#kinds.map(() => this.#connect(this.#anyMachine()));
-    await Promise.all(this.#lines.map((line) => ask(line, ...(line === subscriber ? ['HELLO', '3'] : ['PING']))));
+    // The subscriber has no timeout, and its machine may lose power.
+    await Promise.all(
+      this.#lines.map((line) => (line === subscriber ? void ask(line, 'HELLO', '3') : ask(line, 'PING'))),
+    );
     const subscribeAndRead = async (): Promise<unknown[]> => {
       await this.#client.pause(STALL_MS / 6);
       void ask(subscriber, 'SUBSCRIBE', this.#name);

@@ -119,6 +119,8 @@ function voteRequest(core: RaftCore, type: MessageType, to: number, term: Term, 
   message.index = core.log.lastIndex;
   message.logTerm = core.log.lastTerm;
   message.context = context;
+  message.commit = core.log.committed;
+  message.rejectHint = core.log.termAt(core.log.committed);
   return message;
 }
 
@@ -151,6 +153,8 @@ export function handleVoteRequest(core: RaftCore, message: Message): void {
   // Also a replica that takes itself for a learner votes when asked: it may have missed its own promotion, and the
   // candidate could not win without it.
   const isBehind = isBehindWitness(core, message.from, message.index, message.logTerm);
+  // The witness may know that it has been removed, and never campaign.
+  if (isBehind && core.role === Role.follower) learnCommit(core, message.commit, message.rejectHint);
   const granted = free && core.log.isUpToDate(message.index, message.logTerm) && !isBehind;
   const responseType = preVote ? MessageType.preVoteResponse : MessageType.voteResponse;
   // A granted pre-vote is answered in the term that was asked for, or the pre-candidate would take it for an old one.

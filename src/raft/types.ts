@@ -83,11 +83,11 @@ export interface Message {
   logTerm: Term;
   /** append: index of the entry before the first. vote: last log index. appendResponse: last matching (or the rejected) index. readIndexResponse: the read index. heartbeat: `Raft.neededAfter`. */
   index: LogIndex;
-  /** append, heartbeat, snapshot: the leader's commit index. voteResponse, preVoteResponse with reject: the voter's. */
+  /** append, heartbeat, snapshot: the leader's commit index. voteResponse, preVoteResponse with reject: the voter's. vote, preVote: the candidate's. */
   commit: LogIndex;
   /** fortify: the leader has stepped down. */
   reject: boolean;
-  /** appendResponse with reject: where the leader may look next. */
+  /** appendResponse with reject: where the leader may look next. vote, preVote: the term at `commit`. */
   rejectHint: LogIndex;
   /** heartbeat(Response), readIndex(Response): read counter. fortifyResponse: support generation. vote: 1 when the campaign is a leadership transfer. */
   context: number;

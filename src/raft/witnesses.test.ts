@@ -57,3 +57,10 @@ test('a witness that lives and is not elected is given up in the end', () => {
   pass(ELECTION_TICKS);
   expect(grants(3, 2)).toBe(true);
 });
+
+test('a candidate tells what is committed to a replica that waits for a witness, which may have been removed there', () => {
+  const { raft } = restarted();
+  expect(raft.commitIndex).toBeLessThan(2);
+  stepped(raft, message(MessageType.preVote, 3, raft.term + 1, { index: 2, logTerm: 2, commit: 2, rejectHint: 2 }));
+  expect(raft.commitIndex).toBe(2);
+});
