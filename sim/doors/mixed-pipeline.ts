@@ -161,9 +161,12 @@ class MixedPipeline {
     const groups: number[][] = [];
     while (steps.length > 0) groups.push(steps.splice(0, this.#client.prng.pick([1, 1, 3])));
     let known = Math.floor(Math.max(-1, ...this.#heard));
-    const replies = await Promise.all(groups.map((group) => ask(line, 'MGET', ...group.map(this.#keyOf))));
+    const replies = await Promise.all(
+      groups.map((group) => ask(line, group.length > 1 ? 'MGET' : 'GET', ...group.map(this.#keyOf))),
+    );
     for (const [index, group] of groups.entries()) {
-      const values = replies[index];
+      const reply = replies[index];
+      const values = group.length > 1 || reply === undefined ? reply : [reply];
       if (!Array.isArray(values)) continue;
       for (const [at, step] of group.entries()) {
         if (values[at] === null && step < known) this.#missed.set(step, known);
