@@ -232,6 +232,7 @@ export class Cluster implements Router {
       patience_ms: options.requestTimeout_ms,
     });
     this.readiness = new Readiness({
+      isConnected: (node) => this.#transport.connected(node),
       leaders,
       node: self,
       host,

@@ -16,6 +16,7 @@ export interface ReadinessOptions {
   readonly host: () => TabletHost | null;
   readonly metadata: () => Metadata;
   readonly isAlive: (node: NodeId) => boolean;
+  readonly isConnected: (node: NodeId) => boolean;
   /** This node's catalog and clock are confirmed. */
   readonly mayServe: () => boolean;
 }
@@ -74,9 +75,11 @@ export class Readiness {
     ];
   }
 
-  /** A tablet without a leader has nothing to catch up with. */
+  /** A tablet without a leader has nothing to catch up with. Just after a start, a leader may be connected before its heartbeat is heard. */
   #lags(tablet: Tablet): boolean {
-    return this.#livingLeader(tablet.id) !== 0 && !tablet.hasCaughtUp;
+    const { leaders, isConnected } = this.#options;
+    const isLed = this.#livingLeader(tablet.id) !== 0 || isConnected(leaders.get(tablet.id)?.node ?? 0);
+    return isLed && !tablet.hasCaughtUp;
   }
 
   /** 0 when there is none. */
