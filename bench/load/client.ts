@@ -1,5 +1,5 @@
 /**
- * One closed-loop client, as an application's cluster client is one: a connection to every node, one batch under way. A
+ * One client, as an application's cluster client is one: a connection to every node, one batch under way. A
  * batch goes to one node (real clients pipeline to one node, or split and wait for the slowest; the first is kinder to
  * every server, a single Redis included), which is that of a key chosen at random out of all keys.
  */
@@ -37,6 +37,9 @@ export interface Tally {
 
 export interface ClientSetup {
   readonly shape: RequestShape;
+  readonly otherShape?: RequestShape;
+  /** Called after each batch. Without it, the next one is sent at once. */
+  readonly onFree?: ((client: LoadClient) => void) | undefined;
   readonly pipeline: number;
   readonly fill: boolean;
   readonly nodes: readonly Endpoint[];
@@ -53,7 +56,7 @@ export class LoadClient {
   readonly #connections: readonly LoadConnection[];
   readonly #batch: RequestBatch;
   readonly #single: RequestBatch;
-  readonly #expects: number;
+  readonly #other: RequestBatch | undefined;
   readonly #hotSlot: number | undefined;
   /** Keys of the batch under way, for those that are answered with MOVED. */
   readonly #keys: Int32Array;
@@ -72,7 +75,7 @@ export class LoadClient {
     this.#batch = new RequestBatch(shape, setup.pipeline);
     this.#single = new RequestBatch(shape, 1);
     this.#current = this.#batch;
-    this.#expects = shape.expects.charCodeAt(0);
+    this.#other = setup.otherShape && new RequestBatch(setup.otherShape, setup.pipeline);
     this.#hotSlot = shape.hotKey === undefined ? undefined : slotOfKey(shape.hotKey);
     this.#keys = new Int32Array(setup.pipeline);
     this.#random = setup.seed | 1;
@@ -82,8 +85,9 @@ export class LoadClient {
     await Promise.all(this.#connections.map((connection) => connection.opened));
   }
 
-  start(): void {
-    this.#issue();
+  /** Latency counts from `due_ms`, or from when the batch is sent. */
+  start(due_ms?: number): void {
+    this.#issue(due_ms);
   }
 
   /** Ends after the batch under way. */
@@ -115,7 +119,7 @@ export class LoadClient {
   #isExpected(type: number | undefined, length: number): boolean {
     // `$-1\r\n` is a null and `*0\r\n` is empty; nothing shorter than six bytes is a value.
     if ((type === DOLLAR || type === STAR) && length < 6) this.#setup.tally.misses++;
-    return type === this.#expects;
+    return type === this.#current.expects;
   }
 
   #onWait(replicas: number): void {
@@ -152,10 +156,12 @@ export class LoadClient {
       tally.latency.record((performance.now() - this.#started_ms) * 1_000, done);
     }
     if (this.#stopping) this.#setup.onIdle();
-    else this.#issue();
+    else if (this.#setup.onFree === undefined) this.#issue();
+    else if (this.#again.length > 0) this.#issue(this.#started_ms);
+    else this.#setup.onFree(this);
   }
 
-  #issue(): void {
+  #issue(due_ms?: number): void {
     const node = this.#again.length > 0 ? this.#prepareAgain() : this.#prepare();
     const connection = this.#connections[node];
     if (connection === undefined) {
@@ -164,13 +170,13 @@ export class LoadClient {
     }
     this.#answered = 0;
     this.#failed = 0;
-    this.#started_ms = performance.now();
+    this.#started_ms = due_ms ?? performance.now();
     connection.send(this.#current.bytes);
   }
 
   /** Answers the node that the batch is for; -1 when there is nothing left to do. */
   #prepare(): number {
-    this.#current = this.#batch;
+    this.#current = this.#other !== undefined && this.#below(2) === 0 ? this.#other : this.#batch;
     const { fill, keys } = this.#setup;
     if (fill) return this.#prepareFill();
     if (this.#hotSlot !== undefined) {

@@ -6,6 +6,10 @@ import type { SlotRange } from './slots.ts';
 
 export interface LoadPlan {
   readonly shape: RequestShape;
+  /** Takes the place of `shape` in half of the batches. */
+  readonly otherShape?: RequestShape;
+  /** Batches arrive so often a second, and each takes the next free client. Without it, all clients send without a pause. */
+  readonly rate?: number | undefined;
   readonly clients: number;
   /** Requests that a client sends at once. */
   readonly pipeline: number;
@@ -28,6 +32,8 @@ export type FromWorker =
 
 export interface LoadCounts {
   readonly operations: number;
+  /** Operations a second, for each whole second of the window. */
+  readonly rates: readonly number[];
   readonly window_ms: number;
   /** CPU time of the load process in the window. */
   readonly cpu_ms: number;

@@ -32,6 +32,7 @@ export class RequestBatch {
   readonly operations: number;
   /** Replies that the batch is answered with. */
   readonly replies: number;
+  readonly expects: number;
   readonly #keyEnds: readonly (readonly number[])[];
   readonly #memberEnds: readonly (readonly number[])[];
   readonly #scoreEnds: readonly (readonly number[])[];
@@ -41,6 +42,7 @@ export class RequestBatch {
     const wait = shape.waitReplicas > 0 ? commandText('WAIT', `${shape.waitReplicas}`, `${WAIT_TIMEOUT_MS}`) : '';
     this.bytes = Buffer.from(command.repeat(operations) + wait, 'latin1');
     this.operations = operations;
+    this.expects = shape.expects.charCodeAt(0);
     this.replies = operations + (wait === '' ? 0 : 1);
     const keys = endsOf(command, KEY);
     const members = endsOf(command, MEMBER);

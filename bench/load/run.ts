@@ -12,6 +12,8 @@ export interface LoadResult {
   readonly operations: number;
   readonly seconds: number;
   readonly opsPerSecond: number;
+  /** The same for each whole second. */
+  readonly rates: readonly number[];
   readonly p50_us: number;
   readonly p99_us: number;
   readonly max_us: number;
@@ -131,6 +133,7 @@ function addUp(counts: readonly LoadCounts[]): LoadResult {
     operations,
     seconds,
     opsPerSecond: sum((count) => count.operations / (count.window_ms / 1_000)),
+    rates: (counts[0]?.rates ?? []).map((_, second) => sum(({ rates }) => rates[second] ?? Number.NaN)),
     p50_us: latency.percentile_us(0.5),
     p99_us: latency.percentile_us(0.99),
     max_us: latency.max_us,

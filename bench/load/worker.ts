@@ -2,9 +2,11 @@
  * A load process: takes a plan, opens its connections, and runs until it is told to stop. One plan a process, so that no
  * point inherits another one's heap or connections.
  */
+
 import { LoadClient, type Tally } from './client.ts';
 import { Histogram } from './histogram.ts';
 import { KeySpace } from './keys.ts';
+import { pace } from './pacer.ts';
 import type { FromWorker, LoadPlan, ToWorker } from './plan.ts';
 
 class LoadProcess {
@@ -20,6 +22,11 @@ class LoadProcess {
   };
   #clients: LoadClient[] = [];
   #busy = 0;
+  #rate: number | undefined;
+  /** At a fixed rate: clients without a batch, and the times of batches without a client. */
+  readonly #free: LoadClient[] = [];
+  readonly #due_ms: number[] = [];
+  readonly #rates: number[] = [];
   #recorded_ms = 0;
   #cpuAtRecord = process.cpuUsage();
 
@@ -30,13 +37,14 @@ class LoadProcess {
         return send({ type: 'open' });
       case 'start':
         this.#busy = this.#clients.length;
-        for (const client of this.#clients) client.start();
+        if (this.#rate === undefined) for (const client of this.#clients) client.start();
+        else this.#startPool(this.#rate);
         return;
       case 'record':
         this.#tally.recording = true;
         this.#recorded_ms = performance.now();
         this.#cpuAtRecord = process.cpuUsage();
-        return;
+        return this.#noteEachSecond();
       case 'stop':
         return this.#stop();
       case 'close':
@@ -50,7 +58,9 @@ class LoadProcess {
     // A fill goes through the lists as they were.
     if (!plan.fill) setInterval(() => keys.refresh(), 500).unref();
     const filled = plan.nodes.map(() => 0);
-    const shared = { ...plan, keys, tally: this.#tally, filled, onIdle: () => this.#onIdle() };
+    this.#rate = plan.rate;
+    const onFree = plan.rate === undefined ? undefined : (client: LoadClient) => this.#onFree(client);
+    const shared = { ...plan, onFree, keys, tally: this.#tally, filled, onIdle: () => this.#onIdle() };
     this.#clients = Array.from(
       { length: plan.clients },
       (_, index) => new LoadClient({ ...shared, seed: plan.seed + index * 7_919 }),
@@ -58,15 +68,41 @@ class LoadProcess {
     await Promise.all(this.#clients.map((client) => client.open()));
   }
 
+  #startPool(rate: number): void {
+    this.#free.push(...this.#clients);
+    pace(rate, (due_ms) => {
+      const client = this.#free.pop();
+      if (client === undefined) this.#due_ms.push(due_ms);
+      else client.start(due_ms);
+    });
+  }
+
+  #onFree(client: LoadClient): void {
+    const due_ms = this.#due_ms.shift();
+    if (due_ms === undefined) this.#free.push(client);
+    else client.start(due_ms);
+  }
+
+  #noteEachSecond(): void {
+    let last = { at_ms: performance.now(), operations: 0 };
+    setInterval(() => {
+      const now = { at_ms: performance.now(), operations: this.#tally.operations };
+      this.#rates.push(((now.operations - last.operations) * 1_000) / (now.at_ms - last.at_ms));
+      last = now;
+    }, 1_000).unref();
+  }
+
   #stop(): void {
     const { recording: _, latency, ...counts } = this.#tally;
     const cpu = process.cpuUsage(this.#cpuAtRecord);
     this.#tally.recording = false;
+    for (const due_ms of this.#due_ms) latency.record((performance.now() - due_ms) * 1_000, 1);
     for (const client of this.#clients) client.stop();
     send({
       type: 'counts',
       counts: {
         ...counts,
+        rates: this.#rates,
         window_ms: performance.now() - this.#recorded_ms,
         cpu_ms: (cpu.user + cpu.system) / 1_000,
         latency: latency.toJSON(),

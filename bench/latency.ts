@@ -1,0 +1,51 @@
+/** The worst moments of a cluster, and what it costs at rest: `npm run bench -- latency [ROW...]`. */
+import { mkdirSync, rmSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { saveRow, tableOf } from './latency/report.ts';
+import type { Figures } from './latency/row.ts';
+import { ROWS } from './latency/rows.ts';
+import { describeMachine, makeWorkFolder } from './measure/machine.ts';
+import { Flags } from './options.ts';
+import { endServersWithThisProcess } from './servers/child.ts';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const names = ROWS.map(({ name }) => name);
+
+const flags = Flags.parse(
+  `Measures stalls, percentiles, start and rest. Name rows, or none for all: ${names.join(' ')}`,
+  {
+    rounds: { default: '3', help: 'of each row, each on new servers' },
+    scale: { default: '1', help: 'multiplies sizes and durations, for a quick look' },
+    root: { default: '', help: 'the folder of another built package to measure' },
+    save: { default: '', isSwitch: true, help: 'replace these rows in bench/results/latency.md and latency.json' },
+  },
+  names,
+);
+const scale = flags.number('scale');
+const root = resolve(flags.text('root') || ROOT);
+if (flags.isOn('save') && (scale !== 1 || flags.text('root') !== '')) {
+  console.error('Only the working tree at full size is saved: leave out --scale and --root.');
+  process.exit(2);
+}
+
+const folder = makeWorkFolder(ROOT, undefined);
+const removeData = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+endServersWithThisProcess(removeData);
+const machine = flags.isOn('save') ? describeMachine(ROOT, folder) : undefined;
+
+for (const row of ROWS.filter(({ name }) => flags.words.length === 0 || flags.words.includes(name))) {
+  const rounds: Figures[] = [];
+  try {
+    for (let round = 0; round < flags.number('rounds'); round++) {
+      mkdirSync(folder, { recursive: true });
+      rounds.push(await row.measure({ root, folder, scale, round }).finally(removeData));
+      if (machine !== undefined) saveRow(row.name, { machine, rounds });
+    }
+    console.log(`${row.name}\n${tableOf(rounds)}`);
+  } catch (error) {
+    console.error(`${row.name} FAILED: ${error instanceof Error ? error.message : error}`);
+    process.exitCode = 1;
+  }
+}
+process.exit();

@@ -1,0 +1,6 @@
+/** The rows of `npm run bench -- latency`. */
+import { BURST } from './burst.ts';
+import { MIXED } from './mixed.ts';
+import type { LatencyRow } from './row.ts';
+
+export const ROWS: readonly LatencyRow[] = [BURST, MIXED];
