@@ -11,6 +11,8 @@ export interface Clock {
   wall_ms(): number;
   /** Grows by the time for which the machine is suspended, where the system tells. Coarse, and slow to read. */
   slept_ms?(): number;
+  /** Calls `callback` soon after each jump of `wall_ms`, for those who sleep until a time of day. */
+  watchJumps?(callback: () => void): void;
   /** Calls `callback` once, at least `delay_ms` from now. */
   after(delay_ms: number, callback: () => void): Timer;
   /** Calls `callback` every `interval_ms`; a late call is not made up for. */

@@ -2,10 +2,24 @@ import type { Clock, Timer } from './clock.ts';
 
 /** A clock for tests: real timers, and a wall clock that the test can move. */
 export class TestClock implements Clock {
-  offset_ms = 0;
   monotonicOffset_ms = 0;
   /** What is to happen every so often does not, so that a test can do it itself. */
   standStill = false;
+  #offset_ms = 0;
+  readonly #jumpWatchers: (() => void)[] = [];
+
+  get offset_ms(): number {
+    return this.#offset_ms;
+  }
+
+  set offset_ms(offset_ms: number) {
+    this.#offset_ms = offset_ms;
+    for (const callback of this.#jumpWatchers) callback();
+  }
+
+  watchJumps(callback: () => void): void {
+    this.#jumpWatchers.push(callback);
+  }
 
   monotonic_ms(): number {
     return performance.now() + this.monotonicOffset_ms;

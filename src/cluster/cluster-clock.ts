@@ -71,6 +71,9 @@ export class ClusterClock implements Clock {
   #correction_ms = 0;
   /** The readings of the comparison under way. Replaced to discard the replies that are still to come. */
   #readings: Reading[] = [];
+  readonly #jumpWatchers: (() => void)[] = [];
+  /** The time in use minus the monotonic clock, when they were last called. */
+  #toldOffset_ms = 0;
 
   constructor(options: ClusterClockOptions) {
     const { machine, calls } = options;
@@ -95,6 +98,17 @@ export class ClusterClock implements Clock {
 
   wall_ms(): number {
     return this.#steady_ms() + this.#correction_ms;
+  }
+
+  watchJumps(callback: () => void): void {
+    this.#jumpWatchers.push(callback);
+  }
+
+  #tellOfJump(): void {
+    const offset_ms = this.wall_ms() - this.monotonic_ms();
+    if (Math.abs(offset_ms - this.#toldOffset_ms) < STEP_MS_MIN) return;
+    this.#toldOffset_ms = offset_ms;
+    for (const callback of this.#jumpWatchers) callback();
   }
 
   /** How far the machine's clock is ahead of the time in use; 0 while they agree. */
@@ -200,6 +214,7 @@ export class ClusterClock implements Clock {
       // So few can elect a metadata leader, and serve. But the first to answer do not overrule what more have said.
       this.#doubt(this.#rangeOf(heard));
     }
+    this.#tellOfJump();
   }
 
   /** So many of the clocks are at least at its one end, and so many at most at the other. */

@@ -10,6 +10,7 @@ import type { Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { Connection } from '../base/network.ts';
 import { NO_PORTS } from '../base/ports.ts';
+import { Scheduler } from '../base/scheduler.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
 import { FILLER_GROUP } from '../storage/wal-format.ts';
@@ -85,6 +86,7 @@ import {
   type SectionDivider,
   type Slot,
   type TabletId,
+  type TabletWatcher,
 } from './view.ts';
 import { buildView } from './view-builder.ts';
 
@@ -115,6 +117,8 @@ export class Cluster implements Router {
   readonly #lease: CatalogLease;
   readonly #fencing: ChangeFencing;
   readonly rpc: Rpc;
+  readonly scheduler: Scheduler;
+  readonly #tabletWatchers: TabletWatcher[] = [];
   /** The time by which data expires; doors tell no other. */
   readonly clock: ClusterClock;
   /** Users of all doors. */
@@ -165,6 +169,7 @@ export class Cluster implements Router {
     this.#options = options;
     this.#log = options.logger;
     const { network, clock, logger, prng } = options;
+    this.scheduler = new Scheduler(clock);
     this.#identity = new IdentityKeeper(options);
     this.#transport = new Transport(
       { network, clock, logger, prng: prng.fork() },
@@ -661,8 +666,12 @@ export class Cluster implements Router {
     this.#administration.holdRemovals(isNeeded);
   }
 
-  isIdle(tablet: TabletId): boolean {
-    return this.#host?.isIdle(tablet) ?? false;
+  leads(tablet: TabletId): boolean {
+    return this.#host?.get(tablet)?.serving === true && !this.backup.isRestoring && this.#mayServe();
+  }
+
+  watchTablets(watcher: TabletWatcher): void {
+    this.#tabletWatchers.push(watcher);
   }
 
   call(
@@ -720,7 +729,9 @@ export class Cluster implements Router {
       transport: this.#transport,
       rangesOf: (tablet, content) => rangesOf(this.metadata, tablet, content),
       leadershipChanged: (tablet) => this.#leadershipChanged(tablet),
+      scheduler: this.scheduler,
       applied: (tablet) => {
+        for (const watcher of this.#tabletWatchers) watcher.written(tablet.id);
         if (tablet.id !== METADATA_TABLET) return;
         this.#metadata.refresh();
         this.#catalog.refresh();
@@ -894,6 +905,7 @@ export class Cluster implements Router {
   #viewChanged(): void {
     this.#viewVersion += 1;
     this.#view = null;
+    for (const watcher of this.#tabletWatchers) watcher.viewChanged();
   }
 
   // Work that repeats.

@@ -2,7 +2,9 @@
  * What the doors see of the cluster: who is there, who leads which slots, and how to reach a leader. Kept up to date by
  * every node in its own memory, so that answering costs nothing on the network.
  */
+
 import type { NodePorts } from '../base/ports.ts';
+import type { Scheduler } from '../base/scheduler.ts';
 import type { TabletOperation, TabletRead, Transaction } from '../tablet/operation.ts';
 
 /** Positive integer, given out once by the metadata group, never used again. */
@@ -124,7 +126,16 @@ export interface RoutedOperation extends TabletOperation {
   elsewhere(node: NodeId): void;
 }
 
+/** Called in the middle of a change: it may plan work, but not do any. */
+export interface TabletWatcher {
+  viewChanged(): void;
+  /** This node's replica has applied entries. */
+  written(tablet: TabletId): void;
+}
+
 export interface Router {
+  /** The node's one scheduler of background work. */
+  readonly scheduler: Scheduler;
   /** The current view; a new object whenever something changed. */
   view(): ClusterView;
   /**
@@ -145,8 +156,9 @@ export interface Router {
   announceWork?(): void;
   /** Ids of the tablets that this node leads now. */
   ledTablets(): readonly TabletId[];
-  /** Whether this node's replica of the tablet has had nothing to do for a while. */
-  isIdle?(tablet: TabletId): boolean;
+  /** Whether it is one of `ledTablets`. */
+  leads(tablet: TabletId): boolean;
+  watchTablets(watcher: TabletWatcher): void;
   /**
    * Sends a request to a service on another node. `onReply` is called once: with the reply, or with null and `sent`,
    * which is false when the request certainly did not leave this node.

@@ -234,6 +234,7 @@ function registerStorage(metrics: Metrics, cluster: Cluster): void {
     'Free space inside the store, which folkmoot compact gives back to the disk',
     () => cluster.storage?.store.reusableBytes?.() ?? 0,
   );
+  cluster.scheduler.registerMetrics(metrics);
   metrics.gauges('folkmoot_raft_retained_bytes', 'Log kept for lagging replicas', ['place'], () => [
     { labels: { place: 'memory' }, value: cluster.host?.retainedLog.memoryBytes ?? 0 },
     { labels: { place: 'disk' }, value: cluster.host?.retainedLog.diskBytes ?? 0 },

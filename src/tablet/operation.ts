@@ -76,6 +76,8 @@ export interface Transaction {
    * when a handover waits already, or has just happened.
    */
   deferHandover?(): (() => void) | undefined;
+  /** On a leader: the calls of `put` in all transactions of this replica so far. */
+  readonly puts?: number;
   /** A write would be refused as `overloaded`. */
   readonly isOverloaded?: boolean;
   /** The value or undefined. Shared with others: read it, never change it, copy it to keep a part of it for long. */

@@ -3,9 +3,11 @@
  * value is given up, and so rebuilt from its peers. That waits until they are all there: until then it is a vote that may be needed,
  * and a read of that value is refused anyway.
  */
-import type { Clock, Timer } from '../base/clock.ts';
+
+import type { Timer } from '../base/clock.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
+import type { Job, Scheduler } from '../base/scheduler.ts';
 import { DamagedError } from '../storage/errors.ts';
 import type { ByteKey, OrderedStore, ScrubbedPart } from '../storage/ordered-store.ts';
 import type { SupportSource } from './peer-link.ts';
@@ -19,7 +21,7 @@ const PASS_INTERVAL_MS = 24 * 60 * 60 * 1_000;
 const RETRY_MS = 1_000;
 
 export interface StoreScrubberOptions {
-  readonly clock: Clock;
+  readonly scheduler: Scheduler;
   readonly logger: Logger;
   readonly store: OrderedStore;
   readonly support: SupportSource;
@@ -33,8 +35,9 @@ export class StoreScrubber {
   readonly #options: StoreScrubberOptions;
   /** A damaged key of each replica that has not been given up yet. */
   readonly #found = new Map<Tablet, ByteKey>();
-  #next: Timer | null = null;
-  #repair: Timer | null = null;
+  readonly #next: Job = { name: 'scrub', run: () => void this.#scrub(this.#from) };
+  readonly #repair: Job = { name: 'scrub', run: () => this.#giveUpReplicas() };
+  #from: ByteKey = '';
   #isStopped = false;
 
   constructor(options: StoreScrubberOptions) {
@@ -46,14 +49,17 @@ export class StoreScrubber {
     return {
       cancel: () => {
         this.#isStopped = true;
-        this.#next?.cancel();
-        this.#repair?.cancel();
+        this.#options.scheduler.cancel(this.#next);
+        this.#options.scheduler.cancel(this.#repair);
       },
     };
   }
 
   #plan(delay_ms: number, from: ByteKey): void {
-    this.#next = this.#options.clock.after(delay_ms, () => void this.#scrub(from));
+    const { scheduler } = this.#options;
+    this.#from = from;
+    scheduler.setBehind(this.#next, from !== '');
+    scheduler.plan(this.#next, delay_ms);
   }
 
   async #scrub(from: ByteKey): Promise<void> {
@@ -93,7 +99,7 @@ export class StoreScrubber {
   }
 
   #giveUpReplicas(): void {
-    const { clock, tablets, damaged } = this.#options;
+    const { scheduler, tablets, damaged } = this.#options;
     for (const [tablet, key] of this.#found) {
       const isHere = tablets.get(tablet.id) === tablet && !tablet.installing;
       if (isHere && !this.#hasAllPeers(tablet)) continue;
@@ -101,8 +107,7 @@ export class StoreScrubber {
       if (isHere)
         damaged(tablet, new DamagedError(`the value of key ${Buffer.from(key, 'latin1').toString('hex')} is damaged`));
     }
-    this.#repair?.cancel();
-    if (this.#found.size > 0) this.#repair = clock.after(RETRY_MS, () => this.#giveUpReplicas());
+    if (this.#found.size > 0) scheduler.plan(this.#repair, RETRY_MS);
   }
 
   /** The others are a majority without this replica, and all there. */

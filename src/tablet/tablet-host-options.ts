@@ -4,6 +4,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Disk } from '../base/disk.ts';
 import type { Logger } from '../base/log.ts';
 import type { Prng } from '../base/prng.ts';
+import type { Scheduler } from '../base/scheduler.ts';
 import type { ReplicaId } from '../raft/types.ts';
 import type { KeyFinder, KeyRange, OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
@@ -15,6 +16,7 @@ import type { Tablet, TabletLimits } from './tablet.ts';
 export interface TabletHostOptions {
   readonly node: number;
   readonly clock: Clock;
+  readonly scheduler: Scheduler;
   readonly prng: Prng;
   readonly logger: Logger;
   readonly wal: Wal;

@@ -239,12 +239,6 @@ export class TabletHost {
     return this.#room.isFull ? 0 : this.#room.spareBytes + (this.#options.store.reusableBytes?.() ?? 0);
   }
 
-  /** It has been quiet for long enough to sleep. */
-  isIdle(id: number): boolean {
-    const tablet = this.#tablets.get(id);
-    return tablet !== undefined && this.#ticker.isRested(tablet);
-  }
-
   /** See `Ticker.asleepSince`. */
   get asleepSince(): number | null {
     return this.#ticker.asleepSince;

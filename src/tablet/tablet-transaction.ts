@@ -28,6 +28,7 @@ export class LeaderTransaction implements Transaction {
   term = 0;
   sequence = 0;
   lineage = {};
+  puts = 0;
   /** Whether the operation that ran last has written. */
   wrote = false;
   /** The batch that collects writes, null until the first one. The tablet takes it away when it seals. */
@@ -108,6 +109,7 @@ export class LeaderTransaction implements Transaction {
     const batch = this.#writable(key);
     this.#work.step(value);
     batch.put(key, value);
+    this.puts += 1;
     if (batch.bytes > ENTRY_BYTES_MAX) throw new RefusedError('an entry is longer than a frame between nodes');
     if (batch.bytes > this.roomBytes) throw new RefusedError('the disk has no room for the entry', Outcome.full);
   }

@@ -34,6 +34,7 @@ export function makeHost(from: {
   readonly identity: Identity;
   readonly storage: OpenedStorage;
   readonly transport: Transport;
+  readonly scheduler: TabletHostOptions['scheduler'];
   readonly rangesOf: TabletHostOptions['rangesOf'];
   readonly leadershipChanged: (tablet: Tablet) => void;
   readonly applied: (tablet: Tablet) => void;
@@ -51,6 +52,7 @@ export function makeHost(from: {
   return new TabletHost({
     node: identity.node,
     clock: options.clock,
+    scheduler: from.scheduler,
     prng: options.prng.fork(),
     logger: options.logger,
     wal,

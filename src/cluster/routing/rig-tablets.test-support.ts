@@ -4,6 +4,7 @@ import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { silentLogger } from '../../base/log.ts';
 import { Prng } from '../../base/prng.ts';
+import { Scheduler } from '../../base/scheduler.ts';
 import { TestClock } from '../../base/test-clock.test-support.ts';
 import { MemoryDisk } from '../../storage/memory-disk.test-support.ts';
 import { SortedStore } from '../../storage/sorted-store.test-support.ts';
@@ -94,6 +95,7 @@ export async function startHost(
   views: readonly TabletView[],
   wall: Clock,
   leadershipChanged: (tablet: Tablet) => void,
+  applied: (tablet: Tablet) => void = () => undefined,
 ): Promise<RigHost> {
   const intervals: (() => void)[] = [];
   const store = new SortedStore();
@@ -117,6 +119,7 @@ export async function startHost(
   const host = new TabletHost({
     ...log,
     node: 1,
+    scheduler: new Scheduler(clock),
     clock,
     prng,
     logger: silentLogger,
@@ -144,7 +147,7 @@ export async function startHost(
     },
     events: {
       leadershipChanged,
-      applied: () => undefined,
+      applied,
       handOver: () => undefined,
       lost: () => undefined,
       failed: (error) => {

@@ -2,7 +2,9 @@
  * What the doors' tests run on: for each node a real SlotRouter, over real tablets. The test says which node leads a tablet, and
  * loses replies and stops nodes. The nodes share one replica of each tablet; replication is tested by the simulator.
  */
+
 import type { Clock, Timer } from '../../base/clock.ts';
+import { Scheduler } from '../../base/scheduler.ts';
 import { turns } from '../../tablet/host-rig.test-support.ts';
 import { Outcome, type TabletOperation, type TabletRead, type Transaction } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
@@ -16,6 +18,7 @@ import {
   Service,
   SLOT_COUNT,
   type TabletView,
+  type TabletWatcher,
 } from '../view.ts';
 import { LeaderTable } from './leader-table.ts';
 import { type RigHost, type RigTablet, startHost } from './rig-tablets.test-support.ts';
@@ -67,7 +70,14 @@ export class RouterRig {
 
   static async start(shape: RigShape): Promise<RouterRig> {
     const rig = new RouterRig(shape);
-    rig.host = await startHost(rig.tablets, shape.clock, ({ id }) => rig.stores.length > 0 && rig.#announce(id));
+    rig.host = await startHost(
+      rig.tablets,
+      shape.clock,
+      ({ id }) => rig.stores.length > 0 && rig.#announce(id),
+      ({ id }) => {
+        for (const { watchers } of rig.routers) for (const watcher of watchers) watcher.written(id);
+      },
+    );
     rig.stores = rig.host.tablets;
     for (const { id } of rig.nodes) rig.routers.push(new RigRouter(rig, id, shape));
     for (const { id } of rig.tablets) rig.#announce(id);
@@ -192,6 +202,8 @@ export class RouterRig {
 
 export class RigRouter implements Router {
   readonly id: NodeId;
+  readonly scheduler: Scheduler;
+  readonly watchers: TabletWatcher[] = [];
   isStopped = false;
   readonly #rig: RouterRig;
   readonly #leaders: LeaderTable = new LeaderTable(() => undefined);
@@ -207,6 +219,12 @@ export class RigRouter implements Router {
     this.#rig = rig;
     this.id = id;
     // Tests stop the intervals of their clocks, to keep the doors' background still.
+    this.scheduler = new Scheduler({
+      monotonic_ms: () => clock.monotonic_ms(),
+      endOfTurn: (callback) => clock.endOfTurn(callback),
+      // The scheduler cancels a timer that has fired.
+      after: (delay_ms, callback) => clock.every(delay_ms, callback),
+    });
     const every = (interval_ms: number, callback: () => void): Timer => {
       let timer: Timer;
       const plan = (): void => {
@@ -252,6 +270,7 @@ export class RigRouter implements Router {
   heard({ id, leader, term }: TabletView): void {
     this.#leaders.heard(id, leader, term);
     this.#slots.leaderChanged(id);
+    for (const watcher of this.watchers) watcher.viewChanged();
   }
 
   endWaiting(): void {
@@ -286,9 +305,16 @@ export class RigRouter implements Router {
 
   submitToTablet(tablet: number, operation: TabletOperation): void {
     if (this.isStopped) return;
-    if (this.ledTablets().includes(tablet))
-      this.#rig.run(this, (this.#rig.stores[tablet - 1] as RigTablet).replica, operation);
+    if (this.leads(tablet)) this.#rig.run(this, (this.#rig.stores[tablet - 1] as RigTablet).replica, operation);
     else operation.complete(Outcome.notLeader);
+  }
+
+  leads(tablet: number): boolean {
+    return this.ledTablets().includes(tablet);
+  }
+
+  watchTablets(watcher: TabletWatcher): void {
+    this.watchers.push(watcher);
   }
 
   ledTablets(): readonly number[] {

@@ -2,33 +2,16 @@
  * The work that no client waits for, done by the leader of each tablet through the log like any write: what has expired, elements of
  * collections that are gone, dropped tables, new indexes. Reads are right without it; it gives back room.
  *
- * Every 100 ms each tablet that this node leads gets one operation, in which each of its sweeps does a bounded piece. Sweeps that have more
- * to do go on as soon as the piece is durable, up to a number of pieces a period, so that users' writes keep most of the log. Tablets
- * that are not written to take turns, a few in each period.
+ * This file keeps a door's sweeps for the tablets that the node leads, and wakes them (docs/internals/background.md).
  */
-import type { Clock, Timer } from '../../base/clock.ts';
-import type { Logger } from '../../base/log.ts';
-import type { ClusterView, Router, TabletId, TabletView } from '../../cluster/view.ts';
-import { DamagedError } from '../../storage/errors.ts';
-import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
+import type { Job } from '../../base/scheduler.ts';
+import type { TabletId, TabletView } from '../../cluster/view.ts';
+import { type BackgroundParts, REST_MS, type Sweep, SweepJob, type SweptTablet } from './sweep-job.ts';
 
-const PERIOD_MS = 100;
-/** Time a round may take on the main thread; the next one goes on where it stopped. */
-const BUDGET_MS = 10;
-/** Idle tablets that a round looks at. With 700 of them on a node, each has its turn every 9 s. */
-const IDLE_TABLETS_MAX = 8;
-/** A piece that has not been answered for so long never will be, and another one takes its place. */
-const PATIENCE_MS = 60_000;
+export type { Sweep };
 
-/** One kind of work on one tablet. */
-export interface Sweep {
-  /** It only removes, and goes on while the disks are full. */
-  readonly freesSpace?: boolean | undefined;
-  /** Does a bounded piece of work in a transaction. May run again before `settle` if the first run had no effect. */
-  run(transaction: Transaction): void;
-  /** The piece is durable, or with `done` false is not; with `isUnknown` it may be. True when there is more to do at once. */
-  settle(done: boolean, isUnknown?: boolean): boolean;
-}
+/** With its label in metrics, such as `redis_expiry`. Several sweeps of a tablet may have the same. */
+export type NamedSweep = readonly [name: string, sweep: Sweep];
 
 /** The slots that a sweep looks at: those of a tablet. */
 export interface TabletRange {
@@ -36,180 +19,91 @@ export interface TabletRange {
   readonly slotLast: number;
 }
 
-export interface BackgroundParts {
-  readonly router: Router;
-  readonly clock: Clock;
-  readonly logger: Logger;
+interface TabletJobs extends SweptTablet {
+  readonly jobs: SweepJob[];
 }
 
 export abstract class Background {
   readonly #parts: BackgroundParts;
-  readonly #pieces_max: number;
-  #timer: Timer | undefined;
-  #nextTablet = 0;
-  #nextIdle = 0;
-  #byId: { readonly view: ClusterView; readonly tablets: Map<TabletId, TabletView> } | null = null;
-  readonly #sweepers = new Map<TabletId, Sweeper>();
+  readonly #tablets = new Map<TabletId, TabletJobs>();
+  readonly #review: Job = { name: 'leadership', run: () => this.#followView() };
+  #upgradeFrom: number | undefined;
+  #isStopped = false;
 
-  /** `pieces_max`: of a tablet, in a period. */
-  constructor(parts: BackgroundParts, pieces_max: number) {
+  constructor(parts: BackgroundParts) {
     this.#parts = parts;
-    this.#pieces_max = pieces_max;
   }
 
   /** The door's work on a tablet. Asked once for each. */
-  protected abstract sweepsOf(tablet: TabletView): readonly Sweep[];
+  protected abstract sweepsOf(tablet: TabletView): readonly NamedSweep[];
 
   start(): void {
-    this.#timer = this.#parts.clock.every(PERIOD_MS, () => this.round());
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
-    for (const sweeper of this.#sweepers.values()) sweeper.stop();
-  }
-
-  /** The timer's work. */
-  round(): void {
-    const { clock, router } = this.#parts;
-    const led = this.#dueTablets();
-    const view = router.view();
-    const byId = this.#tabletsOf(view);
-    const start_ms = clock.monotonic_ms();
-    for (let visited = 0; visited < led.length; visited += 1) {
-      const id = led[this.#nextTablet % led.length] as TabletId;
-      this.#nextTablet += 1;
-      const tablet = byId.get(id);
-      if (tablet !== undefined) this.#sweeperOf(tablet).begin();
-      if (clock.monotonic_ms() - start_ms > BUDGET_MS) return;
-    }
-  }
-
-  #tabletsOf(view: ClusterView): ReadonlyMap<TabletId, TabletView> {
-    if (this.#byId?.view === view) return this.#byId.tablets;
-    const tablets = new Map(view.tablets.map((tablet) => [tablet.id, tablet]));
-    this.#byId = { view, tablets };
-    // Those that were split or merged.
-    for (const id of this.#sweepers.keys()) if (!tablets.has(id)) this.#sweepers.delete(id);
-    return tablets;
-  }
-
-  #dueTablets(): readonly TabletId[] {
-    const { router } = this.#parts;
-    const led = router.ledTablets();
-    if (led.length <= IDLE_TABLETS_MAX || router.isIdle === undefined) return led;
-    const first = this.#nextIdle % led.length;
-    this.#nextIdle = first + IDLE_TABLETS_MAX;
-    const hasTurn = (at: number): boolean => (at - first + led.length) % led.length < IDLE_TABLETS_MAX;
-    return led.filter((id, at) => hasTurn(at) || !router.isIdle?.(id) || this.#sweepers.get(id)?.hasMore);
-  }
-
-  #sweeperOf(tablet: TabletView): Sweeper {
-    let sweeper = this.#sweepers.get(tablet.id);
-    if (sweeper === undefined) {
-      sweeper = new Sweeper(this.#parts, tablet.id, this.sweepsOf(tablet), this.#pieces_max);
-      this.#sweepers.set(tablet.id, sweeper);
-    }
-    return sweeper;
-  }
-}
-
-/** The sweeps of one tablet, as one operation after the other. */
-class Sweeper {
-  /** Its last piece left work that can be done at once. */
-  hasMore = false;
-  readonly #parts: BackgroundParts;
-  readonly #tablet: TabletId;
-  readonly #sweeps: readonly Sweep[];
-  readonly #pieces_max: number;
-  #piece: Piece | null = null;
-  #begun_ms = 0;
-  #pieces = 0;
-  #isStopped = false;
-  /** Has met a defect: from then on each kind of work is done alone, so that the others go on. */
-  #isCareful = false;
-  #turn = 0;
-  readonly #failed = new Set<Sweep>();
-
-  constructor(parts: BackgroundParts, tablet: TabletId, sweeps: readonly Sweep[], pieces_max: number) {
-    this.#parts = parts;
-    this.#tablet = tablet;
-    this.#sweeps = sweeps;
-    this.#pieces_max = pieces_max;
-  }
-
-  begin(): void {
-    if (this.#piece !== null) {
-      if (this.#parts.clock.monotonic_ms() - this.#begun_ms < PATIENCE_MS) return;
-      for (const sweep of this.#sweeps) sweep.settle(false, true);
-    }
-    this.#pieces = 0;
-    this.#turn += 1;
-    this.#submit(this.#isCareful ? [this.#sweeps[this.#turn % this.#sweeps.length] as Sweep] : this.#sweeps);
+    const { router, clock } = this.#parts;
+    const viewChanged = (): void => {
+      if (!this.#isStopped) router.scheduler.plan(this.#review, REST_MS);
+    };
+    router.watchTablets({ viewChanged, written: (tablet) => this.#written(tablet) });
+    clock.watchJumps?.(() => this.wake());
+    viewChanged();
   }
 
   stop(): void {
     this.#isStopped = true;
+    this.#parts.router.scheduler.cancel(this.#review);
+    for (const tablet of this.#tablets.values()) setTerm(tablet, 0);
   }
 
-  /** Whoever leads the tablet next would meet the same: the node goes on. */
-  failed(sweep: Sweep, error: unknown): void {
-    this.#isCareful = true;
-    if (this.#failed.has(sweep)) return;
-    this.#failed.add(sweep);
-    const text = 'the background has met a defect of Folkmoot and leaves a part of its work undone';
-    this.#parts.logger.error({ err: error, tablet: this.#tablet }, text);
-  }
-
-  #submit(sweeps: readonly Sweep[]): void {
-    this.#pieces += 1;
-    this.#begun_ms = this.#parts.clock.monotonic_ms();
-    this.#piece = new Piece(this, sweeps);
-    this.#parts.router.submitToTablet(this.#tablet, this.#piece);
-  }
-
-  /** False for one that was given up. */
-  isUnderWay(piece: Piece): boolean {
-    return this.#piece === piece;
-  }
-
-  ended(piece: Piece, outcome: Outcome): void {
-    const { sweeps } = piece;
-    this.#piece = null;
-    let more = sweeps.filter((sweep) => sweep.settle(outcome === Outcome.done, outcome === Outcome.unknown));
-    if (outcome === Outcome.full && !piece.usesReserve) more = sweeps.filter(({ freesSpace }) => freesSpace);
-    this.hasMore = more.length > 0;
-    if (more.length > 0 && this.#pieces < this.#pieces_max && !this.#isStopped) this.#submit(more);
-  }
-}
-
-class Piece implements TabletOperation {
-  readonly #sweeper: Sweeper;
-  readonly sweeps: readonly Sweep[];
-
-  constructor(sweeper: Sweeper, sweeps: readonly Sweep[]) {
-    this.#sweeper = sweeper;
-    this.sweeps = sweeps;
-  }
-
-  get usesReserve(): boolean {
-    return this.sweeps.every(({ freesSpace }) => freesSpace);
-  }
-
-  execute(transaction: Transaction): void {
-    if (!this.#sweeper.isUnderWay(this)) return;
-    for (const sweep of this.sweeps) {
-      try {
-        sweep.run(transaction);
-      } catch (error) {
-        if (error instanceof DamagedError || error instanceof RefusedError) throw error;
-        this.#sweeper.failed(sweep, error);
-        throw new RefusedError('the background met a defect');
-      }
+  /** Something has changed that may bring work, such as a schema or a setting. Left out: all tablets, all sweeps. */
+  wake(only: { readonly tablet?: TabletId; readonly name?: string } = {}, delay_ms = REST_MS): void {
+    for (const tablet of only.tablet === undefined ? this.#tablets.values() : [this.#tablets.get(only.tablet)]) {
+      if (tablet === undefined || tablet.term === 0) continue;
+      for (const job of tablet.jobs) if (job.name === (only.name ?? job.name)) job.wake(delay_ms);
     }
   }
 
-  complete(outcome: Outcome): void {
-    if (this.#sweeper.isUnderWay(this)) this.#sweeper.ended(this, outcome);
+  /** Runs every sweep without delay, also before `start`. */
+  round(): void {
+    this.#followView();
+    this.wake({}, 0);
+  }
+
+  #written(id: TabletId): void {
+    const tablet = this.#tablets.get(id);
+    if (tablet === undefined || tablet.term === 0 || tablet.isWriteTold) return;
+    tablet.isWriteTold = true;
+    for (const job of tablet.jobs) job.written();
+  }
+
+  #followView(): void {
+    if (this.#isStopped) return;
+    const { tablets, self, upgrade } = this.#parts.router.view();
+    const leaders = new Map(tablets.map(({ id, leader }) => [id, leader]));
+    for (const [id, tablet] of this.#tablets) {
+      if (leaders.get(id) !== self) setTerm(tablet, 0);
+      // It was split or merged.
+      if (!leaders.has(id)) this.#tablets.delete(id);
+    }
+    for (const view of tablets) if (view.leader === self) setTerm(this.#jobsOf(view), view.term);
+    if (upgrade?.from !== this.#upgradeFrom) this.wake();
+    this.#upgradeFrom = upgrade?.from;
+  }
+
+  #jobsOf(view: TabletView): TabletJobs {
+    let tablet = this.#tablets.get(view.id);
+    if (tablet === undefined) {
+      tablet = { id: view.id, term: 0, isWriteTold: false, jobs: [] };
+      for (const [name, sweep] of this.sweepsOf(view)) tablet.jobs.push(new SweepJob(this.#parts, tablet, name, sweep));
+      this.#tablets.set(view.id, tablet);
+    }
+    return tablet;
+  }
+}
+
+function setTerm(tablet: TabletJobs, term: number): void {
+  if (term === tablet.term) return;
+  tablet.term = term;
+  for (const job of tablet.jobs) {
+    if (term === 0) job.suspend();
+    else job.wake(0);
   }
 }

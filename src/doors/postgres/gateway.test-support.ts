@@ -35,6 +35,11 @@ export class TestNodes {
       readNow: unused,
       submitToTablet: unused,
       ledTablets: unused,
+      leads: unused,
+      watchTablets: unused,
+      get scheduler() {
+        return unused();
+      },
       readLocal: unused,
       call: (node, service, request, onReply) => {
         const handler = this.#handlers.get(`${node}/${service}`);

@@ -4,7 +4,7 @@
  */
 
 import { SLOT_COUNT, type TabletView } from '../../cluster/view.ts';
-import { Background, type Sweep } from '../common/background.ts';
+import { Background, type NamedSweep } from '../common/background.ts';
 import { RecountSweep } from './eviction/recount-sweep.ts';
 import { ExpirySweep } from './execution/expiry.ts';
 import { databaseSlotsIn } from './keys/databases.ts';
@@ -12,13 +12,11 @@ import { FIELD_MOMENTS, KEY_MOMENTS } from './keys/key-layout.ts';
 import { ReclaimSweep } from './keys/reclaim.ts';
 import type { DoorServices } from './server/connection-view.ts';
 
-const PIECES_MAX = 10;
-
 export class RedisBackground extends Background {
   readonly #door: DoorServices;
 
   constructor(door: DoorServices) {
-    super(door, PIECES_MAX);
+    super(door);
     this.#door = door;
   }
 
@@ -31,7 +29,7 @@ export class RedisBackground extends Background {
     executor.timings.addEvent('expire-cycle', clock.wall_ms(), took_ms);
   }
 
-  protected sweepsOf(tablet: TabletView): readonly Sweep[] {
+  protected sweepsOf(tablet: TabletView): readonly NamedSweep[] {
     const databases = {
       id: tablet.id,
       slotFirst: SLOT_COUNT + tablet.slotFirst,
@@ -43,6 +41,9 @@ export class RedisBackground extends Background {
       new ExpirySweep(range, FIELD_MOMENTS, this.#door),
       new ReclaimSweep(range),
     ]);
-    return [new RecountSweep(tablet, this.#door.executor), ...removals];
+    return [new RecountSweep(tablet, this.#door.executor), ...removals].map((sweep) => [
+      'redis',
+      Object.assign(sweep, { due_ms: 0 }),
+    ]);
   }
 }

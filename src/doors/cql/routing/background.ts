@@ -3,13 +3,14 @@
  * tables, views and indexes that are being built, older keys, batches that were left behind.
  */
 
+import type { Timer } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import { isRestoring } from '../../../cluster/backup/records.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import { UNFENCED } from '../../../cluster/catalog/catalog.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { sectionsOf, type TabletView } from '../../../cluster/view.ts';
-import { Background, type Sweep } from '../../common/background.ts';
+import { Background, type NamedSweep, type Sweep } from '../../common/background.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import type { DdlRequest } from '../schema/ddl.ts';
 import { CQL_SECTION } from '../schema/records.ts';
@@ -24,12 +25,11 @@ import { RecentDeletionSweep } from './recent-deletion-sweep.ts';
 import type { RowServices } from './row-services.ts';
 import { News } from './schema-news.ts';
 import type { SectionDivision } from './sections/division.ts';
-import { InTurns } from './sections/in-turns.ts';
 import { TidySweep } from './sections/tidy.ts';
 import { TombstoneSweep } from './tombstone-sweep.ts';
 import { BuildSweep, QueueSweep, WithViews } from './views/sweeps.ts';
 
-const PIECES_MAX = 30;
+const PERIOD_MS = 100;
 
 export class RowBackground extends Background {
   readonly #services: RowServices;
@@ -37,6 +37,7 @@ export class RowBackground extends Background {
   readonly #built: News;
   readonly #migrated: News;
   readonly #tell: (request: DdlRequest) => Promise<unknown>;
+  #timer: Timer | undefined;
   #isBeginningMigration = false;
   /** A restore compares what it has loaded, so no row may move. */
   readonly #isRestoring: () => boolean;
@@ -44,7 +45,7 @@ export class RowBackground extends Background {
 
   constructor(services: RowServices, catalog: Catalog, logger: Logger) {
     const { router, clock } = services;
-    super({ router, clock, logger }, PIECES_MAX);
+    super({ router, clock, logger });
     this.#services = services;
     this.#isRestoring = () => isRestoring(catalog);
     this.#isByStamp = () => writeOrderOf(catalog, router.view()) === 'timestamp';
@@ -53,6 +54,15 @@ export class RowBackground extends Background {
     this.#built = new News((spaces, slots) => tell({ type: 'indexesBuilt', spaces, slots }), logger);
     this.#migrated = new News((spaces, slots) => tell({ type: 'migrated', spaces, slots }), logger);
     this.#tell = tell;
+  }
+
+  override start(): void {
+    this.#timer = this.#services.clock.every(PERIOD_MS, () => this.round());
+  }
+
+  override stop(): void {
+    this.#timer?.cancel();
+    super.stop();
   }
 
   override round(): void {
@@ -78,11 +88,10 @@ export class RowBackground extends Background {
     this.#tell({ type: 'keysByValue' }).then(end, end);
   }
 
-  protected sweepsOf(tablet: TabletView): readonly Sweep[] {
-    const bySection = sectionsOf(tablet).map((section) => this.#sweepsOfSection(section));
-    const [first = []] = bySection;
-    if (bySection.length === 1) return first;
-    return first.map((_, kind) => new InTurns(bySection.map((sweeps) => sweeps[kind] as Sweep)));
+  protected sweepsOf(tablet: TabletView): readonly NamedSweep[] {
+    return sectionsOf(tablet).flatMap((section) =>
+      this.#sweepsOfSection(section).map((sweep): NamedSweep => ['cql', sweep]),
+    );
   }
 
   #sweepsOfSection(tablet: TabletView): readonly Sweep[] {
@@ -119,11 +128,11 @@ export class RowBackground extends Background {
       let hasRun = false;
       return {
         freesSpace: sweep.freesSpace,
-        run: (transaction) => {
+        run: (transaction, budget) => {
           // What it does may change views.
           hasRun = division()?.isHolding !== true;
           const own = keys.over(transaction, tablet.slotFirst);
-          if (hasRun) sweep.run(division()?.mirrored(own, transaction) ?? own);
+          if (hasRun) sweep.run(division()?.mirrored(own, transaction) ?? own, budget);
         },
         settle: (done) => sweep.settle(done && hasRun),
       };

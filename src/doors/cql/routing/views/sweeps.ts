@@ -3,6 +3,7 @@
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../../common/background.ts';
+import type { Budget } from '../../../common/budget.ts';
 import { IndexKeeper } from '../../rows/index-keeper.ts';
 import { tabletHead } from '../../rows/tablet-keys.ts';
 import { touchesSlots } from '../../schema/slot-ranges.ts';
@@ -50,13 +51,13 @@ export class WithViews extends TabletSweep implements Sweep {
     this.#sweep = sweep;
   }
 
-  run(transaction: Transaction): void {
+  run(transaction: Transaction, budget: Budget): void {
     this.#hasRun = this.services.isSchemaCurrent(transaction, this.tablet.slotFirst);
     if (!this.#hasRun) return;
     const queuing = this.services.tables.hasViews
       ? new QueuingTransaction(transaction, this.services, this.tablet.slotFirst)
       : null;
-    this.#sweep.run(queuing ?? transaction);
+    this.#sweep.run(queuing ?? transaction, budget);
     queuing?.finish();
   }
 
