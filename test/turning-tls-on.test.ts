@@ -17,7 +17,10 @@ test('each node can talk to all others at every step', async () => {
   onTestFinished(() => rm(folder, { recursive: true }));
   const addresses = await freeAddresses(3);
   await folkmoot('cert', `--dir=${folder}/certs`, `--hosts=${addresses.map(({ host }) => host).join()}`);
-  const members = addresses.map(({ host, ports }) => `${host}:${ports.peer}`).join();
+  const members = addresses
+    .slice(0, 2)
+    .map(({ host, ports }) => `${host}:${ports.peer}`)
+    .join();
   const start = ({ host, ports }: NodeAddress, ...flags: string[]): RunningCommand =>
     new RunningCommand(
       [
@@ -32,8 +35,12 @@ test('each node can talk to all others at every step', async () => {
       ],
       SECRET,
     );
-  const nodes = addresses.map((address) => start(address));
-  for (const node of nodes) await node.printed(/every node knows the cluster's secret/);
+  const nodes = [];
+  // The third node comes when the others ask for the secret already.
+  for (const some of [addresses.slice(0, 2), addresses.slice(2)]) {
+    nodes.push(...some.map((address) => start(address)));
+    for (const node of nodes) await node.printed(/every node knows the cluster's secret/);
+  }
   const isWhole = async ({ host, ports }: NodeAddress) =>
     (await fetch(`http://${host}:${ports.admin}/readyz/cluster`)).text();
   let writes = 0;

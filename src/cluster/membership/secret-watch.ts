@@ -22,6 +22,7 @@ import type { Identity } from './identity.ts';
 import type { IdentityKeeper } from './identity-keeper.ts';
 
 const LOOK_INTERVAL_MS = 1_000;
+const STRICT_FROM_NOW = "every node knows the cluster's secret: who does not is refused from now on";
 
 /** Where a node keeps the secret. */
 export interface SecretSource {
@@ -95,6 +96,7 @@ export class SecretWatch {
     const { secret } = this.#options;
     if (secret === undefined || !secret.isUsed || !isStrict) return false;
     secret.beStrict();
+    this.#options.logger.info({}, STRICT_FROM_NOW);
     return true;
   }
 
@@ -192,7 +194,7 @@ export class SecretWatch {
     await identity.change({ isStrict: true });
     secret.beStrict();
     sealChanged();
-    logger.info({}, "every node knows the cluster's secret: who does not is refused from now on");
+    logger.info({}, STRICT_FROM_NOW);
   }
 }
 
