@@ -32,8 +32,9 @@ const libraries = { index: join(dist, 'index.js'), testing: join(dist, 'testing/
 await bundle({ main: join(dist, 'cli/main.js'), ...libraries }, 'esm', 'esm', 'js');
 // Jest, and programs that say `require`.
 await bundle(libraries, 'cjs', 'cjs', 'cjs');
-// In its place among the modules: it is found by its path (src/node/worker-liveness.ts).
+// In their places among the modules: they are found by their paths (src/node/worker-liveness.ts, open-store.ts).
 await bundle({ worker: join(dist, 'cluster/liveness/worker.js') }, 'cluster/liveness', 'esm', 'js');
+await bundle({ 'lmdb-worker': join(dist, 'storage/lmdb-worker.js') }, 'storage', 'esm', 'js');
 await import('./build-console.js');
 copyTypes(['index.d.ts', 'testing/index.d.ts']);
 chmodSync(join(root, 'bin/folkmoot.js'), 0o755);

@@ -16,6 +16,12 @@ import type { LmdbStoreOptions } from '../storage/lmdb-store.ts';
 import { NodeStore } from '../storage/node-store.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 
+/** From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of. */
+export const STORE_WORKER = new URL(
+  `../storage/lmdb-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`,
+  import.meta.url,
+);
+
 export function sparesIn(dataFolder: string, logger: Logger): Spares {
   const folder = join(dataFolder, 'store.spare');
   return {
@@ -33,9 +39,9 @@ export async function openStore(
   folder: string,
   canRebuild: boolean,
   logger: Logger,
-  check: Pick<LmdbStoreOptions, 'checkedBytesMax'> = {},
+  more: Pick<LmdbStoreOptions, 'checkedBytesMax' | 'workerFile'> = {},
 ): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'>> {
-  const options = { path: folder, nextTurn, now_ms: () => performance.now(), ...check };
+  const options = { path: folder, nextTurn, now_ms: () => performance.now(), ...more };
   const aside = `${folder}.damaged`;
   const discardDamaged = (): Promise<void> => rm(aside, { recursive: true, force: true });
   await mkdir(folder, { recursive: true, mode: 0o700 });

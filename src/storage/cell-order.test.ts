@@ -36,9 +36,11 @@ it('finds and orders keys as a sorted list does, while more are added', () => {
           if (cell === NO_CELL) cells.set(key, table.add(all.push(key) % 2 === 0 ? hashed.of(key) : hashed));
         }
         const within = all.filter((key) => lo <= key && key < hi).sort();
-        const visited: string[] = [];
-        order.each(lo, hi, (cell) => visited.push(table.key(cell)));
-        expect(visited.sort()).toEqual(within);
+        const visited: number[] = [];
+        order.unlist(lo, hi, (cell) => visited.push(cell));
+        expect(visited.map((cell) => table.key(cell)).sort()).toEqual(within);
+        expect(drained(order.cursor(lo, hi, false))).toEqual([]);
+        for (const cell of visited) order.relist(cell);
         expect(drained(order.cursor(lo, hi, false))).toEqual(within);
         expect(drained(order.cursor(lo, hi, true))).toEqual(within.toReversed());
       }

@@ -24,7 +24,7 @@ interface Group {
   /** The prefix, filled up with zeros. */
   readonly key: ByteKey;
   readonly cells: number[];
-  /** The first `listed` of them. */
+  /** The first `listed` of them, but for those that are unlisted. */
   ordered: OrderedCells<ListedCell> | null;
   listed: number;
 }
@@ -47,7 +47,7 @@ export class CellOrder {
     return this.#largestGroup;
   }
 
-  /** Gives the cells of [lo, hi) one by one, then null. Valid until the next key is added. */
+  /** Gives the cells of [lo, hi) one by one, then null. Valid until the next key is added or unlisted. */
   cursor(lo: ByteKey, hi: ByteKey, reverse: boolean): () => ListedCell | null {
     const [first, last] = [prefixOf(lo), prefixOf(hi)];
     const groups = this.#seekGroups(reverse ? `${last}\0` : first);
@@ -63,18 +63,24 @@ export class CellOrder {
     };
   }
 
-  /** Visits the cells of [lo, hi) in no order: only the groups at its ends are sorted. */
-  each(lo: ByteKey, hi: ByteKey, visit: (cell: number) => void): void {
+  /** Visits the cells of [lo, hi), which cursors give no more. Only the groups at its ends are sorted. */
+  unlist(lo: ByteKey, hi: ByteKey, visit: (cell: number) => void): void {
     const [first, last] = [prefixOf(lo), prefixOf(hi)];
     const groups = this.#seekGroups(first);
     for (let group = groups.next(); group !== null && group.key <= last; group = groups.next()) {
       if (first < group.key && group.key < last) {
-        for (const cell of group.cells) visit(cell);
-        continue;
+        for (; group.listed < group.cells.length; group.listed += 1) visit(group.cells[group.listed] as number);
+        if (group.ordered === null) continue;
       }
-      const cells = this.#ordered(group).seek(lo);
-      for (let at = cells.next(); at !== null && at.key < hi; at = cells.next()) visit(at.cell);
+      this.#ordered(group).remove(lo, hi, ({ cell }) => visit(cell));
     }
+  }
+
+  /** Undoes `unlist` for one cell. */
+  relist(cell: number): void {
+    const group = this.#byPrefix.get(this.#table.prefix(cell, PREFIX_BYTES)) as Group;
+    group.ordered ??= new OrderedCells();
+    group.ordered.add({ key: this.#table.key(cell), cell });
   }
 
   /** All cells of a table that changes no more. A large group is sorted bit by bit as it is taken (incremental quicksort). */

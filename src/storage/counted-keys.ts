@@ -5,7 +5,7 @@
 import { threshold } from '../base/thresholds.ts';
 import type { MergedCells } from './merged-cells.ts';
 import type { ByteKey, KeyRange, OrderedStore } from './ordered-store.ts';
-import type { RangeSet } from './range-set.ts';
+import { gapsOf, type RangeSet } from './range-set.ts';
 
 /** Lower indexes are asked for in short ranges, where a second look into the store would double the cost. */
 const PROBED_INDEX_MIN = threshold('storage.probed-index', 256);
@@ -13,7 +13,7 @@ const PROBED_INDEX_MIN = threshold('storage.probed-index', 256);
 /** The keys of [lo, hi) as the cells show them above the store, of which `hidden` is not seen. */
 export class CountedKeys {
   readonly #store: OrderedStore;
-  readonly #hidden: RangeSet | null;
+  readonly #hidden: readonly RangeSet[];
   readonly #cells: MergedCells;
   readonly #lo: ByteKey;
   readonly #hi: ByteKey;
@@ -21,7 +21,7 @@ export class CountedKeys {
   /** `cells` are those of the range, ascending. */
   constructor(
     store: OrderedStore,
-    hidden: RangeSet | null,
+    hidden: readonly RangeSet[],
     cells: MergedCells,
     { lo, hi }: { readonly lo: ByteKey; readonly hi: ByteKey },
   ) {
@@ -78,11 +78,11 @@ export class CountedKeys {
   /** The parts of [lo, hi) in which the store is seen. */
   #shown(lo: ByteKey, hi: ByteKey): KeyRange[] {
     if (lo >= hi) return [];
-    return this.#hidden === null ? [{ lo, hi }] : this.#hidden.gaps(lo, hi);
+    return this.#hidden.length === 0 ? [{ lo, hi }] : [...gapsOf(this.#hidden, lo, hi)];
   }
 
   /** Whether the store shows the key. */
   #isBelow(key: ByteKey): boolean {
-    return this.#hidden?.has(key) !== true && this.#store.count(key, `${key}\0`) > 0;
+    return !this.#hidden.some((ranges) => ranges.has(key)) && this.#store.count(key, `${key}\0`) > 0;
   }
 }

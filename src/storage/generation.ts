@@ -7,9 +7,8 @@
 import { CellOrder } from './cell-order.ts';
 import { HashedKey } from './hashed-key.ts';
 import { FIRST_CELL, KeyTable, NO_CELL } from './key-table.ts';
-import { type ByteKey, type StoreChange, storeChange } from './ordered-store.ts';
+import type { ByteKey } from './ordered-store.ts';
 import { RangeSet } from './range-set.ts';
-import type { ReadCache } from './read-cache.ts';
 import type { WriteBatchPlaces } from './write-batch.ts';
 
 /** What a key may take in the store beside its bytes, with its share of pages that are not full. */
@@ -22,13 +21,13 @@ export class Generation implements WriteBatchPlaces {
   readonly order = new CellOrder(this.table);
   /** Null while there are none, which is the rule. */
   ranges: RangeSet | null = null;
+  /** Where scans look no further down: `ranges`, and stretches that they have found empty. */
+  hidden: RangeSet | null = null;
   /** Memory of the log entries that it comes from. */
   logBytes = 0;
   /** What the store has to take, rather more than less. */
   bytes = 0;
   tombstones = 0;
-  /** Its overlay was cleared or closed while it was being flushed. */
-  isDiscarded = false;
 
   get heldBytes(): number {
     return this.table.memoryBytes + this.order.memoryBytes + this.logBytes;
@@ -45,7 +44,17 @@ export class Generation implements WriteBatchPlaces {
     if (lo >= hi) return;
     this.ranges ??= new RangeSet();
     this.ranges.add(lo, hi);
-    this.order.each(lo, hi, (cell) => this.#set(cell, null, 0, 0));
+    this.vacate(lo, hi);
+  }
+
+  /** Scans pass [lo, hi) in one step from now on. Outside of `ranges`, neither this generation nor what is below may show a key there. */
+  vacate(lo: ByteKey, hi: ByteKey): void {
+    this.hidden ??= new RangeSet();
+    this.hidden.add(lo, hi);
+    this.order.unlist(lo, hi, (cell) => {
+      this.#set(cell, null, 0, 0);
+      this.table.unlist(cell);
+    });
   }
 
   entry(data: Buffer, keyFrom: number, keyTo: number, isPut: boolean, from: number, to: number): void {
@@ -62,20 +71,6 @@ export class Generation implements WriteBatchPlaces {
     this.logBytes += newer.logBytes;
   }
 
-  /**
-   * Keys and values, ascending, of a generation that changes no more. Tombstones that `ranges` says already are left out. `cache` gets
-   * each as it is taken.
-   */
-  *changes(cache: ReadCache): Generator<StoreChange> {
-    const { table, ranges } = this;
-    for (const cell of this.order.ascending()) {
-      const key = table.key(cell);
-      const value = table.value(cell);
-      if (cache.isInUse && !this.isDiscarded) cache.replace(table.load(cell, written), value);
-      if (value !== null || ranges?.has(key) !== true) yield storeChange(key, value);
-    }
-  }
-
   /** A new cell is a tombstone until it is set. */
   #obtain(key: HashedKey): number {
     const cell = this.table.find(key);
@@ -87,6 +82,10 @@ export class Generation implements WriteBatchPlaces {
 
   #set(cell: number, source: Buffer | null, from: number, to: number): void {
     const { table } = this;
+    if (table.isUnlisted(cell)) {
+      if (source === null) return;
+      this.order.relist(cell);
+    }
     this.bytes += to - from - table.valueLength(cell);
     this.tombstones += (source === null ? 1 : 0) - (table.hasValue(cell) ? 0 : 1);
     table.set(cell, source, from, to);

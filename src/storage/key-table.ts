@@ -4,6 +4,7 @@
  *
  * A cell is the place of a record, in words:   the value's source | its start | its end | the key (hashed-key.ts)
  */
+import { threshold } from '../base/thresholds.ts';
 import { viewOf } from '../base/view-of.ts';
 import { HashSlots, NO_SLOT } from './hash-slots.ts';
 import { type HashedKey, wordsOf } from './hashed-key.ts';
@@ -17,6 +18,12 @@ const FROM = 1;
 const TO = 2;
 const KEY = 3;
 const NO_SOURCE = -1;
+/** No value either, and scans pass it no more (cell-order.ts). */
+const UNLISTED = -2;
+/** Copying a cell takes about as long as copying so many bytes. */
+const CELL_COST_BYTES = 256;
+/** About half a millisecond. */
+const COPY_STEP_BYTES = threshold('storage.copy-step', 512 * 1024, 16 * 1024);
 const WORD_BYTES = 4;
 const WORDS_MIN = 64;
 const POINTER_BYTES = 8;
@@ -27,14 +34,59 @@ const NO_BYTES = Buffer.alloc(0);
 export class KeyTable {
   /** The cell that the next key gets. */
   end = FIRST_CELL;
+  valueBytes = 0;
   readonly #slots = new HashSlots();
-  #records = NO_RECORDS;
+  #records: Int32Array = NO_RECORDS;
   /** The same memory. */
-  #bytes = NO_BYTES;
+  #bytes: Buffer = NO_BYTES;
   readonly #sources: ArrayBufferLike[] = [];
   /** What `set` was given last, and where that begins in the last source. */
   #data: Uint8Array | null = null;
   #dataAt = 0;
+
+  /** What `copyTo` has left of a table with that `end`. It can be walked and sorted, but finds no key. */
+  static ofCopy(memory: SharedArrayBuffer, at: number, end: number): KeyTable {
+    const table = new KeyTable();
+    table.end = end;
+    table.#records = new Int32Array(memory, at, end);
+    table.#bytes = Buffer.from(memory, at, end * WORD_BYTES);
+    table.#sources.push(memory);
+    return table;
+  }
+
+  get copyBytes(): number {
+    return (this.end + wordsOf(this.valueBytes)) * WORD_BYTES;
+  }
+
+  /** Copies the records, and the values behind them, in steps. The table must not change meanwhile. */
+  *copyTo(memory: SharedArrayBuffer, at: number): Generator<void> {
+    const records = new Int32Array(memory, at, this.end);
+    const bytes = Buffer.from(memory);
+    const step = COPY_STEP_BYTES.value;
+    const words = wordsOf(step);
+    for (let from = 0; from < this.end; from += words) {
+      if (from > 0) yield;
+      records.set(this.#records.subarray(from, Math.min(this.end, from + words)), from);
+    }
+    let end = at + this.end * WORD_BYTES;
+    let cost = 0;
+    for (let cell = FIRST_CELL; cell < this.end; cell = this.after(cell)) {
+      const value = this.value(cell);
+      if (value === null) continue;
+      records[cell] = 0;
+      records[cell + FROM] = end;
+      records[cell + TO] = end + value.length;
+      for (let from = 0; from <= value.length; from += step) {
+        const part = value.length < step ? value : value.subarray(from, from + step);
+        bytes.set(part, end);
+        end += part.length;
+        cost += CELL_COST_BYTES + part.length;
+        if (cost < step) continue;
+        cost = 0;
+        yield;
+      }
+    }
+  }
 
   get size(): number {
     return this.#slots.size;
@@ -74,19 +126,29 @@ export class KeyTable {
   set(cell: number, data: Uint8Array | null, from: number, to: number): void {
     if (data !== this.#data && data !== null) this.#addSource(data);
     const records = this.#records;
+    this.valueBytes += to - from - this.valueLength(cell);
     records[cell] = data === null ? NO_SOURCE : this.#sources.length - 1;
     records[cell + FROM] = this.#dataAt + from;
     records[cell + TO] = this.#dataAt + to;
   }
 
   hasValue(cell: number): boolean {
-    return this.#records[cell] !== NO_SOURCE;
+    return (this.#records[cell] as number) >= 0;
+  }
+
+  isUnlisted(cell: number): boolean {
+    return this.#records[cell] === UNLISTED;
+  }
+
+  /** For a cell without a value. It holds until the next `set`. */
+  unlist(cell: number): void {
+    this.#records[cell] = UNLISTED;
   }
 
   /** Null when the key has none. */
   value(cell: number): Buffer | null {
     const source = this.#records[cell] as number;
-    if (source === NO_SOURCE) return null;
+    if (source < 0) return null;
     const from = (this.#records[cell + FROM] as number) >>> 0;
     return viewOf(this.#sources[source] as ArrayBufferLike, from, this.valueLength(cell));
   }

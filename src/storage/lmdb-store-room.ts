@@ -30,30 +30,30 @@ export function bytesToLeave(changes: readonly StoreChange[], reusableBytes: num
 }
 
 export class StoreRoom {
-  readonly #path: string;
+  readonly path: string;
   readonly #folder: string;
   /** Length of the file when it was last looked at; LMDB never makes it shorter. */
   #fileBytes = 0;
   #copiesOnWrite: boolean | null = null;
 
   constructor(path: string) {
-    this.#path = path;
+    this.path = path;
     this.#folder = dirname(path);
   }
 
   /** Null when the file has `bytes` behind the `usedBytes` that LMDB uses; otherwise why not. */
   async reserve(usedBytes: number, bytes: number): Promise<Error | null> {
     if (this.#copiesOnWrite === null) this.#copiesOnWrite = (await freeSpace(this.#folder)).copiesOnWrite;
-    if (this.#copiesOnWrite && (await freeSpace(this.#folder)).bytes < bytes) return noSpace(this.#path, bytes);
+    if (this.#copiesOnWrite && (await freeSpace(this.#folder)).bytes < bytes) return noSpace(this.path, bytes);
     if (usedBytes + bytes <= this.#fileBytes) return null;
-    const file = await open(this.#path, 'r+');
+    const file = await open(this.path, 'r+');
     try {
       const { size } = await file.stat();
       this.#fileBytes = size;
       if (usedBytes + bytes <= size) return null;
       const free = (await freeSpace(this.#folder)).bytes;
       const wanted = Math.max(usedBytes + bytes, size + Math.min(STEP_BYTES, free));
-      if (free < wanted - size) return noSpace(this.#path, wanted - size);
+      if (free < wanted - size) return noSpace(this.path, wanted - size);
       await fill(file, size, wanted);
       this.#fileBytes = wanted;
       return null;

@@ -381,6 +381,24 @@ it.each([
   },
 );
 
+it('removes many small ranges with one sync', async () => {
+  const store = open();
+  const commits = (): number => (databases.at(-1) as { getStats(): { lastTxnId: number } }).getStats().lastTxnId;
+  const keys = Array.from({ length: 200 }, (_, i) => key(i));
+  await store.write(
+    [],
+    keys.map((one) => storeChange(one, Buffer.alloc(1))),
+    [],
+  );
+  const before = commits();
+  await store.write(
+    keys.map((lo) => ({ lo, hi: `${lo}z` })),
+    [],
+    [],
+  );
+  expect([commits() - before, store.count('k', 'l')]).toEqual([1, 0]);
+});
+
 it.runIf(process.platform === 'linux')('has the kernel read only the pages that it asks for', () => {
   open();
   const maps = readFileSync('/proc/self/smaps', 'latin1');

@@ -3,7 +3,7 @@ import type { ListedCell } from './cell-order.ts';
 import type { Generation } from './generation.ts';
 import type { ByteKey } from './ordered-store.ts';
 import type { PendingCell, PendingCells } from './pending-cells.ts';
-import type { RangeSet } from './range-set.ts';
+import { firstGapOf, type RangeSet } from './range-set.ts';
 
 export interface CellRange {
   readonly lo: ByteKey;
@@ -14,7 +14,7 @@ export interface CellRange {
 /** Writes in flight, for a read that sees them. */
 export interface InFlight {
   readonly cells: PendingCells;
-  readonly ranges: RangeSet | null;
+  readonly ranges: readonly RangeSet[];
   /** Told of each write that was met. */
   readonly rests: { dependsOn: number };
 }
@@ -25,9 +25,15 @@ interface Applied {
   head: ListedCell | null;
 }
 
+export const NO_RANGES: readonly RangeSet[] = [];
+
 const none = (): null => null;
 
 export class MergedCells {
+  /** What hides the store in the range. */
+  readonly hidden: readonly RangeSet[];
+  /** Something that is not committed has had a say. */
+  hasMetInFlight: boolean;
   readonly #reverse: boolean;
   readonly #inFlight: InFlight | null;
   readonly #nextPending: () => PendingCell | null;
@@ -35,15 +41,20 @@ export class MergedCells {
   readonly #applied: Applied[] = [];
 
   /** `generations`: newest first. */
-  constructor(inFlight: InFlight | null, generations: readonly Generation[], { lo, hi, reverse }: CellRange) {
+  constructor(inFlight: InFlight | null, generations: readonly Generation[], range: CellRange) {
+    const { lo, hi, reverse } = range;
     this.#reverse = reverse;
     this.#inFlight = inFlight;
     this.#nextPending = inFlight === null || inFlight.cells.size === 0 ? none : inFlight.cells.cursor(lo, hi, reverse);
     this.#pending = this.#nextPending();
+    let hidden = inFlight?.ranges ?? NO_RANGES;
+    this.hasMetInFlight = hidden.length > 0;
     for (const generation of generations) {
-      const next = generation.table.size === 0 ? none : generation.order.cursor(lo, hi, reverse);
+      const next = generation.table.size === 0 ? none : cursorOutside(hidden, generation, range);
       this.#applied.push({ generation, next, head: next() });
+      if (generation.hidden?.overlaps(lo, hi) === true) hidden = [...hidden, generation.hidden];
     }
+    this.hidden = hidden;
   }
 
   /** Null at the end. */
@@ -63,18 +74,38 @@ export class MergedCells {
       if (head !== null && head.key === key) {
         if (seen === undefined) seen = generation.table.value(head.cell);
         layer.head = layer.next();
-      } else if (seen === undefined && generation.ranges?.has(key) === true) seen = null;
+      }
     }
     return seen ?? null;
   }
 
   #takePending(key: ByteKey): Buffer | null | undefined {
     if (this.#inFlight === null) return undefined;
-    const { rests, ranges } = this.#inFlight;
+    const { rests } = this.#inFlight;
     const cell = this.#pending;
-    if (cell === null || cell.key !== key) return ranges?.has(key) === true ? null : undefined;
+    if (cell === null || cell.key !== key) return undefined;
+    this.hasMetInFlight = true;
     this.#pending = this.#nextPending();
     if (cell.sequence > rests.dependsOn) rests.dependsOn = cell.sequence;
     return cell.value;
   }
+}
+
+/** The cells of a generation that newer layers do not hide. It jumps over what they do. */
+function cursorOutside(
+  hidden: readonly RangeSet[],
+  { order }: Generation,
+  { lo, hi, reverse }: CellRange,
+): Applied['next'] {
+  let next = order.cursor(lo, hi, reverse);
+  if (hidden.length === 0) return next;
+  return () => {
+    for (let cell = next(); cell !== null; cell = next()) {
+      const { key } = cell;
+      if (!hidden.some((ranges) => ranges.has(key))) return cell;
+      const gap = firstGapOf(hidden, reverse ? lo : key, reverse ? key : hi, reverse);
+      next = gap === null ? none : order.cursor(reverse ? lo : gap.lo, reverse ? gap.hi : hi, reverse);
+    }
+    return null;
+  };
 }

@@ -8,7 +8,9 @@ import { open, rename, rm } from 'node:fs/promises';
 import { bytesText } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { collectChanges } from './collect-changes.ts';
-import { FILE_NAME, LmdbStore, type LmdbStoreOptions } from './lmdb-store.ts';
+import { FILE_NAME, LOCK_NAME } from './lmdb-database.ts';
+import { LmdbStore, type LmdbStoreOptions } from './lmdb-store.ts';
+import type { MayRest } from './ordered-store.ts';
 import {
   type ByteKey,
   type KeyRange,
@@ -81,11 +83,12 @@ export class NodeStore implements OrderedStore {
     entries: Iterable<StoreChange>,
     trailer: readonly (readonly [ByteKey, Uint8Array | null])[],
     whenFull?: WhenFull,
+    mayRest?: MayRest,
   ): Promise<void> {
     return this.#asWriter(async () => {
       if (this.#failure !== null) throw this.#failure;
       const copy = this.#copy;
-      if (copy === null) return await this.#current.write(ranges, entries, trailer, whenFull);
+      if (copy === null) return await this.#current.write(ranges, entries, trailer, whenFull, mayRest);
       const changes = await collectChanges(entries, this.#options.nextTurn);
       const givesWay = (): boolean => {
         // The compaction cannot end by itself while this write waits for the room that its copy has.
@@ -180,6 +183,8 @@ export class NodeStore implements OrderedStore {
     this.#current = target;
     this.#copy = null;
     try {
+      // The store thread finds the open environment by its lock file, whose contents no later start uses.
+      await rename(`${this.#copyFolder}/${LOCK_NAME}`, `${path}/${LOCK_NAME}`);
       const folder = await open(path, 'r');
       await folder.sync().finally(() => folder.close());
     } catch (error) {

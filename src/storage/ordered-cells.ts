@@ -88,6 +88,20 @@ export class OrderedCells<Cell extends Keyed> {
     else last.push(cell);
   }
 
+  /** Takes the settled cells of [lo, hi) out, and visits them. */
+  remove(lo: ByteKey, hi: ByteKey, visit: (cell: Cell) => void): void {
+    for (let at = this.#chunkFor(lo); at < this.#chunks.length; ) {
+      const chunk = this.#chunks[at] as Cell[];
+      if ((chunk[0] as Cell).key >= hi) return;
+      const from = lowerBound(chunk, lo);
+      const removed = chunk.splice(from, lowerBound(chunk, hi) - from);
+      this.#size -= removed.length;
+      for (const cell of removed) visit(cell);
+      if (chunk.length === 0) this.#chunks.splice(at, 1);
+      else at += 1;
+    }
+  }
+
   /** Drops the other cells. */
   keep(isLive: (cell: Cell) => boolean): void {
     this.#size = 0;

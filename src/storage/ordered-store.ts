@@ -64,6 +64,7 @@ export interface OrderedStore extends KeyFinder {
     entries: Iterable<StoreChange>,
     trailer: readonly (readonly [ByteKey, Uint8Array | null])[],
     whenFull?: WhenFull,
+    mayRest?: MayRest,
   ): Promise<void>;
   /** Not null: a `write` waits because the disk is full; `tryAgain`, called now and then, lets it look again. */
   readonly spaceError?: Error | null;
@@ -94,6 +95,9 @@ export interface ScrubbedPart {
   /** Keys whose checksum is wrong. */
   readonly damagedKeys: readonly ByteKey[];
 }
+
+/** Asked between the parts of a large `write`, with the changes written so far: whether it may pause for the sake of clients. */
+export type MayRest = (written: number) => boolean;
 
 /** What a `write` does that finds no room. Without it, it waits. */
 export interface WhenFull {

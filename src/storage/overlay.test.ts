@@ -1,5 +1,7 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { shrinkThresholds } from '../base/thresholds.ts';
+import { KeyTable } from './key-table.ts';
 import { MemoryStore } from './memory-store.test-support.ts';
 import type { ByteKey } from './ordered-store.ts';
 import { type FlushSet, Overlay, type PendingBatch } from './overlay.ts';
@@ -293,6 +295,62 @@ describe('an overlay', () => {
   });
 });
 
+describe('the deleted head of a queue', () => {
+  const key = (at: number) => `queue:${String(at).padStart(5, '0')}`;
+  const apply = (overlay: Overlay, from: number, to: number, write: (batch: PendingBatch, at: number) => void) =>
+    overlay.applyEncoded(
+      encode((batch) => {
+        for (let at = from; at < to; at += 1) write(batch, at);
+      }),
+      overlay.appliedIndex + 1,
+    );
+  const filled = (place: string) => {
+    const store = new MemoryStore();
+    const overlay = new Overlay(store);
+    apply(overlay, 0, 1_000, (batch, at) => batch.put(key(at), bytes('v')));
+    if (place === 'stored') flushNow(overlay, store);
+    if (place === 'frozen') overlay.beginFlush();
+    return { store, overlay };
+  };
+  const cases = ['young', 'frozen', 'stored'].flatMap((place) =>
+    ['key', 'range'].flatMap((by) => [false, true].map((reverse) => ({ place, by, reverse }))),
+  );
+
+  it.each(cases)('is passed only once: $place, deleted by $by, reverse $reverse', ({ place, by, reverse }) => {
+    const { store, overlay } = filled(place);
+    const nth = (at: number) => key(reverse ? 999 - at : at);
+    const [cells, scans] = [vi.spyOn(KeyTable.prototype, 'value'), vi.spyOn(store, 'scan')];
+    onTestFinished(() => cells.mockRestore());
+    for (let head = 20; head < 1_000; head += 20) {
+      apply(overlay, head - 20, head, (batch, at) =>
+        by === 'key' ? batch.delete(nth(at)) : batch.deleteRange(nth(at), `${nth(at)}z`),
+      );
+      expect(scanAll(overlay, true, '', '\xff', reverse, 1)).toEqual([`${nth(head)}=v`]);
+    }
+    expect(store.scanned + cells.mock.calls.length + scans.mock.calls.length).toBeLessThan(3_000);
+    apply(overlay, 500, 501, (batch, at) => batch.put(nth(at), bytes('again')));
+    expect(scanAll(overlay, true, '', '\xff', reverse, 2)).toEqual([`${nth(500)}=again`, `${nth(980)}=v`]);
+  });
+
+  it('returns as far as its deletion is discarded', () => {
+    const { overlay } = filled('stored');
+    apply(overlay, 0, 50, (batch, at) => batch.delete(key(at)));
+    const batch = overlay.openBatch(1);
+    for (let at = 50; at < 100; at += 1) batch.delete(key(at));
+    expect(scanAll(overlay, true)).toHaveLength(900);
+    overlay.discardPending();
+    expect(scanAll(overlay, true)).toHaveLength(950);
+  });
+
+  it('stays deleted for a scan whose visitor has passed it first', () => {
+    const { overlay } = filled('stored');
+    apply(overlay, 1, 999, (batch, at) => batch.delete(key(at)));
+    const seen: number[] = [];
+    overlay.scan('', '\xff', false, false, () => seen.push(scanAll(overlay, false).length) < 5);
+    expect(seen).toEqual([2, 2]);
+  });
+});
+
 function encode(fill: (batch: PendingBatch) => void): Buffer {
   const batch = new Overlay(new MemoryStore()).openBatch(1);
   fill(batch);
@@ -400,6 +458,7 @@ class Model {
   flushLand(): void {
     if (this.flushing === null || this.flushing.landed) return;
     this.store.apply(this.flushing.set.ranges, this.flushing.set.entries());
+    this.flushing.set.correctCache();
     this.flushing.landed = true;
   }
 
@@ -509,7 +568,7 @@ const KEYS = ['a', 'aa', 'b', 'bbbbbba', 'bbbbbbb', 'bbbbbbc', 'c', 'd', 'g\0', 
 const keyArbitrary = fc.constantFrom(...KEYS);
 const commandArbitrary = fc.oneof(
   { weight: 6, arbitrary: fc.record({ kind: fc.constant('put' as const), key: keyArbitrary }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant('delete' as const), key: keyArbitrary }) },
+  { weight: 6, arbitrary: fc.record({ kind: fc.constant('delete' as const), key: keyArbitrary }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('range' as const), lo: keyArbitrary, hi: keyArbitrary }) },
   { weight: 4, arbitrary: fc.record({ kind: fc.constant('seal' as const) }) },
   { weight: 4, arbitrary: fc.record({ kind: fc.constant('commit' as const) }) },
@@ -544,12 +603,15 @@ const commandArbitrary = fc.oneof(
 
 describe('an overlay beside its model', () => {
   it('agrees after any sequence of commands', () => {
+    onTestFinished(() => shrinkThresholds(null));
     fc.assert(
       fc.property(
         fc.array(commandArbitrary, { maxLength: 40, size: 'max' }),
         fc.boolean(),
         fc.constantFrom(...CACHE_BYTES),
-        (commands, checkAlways, cacheBytes) => {
+        fc.nat(),
+        (commands, checkAlways, cacheBytes, seed) => {
+          shrinkThresholds(seed);
           const model = new Model(cacheBytes);
           // Some keys are in the store and nowhere else from the start.
           for (const key of KEYS.slice(0, 4)) model.put(key);

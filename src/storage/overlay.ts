@@ -22,17 +22,18 @@
 import { assert } from '../base/assert.ts';
 import { Slab } from '../base/slab.ts';
 import { CountedKeys } from './counted-keys.ts';
+import { FlushSet } from './flush-set.ts';
 import { Generation } from './generation.ts';
 import { HashedKey } from './hashed-key.ts';
-import { type CellRange, type InFlight, MergedCells } from './merged-cells.ts';
-import type { ByteKey, KeyRange, OrderedStore, StoreChange, Visitor } from './ordered-store.ts';
+import { type CellRange, MergedCells, NO_RANGES } from './merged-cells.ts';
+import type { ByteKey, KeyRange, OrderedStore, Visitor } from './ordered-store.ts';
 import { PendingBatch } from './pending-batch.ts';
 import { PENDING_CELL_BYTES, PendingCells } from './pending-cells.ts';
-import { RangeSet } from './range-set.ts';
 import { type ReadCache, ReadCachePool } from './read-cache.ts';
 import { ScanMerge } from './scan-merge.ts';
 import { walkWriteBatch } from './write-batch.ts';
 
+export type { FlushSet } from './flush-set.ts';
 export { PendingBatch } from './pending-batch.ts';
 
 /** A log entry beside its data: the object, its Buffer and its place in the log. */
@@ -60,6 +61,9 @@ export class Overlay {
   #appliedIndex: number;
   #flushedIndex: number;
   #inFlightBytes = 0;
+  /** Scans that are under way, one within the other, and the stretches that they have found empty. */
+  #scans = 0;
+  readonly #empty: KeyRange[] = [];
   readonly #onFirstRange = (batch: PendingBatch): void => {
     this.#inFlightRanges.push(batch);
   };
@@ -148,24 +152,32 @@ export class Overlay {
    */
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, newest: boolean, visit: Visitor): void {
     if (lo >= hi) return;
-    const { hidden, cells } = this.#above({ lo, hi, reverse }, newest);
-    if (hidden === null && cells.nextKey() === null) {
+    const range = { lo, hi, reverse };
+    const cells = this.#above(range, newest);
+    if (cells.hidden.length === 0 && cells.nextKey() === null) {
       this.#cache.scan(this.#store, lo, hi, reverse, visit);
       return;
     }
-    const merge = new ScanMerge(cells, reverse, visit);
-    if (hidden === null) {
-      this.#cache.scan(this.#store, lo, hi, reverse, merge.onStoreEntry);
-    } else {
-      // Only the parts that no range delete hides are read from the store: a deleted million is not walked through.
-      const gaps = hidden.gaps(lo, hi);
-      if (reverse) gaps.reverse();
-      for (const gap of gaps) {
-        this.#cache.scan(this.#store, gap.lo, gap.hi, reverse, merge.onStoreEntry);
-        if (merge.ended) return;
+    const merge = new ScanMerge(cells, range, visit);
+    this.#scans += 1;
+    try {
+      merge.run(this.#store, this.#cache);
+      if (merge.empty !== null) this.#noteEmpty(merge.empty, cells.hasMetInFlight);
+    } finally {
+      this.#scans -= 1;
+      // Not under the cursors of an outer scan, and before anything else is applied.
+      if (this.#scans === 0 && this.#empty.length > 0) {
+        for (const empty of this.#empty.splice(0)) this.#young.vacate(empty.lo, empty.hi);
       }
     }
-    merge.finish();
+  }
+
+  /** What is in flight may be discarded, so only a scan without it tells how far a stretch is empty. */
+  #noteEmpty(stretches: readonly CellRange[], hasMetInFlight: boolean): void {
+    for (const stretch of stretches) {
+      if (hasMetInFlight) this.scan(stretch.lo, stretch.hi, stretch.reverse, false, () => false);
+      else if (stretch.lo < stretch.hi) this.#empty.push(stretch);
+    }
   }
 
   /** How many entries `scan` would visit; what it says of `dependsOn` holds here too. */
@@ -179,38 +191,32 @@ export class Overlay {
   }
 
   #counted(lo: ByteKey, hi: ByteKey, newest: boolean): CountedKeys {
-    const { hidden, cells } = this.#above({ lo, hi, reverse: false }, newest);
-    return new CountedKeys(this.#store, hidden, cells, { lo, hi });
+    const cells = this.#above({ lo, hi, reverse: false }, newest);
+    return new CountedKeys(this.#store, cells.hidden, cells, { lo, hi });
   }
 
-  /** The first key, here or in the store; a key that was deleted since the last flush counts as there, and so does one in flight. */
+  /** The first key, here or in the store; a key that was deleted since the last flush may count as there, and one in flight does. */
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {
     if (lo >= hi) return undefined;
-    const inFlight = { cells: this.#pending, ranges: null, rests: this };
-    const key = new MergedCells(inFlight, this.#generations(), { lo, hi, reverse: false }).nextKey();
-    return this.#store.firstKey(lo, key ?? hi) ?? key ?? undefined;
+    let key = hi;
+    if (this.#pending.size > 0) key = this.#pending.cursor(lo, key, false)()?.key ?? key;
+    for (const { order } of this.#generations()) key = order.cursor(lo, key, false)()?.key ?? key;
+    return this.#store.firstKey(lo, key) ?? (key === hi ? undefined : key);
   }
 
   #generations(): Generation[] {
     return this.#frozen === null ? [this.#young] : [this.#young, this.#frozen];
   }
 
-  /** The cells of a range, and the deleted ranges that hide the store in it: null when there are none. */
-  #above(range: CellRange, newest: boolean): { hidden: RangeSet | null; cells: MergedCells } {
-    const { lo, hi } = range;
-    let hidden: RangeSet | null = null;
-    let inFlight: InFlight | null = null;
-    if (newest) {
-      for (const { ranges, sequence } of this.#inFlightRanges) {
-        if (ranges?.overlaps(lo, hi) !== true) continue;
-        hidden = joined(hidden, ranges, range);
-        if (sequence > this.dependsOn) this.dependsOn = sequence;
-      }
-      inFlight = { cells: this.#pending, ranges: hidden, rests: this };
+  #above(range: CellRange, newest: boolean): MergedCells {
+    if (!newest) return new MergedCells(null, this.#generations(), range);
+    let hidden = NO_RANGES;
+    for (const { ranges, sequence } of this.#inFlightRanges) {
+      if (ranges?.overlaps(range.lo, range.hi) !== true) continue;
+      hidden = [...hidden, ranges];
+      if (sequence > this.dependsOn) this.dependsOn = sequence;
     }
-    const generations = this.#generations();
-    for (const { ranges } of generations) if (ranges?.overlaps(lo, hi) === true) hidden = joined(hidden, ranges, range);
-    return { hidden, cells: new MergedCells(inFlight, generations, range) };
+    return new MergedCells({ cells: this.#pending, ranges: hidden, rests: this }, this.#generations(), range);
   }
 
   // ---- the leader's writes
@@ -296,7 +302,7 @@ export class Overlay {
     if (this.#flushing !== set) return;
     this.#flushing = null;
     this.#flushedIndex = set.throughIndex;
-    if (this.#frozen?.ranges) this.#cache.deleteRanges(this.#frozen.ranges);
+    while (set.correctCache());
     this.#cache.flushed();
     this.#frozen = null;
   }
@@ -305,6 +311,7 @@ export class Overlay {
   abortFlush(set: FlushSet): void {
     if (this.#flushing !== set) return;
     this.#flushing = null;
+    set.discard();
     const frozen = this.#frozen as Generation;
     frozen.absorb(this.#young);
     this.#young = frozen;
@@ -314,14 +321,14 @@ export class Overlay {
   /** The replica has left this node. */
   close(): void {
     this.isClosed = true;
-    if (this.#frozen !== null) this.#frozen.isDiscarded = true;
+    this.#flushing?.discard();
     this.#cache.close();
   }
 
   /** Forgets everything; the store's contents now correspond to log index `appliedIndex` (a snapshot was installed). */
   clear(appliedIndex: number): void {
     this.discardPending();
-    if (this.#frozen !== null) this.#frozen.isDiscarded = true;
+    this.#flushing?.discard();
     this.#young = new Generation();
     this.#frozen = null;
     this.#cache.clear();
@@ -329,45 +336,4 @@ export class Overlay {
     this.#appliedIndex = appliedIndex;
     this.#flushedIndex = appliedIndex;
   }
-}
-
-/** What one flush writes. Its contents do not change while the flush runs. */
-export class FlushSet {
-  /** The store corresponds to this log index when the flush has ended. */
-  readonly throughIndex: number;
-  readonly #generation: Generation;
-  readonly #cache: ReadCache;
-
-  constructor(throughIndex: number, generation: Generation, cache: ReadCache) {
-    this.#cache = cache;
-    this.throughIndex = throughIndex;
-    this.#generation = generation;
-  }
-
-  get ranges(): KeyRange[] {
-    return this.#generation.ranges?.toArray() ?? [];
-  }
-
-  get entryCount(): number {
-    return this.#generation.table.size;
-  }
-
-  /** The size of its keys and values, rather more than less. */
-  get bytes(): number {
-    return this.#generation.bytes;
-  }
-
-  /** Keys and values, ascending. */
-  entries(): Iterable<StoreChange> {
-    return this.#generation.changes(this.#cache);
-  }
-}
-
-/** Both, as far as they touch the range. Neither is changed. */
-function joined(some: RangeSet | null, more: RangeSet, { lo, hi }: KeyRange): RangeSet {
-  if (some === null) return more;
-  const both = new RangeSet();
-  both.addTouching(some, lo, hi);
-  both.addTouching(more, lo, hi);
-  return both;
 }

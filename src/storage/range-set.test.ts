@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RangeSet } from './range-set.ts';
+import { gapsOf, RangeSet } from './range-set.ts';
 
 const DIGITS = 'abcdefghijklmnop';
 const at = (i: number): string => DIGITS[i] as string;
@@ -43,7 +43,7 @@ describe('a set of ranges', () => {
         // Compared as a whole: an `expect` for each letter would be most of the time.
         expect(letters.map((letter) => set.has(letter))).toEqual(wanted);
         expect(set.overlaps(at(lo), at(hi))).toBe(wanted.some((one, i) => one && inside(i)));
-        const gaps = set.gaps(at(lo), at(hi));
+        const gaps = [...gapsOf([set], at(lo), at(hi))];
         const inGap = letters.map((letter) => gaps.some((gap) => gap.lo <= letter && letter < gap.hi));
         expect(inGap).toEqual(wanted.map((one, i) => inside(i) && !one));
         const list = set.toArray();
@@ -51,12 +51,12 @@ describe('a set of ranges', () => {
 
         const both = fill(first);
         both.addAll(fill(second));
-        const touching = fill(first);
-        touching.addTouching(fill(second), at(lo), at(hi));
         const together = flags([...first, ...second]);
         expect(letters.map((letter) => both.has(letter))).toEqual(together);
-        const touched = letters.filter((letter, i) => inside(i) && touching.has(letter) !== together[i]);
-        expect(touched).toEqual([]);
+        const layers = [set, ...second.map((range) => fill([range]))];
+        const common = [...gapsOf([both], at(lo), at(hi))];
+        expect([...gapsOf(layers, at(lo), at(hi))]).toEqual(common);
+        expect([...gapsOf(layers, at(lo), at(hi), true)]).toEqual(common.toReversed());
       }),
       { numRuns: 3_000 },
     );

@@ -35,17 +35,21 @@ export class RangeSet {
     for (let i = 0; i < other.#lo.length; i += 1) this.add(other.#lo[i] as ByteKey, other.#hi[i] as ByteKey);
   }
 
-  /** Adds those ranges of `other` that reach into [lo, hi), whole. */
-  addTouching(other: RangeSet, lo: ByteKey, hi: ByteKey): void {
-    for (let i = other.#firstWithHiAtLeast(lo); i < other.#lo.length && (other.#lo[i] as ByteKey) < hi; i += 1) {
-      this.add(other.#lo[i] as ByteKey, other.#hi[i] as ByteKey);
-    }
-  }
-
   has(key: ByteKey): boolean {
     // A range that ends at the key does not hold it, and the next one begins above it (the invariant).
     const at = this.#firstWithHiAtLeast(key);
     return at < this.#lo.length && (this.#lo[at] as ByteKey) <= key && key < (this.#hi[at] as ByteKey);
+  }
+
+  /** The first part of [lo, hi) that is not in the set, or the last with `reverse`; null when there is none. */
+  firstGap(lo: ByteKey, hi: ByteKey, reverse: boolean): KeyRange | null {
+    const at = this.#firstWithHiAtLeast(reverse ? hi : lo);
+    const start = this.#lo[at];
+    // The gap before range `next`.
+    const next = !reverse && start !== undefined && start <= lo ? at + 1 : at;
+    const [from, to] = [next === 0 ? lo : (this.#hi[next - 1] as ByteKey), this.#lo[next] ?? hi];
+    const gap = { lo: from > lo ? from : lo, hi: to < hi ? to : hi };
+    return gap.lo < gap.hi ? gap : null;
   }
 
   /** True when some key of [lo, hi) is in the set. */
@@ -54,20 +58,6 @@ export class RangeSet {
     let at = this.#firstWithHiAtLeast(lo);
     if (at < this.#lo.length && (this.#hi[at] as ByteKey) === lo) at += 1;
     return at < this.#lo.length && (this.#lo[at] as ByteKey) < hi;
-  }
-
-  /** The parts of [lo, hi) that are not in the set, ascending. */
-  gaps(lo: ByteKey, hi: ByteKey): KeyRange[] {
-    const result: KeyRange[] = [];
-    let from = lo;
-    for (let i = this.#firstWithHiAtLeast(lo); i < this.#lo.length && from < hi; i += 1) {
-      const rangeLo = this.#lo[i] as ByteKey;
-      if (rangeLo >= hi) break;
-      if (rangeLo > from) result.push({ lo: from, hi: rangeLo });
-      if ((this.#hi[i] as ByteKey) > from) from = this.#hi[i] as ByteKey;
-    }
-    if (from < hi) result.push({ lo: from, hi });
-    return result;
   }
 
   toArray(): KeyRange[] {
@@ -84,4 +74,27 @@ export class RangeSet {
     }
     return low;
   }
+}
+
+/** As `firstGap`, for what is in none of the sets. */
+export function firstGapOf(sets: readonly RangeSet[], lo: ByteKey, hi: ByteKey, reverse: boolean): KeyRange | null {
+  let gap = { lo, hi };
+  for (let at = 0; at < sets.length; at += 1) {
+    const own = (sets[at] as RangeSet).firstGap(reverse ? lo : gap.lo, reverse ? gap.hi : hi, reverse);
+    if (own === null) return null;
+    if (reverse ? own.hi === gap.hi : own.lo === gap.lo) {
+      if (reverse ? own.lo > gap.lo : own.hi < gap.hi) gap = own;
+      continue;
+    }
+    // It begins further on, where the sets before this one have yet to be asked.
+    gap = own;
+    if (at > 0) at = -1;
+  }
+  return gap.lo < gap.hi ? gap : null;
+}
+
+/** The parts of [lo, hi) that are in none of the sets, each worked out when it is taken. */
+export function* gapsOf(sets: readonly RangeSet[], lo: ByteKey, hi: ByteKey, reverse = false): Generator<KeyRange> {
+  let gap = firstGapOf(sets, lo, hi, reverse);
+  for (; gap !== null; gap = firstGapOf(sets, reverse ? lo : gap.hi, reverse ? gap.lo : hi, reverse)) yield gap;
 }

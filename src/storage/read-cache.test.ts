@@ -112,7 +112,7 @@ describe('a read cache', () => {
     const ranges = new RangeSet();
     ranges.add('b', 'c');
     ranges.add('d', 'e');
-    cache.deleteRanges(ranges);
+    Array.from(cache.deleteRanges(ranges));
     expect(['a', 'b', 'c', 'd', 'e'].filter((key) => get(cache, key) !== undefined)).toEqual(['c']);
   });
 

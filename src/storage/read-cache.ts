@@ -82,9 +82,9 @@ export class ReadCache {
     if (isKept && value !== null) this.#add(key, value);
   }
 
-  /** The store has nothing left in these ranges. */
-  deleteRanges(ranges: RangeSet): void {
-    this.#values.removeRanges(ranges);
+  /** The store has nothing left in these ranges. It is done in steps, and no key of them may be added meanwhile. */
+  deleteRanges(ranges: RangeSet): Generator<void> {
+    return this.#values.removeRanges(ranges);
   }
 
   clear(): void {

@@ -114,8 +114,17 @@ export class ValueCache {
     return true;
   }
 
-  removeRanges(ranges: RangeSet): void {
-    for (const block of this.#blocks) if (block !== undefined) this.#removeFrom(block, ranges);
+  /** Yields after about as much as the largest block holds. */
+  *removeRanges(ranges: RangeSet): Generator<void> {
+    let words = 0;
+    for (const block of this.#blocks.slice()) {
+      if (block === undefined || this.#blocks[block.number] !== block) continue;
+      this.#removeFrom(block, ranges);
+      words += block.used;
+      if (words <= PLACE_MASK) continue;
+      words = 0;
+      yield;
+    }
   }
 
   forget(block: CacheBlock): void {

@@ -10,15 +10,15 @@
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { gaveUpWaitingForRoom, StoreFullError } from '../storage/errors.ts';
+import { FlushSet } from '../storage/flush-set.ts';
+import type { MayRest } from '../storage/ordered-store.ts';
 import {
   type ByteKey,
   type KeyRange,
   type OrderedStore,
   STORE_TRANSACTION_BYTES,
   STORE_TRANSACTION_CHANGES_MAX,
-  type StoreChange,
 } from '../storage/ordered-store.ts';
-import type { FlushSet } from '../storage/overlay.ts';
 import type { Wal } from '../storage/wal.ts';
 import { FlushSchedule, type FlushScheduleOptions } from './flush-schedule.ts';
 import type { LogRetention } from './log-retention.ts';
@@ -31,6 +31,12 @@ import { NODE_TABLETS, WritePace } from './write-pace.ts';
 /** What the last flush takes, so that a node stops within seconds. The rest is replayed from the log, which is quicker. */
 const LAST_FLUSH_CHANGES_MAX = 200_000;
 const PACE_INTERVAL_MS = 100;
+/** A flush rests only while it frees memory so many times faster than writers take it. They have a head start of a part of the limit. */
+const AHEAD_FACTOR = 2;
+const HEAD_START_PART = 1 / 128;
+/** With less on the disk, the log and what was deleted should go at once. */
+const RESTING_FREE_BYTES_MIN = 1024 ** 3;
+const CORRECTING_TURN_MS = 1;
 
 export interface StoreFlusherOptions extends FlushScheduleOptions {
   readonly clock: Clock;
@@ -60,7 +66,10 @@ export class StoreFlusher {
   #flushing = false;
   /** Calls of `flushNow` that have not ended. No other flush queues behind them, as another such call may follow at once. */
   #urgent = 0;
+  #isStarted = false;
   #isStopped = false;
+  /** None while there is nothing to flush. */
+  #timers: Timer[] = [];
   /** What the store has yet to take, as of the last look. */
   waitingBytes = 0;
   /** The memory that the tablets hold for it. */
@@ -75,20 +84,36 @@ export class StoreFlusher {
   }
 
   start(): Timer {
-    const { clock, wal } = this.#options;
+    const { wal } = this.#options;
     // The WAL may not have recorded the last releases, and an idle tablet has no flush that would repeat them.
     for (const [tablet, meta] of this.#flushedMeta) if (!meta.installing) wal.releaseThrough(tablet, meta.appliedIndex);
-    const flushes = clock.every(this.#schedule.round_ms, () => {
-      this.#schedule.noteRound(this.#unflushed);
-      this.#flushInBackground();
-    });
-    const paces = clock.every(PACE_INTERVAL_MS, () => this.#setPace());
+    this.#isStarted = true;
+    this.#wake();
     return {
       cancel: () => {
-        flushes.cancel();
-        paces.cancel();
+        this.#isStarted = false;
+        this.#sleep();
       },
     };
+  }
+
+  #wake(): void {
+    if (!this.#isStarted || this.#timers.length > 0) return;
+    const { clock } = this.#options;
+    this.#timers = [
+      clock.every(this.#schedule.round_ms, () => {
+        this.#schedule.noteRound(this.#unflushed);
+        this.#flushInBackground();
+      }),
+      clock.every(PACE_INTERVAL_MS, () => {
+        this.#setPace();
+        if (this.#unflushed.size === 0 && this.#pace.delay_ms === 0) this.#sleep();
+      }),
+    ];
+  }
+
+  #sleep(): void {
+    for (const timer of this.#timers.splice(0)) timer.cancel();
   }
 
   #setPace(): void {
@@ -124,6 +149,7 @@ export class StoreFlusher {
     if (this.#unflushed.has(tablet)) return;
     this.#unflushed.add(tablet);
     this.#schedule.changed(tablet);
+    this.#wake();
   }
 
   /** A replica is there from now on; the store says `meta` of it. */
@@ -256,13 +282,14 @@ export class StoreFlusher {
     const isOne = changes <= STORE_TRANSACTION_CHANGES_MAX && bytes < STORE_TRANSACTION_BYTES && ranges.length === 0;
     if (!isOne || inSteps) await store.write([], [], before);
     try {
-      await store.write(ranges, chained(sets), trailer, { inSteps, givesWay });
+      await store.write(ranges, FlushSet.entriesOf(sets), trailer, { inSteps, givesWay }, this.#paceOf(sets));
     } catch (error) {
       if (!(error instanceof StoreFullError) || !gaveWay) throw error;
       for (const { tablet, set } of flushed) if (set !== null) tablet.overlay.abortFlush(set);
       counters.flushesAborted += 1;
       return false;
     }
+    await this.#correctCaches(sets);
     counters.flushes += 1;
     for (const { tablet, set, meta } of flushed) {
       if (set !== null) {
@@ -275,6 +302,36 @@ export class StoreFlusher {
       if (!tablet.installing) this.#options.retention.flushed(tablet, meta.appliedIndex);
     }
     return true;
+  }
+
+  /** A flush that nobody waits for is spread in time, and so is the correction of the read caches. */
+  #paceOf(sets: readonly FlushSet[]): MayRest {
+    const { queue, limits, freeBytes } = this.#options;
+    const changes = sets.reduce((sum, set) => sum + set.entryCount, 1);
+    const freedBytes = sets.reduce((sum, set) => sum + set.heldBytes, 0);
+    const allowedBytes = this.#heldNow() + limits.overlayBytesMax * HEAD_START_PART;
+    return (written) => {
+      if (written > 0) sets.some((set) => set.correctCache());
+      if (this.#urgent > 0 || queue.waiting > 0 || this.#isStopped || !this.#isStarted) return false;
+      if (this.#told.delay_ms > 0 || freeBytes() < RESTING_FREE_BYTES_MIN) return false;
+      return this.#heldNow() <= allowedBytes + (Math.min(1, written / changes) * freedBytes) / AHEAD_FACTOR;
+    };
+  }
+
+  #heldNow(): number {
+    let bytes = 0;
+    for (const { overlay } of this.#unflushed) bytes += overlay.heldBytes;
+    return bytes;
+  }
+
+  async #correctCaches(sets: readonly FlushSet[]): Promise<void> {
+    const { clock } = this.#options;
+    let since_ms = clock.monotonic_ms();
+    while (sets.some((set) => set.correctCache())) {
+      if (clock.monotonic_ms() - since_ms < CORRECTING_TURN_MS) continue;
+      await new Promise<void>((resolve) => clock.after(0, resolve));
+      since_ms = clock.monotonic_ms();
+    }
   }
 
   /** Changes whenever any tablet applies an entry. */
@@ -293,8 +350,4 @@ export class StoreFlusher {
     const consistentIndex = Math.max(tablet.raft.appliedIndex, tablet.consistentIndex);
     return encodeTabletMeta({ ...flushed, consistentIndex });
   }
-}
-
-function* chained(sets: readonly FlushSet[]): Iterable<StoreChange> {
-  for (const set of sets) yield* set.entries();
 }
