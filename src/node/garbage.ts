@@ -6,7 +6,9 @@
  * Rejected: SharedArrayBuffer, which V8 does not count (shorter pauses, half as much memory again); `--single-threaded-gc`
  * (small commands cost 5 to 25 % more CPU); other sizes of semi-spaces or of V8's thread pool (no effect).
  */
+
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { mallocTrim } from './malloc-trim.ts';
 
 const ALLOWED_BYTES = 64 * 1024 * 1024;
 /** A larger multiple than V8's own. */
@@ -15,16 +17,57 @@ const PERCENT_MAX = 400;
 const PERCENT_MIN = 50;
 const INTERVAL_MS = 5_000;
 
+/** Of the event loop, in an interval. */
+const QUIET_UTILIZATION = 0.05;
+/** Less growth is not worth a collection. */
+const GROWN_BYTES_MIN = 32 * 1024 * 1024;
+/** After so many quiet intervals: flushes, the log and the store thread let go of their memory one after the other. */
+const RELEASES = [2, 4, 8];
+/** For V8 to mark and sweep. */
+const COLLECTION_MS = 2_000;
+
 export function allowGarbage(): void {
+  const releases = new Releases();
+  let load = performance.eventLoopUtilization();
   let set = 0;
   const adapt = (): void => {
-    const percent = growthPercent(getHeapStatistics().used_heap_size);
+    const { used_heap_size, total_heap_size, external_memory } = getHeapStatistics();
+    const isQuiet = performance.eventLoopUtilization(load).utilization < QUIET_UTILIZATION;
+    load = performance.eventLoopUtilization();
+    if (releases.isDue(total_heap_size + external_memory, isQuiet)) release();
+    const percent = growthPercent(used_heap_size);
     if (percent === set) return;
     set = percent;
     setFlagsFromString(`--heap-growing-percent=${percent}`);
   };
   adapt();
   setInterval(adapt, INTERVAL_MS).unref();
+}
+
+/** V8 collects when something is allocated, so a node that has become quiet would keep its garbage. */
+function release(): void {
+  // Never touched, so it takes no memory. It makes V8 mark in steps, where `gc()` would stop the event loop.
+  Buffer.allocUnsafeSlow(2 * ALLOWED_BYTES);
+  setTimeout(() => void mallocTrim(), COLLECTION_MS).unref();
+}
+
+/** When memory is given back: a few times after a node has grown and become quiet, and never while it rests or works. */
+export class Releases {
+  /** What a new node has is left alone. */
+  #settled_bytes = 2 * ALLOWED_BYTES;
+  #hasGrown = false;
+  #quietIntervals = 0;
+
+  /** To be asked once in each interval. */
+  isDue(bytes: number, isQuiet: boolean): boolean {
+    this.#hasGrown ||= bytes >= this.#settled_bytes + GROWN_BYTES_MIN;
+    this.#quietIntervals = this.#hasGrown && isQuiet ? this.#quietIntervals + 1 : 0;
+    if (this.#quietIntervals <= Math.max(...RELEASES)) return RELEASES.includes(this.#quietIntervals);
+    this.#settled_bytes = bytes;
+    this.#hasGrown = false;
+    this.#quietIntervals = 0;
+    return false;
+  }
 }
 
 /** 0 leaves it to V8. In steps of ten. */
