@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Worker } from 'node:worker_threads';
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
 import { NodeStore } from '../src/storage/node-store.ts';
 import type { MayRest } from '../src/storage/ordered-store.ts';
@@ -62,17 +62,16 @@ function countOf(store: NodeStore, value: string) {
 
 test('what the thread writes is read at once, also after a compaction and a restart', async () => {
   const store = open();
-  // Reads without a pause keep a view of the state before.
-  let reading = setImmediate(function read() {
-    store.get('trailer');
-    reading = setImmediate(read);
-  });
-  for (const value of 'abcdefghij') {
-    expect(await flush(store, value)).toBe(3);
+  // lmdb-js renews its view by a timer, which need not come between a write and the next read.
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  for (const value of 'ab') {
+    expect(store.get('trailer')).toBeUndefined();
+    expect(await flush(store, value, undefined, () => false)).toBe(3);
     expect(String(store.get('trailer'))).toBe(value);
     await store.write([], [], [['trailer', null]]);
   }
-  clearImmediate(reading);
+  vi.useRealTimers();
   await store.compact();
   const sizes = [0, 1, 512 * 1024, 3_000_001];
   const asked = await flush(store, 'last', (batch) => {
