@@ -731,7 +731,7 @@ export class Cluster implements Router {
       leadershipChanged: (tablet) => this.#leadershipChanged(tablet),
       scheduler: this.scheduler,
       applied: (tablet) => {
-        for (const watcher of this.#tabletWatchers) watcher.written(tablet.id);
+        for (const watcher of this.#tabletWatchers) watcher.written?.(tablet.id);
         if (tablet.id !== METADATA_TABLET) return;
         this.#metadata.refresh();
         this.#catalog.refresh();

@@ -130,7 +130,7 @@ export interface RoutedOperation extends TabletOperation {
 export interface TabletWatcher {
   viewChanged(): void;
   /** This node's replica has applied entries. */
-  written(tablet: TabletId): void;
+  written?(tablet: TabletId): void;
 }
 
 export interface Router {

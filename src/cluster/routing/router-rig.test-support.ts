@@ -43,8 +43,7 @@ export class RouterRig {
   stores: readonly RigTablet[] = [];
   tablets: TabletView[];
   nodes: NodeView[];
-  /** To be raised with every change of what the view is made of. */
-  version = 1;
+  #version = 1;
   /** Empty while the nodes are in none. */
   clusterId = 'test';
   /** Set while a node of an older version is left. */
@@ -75,7 +74,7 @@ export class RouterRig {
       shape.clock,
       ({ id }) => rig.stores.length > 0 && rig.#announce(id),
       ({ id }) => {
-        for (const { watchers } of rig.routers) for (const watcher of watchers) watcher.written(id);
+        for (const { watchers } of rig.routers) for (const watcher of watchers) watcher.written?.(id);
       },
     );
     rig.stores = rig.host.tablets;
@@ -108,6 +107,16 @@ export class RouterRig {
       connected: true,
       leaving: false,
     }));
+  }
+
+  get version(): number {
+    return this.#version;
+  }
+
+  /** To be raised with every change of what the view is made of. */
+  set version(version: number) {
+    this.#version = version;
+    for (const { watchers } of this.routers) for (const watcher of watchers) watcher.viewChanged();
   }
 
   router(node: NodeId): RigRouter {
@@ -270,7 +279,6 @@ export class RigRouter implements Router {
   heard({ id, leader, term }: TabletView): void {
     this.#leaders.heard(id, leader, term);
     this.#slots.leaderChanged(id);
-    for (const watcher of this.watchers) watcher.viewChanged();
   }
 
   endWaiting(): void {

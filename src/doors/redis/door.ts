@@ -4,11 +4,11 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
-import type { Timer } from '../../base/clock.ts';
 import { Lobby } from '../../base/lobby.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
+import { Repeater } from '../../base/repeater.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { BACKUP_SECTION, isRestoring } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
@@ -96,7 +96,7 @@ export class RedisDoor implements Door {
   readonly #opened = new Set<PortKind>();
   readonly #connections = new Set<Connection>();
   readonly #ports: DoorPorts;
-  #idleTimer: Timer | undefined;
+  readonly #idleCheck: Repeater;
   #unwatch: () => void = () => undefined;
 
   constructor(options: RedisDoorOptions) {
@@ -191,10 +191,17 @@ export class RedisDoor implements Door {
       writer: new ReplyWriter(),
       turn,
       flushLater: (connection) => flushes.add(connection),
+      awaitLogin: () => this.#idleCheck.wake(),
       closed: (connection) => this.#closed(connection),
     };
     this.#background = new RedisBackground(this.#services);
     this.#evictor = new Evictor(this.#services, () => isRestoring(options.catalog));
+    this.#idleCheck = new Repeater(clock, IDLE_CHECK_MS, () => this.#closeIdle());
+    configuration.onChange = () => {
+      this.#background.wake();
+      this.#evictor.wake();
+      this.#idleCheck.wake();
+    };
     // Not while the catalog is being applied: blocked clients run commands.
     executor.databases.onSwap = () => clock.endOfTurn(() => this.#databasesSwapped());
     this.#startUp = new StartUp({
@@ -266,7 +273,6 @@ export class RedisDoor implements Door {
     this.#background.start();
     this.#services.pubsub.start();
     this.#services.executor.blocking.start(this.#options.clock);
-    this.#idleTimer = this.#services.clock.every(IDLE_CHECK_MS, () => this.#closeIdle());
   }
 
   /** Until then clients are told that the node is starting. Ends with the door, too. */
@@ -316,7 +322,7 @@ export class RedisDoor implements Door {
     this.#services.executor.blocking.stop();
     this.#background.stop();
     this.#evictor.stop();
-    this.#idleTimer?.cancel();
+    this.#idleCheck.stop();
     this.#unwatch();
     for (const connection of this.#connections) connection.destroy();
     await this.#ports.close();
@@ -336,6 +342,7 @@ export class RedisDoor implements Door {
     this.#admit(connection);
     this.#connections.add(connection);
     this.clients.add(connection);
+    this.#idleCheck.wake();
     return connection;
   }
 
@@ -344,18 +351,20 @@ export class RedisDoor implements Door {
     this.clients.remove(connection);
   }
 
-  #closeIdle(): void {
+  /** True while a connection may yet be closed for its silence. */
+  #closeIdle(): boolean {
     const monotonic_ms = this.#services.clock.monotonic_ms();
     for (const connection of this.#connections) {
       if (monotonic_ms - connection.loginExpectedSince_ms > LOGIN_PATIENCE_MS) connection.destroy();
     }
     const limit_ms = this.#services.configuration.idleTimeout_ms;
-    if (limit_ms === 0) return;
+    if (limit_ms === 0) return this.#host.lobby.size > 0;
     const now_ms = this.#services.clock.wall_ms();
     for (const connection of this.#connections) {
       if (this.#services.monitors.has(connection)) continue;
       if (connection.inFlightCount === 0 && !connection.isListening && now_ms - connection.lastActive_ms > limit_ms)
         connection.destroy();
     }
+    return this.#connections.size > 0;
   }
 }

@@ -5,7 +5,9 @@
  * Wire (`Service.redisBlocking`, request-codec.ts): `WAKE ticket*` from a leader, `CANCEL ticket*` to it. Both are
  * repeated until they are answered, and do no harm when they arrive twice.
  */
-import type { Clock, Timer } from '../../../base/clock.ts';
+
+import type { Clock } from '../../../base/clock.ts';
+import { Repeater } from '../../../base/repeater.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
 import type { Topology } from '../execution/topology.ts';
@@ -31,7 +33,10 @@ const TURN_TICKS_MAX = 20;
 const RECEIVED = Buffer.alloc(0);
 
 export class Blocking {
-  readonly queues = new WaitQueues((ticket) => this.#due.push(ticket));
+  readonly queues = new WaitQueues((ticket) => {
+    this.#due.push(ticket);
+    this.#ticks?.wake();
+  });
   readonly #router: Router;
   readonly #topology: Topology;
   readonly #life: string;
@@ -42,7 +47,7 @@ export class Blocking {
   #lastTicket = 0;
   #viewVersion = -1;
   #isWaking = false;
-  #timer: Timer | undefined;
+  #ticks: Repeater | undefined;
 
   /** `life`: a text that no other process of the cluster has. */
   constructor(router: Router, topology: Topology, life: string) {
@@ -61,11 +66,12 @@ export class Blocking {
   }
 
   start(clock: Clock): void {
-    this.#timer = clock.every(TICK_MS, () => this.#tick());
+    this.#ticks = new Repeater(clock, TICK_MS, () => this.#tick());
+    this.#router.watchTablets({ viewChanged: () => this.#ticks?.wake() });
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    this.#ticks?.stop();
   }
 
   /** Returns the id of the sleeper's ticket. */
@@ -105,7 +111,9 @@ export class Blocking {
       return;
     }
     this.#router.call(node, Service.redisBlocking, encodeRequest(Request.from([word, ...ids]), 0, false), (reply) => {
-      if (reply === null) this.#unsent.push(signal);
+      if (reply !== null) return;
+      this.#unsent.push(signal);
+      this.#ticks?.wake();
     });
   }
 
@@ -120,7 +128,8 @@ export class Blocking {
     for (const id of ids) this.#sleepers.get(id)?.wake();
   }
 
-  #tick(): void {
+  /** True while a ticket or a signal waits for the next one. */
+  #tick(): boolean {
     const topology = this.#topology;
     const { version, self } = topology.view();
     if (version !== this.#viewVersion) {
@@ -134,5 +143,6 @@ export class Blocking {
       else if (topology.node(signal.node) !== undefined) this.#unsent.push(signal);
     }
     this.wakeDue();
+    return this.queues.hasWoken || this.#unsent.length > 0;
   }
 }

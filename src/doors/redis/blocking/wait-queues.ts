@@ -33,6 +33,10 @@ export class WaitQueues {
     this.#onWake = onWake;
   }
 
+  get hasWoken(): boolean {
+    return this.#woken.size > 0;
+  }
+
   get keyCount(): number {
     let count = 0;
     for (const keys of this.#slots.values()) count += keys.size;

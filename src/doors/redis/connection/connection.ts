@@ -59,6 +59,8 @@ const SWAPPED = Buffer.from('-SWAPPED\r\n');
 export interface ConnectionContext {
   readonly door: DoorServices;
   readonly lobby: Lobby<Connection>;
+  /** A connection has entered the lobby. */
+  readonly awaitLogin: () => void;
   readonly hotKeys: HotKeys;
   readonly memory: ClientMemory;
   readonly output: OutputAssembler;
@@ -697,7 +699,10 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #authenticationChanged(): void {
     this.#parser.isStranger = !this.authenticated;
     if (this.authenticated) this.#host.lobby.leave(this);
-    else this.#host.lobby.enter(this, this.remoteHost);
+    else {
+      this.#host.lobby.enter(this, this.remoteHost);
+      this.#host.awaitLogin();
+    }
   }
 
   noteDenial(reason: AclLogEntry['reason'], object: string, user = this.user): void {

@@ -2,7 +2,7 @@
  * Keeps the cluster below `maxmemory`. Every node collects the leaders' sizes. One node also compares their candidates
  * and tells each leader how many to evict, so that the coldest keys go wherever they are (docs/internals/eviction.md).
  */
-import type { Timer } from '../../../base/clock.ts';
+import type { Job } from '../../../base/scheduler.ts';
 import { askLeader } from '../execution/fan-out.ts';
 import { errorText, integerRows } from '../protocol/resp-reader.ts';
 import type { DoorServices } from '../server/connection-view.ts';
@@ -18,11 +18,12 @@ interface Offer {
   readonly bytes: number;
 }
 
-export class Evictor {
+export class Evictor implements Job {
+  readonly name = 'redis_eviction';
   readonly #door: DoorServices;
   /** A restore compares what it has loaded with the backup. */
   readonly #isRestoring: () => boolean;
-  #timer: Timer | undefined;
+  #isStarted = false;
   #isRunning = false;
   #isStopped = false;
   /** The mean size of the keys that were evicted last. */
@@ -34,21 +35,28 @@ export class Evictor {
   }
 
   start(): void {
-    if (this.#isStopped) return;
-    this.#timer = this.#door.clock.every(PERIOD_MS, () => {
-      if (this.#door.executor.meter !== undefined && !this.#isRunning) void this.#run();
-    });
+    this.#isStarted = true;
+    this.wake();
+  }
+
+  /** It runs for as long as a limit or a policy is set. */
+  wake(delay_ms = PERIOD_MS): void {
+    if (this.#isStarted && !this.#isStopped && !this.#isRunning) this.#door.router.scheduler.plan(this, delay_ms);
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#door.router.scheduler.cancel(this);
   }
 
-  async #run(): Promise<void> {
+  run(): void {
+    const { router, executor } = this.#door;
     this.#isRunning = true;
-    while (await this.#round()) await new Promise<void>((resolve) => this.#door.clock.endOfTurn(resolve));
-    this.#isRunning = false;
+    void this.#round().then((hasMore) => {
+      this.#isRunning = false;
+      router.scheduler.setBehind(this, hasMore);
+      if (executor.meter !== undefined) this.wake(hasMore ? 0 : PERIOD_MS);
+    });
   }
 
   /** True when the next round should follow at once. */

@@ -65,6 +65,7 @@ export class Debts {
   #witnessedAt_ms = 0;
   /** Some node has not heard the last round. */
   #isUntold = false;
+  #unanswered = 0;
   #held: { readonly sender: Sender; readonly round: number; readonly until_ms: number }[] = [];
 
   constructor(router: Router, clock: Clock, life: string) {
@@ -81,6 +82,11 @@ export class Debts {
       this.#debts.set(node, { round: this.#round + 1, isKept, isRecent: true });
       this.#tell();
     }
+  }
+
+  /** Nothing is owed, and all nodes have heard so. */
+  get isSettled(): boolean {
+    return this.#debts.size + this.#held.length + this.#unanswered === 0 && !this.#isUntold;
   }
 
   keepsFor(node: NodeId): boolean {
@@ -142,7 +148,9 @@ export class Debts {
     this.#isUntold = false;
     for (const { id } of nodes) {
       if (id === self) continue;
+      this.#unanswered += 1;
       this.#router.call(id, Service.redisPubSub, request, (reply) => {
+        this.#unanswered -= 1;
         if (reply === null) this.#isUntold = true;
         else if (++witnesses * 2 > nodes.length && round > this.#witnessed) this.#onWitnessed(round, sent_ms);
       });
@@ -192,6 +200,10 @@ export class Witness {
     this.#clock = clock;
     this.#router = router;
     this.#lost = lost;
+  }
+
+  get awaitsDeath(): boolean {
+    return this.#silentSince_ms.size > 0;
   }
 
   take(from: NodeId, request: Request): void {

@@ -85,6 +85,13 @@ export class News {
     for (const node of this.#others()) if (!this.#reader(node).isCurrent) this.tellAll(node);
   }
 
+  /** Every node that lives has confirmed all news. */
+  get isTold(): boolean {
+    return this.#others()
+      .map((node) => this.#reader(node))
+      .every(({ isCurrent, isBusy }) => isCurrent && !isBusy);
+  }
+
   /** The live ones. The rest miss what is told now. */
   #others(): NodeId[] {
     const { nodes, self } = this.#router.view();

@@ -86,6 +86,10 @@ export class Outbox {
     this.#life = life;
   }
 
+  get isEmpty(): boolean {
+    return this.#batches.length === 0 && !this.#isBusy;
+  }
+
   /** It holds messages that would be lost unnoticed with this node (debts.ts). */
   get owes(): boolean {
     return (this.#batches[0]?.number ?? Number.POSITIVE_INFINITY) <= this.#lastOwed;

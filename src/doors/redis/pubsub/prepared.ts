@@ -122,6 +122,10 @@ export class PreparedInbox {
     for (const [id, places] of this.#byId) if (++places.idleRefreshes > IDLE_REFRESHES_MAX) this.#lose(id, places);
   }
 
+  get isEmpty(): boolean {
+    return this.#byId.size === 0;
+  }
+
   #lose(id: string, { byMessage }: Places): void {
     this.#byId.delete(id);
     for (const pushes of byMessage) for (const push of pushes) push.lose();

@@ -3,7 +3,8 @@
  * nodes where somebody listens; its sender is answered when they have it (docs/internals/pubsub.md).
  */
 
-import type { Clock, Timer } from '../../../base/clock.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { Repeater } from '../../../base/repeater.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
 import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
@@ -55,7 +56,7 @@ export class PubSub {
   readonly #news: News;
   readonly #router: Router;
   readonly #clock: Clock;
-  #timer: Timer | undefined;
+  #refresher: Repeater | undefined;
 
   /** `life`: a text that no other life of this node has. */
   constructor(router: Router, clock: Clock, life: string) {
@@ -83,27 +84,47 @@ export class PubSub {
   }
 
   start(): void {
-    this.#timer = this.#clock.every(REFRESH_MS, () => {
-      this.#news.refresh();
-      this.#coverLostInvalidations();
-      this.#witness.refresh();
-      for (const prepared of this.#link.open) prepared.renew();
-      this.#inbox.prepared.refresh();
-      this.#debts.refresh(this.#isOwed, this.#keepsFor);
-      const members = new Set(this.#router.view().nodes.map(({ id }) => id));
-      this.#neighbours.keepOnly(members);
-      for (const [node, outbox] of this.#outboxes) {
-        if (members.has(node)) outbox.retry();
-        else {
-          this.#outboxes.delete(node);
-          outbox.clear();
-        }
-      }
+    this.#refresher = new Repeater(this.#clock, REFRESH_MS, () => {
+      this.#refresh();
+      return !this.#isSettled();
     });
+    this.#refresher.wake();
+    this.#router.watchTablets({ viewChanged: () => this.#refresher?.wake() });
+  }
+
+  /** Nothing is under way that `#refresh` would have to repeat or give up. Whatever ends that wakes it. */
+  #isSettled(): boolean {
+    return (
+      this.#router.view().nodes.every(({ alive }) => alive) &&
+      this.#news.isTold &&
+      this.#debts.isSettled &&
+      !this.#witness.awaitsDeath &&
+      this.#link.open.size === 0 &&
+      this.#inbox.prepared.isEmpty &&
+      [...this.#outboxes.values()].every(({ isEmpty }) => isEmpty)
+    );
+  }
+
+  #refresh(): void {
+    this.#news.refresh();
+    this.#coverLostInvalidations();
+    this.#witness.refresh();
+    for (const prepared of this.#link.open) prepared.renew();
+    this.#inbox.prepared.refresh();
+    this.#debts.refresh(this.#isOwed, this.#keepsFor);
+    const members = new Set(this.#router.view().nodes.map(({ id }) => id));
+    this.#neighbours.keepOnly(members);
+    for (const [node, outbox] of this.#outboxes) {
+      if (members.has(node)) outbox.retry();
+      else {
+        this.#outboxes.delete(node);
+        outbox.clear();
+      }
+    }
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    this.#refresher?.stop();
     this.#debts.settle(this.#isOwed, this.#keepsFor);
   }
 
@@ -113,6 +134,7 @@ export class PubSub {
 
   /** As `Publications.reserve`. From now on this node owes the messages to the nodes that listen. */
   reserve(messages: readonly Message[], stamp: Stamp, before?: Publication): Publication {
+    this.#refresher?.wake();
     const { nodes, self } = this.#router.view();
     for (const { id } of nodes) {
       const isHeard = ({ kind, channel }: Message): boolean =>
@@ -151,6 +173,7 @@ export class PubSub {
   }
 
   #serve(from: NodeId, request: Request, bytes: Buffer, respond: (reply: Buffer) => void): void {
+    this.#refresher?.wake();
     switch (request.string(0)) {
       case Word.settle:
         this.#settle(request, respond);
@@ -192,6 +215,7 @@ export class PubSub {
   }
 
   #takeBatch(from: NodeId, request: Request, hasGap?: HasGap): Buffer {
+    this.#refresher?.wake();
     if (this.#inbox.take(from, request, hasGap)) this.#news.tellAll(from);
     this.onDelivered();
     return DONE;
@@ -241,6 +265,7 @@ export class PubSub {
   }
 
   prepare(): PreparedMessages {
+    this.#refresher?.wake();
     return new PreparedMessages(`${this.#router.view().self}:${this.#life}:${++this.#lastPrepared}`, this.#link);
   }
 
@@ -350,11 +375,15 @@ export class PubSub {
     const copy = { ...envelope, bytes: Buffer.from(envelope.bytes) };
     const count = this.listeners.of(kind, channel).length;
     this.#isHeld ||= count > 0;
-    this.#guard.hold((hasGap) => this.#inbox.deliver(self, copy, hasGap, undefined, true));
+    this.#guard.hold((hasGap) => {
+      this.#refresher?.wake();
+      this.#inbox.deliver(self, copy, hasGap, undefined, true);
+    });
     return count;
   }
 
   #outboxOf(node: NodeId): Outbox {
+    this.#refresher?.wake();
     let outbox = this.#outboxes.get(node);
     if (outbox === undefined) {
       outbox = new Outbox(node, this.#router, this.#clock, this.#life, this.#debts);
@@ -372,6 +401,7 @@ export class PubSub {
 
   /** Listeners of these names have come or gone. `done` is called when all nodes that live know. */
   changed(kind: Kind, names: Iterable<string>, done: () => void = () => undefined): void {
+    this.#refresher?.wake();
     this.#news.tell(kind, names, done);
   }
 

@@ -220,6 +220,7 @@ export type SettingValues = readonly (readonly [name: string, value: string])[];
 
 export class Configuration implements CommandLimits {
   readonly #values = new Map<string, string>();
+  onChange: () => void = () => undefined;
   bulkBytes_max = 0;
   sparseHyperLogLogBytes_max = 0;
   clients_max = 0;
@@ -300,6 +301,7 @@ export class Configuration implements CommandLimits {
       if (SETTINGS[alias] !== undefined) this.#values.set(alias, value);
     }
     this.#takeEffect();
+    this.onChange();
   }
 
   /** The hard limit for a class of clients; 0 for none. */
