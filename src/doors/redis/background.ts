@@ -20,15 +20,6 @@ export class RedisBackground extends Background {
     this.#door = door;
   }
 
-  override round(): void {
-    const { clock, statistics, executor } = this.#door;
-    const start_ms = clock.monotonic_ms();
-    super.round();
-    const took_ms = clock.monotonic_ms() - start_ms;
-    statistics.expireCycle_ms += took_ms;
-    executor.timings.addEvent('expire-cycle', clock.wall_ms(), took_ms);
-  }
-
   protected sweepsOf(tablet: TabletView): readonly NamedSweep[] {
     const databases = {
       id: tablet.id,
@@ -36,14 +27,11 @@ export class RedisBackground extends Background {
       slotLast: SLOT_COUNT + tablet.slotLast,
     };
     const hasDatabases = databaseSlotsIn(tablet.slotFirst, tablet.slotLast).length > 0;
-    const removals = (hasDatabases ? [tablet, databases] : [tablet]).flatMap((range) => [
-      new ExpirySweep(range, KEY_MOMENTS, this.#door),
-      new ExpirySweep(range, FIELD_MOMENTS, this.#door),
-      new ReclaimSweep(range),
+    const removals = (hasDatabases ? [tablet, databases] : [tablet]).flatMap((range): NamedSweep[] => [
+      ['redis_expiry', new ExpirySweep(range, KEY_MOMENTS, this.#door)],
+      ['redis_elements', new ExpirySweep(range, FIELD_MOMENTS, this.#door)],
+      ['redis_reclaim', new ReclaimSweep(range)],
     ]);
-    return [new RecountSweep(tablet, this.#door.executor), ...removals].map((sweep) => [
-      'redis',
-      Object.assign(sweep, { due_ms: 0 }),
-    ]);
+    return [['redis_recount', new RecountSweep(tablet, this.#door.executor)], ...removals];
   }
 }

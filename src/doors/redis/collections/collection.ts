@@ -11,6 +11,7 @@
  *  4. The counted index counts the elements of the order that the type names, all of them.
  */
 
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { expireOf, hasFlag, headerBytes, ValueFlag, type ValueType, writeHeader } from '../keys/value.ts';
 import { COPY_BYTES_MAX } from './copy.ts';
@@ -33,7 +34,14 @@ import {
 export interface CollectionContext {
   readonly keyspace: Keyspace;
   readonly limits: CollectionLimits;
+  /** Left out: nothing is written that an older release would misread. */
+  hasVersion?(version: ClusterVersion): boolean;
 }
+
+/** Tidying walks over the whole collection, which is not worth it for less than this part. */
+const DEFERRED_PART_MIN = 1 / 512;
+/** To read so many bytes costs as much as to visit an element. */
+const VISIT_BYTES = 1_024;
 
 /** The elements of a large collection. */
 export class LargePart {
@@ -112,6 +120,7 @@ export abstract class Collection {
   /** Means nothing once it is large. */
   protected packed: PackedElements;
   readonly #traits: CollectionTraits;
+  readonly #host: CollectionContext;
 
   protected constructor(
     host: CollectionContext,
@@ -126,6 +135,7 @@ export abstract class Collection {
     this.limits = host.limits;
     this.raw = raw;
     this.#traits = traits;
+    this.#host = host;
     this.packed = new PackedElements(raw, traits.texts, traits.tailBytes);
     this.expire_ms = raw === undefined ? 0 : expireOf(raw);
     this.encoding = raw === undefined ? traits.encoding : encodingOfCollection(raw);
@@ -134,9 +144,16 @@ export abstract class Collection {
     }
   }
 
-  /** When the next element expires; 0: none does. */
+  /** When the background has work here; 0: never. One that is being tidied goes behind the others that are due. */
   protected nextExpiry_ms(): number {
-    return 0;
+    return this.large !== undefined && this.large.expiring > 0 ? this.keyspace.now_ms : 0;
+  }
+
+  /** Whether the work on so many elements is left to the background. */
+  protected defers({ count, bytes }: LargePart, elements: number, visits_max: number): boolean {
+    if (elements * (1 + bytes / count / VISIT_BYTES) <= visits_max || elements < count * DEFERRED_PART_MIN)
+      return false;
+    return this.#host.hasVersion?.(ClusterVersion.v0_4) === true;
   }
 
   get isLarge(): boolean {
@@ -204,6 +221,18 @@ export abstract class Collection {
       if (this.raw !== undefined) keyspace.remove(this.slot, this.key);
       return;
     }
+    const value = this.#metadata();
+    large?.saved(value);
+    keyspace.put(this.slot, this.key, value, this.expire_ms);
+  }
+
+  /** In place of `save`, after a change that clients cannot see: it fails no WATCH and tells nobody. */
+  protected saveQuietly(): void {
+    this.keyspace.amendTo(this.slot, this.key, this.#metadata());
+  }
+
+  #metadata(): Buffer {
+    const { keyspace, large } = this;
     const next_ms = this.nextExpiry_ms();
     const header = headerBytes(this.expire_ms);
     const at = header + headBytes(next_ms);
@@ -215,8 +244,7 @@ export abstract class Collection {
     if (large !== undefined) {
       const { id, count, bytes, levels, expiring } = large;
       writeLargeHead(value, at, { id, count, bytes, levels, expiring });
-      large.saved(value);
     }
-    keyspace.put(this.slot, this.key, value, this.expire_ms);
+    return value;
   }
 }

@@ -1,5 +1,7 @@
 import fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { Prng } from '../../../base/prng.ts';
+import { shrinkThresholds } from '../../../base/thresholds.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { openTransaction } from '../../../tablet/transactions.test-support.ts';
 import { CountedIndex, FAN_MAX, LEAF_MAX } from './counted-index.ts';
@@ -32,7 +34,7 @@ class Pair {
         this.writes += 1;
         transaction.delete(key);
       },
-      deleteRange: () => undefined,
+      deleteRange: (lo, hi) => transaction.deleteRange(lo, hi),
       scan: (lo, hi, reverse, visit) => transaction.scan(lo, hi, reverse, visit),
       count: (lo, hi) => transaction.count(lo, hi),
       keyAt: (lo, hi, index) => transaction.keyAt(lo, hi, index),
@@ -189,6 +191,27 @@ describe('the counted index', () => {
     expect(pair.index.count).toBe(0);
     expect(pair.index.levels).toBe(0);
     expect(pair.space.first('i', 'j', false)).toBeUndefined();
+  });
+
+  test('stays balanced when ranges of any length are deleted', () => {
+    onTestFinished(() => shrinkThresholds(null));
+    for (let seed = 0; seed < 40; seed += 1) {
+      shrinkThresholds(seed);
+      const random = new Prng(seed);
+      const pair = new Pair();
+      const draw = (): string => String(random.below(100_000));
+      pair.build(Array.from({ length: 600 }, draw));
+      for (let round = 0; round < 6; round += 1) {
+        for (let added = 0; added < 100; added += 1) pair.insert(draw());
+        const { length } = pair.model;
+        const count = Math.min(length, Math.ceil((1.5 * length) ** Math.sqrt(random.fraction())));
+        const from = [0, length - count][random.below(4)] ?? random.below(length - count + 1);
+        pair.index.deleteRanks(from, from + count);
+        pair.model.splice(from, count);
+        for (const each of pair.model.slice(from, from + random.below(3))) pair.remove(each);
+        pair.check();
+      }
+    }
   });
 
   test('writes a few counters for an insertion, whatever the size', () => {

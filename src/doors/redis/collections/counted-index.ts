@@ -87,6 +87,49 @@ export class CountedIndex {
   }
 
   /**
+   * Deletes the elements from <= rank < to from the space, and their blocks, without visiting them. On each level the blocks of the
+   * first and the last one become one, which has less than twice the allowed size: a single split puts it right.
+   */
+  deleteRanks(from: number, to: number): void {
+    if (from >= to) return;
+    const [first, last] = [this.at(from) as string, this.at(to - 1) as string];
+    const [left, right] = [this.#path(first), this.#path(last)];
+    let [leftRank, rightRank] = [0, 0];
+    for (let level = this.levels; level > 0; level -= 1) {
+      const [low, high] = [left[level - 1] as Step, right[level - 1] as Step];
+      leftRank += sum(low.node.counts.slice(0, low.at));
+      rightRank += sum(high.node.counts.slice(0, high.at));
+      const count = rightRank + (high.node.counts[high.at] as number) - leftRank - (to - from);
+      if (!isSame(low, high)) this.#space.deleteRange(nodeKey(level, `${first}\0`), nodeKey(level, `${last}\0`));
+      this.#write(level, low.node.keys[low.at] as string, count);
+    }
+    this.#space.deleteRange(this.#order + first, `${this.#order}${last}\0`);
+    this.#tree.forget();
+    if (from === 0) this.#tree.floor = last;
+    if (to === this.count) this.#tree.ceiling = first;
+    this.count -= to - from;
+    this.#rebalance(first);
+  }
+
+  #rebalance(key: string): void {
+    for (let level = 1; level <= this.levels; level += 1) {
+      if (level === 1 && this.#fullness(1, key) > 1) this.#splitLeaf(this.#path(key));
+      this.#splitNode(level, this.#path(key));
+    }
+    this.#dropLevels();
+    for (let level = this.levels; level > 0; level = Math.min(level - 1, this.levels)) {
+      if (this.#fullness(level, key) < 1 / 4) this.#merge(level, this.#path(key));
+    }
+  }
+
+  /** The size of the block of `key` on a level, in parts of what is allowed. */
+  #fullness(level: number, key: string): number {
+    const { node, at } = this.#path(key)[level - 1] as Step;
+    const below = this.#below(level, node, at);
+    return below === undefined ? (node.counts[at] as number) / LEAF_MAX.value : below.keys.length / FAN_MAX.value;
+  }
+
+  /**
    * As `removed(before)` and `inserted(after)`, whose common part costs nothing. False, and nothing has been done, when one of
    * their blocks would have to be put right: then they have to be called.
    */

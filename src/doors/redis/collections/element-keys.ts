@@ -6,6 +6,7 @@
  *   'l' | position           -> list: the element
  *   'x' | expire_ms u64 | hash u48 | member -> hash: the order in which fields expire
  *   'i' | level | separator  -> counted-index.ts
+ *   'c'                      -> list-bytes.ts, stale-members.ts
  *
  * The hash in front of a member makes the order of 'd' one that SCAN commands can name in a number: a cursor is the hash
  * to go on at, whatever is written in between. It also keeps the index's separators short.
@@ -22,6 +23,7 @@ import { scanHashHalves } from '../keys/scan-hash.ts';
 export const Order = { member: 'd', score: 's', position: 'l', expiry: 'x' } as const;
 /** The first char after each order. */
 export const OrderEnd = { member: 'e', score: 't', position: 'm', expiry: 'y' } as const;
+export const TIDY_CURSOR = 'c';
 
 export const MEMBER_BYTES_MAX = 1_700;
 const DIGEST_BYTES = 32;

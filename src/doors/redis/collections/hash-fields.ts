@@ -9,7 +9,7 @@
 import { sizeOfVarint } from '../../../storage/varint.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { u64 } from '../keys/key-layout.ts';
-import { hasFlag, ValueFlag } from '../keys/value.ts';
+import { hasFlag, typeOf, ValueFlag, ValueType } from '../keys/value.ts';
 import { HASH_BYTES, isStandIn, Order, OrderEnd } from './element-keys.ts';
 import { ElementSpace } from './element-space.ts';
 import { bodyStart, nextExpiryOf, PackedReader, putText, readLargeHead, readMoment, writeMoment } from './payload.ts';
@@ -61,10 +61,12 @@ export function expiryElement(expire_ms: number, suffix: string): string {
   return Order.expiry + u64(expire_ms) + suffix;
 }
 
-/** Visits the suffixes of the fields whose time has come, the earliest first. */
-export function visitExpired(space: ElementSpace, now_ms: number, visit: (suffix: string) => boolean): void {
-  space.scan(Order.expiry, Order.expiry + u64(now_ms + 1), false, (key) => visit(key.slice(9)));
+/** The end of the 'x' entries of the fields whose time has come. */
+export function expiredEnd(now_ms: number): string {
+  return Order.expiry + u64(now_ms + 1);
 }
+
+export const suffixOfExpiry = (key: string): string => key.slice(9);
 
 /** The moment of the first, or with `last` of the last field that expires; 0 when none does. */
 export function endMoment(space: ElementSpace, last: boolean): number {
@@ -75,7 +77,7 @@ export function endMoment(space: ElementSpace, last: boolean): number {
 /** True when every field of a hash has expired: then the hash is not there, though it has not been removed yet. */
 export function allFieldsExpired(transaction: Transaction, slot: number, value: Buffer, now_ms: number): boolean {
   const next_ms = nextExpiryOf(value);
-  if (next_ms === 0 || next_ms > now_ms) return false;
+  if (next_ms === 0 || next_ms > now_ms || typeOf(value) !== ValueType.hash) return false;
   if (hasFlag(value, ValueFlag.elementsOutside)) {
     const head = readLargeHead(value);
     if (head.expiring < head.count) return false;

@@ -3,7 +3,7 @@
  * with ValueFlag.fieldsExpire. Large: 'd' entries (hash-fields.ts).
  *
  * A field whose time has come is not there for any reader. In a small hash the next write drops it; in a large one the
- * background does (reclaim.ts), and counts and picks leave it out until then.
+ * background does (expiry.ts), and counts and picks leave it out until then.
  */
 
 import { hasFlag, ValueFlag, ValueType } from '../keys/value.ts';
@@ -11,12 +11,13 @@ import { Collection, type CollectionContext, type CollectionTraits, type LargePa
 import { memberSuffix, Order } from './element-keys.ts';
 import {
   endMoment,
+  expiredEnd,
   expiryElement,
   type FieldData,
   fieldOf,
   packField,
+  suffixOfExpiry,
   unpackField,
-  visitExpired,
 } from './hash-fields.ts';
 import { byBytes, scanMembers, visitMembers } from './member-entries.ts';
 import { NOT_FOUND, PackedElements, type Slice } from './packed-elements.ts';
@@ -71,12 +72,7 @@ export class RedisHash extends Collection {
     const { large } = this;
     if (large === undefined) return this.packed.count;
     if (large.expiring === 0) return large.count;
-    let expired = 0;
-    visitExpired(large.space, this.#now_ms, () => {
-      expired += 1;
-      return true;
-    });
-    return large.count - expired;
+    return large.count - large.space.count(Order.expiry, expiredEnd(this.#now_ms));
   }
 
   /** The field's value and moment; undefined when it is not there. */
@@ -216,13 +212,15 @@ export class RedisHash extends Collection {
   removeExpired(limit: number): number {
     const { large } = this;
     if (large === undefined) return this.#expired;
-    const suffixes: string[] = [];
-    visitExpired(large.space, this.#now_ms, (suffix) => suffixes.push(suffix) < limit);
-    for (const suffix of suffixes) {
+    const keys: string[] = [];
+    large.space.scan(Order.expiry, expiredEnd(this.#now_ms), false, (key) => keys.push(key) < limit);
+    for (const suffix of keys.map(suffixOfExpiry)) {
       const data = large.space.get(Order.member + suffix) as Buffer;
       this.#deleteLarge(suffix, data, unpackField(data).expire_ms);
     }
-    return suffixes.length;
+    // More may follow, and the search for them passes over a deleted range in one step.
+    if (keys.length === limit) large.space.deleteRange(Order.expiry, `${keys.at(-1)}\0`);
+    return keys.length;
   }
 
   #setLarge(large: LargePart, field: string, value: string, expire_ms: number): boolean {

@@ -45,6 +45,16 @@ export class IndexTree {
   constructor(stamp: string | undefined) {
     this.stamp = stamp;
   }
+
+  /** Elements and blocks were deleted past the tree. `floor` and `ceiling` stay true. */
+  forget(): void {
+    this.stamp = undefined;
+    this.top = undefined;
+    this.head = [];
+    this.tail = [];
+    this.hasReadAhead = false;
+    this.entries = 1;
+  }
 }
 
 /** 100 to 200 bytes each. */

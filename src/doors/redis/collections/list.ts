@@ -3,10 +3,12 @@
  * in the list into a position.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
 import { ValueType } from '../keys/value.ts';
 import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
 import { Order, OrderEnd } from './element-keys.ts';
+import { addBytes, countKept, estimateKept, recount, subtractRange } from './list-bytes.ts';
 import { NOT_FOUND, type Slice } from './packed-elements.ts';
 import { Encoding, packedTextBytes } from './payload.ts';
 import {
@@ -26,6 +28,11 @@ export type ListVisitor = (buffer: Buffer, start: number, end: number, reference
 const LISTPACK_BYTES = [4_096, 8_192, 16_384, 32_768, 65_536] as const;
 const LISTPACK_HEADER_BYTES = 7;
 const LISTPACK_ENTRY_BYTES = 2;
+
+/** More elements than this are trimmed by range deletions. */
+const SINGLE_DELETES_MAX = threshold('redis.singleListDeletes', 128);
+/** A trim reads the lengths of so many elements. Above what a listpack holds, so that no estimate decides the encoding. */
+const MEASURED_MAX = 5_000;
 
 const TRAITS: CollectionTraits = {
   type: ValueType.list,
@@ -119,8 +126,9 @@ export class RedisList extends Collection {
       this.#afterGrowth();
       return;
     }
-    const key = Order.position + (large.index.at(index) as string);
-    large.bytes += value.length - (large.space.get(key) as Buffer).length;
+    const position = large.index.at(index) as string;
+    const key = Order.position + position;
+    addBytes(large, position, value.length - (large.space.get(key) as Buffer).length);
     large.space.put(key, Buffer.from(value, 'latin1'));
     this.#noteGrowth();
   }
@@ -174,16 +182,8 @@ export class RedisList extends Collection {
       const { packed } = this;
       packed.remove(packed.offsetOf(to), packed.count - to);
       packed.remove(packed.start, from);
-    } else if (this.isCheaperAnew(to - from)) {
-      // Less is left than goes: the rest is written anew, and the background removes the old.
-      const kept: string[] = [];
-      if (to > from) {
-        this.visit(from, false, (buffer) => {
-          kept.push(buffer.latin1Slice());
-          return kept.length < to - from;
-        });
-      }
-      this.#grow(kept);
+    } else if (large.count - (to - from) > SINGLE_DELETES_MAX.value) {
+      this.#trimRanges(large, from, to);
     } else {
       const gone: string[] = [];
       const collect = (limit: number) => (_buffer: Buffer, _start: number, _end: number, reference: string | number) =>
@@ -193,6 +193,26 @@ export class RedisList extends Collection {
       this.removeAll(gone);
     }
     this.#noteShrinkage();
+  }
+
+  #trimRanges(large: LargePart, from: number, to: number): void {
+    const { count } = large;
+    const kept = to - from;
+    if (this.defers(large, Math.min(kept, count - kept), MEASURED_MAX)) estimateKept(large, kept);
+    else if (kept < count - kept) countKept(large, from, to);
+    else {
+      subtractRange(large, 0, from);
+      subtractRange(large, to, count);
+    }
+    large.index.deleteRanks(to, count);
+    large.index.deleteRanks(0, from);
+  }
+
+  /** Does and saves a step of what a trim has left to the background. Returns how many elements it has looked at. */
+  tidy(): number {
+    const looked = recount(this.large as LargePart);
+    this.saveQuietly();
+    return looked;
   }
 
   /** Makes these the only elements. */
@@ -225,13 +245,13 @@ export class RedisList extends Collection {
 
   #insertAt(large: LargePart, position: string, value: string): void {
     large.space.put(Order.position + position, Buffer.from(value, 'latin1'));
-    large.bytes += position.length + value.length;
+    addBytes(large, position, position.length + value.length);
     large.index.inserted(position);
   }
 
   #deleteAt(large: LargePart, position: string, length: number): void {
     large.space.delete(Order.position + position);
-    large.bytes -= position.length + length;
+    addBytes(large, position, -position.length - length);
     large.index.removed(position);
   }
 

@@ -2,12 +2,14 @@
  * The metadata value of a collection behind its header (value.ts). Version 1.
  *
  *   u8                  format version (high four bits) | encoding, as OBJECT ENCODING names it (low four bits)
- *   u64 next_ms         only with ValueFlag.fieldsExpire: when the next field of the hash expires
+ *   u64 next_ms         only with ValueFlag.fieldsExpire: when the next field of the hash expires, or (from cluster
+ *                       version 4) since when a list or sorted set waits to be tidied
  *   then small:         the elements, packed one after the other (each type's own file)
  *   or large:           collection id, 10 bytes | count u48 | bytes u48 | levels u8 | expiring u48
  *
  * `count` counts elements that are stored, expired fields included; `bytes` is the sum of the elements' bytes; `levels`
- * belongs to the counted index; `expiring` is the number of fields that have an expiry time (for streams see stream.ts).
+ * belongs to the counted index; `expiring` is the number of fields that have an expiry time (for the other types see
+ * stream.ts, list-bytes.ts and stale-members.ts).
  *
  * How a collection is stored and what OBJECT ENCODING says are two things: the first keeps what a write has to rewrite
  * small (limits.ts), the second follows Redis's rules, since tools and tests look at it.

@@ -13,6 +13,7 @@
  * Every range of ranks, scores or members becomes a range of ranks [from, to), and `visitRanks` walks over it.
  */
 
+import { threshold } from '../../../base/thresholds.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
 import { ValueType } from '../keys/value.ts';
 import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
@@ -20,6 +21,7 @@ import { KEPT_BYTES, memberSuffix, Order, OrderEnd, SCORE_BYTES, scoreBytes, sco
 import { byBytes, memberOf, memberTail, partOf, scanMembers, visitMembers } from './member-entries.ts';
 import { NOT_FOUND } from './packed-elements.ts';
 import { Encoding, packedTextBytes } from './payload.ts';
+import { addStale, forgetStale, isStale, removeStale } from './stale-members.ts';
 
 export interface ScoredMember {
   readonly member: string;
@@ -36,6 +38,8 @@ const DOUBLE_BYTES = 8;
 const NEGATIVE_ZERO = 1;
 /** What the keys of a run have in common. */
 const RUN_BYTES = SCORE_BYTES + KEPT_BYTES;
+/** The removal of a range deletes, or writes anew, at most so many members itself. */
+const SINGLE_DELETES_MAX = threshold('redis.singleMemberDeletes', 500);
 
 const TRAITS: CollectionTraits = {
   type: ValueType.sortedSet,
@@ -58,7 +62,11 @@ export class RedisSortedSet extends Collection {
 
   score(member: string): number | undefined {
     const { large } = this;
-    if (large !== undefined) return large.space.get(Order.member + memberSuffix(member))?.readDoubleBE(0);
+    if (large !== undefined) {
+      const suffix = memberSuffix(member);
+      const score = large.space.get(Order.member + suffix)?.readDoubleBE(0);
+      return score === undefined || isStale(large, suffix, score) ? undefined : score;
+    }
     const at = this.packed.find(member);
     return at === NOT_FOUND ? undefined : this.#scoreAt(at);
   }
@@ -147,7 +155,7 @@ export class RedisSortedSet extends Collection {
 
   /** Visits all, in no order that means anything when large. */
   visit(visit: ScoredVisitor): void {
-    if (this.large === undefined) this.visitRanks(0, this.count, false, visit);
+    if (this.large === undefined || this.large.expiring > 0) this.visitRanks(0, this.count, false, visit);
     else {
       visitMembers(this.large.space, 0, (suffix, data) =>
         visit(memberOf(partOf(suffix), data, DOUBLE_BYTES), data.readDoubleBE(0)),
@@ -157,10 +165,11 @@ export class RedisSortedSet extends Collection {
 
   /** Large sorted sets: a step of ZSCAN from a hash on; returns the hash to go on at, 0 at the end. */
   scanFrom(hash: number, count: number, visit: (member: string, score: number) => void): number {
-    const { space } = this.large as LargePart;
-    return scanMembers(space, hash, count, (suffix, data) =>
-      visit(memberOf(partOf(suffix), data, DOUBLE_BYTES), data.readDoubleBE(0)),
-    );
+    const large = this.large as LargePart;
+    return scanMembers(large.space, hash, count, (suffix, data) => {
+      const score = data.readDoubleBE(0);
+      if (!isStale(large, suffix, score)) visit(memberOf(partOf(suffix), data, DOUBLE_BYTES), score);
+    });
   }
 
   // ---- changing
@@ -205,11 +214,13 @@ export class RedisSortedSet extends Collection {
 
   /** Removes the elements of the ranks from <= rank < to. */
   deleteRanks(from: number, to: number): void {
-    if (!this.isLarge) {
+    const { large } = this;
+    if (large === undefined) {
       this.packed.remove(this.packed.offsetOf(from), to - from);
       return;
     }
     const kept = this.count - (to - from);
+    if (this.defers(large, Math.min(kept, to - from), SINGLE_DELETES_MAX.value) && cutRanks(large, from, to)) return;
     const gone: ScoredMember[] = [];
     const collect = (list: ScoredMember[]) => (member: string, score: number) => list.push({ member, score }) > 0;
     if (this.isCheaperAnew(kept)) {
@@ -222,6 +233,13 @@ export class RedisSortedSet extends Collection {
     }
     this.visitRanks(from, to, false, collect(gone));
     for (const { member, score } of gone) this.delete(member, score);
+  }
+
+  /** Does and saves a step of what `deleteRanks` has left to the background. Returns how many members it has looked at. */
+  tidy(): number {
+    const looked = removeStale(this.large as LargePart);
+    this.saveQuietly();
+    return looked;
   }
 
   /** Makes these the only elements. Their members differ from each other. */
@@ -264,6 +282,9 @@ export class RedisSortedSet extends Collection {
         return;
       }
       large.index.removed(old);
+    } else if (large.expiring > 0) {
+      const stale = large.space.get(Order.member + suffix);
+      if (stale !== undefined) forgetStale(large, suffix, stale);
     }
     const written = this.#putBoth(large, member, suffix, score);
     if (before === undefined) large.bytes += written;
@@ -300,6 +321,17 @@ export class RedisSortedSet extends Collection {
       this.encoding = Encoding.skiplist;
     }
   }
+}
+
+/** Removes a range from the order of scores alone. False when it ends within a run, whose ranks are not those of its keys. */
+function cutRanks(large: LargePart, from: number, to: number): boolean {
+  const [first, last] = [large.index.at(from) as string, large.index.at(to - 1) as string];
+  const sharesRun = (key: string, rank: number): boolean =>
+    key.length >= RUN_BYTES && large.index.at(rank)?.startsWith(key.slice(0, RUN_BYTES)) === true;
+  if (sharesRun(first, from - 1) || sharesRun(last, to)) return false;
+  large.index.deleteRanks(from, to);
+  addStale(large, to - from, scoreOfBytes(first), scoreOfBytes(last));
+  return true;
 }
 
 /** The number of elements before `member` with this score, whether it is there or not. */

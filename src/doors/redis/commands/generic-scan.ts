@@ -5,6 +5,7 @@ import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-versio
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { rangesInScope, runOnRanges, runStep } from '../execution/fan-out.ts';
+import { firstKey } from '../execution/first-key.ts';
 import { formatCursor, parseCursor, type ScanPlace } from '../execution/scan.ts';
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { literalOf } from '../keys/glob.ts';
@@ -289,17 +290,21 @@ export const randomkey = {
   start(connection: ClientConnection, _request: Request, reply: PendingReply): void {
     const { prng } = connection.door;
     const draw = String(prng.uint32());
+    const ranges = rangesInScope(connection);
+    const finish = (key: Buffer | undefined): void =>
+      reply.finishWith(key ?? (connection.resp3 ? Constant.null3 : Constant.nullBulk2));
     runOnRanges(
       connection.door,
-      rangesInScope(connection),
+      ranges,
       (replies, error) => {
         if (error !== undefined) {
           reply.finishError(error);
           return;
         }
         const drawn = drawKey(replies, (total) => prng.below(total));
-        if (drawn === undefined) reply.finishWith(connection.resp3 ? Constant.null3 : Constant.nullBulk2);
-        else reply.finishWith(drawn);
+        const hasKeys = (part: Buffer): boolean => integerValue(arrayElements(part)?.[0] ?? part) !== 0;
+        if (drawn === undefined && replies.some(hasKeys)) void firstKey(connection.door, ranges).then(finish);
+        else finish(drawn);
       },
       '@RANDOM',
       draw,

@@ -3,8 +3,9 @@
  * tablet's range of slots. Arguments of visits begin with the first and the last slot.
  */
 
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { CommandContext } from '../execution/context.ts';
-import { parseCursor, scanDatabase, scanRange } from '../execution/scan.ts';
+import { EXPIRED_PASSED_MAX, parseCursor, scanDatabase, scanRange } from '../execution/scan.ts';
 import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../execution/visit-counts.ts';
 import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../keys/databases.ts';
 import { globMatches } from '../keys/glob.ts';
@@ -210,7 +211,10 @@ export function listKeys(context: CommandContext, slots: Iterable<number>, patte
   for (const key of found) context.reply.text(key);
 }
 
-/** @RANDOM first last draw: number of keys, and the key at that part (0 to 2^32) of the range; null when there is none. */
+/**
+ * @RANDOM first last draw: number of keys, and the key at that part (0 to 2^32) of the range; null when there is none. From cluster
+ * version 4 it is also null when too many have expired there.
+ */
 export const randomStep = {
   ...visit,
   name: '@RANDOM',
@@ -229,46 +233,52 @@ export const randomStep = {
     const drawn = Math.floor((Number(context.request.string(3)) / 0x1_0000_0000) * total);
     context.reply.array(2);
     context.reply.integer(total);
+    let left = context.hasVersion(ClusterVersion.v0_4) ? EXPIRED_PASSED_MAX.value : Number.POSITIVE_INFINITY;
+    const goesOn = (): boolean => --left > 0;
     const key = isDatabaseSlot(first)
-      ? keyNear(context, Number(context.request.string(3)))
-      : keyAt(context, counts, drawn);
+      ? keyNear(context, Number(context.request.string(3)), goesOn)
+      : keyAt(context, counts, drawn, goesOn);
     if (key === undefined) context.reply.null();
     else context.reply.text(key);
   },
 } as const satisfies CommandSpec;
 
-/** A database above 0 is too large to count through: the first key from a drawn hash on. */
-export function keyNear(context: CommandContext, draw: number): string | undefined {
-  const from = (position: number) =>
-    scanDatabase(context, position, 1, { pattern: undefined, type: undefined }).keys[0];
-  return from(draw * 2 ** (POSITION_BITS - 32)) ?? from(0);
+/** A database above 0 is too large to count through: the first key from a drawn hash on. `goesOn` is asked at each expired one. */
+export function keyNear(context: CommandContext, draw: number, goesOn?: () => boolean): string | undefined {
+  let found: string | undefined;
+  const take = (key: string): boolean => {
+    found = key;
+    return false;
+  };
+  context.keyspace.scanSlot(context.slot, take, draw * 2 ** (POSITION_BITS - 32), goesOn);
+  if (found === undefined) context.keyspace.scanSlot(context.slot, take, 0, goesOn);
+  return found;
 }
 
-/** The key at position `drawn`, or the next that has not expired, from the start again at the end. */
+/** The key at position `drawn`, or one near it that has not expired, from the start again at the end. */
 function keyAt(
   context: CommandContext,
   counts: readonly { slot: number; count: number }[],
   drawn: number,
+  goesOn: () => boolean,
 ): string | undefined {
-  let skipped = 0;
-  let found: string | undefined;
-  let firstOfAll: string | undefined;
-  for (const { slot, count } of counts) {
-    if (skipped + count <= drawn && firstOfAll !== undefined) {
-      skipped += count;
-      continue;
-    }
-    let position = skipped;
-    context.keyspace.scanSlot(slot, (key) => {
-      firstOfAll ??= key;
-      if (position >= drawn) found = key;
-      position += 1;
-      return found === undefined;
-    });
-    if (found !== undefined) return found;
-    skipped += count;
+  let before = drawn;
+  let start = 0;
+  for (const { count } of counts) {
+    if (before < count) break;
+    before -= count;
+    start += 1;
   }
-  return firstOfAll;
+  let found: string | undefined;
+  const take = (key: string): boolean => {
+    found = key;
+    return before-- > 0;
+  };
+  for (const { slot } of [...counts.slice(start), ...counts.slice(0, start)]) {
+    context.keyspace.scanSlot(slot, take, 0, goesOn);
+    if (found !== undefined || !goesOn()) break;
+  }
+  return found;
 }
 
 /** @SCAN last cursor count pattern type: the next cursor and keys. Empty pattern or type: all. The slot is the cursor's. */

@@ -169,7 +169,7 @@ export const ltrim = {
   name: 'LTRIM',
   since: '1.0.0',
   summary: 'Keeps the elements between two places in a list and removes the others.',
-  complexity: 'O(N log M), the lesser of N elements removed and kept of M',
+  complexity: 'O(log M + N), the lesser of N elements removed and kept of M; a large N is left to the background',
   arity: 4,
   flags: ['write'],
   keys: [oneKey(1, 'RW', 'delete')],

@@ -179,7 +179,7 @@ function removeRange(context: CommandContext, kind: RangeKind): void {
 
 const removing = {
   group: 'sorted_set',
-  complexity: 'O(log M + N log M), the lesser of N members removed and kept of M',
+  complexity: 'O(log M + N log M), the lesser of N members removed and kept of M; a large N is left to the background',
   arity: 4,
   flags: ['write'],
   categories: ['sortedset'],

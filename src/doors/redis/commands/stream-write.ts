@@ -100,7 +100,7 @@ function trim(stream: RedisStream, options: Options): number {
   if (isApproximate && count < stream.length) count -= count % step;
   if (count === 0) return 0;
   if (rule !== 'KEEPREF') return trimReleased(stream, new References(stream, rule), count, minId);
-  stream.trim(count);
+  stream.trim(count, isApproximate ? undefined : minId);
   return count;
 }
 
@@ -109,6 +109,10 @@ function trimReleased(stream: RedisStream, references: References, count: number
   const { length } = stream;
   let end = references.bound ?? ID_MAX;
   if (minId !== undefined && minId <= end) end = minId - 1n;
+  if (count > TRIM_STEP && end >= stream.firstId) {
+    const unreferenced = stream.countBelow(references.firstPending(stream.firstId, end) ?? end, count);
+    if (unreferenced > 0) stream.trim(unreferenced);
+  }
   for (let start = 0n; length - stream.length < count; ) {
     const page = stream.range({ start, end, count: Math.min(TRIM_STEP, count - (length - stream.length)) });
     if (page.length === 0) break;

@@ -41,5 +41,8 @@ export function sizeOfKey(key: string, value: Buffer): number {
   const head = readLargeHead(value);
   const groupRecords = typeOf(value) === ValueType.stream ? head.expiring : 0;
   const overhead = (head.count + groupRecords) * (ENTRY_OVERHEAD_BYTES + ELEMENT_PREFIX_BYTES);
-  return bytes + head.bytes + groupRecords * GROUP_RECORD_BYTES + overhead;
+  // Members that a trim has left to the background count as freed, each with the mean size.
+  const stale = typeOf(value) === ValueType.sortedSet ? head.expiring : 0;
+  const staleBytes = stale === 0 ? 0 : Math.round(head.bytes * (stale / (stale + head.count)));
+  return bytes + head.bytes - staleBytes + groupRecords * GROUP_RECORD_BYTES + overhead;
 }

@@ -17,6 +17,11 @@ export class RecountSweep implements Sweep {
     this.#node = node;
   }
 
+  /** Any write that fails calls for a recount, so it looks as often as the evictor does. */
+  get due_ms(): number | undefined {
+    return this.#node.meter === undefined ? undefined : 0;
+  }
+
   run(transaction: Transaction): void {
     const { meter } = this.#node;
     this.#hasMore = false;

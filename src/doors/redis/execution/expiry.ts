@@ -1,80 +1,46 @@
 /**
  * Removes keys, and fields of hashes, whose time has come, so that they take no room: reads never see them anyway. Both
- * look at the start of their slots' indexes of moments (key-layout.ts). Called by background.ts.
+ * are found through an index of moments (due-slots.ts), as are the collections that a trim has left untidy. Called by background.ts.
  */
 
+import type { Clock } from '../../../base/clock.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
+import type { Budget } from '../../common/budget.ts';
+import { REST_MS } from '../../common/sweep-job.ts';
 import { RedisHash } from '../collections/hash.ts';
+import { allFieldsExpired } from '../collections/hash-fields.ts';
 import type { CollectionLimits } from '../collections/limits.ts';
-import {
-  KEY_MOMENTS,
-  type MomentIndex,
-  momentDueEnd,
-  momentOfKey,
-  momentRangeEnd,
-  momentRangeStart,
-  slotOfKey,
-  storedKeyOfMomentKey,
-} from '../keys/key-layout.ts';
+import { RedisList } from '../collections/list.ts';
+import { RedisSortedSet } from '../collections/sorted-set.ts';
+import { DueSlots } from '../keys/due-slots.ts';
+import { KEY_MOMENTS, type MomentIndex, slotOfKey, storedKeyOfMomentKey } from '../keys/key-layout.ts';
 import { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
 import { type Audience, Effects } from '../notifications/effects.ts';
 import { spanCode } from '../pubsub/newest-terms.ts';
 import type { Publication } from '../pubsub/publications.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
+import type { Timings } from '../stats/timings.ts';
 
-/** Bounds of one piece: keys looked at, slots looked at, and fields removed from one hash. */
-const KEYS_MAX = threshold('redis.expiredKeys', 200);
-const SLOTS_MAX = threshold('redis.expirySlots', 64);
-const FIELDS_MAX = threshold('redis.expiredFields', 500);
-
-interface DueKey {
-  readonly slot: number;
-  readonly key: string;
-}
-
-/** Entries of an index whose moment has come, from slot `from` on, and the slot to go on at. */
-function findDue(
-  transaction: Transaction,
-  index: MomentIndex,
-  tablet: TabletRange,
-  from: number,
-  limit: number,
-): { due: DueKey[]; next: number } {
-  const { slotFirst, slotLast } = tablet;
-  const due: DueKey[] = [];
-  let slot = from;
-  for (let looked = 0; looked < SLOTS_MAX.value && due.length < limit; looked += 1) {
-    // The first entry at or after this slot tells which slot is next to look at: slots without expiry cost nothing.
-    let found = -1;
-    let soonest_ms = 0;
-    transaction.scan(momentRangeStart(index, slot), momentRangeEnd(index, slotLast), false, (key) => {
-      found = slotOfKey(key);
-      soonest_ms = momentOfKey(key);
-      return false;
-    });
-    if (found < 0) return { due, next: slotFirst };
-    if (soonest_ms <= transaction.now_ms) {
-      const end = momentDueEnd(index, found, transaction.now_ms);
-      transaction.scan(momentRangeStart(index, found), end, false, (key) => {
-        due.push({ slot: found, key: storedKeyOfMomentKey(key) });
-        return due.length < limit;
-      });
-    }
-    slot = due.length < limit ? found + 1 : found;
-    if (slot > slotLast) return { due, next: slotFirst };
-  }
-  return { due, next: slot };
-}
+/** What is read at once: entries of one slot, and fields of one hash. */
+const BATCH_KEYS = threshold('redis.expiredKeys', 32);
+const BATCH_FIELDS = threshold('redis.expiredFields', 64);
+/** What a key or field counts in a budget: it is stored with its moment. */
+const STORED_KEYS = 2;
 
 /** What sweeps need of the door. */
 export interface ExpiryContext {
   /** While `activeExpire` is off, what has expired is only hidden from reads. */
   readonly configuration: CollectionLimits & { readonly activeExpire: boolean };
-  readonly statistics: { expiredKeys: number };
-  readonly executor: Audience & { readonly pubsub: Pick<PubSub, 'publications' | 'reserve'> };
+  readonly clock: Clock;
+  readonly statistics: { expiredKeys: number; expireCycle_ms: number };
+  readonly executor: Audience & {
+    readonly pubsub: Pick<PubSub, 'publications' | 'reserve'>;
+    readonly timings: Timings;
+  };
 }
 
 const keyspace = new Keyspace();
@@ -82,13 +48,13 @@ const keyspace = new Keyspace();
 /** Removes whole keys or fields, by the index that it is given. */
 export class ExpirySweep implements Sweep {
   readonly freesSpace = true;
+  readonly afterWrite_ms = REST_MS;
   readonly #tablet: TabletRange & { readonly id: number };
   readonly #index: MomentIndex;
   readonly #door: ExpiryContext;
   readonly #effects: Effects;
-  readonly #removed_max: number;
-  #from: number;
-  #next: number;
+  #slots: DueSlots | undefined;
+  #hasMore = false;
   #removed = 0;
   #publication: Publication | undefined;
 
@@ -97,51 +63,83 @@ export class ExpirySweep implements Sweep {
     this.#index = index;
     this.#door = door;
     this.#effects = new Effects(door.executor);
-    this.#removed_max = index === KEY_MOMENTS ? KEYS_MAX.value : FIELDS_MAX.value;
-    this.#from = tablet.slotFirst;
-    this.#next = tablet.slotFirst;
   }
 
-  run(transaction: Transaction): void {
-    this.#settleMessages(false, false);
+  get due_ms(): number | undefined {
+    return this.#door.configuration.activeExpire ? this.#slots?.soonest_ms : undefined;
+  }
+
+  run(transaction: Transaction, budget: Budget): void {
+    const { clock, configuration, executor, statistics } = this.#door;
     this.#removed = 0;
+    this.#hasMore = false;
+    if (!configuration.activeExpire) return;
+    const start_ms = clock.monotonic_ms();
+    if (this.#slots === undefined || this.#slots.lineage !== transaction.lineage)
+      this.#slots = new DueSlots(transaction, this.#index, this.#tablet);
     this.#effects.begin(transaction.now_ms);
-    if (!this.#door.configuration.activeExpire) return;
-    const { due, next } = findDue(transaction, this.#index, this.#tablet, this.#from, KEYS_MAX.value);
-    this.#next = next;
     keyspace.bind(transaction);
     keyspace.observer = this.#effects;
-    for (const { slot, key } of due) {
-      if (this.#removed >= this.#removed_max) {
-        this.#next = slot;
-        break;
-      }
-      this.#removed += this.#remove(slot, keyspace.userKey(slot, key));
-    }
+    this.#hasMore = this.#removeDue(this.#slots, budget);
     const { messages } = this.#effects;
-    const stamp = { tablet: spanCode(this.#tablet), term: transaction.term };
-    this.#publication = messages && this.#door.executor.pubsub.reserve(messages, stamp);
+    this.#publication =
+      messages && executor.pubsub.reserve(messages, { tablet: spanCode(this.#tablet), term: transaction.term });
+    const took_ms = clock.monotonic_ms() - start_ms;
+    statistics.expireCycle_ms += took_ms;
+    executor.timings.addEvent('expire-cycle', transaction.now_ms, took_ms);
   }
 
-  #remove(slot: number, key: string): number {
-    if (this.#index === KEY_MOMENTS) return keyspace.removeExpired(slot, key) ? 1 : 0;
+  /** True when the budget has ended it. */
+  #removeDue(slots: DueSlots, budget: Budget): boolean {
+    while (!budget.isSpent) {
+      const due = slots.take(keyspace.transaction, BATCH_KEYS.value);
+      if (due === undefined) return false;
+      if (due.length === 0) budget.spend();
+      for (const entry of due) if (budget.isSpent || this.#work(entry, budget)) slots.lowerFloor(entry);
+    }
+    return true;
+  }
+
+  /** True when the entry may still be there. */
+  #work(entry: ByteKey, budget: Budget): boolean {
+    const slot = slotOfKey(entry);
+    const key = keyspace.userKey(slot, storedKeyOfMomentKey(entry));
+    if (this.#index === KEY_MOMENTS) {
+      if (keyspace.removeExpired(slot, key)) this.#removed += 1;
+      budget.spend(STORED_KEYS);
+      return false;
+    }
     const raw = keyspace.findStored(slot, key);
-    if (raw === undefined || typeOf(raw) !== ValueType.hash) return 0;
-    const hash = new RedisHash({ keyspace, limits: this.#door.configuration }, slot, key, raw);
-    const removed = hash.removeExpired(FIELDS_MAX.value);
-    if (removed === 0) return 0;
-    hash.save();
+    if (raw === undefined) return false;
+    if (typeOf(raw) === ValueType.hash) return this.#removeFields(slot, key, raw, budget);
+    const Trimmed = typeOf(raw) === ValueType.list ? RedisList : RedisSortedSet;
+    budget.spend(1 + new Trimmed({ keyspace, limits: this.#door.configuration }, slot, key, raw).tidy());
+    return true;
+  }
+
+  /** False when none had expired. */
+  #removeFields(slot: number, key: string, raw: Buffer, budget: Budget): boolean {
+    budget.spend();
+    if (allFieldsExpired(keyspace.transaction, slot, raw, keyspace.now_ms)) keyspace.remove(slot, key);
+    else {
+      const hash = new RedisHash({ keyspace, limits: this.#door.configuration }, slot, key, raw);
+      let removed = hash.removeExpired(BATCH_FIELDS.value);
+      if (removed === 0) return false;
+      while (hash.isLarge && budget.spend(removed * STORED_KEYS) && removed === BATCH_FIELDS.value)
+        removed = hash.removeExpired(BATCH_FIELDS.value);
+      hash.save();
+    }
     this.#effects.notify('h', 'hexpired', slot, key);
     if (keyspace.findStored(slot, key) === undefined) this.#effects.notify('g', 'del', slot, key);
-    return removed;
+    return true;
   }
 
   settle(done: boolean, isUnknown = false): boolean {
-    this.#from = this.#next;
     this.#settleMessages(done, isUnknown);
-    if (!done) return false;
-    if (this.#index === KEY_MOMENTS) this.#door.statistics.expiredKeys += this.#removed;
-    return this.#removed >= this.#removed_max;
+    // A piece that was refused has taken entries and not removed them.
+    if (!done) this.#slots = undefined;
+    else this.#door.statistics.expiredKeys += this.#removed;
+    return done && this.#hasMore;
   }
 
   #settleMessages(done: boolean, isUnknown: boolean): void {

@@ -21,6 +21,8 @@ const POSITION_RANGE = 2 ** POSITION_BITS;
 export const WHOLE_SLOT_KEYS_MAX = threshold('redis.wholeSlotKeys', 512);
 /** A large slot is returned in at most so many parts, since each has to look at all of it. */
 const PARTS_MAX = 64;
+/** Keys that have expired and that one step passes over, beyond its count. */
+export const EXPIRED_PASSED_MAX = threshold('redis.expiredPassed', 256);
 
 export interface ScanPlace {
   readonly slot: number;
@@ -119,15 +121,17 @@ export function scanDatabase(
   let looked = 0;
   let previous = -1;
   let next = 0;
-  const visit = (key: string, value: Buffer): boolean => {
+  let passed = 0;
+  const visit = (key: string, value?: Buffer): boolean => {
     const hash = scanHash(key);
-    if (looked >= count && hash !== previous) next = hash;
-    else if (passes(filter, key, value)) keys.push(key);
-    looked += 1;
+    if ((looked >= count || passed >= count + EXPIRED_PASSED_MAX.value) && hash !== previous) next = hash;
+    else if (value !== undefined && passes(filter, key, value)) keys.push(key);
+    if (value === undefined) passed += 1;
+    else looked += 1;
     previous = hash;
     return next === 0;
   };
-  context.keyspace.scanSlot(context.slot, visit, Math.min(position, POSITION_RANGE));
+  context.keyspace.scanSlot(context.slot, visit, Math.min(position, POSITION_RANGE), visit);
   return { keys, next };
 }
 

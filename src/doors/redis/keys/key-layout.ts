@@ -8,7 +8,7 @@
  *   00000001 | slot u16 | expire_ms u64 | user key                              -> empty: the order in which keys expire
  *   00000002 | slot u16                                                         -> number of keys in the slot, u48
  *   00000003 | slot u16 | collection id                                         -> empty: elements that nobody owns any more
- *   00000004 | slot u16 | expire_ms u64 | user key                              -> empty: hashes by their next expiring field
+ *   00000004 | slot u16 | expire_ms u64 | user key                              -> empty: collections by their `next_ms` (payload.ts)
  *
  * All numbers big-endian, so byte order is numeric order. The keys of a slot are one range, and those of a tablet too.
  * The count of a slot includes keys that have expired and are not removed yet, as Redis's DBSIZE does.
@@ -146,11 +146,6 @@ export function momentRangeStart(index: MomentIndex, slot: number): ByteKey {
 /** First possible entry after `slot`. */
 export function momentRangeEnd(index: MomentIndex, slot: number): ByteKey {
   return slotStart(index, slot, 1);
-}
-
-/** First possible entry of the slot that is due later than `now_ms`. */
-export function momentDueEnd(index: MomentIndex, slot: number, now_ms: number): ByteKey {
-  return slotStart(index, slot) + u64(now_ms + 1);
 }
 
 export function momentOfKey(key: ByteKey): number {

@@ -7,7 +7,8 @@
  * 2. The expiry index has one entry for each metadata entry that expires, and no other.
  * 3. A key whose time has come is not there for any reader; its entry stays until a write or the background removes it.
  *    So it is with a hash all of whose fields have expired.
- * 4. The field-expiry index has one entry for each hash with fields that expire, at the moment of the next one.
+ * 4. The field-expiry index has one entry for each hash with fields that expire, at the moment of the next one, and one
+ *    for each list and sorted set that is to be tidied after a trim.
  * 5. A collection id that no metadata names any more is in the reclaim queue, until the background has removed its elements.
  * 6. A key that has a stand-in has one entry with its whole name.
  */
@@ -21,6 +22,7 @@ import { allFieldsExpired } from '../collections/hash-fields.ts';
 import { IndexCache } from '../collections/index-cache.ts';
 import { collectionIdOf, nextExpiryOf } from '../collections/payload.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
+import { momentAdded } from './due-slots.ts';
 import {
   afterPrefix,
   COLLECTION_ID_BYTES,
@@ -40,7 +42,17 @@ import {
   storedKeyOf,
 } from './key-layout.ts';
 import { countChanged } from './key-totals.ts';
-import { expireOf, hasFlag, headerBytes, payloadStart, typeOf, ValueFlag, ValueType, writeHeader } from './value.ts';
+import {
+  copyStamp,
+  expireOf,
+  hasFlag,
+  headerBytes,
+  payloadStart,
+  typeOf,
+  ValueFlag,
+  ValueType,
+  writeHeader,
+} from './value.ts';
 
 const EMPTY = Buffer.alloc(0);
 const COUNT_BYTES = 6;
@@ -204,7 +216,15 @@ export class Keyspace {
     assert(raw !== undefined, 'a key that is amended is there');
     const value = Buffer.from(raw);
     change(value);
-    if (value.equals(raw)) return;
+    if (!value.equals(raw)) this.amendTo(slot, key, value);
+  }
+
+  /** As `amend`, with a whole new value of the same expiry, which is given the old stamp. */
+  amendTo(slot: number, key: string, value: Buffer): void {
+    const raw = this.#raw(slot, key);
+    assert(raw !== undefined, 'a key that is amended is there');
+    copyStamp(raw, value);
+    this.#moveMoment(FIELD_MOMENTS, slot, key, nextExpiryOf(raw), nextExpiryOf(value));
     this.#transaction.put(this.#cachedMetaKey, value);
     this.#cachedRaw = value;
     this.observer?.keyAmended?.(slot, key, raw, value);
@@ -253,7 +273,10 @@ export class Keyspace {
   #moveMoment(index: MomentIndex, slot: number, key: string, before_ms: number, after_ms: number): void {
     if (before_ms === after_ms) return;
     if (before_ms !== 0) this.#transaction.delete(momentKey(index, slot, before_ms, key));
-    if (after_ms !== 0) this.#transaction.put(momentKey(index, slot, after_ms, key), EMPTY);
+    if (after_ms === 0) return;
+    const entry = momentKey(index, slot, after_ms, key);
+    this.#transaction.put(entry, EMPTY);
+    momentAdded(this.#transaction, entry);
   }
 
   /** A value with elements outside has been replaced: they are reclaimed unless the new value has the same. */
@@ -342,10 +365,20 @@ export class Keyspace {
     this.#transaction.put(countKey(slot), value);
   }
 
-  /** Visits the keys of a slot that are there, until the visitor returns false. `position`: see `metaRangeStart`. */
-  scanSlot(slot: number, visit: (key: string, value: Buffer) => boolean, position = 0): void {
-    const visitor: Visitor = (metaBytes, value) =>
-      this.#isExpired(slot, value) ? true : visit(this.userKey(slot, storedKeyOf(metaBytes)), value);
+  /**
+   * Visits the keys of a slot that are there, until a visitor returns false. `position`: see `metaRangeStart`. `passOver` visits
+   * those that have expired.
+   */
+  scanSlot(
+    slot: number,
+    visit: (key: string, value: Buffer) => boolean,
+    position = 0,
+    passOver?: (key: string) => boolean,
+  ): void {
+    const visitor: Visitor = (metaBytes, value) => {
+      const key = this.userKey(slot, storedKeyOf(metaBytes));
+      return this.#isExpired(slot, value) ? (passOver?.(key) ?? true) : visit(key, value);
+    };
     this.#transaction.scan(metaRangeStart(slot, position), metaRangeEnd(slot), false, visitor);
   }
 }

@@ -1,8 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { Budget } from '../../common/budget.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
 import { reclaimRangeEnd, reclaimRangeStart } from './key-layout.ts';
-import { ReclaimSweep, SLICE_ELEMENTS } from './reclaim.ts';
+import { ReclaimSweep } from './reclaim.ts';
 
 let doors: TestDoors;
 let client: RawClient;
@@ -36,36 +37,34 @@ function stored(): { elements: number; reclaim: number; all: number } {
   };
 }
 
-/** Runs slices until nothing is left; returns how many there were and the most keys that one removed. */
-function sweep(): { slices: number; largest: number } {
-  const reclaim = new ReclaimSweep({ slotFirst: 0, slotLast: 16_383 });
-  let slices = 0;
-  let largest = 0;
-  for (let more = true; more; slices += 1) {
-    const before = doors.cluster.entries().size;
-    reclaim.run(doors.cluster.storeOf(0).transaction());
-    largest = Math.max(largest, before - doors.cluster.entries().size);
-    more = reclaim.settle(true);
+/** Under a clock that stands still. */
+const budget = (): Budget => new Budget({ monotonic_ms: () => 0 });
+
+/** Runs pieces until nothing is left; returns how many there were. */
+function sweep(reclaim = new ReclaimSweep({ slotFirst: 0, slotLast: 16_383 })): number {
+  for (let pieces = 1; ; pieces += 1) {
+    reclaim.run(doors.cluster.storeOf(0).transaction(), budget());
+    if (!reclaim.settle(true)) return pieces;
   }
-  return { slices, largest };
 }
 
 describe('a large collection that is gone', () => {
-  test.each(['SADD', 'HSET', 'ZADD', 'RPUSH'])('leaves one entry, and its elements go in slices: %s', async (name) => {
-    await fill(name, 'k', 3_000);
-    expect(stored().elements).toBeGreaterThan(3_000);
-    const before = stored().all;
-    expect(await client.line('DEL k')).toBe(1);
-    // Metadata and count are gone, the reclaim entry is new: nothing else was touched.
-    expect(before - stored().all).toBe(1);
-    expect(await client.line('EXISTS k')).toBe(0);
-    expect(await client.line('DBSIZE')).toBe(0);
-    expect(await client.line('SCAN 0')).toEqual(['0', []]);
-    const { slices, largest } = sweep();
-    expect(slices).toBeGreaterThan(6);
-    expect(largest).toBeLessThanOrEqual(SLICE_ELEMENTS.value + 1);
-    expect(stored().all).toBe(0);
-  });
+  test.each(['SADD', 'HSET', 'ZADD', 'RPUSH'])(
+    'leaves one entry, and its elements go in one piece: %s',
+    async (name) => {
+      await fill(name, 'k', 3_000);
+      expect(stored().elements).toBeGreaterThan(3_000);
+      const before = stored().all;
+      expect(await client.line('DEL k')).toBe(1);
+      // Metadata and count are gone, the reclaim entry is new: nothing else was touched.
+      expect(before - stored().all).toBe(1);
+      expect(await client.line('EXISTS k')).toBe(0);
+      expect(await client.line('DBSIZE')).toBe(0);
+      expect(await client.line('SCAN 0')).toEqual(['0', []]);
+      expect(sweep()).toBe(1);
+      expect(stored().all).toBe(0);
+    },
+  );
 
   test('is not seen by the key that is made again meanwhile', async () => {
     await fill('SADD', 'k', 1_000);
@@ -116,21 +115,17 @@ describe('a large collection that is gone', () => {
     expect(doors.cluster.entries().size).toBe(0);
   });
 
-  test('is looked at from its start after a slice whose outcome is not known', async () => {
-    await fill('SADD', 'k', 2_000);
-    await client.line('DEL k');
+  test('shares a piece with many others, and is found again when that piece was lost', async () => {
+    await client.call(
+      'EVAL',
+      "for i = 1, 1000 do redis.call('SADD', KEYS[1], 1, 2, 3, 4, 5) redis.call('DEL', KEYS[1]) end",
+      '1',
+      'k',
+    );
     const reclaim = new ReclaimSweep({ slotFirst: 0, slotLast: 16_383 });
-    reclaim.run(doors.cluster.storeOf(0).transaction());
-    expect(reclaim.settle(true)).toBe(true);
-    reclaim.run({
-      ...silent(),
-      scan: (lo, hi, reverse, visit) => doors.cluster.storeOf(0).transaction().scan(lo, hi, reverse, visit),
-    });
+    reclaim.run({ ...silent(), scan: doors.cluster.storeOf(0).transaction().scan }, budget());
     expect(reclaim.settle(false)).toBe(false);
-    while (true) {
-      reclaim.run(doors.cluster.storeOf(0).transaction());
-      if (!reclaim.settle(true)) break;
-    }
+    expect(sweep(reclaim)).toBe(2);
     expect(doors.cluster.entries().size).toBe(0);
   });
 });

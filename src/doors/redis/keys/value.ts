@@ -28,7 +28,7 @@ export const ValueFlag = {
   elementsOutside: 2,
   /** A string that was changed in place: OBJECT ENCODING calls it raw, whatever its length. */
   changedInPlace: 4,
-  /** Some fields of a hash expire: the payload says when the next one does. */
+  /** Some fields of a hash expire, or a list or sorted set is to be tidied: the payload says when that is due. */
   fieldsExpire: 8,
 } as const;
 
@@ -57,6 +57,10 @@ export function payloadStart(value: Buffer): number {
 /** The stamp as 8 latin1 chars. */
 export function stampOf(value: Buffer): string {
   return value.latin1Slice(1, 9);
+}
+
+export function copyStamp(from: Buffer, to: Buffer): void {
+  from.copy(to, 1, 1, HEADER_BYTES);
 }
 
 /** The stamp of a key that is not there. */

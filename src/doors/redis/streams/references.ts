@@ -28,6 +28,12 @@ export class References {
     return ids.sort((a, b) => Number(a - b))[0];
   }
 
+  /** The lowest id from `start` to `end` that some group has pending. */
+  firstPending(start: StreamId, end: StreamId): StreamId | undefined {
+    const ids = this.#groups.flatMap((group) => group.pendingIn({ start, end, count: 1 }).map(({ id }) => id));
+    return ids.sort((a, b) => Number(a - b))[0];
+  }
+
   /** False when the entry has to stay. */
   release(id: StreamId): boolean {
     if (this.#rule === 'ACKED')

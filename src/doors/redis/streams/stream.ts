@@ -46,6 +46,8 @@ const STATE_BYTES = 3 * ID_BYTES + 8 + 6;
 const COUNT_BYTES = 4;
 /** More entries than this are trimmed by one range deletion, so that the log entry stays small. */
 const SINGLE_DELETES_MAX = threshold('redis.singleStreamDeletes', 1_000);
+/** The store skips so many entries in the time that it takes to hand out one. */
+const SKIPS_PER_VISIT = 32;
 /** A number of entries read that cannot be told, because of deletions. */
 export const UNKNOWN = -1n;
 
@@ -201,18 +203,31 @@ export class RedisStream {
     return true;
   }
 
-  /** Removes the oldest `count` entries, of which there are at least as many. */
-  trim(count: number): void {
+  /** Removes the oldest `count` entries, of which there are at least as many. `below`: they are exactly those below this id. */
+  trim(count: number, below?: StreamId): void {
     const lo = ENTRIES + idKey(this.firstId);
     if (count <= SINGLE_DELETES_MAX.value) {
       this.#trimSingly(lo, count);
       return;
     }
-    const kept = count === this.length ? undefined : this.space.keyAt(lo, ENTRIES_END, count);
+    const kept = count === this.length ? undefined : this.#firstKept(lo, count, below);
     this.space.deleteRange(lo, kept ?? ENTRIES_END);
     this.#bytes -= Math.floor(this.#bytes * (count / this.length));
     this.length -= count;
     this.firstId = kept === undefined ? 0n : idOfKey(kept);
+  }
+
+  #firstKept(lo: string, count: number, below: StreamId | undefined): string | undefined {
+    if (below !== undefined) return this.space.first(ENTRIES + idKey(below), ENTRIES_END, false)?.key;
+    let left = this.length - count;
+    if (left * SKIPS_PER_VISIT > count) return this.space.keyAt(lo, ENTRIES_END, count);
+    let kept: string | undefined;
+    this.space.scan(lo, ENTRIES_END, true, (key) => {
+      kept = key;
+      left -= 1;
+      return left > 0;
+    });
+    return kept;
   }
 
   #trimSingly(lo: string, count: number): void {
