@@ -141,12 +141,18 @@ export class FolkmootCluster implements Deployment {
     });
   }
 
-  /** One value a node. */
+  /** The longest of any node and kind of background work. */
+  async backlog_s(): Promise<number> {
+    return Math.max(0, ...(await this.#gauges('folkmoot_background_backlog_seconds')));
+  }
+
+  /** One value a node: the greatest, where there are labels. */
   #gauges(name: string): Promise<number[]> {
     return Promise.all(
       this.#hosts.map(async (host, index) => {
         const response = await fetch(`http://${host}:${this.#portOf(index) + 2}/metrics`);
-        return Number(new RegExp(`^${name}\\S* (\\S+)$`, 'm').exec(await response.text())?.[1]);
+        const samples = (await response.text()).matchAll(new RegExp(`^${name}\\S* (\\S+)$`, 'gm'));
+        return Math.max(...Array.from(samples, ([, value]) => Number(value)));
       }),
     );
   }
