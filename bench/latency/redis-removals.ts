@@ -10,7 +10,7 @@ const BATCH = 1_000;
 const FILLERS = 3;
 const PROBE_MS = 10;
 const POLL_MS = 1_000;
-const FLUSH_INTERVAL_MS = 5_000;
+const FLUSH_INTERVAL_MS = 10_000;
 const CHURN_MS = 20_000;
 const CHURNERS = 16;
 const KEY = '{k}';
@@ -91,7 +91,7 @@ export const REDIS_REMOVALS: readonly LatencyRow[] = [
     (removal): LatencyRow => ({
       name: removal.name,
       method:
-        `${removal.what}, on three nodes. Another client sends SET and GET in turn to a tablet that is affected, one every ` +
+        `${removal.what}, on three nodes that have stored all of them. Another client sends SET and GET in turn to a tablet that is affected, one every ` +
         `${PROBE_MS} ms, until the background has caught up and everything is stored.`,
       measure: (setup) =>
         onCluster(setup, (cluster, connect) => measureRemoval(cluster, connect, removal, setup.scale)),
@@ -164,6 +164,7 @@ async function measureRemoval(
   const command_ms = performance.now() - start_ms;
   do await pause(POLL_MS);
   while ((await cluster.backlog_s()) > 0);
+  const early_ms = longest_ms;
   const caughtUp_s = (performance.now() - start_ms) / 1_000;
   // A deleted range is no cell, so its flush is waited for by the clock.
   await Promise.all([cluster.untilStored(), pause(FLUSH_INTERVAL_MS)]);
@@ -171,6 +172,7 @@ async function measureRemoval(
   await probing;
   return {
     "another client's longest wait, ms": longest_ms,
+    'the same until the background has caught up, ms': early_ms,
     'the commands, ms': command_ms,
     'until the background has caught up, s': caughtUp_s,
   };
