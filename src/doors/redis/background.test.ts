@@ -2,7 +2,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { TestClock } from '../../base/test-clock.test-support.ts';
 import { LongWork } from '../../tablet/long-work.ts';
-import { Tablet } from '../../tablet/tablet.ts';
 import { LeaderTransaction } from '../../tablet/tablet-transaction.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
 import type { Decoded, RawClient } from './raw-client.test-support.ts';
@@ -40,12 +39,12 @@ async function repeat(count: number, words: string, key = '{k}'): Promise<void> 
 /** The reply, and the most stored entries that one operation has read and written for it. */
 async function measured(line: string): Promise<{ reply: Decoded; entries: number }> {
   const step = vi.spyOn(LongWork.prototype, 'step');
-  const { submit } = Tablet.prototype;
+  const { end } = LongWork.prototype;
   let entries = 0;
-  const spy = vi.spyOn(Tablet.prototype, 'submit').mockImplementation(function (this: Tablet, operation) {
-    step.mockClear();
-    submit.call(this, operation);
+  const spy = vi.spyOn(LongWork.prototype, 'end').mockImplementation(function (this: LongWork) {
     entries = Math.max(entries, step.mock.calls.length);
+    step.mockClear();
+    end.call(this);
   });
   const reply = await client.line(line);
   spy.mockRestore();
