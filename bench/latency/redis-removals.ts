@@ -92,7 +92,7 @@ export const REDIS_REMOVALS: readonly LatencyRow[] = [
       name: removal.name,
       method:
         `${removal.what}, on three nodes that have stored all of them. Another client sends SET and GET in turn to a tablet that is affected, one every ` +
-        `${PROBE_MS} ms, until the background has caught up and everything is stored.`,
+        `${PROBE_MS} ms, until one flush interval after the background has caught up.`,
       measure: (setup) =>
         onCluster(setup, (cluster, connect) => measureRemoval(cluster, connect, removal, setup.scale)),
     }),
@@ -166,8 +166,7 @@ async function measureRemoval(
   while ((await cluster.backlog_s()) > 0);
   const early_ms = longest_ms;
   const caughtUp_s = (performance.now() - start_ms) / 1_000;
-  // A deleted range is no cell, so its flush is waited for by the clock.
-  await Promise.all([cluster.untilStored(), pause(FLUSH_INTERVAL_MS)]);
+  await pause(FLUSH_INTERVAL_MS);
   isOver = true;
   await probing;
   return {
