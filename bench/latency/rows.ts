@@ -1,7 +1,10 @@
 /** The rows of `npm run bench -- latency`. */
+
 import { BURST } from './burst.ts';
+import { CQL_QUEUE } from './cql-queue.ts';
+import { CQL_REMOVALS } from './cql-removal.ts';
 import { MIXED } from './mixed.ts';
 import { REDIS_REMOVALS } from './redis-removals.ts';
 import type { LatencyRow } from './row.ts';
 
-export const ROWS: readonly LatencyRow[] = [BURST, MIXED, ...REDIS_REMOVALS];
+export const ROWS: readonly LatencyRow[] = [BURST, MIXED, ...REDIS_REMOVALS, CQL_QUEUE, ...CQL_REMOVALS];
