@@ -25,6 +25,8 @@ export interface Sweep {
   readonly afterWrite_ms?: number | undefined;
   /** The time of day at which it has work again. Read when `settle` has returned false. */
   readonly due_ms?: number | undefined;
+  /** It has work that waits for something else, and so is behind although `settle` has returned false. */
+  readonly isHeldUp?: boolean | undefined;
   /** Works until the budget is spent. */
   run(transaction: Transaction, budget: Budget): void;
   /**
@@ -129,7 +131,7 @@ export class SweepJob implements Job {
     this.#piece = null;
     this.#failures = done ? 0 : this.#failures + 1;
     if (this.#tablet.term === 0) return;
-    if (outcome !== Outcome.notLeader) scheduler.setBehind(this, hasMore || !done);
+    if (outcome !== Outcome.notLeader) scheduler.setBehind(this, hasMore || !done || this.#sweep.isHeldUp === true);
     scheduler.cancel(this);
     scheduler.plan(this, done && hasMore ? 0 : Math.min(this.#asked_ms, this.#rest_ms()));
   }
