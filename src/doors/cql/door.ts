@@ -29,14 +29,14 @@ import type { ClientView, PreparedView } from './schema/system/context.ts';
 import { Connection } from './session/connection.ts';
 import type { ConnectionContext, DoorStatistics } from './session/connection-context.ts';
 import type { StatementEngine } from './session/engine.ts';
-import { NodeEvents } from './session/node-events.ts';
+import { NodeEvents, type NodeSource } from './session/node-events.ts';
 import { writeError } from './session/responses.ts';
 import { PreparedStatements } from './session/statements.ts';
 
 export interface CqlDoorOptions extends ListenOptions {
   readonly router: Router;
   /** The nodes as drivers are told of them; as `router` has them when left out. */
-  readonly nodes?: Pick<Router, 'view'>;
+  readonly nodes?: NodeSource;
   readonly access: AccessControl;
   readonly lease: Lease;
   readonly schema: SchemaRegistry;
@@ -177,7 +177,7 @@ export class CqlDoor implements Door {
   readonly #announceWork = (): void => this.#options.router.announceWork?.();
 
   async start(): Promise<void> {
-    const { port, schema, clock } = this.#options;
+    const { port, schema, clock, router } = this.#options;
     await this.#ports.listen('cql', port, (socket) => this.#accept(socket));
     this.#unwatch = [
       schema.watch((change) => {
@@ -194,9 +194,7 @@ export class CqlDoor implements Door {
       }),
     ];
     this.#events.start(clock);
-    this.#startUps = clock.every(START_UP_CHECK_MS, () => {
-      for (const connection of this.#connections) connection.closeUnlessStarted(START_UP_PATIENCE_MS);
-    });
+    router.watchTablets({ viewChanged: () => this.#events.lookSoon(), written: () => undefined });
     sandbox.onWork.add(this.#announceWork);
     this.#options.background.start();
     void this.#catchUp();
@@ -253,6 +251,14 @@ export class CqlDoor implements Door {
       return;
     }
     this.#connections.add(new Connection(this.#context, socket));
+    if (!this.#stopped) this.#startUps ??= this.#options.clock.every(START_UP_CHECK_MS, () => this.#checkStartUps());
+  }
+
+  #checkStartUps(): void {
+    const starting = [...this.#connections].filter((connection) => connection.closeUnlessStarted(START_UP_PATIENCE_MS));
+    if (starting.length > 0) return;
+    this.#startUps?.cancel();
+    this.#startUps = undefined;
   }
 }
 

@@ -112,10 +112,12 @@ export class Connection implements Requester, AnswerOwner {
     return this.#requests;
   }
 
-  /** Closes it when it has had so much time to start up, log-in included, and has not. */
-  closeUnlessStarted(patience_ms: number): void {
-    if (this.#state === 'ready' || this.#host.clock.monotonic_ms() - this.#opened_ms < patience_ms) return;
+  /** Closes it when it has had so much time to start up, log-in included, and has not. True while that is undecided. */
+  closeUnlessStarted(patience_ms: number): boolean {
+    if (this.#state === 'ready') return false;
+    if (this.#host.clock.monotonic_ms() - this.#opened_ms < patience_ms) return true;
     this.destroy();
+    return false;
   }
 
   /** Roles have changed. Rights go by name, so a session of a removed user would have those of the next one. */

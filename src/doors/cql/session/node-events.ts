@@ -12,27 +12,48 @@ const LOOK_INTERVAL_MS = 200;
 /** Moves come in numbers, and each event makes every driver read the ring. */
 const RING_DELAY_LOOKS = 5;
 
+export interface NodeSource extends Pick<Router, 'view'> {
+  /** Tells of changes that the cluster's own view does not have, until the result is called. */
+  watchAddresses?(listener: () => void): () => void;
+}
+
 export class NodeEvents {
-  readonly #router: Pick<Router, 'view'>;
+  readonly #router: NodeSource;
   readonly #connections: () => Iterable<Connection>;
   #version = -1;
   #known: Map<number, NodeView> | null = null;
   #ring = new Map<number, string>();
   /** A node whose tokens have changed, and the looks that are left until that is told. */
   #moved: { node: number; looks: number } | null = null;
-  #timer: Timer | null = null;
+  #timer: Timer | undefined;
+  /** Set from `start` to `stop`. */
+  #clock: Clock | undefined;
+  #unwatch: (() => void) | undefined;
 
-  constructor(router: Pick<Router, 'view'>, connections: () => Iterable<Connection>) {
+  constructor(router: NodeSource, connections: () => Iterable<Connection>) {
     this.#router = router;
     this.#connections = connections;
   }
 
   start(clock: Clock): void {
-    this.#timer = clock.every(LOOK_INTERVAL_MS, () => this.look());
+    this.#clock = clock;
+    this.#unwatch = this.#router.watchAddresses?.(() => this.lookSoon());
+    this.lookSoon();
   }
 
   stop(): void {
+    this.#clock = undefined;
     this.#timer?.cancel();
+    this.#unwatch?.();
+  }
+
+  /** The view has changed. */
+  lookSoon(): void {
+    this.#timer ??= this.#clock?.after(LOOK_INTERVAL_MS, () => {
+      this.#timer = undefined;
+      this.look();
+      if (this.#moved !== null) this.lookSoon();
+    });
   }
 
   look(): void {
