@@ -13,6 +13,7 @@ import { TablesBySpace } from '../routing/tables.ts';
 import { applyDelivery, filledQueues, oldestParcels, sharesOf } from '../routing/views/queue.ts';
 import { QueuingTransaction } from '../routing/views/queuing-transaction.ts';
 import { AGE_UNKNOWN } from '../rows/commands.ts';
+import { DeferredDeletions } from '../rows/deferred-deletions.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
 import { userKeyspacesOf } from '../schema/schema-registry.ts';
@@ -46,8 +47,11 @@ function finishBatches(state: SealedState, log: number, tables: TablesBySpace): 
       const slotFirst = firstSlot(slot);
       const transaction = new QueuingTransaction(new LongKeys().over(state.begin(), slotFirst), context, slotFirst);
       const age_ms = logged_ms === undefined ? 0 : Math.min(Math.max(1, transaction.now_ms - logged_ms), AGE_UNKNOWN);
+      const rows = new DeferredDeletions(transaction, slotFirst);
+      // It defers nothing more, since the cluster may have an older version.
+      rows.keysLeft = Number.POSITIVE_INFINITY;
       try {
-        doPart(transaction, { kind: 'part', batch: { log, id, open: '' }, index, write, age_ms }, slotFirst);
+        doPart(rows, { kind: 'part', batch: { log, id, open: '' }, index, write, age_ms }, slotFirst);
       } catch (error) {
         // Its tablet would have refused this part too.
         if (!(error instanceof CqlError)) throw error;

@@ -10,6 +10,7 @@ import { planModification } from '../planning/modification.ts';
 import { PrepareContext } from '../planning/prepare-context.ts';
 import { writesOf } from '../planning/write-execution.ts';
 import { startCluster, type TestCluster } from '../routing/cluster.test-support.ts';
+import { copyPiece } from '../routing/sections/section-state.ts';
 import { spaceBytes } from '../rows/layout.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { Space, tombstoneHead } from '../rows/tablet-keys.ts';
@@ -130,4 +131,42 @@ it('the rows of a restored keyspace expire though nothing is loaded after it has
   target.clock.now_ms += 1_001_000;
   await target.settle(100);
   expect(rows().length).toBe(0);
+});
+
+it('a deletion that is deferred at the seal goes on in the restored keyspace', async () => {
+  const run = async (cluster: TestCluster, text: string) => {
+    const context = new PrepareContext(cluster.rig.schema, 'ks', []);
+    const plan = planModification(parse(text).statement as Modification, context);
+    for (const { write, slot } of writesOf(plan.mutations({ bound: [] } as unknown as Evaluation), 100))
+      await cluster.node(1).execute(write, slot);
+  };
+  const rowKeys = (cluster: TestCluster) =>
+    [...cluster.entries().keys()].filter((key) => key > spaceBytes(TABLE_SPACE_FIRST));
+  const rig = await SchemaRig.withKeyspace();
+  await rig.run('CREATE TABLE t (k int, c int, v int, PRIMARY KEY (k, c))');
+  const source = await startCluster(rig, 1, 1);
+  await run(source, `UPDATE t SET v = 1 WHERE k = 1 AND c IN (${Array.from({ length: 4_200 }, (_, c) => c)})`);
+  await run(source, 'DELETE FROM t WHERE k = 1 AND c > 0');
+  // Its section has been divided meanwhile, and the partition is in the second half.
+  const { begin } = sealed(source);
+  copyPiece(begin(), 0, 4_000, '', source.node(1).services.tables);
+  const tablets = [
+    { slotFirst: 0, slotLast: 3_999 },
+    { slotFirst: 4_000, slotLast: 16_383 },
+  ];
+  const schema = oneKeyspace([...rig.catalog.section(CQL_SECTION).records], 'ks', 'ks');
+  const spaces = Object.fromEntries(tablesIn(schema).map(({ space }) => [space, space + 50]));
+  const items = new RowItems({ begin, tablets }, tablesIn(schema), spaces);
+
+  const restored = new SchemaRig();
+  const target = await startCluster(restored, 1, 4);
+  for (const span of target.tablets)
+    target
+      .storeOf(span.slotFirst)
+      .run((transaction) => ROW_LOADER.load(transaction, [...items.rows(span)], span, true));
+  expect(rowKeys(target)).toHaveLength(4_200);
+  restored.catalog.serve(CQL_SECTION, (_request, records) => SCHEMA_RESTORER.publish(records, schema, spaces, false));
+  await restored.catalog.change(CQL_SECTION, null);
+  await target.settle();
+  expect(rowKeys(target).length).toBe(1);
 });

@@ -1,8 +1,9 @@
 /**
  * The rows of a backup as items of a restore: whole keys, in their new spaces. What a tablet keeps under its first slot (index
- * entries, tombstones, the expiry index) follows its row to the new tablet. Of rows/tablet-keys.ts, the rest is done (open-work.ts) or
+ * entries, tombstones, deferred deletions, the expiry index) follows its row to the new tablet. Of rows/tablet-keys.ts, the rest is done (open-work.ts) or
  * is made again by the background.
  */
+
 import { entriesIn, type Item } from '../../../cluster/backup/items.ts';
 import type { Loader } from '../../../cluster/backup/loading.ts';
 import { malformed } from '../../../cluster/backup/messages.ts';
@@ -11,8 +12,10 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { TabletRange } from '../../common/background.ts';
 import { SPACE_BYTES, slotOfKey, spaceBytes, spaceOfKey } from '../rows/layout.ts';
 import { LongKeys } from '../rows/long-keys.ts';
+import { pieceOf, pieceValue } from '../rows/range-tombstones.ts';
 import {
   aheadOfTimeKey,
+  deferredHead,
   expiryKey,
   indexWorkKey,
   momentOfExpiryKey,
@@ -56,6 +59,7 @@ export class RowItems {
           yield item(this.#moved(key), value);
         for (const index of indexes) yield* this.#indexEntries(overlap, index.space);
         yield* this.#tombstones(overlap, space);
+        yield* this.#deferredDeletions(overlap, space);
       }
       yield* this.#stampsAheadOfTime(overlap);
     }
@@ -92,6 +96,15 @@ export class RowItems {
     const end = head + tabletHead(space, slotLast + 1);
     for (const [key, value] of entriesIn(keys, head + tabletHead(space, slotFirst), end))
       yield item(tombstoneHead(to) + this.#moved(key.slice(head.length)), value);
+  }
+
+  *#deferredDeletions({ keys, from, to, slotFirst, slotLast }: Overlap, space: number): Generator<Item> {
+    const head = deferredHead(from);
+    const end = head + tabletHead(space, slotLast + 1);
+    for (const [key, value] of entriesIn(keys, head + tabletHead(space, slotFirst), end)) {
+      const piece = pieceOf(head, key, value);
+      yield item(deferredHead(to) + this.#moved(piece.hi), pieceValue(piece, this.#moved(piece.lo)));
+    }
   }
 
   *#stampsAheadOfTime({ keys, slotFirst, slotLast }: Overlap): Generator<Item> {

@@ -1,78 +1,101 @@
 /**
  * What the Cassandra door does on the tablets that this node leads while no client asks for it: what has expired, old tombstones, dropped
- * tables, views and indexes that are being built, older keys, batches that were left behind.
+ * tables, deferred deletions, views and indexes that are being built, older keys, batches that were left behind.
  */
 
-import type { Timer } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
-import { isRestoring } from '../../../cluster/backup/records.ts';
+import type { Job } from '../../../base/scheduler.ts';
+import { BACKUP_SECTION, isRestoring } from '../../../cluster/backup/records.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import { UNFENCED } from '../../../cluster/catalog/catalog.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { sectionsOf, type TabletView } from '../../../cluster/view.ts';
 import { Background, type NamedSweep, type Sweep } from '../../common/background.ts';
-import { LongKeys } from '../rows/long-keys.ts';
+import { REST_MS } from '../../common/sweep-job.ts';
+import type { Remains } from '../rows/expire-row.ts';
 import type { DdlRequest } from '../schema/ddl.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { writeOrderOf } from '../schema/write-order.ts';
 import { BatchSweep } from './batch-sweep.ts';
 import { MigrationSweep } from './decimal-migration.ts';
+import { DeletionSweep } from './deletion-sweep.ts';
 import { DropSweep } from './drop-sweep.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import { IndexSweep } from './index-sweep.ts';
 import { KeySweep } from './key-sweep.ts';
 import { RecentDeletionSweep } from './recent-deletion-sweep.ts';
+import { Woken } from './row-context.ts';
 import type { RowServices } from './row-services.ts';
 import { News } from './schema-news.ts';
-import type { SectionDivision } from './sections/division.ts';
+import { SectionSweep } from './section-sweep.ts';
 import { TidySweep } from './sections/tidy.ts';
 import { TombstoneSweep } from './tombstone-sweep.ts';
 import { BuildSweep, QueueSweep, WithViews } from './views/sweeps.ts';
 
-const PERIOD_MS = 100;
-
 export class RowBackground extends Background {
   readonly #services: RowServices;
+  readonly #catalog: Catalog;
   readonly #swept: News;
   readonly #built: News;
   readonly #migrated: News;
-  readonly #tell: (request: DdlRequest) => Promise<unknown>;
-  #timer: Timer | undefined;
+  readonly #telling: Job = { name: 'cql_schema', run: () => this.#tellSchema() };
+  /** Empty unless it has been started. */
+  #unwatch: (() => void)[] = [];
   #isBeginningMigration = false;
-  /** A restore compares what it has loaded, so no row may move. */
-  readonly #isRestoring: () => boolean;
-  readonly #isByStamp: () => boolean;
 
   constructor(services: RowServices, catalog: Catalog, logger: Logger) {
-    const { router, clock } = services;
+    const { router, clock, slots } = services;
     super({ router, clock, logger });
     this.#services = services;
-    this.#isRestoring = () => isRestoring(catalog);
-    this.#isByStamp = () => writeOrderOf(catalog, router.view()) === 'timestamp';
-    const tell = (request: DdlRequest): Promise<unknown> => catalog.change(CQL_SECTION, request, UNFENCED);
-    this.#swept = new News((spaces, slots) => tell({ type: 'swept', spaces, slots }), logger);
-    this.#built = new News((spaces, slots) => tell({ type: 'indexesBuilt', spaces, slots }), logger);
-    this.#migrated = new News((spaces, slots) => tell({ type: 'migrated', spaces, slots }), logger);
-    this.#tell = tell;
+    this.#catalog = catalog;
+    const owner = { logger, hasNews: this.#planTelling, failed: () => this.wake() };
+    this.#swept = new News((spaces, slots) => this.#tell({ type: 'swept', spaces, slots }), owner);
+    this.#built = new News((spaces, slots) => this.#tell({ type: 'indexesBuilt', spaces, slots }), owner);
+    this.#migrated = new News((spaces, slots) => this.#tell({ type: 'migrated', spaces, slots }), owner);
+    services.wake = (slot, name) => {
+      const tablet = slots.sectionOf(slot)?.id;
+      if (tablet !== undefined) this.wake(name === undefined ? { tablet } : { tablet, name }, 0);
+    };
   }
 
   override start(): void {
-    this.#timer = this.#services.clock.every(PERIOD_MS, () => this.round());
+    super.start();
+    const changed = (): void => {
+      this.wake();
+      this.#planTelling();
+    };
+    this.#unwatch = [CQL_SECTION, BACKUP_SECTION].map((section) => this.#catalog.watch(section, changed));
+    // A migration waits for the cluster version.
+    this.#services.router.watchTablets({ viewChanged: this.#planTelling, written: () => undefined });
+    this.#planTelling();
   }
 
   override stop(): void {
-    this.#timer?.cancel();
+    for (const end of this.#unwatch.splice(0)) end();
+    this.#services.router.scheduler.cancel(this.#telling);
+    this.#services.views.stop();
     super.stop();
   }
 
   override round(): void {
+    this.#tellSchema();
+    this.#services.views.tick();
+    super.round();
+  }
+
+  readonly #planTelling = (): void => {
+    if (this.#unwatch.length > 0) this.#services.router.scheduler.plan(this.#telling, REST_MS);
+  };
+
+  #tell(request: DdlRequest): Promise<unknown> {
+    return this.#catalog.change(CQL_SECTION, request, UNFENCED);
+  }
+
+  #tellSchema(): void {
     this.#swept.tell();
     this.#built.tell();
     this.#migrated.tell();
     this.#beginMigration();
-    this.#services.views.tick();
-    // A cluster that nobody uses through this door pays nothing for it.
-    if (this.#services.tables.hasRows) super.round();
   }
 
   #beginMigration(): void {
@@ -81,62 +104,59 @@ export class RowBackground extends Background {
     if (this.#isBeginningMigration || !tables.hasSpelledKeys || !hasVersion(router.view(), ClusterVersion.v0_3)) return;
     if (this.#isRestoring()) return;
     this.#isBeginningMigration = true;
-    // After a failure the next round asks again.
     const end = (): void => {
       this.#isBeginningMigration = false;
+      this.#planTelling();
     };
     this.#tell({ type: 'keysByValue' }).then(end, end);
   }
 
+  /** A restore compares what it has loaded, so no row may move. */
+  readonly #isRestoring = (): boolean => isRestoring(this.#catalog);
+
+  readonly #remains = (): Remains => {
+    const view = this.#services.router.view();
+    if (writeOrderOf(this.#catalog, view) === 'arrival') return 'nothing';
+    return hasVersion(view, ClusterVersion.v0_4) ? 'packed' : 'tombstones';
+  };
+
   protected sweepsOf(tablet: TabletView): readonly NamedSweep[] {
-    return sectionsOf(tablet).flatMap((section) =>
-      this.#sweepsOfSection(section).map((sweep): NamedSweep => ['cql', sweep]),
-    );
+    const services = this.#services;
+    return sectionsOf(tablet).flatMap((section): NamedSweep[] => [
+      ...this.#sweepsOfSection(section).map(
+        ([name, sweep]): NamedSweep => [name, new SectionSweep(services, section.slotFirst, sweep)],
+      ),
+      ['cql_division', new TidySweep(section, services.tables, () => services.divisions.has(section.slotFirst))],
+    ]);
   }
 
-  #sweepsOfSection(tablet: TabletView): readonly Sweep[] {
+  #sweepsOfSection(section: TabletView): readonly NamedSweep[] {
     const services = this.#services;
-    const division = (): SectionDivision | undefined => services.divisions.get(tablet.slotFirst);
-    const drops: DropSweep = new DropSweep(services, tablet, (spaces, range) =>
+    const { tables, migration, views, ceilings, clock } = services;
+    const { slotFirst } = section;
+    const drops: DropSweep = new DropSweep(services, section, (spaces, range) =>
       this.#swept.add(spaces, range, () => drops.forget(spaces)),
     );
-    const indexes: IndexSweep = new IndexSweep(services, tablet, (spaces, range) =>
+    const indexes: IndexSweep = new IndexSweep(services, section, (spaces, range) =>
       this.#built.add(spaces, range, () => indexes.forget(spaces)),
     );
-    const keys = new LongKeys();
-    const inherits: Sweep = {
-      run: (transaction) => services.ceilings.inherited(transaction, tablet.slotFirst),
-      settle: () => false,
-    };
-    const sweeps = [
-      inherits,
-      new BatchSweep(services, tablet),
-      new RecentDeletionSweep(services.clock, tablet.slotFirst),
-      new WithViews(services, tablet, new ExpirySweep(tablet, services.tables, this.#isByStamp)),
-      new TombstoneSweep(services.clock, services.tables, tablet.slotFirst),
-      drops,
-      indexes,
-      new WithViews(services, tablet, new KeySweep(services, tablet)),
-      new WithViews(
-        services,
-        tablet,
-        new MigrationSweep(services.migration, services.tables, tablet, this.#migrated, this.#isRestoring),
-      ),
-      new QueueSweep(services, tablet),
-      new BuildSweep(services, tablet, this.#built),
-    ].map((sweep: Sweep): Sweep => {
-      let hasRun = false;
-      return {
-        freesSpace: sweep.freesSpace,
-        run: (transaction, budget) => {
-          // What it does may change views.
-          hasRun = division()?.isHolding !== true;
-          const own = keys.over(transaction, tablet.slotFirst);
-          if (hasRun) sweep.run(division()?.mirrored(own, transaction) ?? own, budget);
-        },
-        settle: (done) => sweep.settle(done && hasRun),
-      };
-    });
-    return [...sweeps, new TidySweep(tablet, services.tables, () => division() !== undefined)];
+    const withViews = (name: string, sweep: Sweep, caughtUp?: (id: string) => void): NamedSweep => [
+      name,
+      new WithViews(services, section, [name, sweep], caughtUp),
+    ];
+    return [
+      ['cql_schema', { run: (transaction) => ceilings.inherited(transaction, slotFirst), settle: () => false }],
+      ['cql_batches', new BatchSweep(services, section)],
+      ['cql_tombstones', new RecentDeletionSweep(clock, slotFirst)],
+      ['cql_tombstones', new TombstoneSweep(tables, slotFirst)],
+      withViews('cql_expiry', new ExpirySweep(section, tables, this.#remains)),
+      withViews(Woken.deletions, new DeletionSweep(tables, section), (id) => views.deleted(slotFirst, id)),
+      ['cql_drop', drops],
+      ['cql_indexes', indexes],
+      withViews('cql_migration', new KeySweep(services, section)),
+      withViews('cql_migration', new MigrationSweep(migration, tables, section, this.#migrated, this.#isRestoring)),
+      ['cql_views', new QueueSweep(services, section)],
+      [Woken.viewBuild, new BuildSweep(services, section, this.#built)],
+    ];
   }
 }

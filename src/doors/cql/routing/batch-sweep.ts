@@ -7,8 +7,13 @@ import { openBatches } from './batch-log.ts';
 import type { RowServices } from './row-services.ts';
 
 const BATCHES_MAX = threshold('cql.batchSweep.batches', 100);
+/** Within a term a batch is left behind only when the outcome of its beginning or end was lost. */
+const LOOK_MS = 1_000;
 
 export class BatchSweep implements Sweep {
+  readonly afterWrite_ms = LOOK_MS;
+  due_ms: number | undefined;
+  isHeldUp = false;
   readonly #services: RowServices;
   readonly #tablet: TabletRange;
   #found: { id: ByteKey; value: Buffer }[] = [];
@@ -20,6 +25,8 @@ export class BatchSweep implements Sweep {
 
   run(transaction: Transaction): void {
     this.#found = openBatches(transaction, this.#tablet.slotFirst, BATCHES_MAX.value);
+    this.isHeldUp = this.#found.length === BATCHES_MAX.value;
+    this.due_ms = this.#found.length === 0 ? undefined : transaction.now_ms + (this.isHeldUp ? 0 : LOOK_MS);
   }
 
   settle(done: boolean): boolean {

@@ -33,6 +33,7 @@ async function run(...statements: string[]): Promise<string[]> {
 function setUpgrade(upgrade: TestDoor['rig']['upgrade']): void {
   door.rig.upgrade = upgrade;
   door.rig.version += 1;
+  for (const watcher of door.router.watchers) watcher.viewChanged();
 }
 
 beforeEach(async () => {
@@ -244,6 +245,7 @@ async function upgradeWithView(): Promise<() => void> {
   let isBegun = false;
   const held = vi.spyOn(BuildSweep.prototype, 'run').mockImplementation(function (this: BuildSweep) {
     isBegun ||= this['services'].tables.unbuiltViews.length > 0;
+    this.isHeldUp = true;
   });
   setUpgrade(undefined);
   await expect.poll(() => isBegun, POLL).toBe(true);

@@ -14,6 +14,7 @@ import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
+import type { Budget } from '../../common/budget.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
 import type { RowCommand, RowPage, RowRead, RowWrite } from '../rows/commands.ts';
 import { headOfToken, slotOfKey, spaceBytes } from '../rows/layout.ts';
@@ -29,6 +30,9 @@ import type { TablesBySpace } from './tables.ts';
 
 /** Of one command. */
 const PIECES_MAX = threshold('cql.migration.pieces', 16);
+/** Of a command's piece: rows that are moved, and keys that are looked at. */
+const ROWS_MAX = threshold('cql.migration.rows', 200);
+const KEYS_MAX = threshold('cql.migration.keys', 2_000);
 
 /** The rows from the beginning of a slot up to a key have been moved, if the transaction commits. */
 export interface Piece {
@@ -75,8 +79,8 @@ export class DecimalMigration {
     return pieces;
   }
 
-  /** Undefined when these slots are done. */
-  piece(transaction: Transaction, [table, first, last]: Need, slotFirst: number): Piece | undefined {
+  /** Undefined when these slots are done. Commands have no `budget`. */
+  piece(transaction: Transaction, [table, first, last]: Need, slotFirst: number, budget?: Budget): Piece | undefined {
     const { space, unmigrated } = table;
     if (unmigrated === undefined || !touchesSlots(unmigrated, first, last)) return undefined;
     const progress = this.#bySpace.get(space);
@@ -85,8 +89,13 @@ export class DecimalMigration {
     if (slot > last) return undefined;
     this.#context.requireSchema(transaction, slotFirst);
     const [from, end] = [progress?.resumed.get(slot) ?? tabletHead(space, slot), tabletHead(space, last + 1)];
-    const { rows, next } = walkRows(transaction, from, end, (row) => hasOlderKey(table, row));
-    for (const row of rows) renewRow(transaction, table, row, slotFirst);
+    let [rows, keys] = [0, 0];
+    const spend = (): boolean => ++keys < KEYS_MAX.value && rows < ROWS_MAX.value;
+    const next = walkRows(transaction, from, end, budget ?? { spend }, (row) => {
+      if (!hasOlderKey(table, row)) return;
+      renewRow(transaction, table, row, slotFirst);
+      rows += 1;
+    });
     return { space, slot, end: next ?? end, isLast: next === undefined };
   }
 
@@ -193,13 +202,14 @@ export class MigrationSweep implements Sweep {
     this.#news = news;
   }
 
-  run(transaction: Transaction): void {
+  run(transaction: Transaction, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
     const table = this.#tables.migrating.find(
       ({ space, unmigrated = [] }) => touchesSlots(unmigrated, slotFirst, slotLast) && !this.#told.has(space),
     );
     this.#table = table === undefined || this.#isHeld() ? undefined : table;
-    this.#piece = this.#table && this.#migration.piece(transaction, [this.#table, slotFirst, slotLast], slotFirst);
+    this.#piece =
+      this.#table && this.#migration.piece(transaction, [this.#table, slotFirst, slotLast], slotFirst, budget);
   }
 
   settle(done: boolean): boolean {

@@ -4,18 +4,15 @@
  * which the table is gone, so that nobody can write to it any more.
  */
 
-import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
+import type { Budget } from '../../common/budget.ts';
 import { spaceBytes } from '../rows/layout.ts';
-import { tabletHead, tombstoneHead } from '../rows/tablet-keys.ts';
+import { deferredHead, tabletHead, tombstoneHead } from '../rows/tablet-keys.ts';
 import { touchesSlots } from '../schema/slot-ranges.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowServices } from './row-services.ts';
-
-/** Keys in one piece: small enough to be one entry in the log among others. */
-const KEYS_MAX = threshold('cql.dropSweep.keys', 1_000);
 
 export class DropSweep implements Sweep {
   readonly freesSpace = true;
@@ -37,18 +34,16 @@ export class DropSweep implements Sweep {
     this.#swept = swept;
   }
 
-  run(transaction: Transaction): void {
+  run(transaction: Transaction, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
     this.#done = [];
     this.#hasMore = false;
-    let left = KEYS_MAX.value;
     for (const { space, slots } of this.#services.tables.sweeps) {
       if (!touchesSlots(slots, slotFirst, slotLast)) this.#told.delete(space);
       else if (!this.#told.has(space)) {
-        if (!this.#services.isSchemaCurrent(transaction, slotFirst)) return;
         this.#services.requireSchema(transaction, slotFirst);
-        left -= this.#remove(transaction, space, left);
-        if (left <= 0) {
+        this.#remove(transaction, space, budget);
+        if (budget.isSpent) {
           this.#hasMore = true;
           return;
         }
@@ -71,24 +66,20 @@ export class DropSweep implements Sweep {
     for (const space of spaces) this.#told.delete(space);
   }
 
-  #remove(transaction: Transaction, space: number, keysMax: number): number {
+  #remove(transaction: Transaction, space: number, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
-    const rows = removeFirst(
-      transaction,
-      tabletHead(space, slotFirst),
-      afterPrefix(tabletHead(space, slotLast)),
-      keysMax,
-    );
-    if (rows >= keysMax) return rows;
-    const tombstones = tombstoneHead(slotFirst) + spaceBytes(space);
-    return rows + removeFirst(transaction, tombstones, afterPrefix(tombstones), keysMax - rows);
+    removeFirst(transaction, tabletHead(space, slotFirst), afterPrefix(tabletHead(space, slotLast)), budget);
+    for (const head of [tombstoneHead(slotFirst), deferredHead(slotFirst)])
+      if (!budget.isSpent) removeFirst(transaction, head + spaceBytes(space), head + spaceBytes(space + 1), budget);
   }
 }
 
-function removeFirst(transaction: Transaction, lo: ByteKey, hi: ByteKey, keysMax: number): number {
-  const keys: ByteKey[] = [];
-  transaction.scan(lo, hi, false, (key) => keys.push(key) < keysMax);
-  const last = keys[keys.length - 1];
+/** Not all as one range: the store would have to remove a table of any size in one flush. */
+function removeFirst(transaction: Transaction, lo: ByteKey, hi: ByteKey, budget: Budget): void {
+  let last: ByteKey | undefined;
+  transaction.scan(lo, hi, false, (key) => {
+    last = key;
+    return budget.spend();
+  });
   if (last !== undefined) transaction.deleteRange(lo, `${last}\x00`);
-  return keys.length;
 }

@@ -1,51 +1,65 @@
 /** Removes rows, cells and elements whose time has come, so that they take no room: reads never see them anyway. */
-import { threshold } from '../../../base/thresholds.ts';
+import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
-import { expireRow } from '../rows/expire-row.ts';
+import type { Budget } from '../../common/budget.ts';
+import { expireRow, type Remains } from '../rows/expire-row.ts';
+import { firstKey, firstKeys } from '../rows/first-key.ts';
 import { slotOfKey, spaceOfKey } from '../rows/layout.ts';
 import { expiryBound, momentOfExpiryKey, rowOfExpiryKey } from '../rows/tablet-keys.ts';
+import { KEYS_AT_A_TIME } from './row-walk.ts';
 import type { TablesBySpace } from './tables.ts';
 
-/** Bounds of one piece: entries of the index, and keys and elements looked at. */
-const ENTRIES_MAX = threshold('cql.expirySweep.entries', 200);
-const LOOKED_MAX = threshold('cql.expirySweep.keys', 2_000);
+/** No TTL is shorter. */
+const SECOND_MS = 1_000;
 
 export class ExpirySweep implements Sweep {
+  readonly afterWrite_ms = SECOND_MS;
+  due_ms: number | undefined;
   readonly #tablet: TabletRange;
   readonly #tables: TablesBySpace;
-  readonly #isByStamp: () => boolean;
-  #isFull = false;
+  readonly #remains: () => Remains;
+  /** While it is behind: where it goes on, so that it does not pass over the entries that it has removed. */
+  #from: ByteKey | undefined;
 
-  constructor(tablet: TabletRange, tables: TablesBySpace, isByStamp: () => boolean) {
-    this.#isByStamp = isByStamp;
+  constructor(tablet: TabletRange, tables: TablesBySpace, remains: () => Remains) {
+    this.#remains = remains;
     this.#tablet = tablet;
     this.#tables = tables;
   }
 
-  run(transaction: Transaction): void {
-    const { slotFirst, slotLast } = this.#tablet;
-    const due: string[] = [];
-    transaction.scan(expiryBound(slotFirst, 0), expiryBound(slotFirst, transaction.now_ms + 1), false, (key) => {
-      due.push(key);
-      return due.length < ENTRIES_MAX.value;
-    });
-    let looked = 0;
-    this.#isFull = due.length === ENTRIES_MAX.value;
-    for (const entry of due) {
-      if (looked >= LOOKED_MAX.value) {
-        this.#isFull = true;
-        return;
+  run(transaction: Transaction, budget: Budget): void {
+    const { slotFirst } = this.#tablet;
+    const { now_ms } = transaction;
+    const end = expiryBound(slotFirst, now_ms + 1);
+    const remains = this.#remains();
+    for (;;) {
+      const due = firstKeys(transaction, this.#from ?? expiryBound(slotFirst, 0), end, KEYS_AT_A_TIME.value);
+      if (due.length === 0) break;
+      for (const entry of due) {
+        this.#from = entry;
+        if (!budget.spend(this.#expire(transaction, entry, remains))) return;
       }
-      const row = rowOfExpiryKey(entry);
-      const table = this.#tables.tableOfSpace(spaceOfKey(row));
-      // With a table that was dropped the rows go too. A row of the other half of a divided section has an entry there.
-      if (table === undefined || slotOfKey(row) > slotLast) transaction.delete(entry);
-      else looked += expireRow(transaction, table, row, slotFirst, momentOfExpiryKey(entry), this.#isByStamp());
     }
+    // After any work it looks once more from the start: an entry may have been put before `from`.
+    const next = this.#from ?? firstKey(transaction, end, expiryBound(slotFirst + 1, 0));
+    this.due_ms = next === undefined ? undefined : Math.max(momentOfExpiryKey(next), now_ms + SECOND_MS);
+    this.#from = undefined;
   }
 
   settle(done: boolean): boolean {
-    return done && this.#isFull;
+    if (!done) this.#from = undefined;
+    return this.#from !== undefined;
+  }
+
+  #expire(transaction: Transaction, entry: ByteKey, remains: Remains): number {
+    const { slotFirst, slotLast } = this.#tablet;
+    const row = rowOfExpiryKey(entry);
+    const table = this.#tables.tableOfSpace(spaceOfKey(row));
+    if (table !== undefined && slotOfKey(row) <= slotLast)
+      return expireRow(transaction, table, row, slotFirst, momentOfExpiryKey(entry), remains);
+    // With a table that was dropped the rows go too. A row of the other half of a divided section has an entry there.
+    transaction.delete(entry);
+    return 1;
   }
 }

@@ -1,14 +1,16 @@
 /**
  * Builds indexes over rows that were there before them, and looks for entries that stand for nothing any more after deletions that were
- * too large to take them along.
+ * too large to take them along, and could not be deferred.
  *
  * Building: first the tablet's leaders are bound to the schema that has the index, so that every later write keeps it; then the rows are
  * walked through, and entries put for what is stored. Entries are put twice without harm, so a new leader begins again.
  */
+
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
+import type { Budget } from '../../common/budget.ts';
 import { rowOfEntry } from '../rows/index-entries.ts';
 import { IndexKeeper } from '../rows/index-keeper.ts';
 import { partitionEnd, slotOfKey } from '../rows/layout.ts';
@@ -17,10 +19,9 @@ import type { Index, Table } from '../schema/model.ts';
 import { touchesSlots } from '../schema/slot-ranges.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowServices } from './row-services.ts';
-import { walkRows } from './row-walk.ts';
+import { KEYS_AT_A_TIME, walkRows } from './row-walk.ts';
 
-/** Entries that are checked in one piece. */
-const ENTRIES_MAX = threshold('cql.indexSweep.entries', 300);
+const AFTER_WRITE_MS = 1_000;
 const CHECKS_MAX = threshold('cql.indexSweep.checks', 16);
 
 interface Work {
@@ -51,14 +52,21 @@ export class IndexSweep implements Sweep {
     this.#built = built;
   }
 
-  run(transaction: Transaction): void {
+  get afterWrite_ms(): number | undefined {
+    return this.#services.tables.hasIndexes ? AFTER_WRITE_MS : undefined;
+  }
+
+  run(transaction: Transaction, budget: Budget): void {
     this.#next = undefined;
     this.#isEnded = false;
     this.#work = this.#current(transaction);
     const work = this.#work;
     if (work === undefined) return;
-    if (work.kind === 'build') this.#build(transaction, work);
-    else this.#check(transaction, work);
+    if (work.kind === 'build') this.#build(transaction, work, budget);
+    else {
+      do this.#check(transaction, { ...work, from: this.#next ?? work.from }, budget);
+      while (!this.#isEnded && !budget.isSpent);
+    }
   }
 
   settle(done: boolean): boolean {
@@ -125,21 +133,21 @@ export class IndexSweep implements Sweep {
     return { kind, table, index, from };
   }
 
-  #build(transaction: Transaction, { table, index, from }: Work): void {
+  #build(transaction: Transaction, { table, index, from }: Work, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
-    if (!this.#services.isSchemaCurrent(transaction, slotFirst)) return;
     this.#services.requireSchema(transaction, slotFirst);
-    const { rows, next } = walkRows(transaction, from, afterPrefix(tabletHead(table.space, slotLast)));
-    for (const key of rows) this.#keeper.build(transaction, { key, table, slotFirst }, index.space);
+    const next = walkRows(transaction, from, afterPrefix(tabletHead(table.space, slotLast)), budget, (key) =>
+      this.#keeper.build(transaction, { key, table, slotFirst }, index.space),
+    );
     this.#endPiece(next);
   }
 
-  #check(transaction: Transaction, { table, index, from }: Work): void {
+  #check(transaction: Transaction, { table, index, from }: Work, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
     const entries: { key: ByteKey; row: ByteKey }[] = [];
     transaction.scan(from, afterPrefix(tabletHead(index.space, slotFirst)), false, (key, value) => {
       entries.push({ key, row: rowOfEntry(table, key, value) });
-      return entries.length < ENTRIES_MAX.value;
+      return entries.length < KEYS_AT_A_TIME.value;
     });
     for (const { key, row } of entries) {
       // Left by a division, and removed with the rest of that (sections/tidy.ts).
@@ -148,7 +156,8 @@ export class IndexSweep implements Sweep {
       const there = this.#keeper.entriesOf(transaction, { key: row, table, slotFirst }, partition);
       if (!there.has(key)) transaction.delete(key);
     }
-    const last = entries[ENTRIES_MAX.value - 1];
+    budget.spend(entries.length);
+    const last = entries[KEYS_AT_A_TIME.value - 1];
     this.#endPiece(last === undefined ? undefined : `${last.key}\x00`);
     if (this.#isEnded) transaction.delete(indexWorkKey(slotFirst, index.space));
   }

@@ -3,9 +3,11 @@
  * through static rows whose partitions may lack entries in an index; and through a restored table, for the expiry index. The tablet remembers what is done, since it is for ever: later additions
  * leave keys as they are.
  */
+
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
+import type { Budget } from '../../common/budget.ts';
 import { moveExpiryEntry } from '../rows/expiry.ts';
 import { isOfStatics } from '../rows/index-entries.ts';
 import { partitionEnd, ROW_VALUE } from '../rows/layout.ts';
@@ -34,7 +36,7 @@ export class KeySweep implements Sweep {
     this.#tablet = tablet;
   }
 
-  run(transaction: Transaction): void {
+  run(transaction: Transaction, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
     const table = this.#services.tables.olderKeys.find(({ space }) => !this.#done.has(space));
     if (table?.space !== this.#table?.space) this.#from = undefined;
@@ -42,18 +44,13 @@ export class KeySweep implements Sweep {
     this.#next = undefined;
     if (table === undefined) return;
     if (transaction.get(renewedKey(slotFirst, table.space)) !== undefined) return;
-    if (!this.#services.isSchemaCurrent(transaction, slotFirst)) {
-      this.#table = undefined;
-      return;
-    }
     this.#services.requireSchema(transaction, slotFirst);
     const from = this.#from ?? tabletHead(table.space, slotFirst);
     const end = afterPrefix(tabletHead(table.space, slotLast));
-    const { rows, next } = walkRows(transaction, from, end, (row) => table.isRestored || isToRenew(table, row));
-    for (const key of rows) {
+    const next = walkRows(transaction, from, end, budget, (key) => {
       if (table.isRestored) addExpiryEntry(transaction, key, slotFirst);
       if (isToRenew(table, key)) renewRow(transaction, table, key, slotFirst);
-    }
+    });
     this.#next = next;
     if (next !== undefined) return;
     transaction.put(renewedKey(slotFirst, table.space), DONE);

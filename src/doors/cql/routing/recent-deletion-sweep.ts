@@ -8,22 +8,23 @@ import { forgetOldDeletions } from '../rows/recent-deletions.ts';
 const PERIOD_MS = 60_000;
 
 export class RecentDeletionSweep implements Sweep {
+  readonly afterWrite_ms = PERIOD_MS;
+  due_ms: number | undefined;
   readonly #clock: Clock;
   readonly #slotFirst: number;
-  #due_ms: number;
+  readonly #notBefore_ms: number;
 
   constructor(clock: Clock, slotFirst: number) {
     this.#clock = clock;
     this.#slotFirst = slotFirst;
     // After an outage of any length, the batches that it interrupted come first.
-    this.#due_ms = clock.monotonic_ms() + PERIOD_MS;
+    this.#notBefore_ms = clock.monotonic_ms() + PERIOD_MS;
   }
 
   run(transaction: Transaction): void {
-    const now_ms = this.#clock.monotonic_ms();
-    if (now_ms < this.#due_ms) return;
-    this.#due_ms = now_ms + PERIOD_MS;
-    forgetOldDeletions(transaction, this.#slotFirst);
+    const mayHaveMore =
+      this.#clock.monotonic_ms() < this.#notBefore_ms || forgetOldDeletions(transaction, this.#slotFirst);
+    this.due_ms = mayHaveMore ? transaction.now_ms + PERIOD_MS : undefined;
   }
 
   settle(): boolean {

@@ -433,7 +433,9 @@ describe('the background', () => {
     );
   });
 
-  it('removes entries of an index that a large deletion has left', async () => {
+  it('removes entries of an index that a large deletion has left below cluster version 4', async () => {
+    cluster.upgrade = { from: 3, waitsFor: ['n2'] };
+    cluster.version += 1;
     await rig.run('CREATE INDEX by_v ON t (v)');
     await cluster.settle(5);
     const rows = rowsOf(1);

@@ -1,12 +1,14 @@
 /** What operations on rows need of the node that they are on. `RowServices` is it; said here so that operations know no more of it. */
 
 import type { NodeId } from '../../../cluster/view.ts';
+import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { type LeaderAccess, Ending as LeaderEnding, type LeaderOperation } from '../../common/leader-operation.ts';
 import type { CqlError } from '../errors.ts';
 import type { BatchName, BatchPart, BatchWritePart, RowCommand, RowRead, RowWrite } from '../rows/commands.ts';
 import type { StampCeilings } from '../rows/stamp-ceilings.ts';
 import type { DecimalMigration } from './decimal-migration.ts';
+import type { Deferrals } from './deferrals.ts';
 import type { SectionDivision } from './sections/division.ts';
 import type { TablesBySpace } from './tables.ts';
 import type { TabletSlots } from './tablet-slots.ts';
@@ -18,6 +20,9 @@ import type { Queued } from './views/queue.ts';
  */
 export const Ending = { ...LeaderEnding, refused: 5, regroup: 6 } as const;
 export type Ending = (typeof Ending)[keyof typeof Ending];
+
+/** The sweeps that others wake by name. */
+export const Woken = { deletions: 'cql_deletions', viewBuild: 'cql_view_build' } as const;
 
 /** As it is sent to another node. */
 export interface ForwardableOperation extends LeaderOperation {
@@ -52,9 +57,15 @@ export interface RowContext extends LeaderAccess {
   readonly hotPartitions: { note(command: RowCommand): void };
   /** Writes in tablets led here of which something has lost to a newer stamp. */
   supersededWrites: number;
-  readonly views: { carry(queued: readonly Queued[], waiter: ViewWaiter): void };
+  readonly views: {
+    carry(queued: readonly Queued[], waiter: ViewWaiter): void;
+    awaitDeletion(source: number, id: ByteKey, waiter: ViewWaiter): void;
+  };
+  readonly deferrals: Deferrals;
   /** By the first slot of the section. */
   readonly divisions: ReadonlyMap<number, SectionDivision>;
+  /** Has the sweeps of this name run on the tablet of the slot; all of them without a name. */
+  wake(slot: number, name?: string): void;
   isSchemaCurrent(transaction: Transaction, slotFirst: number): boolean;
   requireSchema(transaction: Transaction, slotFirst: number): void;
   /** The command with its tables as they are now. Throws when something that it names is gone. */

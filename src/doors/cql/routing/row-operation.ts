@@ -6,6 +6,7 @@
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { DamagedError } from '../../../storage/errors.ts';
+import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { Outcome, RefusedError, type Transaction } from '../../../tablet/operation.ts';
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
 import { CqlError, ErrorCode, invalidRequest, type WriteType } from '../errors.ts';
@@ -16,7 +17,7 @@ import { readRows } from '../rows/read.ts';
 import { decodePage, decodeWriteResult } from '../rows/result-codec.ts';
 import { writeRows } from '../rows/write.ts';
 import { stampAfter } from '../rows/write-rules.ts';
-import { beginBatch, doPart, endBatch } from './batch-log.ts';
+import { beginBatch, doPart, endBatch, nextId } from './batch-log.ts';
 import { type Piece, readMigrated } from './decimal-migration.ts';
 import {
   type BatchDone,
@@ -25,6 +26,7 @@ import {
   type LoggedBatch,
   type RowContext,
   type ViewWaiter,
+  Woken,
 } from './row-context.ts';
 import { fits } from './sections/regroup.ts';
 import { applyDelivery, type Queued } from './views/queue.ts';
@@ -65,6 +67,8 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   /** What it has queued for views in other tablets, and how many of these queues are waited for. */
   #queued: readonly Queued[] = NOTHING_QUEUED;
   #awaited = 0;
+  /** The id of its transaction, if that has deferred a deletion that views may have to follow. */
+  #deferral: ByteKey | null = null;
   retryUntil_ms = 0;
 
   /** `slot`: any slot of the tablet that the command is about. */
@@ -109,7 +113,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
 
   execute(transaction: Transaction): void {
     const { command } = this;
-    const { slots, divisions, tables, migration } = this.#services;
+    const { slots, divisions, tables, migration, deferrals } = this.#services;
     const section = slots.sectionOf(this.slot);
     const slotFirst = section?.slotFirst ?? this.slot;
     const division = divisions.size === 0 || this.staleRead ? undefined : divisions.get(slotFirst);
@@ -118,6 +122,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     this.error = null;
     this.result = null;
     this.#queued = NOTHING_QUEUED;
+    this.#deferral = null;
     this.#batch = null;
     this.#migrated = NO_PIECES;
     this.#lags =
@@ -136,17 +141,32 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
         // Apart from the command's own, which may be refused. The background carries them.
         queuing?.finish();
       }
-      if (!this.#lags) this.#evaluate(queuing ?? keys, command, slotFirst);
+      const deferred = deferrals.over(queuing ?? keys, transaction.lineage, slotFirst, command);
+      if (!this.#lags) this.#evaluate(deferred ?? queuing ?? keys, command, slotFirst);
       else if (command.kind === 'read') {
         this.#lags = false;
-        this.page = readMigrated(keys, this.#services.renewed(command), this.#migrated[0] as Piece, slotFirst);
+        this.page = readMigrated(
+          deferred ?? keys,
+          this.#services.renewed(command),
+          this.#migrated[0] as Piece,
+          slotFirst,
+        );
       }
+      if (deferred?.hasDeferred) this.#noteDeferral(keys, slotFirst, queues);
       if (queuing !== null) this.#queued = queuing.finish();
     } catch (error) {
       if (error instanceof DamagedError) throw error;
       if (!(error instanceof CqlError)) this.#takeBack(error);
       this.error = error;
     }
+  }
+
+  #noteDeferral(transaction: Transaction, slotFirst: number, feedsViews: boolean): void {
+    this.#services.deferrals.added(slotFirst);
+    // A later leader that had not heard of the table's views would leave their rows behind.
+    this.#services.requireSchema(transaction, slotFirst);
+    this.#services.wake(slotFirst, Woken.deletions);
+    if (feedsViews) this.#deferral = nextId(transaction);
   }
 
   /** By the schema of this moment, which the write is carried out with. */
@@ -217,7 +237,10 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   complete(outcome: Outcome): void {
-    if (outcome !== Outcome.done) this.#queued = NOTHING_QUEUED;
+    if (outcome !== Outcome.done) {
+      this.#queued = NOTHING_QUEUED;
+      this.#deferral = null;
+    }
     if (outcome === Outcome.done) this.#done();
     else if (outcome === Outcome.refused) this.finish(Ending.refused);
     else if (outcome === Outcome.full) this.#endFull();
@@ -291,9 +314,12 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
 
   finish(ending: Ending): void {
     this.ending = ending;
-    this.#awaited = this.#queued.length;
+    const { views, slots } = this.#services;
+    const deferral = this.#deferral;
+    this.#awaited = this.#queued.length + (deferral === null ? 0 : 1);
     if (this.#awaited === 0) this.#owner.rowsDone(this);
-    else this.#services.views.carry(this.#queued, this);
+    else views.carry(this.#queued, this);
+    if (deferral !== null) views.awaitDeletion(slots.firstSlot(this.slot), deferral, this);
   }
 
   viewsCarried(): void {

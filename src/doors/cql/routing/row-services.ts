@@ -15,6 +15,7 @@ import { schemaVersionKey } from '../rows/tablet-keys.ts';
 import { BatchDriver } from './batch-driver.ts';
 import { BatchStamps } from './batch-stamps.ts';
 import { DecimalMigration } from './decimal-migration.ts';
+import { Deferrals } from './deferrals.ts';
 import { Forwarder } from './forward.ts';
 import { HotPartitions } from './hot-partitions.ts';
 import type { BatchDone, ForwardableOperation, LoggedBatch, RowContext } from './row-context.ts';
@@ -51,7 +52,10 @@ export class RowServices implements RowContext {
   readonly views: ViewCourier;
   readonly hotPartitions: HotPartitions;
   readonly divisions = new Map<number, SectionDivision>();
+  readonly deferrals: Deferrals;
   supersededWrites = 0;
+  /** Set by the background. */
+  wake: RowContext['wake'] = () => undefined;
   readonly #forwarder: Forwarder;
   readonly #logger: Logger;
   readonly #required = new Map<number, Required>();
@@ -63,6 +67,7 @@ export class RowServices implements RowContext {
     this.slots = new TabletSlots(router);
     this.tables = new TablesBySpace(schema);
     this.ceilings = new StampCeilings(this.tables);
+    this.deferrals = new Deferrals(router, this.tables);
     this.batches = new BatchDriver(this);
     this.views = new ViewCourier(this);
     this.hotPartitions = new HotPartitions(clock);
@@ -78,7 +83,10 @@ export class RowServices implements RowContext {
 
   #divide(at: number): SectionDivision {
     const section = this.slots.sectionOf(at) as Section;
-    const division = new SectionDivision(this, section, at, () => this.divisions.delete(section.slotFirst));
+    const division = new SectionDivision(this, section, at, () => {
+      this.divisions.delete(section.slotFirst);
+      this.wake(section.slotFirst);
+    });
     this.divisions.set(section.slotFirst, division);
     return division;
   }

@@ -11,15 +11,23 @@ interface Done {
   readonly failed: (() => void)[];
 }
 
+export interface NewsOwner {
+  readonly logger: Logger;
+  /** `tell` has something to say. */
+  hasNews(): void;
+  /** The sweeps have something to do again. */
+  failed(): void;
+}
+
 export class News {
   readonly #change: (spaces: readonly number[], slots: readonly SlotRange[]) => Promise<unknown>;
-  readonly #logger: Logger;
+  readonly #owner: NewsOwner;
   #bySpace = new Map<number, Done>();
   #isTelling = false;
 
-  constructor(change: (spaces: readonly number[], slots: readonly SlotRange[]) => Promise<unknown>, logger: Logger) {
+  constructor(change: (spaces: readonly number[], slots: readonly SlotRange[]) => Promise<unknown>, owner: NewsOwner) {
     this.#change = change;
-    this.#logger = logger;
+    this.#owner = owner;
   }
 
   /** `failed`: the schema has not heard it, so that it is to be done and said again. */
@@ -30,6 +38,7 @@ export class News {
       done.slots.push([slotFirst, slotLast]);
       done.failed.push(failed);
     }
+    this.#owner.hasNews();
   }
 
   /** Says what has come together, unless it is still saying what it said before. */
@@ -52,10 +61,12 @@ export class News {
       try {
         await this.#change(spaces, bySpace.get(spaces[0] as number)?.slots ?? []);
       } catch (error) {
-        this.#logger.debug({ error: String(error) }, 'the schema could not be told what the background has done');
+        this.#owner.logger.debug({ error: String(error) }, 'the schema could not be told what the background has done');
         for (const space of spaces) for (const failed of bySpace.get(space)?.failed ?? []) failed();
+        this.#owner.failed();
       }
     }
     this.#isTelling = false;
+    if (this.#bySpace.size > 0) this.#owner.hasNews();
   }
 }

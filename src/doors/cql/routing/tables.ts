@@ -83,6 +83,11 @@ export class TablesBySpace implements TableSource {
     return this.#hasSpelledKeys;
   }
 
+  get hasIndexes(): boolean {
+    this.#refresh();
+    return this.#indexes.size > 0;
+  }
+
   get hasViews(): boolean {
     this.#refresh();
     return this.#hasViews;

@@ -1,6 +1,6 @@
 /**
- * Deletions of rows, of slices of a partition and of partitions. Nothing of what is deleted stays among the rows. Cells whose stamp
- * is later than the deletion survive; in the order of arrival only those of USING TIMESTAMP can be.
+ * Deletions of rows, of slices of a partition and of partitions. Cells whose stamp is later than the deletion survive; in the order of
+ * arrival only those of USING TIMESTAMP can be. One that would have to visit many rows is deferred (deferred-deletions.ts).
  */
 
 import { threshold } from '../../../base/thresholds.ts';
@@ -9,9 +9,12 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowChange, Stamp, Upsert } from './commands.ts';
+import type { DeferredDeletions } from './deferred-deletions.ts';
 import { moveExpiryEntry } from './expiry.ts';
+import { firstKeys } from './first-key.ts';
 import { type Entries, hasEntries, IndexKeeper } from './index-keeper.ts';
-import { ELEMENT, ROW_AREA, ROW_END, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
+import { ELEMENT, partitionEnd, ROW_AREA, ROW_END, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
+import type { Piece } from './range-tombstones.ts';
 import {
   elementEnd_ms,
   elementStamp,
@@ -26,7 +29,7 @@ import { ROWS_ALWAYS_READ } from './stamp-ceilings.ts';
 import { isWithin } from './stamp-range.ts';
 import { aheadOfTimeKey, indexWorkKey } from './tablet-keys.ts';
 import type { RowPlace } from './upsert.ts';
-import { WriteTime } from './write-rules.ts';
+import { STAMP_MAX, WriteTime } from './write-rules.ts';
 
 /** Up to as many rows are deleted one by one, which takes their entries in the expiry index along. */
 const ROWS_ONE_BY_ONE = threshold('cql.delete.rows', 16);
@@ -34,6 +37,10 @@ const ROWS_ONE_BY_ONE = threshold('cql.delete.rows', 16);
 const INDEXED_ROWS_MAX = threshold('cql.delete.indexedRows', 5_000);
 /** Up to as many elements are deleted one by one. */
 const ELEMENTS_ONE_BY_ONE = threshold('cql.delete.elements', 64);
+/** A key of a table with indexes or views takes about so many times as long to delete. */
+const COST_WITH_ENTRIES = 16;
+/** Of a deferred deletion. */
+const KEYS_A_STEP = threshold('cql.delete.keysPerStep', 256);
 const INDEX_CHECK = Buffer.from([0]);
 
 const row = new StoredRow();
@@ -42,26 +49,98 @@ const time = new WriteTime();
 
 type Deletion = Exclude<RowChange, Upsert>;
 
-export function deleteRows(transaction: Transaction, place: RowPlace, partition: ByteKey, deletion: Deletion): void {
+/** `transaction`: the rows as they are stored. Without `deferred` all is done at once. */
+export function deleteRows(
+  transaction: Transaction,
+  place: RowPlace,
+  partition: ByteKey,
+  deletion: Deletion,
+  deferred: DeferredDeletions | null,
+): void {
   const only = onlyRow(partition, deletion);
   if (only !== null) {
     deleteIndexedRow(transaction, place, partition, only, deletion.stamp);
     return;
   }
+  const { table } = place;
   const [lo, hi] = deletedKeys(partition, deletion);
-  if (place.stamp === undefined) deleteRange(transaction, place, partition, lo, hi, deletion.stamp);
+  const stamp = deletion.stamp ?? place.stamp ?? null;
+  const isTotal =
+    stamp === null
+      ? (place.age_ms ?? 0) === 0 && !isAheadOfTime(transaction, table, slotOfKey(partition))
+      : isLargeAndOlder(transaction, place, lo, hi, stamp);
+  // Null: no one stamp says what goes.
+  const upTo = isTotal ? STAMP_MAX : place.beats === undefined ? stamp : null;
+  const visitsRows = !isTotal || hasEntries(table);
+  if (deferred !== null && upTo !== null && visitsRows && !takeKeys(deferred, table, lo, hi))
+    deferred.defer(lo, hi, upTo);
+  else if (stamp !== null && place.stamp !== undefined && !isTotal)
+    deleteOlder(transaction, place, partition, lo, hi, stamp);
   else {
-    const stamp = deletion.stamp ?? place.stamp;
-    if (isLargeAndOlder(transaction, place, lo, hi, stamp)) removeAll(transaction, place, lo, hi);
-    else deleteOlder(transaction, place, partition, lo, hi, stamp);
+    const rows = rowsWithin(transaction, lo, hi, isTotal ? oneByOneMax(table) : Number.POSITIVE_INFINITY);
+    if (rows === null) removeAll(transaction, place, lo, hi);
+    else for (const key of rows) deleteIndexedRow(transaction, place, partition, key, stamp);
   }
 }
 
 function isLargeAndOlder(transaction: Transaction, place: RowPlace, lo: ByteKey, hi: ByteKey, stamp: Stamp): boolean {
   const { ceilings, table, slotFirst } = place;
-  if (ceilings === undefined || table.views.length > 0 || table.clustering.length === 0) return false;
+  if (ceilings === undefined || place.stamp === undefined || table.clustering.length === 0) return false;
   if (place.isNewest !== true && ceilings.of(transaction, slotFirst, table, slotOfKey(lo)) > stamp) return false;
   return rowsWithin(transaction, lo, hi, ROWS_ALWAYS_READ.value) === null;
+}
+
+/** False when the range has more keys than the command may still visit. */
+function takeKeys(deferred: DeferredDeletions, table: Table, lo: ByteKey, hi: ByteKey): boolean {
+  const cost = costOfKey(table);
+  const countMax = Math.max(1, Math.floor(deferred.keysLeft / cost));
+  const count = firstKeys(deferred.stored, lo, hi, countMax + 1).length;
+  deferred.keysLeft -= count * cost;
+  return count <= countMax;
+}
+
+function costOfKey(table: Table): number {
+  return hasEntries(table) ? COST_WITH_ENTRIES : 1;
+}
+
+/** Has the row undergo a deferred deletion, if one is about it. */
+export function completeRow(deferred: DeferredDeletions, { key, table, slotFirst }: RowPlace): void {
+  const piece = deferred.pieceAt(key + ROW_VALUE);
+  if (piece !== undefined) complete(deferred, piece, table, slotFirst, key + ROW_VALUE, key + ROW_END);
+}
+
+/** The same for the first few rows of a piece. Returns the number of their keys. */
+export function completeFirstRows(deferred: DeferredDeletions, piece: Piece, table: Table, slotFirst: number): number {
+  const countMax = KEYS_A_STEP.value / costOfKey(table);
+  let count = 0;
+  let end = piece.hi;
+  deferred.stored.scan(piece.lo, piece.hi, false, (key, value) => {
+    if (count >= countMax && !isElementValue(value)) end = key;
+    else count += 1;
+    return end !== key;
+  });
+  complete(deferred, piece, table, slotFirst, piece.lo, end);
+  return count;
+}
+
+function complete(
+  deferred: DeferredDeletions,
+  piece: Piece,
+  table: Table,
+  slotFirst: number,
+  lo: ByteKey,
+  hi: ByteKey,
+): void {
+  const { stamp } = piece;
+  deleteOlder(
+    deferred.stored,
+    { key: '', table, slotFirst, stamp },
+    lo.slice(0, partitionEnd(table, lo + ROW_AREA)),
+    lo,
+    hi,
+    stamp,
+  );
+  deferred.cut(piece, lo, hi);
 }
 
 /** The range of keys that a deletion is about. */
@@ -105,10 +184,10 @@ function deleteRow(transaction: Transaction, place: RowPlace, stamp: Stamp | nul
 /** Fills the encoder with what of the row's value survives. */
 function keepSurvivors(): void {
   encoder.begin();
-  if (row.marker >= 0 && survives(row.marker)) encoder.marker = copyTime(row.marker);
+  if (row.marker >= 0 && survives(row.marker)) encoder.marker = encoder.timeOf(row, row.marker);
   for (let i = 0; i < row.cellCount; i += 1) {
     const at = row.times[i] as number;
-    if (survives(at)) encoder.copy(row, i, copyTime(at));
+    if (survives(at)) encoder.copy(row, i, encoder.timeOf(row, at));
   }
 }
 
@@ -117,10 +196,6 @@ function survives(at: number): boolean {
     time.counts(row.ends_ms[at] as number) &&
     time.survivesDeletion(row.stamps[at] as Stamp, row.explicit[at] as boolean)
   );
-}
-
-function copyTime(at: number): number {
-  return encoder.time(row.stamps[at] as Stamp, row.explicit[at] as boolean, row.ends_ms[at] as number);
 }
 
 function sortElements(transaction: Transaction, key: ByteKey): { gone: ByteKey[]; kept: number; end_ms: number } {
@@ -136,22 +211,6 @@ function sortElements(transaction: Transaction, key: ByteKey): { gone: ByteKey[]
     return true;
   });
   return { gone, kept, end_ms };
-}
-
-function deleteRange(
-  transaction: Transaction,
-  place: RowPlace,
-  partition: ByteKey,
-  lo: ByteKey,
-  hi: ByteKey,
-  stamp: Stamp | null,
-): void {
-  const { table } = place;
-  const maySurvive =
-    stamp !== null || (place.age_ms ?? 0) > 0 || isAheadOfTime(transaction, table, slotOfKey(partition));
-  const rows = rowsWithin(transaction, lo, hi, maySurvive ? Number.POSITIVE_INFINITY : oneByOneMax(table));
-  if (rows === null) removeAll(transaction, place, lo, hi);
-  else for (const key of rows) deleteIndexedRow(transaction, place, partition, key, stamp);
 }
 
 /** Reads the stamps of the range. Long runs of rows that go altogether are removed as ranges, and rows that are newer are left alone. */

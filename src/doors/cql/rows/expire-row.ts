@@ -1,32 +1,49 @@
 /** Removes from a row what has expired, when the moment of its entry in the expiry index has come. */
 
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
-import { isMultiCell } from '../types/data-type.ts';
 import { storedElementName } from './collections.ts';
 import type { Stamp } from './commands.ts';
-import { moveExpiryEntry } from './expiry.ts';
+import { moveExpiryEntry, TIDY_DELAY_MS_MAX } from './expiry.ts';
 import { hasEntries, IndexKeeper } from './index-keeper.ts';
-import { ELEMENT, elementPrefix, partitionEnd, ROW_END, ROW_VALUE } from './layout.ts';
+import { ELEMENT, partitionEnd, ROW_END, ROW_VALUE } from './layout.ts';
 import { elementEnd_ms, elementStamp, isElementLive, RowEncoder, StoredRow } from './row-value.ts';
 import { expiryKey } from './tablet-keys.ts';
 import { Part } from './tombstone-record.ts';
 import { Tombstones } from './tombstones.ts';
 import type { RowPlace } from './upsert.ts';
 
+/** What stands for expired cells: nothing in the order of arrival, else tombstones, which are packed from cluster version 4 on. */
+export type Remains = 'nothing' | 'tombstones' | 'packed';
+
+/** A row rests so long for each element that was read in vain. */
+const REST_MS_PER_ELEMENT = 10;
+/** Of one visit, unless more than that have to be passed over. */
+const EXPIRED_MAX = threshold('cql.expiry.elements', 500);
+
+interface Elements {
+  readonly expired: [key: ByteKey, value: Buffer][];
+  kept: number;
+  /** Of those kept; 0: never. */
+  soonest_ms: number;
+  /** The last ones were not looked at. */
+  hasMore: boolean;
+}
+
 const row = new StoredRow();
 const encoder = new RowEncoder();
 const keeper = new IndexKeeper();
 
-/** `entry_ms`: of the entry that has come due. `isByStamp`: what has expired leaves tombstones. Returns how many keys and cells were looked at. */
+/** `entry_ms`: of the entry that has come due. Returns how many keys were looked at. */
 export function expireRow(
   transaction: Transaction,
   table: Table,
   key: ByteKey,
   slotFirst: number,
   entry_ms: number,
-  isByStamp = false,
+  remains: Remains = 'nothing',
 ): number {
   const place: RowPlace = { key, table, slotFirst };
   const stored = transaction.get(key + ROW_VALUE);
@@ -36,71 +53,75 @@ export function expireRow(
     transaction.delete(expiryKey(slotFirst, entry_ms, key));
     return 1;
   }
-  if (isByStamp) leaveTombstones(transaction, place);
-  if (!hasEntries(table)) return removeExpired(transaction, place);
   const partition = key.slice(0, partitionEnd(table, key));
-  const before = keeper.entriesOf(transaction, place, partition);
-  const looked = removeExpired(transaction, place);
-  keeper.replace(transaction, place, partition, before);
-  return looked;
+  const before = hasEntries(table) ? keeper.entriesOf(transaction, place, partition) : null;
+  // Entries are made from the whole row, so it would be read again for each further visit.
+  const elements = sortElements(transaction, key, before === null ? EXPIRED_MAX.value : Number.POSITIVE_INFINITY);
+  if (remains !== 'nothing') {
+    const tombstones = new Tombstones(transaction, slotFirst, partition, remains === 'packed');
+    const name = key.slice(partition.length);
+    tombstones.leave(name + ROW_VALUE, expiredParts(transaction.now_ms));
+    for (const [element, value] of elements.expired)
+      leaveElement(tombstones, table, name, element.slice(key.length), value);
+    tombstones.save();
+  }
+  removeExpired(transaction, place, elements);
+  if (before !== null) keeper.replace(transaction, place, partition, before);
+  return 1 + elements.kept + elements.expired.length;
 }
 
-function leaveTombstones(transaction: Transaction, { key, table, slotFirst }: RowPlace): void {
+function sortElements(transaction: Transaction, key: ByteKey, expiredMax: number): Elements {
   const { now_ms } = transaction;
-  const partition = key.slice(0, partitionEnd(table, key));
+  const found: Elements = { expired: [], kept: 0, soonest_ms: 0, hasMore: false };
+  if (!row.mayHaveElements) return found;
+  transaction.scan(key + ELEMENT, key + ROW_END, false, (element, value) => {
+    if (isElementLive(value, now_ms)) {
+      found.kept += 1;
+      found.soonest_ms = sooner(found.soonest_ms, elementEnd_ms(value));
+    } else if (found.expired.length < Math.max(expiredMax, found.kept)) found.expired.push([element, value]);
+    else found.hasMore = true;
+    return !found.hasMore;
+  });
+  return found;
+}
+
+function expiredParts(now_ms: number): [part: number, stamp: Stamp][] {
   const parts: [part: number, stamp: Stamp][] = [];
   const look = (part: number, time: number): void => {
     if (!row.isTimeLive(time, now_ms)) parts.push([part, row.stamps[time] as Stamp]);
   };
   if (row.marker >= 0) look(Part.marker, row.marker);
   for (let i = 0; i < row.cellCount; i += 1) look(row.columns[i] as number, row.times[i] as number);
-  const elements: [key: ByteKey, stamp: Stamp][] = [];
-  for (const column of row.mayHaveElements ? table.byId.values() : []) {
-    const { id, type } = column;
-    if (!isMultiCell(type) || type.kind === 'list') continue;
-    transaction.scan(key + elementPrefix(id), key + elementPrefix(id + 1), false, (element, value) => {
-      if (!isElementLive(value, now_ms))
-        elements.push([key + storedElementName(column, element.slice(key.length), value), elementStamp(value)]);
-      return true;
-    });
-  }
-  const tombstones = new Tombstones(transaction, slotFirst, partition);
-  tombstones.leave(key.slice(partition.length) + ROW_VALUE, parts);
-  for (const [element, stamp] of elements) tombstones.leave(element.slice(partition.length), [[Part.whole, stamp]]);
-  tombstones.save();
+  return parts;
 }
 
-function removeExpired(transaction: Transaction, place: RowPlace): number {
+/** `name`: the row's key without its partition. `element`: the rest of the key. */
+function leaveElement(tombstones: Tombstones, table: Table, name: ByteKey, element: ByteKey, value: Buffer): void {
+  const column = table.byId.get((element.charCodeAt(1) << 8) | element.charCodeAt(2));
+  if (column !== undefined && column.type.kind !== 'list')
+    tombstones.leave(name + storedElementName(column, element, value), [[Part.whole, elementStamp(value)]]);
+}
+
+function removeExpired(transaction: Transaction, place: RowPlace, elements: Elements): void {
   const { now_ms } = transaction;
-  const { key } = place;
+  const { expired, kept, hasMore } = elements;
   encoder.begin();
-  if (row.hasLiveMarker(now_ms)) encoder.marker = copyTime(row.marker);
+  if (row.hasLiveMarker(now_ms)) encoder.marker = encoder.timeOf(row, row.marker);
   for (let i = 0; i < row.cellCount; i += 1) {
     const time = row.times[i] as number;
-    if (row.isTimeLive(time, now_ms)) encoder.copy(row, i, copyTime(time));
+    if (row.isTimeLive(time, now_ms)) encoder.copy(row, i, encoder.timeOf(row, time));
   }
-  let soonest_ms = encoder.soonest_ms;
-  let kept = 0;
-  const gone: ByteKey[] = [];
-  if (row.mayHaveElements) {
-    transaction.scan(key + ELEMENT, key + ROW_END, false, (element, value) => {
-      if (!isElementLive(value, now_ms)) {
-        gone.push(element);
-        return true;
-      }
-      kept += 1;
-      const end_ms = elementEnd_ms(value);
-      if (end_ms > 0 && (soonest_ms === 0 || end_ms < soonest_ms)) soonest_ms = end_ms;
-      return true;
-    });
-  }
-  for (const element of gone) transaction.delete(element);
-  moveExpiryEntry(transaction, place, row.entry_ms, soonest_ms);
-  if (encoder.isEmpty && kept === 0) transaction.delete(key + ROW_VALUE);
-  else transaction.put(key + ROW_VALUE, encoder.finish(kept > 0, soonest_ms));
-  return 1 + kept + gone.length;
+  for (const [element] of expired) transaction.delete(element);
+  const soonest_ms = sooner(encoder.soonest_ms, elements.soonest_ms);
+  const rested_ms = now_ms + Math.min(kept * REST_MS_PER_ELEMENT, TIDY_DELAY_MS_MAX);
+  const entry_ms = hasMore ? now_ms : soonest_ms && Math.max(soonest_ms, rested_ms);
+  const hasElements = hasMore || kept > 0;
+  moveExpiryEntry(transaction, place, row.entry_ms, entry_ms);
+  if (encoder.isEmpty && !hasElements) transaction.delete(place.key + ROW_VALUE);
+  else transaction.put(place.key + ROW_VALUE, encoder.finish(hasElements, entry_ms));
 }
 
-function copyTime(time: number): number {
-  return encoder.time(row.stamps[time] as Stamp, row.explicit[time] as boolean, row.ends_ms[time] as number);
+/** Moments of 0 are none. */
+function sooner(a_ms: number, b_ms: number): number {
+  return a_ms === 0 || (b_ms > 0 && b_ms < a_ms) ? b_ms : a_ms;
 }

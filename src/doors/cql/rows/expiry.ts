@@ -1,11 +1,14 @@
 /**
  * Cells that expire are not seen from their moment on, whoever reads. The expiry index is what removes them: a row that has something
  * that expires has one entry, at the first such moment or earlier; when it comes, what has expired is removed and the entry moves on.
- * So a row that is written with a TTL a thousand times a second still has one entry.
+ * So a row that is written with a TTL a thousand times a second still has one entry. A row with elements has to be read as a whole for
+ * that, so its entry may be up to `TIDY_DELAY_MS_MAX` late.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { expiryKey } from './tablet-keys.ts';
+
+export const TIDY_DELAY_MS_MAX = 60_000;
 
 const NO_VALUE = Buffer.alloc(0);
 

@@ -14,7 +14,7 @@ import { latestNow_ms } from './write-rules.ts';
 
 const BOUND_AT = MOMENT_BYTES + 8;
 
-interface Piece {
+export interface Piece {
   readonly lo: ByteKey;
   /** Exclusive. */
   readonly hi: ByteKey;
@@ -47,23 +47,30 @@ export function addRange(transaction: Transaction, head: ByteKey, lo: ByteKey, h
 function piecesWithin(transaction: Transaction, head: ByteKey, lo: ByteKey, hi: ByteKey): Piece[] {
   const pieces: Piece[] = [];
   transaction.scan(`${head}${lo}\x00`, afterPrefix(head), false, (key, value) => {
-    const piece: Piece = {
-      lo: value.latin1Slice(BOUND_AT),
-      hi: key.slice(head.length),
-      stamp: readStamp(value, MOMENT_BYTES),
-      deleted_ms: deletedAt_ms(value),
-    };
+    const piece = pieceOf(head, key, value);
     if (piece.lo < hi) pieces.push(piece);
     return piece.hi < hi;
   });
   return pieces;
 }
 
-function putPart(transaction: Transaction, head: ByteKey, of: Piece, lo: ByteKey, hi: ByteKey): void {
-  if (lo >= hi) return;
+export function pieceOf(head: ByteKey, key: ByteKey, value: Buffer): Piece {
+  return {
+    lo: value.latin1Slice(BOUND_AT),
+    hi: key.slice(head.length),
+    stamp: readStamp(value, MOMENT_BYTES),
+    deleted_ms: deletedAt_ms(value),
+  };
+}
+
+export function putPart(transaction: Transaction, head: ByteKey, of: Piece, lo: ByteKey, hi: ByteKey): void {
+  if (lo < hi) transaction.put(head + hi, pieceValue(of, lo));
+}
+
+export function pieceValue(of: Piece, lo: ByteKey): Buffer {
   const value = Buffer.allocUnsafe(BOUND_AT + lo.length);
   value.writeUIntBE(of.deleted_ms, 0, MOMENT_BYTES);
   writeStamp(value, MOMENT_BYTES, of.stamp);
   value.latin1Write(lo, BOUND_AT);
-  transaction.put(head + hi, value);
+  return value;
 }

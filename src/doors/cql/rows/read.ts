@@ -39,6 +39,8 @@ export const PAGE_BYTES_MAX = threshold('cql.read.pageBytes', 1024 * 1024, 64);
 export const KEYS_MAX = threshold('cql.read.keys', 10_000);
 /** Entries of an index taken at a time, since rows cannot be read while it is scanned. */
 const ENTRIES_AT_A_TIME = threshold('cql.read.indexEntries', 128);
+/** In keys of a scan. Rows that are gone fill no page, so that many parts of a read may pass over them in one turn. */
+const GONE_ROW_COST = 16;
 
 const view = new RowView();
 const page = new PageWriter();
@@ -211,9 +213,15 @@ class RowReader {
   #readRow(key: ByteKey): void {
     if (this.#isPartitionFull() || this.#mustStop()) return;
     this.#looked += 1;
-    this.#isOpen = loadRow(this.#transaction, view, key);
+    this.#isOpen = this.#load(key);
     if (this.#isOpen) this.#finishRow();
     else this.#noteLast(key);
+  }
+
+  #load(row: ByteKey): boolean {
+    const isStored = loadRow(this.#transaction, view, row);
+    this.#looked += view.elements.count;
+    return isStored;
   }
 
   // ---- tokens
@@ -315,7 +323,7 @@ class RowReader {
         view.write(this.#read.projection, page);
         this.#partitionRows += 1;
       }
-    }
+    } else this.#looked += GONE_ROW_COST;
     this.#noteLast(view.key);
   }
 
@@ -417,10 +425,16 @@ class RowReader {
     if (row[view.partition.length] === STATIC_AREA) {
       if (!this.#needsStatics) loadStatics(this.#transaction, view);
       if (matches(view, predicate)) this.#readSlices(afterKey);
-    } else if (!this.#isPartitionFull() && loadRow(this.#transaction, view, row) && matches(view, predicate)) {
+      else if (afterKey === null) this.#passOver(row);
+    } else if (!this.#isPartitionFull() && this.#load(row) && matches(view, predicate)) {
       this.#isOpen = true;
       this.#finishRow();
-    }
+    } else this.#passOver(row);
+  }
+
+  #passOver(row: ByteKey): void {
+    this.#looked += GONE_ROW_COST;
+    this.#noteLast(row);
   }
 
   #readSlices(afterKey: ByteKey | null): void {

@@ -25,6 +25,7 @@ import {
   type Stamp,
   type Upsert,
 } from './commands.ts';
+import { firstKey } from './first-key.ts';
 import { elementPrefix, HEAD_BYTES, ROW_AREA, ROW_VALUE, rowKey } from './layout.ts';
 import { recentDeletionsHead, u48 } from './tablet-keys.ts';
 import { Tombstones } from './tombstones.ts';
@@ -55,10 +56,12 @@ export function noteDeletions(
   }
 }
 
-export function forgetOldDeletions(transaction: Transaction, slotFirst: number): void {
+/** True when younger ones are left. */
+export function forgetOldDeletions(transaction: Transaction, slotFirst: number): boolean {
   const lo = minuteHead(slotFirst, 0);
   const hi = minuteHead(slotFirst, transaction.now_ms - DELETIONS_KEPT_MS);
-  if (transaction.keyAt(lo, hi, 0) !== undefined) transaction.deleteRange(lo, hi);
+  if (firstKey(transaction, lo, hi) !== undefined) transaction.deleteRange(lo, hi);
+  return firstKey(transaction, hi, afterPrefix(recentDeletionsHead(slotFirst))) !== undefined;
 }
 
 /** A late write without what has been deleted since its batch was logged: the same object when that is nothing. */
@@ -72,16 +75,6 @@ export function withoutDeleted(transaction: Transaction, write: RowWrite, slotFi
     return { ...mutation, changes: changes.flatMap((change) => later.remainderOf(change)) };
   });
   return [...byPartition.values()].some(({ hasShadowed }) => hasShadowed) ? { ...write, mutations } : write;
-}
-
-/** `keyAt` would count all that is stored below the first key not yet flushed: a minute's deletions, or more. */
-function firstKey(transaction: Transaction, lo: ByteKey, hi: ByteKey): ByteKey | undefined {
-  let first: ByteKey | undefined;
-  transaction.scan(lo, hi, false, (key) => {
-    first = key;
-    return false;
-  });
-  return first;
 }
 
 function minuteHead(slotFirst: number, moment_ms: number): ByteKey {

@@ -2,12 +2,15 @@
  * Gives a row and its elements the keys that their values have now (types/older-types.ts, `Table.unmigrated`). A row that has been written anew under its
  * present key meanwhile takes in what the other had, later writes before earlier ones.
  */
+
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Column, Table } from '../schema/model.ts';
 import { encodeKeyPart } from '../types/key-format.ts';
 import { mayBeShorter } from '../types/older-types.ts';
 import type { Stamp } from './commands.ts';
+import { DeferredDeletions } from './deferred-deletions.ts';
+import { completeRow } from './delete.ts';
 import { moveExpiryEntry } from './expiry.ts';
 import { IndexKeeper } from './index-keeper.ts';
 import {
@@ -36,11 +39,14 @@ const keeper = new IndexKeeper();
 export function renewRow(transaction: Transaction, table: Table, key: ByteKey, slotFirst: number): void {
   const partition = key.slice(0, partitionEnd(table, key));
   const place: RowPlace = { key, table, slotFirst };
+  const deferred = new DeferredDeletions(transaction, slotFirst);
+  completeRow(deferred, place);
   const before = keeper.entriesOf(transaction, place, partition);
   if (key[partition.length] !== STATIC_AREA) {
     const values = clusteringValues(table, key, partition.length + 1);
     place.key = rowKey(partition, clusteringKey(table, values));
     if (place.key !== key) {
+      completeRow(deferred, place);
       for (const [entry, value] of keeper.entriesOf(transaction, place, partition)) before.set(entry, value);
       moveRow(transaction, key, place, spellingOf(table, values));
     }

@@ -230,6 +230,11 @@ export class RowEncoder {
     return this.#times - 1;
   }
 
+  /** The same for a time of another row. */
+  timeOf(row: StoredRow, at: number): number {
+    return this.time(row.stamps[at] as Stamp, row.explicit[at] as boolean, row.ends_ms[at] as number);
+  }
+
   cell(column: number, time: number, value: Buffer): void {
     const at = this.#head(column, time, 4 + value.length);
     this.#cells.writeInt32BE(value.length, at);
@@ -298,6 +303,13 @@ export function encodeElement(
     if (part !== null) at = copyBytes(part, 0, part.length, bytes, at);
   }
   return bytes;
+}
+
+/** A copy that no reader sees. */
+export function expiredElement(bytes: Buffer): Buffer {
+  const copy = Buffer.from(bytes);
+  copy.writeUIntBE(1, 9, 6);
+  return copy;
 }
 
 export function elementStamp(bytes: Buffer): Stamp {

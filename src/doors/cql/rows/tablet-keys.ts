@@ -13,6 +13,7 @@
  *   space 19 | slot u16 | 'x'                                      recent deletions (recent-deletions.ts)
  *   space 19 | slot u16 | 's'                                      a division may have left something (routing/sections/tidy.ts)
  *   space 19 | slot u16 | 'd'                                      tombstones (tombstone-record.ts)
+ *   space 19 | slot u16 | 'p'                                      deletions that are pending (deferred-deletions.ts)
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { SPACE_BYTES, spaceBytes } from './layout.ts';
@@ -76,6 +77,10 @@ export function divisionKey(slotFirst: number): ByteKey {
 
 export function tombstoneHead(slotFirst: number): ByteKey {
   return `${tabletHead(Space.records, slotFirst)}d`;
+}
+
+export function deferredHead(slotFirst: number): ByteKey {
+  return `${tabletHead(Space.records, slotFirst)}p`;
 }
 
 export function u48(value: number): string {

@@ -7,8 +7,9 @@
  *   space 19 | slot u16 | 'd' | partition | 02 | upper bound    a range of rows (range-tombstones.ts)
  *
  * Every value begins with the moment of its last deletion, ms u48. Behind it, except for ranges: part u32 | stamp i64, for each part.
+ * A part with its highest bit set packs several of one stamp: 1 | marker, 1 bit | group, 6 bits | one bit for each of the group's 24 columns.
  *
- * Version log: first with cluster version 3.
+ * Version log: first with cluster version 3; packed parts with version 4.
  */
 import type { Stamp } from './commands.ts';
 import { readStamp, writeStamp } from './row-value.ts';
@@ -31,6 +32,10 @@ export const Part = {
 
 export const MOMENT_BYTES = 6;
 const PART_BYTES = 12;
+const PACKED = 0x8000_0000;
+const PACKED_MARKER = 0x4000_0000;
+const GROUP_COLUMNS = 24;
+const GROUPS = 64;
 
 export function deletedAt_ms(value: Buffer): number {
   return value.readUIntBE(0, MOMENT_BYTES);
@@ -52,7 +57,17 @@ export class TombstoneRecord {
     this.#deleted_ms = value === undefined ? 0 : deletedAt_ms(value);
     if (value === undefined) return;
     for (let at = MOMENT_BYTES; at < value.length; at += PART_BYTES)
-      this.parts.set(value.readUInt32BE(at), readStamp(value, at + 4));
+      this.#unpack(value.readUInt32BE(at), readStamp(value, at + 4));
+  }
+
+  #unpack(part: number, stamp: Stamp): void {
+    if (part < PACKED) {
+      this.parts.set(part, stamp);
+      return;
+    }
+    if ((part & PACKED_MARKER) !== 0) this.parts.set(Part.marker, stamp);
+    const first = groupOf(part) * GROUP_COLUMNS;
+    for (let bit = 0; bit < GROUP_COLUMNS; bit += 1) if ((part & (1 << bit)) !== 0) this.parts.set(first + bit, stamp);
   }
 
   stampOf(part: number): Stamp {
@@ -63,14 +78,39 @@ export class TombstoneRecord {
     if (stamp > this.stampOf(part)) this.parts.set(part, stamp);
   }
 
-  encode(now_ms: number): Buffer {
-    const value = Buffer.allocUnsafe(MOMENT_BYTES + this.parts.size * PART_BYTES);
+  encode(now_ms: number, packs = false): Buffer {
+    const parts = packs ? packed(this.parts) : this.parts;
+    const value = Buffer.allocUnsafe(MOMENT_BYTES + parts.size * PART_BYTES);
     let at = value.writeUIntBE(Math.max(this.#deleted_ms, now_ms), 0, MOMENT_BYTES);
-    for (const [part, stamp] of this.parts) {
+    for (const [part, stamp] of parts) {
       value.writeUInt32BE(part, at);
       writeStamp(value, at + 4, stamp);
       at += PART_BYTES;
     }
     return value;
   }
+}
+
+function groupOf(part: number): number {
+  return (part >>> GROUP_COLUMNS) % GROUPS;
+}
+
+/** Joins neighbours that have the same stamp, as the cells of one INSERT do. */
+function packed(parts: ReadonlyMap<number, Stamp>): Map<number, Stamp> {
+  const joined: [part: number, stamp: Stamp][] = [];
+  for (const [part, stamp] of parts) {
+    const bits = packedPart(part);
+    const last = joined.at(-1);
+    if (last?.[1] === stamp && Math.min(last[0], bits) >= PACKED && groupOf(last[0]) === groupOf(bits))
+      last[0] = (last[0] | bits) >>> 0;
+    else joined.push([bits, stamp]);
+  }
+  return new Map(joined);
+}
+
+/** The part itself when it cannot be packed. */
+function packedPart(part: number): number {
+  if (part === Part.marker) return PACKED + PACKED_MARKER;
+  const group = Math.floor(part / GROUP_COLUMNS);
+  return group < GROUPS ? PACKED + (group << GROUP_COLUMNS) + (1 << (part % GROUP_COLUMNS)) : part;
 }

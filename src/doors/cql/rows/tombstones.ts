@@ -1,20 +1,23 @@
 /**
  * What has been deleted in one partition, and with which stamps, so that an older write that comes later has no effect.
  *
- *   1. Nothing that a tombstone covers is among the rows: a deletion removes it, and a write leaves it out. So only writes read tombstones.
+ *   1. Nothing that a tombstone covers is seen among the rows: a deletion removes it, and a write leaves it out. So only writes read tombstones.
  *   2. A tombstone covers its own stamp. A collection that is assigned leaves one with the stamp before, as in Cassandra.
  *   3. The partition's record has the greatest stamp of all its tombstones, so a write that is newer reads that one key.
  *
  * Elements of lists have none: no write can name one that is gone.
  */
+
 import { createHash } from 'node:crypto';
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Column } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import { elementName } from './collections.ts';
 import type { CollectionChange, PutElements, RowChange, Stamp, Upsert } from './commands.ts';
-import { ROW_AREA, ROW_VALUE, rowKey } from './layout.ts';
+import { firstKeys } from './first-key.ts';
+import { ROW_AREA, ROW_VALUE, rowKey, STATIC_AREA } from './layout.ts';
 import { addRange, rangeStampAt } from './range-tombstones.ts';
 import { tombstoneHead } from './tablet-keys.ts';
 import { later, NO_STAMP, Part, TombstoneRecord } from './tombstone-record.ts';
@@ -22,6 +25,8 @@ import { latestNow_ms, stampAfter, stampBefore } from './write-rules.ts';
 
 /** Behind the static row and all others. */
 const RANGE_AREA = afterPrefix(ROW_AREA);
+/** Fewer tombstones under a wider one are not worth a deleted range in the store. */
+const COVERED_MIN = threshold('cql.tombstones.covered', 16);
 
 /** Good for one transaction. Rows and elements are named by their keys without the partition. */
 export class Tombstones {
@@ -31,9 +36,12 @@ export class Tombstones {
   readonly #key: ByteKey;
   /** Null while the partition has no tombstones. */
   #partition: TombstoneRecord | null;
+  readonly #packs: boolean;
   #isChanged = false;
 
-  constructor(transaction: Transaction, slotFirst: number, partition: ByteKey) {
+  /** `packs`: records are written with packed parts. */
+  constructor(transaction: Transaction, slotFirst: number, partition: ByteKey, packs = false) {
+    this.#packs = packs;
     this.#transaction = transaction;
     this.#key = tombstoneHead(slotFirst) + partition;
     const stored = transaction.get(this.#key);
@@ -47,18 +55,17 @@ export class Tombstones {
   /** Remembers what the change deletes, and returns what is left to do among the rows. `save` has to follow. */
   admit(change: RowChange, stamp: Stamp): RowChange | null {
     if (change.kind === 'upsert') return this.remainderOf(this.#leaveColumns(change, stamp), stamp);
-    if (change.kind === 'deletePartition') this.#raise(Part.whole, stamp);
-    else if (change.kind === 'deleteRow') this.leave(rowKey('', change.clustering) + ROW_VALUE, [[Part.whole, stamp]]);
+    if (change.kind === 'deletePartition') {
+      this.#dropCovered(STATIC_AREA, afterPrefix(RANGE_AREA), stamp);
+      this.#raise(Part.whole, stamp);
+    } else if (change.kind === 'deleteRow')
+      this.leave(rowKey('', change.clustering) + ROW_VALUE, [[Part.whole, stamp]]);
     else if (change.slice.isRow) this.leave(rowKey('', change.slice.lo) + ROW_VALUE, [[Part.whole, stamp]]);
     else {
-      const { lo, hi } = change.slice;
-      addRange(
-        this.#transaction,
-        this.#key + RANGE_AREA,
-        ROW_AREA + lo,
-        hi === null ? RANGE_AREA : ROW_AREA + hi,
-        stamp,
-      );
+      const lo = ROW_AREA + change.slice.lo;
+      const hi = change.slice.hi === null ? RANGE_AREA : ROW_AREA + change.slice.hi;
+      this.#dropCovered(lo, hi, stamp);
+      addRange(this.#transaction, this.#key + RANGE_AREA, lo, hi, stamp);
       this.#raise(Part.newestRange, stamp);
     }
     return change;
@@ -109,6 +116,14 @@ export class Tombstones {
       for (const key of each.keys) newest = later(newest, this.#overElement(row, each.column, key));
     }
     return newest;
+  }
+
+  /** A deletion that is later than all tombstones of the partition takes the place of those within its range. */
+  #dropCovered(lo: ByteKey, hi: ByteKey, stamp: Stamp): void {
+    if (this.#partition === null || stamp <= this.newest || lo >= hi) return;
+    const range = [this.#key + lo, this.#key + hi] as const;
+    if (firstKeys(this.#transaction, ...range, COVERED_MIN.value).length === COVERED_MIN.value)
+      this.#transaction.deleteRange(...range);
   }
 
   /** Leaves the tombstones of columns and elements. Returns the change with repeated assignments to lists marked as such. */
@@ -196,7 +211,7 @@ export class Tombstones {
   }
 
   #write(key: ByteKey, record: TombstoneRecord): void {
-    this.#transaction.put(this.#key + key, record.encode(latestNow_ms(this.#transaction)));
+    this.#transaction.put(this.#key + key, record.encode(latestNow_ms(this.#transaction), this.#packs));
   }
 }
 

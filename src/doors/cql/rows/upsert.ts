@@ -7,7 +7,7 @@ import type { Cell } from '../types/composite.ts';
 import { isCounter } from '../types/data-type.ts';
 import { CollectionWriter } from './collections.ts';
 import type { Upsert } from './commands.ts';
-import { moveExpiryEntry } from './expiry.ts';
+import { moveExpiryEntry, TIDY_DELAY_MS_MAX } from './expiry.ts';
 import { ELEMENT, ROW_END, ROW_VALUE, slotOfKey } from './layout.ts';
 import type { ListPlaces } from './list-places.ts';
 import { isElementLive, RowEncoder, StoredRow } from './row-value.ts';
@@ -70,11 +70,17 @@ export function upsertRow(transaction: Transaction, place: RowPlace, change: Ups
     transaction.delete(headKey);
     return;
   }
-  const entry_ms = old.entry_ms === 0 || (soonest_ms > 0 && soonest_ms < old.entry_ms) ? soonest_ms : old.entry_ms;
+  const entry_ms = entryFor_ms(soonest_ms);
   if (!isChanged && stored !== undefined && mayHaveElements === old.mayHaveElements && entry_ms === old.entry_ms)
     return;
   if (entry_ms !== old.entry_ms) moveExpiryEntry(transaction, place, old.entry_ms, entry_ms);
   transaction.put(headKey, encoder.finish(mayHaveElements, entry_ms));
+}
+
+/** The old row's entry in the expiry index stays if it is early enough. */
+function entryFor_ms(soonest_ms: number): number {
+  const delay_ms = old.mayHaveElements ? TIDY_DELAY_MS_MAX : 0;
+  return old.entry_ms === 0 || (soonest_ms > 0 && soonest_ms + delay_ms < old.entry_ms) ? soonest_ms : old.entry_ms;
 }
 
 /** One stamp for the whole write, later than all of the leader's own in the row. */
@@ -179,7 +185,7 @@ function sum(cell: number, delta: Buffer): Buffer {
 /** Of the old row, which has a spelling. */
 function hasExpired(transaction: Transaction, key: ByteKey): boolean {
   const { now_ms } = transaction;
-  if (now_ms < old.entry_ms || old.hasLiveMarker(now_ms)) return false;
+  if (old.hasLiveMarker(now_ms)) return false;
   if (old.times.slice(0, old.cellCount - 1).some((at) => old.isTimeLive(at, now_ms))) return false;
   let isOver = true;
   transaction.scan(key + ELEMENT, key + ROW_END, false, (_key, value) => {

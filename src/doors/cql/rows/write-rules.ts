@@ -18,7 +18,7 @@ import { isWithin } from './stamp-range.ts';
 
 /** How far the stamp of a request may be ahead of the clock. It hides all writes of the same cells until its time has come. */
 export const STAMP_AHEAD_MS_MAX = 60_000;
-const STAMP_MAX = 2n ** 63n - 1n;
+export const STAMP_MAX = 2n ** 63n - 1n;
 
 /** What all rows of a write have in common. */
 export interface WriteTiming {

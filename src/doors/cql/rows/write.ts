@@ -17,7 +17,8 @@ import {
   type WriteResult,
 } from './commands.ts';
 import { unmetConditions } from './conditions.ts';
-import { deleteRows } from './delete.ts';
+import { DeferredDeletions } from './deferred-deletions.ts';
+import { completeRow, deleteRows } from './delete.ts';
 import { FutureStamps } from './future-stamps.ts';
 import { hasEntries, IndexKeeper, unchangedCollections } from './index-keeper.ts';
 import { CLUSTERING_BYTES_MAX, keyTooLong, rowKey } from './layout.ts';
@@ -198,17 +199,20 @@ function bytesOf({ values, collections }: Upsert): number {
 }
 
 function change(
-  transaction: Transaction,
+  seen: Transaction,
   place: RowPlace,
   partition: ByteKey,
   each: RowChange,
   places: ListPlaces | null,
 ): void {
+  const deferred = seen instanceof DeferredDeletions ? seen : null;
+  const transaction = deferred?.stored ?? seen;
   if (each.kind !== 'upsert') {
-    deleteRows(transaction, place, partition, each);
+    deleteRows(transaction, place, partition, each, deferred);
     return;
   }
   place.key = rowKey(partition, each.clustering);
+  if (deferred !== null) completeRow(deferred, place);
   if (!hasEntries(place.table)) {
     upsertRow(transaction, place, each, places);
     return;

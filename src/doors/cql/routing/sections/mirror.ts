@@ -3,8 +3,8 @@ import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../../tablet/operation.ts';
 import { SPACE_BYTES, spaceOfKey } from '../../rows/layout.ts';
 import { tabletHead } from '../../rows/tablet-keys.ts';
+import { TransactionWrapper } from '../../rows/transaction-wrapper.ts';
 import type { TablesBySpace } from '../tables.ts';
-import { TransactionWrapper } from '../transaction-wrapper.ts';
 import { isOfRow, Owner, ownerOf, type SectionState } from './section-state.ts';
 
 export class Mirror extends TransactionWrapper {

@@ -11,8 +11,8 @@ import type { Transaction } from '../../../../tablet/operation.ts';
 import { SPACE_BYTES, slotOfKey, spaceOfKey } from '../../rows/layout.ts';
 import { forkListHead, LongKeys } from '../../rows/long-keys.ts';
 import { rowOfExpiryKey, Space, tabletHead } from '../../rows/tablet-keys.ts';
+import { TransactionWrapper } from '../../rows/transaction-wrapper.ts';
 import type { TablesBySpace } from '../tables.ts';
-import { TransactionWrapper } from '../transaction-wrapper.ts';
 
 /** Beside the slot of the row that an entry is about. */
 export const Owner = { both: -1, first: -2 } as const;
@@ -126,7 +126,7 @@ export function ownerOf(key: ByteKey, value: Buffer | null, tables: TablesBySpac
 function ownerOfRecord(letter: string | undefined, rest: ByteKey | null): number {
   if (letter === 'q' || letter === 's' || letter === 't') return Owner.first;
   if (rest === null) return Owner.both;
-  if (letter === 'd') return slotOfKey(rest);
+  if (letter === 'd' || letter === 'p') return slotOfKey(rest);
   // A minute comes first (rows/recent-deletions.ts).
   return letter === 'x' ? slotOfKey(rest.slice(6)) : Owner.both;
 }

@@ -44,7 +44,7 @@ export class TidySweep implements Sweep {
   }
 
   run(transaction: Transaction): void {
-    this.#hasRun = !this.#isDividing() && tidy(transaction, this.#section, this.#tables);
+    this.#hasRun = this.#tables.hasRows && !this.#isDividing() && tidy(transaction, this.#section, this.#tables);
   }
 
   settle(done: boolean): boolean {

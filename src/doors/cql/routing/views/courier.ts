@@ -1,22 +1,29 @@
 /** Carries the queues of the tablets that this node leads to their receivers, one delivery at a time for each queue. */
 
+import type { Job } from '../../../../base/scheduler.ts';
 import { SLOT_COUNT } from '../../../../cluster/view.ts';
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import { Outcome, type TabletOperation, type Transaction } from '../../../../tablet/operation.ts';
 import type { Parcel } from '../../rows/commands.ts';
 import type { ViewBacklog } from '../../schema/system/context.ts';
-import { Ending, type RowContext, type ViewWaiter } from '../row-context.ts';
+import { Ending, type RowContext, type ViewWaiter, Woken } from '../row-context.ts';
 import { RowOperation, type RowOwner } from '../row-operation.ts';
 import { oldestParcels, type Queued, type QueueName, queuedAt_ms, sharesOf } from './queue.ts';
+import { Waiters } from './waiters.ts';
 
 /** A write is answered when its views have it, or after this long. */
 const WAIT_MS = 1_000;
 /** Operations are answered before that, if they ever are. */
 const PATIENCE_MS = 60_000;
+const TICK_MS = 100;
 
 export class ViewCourier {
   readonly #services: RowContext;
   readonly #lanes = new Map<number, Lane>();
+  /** Writes whose deletions are deferred, by the first slot of their section. */
+  readonly #deleters = new Map<number, Waiters>();
+  readonly #ticks: Job = { name: 'cql_views', run: () => this.tick() };
+  #isStopped = false;
 
   constructor(services: RowContext) {
     this.#services = services;
@@ -25,11 +32,39 @@ export class ViewCourier {
   /** `queued` is committed. `waiter` is told once for each of them. */
   carry(queued: readonly Queued[], waiter: ViewWaiter): void {
     for (const each of queued) this.#laneOf(each).carry(each.id, waiter);
+    this.#planTick();
+  }
+
+  /** `waiter` is told once, when the views have what the transaction `id` has deferred. */
+  awaitDeletion(source: number, id: ByteKey, waiter: ViewWaiter): void {
+    const waiters = this.#deleters.get(source) ?? new Waiters();
+    this.#deleters.set(source, waiters);
+    waiters.add(id, waiter, this.#services.clock.monotonic_ms());
+    // It may have finished already.
+    this.#services.wake(source, Woken.deletions);
+    this.#planTick();
+  }
+
+  /** The views have all that was deferred before the transaction `id`. */
+  deleted(source: number, id: ByteKey): void {
+    this.#deleters.get(source)?.release(id);
+  }
+
+  /** Whether a parcel has been on its way for longer than writes wait. */
+  isLate(queue: QueueName): boolean {
+    const { oldest_ms } = this.#laneOf(queue);
+    return oldest_ms !== null && this.#services.clock.wall_ms() - oldest_ms > WAIT_MS;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#services.router.scheduler.cancel(this.#ticks);
   }
 
   /** Goes on with a queue, whoever has filled it. */
   resume(queue: QueueName): void {
     this.#laneOf(queue).start();
+    this.#planTick();
   }
 
   /** The id of the last parcel that is known here to have arrived. */
@@ -43,8 +78,17 @@ export class ViewCourier {
     for (const [name, lane] of this.#lanes) {
       const isStuck = lane.isStuck(now_ms);
       if (isStuck) this.#lanes.delete(name);
-      lane.release(isStuck ? now_ms : now_ms - WAIT_MS);
+      lane.waiters.release(lane.delivered, isStuck ? now_ms : now_ms - WAIT_MS);
+      if (!lane.waiters.isEmpty) this.#planTick();
     }
+    for (const waiters of this.#deleters.values()) {
+      waiters.release('', now_ms - WAIT_MS);
+      if (!waiters.isEmpty) this.#planTick();
+    }
+  }
+
+  #planTick(): void {
+    if (!this.#isStopped) this.#services.router.scheduler.plan(this.#ticks, TICK_MS);
   }
 
   *backlog(): Iterable<ViewBacklog> {
@@ -78,12 +122,11 @@ export class ViewCourier {
 /** One queue: reads its oldest parcels, sends them, and so on until it is empty. After a failure the background starts it again. */
 class Lane implements TabletOperation, RowOwner {
   readonly queue: QueueName;
+  readonly waiters = new Waiters();
   delivered: ByteKey = '';
   /** When the oldest parcel that has not arrived was queued. */
   oldest_ms: number | null = null;
   readonly #services: RowContext;
-  /** In the order in which they came. */
-  readonly #waiting: { readonly id: ByteKey; readonly since_ms: number; readonly waiter: ViewWaiter }[] = [];
   #parcels: readonly Parcel[] = [];
   /** Shares of the delivery that are not answered yet, and the worst ending of the others. */
   #left = 0;
@@ -102,7 +145,7 @@ class Lane implements TabletOperation, RowOwner {
       waiter.viewsCarried();
       return;
     }
-    this.#waiting.push({ id, waiter, since_ms: this.#services.clock.monotonic_ms() });
+    this.waiters.add(id, waiter, this.#services.clock.monotonic_ms());
     this.start();
   }
 
@@ -117,14 +160,6 @@ class Lane implements TabletOperation, RowOwner {
 
   isStuck(now_ms: number): boolean {
     return this.#busySince_ms !== null && now_ms - this.#busySince_ms > PATIENCE_MS;
-  }
-
-  /** Tells those whose parcels have arrived, and those who began to wait before `before_ms`. */
-  release(before_ms = Number.NEGATIVE_INFINITY): void {
-    const waiting = this.#waiting;
-    if (waiting.length === 0) return;
-    const staying = waiting.findIndex(({ id, since_ms }) => id > this.delivered && since_ms > before_ms);
-    for (const { waiter } of waiting.splice(0, staying < 0 ? waiting.length : staying)) waiter.viewsCarried();
   }
 
   execute(transaction: Transaction): void {
@@ -162,7 +197,7 @@ class Lane implements TabletOperation, RowOwner {
       this.oldest_ms = null;
     }
     this.#end(ending === Ending.done || ending === Ending.regroup);
-    this.release();
+    this.waiters.release(this.delivered);
   }
 
   #end(goesOn: boolean): void {

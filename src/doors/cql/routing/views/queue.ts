@@ -12,19 +12,21 @@
  *   space 19 | first slot of the sender | 'q' first slot of the root u16 | id       a parcel: ms u48, then keys, each with a value or null
  *   space 19 | first slot of the receiver | 'w' first slot of the sender u16       the id of the last parcel that was applied
  */
+
 import { threshold } from '../../../../base/thresholds.ts';
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../../tablet/operation.ts';
 import { CommandReader, CommandWriter } from '../../rows/byte-codec.ts';
 import type { TableSource } from '../../rows/command-codec.ts';
 import type { Parcel, ViewDelivery } from '../../rows/commands.ts';
+import { firstKey } from '../../rows/first-key.ts';
 import { slotOfKey, spaceOfKey } from '../../rows/layout.ts';
 import { Space, tabletHead } from '../../rows/tablet-keys.ts';
 import { afterPrefix } from '../../types/key-format.ts';
 import { nextId, u16 } from '../batch-log.ts';
 
-/** A parcel, and a delivery, end with what goes beyond this. */
-const BYTES_MAX = threshold('cql.viewQueue.bytes', 1024 * 1024, 64);
+/** A parcel, and a delivery, end with what goes beyond this. Its receiver applies it in one transaction. */
+const BYTES_MAX = threshold('cql.viewQueue.bytes', 128 * 1024, 64);
 const PARCELS_MAX = threshold('cql.viewQueue.parcels', 1_000);
 
 /** Null: the key is deleted. */
@@ -54,8 +56,9 @@ export function queueHead({ source, target }: QueueName): ByteKey {
 export function enqueue(transaction: Transaction, queue: QueueName, changes: readonly KeyChange[]): Queued {
   const head = queueHead(queue);
   const own = nextId(transaction);
-  // Several sweeps share a transaction.
-  let count = transaction.count(head + own, afterPrefix(head));
+  // A command that migrates rows queues twice.
+  let count = 0;
+  while (transaction.get(head + own + u16(count)) !== undefined) count += 1;
   let id = '';
   for (let at = 0; at < changes.length; count += 1) {
     const first = at;
@@ -122,7 +125,7 @@ export function oldestParcels(transaction: Transaction, queue: QueueName, after:
 export function trim(transaction: Transaction, queued: Queued): void {
   const head = queueHead(queued);
   const end = `${head}${queued.id}\x00`;
-  if (transaction.keyAt(head, end, 0) !== undefined) transaction.deleteRange(head, end);
+  if (firstKey(transaction, head, end) !== undefined) transaction.deleteRange(head, end);
 }
 
 /** When the parcel was queued, by the clock of the leader then. */
@@ -134,10 +137,10 @@ export function queuedAt_ms({ bytes }: Parcel): number {
 export function filledQueues(transaction: Transaction, source: number): QueueName[] {
   const head = queuesHead(source);
   const queues: QueueName[] = [];
-  for (let key = transaction.keyAt(head, afterPrefix(head), 0); key !== undefined; ) {
+  for (let key = firstKey(transaction, head, afterPrefix(head)); key !== undefined; ) {
     const queue = { source, target: (key.charCodeAt(head.length) << 8) | key.charCodeAt(head.length + 1) };
     queues.push(queue);
-    key = transaction.keyAt(afterPrefix(queueHead(queue)), afterPrefix(head), 0);
+    key = firstKey(transaction, afterPrefix(queueHead(queue)), afterPrefix(head));
   }
   return queues;
 }

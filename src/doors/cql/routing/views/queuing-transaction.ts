@@ -3,8 +3,8 @@
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../../tablet/operation.ts';
 import { slotOfKey } from '../../rows/layout.ts';
+import { TransactionWrapper } from '../../rows/transaction-wrapper.ts';
 import type { RowContext } from '../row-context.ts';
-import { TransactionWrapper } from '../transaction-wrapper.ts';
 import { enqueue, type KeyChange, type Queued } from './queue.ts';
 
 interface QueuingContext extends Pick<RowContext, 'requireSchema'> {

@@ -2,17 +2,26 @@
 
 import type { ByteKey } from '../../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../../tablet/operation.ts';
-import type { Sweep, TabletRange } from '../../../common/background.ts';
+import type { NamedSweep, Sweep, TabletRange } from '../../../common/background.ts';
 import type { Budget } from '../../../common/budget.ts';
+import { DeferredDeletions } from '../../rows/deferred-deletions.ts';
+import { completeRow } from '../../rows/delete.ts';
 import { IndexKeeper } from '../../rows/index-keeper.ts';
 import { tabletHead } from '../../rows/tablet-keys.ts';
 import { touchesSlots } from '../../schema/slot-ranges.ts';
 import { afterPrefix } from '../../types/key-format.ts';
+import { nextId } from '../batch-log.ts';
+import { Woken } from '../row-context.ts';
 import type { RowServices } from '../row-services.ts';
 import { walkRows } from '../row-walk.ts';
 import type { News } from '../schema-news.ts';
 import { filledQueues, type Queued, type QueueName, queueHead, trim } from './queue.ts';
 import { QueuingTransaction } from './queuing-transaction.ts';
+
+/** So many pieces of a sweep share their deliveries. Then it waits for these, so that writes of clients find short queues. */
+const PIECES_A_DELIVERY = 16;
+/** Writes have their parcels carried themselves, unless their outcome is unknown. */
+const AFTER_WRITE_MS = 500;
 
 abstract class TabletSweep {
   protected readonly services: RowServices;
@@ -22,11 +31,34 @@ abstract class TabletSweep {
     this.services = services;
     this.tablet = tablet;
   }
+
+  /** Calls `carried` when the last of these has arrived, or is waited for no longer. */
+  protected carry(queued: readonly Queued[], carried: () => void): void {
+    let left = queued.length;
+    this.services.views.carry(queued, {
+      viewsCarried: () => {
+        left -= 1;
+        if (left === 0) carried();
+      },
+    });
+  }
 }
 
 /** Removes the parcels that have arrived, and has the others carried. */
 export class QueueSweep extends TabletSweep implements Sweep {
   #filled: readonly QueueName[] = [];
+
+  get afterWrite_ms(): number | undefined {
+    return this.services.tables.hasViews ? AFTER_WRITE_MS : undefined;
+  }
+
+  get due_ms(): number | undefined {
+    return this.#filled.length > 0 ? 0 : undefined;
+  }
+
+  get isHeldUp(): boolean {
+    return this.#filled.some((queue) => this.services.views.isLate(queue));
+  }
 
   run(transaction: Transaction): void {
     this.#filled = filledQueues(transaction, this.tablet.slotFirst);
@@ -41,28 +73,67 @@ export class QueueSweep extends TabletSweep implements Sweep {
   }
 }
 
-/** A sweep that changes rows: it waits for the schema that they are kept by, and their views follow. */
+/** A sweep that changes rows, and whose views follow. */
 export class WithViews extends TabletSweep implements Sweep {
+  readonly freesSpace: boolean | undefined;
+  isHeldUp = false;
+  readonly #name: string;
   readonly #sweep: Sweep;
-  #hasRun = false;
+  readonly #caughtUp: ((id: ByteKey) => void) | undefined;
+  #queued: readonly Queued[] = [];
+  #id = '';
+  /** Since the last delivery: the pieces that have queued something, and the last parcel for each target. */
+  #pieces = 0;
+  readonly #unsent = new Map<number, Queued>();
+  #deliveries = 0;
 
-  constructor(services: RowServices, tablet: TabletRange, sweep: Sweep) {
+  /** `caughtUp`: the sweep had nothing left in the transaction of this id, and the views have what it did. */
+  constructor(services: RowServices, tablet: TabletRange, [name, sweep]: NamedSweep, caughtUp?: (id: ByteKey) => void) {
     super(services, tablet);
+    this.freesSpace = sweep.freesSpace;
+    this.#name = name;
     this.#sweep = sweep;
+    this.#caughtUp = caughtUp;
+  }
+
+  get afterWrite_ms(): number | undefined {
+    return this.#sweep.afterWrite_ms;
+  }
+
+  get due_ms(): number | undefined {
+    return this.#sweep.due_ms;
   }
 
   run(transaction: Transaction, budget: Budget): void {
-    this.#hasRun = this.services.isSchemaCurrent(transaction, this.tablet.slotFirst);
-    if (!this.#hasRun) return;
     const queuing = this.services.tables.hasViews
       ? new QueuingTransaction(transaction, this.services, this.tablet.slotFirst)
       : null;
     this.#sweep.run(queuing ?? transaction, budget);
-    queuing?.finish();
+    this.#queued = queuing?.finish() ?? [];
+    this.#id = nextId(transaction);
   }
 
   settle(done: boolean): boolean {
-    return this.#sweep.settle(done && this.#hasRun);
+    const hasMore = this.#sweep.settle(done);
+    if (done && this.#queued.length > 0) {
+      this.#pieces += 1;
+      for (const queued of this.#queued) this.#unsent.set(queued.target, queued);
+    }
+    if (this.#pieces >= (hasMore ? PIECES_A_DELIVERY : 1)) this.#deliver();
+    if (done && !hasMore && this.#deliveries === 0) this.#caughtUp?.(this.#id);
+    this.isHeldUp = hasMore && this.#deliveries > 0;
+    return hasMore && !this.isHeldUp;
+  }
+
+  #deliver(): void {
+    const queued = [...this.#unsent.values()];
+    this.#unsent.clear();
+    this.#pieces = 0;
+    this.#deliveries += 1;
+    this.carry(queued, () => {
+      this.#deliveries -= 1;
+      if (this.isHeldUp || this.#caughtUp !== undefined) this.services.wake(this.tablet.slotFirst, this.#name);
+    });
   }
 }
 
@@ -77,6 +148,7 @@ interface Progress {
 
 /** Adds the rows that were there before a view. They are put twice without harm, so a new leader begins again. */
 export class BuildSweep extends TabletSweep implements Sweep {
+  isHeldUp = false;
   readonly #news: News;
   readonly #keeper = new IndexKeeper();
   readonly #told = new Set<number>();
@@ -88,7 +160,11 @@ export class BuildSweep extends TabletSweep implements Sweep {
     this.#news = news;
   }
 
-  run(transaction: Transaction): void {
+  get due_ms(): number | undefined {
+    return this.isHeldUp ? 0 : undefined;
+  }
+
+  run(transaction: Transaction, budget: Budget): void {
     const { services } = this;
     const { slotFirst, slotLast } = this.tablet;
     this.#next = undefined;
@@ -97,20 +173,26 @@ export class BuildSweep extends TabletSweep implements Sweep {
     const work = unbuiltViews.find(
       ({ view }) => touchesSlots(view.view.unbuilt, slotFirst, slotLast) && !this.#told.has(view.space),
     );
-    if (work === undefined || !services.isSchemaCurrent(transaction, slotFirst)) return;
+    this.isHeldUp = work !== undefined;
+    if (work === undefined) return;
     services.requireSchema(transaction, slotFirst);
     const { table } = work;
     const { space } = work.view;
     const { from, queued } =
       this.#progress?.space === space ? this.#progress : { from: tabletHead(table.space, slotFirst), queued: [] };
-    if (queued.some((last) => transaction.get(queueHead(last) + last.id) !== undefined)) return;
+    const isOnItsWay = (last: Queued): boolean =>
+      last.id > services.views.delivered(last) && transaction.get(queueHead(last) + last.id) !== undefined;
+    if (queued.some(isOnItsWay)) return;
     if (from === undefined) {
-      this.#next = { space, from, queued, isBuilt: true };
+      this.#next = { space, from, queued: [], isBuilt: true };
       return;
     }
     const queuing = new QueuingTransaction(transaction, services, slotFirst);
-    const { rows, next } = walkRows(transaction, from, afterPrefix(tabletHead(table.space, slotLast)));
-    for (const key of rows) this.#keeper.build(queuing, { key, table, slotFirst }, space);
+    const deferred = new DeferredDeletions(queuing, slotFirst);
+    const next = walkRows(transaction, from, afterPrefix(tabletHead(table.space, slotLast)), budget, (key) => {
+      completeRow(deferred, { key, table, slotFirst });
+      this.#keeper.build(queuing, { key, table, slotFirst }, space);
+    });
     this.#next = { space, from: next, queued: queuing.finish(), isBuilt: false };
   }
 
@@ -118,7 +200,7 @@ export class BuildSweep extends TabletSweep implements Sweep {
     if (!done || this.#next === undefined) return false;
     this.#progress = this.#next;
     const { space, queued, isBuilt } = this.#next;
-    for (const queue of queued) this.services.views.resume(queue);
+    this.carry(queued, () => this.services.wake(this.tablet.slotFirst, Woken.viewBuild));
     if (isBuilt) {
       this.#told.add(space);
       this.#news.add([space], this.tablet, () => this.#told.delete(space));

@@ -1,0 +1,62 @@
+/** Decides which commands have to know of deferred deletions (rows/deferred-deletions.ts), so that the others pay next to nothing. */
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
+import type { Router } from '../../../cluster/view.ts';
+import type { Transaction } from '../../../tablet/operation.ts';
+import type { RowCommand, RowMutation } from '../rows/commands.ts';
+import { DeferredDeletions } from '../rows/deferred-deletions.ts';
+
+export class Deferrals {
+  readonly #router: Pick<Router, 'view'>;
+  /** By the first slot of a section, the `lineage` in which it has none. */
+  readonly #clear = new Map<number, object | undefined>();
+  readonly #schema: { readonly version: number };
+  #version = 0;
+
+  constructor(router: Pick<Router, 'view'>, schema: { readonly version: number }) {
+    this.#schema = schema;
+    this.#router = router;
+  }
+
+  /** Null when the section has none, and the command cannot add one. */
+  over(
+    stored: Transaction,
+    lineage: object | undefined,
+    slotFirst: number,
+    command: RowCommand,
+  ): DeferredDeletions | null {
+    // A restore loads them before their table appears.
+    const { version } = this.#schema;
+    if (version !== this.#version) this.#clear.clear();
+    this.#version = version;
+    if (lineage === undefined || this.#clear.get(slotFirst) !== lineage) {
+      const deferred = new DeferredDeletions(stored, slotFirst);
+      if (deferred.pieceFrom('') !== undefined) return deferred;
+      this.#clear.set(slotFirst, lineage);
+    }
+    const mayDefer = deletesRanges(command) && hasVersion(this.#router.view(), ClusterVersion.v0_4);
+    return mayDefer ? new DeferredDeletions(stored, slotFirst, true) : null;
+  }
+
+  added(slotFirst: number): void {
+    this.#clear.delete(slotFirst);
+  }
+}
+
+function deletesRanges(command: RowCommand): boolean {
+  switch (command.kind) {
+    case 'write':
+      return command.mutations.some(deletesRange);
+    case 'part':
+      return deletesRanges(command.write);
+    case 'batch':
+      return command.parts.some(({ write }) => deletesRanges(write));
+    default:
+      return false;
+  }
+}
+
+function deletesRange({ table, changes }: RowMutation): boolean {
+  if (table.clustering.length === 0) return false;
+  for (const { kind } of changes) if (kind === 'deletePartition' || kind === 'deleteSlice') return true;
+  return false;
+}

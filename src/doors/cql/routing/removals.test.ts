@@ -1,0 +1,172 @@
+/** Many rows are deleted or expire: no transaction is long, the room comes back, and then the background sleeps. */
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import { TestClock } from '../../../base/test-clock.test-support.ts';
+import { TABLE_SPACE_FIRST } from '../../../cluster/routing/key-spaces.ts';
+import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
+import { startDoor } from '../conformance/test-door.test-support.ts';
+import { spaceBytes } from '../rows/layout.ts';
+import { momentOfExpiryKey, Space, tombstoneHead } from '../rows/tablet-keys.ts';
+import { afterPrefix } from '../types/key-format.ts';
+
+const PATIENCE = { timeout: 60_000, interval: 200 };
+const INDEX = 'CREATE INDEX ON t (v)';
+const VIEW =
+  'CREATE MATERIALIZED VIEW by_c AS SELECT * FROM t WHERE k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, k)';
+const upTo = (count: number): string => Array.from({ length: count }, (_, i) => i).join();
+
+afterEach(() => vi.restoreAllMocks());
+
+async function start(version = 4, tablets = 1) {
+  const door = await startDoor(tablets);
+  onTestFinished(() => door.stop());
+  const { rig } = door;
+  if (version < 4) rig.upgrade = { from: version, waitsFor: ['n2'] };
+  rig.version += 1;
+  const client = await door.connect();
+  const run = async (text: string, stamp?: number): Promise<string[]> => {
+    const [first, ...rows] = await client.query(text, stamp);
+    expect(first).not.toMatch(/^error/);
+    return rows;
+  };
+  await run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+  await run('USE ks');
+  await run('CREATE TABLE t (k int, c int, v int, e set<int>, PRIMARY KEY (k, c))');
+  const stored = (lo: string, hi = afterPrefix(lo)) => rig.stores.flatMap((store) => [...store.entries(lo, hi)]);
+  return { ...door, run, stored, rowKeys: () => stored(spaceBytes(TABLE_SPACE_FIRST), '\xff').length };
+}
+
+/** The most keys that one transaction reads during `work`. */
+async function longestRead(work: () => Promise<unknown>): Promise<number> {
+  const { prototype } = LeaderTransaction;
+  const { begin, get, scan } = prototype;
+  let [keys, most] = [0, 0];
+  const count = (): void => {
+    most = Math.max(most, ++keys);
+  };
+  prototype.begin = function (refusal) {
+    keys = 0;
+    begin.call(this, refusal);
+  };
+  prototype.get = function (key) {
+    count();
+    return get.call(this, key);
+  };
+  prototype.scan = function (lo, hi, reverse, visit) {
+    scan.call(this, lo, hi, reverse, (key, value) => {
+      count();
+      return visit(key, value);
+    });
+  };
+  await work().finally(() => Object.assign(prototype, { begin, get, scan }));
+  return most;
+}
+
+it.each([
+  { what: 'nothing else', schema: [], count: 15_000 },
+  { what: 'an index', schema: [INDEX], count: 4_000 },
+  { what: 'a view', schema: [VIEW], count: 4_000 },
+])('a partition with $what is deleted in short transactions, but for its newer row', async ({ schema, count }) => {
+  const { run, rowKeys } = await start(4, 2);
+  for (const text of schema) await run(text);
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(count)})`, 100);
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c = ${count - 5}`, 300);
+  const longest = await longestRead(async () => {
+    await run('DELETE FROM t WHERE k = 1', 200);
+    expect(await run('SELECT c FROM t WHERE v = 1 ALLOW FILTERING')).toEqual([`= ${count - 5}`]);
+  });
+  expect(longest).toBeLessThan(12_000);
+  await expect.poll(rowKeys, PATIENCE).toBe(1 + schema.length);
+});
+
+it('a query passes over stale index entries in pieces', async () => {
+  const { run, clock, stored } = await start(3);
+  await run(INDEX);
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(5_100)})`);
+  clock.standStill = true;
+  await run('DELETE FROM t WHERE k = 1 AND c < 5099');
+  expect(stored(`${spaceBytes(Space.records)}\0\0p`), 'nothing is deferred below version 4').toEqual([]);
+  const query = async () => expect(await run('SELECT c FROM t WHERE v = 1 LIMIT 1')).toEqual(['= 5099']);
+  expect(await longestRead(query)).toBeLessThan(6_000);
+});
+
+it('a large collection rests between the removals of its expired elements', async () => {
+  const { run, clock, stored, rowKeys } = await start();
+  const add = (elements: string, ttl: number) =>
+    run(`UPDATE t USING TTL ${ttl} SET e = e + {${elements}} WHERE k = 1 AND c = 1`);
+  await add(upTo(6_000), 0);
+  await add('-1', 100);
+  await add('-2', 130);
+  clock.offset_ms += 100_000;
+  const since_ms = clock.wall_ms();
+  await expect.poll(rowKeys, PATIENCE).toBe(6_002);
+  await add('-3', 1);
+  expect(momentOfExpiryKey(stored(spaceBytes(Space.expiry))[0]?.[0] ?? '') - since_ms).toBeGreaterThan(59_000);
+  clock.offset_ms += 61_000;
+  await expect.poll(rowKeys, PATIENCE).toBe(6_001);
+});
+
+it('a collection that expires as a whole goes in pieces', async () => {
+  const { run, clock, stored, rowKeys } = await start();
+  await run(`UPDATE t USING TTL 100 SET e = e + {${upTo(6_000)}} WHERE k = 1 AND c = 1`);
+  clock.offset_ms += 101_000;
+  const expiring = () => stored(spaceBytes(Space.expiry)).length;
+  expect(await longestRead(() => expect.poll(expiring, PATIENCE).toBe(0))).toBeLessThan(6_000);
+  expect(rowKeys()).toBe(0);
+});
+
+it.each([
+  { version: 4, parts: 2 },
+  { version: 3, parts: 31 },
+])('an expired row leaves $parts stamps at version $version, for its own cells only', async ({ version, parts }) => {
+  const { run, clock, stored, rowKeys } = await start(version);
+  const columns = Array.from({ length: 30 }, (_, i) => `f${i}`);
+  const insert = `INSERT INTO t (k, c, ${columns}) VALUES (1, 1, ${upTo(30)})`;
+  await run(`ALTER TABLE t ADD (${columns.map((name) => `${name} int`)})`);
+  await run(`${insert} USING TTL 100`, 200);
+  clock.offset_ms += 101_000;
+  await expect.poll(rowKeys, PATIENCE).toBe(0);
+  expect(stored(tombstoneHead(0)).at(-1)?.[1].length).toBe(6 + 12 * parts);
+  await run(insert, 200);
+  expect(await run('SELECT c FROM t')).toEqual([]);
+  await run('UPDATE t SET v = 1 WHERE k = 1 AND c = 1', 100);
+  expect(await run('SELECT v FROM t')).toEqual(['= 1']);
+});
+
+it.each([
+  { where: '', left: 1 },
+  { where: 'AND c > 0', left: 3 },
+])('a later deletion takes the place of the tombstones within it: $where', async ({ where, left }) => {
+  const { run, stored } = await start();
+  await run(`DELETE FROM t WHERE k = 1 AND c IN (${upTo(50)})`, 200);
+  for (const stamp of [100, 300]) {
+    await run(`DELETE FROM t WHERE k = 1 ${where}`, stamp);
+    await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(50)})`, 200);
+    expect(await run('SELECT c FROM t')).toEqual([]);
+  }
+  expect(stored(tombstoneHead(0))).toHaveLength(left);
+});
+
+it('a door whose garbage is not yet due has no short timer left', async () => {
+  const short = new Set<object>();
+  const { every } = TestClock.prototype;
+  // The rig's scheduler makes its timers this way, too.
+  vi.spyOn(TestClock.prototype, 'every').mockImplementation(function (this: TestClock, interval_ms, callback) {
+    const isShort = interval_ms < 10_000;
+    const timer = every.call(this, isShort ? interval_ms / 10 : interval_ms, callback);
+    if (isShort) short.add(timer);
+    const cancel = (): void => {
+      short.delete(timer);
+      timer.cancel();
+    };
+    return { cancel };
+  });
+  const { run } = await start(4, 2);
+  for (const text of [INDEX, VIEW]) await run(text);
+  await run(`UPDATE t USING TTL 1000 SET v = 1, e = {1} WHERE k = 1 AND c IN (${upTo(10)})`);
+  let quietLooks = 0;
+  const look = (): number => {
+    quietLooks = short.size === 0 ? quietLooks + 1 : 0;
+    return quietLooks;
+  };
+  await expect.poll(look, { timeout: 15_000 }).toBeGreaterThan(5);
+});
