@@ -2,6 +2,7 @@
 const BENCHMARKS: Readonly<Record<string, string>> = {
   speed: 'rates and CPU of the working tree beside an earlier commit and Redis Cluster',
   latency: 'the slowest second, percentiles, stalls, start and rest',
+  soak: 'an hour of queue, cache and time series, drawn over time',
   redis: 'rates, latency, memory, start and failover beside Redis',
   'redis-queues': 'streams, queues, pub/sub, scripts and BullMQ beside Redis',
   sustained: 'writes that last long enough to reach the store',

@@ -10,7 +10,7 @@ const LINE = 19;
 const GROUP_GAP = 9;
 const TICKS = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500];
 const TITLE = 'Throughput of Folkmoot as a multiple of its peer’s';
-const STYLE = `svg{--paper:#fff;--ink:#1f2328;--faint:#59636e;--grid:#d1d9e0;--wins:#0969da;--loses:#bc4c00}
+export const STYLE = `svg{--paper:#fff;--ink:#1f2328;--faint:#59636e;--grid:#d1d9e0;--wins:#0969da;--loses:#bc4c00}
 @media(prefers-color-scheme:dark){svg{--paper:#0d1117;--ink:#e6edf3;--faint:#9198a1;--grid:#30363d;--wins:#58a6ff;--loses:#f0883e}}
 rect{fill:var(--paper)}text{font:13px system-ui,sans-serif;fill:var(--ink)}.head{font-weight:600}
 .note,.tick{font-size:12px;fill:var(--faint)}.tick{text-anchor:middle}.end{text-anchor:end}
@@ -63,6 +63,6 @@ function rowSvg({ title, ratio: { median, min, max } }: Row, x: Scale, y: number
   return `${text('row', MARGIN + 10, y, title)}<g class="${median < 1 ? 'loses' : 'wins'}">${marks}</g>${figure}`;
 }
 
-function text(kind: string, x: number, y: number, words: string): string {
+export function text(kind: string, x: number, y: number, words: string): string {
   return `<text class="${kind}" x="${x}" y="${y}">${words.replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</text>`;
 }

@@ -4,7 +4,7 @@ import { CqlSession, rowCountOf } from '../cql/session.ts';
 import { Histogram } from '../load/histogram.ts';
 import { pace } from '../load/pacer.ts';
 import { pause } from '../load/run.ts';
-import { jobBacklogs } from '../measure/job-backlogs.ts';
+import { jobBacklogs, scrape } from '../measure/job-backlogs.ts';
 import type { FolkmootCluster } from '../servers/folkmoot.ts';
 import { fillPartition, withTable } from './cql-table.ts';
 import type { Figures, LatencyRow } from './row.ts';
@@ -98,7 +98,7 @@ async function beside(
   const sent: Promise<unknown>[] = [];
   const errors: unknown[] = [];
   // The first `fetch` of a process stalls it.
-  await jobBacklogs(cluster);
+  await scrape(cluster);
   const stop = pace(OTHER_RATE, (due_ms) => {
     sent.push(
       send().then(
@@ -113,8 +113,8 @@ async function beside(
     const answered_ms = performance.now();
     let busy_ms = answered_ms;
     while (performance.now() - busy_ms < QUIET_MS) {
-      await pause(500);
-      const backlogs = Object.entries(await jobBacklogs(cluster));
+      await pause(QUIET_MS / 2);
+      const backlogs = Object.entries(jobBacklogs(await scrape(cluster)));
       if (backlogs.some(([job, seconds]) => job.startsWith('cql') && seconds > 0)) busy_ms = performance.now();
     }
     await Promise.all(sent);
