@@ -15,6 +15,7 @@ const SCHEMA = [
   'CREATE TABLE t (k int, c int, s int static, v int, e set<int>, l list<int>, PRIMARY KEY (k, c))',
   'CREATE INDEX ON t (v)',
   'CREATE INDEX ON t (s)',
+  'CREATE TABLE plain (k int, c int, s int static, v int, e set<int>, l list<int>, PRIMARY KEY (k, c))',
   'CREATE TABLE u (k int, c int, s int, v int, e set<int>, l list<int>, PRIMARY KEY (k, c))',
   'CREATE MATERIALIZED VIEW by_v AS SELECT * FROM u WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)',
 ];
@@ -74,8 +75,8 @@ it.each([
   const deferrals = vi.spyOn(DeferredDeletions.prototype, 'defer');
   const compare = async (text: string, stamp?: number): Promise<void> =>
     expect(await lazy.client.query(text, stamp), text).toEqual(await eager.client.query(text, stamp));
-  for (let step = 0; step < 150; step += 1) {
-    const [table, k] = [prng.pick(['t', 'u']), prng.below(2)];
+  for (let step = 0; step < 180; step += 1) {
+    const [table, k] = [prng.pick(['t', 'u', 'plain']), prng.below(2)];
     steps = prng.below(2);
     if (step % 40 === 39) for (const { id } of lazy.rig.tablets) lazy.rig.setLeader(id, 1);
     await compare(randomWrite(prng, table, k, isStamped), isStamped ? step + prng.below(30) : undefined);

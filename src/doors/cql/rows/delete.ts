@@ -112,14 +112,22 @@ export function completeRow(deferred: DeferredDeletions, { key, table, slotFirst
 /** The same for the first few rows of a piece. Returns the number of their keys. */
 export function completeFirstRows(deferred: DeferredDeletions, piece: Piece, table: Table, slotFirst: number): number {
   const countMax = KEYS_A_STEP.value / costOfKey(table);
+  const stamps = new StampBounds();
   let count = 0;
   let end = piece.hi;
   deferred.stored.scan(piece.lo, piece.hi, false, (key, value) => {
     if (count >= countMax && !isElementValue(value)) end = key;
-    else count += 1;
+    else {
+      count += 1;
+      stamps.add(value);
+    }
     return end !== key;
   });
-  complete(deferred, piece, table, slotFirst, piece.lo, end);
+  if (hasEntries(table) || stamps.newest > piece.stamp) complete(deferred, piece, table, slotFirst, piece.lo, end);
+  else {
+    deferred.stored.deleteRange(piece.lo, end);
+    deferred.cut(piece, piece.lo, end);
+  }
   return count;
 }
 
