@@ -68,14 +68,19 @@ export const CQL_REMOVALS = REMOVALS.map(
         if (statement !== undefined) await cluster.untilStored();
         else if (ttl_s() === 0) throw new Error('the rows were not loaded before they expired');
         else await pause(end_ms - performance.now());
-        return beside(other, cluster, async () => {
+        const figures = await beside(other, cluster, async () => {
           await (statement === undefined ? pause(2_000) : session.execute(await session.prepare(statement)));
-          if (read !== undefined && rowCountOf(await session.execute(await session.prepare(read))) > 0)
-            throw new Error('a row is left');
+          if (read !== undefined) await findNothing(session, read);
         });
+        if (schema === VIEW) await findNothing(session, 'SELECT c FROM by_v LIMIT 1');
+        return figures;
       }),
   }),
 );
+
+async function findNothing(session: CqlSession, text: string): Promise<void> {
+  if (rowCountOf(await session.execute(await session.prepare(text))) > 0) throw new Error(`a row is left: ${text}`);
+}
 
 /** Returns what sends its next request. */
 async function otherClient({ cqlNodes }: FolkmootCluster): Promise<() => Promise<unknown>> {
