@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /**
- * Two folders up, seen from src/base/ as from dist/base/, and from dist/esm/ and dist/cjs/, where all modules are few files
+ * Two folders up, seen from src/base/ as from dist/base/, and from dist/cjs/, where all modules are few files
  * (scripts/build.js). Nothing else may look for files of the package by where its own file is, unless it is two folders deep, too.
  */
 const ROOT = new URL('../../', import.meta.url);
