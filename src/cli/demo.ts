@@ -1,6 +1,5 @@
 /** `folkmoot demo`: a throw-away cluster under load, whose nodes are killed and stopped; then everything is read back. */
 
-import { setFlagsFromString } from 'node:v8';
 import { AdminClient } from '../admin/admin-client.ts';
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import { count } from '../base/count.ts';
@@ -26,11 +25,6 @@ const GROWTH_TIMEOUT_MS = 60_000;
 const SILENCE_MS = 3_000;
 const STANDBY_PATIENCE_MS = 15_000;
 const ADMIN_TIMEOUT_MS = 5_000;
-/**
- * V8's optimizing compiler is busiest in a process's first seconds, and these live no longer. Together they would give it a
- * quarter of two cores, in the middle of the failover.
- */
-const NO_OPTIMIZER = '--no-opt';
 
 export const demoCommand: Command = {
   name: 'demo',
@@ -40,7 +34,6 @@ export const demoCommand: Command = {
 };
 
 async function runDemo(context: CommandContext): Promise<ExitCode> {
-  setFlagsFromString(NO_OPTIMIZER);
   const folder = await LocalFolder.temporary();
   let nodes: ChildNode[] = [];
   const end = (): void => {
@@ -87,7 +80,6 @@ async function startSomewhere(folder: string, flags: readonly string[]): Promise
       addresses,
       folder: `${folder}/${attempt}`,
       flags,
-      execArgv: [NO_OPTIMIZER],
       log: 'keep',
     });
     try {

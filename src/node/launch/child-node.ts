@@ -18,8 +18,6 @@ export interface ChildNodeOptions extends NodeAddress {
   readonly dataFolder: string;
   /** Further flags of `folkmoot start`. */
   readonly flags: readonly string[];
-  /** Flags of Node.js itself. */
-  readonly execArgv?: readonly string[];
   /** `inherit`: its log goes to this process's stderr. `keep`: the last lines are kept for `logTail`. */
   readonly log: 'inherit' | 'keep';
   /** With `log: 'keep'`: all of it goes into this file, too, over restarts. */
@@ -87,13 +85,12 @@ export class ChildNode {
   /** Starts the process, and does not wait for it: see `listening` and `ready`. `within`: a launcher for this start only. */
   spawn(within: readonly string[] = []): void {
     assert(!this.running, 'a node runs once at a time');
-    const { host, ports, name, dataFolder, flags, log, launcher = [], execArgv = [] } = this.options;
+    const { host, ports, name, dataFolder, flags, log, launcher = [] } = this.options;
     const [program = process.execPath, ...before] = [...launcher, ...within, process.execPath];
     const child = spawn(
       program,
       [
         ...before,
-        ...execArgv,
         COMMAND,
         'start',
         '--supervised',

@@ -9,8 +9,6 @@ export interface LocalNodesOptions {
   readonly folder: string;
   /** Further flags of `folkmoot start`, for every node. */
   readonly flags: readonly string[];
-  /** Flags of Node.js itself. */
-  readonly execArgv?: readonly string[];
   readonly log: 'inherit' | 'keep';
   /** A folder of `folkmoot cert` with a folder for each address; null or left out: no TLS. */
   readonly certificates?: string | null | undefined;
@@ -20,7 +18,7 @@ export interface LocalNodesOptions {
 
 /** Nodes `node-1`, `node-2`, ... that form a cluster by themselves as soon as all of them run. */
 export function localNodes(options: LocalNodesOptions): ChildNode[] {
-  const { addresses, folder, flags, log, logFolder, certificates = null, execArgv = [] } = options;
+  const { addresses, folder, flags, log, logFolder, certificates = null } = options;
   const alone = addresses.length === 1;
   const members = addresses.map(({ host, ports }) => `${host}:${ports.peer}`).join(',');
   const forming = ['--local-users', ...(alone ? [] : [`--join=${members}`, '--auto-init'])];
@@ -35,7 +33,6 @@ export function localNodes(options: LocalNodesOptions): ChildNode[] {
         ...(certificates === null ? [] : [`--tls-dir=${join(certificates, address.host)}`]),
         ...flags,
       ],
-      execArgv,
       log,
       ...(logFolder === undefined ? {} : { logFile: join(logFolder, `${name}.log`) }),
     });
