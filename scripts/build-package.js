@@ -1,18 +1,12 @@
 // Builds the contents of dist/ into the folder that build.js names:
 // every module by the TypeScript compiler, for tests and tools of this repository, and what the package carries:
-// the command and both libraries in few files, the latter for `import` and for `require`, with the types that they need.
+// the command and both libraries in few CommonJS files, entries for `import` that lead to them, and the types that they need.
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, isAbsolute, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
-import { parseAst } from 'rolldown/parseAst';
 
-const MINIFY = {
-  compress: { keepNames: { function: true, class: true } },
-  mangle: { toplevel: true, keepNames: true },
-  codegen: { removeWhitespace: true },
-};
 /** Node.js has them as getters, which optimized code calls at each use. */
 const GLOBALS = 'const { Buffer, performance } = globalThis;';
 /** Declarations that the public ones only lead to. The package leaves their comments out. */
@@ -29,9 +23,13 @@ if (result.status !== 0) process.exit(result.status ?? 1);
 
 const libraries = { index: join(dist, 'index.js'), testing: join(dist, 'testing/index.js') };
 // Node.js needs half a second of processor to find and link the several hundred modules of a node, each time that one starts.
-await bundle({ main: join(dist, 'cli/main.js'), ...libraries }, 'esm', 'esm', 'js');
-// Jest, and programs that say `require`.
-await bundle(libraries, 'cjs', 'cjs', 'cjs');
+// CommonJS, since Jest needs it, and since Node.js 20 can cache the bytecode of nothing else (src/cli/code-cache.ts).
+const command = { main: join(dist, 'cli/main.js'), 'code-cache': join(dist, 'cli/code-cache.js') };
+const chunks = await bundle({ ...command, ...libraries }, 'cjs', 'cjs', 'cjs');
+writeEsmEntry('main', "require('../cjs/code-cache.cjs').runWithCodeCache(require.resolve('../cjs/main.cjs'));");
+for (const { name, exports } of chunks.filter(({ isEntry, name }) => isEntry && name in libraries)) {
+  writeEsmEntry(name, `export const { ${exports.join(', ')} } = require('../cjs/${name}.cjs');`);
+}
 // In their places among the modules: they are found by their paths (src/node/worker-liveness.ts, open-store.ts).
 await bundle({ worker: join(dist, 'cluster/liveness/worker.js') }, 'cluster/liveness', 'esm', 'js');
 await bundle({ 'lmdb-worker': join(dist, 'storage/lmdb-worker.js') }, 'storage', 'esm', 'js');
@@ -49,25 +47,54 @@ async function bundle(input, folder, format, extension) {
   const { output } = await built.write({
     dir: join(dist, folder),
     format,
-    // The package carries the code twice and stays below 8 MB. Nodes run from the ESM copy, which keeps its lines for
-    // stack traces; the other copy keeps only the names of its functions and classes.
     comments: false,
-    ...(format === 'cjs' ? { minify: MINIFY } : { intro: GLOBALS }),
+    intro: GLOBALS,
+    // Code from V8's cache cannot call `import()`.
+    ...(format === 'cjs' && { strict: true, dynamicImportInCjs: false }),
     entryFileNames: `[name].${extension}`,
     chunkFileNames: `part-[name].${extension}`,
   });
   await built.close();
   for (const { fileName, code } of output) {
     // The bundler indents with tabs. The sources do not, so no text in them begins a line with one.
-    write(join(dist, folder, fileName), format === 'cjs' ? inLines(code) : code.replaceAll(/^\t+/gm, ''));
+    write(join(dist, folder, fileName), withBoundImports(code, output).replaceAll(/^\t+/gm, ''));
   }
+  return output;
 }
 
-/** One line for each declaration: Node.js prints the whole source line of an uncaught error. */
-function inLines(code) {
-  return parseAst(code)
-    .body.map(({ start, end }) => `${code.slice(start, end)}\n`)
-    .join('');
+/**
+ * The bundler reads what another file exports through a getter at each use, which is slow on the way of a request. This reads it
+ * once, unless it can change (`export let`).
+ */
+function withBoundImports(code, chunks) {
+  let bound = code;
+  for (const [line, holder, file] of code.matchAll(/^const (require_[\w$]+) = require\("\.\/(.+)"\);$/gm)) {
+    const exporter = chunks.find(({ fileName }) => fileName === file);
+    refuseCycle(exporter, chunks);
+    const variables = new Set(exporter.code.match(/(?<=^let )\w+/gm));
+    const names = new Set();
+    bound = bound.replaceAll(new RegExp(`\\b${holder.replaceAll('$', '\\$')}\\.([\\w$]+)`, 'g'), (use, name) => {
+      if (variables.has(name.split('$')[0])) return use;
+      names.add(`${name}: ${holder}$${name}`);
+      return `${holder}$${name}`;
+    });
+    bound = bound.replace(line, () => `${line}\nconst { ${[...names].join(', ')} } = ${holder};`);
+  }
+  return bound;
+}
+
+/** In a cycle, exports would be read before they are set. */
+function refuseCycle({ fileName, imports }, chunks) {
+  const reached = new Set(imports);
+  for (const file of reached) {
+    for (const next of chunks.find((chunk) => chunk.fileName === file)?.imports ?? []) reached.add(next);
+  }
+  if (reached.has(fileName)) throw new Error(`${fileName} requires itself through other files`);
+}
+
+function writeEsmEntry(name, statement) {
+  const head = "import { createRequire } from 'node:module';\nconst require = createRequire(import.meta.url);";
+  write(join(dist, 'esm', `${name}.js`), `${head}\n${statement}\n`);
 }
 
 /** The declarations that `entries` lead to, as CommonJS, which both kinds of module can import. */

@@ -1,6 +1,6 @@
 /** What npm would publish, unpacked outside of the repository: it runs and has types for programs of either kind of module. */
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -65,6 +65,21 @@ test.each([
   // Without it newer lines of Node.js would load a module of the other kind, which Jest does not.
   const { stdout } = await run(process.execPath, ['--no-experimental-require-module', name], { cwd: folder });
   expect(stdout).toBe('node-1 false\n');
+});
+
+test('a node leaves its bytecode, which the next one accepts', async () => {
+  await writeFile(
+    join(folder, 'cached.mjs'),
+    `import { createCluster } from 'folkmoot/testing';\nawait (await createCluster({ nodes: 1 })).close();`,
+  );
+  const cache = join(folder, 'node_modules/folkmoot/dist/compile-cache');
+  const inodesAfterStart = async (): Promise<number[]> => {
+    await run(process.execPath, ['cached.mjs'], { cwd: folder });
+    const names = (await readdir(cache)).filter((name) => name.startsWith('part-node.'));
+    return Promise.all(names.map(async (name) => (await stat(join(cache, name))).ino));
+  };
+  const first = await inodesAfterStart();
+  expect([first.length, await inodesAfterStart()]).toEqual([1, first]);
 });
 
 test.each([

@@ -14,9 +14,9 @@ if (process.argv.some((word) => /^--[a-z-]*(password|secret)(=|$)/.test(word))) 
 const thresholdSeed = process.env[THRESHOLD_SEED_VARIABLE];
 if (thresholdSeed !== undefined) shrinkThresholds(Number(thresholdSeed));
 
-const code = await runCommandLine(process.argv.slice(2), process.env, {
+const done = runCommandLine(process.argv.slice(2), process.env, {
   out: (text) => process.stdout.write(text),
   err: (text) => process.stderr.write(text),
 });
 // Nothing that is still open (a keep-alive connection, a timer) may hold the process once the command is done.
-process.exit(code);
+void done.then((code) => process.exit(code));

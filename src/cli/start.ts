@@ -1,5 +1,6 @@
 /** `folkmoot start`: one node of a real cluster, in the foreground. Also what `up`, `demo` and tests start as child processes. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError, FolkmootError, folderError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { isLoopback } from '../base/loopback.ts';
@@ -11,6 +12,7 @@ import { fittedToMemory, memoryLimit_bytes } from '../node/machine-limits.ts';
 import type { NodeApi } from '../node/node-api.ts';
 import { nodeOptionsFrom, portsFrom } from '../node/options.ts';
 import type { ScheduledBackup } from './backup/scheduled.ts';
+import { saveCodeCache } from './code-cache.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { accessRequest } from './first-access.ts';
 import { readyLine } from './ready-line.ts';
@@ -21,6 +23,8 @@ import { followLabOrders } from './up/lab-link.ts';
 const DRAIN_STAGES = 3;
 /** Over the drain's own time: closing connections, the last flush. */
 const STOP_MARGIN_MS = 15_000;
+/** A node that is not ready by then waits for others or catches up, and has loaded its code. */
+const LOADED_AFTER_MS = 5_000;
 
 export const startCommand: Command = {
   name: 'start',
@@ -44,7 +48,6 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
   for (const warning of context.warnings) logger.warn({}, warning);
   if (options.supervised) followParent();
   endOnFailure(options.data, logger);
-  allowGarbage();
   const told = toldToStop(context, logger);
   try {
     // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
@@ -95,6 +98,10 @@ async function serve(node: NodeApi, context: CommandContext, logger: RootLogger)
     // `start` rejects with the same error.
     () => undefined,
   );
+  await Promise.race([started, sleep(LOADED_AFTER_MS)]);
+  saveCodeCache();
+  // No sooner: once a flag is changed, V8 rejects all cached code, also that of Node.js's own modules in a new thread.
+  allowGarbage();
   await started;
   const { self, nodes } = node.status();
   const line = readyLine(
