@@ -41,6 +41,7 @@ export class MetadataController {
   readonly #history: NodeHistory;
   /** The state in which no replica was missing. */
   #complete: Metadata | null = null;
+  #settled: { readonly state: Metadata; readonly confState: Tablet['confState'] } | null = null;
   #busy = false;
 
   constructor(
@@ -62,9 +63,21 @@ export class MetadataController {
     if (this.#busy || !group.serving) return;
     const state = this.#metadata.state;
     if (state.cluster === null) return;
+    if (state === this.#settled?.state && group.confState === this.#settled.confState) return;
     this.#manageMembers(group, state, alive);
     this.#manageNodes(group, state, alive);
     if (state.tablets.size === 0 && state.nodes.size >= state.cluster.initialNodes) this.#makeTablets();
+    if (this.#isSettled(group, state)) this.#settled = { state, confState: group.confState };
+  }
+
+  /** All nodes stay and vote, and no replica is missing: whoever lives or dies, there is nothing to do. */
+  #isSettled({ confState }: Tablet, state: Metadata): boolean {
+    const { voters, learners, votersOutgoing } = confState;
+    const nodes = [...state.nodes.values()];
+    if (state !== this.#complete || state.tablets.size === 0 || learners.length + votersOutgoing.length > 0)
+      return false;
+    if (voters.length !== nodes.length || voters.length !== voterCount(nodes)) return false;
+    return nodes.every((node) => node.leaving !== true && voters.includes(metadataReplica(node)));
   }
 
   #makeTablets(): void {
