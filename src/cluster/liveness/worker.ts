@@ -48,9 +48,9 @@ class UdpSocket implements DatagramSocket {
 
   send(host: string, port: number, bytes: Uint8Array): void {
     if (this.#closed) return;
-    const address = isIP(host) !== 0 ? host : this.#resolve(host);
+    const address = this.#resolve(host);
     // A datagram that cannot be sent is a lost one.
-    if (address !== null) this.#socket.send(bytes, port, address, ignore);
+    if (address !== null) this.#socket.send(bytes, port, address);
   }
 
   close(): void {
@@ -63,7 +63,10 @@ class UdpSocket implements DatagramSocket {
     const now_ms = clock.monotonic_ms();
     let entry = this.#resolved.get(host);
     if (entry === undefined) {
-      entry = { address: null, askedAt_ms: Number.NEGATIVE_INFINITY };
+      entry =
+        isIP(host) === 0
+          ? { address: null, askedAt_ms: Number.NEGATIVE_INFINITY }
+          : { address: host, askedAt_ms: Number.POSITIVE_INFINITY };
       this.#resolved.set(host, entry);
     }
     const known = entry;
@@ -85,7 +88,12 @@ const udp: DatagramNetwork = {
   bind(host, port, onDatagram) {
     return new Promise((resolve, reject) => {
       const family = host.includes(':') ? 6 : 4;
-      const socket = createSocket({ type: family === 6 ? 'udp6' : 'udp4' });
+      let isBound = false;
+      const socket = createSocket({
+        type: family === 6 ? 'udp6' : 'udp4',
+        // Only `bind` is given a name. The default would put off each datagram to a later tick.
+        lookup: (name, _, found) => (isBound ? found(null, name, family) : lookup(name, family, found)),
+      });
       const { loss } = workerData as LivenessWorkerData;
       socket.on('message', (datagram) => {
         if (Math.random() >= (loss[0] as number)) onDatagram(datagram);
@@ -95,6 +103,7 @@ const udp: DatagramNetwork = {
         reject(new AddressError(error.code ?? 'unknown', host, port, 'UDP', error));
       });
       socket.bind({ port, address: host, exclusive: true }, () => {
+        isBound = true;
         socket.removeAllListeners('error');
         // ICMP refusals of a peer that is down.
         socket.on('error', ignore);
