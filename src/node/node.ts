@@ -206,6 +206,7 @@ export class Node implements NodeApi, AdminSource {
       supportFrom: (node) => this.#liveness.supportFrom(node),
       supportFor: (node) => this.#liveness.supportFor(node),
       isSupportEnding: (node) => this.#liveness.isSupportEnding(node),
+      isSupportSteady: (node, for_ms) => this.#liveness.isSupportSteady(node, for_ms),
       mayVote: () => this.#liveness.mayVote(),
     });
     const { doors, redis, gateway } = makeDoors({

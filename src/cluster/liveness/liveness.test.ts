@@ -453,6 +453,20 @@ describe('peers and blocks', () => {
     expect([a.liveness.isSupportEnding(2), a.liveness.supportFor(2)]).toEqual([false, generation]);
   });
 
+  it('support is steady while heartbeats come, and not once it could run out in either direction', async () => {
+    const [a, b] = await pair();
+    const steady = () => [a.liveness.isSupportSteady(2, 300), b.liveness.isSupportSteady(1, 300)];
+    for (let step = 0; step < 20; step++) {
+      base.advance(10);
+      expect(steady()).toEqual([true, true]);
+    }
+    b.liveness.block([], [], [1]);
+    base.advance(200);
+    expect(steady()).toEqual([false, false]);
+    base.advance(200);
+    expect(a.liveness.supportFrom(2)).toBeGreaterThan(0);
+  });
+
   it('a promise to a removed peer is kept to its end, and not renewed', async () => {
     const [, b] = await pair();
     const generation = b.liveness.supportFor(1);

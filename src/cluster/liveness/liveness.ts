@@ -130,6 +130,8 @@ export interface Liveness {
   supportFor(node: NodeId): number;
   /** That support has ended, or will soon unless a heartbeat comes. A hint, on which nothing may rest. */
   isSupportEnding(node: NodeId): boolean;
+  /** Support stands in both directions, has been renewed lately, and will not run out within `for_ms`. */
+  isSupportSteady(node: NodeId, for_ms: number): boolean;
   /** The generation of the support that `node` gives to this node now, 0 for none or expired. */
   supportFrom(node: NodeId): number;
   /** Newest incarnation of `node` seen, 0 for none. */

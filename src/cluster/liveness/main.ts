@@ -26,6 +26,8 @@ const SYNC_RECENT_MS = 5_000;
 /** What is left of a promise that is ending: by default, two heartbeats are missing then. */
 const ENDING_SHARE = 0.6;
 const ENDING_MS_MAX = 500;
+/** What is left of a steady one: by default, no heartbeat is missing. */
+const STEADY_SHARE = 0.7;
 /** The wall clock and the monotonic one drift apart by less than this between two looks, unless the machine slept. */
 const CLOCK_JUMP_MS_MAX = 50;
 /** Readings of both clocks that are further apart than this do not count. */
@@ -143,6 +145,16 @@ export class LivenessMain implements Liveness {
     const words = this.#words.get(node);
     const soon_ms = this.#clock.monotonic_ms() + Math.min(ENDING_MS_MAX, ENDING_SHARE * this.#options.promise_ms);
     return words !== undefined && !this.#memory.lastsUntil(words.slot, soon_ms);
+  }
+
+  isSupportSteady(node: NodeId, for_ms: number): boolean {
+    if (node === this.#self) return true;
+    const words = this.#words.get(node);
+    if (words === undefined || this.supportFrom(node) === 0) return false;
+    const now_ms = this.#clock.monotonic_ms();
+    const left_ms = Math.max(for_ms, STEADY_SHARE * this.#options.promise_ms);
+    const isTaken = words.until_ms - now_ms > Math.max(for_ms, STEADY_SHARE * words.length_ms);
+    return isTaken && this.#memory.lastsUntil(words.slot, now_ms + left_ms);
   }
 
   supportFrom(node: NodeId): number {

@@ -13,6 +13,7 @@ import type { GroupRecord } from './group-record.ts';
 
 /** For transactions that are under way, and for a checkpoint. */
 const ROOM_BYTES_MIN = 64 * 1024 * 1024;
+const AMPLE_BYTES = 32 * ROOM_BYTES_MIN;
 /** Once full, a disk needs so much more; taking the reserve back must not fill it again. */
 const MARGIN_BYTES = 4 * SPACE_LEFT_BYTES;
 
@@ -26,6 +27,8 @@ export function lacksRoom({ primary, voters, k }: GroupRecord, isFull: (node: No
 export class DiskGuard {
   /** The disk of this node has too little room for PostgreSQL. */
   isFull = false;
+  /** So much that a look every second is enough. */
+  hasAmpleRoom = false;
   readonly #server: Pick<LocalServer, 'setReadOnly'>;
   readonly #folder: string;
   readonly #log: Logger;
@@ -55,6 +58,7 @@ export class DiskGuard {
     if (isFull && !this.isFull) this.#log.error({ bytes }, 'the disk is too full for PostgreSQL; free some space');
     if (!isFull && this.isFull) this.#log.info({ bytes }, 'the disk has room for PostgreSQL again');
     this.isFull = isFull;
+    this.hasAmpleRoom = bytes >= AMPLE_BYTES;
     await this.#keepReserve(!isFull).catch((error: unknown) => this.#log.debug({ error }, 'no reserve for PostgreSQL'));
     this.#isMeasuring = false;
   }

@@ -7,6 +7,7 @@ import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
 import type { NodeHealth } from '../../cluster/health/node-health.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
+import { Activity } from './activity.ts';
 import type { FolderHistory } from './folder-history.ts';
 import { addressed, type GroupAnswer, type GroupCall, GroupCalls, type MemberReport } from './group-calls.ts';
 import { GROUP_SECTION, type GroupId, type GroupRecord, readGroup } from './group-record.ts';
@@ -42,6 +43,7 @@ export interface GroupOptions {
   /** The support that this node gives. */
   readonly supportFor: (node: NodeId) => number;
   readonly isSupportEnding: (node: NodeId) => boolean;
+  readonly isSupportSteady: (node: NodeId, for_ms: number) => boolean;
   /** False while promises of this node's life before may run on (`Liveness`). */
   readonly mayVote: () => boolean;
 }
@@ -64,6 +66,7 @@ export class GroupLink {
   readonly clock: Clock;
   readonly log: Logger;
   readonly calls: GroupCalls;
+  readonly activity: Activity;
   /** The last of each node, also of a dead one. */
   readonly reports = new Map<NodeId, MemberReport>();
   /** Whether this node has a server; undefined until it has started. */
@@ -81,6 +84,7 @@ export class GroupLink {
     this.clock = options.clock;
     this.log = options.logger;
     this.#answer = answer;
+    this.activity = new Activity(options.clock);
     this.calls = new GroupCalls(options.cluster, options.id);
   }
 
@@ -130,6 +134,7 @@ export class GroupLink {
   }
 
   noteReport(from: NodeId, report: MemberReport): void {
+    if (JSON.stringify(report) !== JSON.stringify(this.reports.get(from))) this.activity.wake();
     this.reports.set(from, report);
     this.#unheard.delete(from);
   }
@@ -152,6 +157,7 @@ export class GroupLink {
    * lease are the group's fence: the catalog's would make each step of a failover wait for a leader of every tablet.
    */
   tell(request: GroupRequest): void {
+    this.activity.wake();
     if (this.#isRepeated(JSON.stringify(request))) return;
     this.log.debug({ request }, 'a change of the PostgreSQL group is asked for');
     this.change(request).catch((error: unknown) =>

@@ -83,7 +83,7 @@ export class LocalMember {
 
   static async start(parts: MemberParts, local: LocalOptions): Promise<LocalMember> {
     const { link } = parts;
-    const { clock, cluster, log } = link;
+    const { activity, clock, cluster, log } = link;
     await mkdir(local.folder, { recursive: true });
     const socket = new StandbySocket({
       folder: local.socketFolder,
@@ -101,6 +101,7 @@ export class LocalMember {
     const support = new LeaseSupport(parts.supportFor);
     const streams = new StandbyStreams(() => link.record);
     const runner = await StepRunner.open({
+      activity,
       clock,
       logger: log,
       server: local.server,
@@ -150,7 +151,7 @@ export class LocalMember {
     streams: StandbyStreams,
     support: LeaseSupport,
   ) {
-    const { clock, log } = link;
+    const { activity, clock, log } = link;
     this.#link = link;
     this.#view = view;
     this.#guestReports = guestReports;
@@ -160,11 +161,16 @@ export class LocalMember {
     this.#socket = socket;
     this.#support = support;
     this.streams = streams;
+    socket.onChange = () => activity.wake();
+    streams.onChange = () => activity.wake();
     streams.onConfirmed = () => {
       if (link.record?.phase === 'opening') runner.wake();
     };
     this.admission = new StandbyAdmission(server, (node) => this.#mayCascade(node));
-    this.#unwatch = server.watch(() => this.admission.look());
+    this.#unwatch = server.watch(() => {
+      activity.wake();
+      this.admission.look();
+    });
     this.#retention = new LogRetention(server, log);
     this.#diskGuard = new DiskGuard(server, folder, log);
     this.#commitWatch = new CommitWatch(server);
@@ -172,8 +178,10 @@ export class LocalMember {
     this.#retryWatch = new RetryWatch(server, socket);
     this.#slots = new SlotKeeper(server, link);
     this.#timers = [
-      clock.every(REPORT_MS, () => this.#sendReports()),
-      clock.every(WITNESS_MS, () => this.#tellWitnesses()),
+      // A server that hangs causes no event.
+      clock.every(REPORT_MS, () => this.#stallWatch.look(clock.monotonic_ms())),
+      activity.every(REPORT_MS, () => this.#sendReports()),
+      activity.every(WITNESS_MS, () => this.#tellWitnesses()),
       clock.every(OUTGROWN_MS, () => void server.endOutgrown().catch(() => undefined)),
     ];
   }
@@ -183,6 +191,10 @@ export class LocalMember {
     await this.#runner.stop();
     this.#unwatch();
     await this.#socket.stop();
+  }
+
+  get isSettled(): boolean {
+    return this.#runner.isSettled && !this.#stallWatch.isStalled && this.#diskGuard.hasAmpleRoom;
   }
 
   recordChanged(): void {
@@ -239,10 +251,9 @@ export class LocalMember {
   }
 
   #sendReports(): void {
-    this.#stallWatch.look(this.#link.clock.monotonic_ms());
     this.#slots.look();
     const report = this.#withStall(this.report());
-    this.#link.reports.set(this.#link.self, report);
+    this.#link.noteReport(this.#link.self, report);
     this.#keepLog(report);
     void this.#endRetryLoop(report);
     this.#diskGuard.look(this.#view().isFull);

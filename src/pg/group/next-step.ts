@@ -149,6 +149,10 @@ const ABSTAIN_MS = 10_000;
 /** How often a standby may fail to start, or a rewind, before the server is cloned. */
 const FAILURES_MAX = 2;
 
+const SERVING = nothing('serving');
+const FOLLOWING = nothing('following');
+const NO_MEMBER = nothing('no member');
+
 export function nextStep(view: MemberView): Step {
   const { self, record, server, state } = view;
   const isMine = record.primary === self && record.phase !== 'recruiting';
@@ -159,7 +163,7 @@ export function nextStep(view: MemberView): Step {
     return nothing('its own group may have split off; waiting for the catalog');
   }
   if (!hasNode(membersOf(record), self)) {
-    return server.is === 'standby' ? { do: 'fence', why: 'the node is no server of the group' } : nothing('no member');
+    return server.is === 'standby' ? { do: 'fence', why: 'the node is no server of the group' } : NO_MEMBER;
   }
   if (server.is === 'busy' && server.lastRecord === null) return nothing('the server is starting or stopping');
   if (state.systemIdentifier !== '' && state.systemIdentifier !== record.systemIdentifier) {
@@ -179,6 +183,11 @@ export function nextStep(view: MemberView): Step {
   if (record.phase === 'forming') return nothing('another node makes the database');
   if (record.phase === 'recruiting' || record.phase === 'promoting') return inElection(view);
   return asStandby(view);
+}
+
+/** The server is what it should be: no step comes of time passing alone. */
+export function isFinal(step: Step): boolean {
+  return step === SERVING || step === FOLLOWING || step === NO_MEMBER;
 }
 
 /** How the runner writes down what `setSynchronous` was told. */
@@ -247,7 +256,7 @@ function asPrimary(view: MemberView): Step {
   if (!view.holdsLease) return { do: 'fence', why: 'too few nodes stand by this one as primary' };
   if (record.phase === 'switching') return { do: 'hand-over' };
   if (openChange(record) !== null) return changeVoters(view);
-  return isRuled ? nothing('serving') : synchronous;
+  return isRuled ? SERVING : synchronous;
 }
 
 function changeVoters({ record, server, holdsNextLease }: MemberView): Step {
@@ -496,7 +505,7 @@ function asFollower({ self, record, server, preparesFor, hasLostPrimary }: Membe
   // In a move, the first of the new group's servers is to be its primary.
   const guests = record.isForeign && record.readers?.[0]?.node === self ? record.readers : null;
   const isNext = guests !== null || (record.phase === 'switching' && record.target === self);
-  if (!isNext && !hasLostPrimary && preparesFor !== record.epoch) return nothing('following');
+  if (!isNext && !hasLostPrimary && preparesFor !== record.epoch) return FOLLOWING;
   // The rule of the epoch that will be its own, while the primary of this one still serves: on a standby a rule has no effect.
   const own = guests && { voters: [...guests].sort((a, b) => a.node - b.node), k: acknowledgersOf(guests.length) };
   const next = ruleFor({ ...record, ...own, epoch: record.epoch + 1, primary: self });

@@ -10,9 +10,11 @@ import { connect as connectSocket } from 'node:net';
 import { type Duplex, duplexPair, PassThrough } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import type { NodeId } from '../../cluster/view.ts';
+import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
+import type { ClusterView, NodeId } from '../../cluster/view.ts';
 import { freeSpace } from '../../storage/free-space.ts';
 import type { LocalServer } from '../server/local-server.ts';
+import { LOOK_MS } from './activity.ts';
 import { ConnectionStream, join } from './connection-stream.ts';
 import { GatewayTunnels } from './gateway-tunnels.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
@@ -38,8 +40,8 @@ export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
 }
 
 const TICK_MS = 25;
-/** While the cluster has no PostgreSQL. */
-const UNUSED_TICK_MS = 250;
+/** So the group is awake well before a lease runs out. */
+const STEADY_FOR_MS = 3 * LOOK_MS;
 const QUIESCE_MS = 5_000;
 const TUNNEL = 'postgres';
 /** For standbys: leads on when `StandbyAdmission` allows it. */
@@ -55,8 +57,8 @@ export class PostgresGroup {
   readonly #director: GroupDirector;
   readonly #listeners = new Set<() => void>();
   readonly #tunnels = new GatewayTunnels();
-  #timer: Timer | undefined;
-  #tick_ms = 0;
+  #timers: Timer[] = [];
+  #lastView: ClusterView | null = null;
   #local: LocalOptions | null = null;
   #member: LocalMember | null = null;
   #isOff: boolean;
@@ -119,6 +121,8 @@ export class PostgresGroup {
     this.#isOff = isOff;
     await this.use(local);
     this.#unwatch = cluster.catalog.watch(GROUP_SECTION, () => this.#changed());
+    const { activity } = this.#link;
+    this.#timers = [activity.every(TICK_MS, () => this.#tick()), activity.start(() => this.#isSettled())];
     this.#changed();
   }
 
@@ -144,7 +148,7 @@ export class PostgresGroup {
 
   async stop(): Promise<void> {
     this.#unwatch();
-    this.#timer?.cancel();
+    for (const timer of this.#timers) timer.cancel();
     await this.#member?.stop();
   }
 
@@ -220,6 +224,7 @@ export class PostgresGroup {
       this.#link.noteReport(from, call.report);
       return {};
     }
+    this.#link.activity.wake();
     if (call.type === 'quiesce') return { running: await this.#quiesce(call.epoch, call.patience_ms) };
     if (call.type === 'hold-database' || call.type === 'list-databases') return this.#options.answerOthers(call);
     if (call.type === 'room')
@@ -250,6 +255,20 @@ export class PostgresGroup {
     if (running > 0) this.#link.log.warn({ running }, 'transactions did not end in time and are ended');
   }
 
+  /** Whether the group serves, or is not wanted, and no step, change or end of support is to be expected. */
+  #isSettled(): boolean {
+    const { cluster, isSupportSteady } = this.#options;
+    const view = cluster.view();
+    const isSameView = view === this.#lastView;
+    this.#lastView = view;
+    const { record } = this;
+    if (record === null) return this.#isOff && this.#link.gatewayNodes().length === 0;
+    // An older standby takes missing reports for silence.
+    if (!isSameView || record.phase !== 'serving' || !hasVersion(view, ClusterVersion.v0_4)) return false;
+    if (this.#member?.isSettled === false) return false;
+    return view.nodes.every(({ id }) => isSupportSteady(id, STEADY_FOR_MS) && cluster.health.sicknessOf(id) === '');
+  }
+
   #tick(): void {
     this.#link.lookAtPrimary();
     if (this.#options.cluster.leadsMetadata) this.#director.direct(this.record);
@@ -268,12 +287,7 @@ export class PostgresGroup {
   }
 
   #changed(): void {
-    const tick_ms = this.#isOff && this.record === null ? UNUSED_TICK_MS : TICK_MS;
-    if (tick_ms !== this.#tick_ms) {
-      this.#tick_ms = tick_ms;
-      this.#timer?.cancel();
-      this.#timer = this.#options.clock.every(tick_ms, () => this.#tick());
-    }
+    this.#link.activity.wake();
     this.#member?.recordChanged();
     this.#repaint();
   }
@@ -283,6 +297,7 @@ export class PostgresGroup {
     const after = this.#paint();
     if (before !== null && before.text === after.text) return before;
     this.#picture = after;
+    this.#link.activity.wake();
     if (before?.essence !== after.essence) for (const listener of this.#listeners) listener();
     return after;
   }

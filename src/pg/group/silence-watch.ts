@@ -1,6 +1,7 @@
 /**
  * Tells that the primary's node has fallen silent, before its support has run out. Its standbys use that time to prepare for the
- * election. A wrong guess costs them a reconnection, so both its reports and its heartbeats must have stopped.
+ * election. A wrong guess costs them a reconnection, so both its reports and its heartbeats must have stopped. A primary
+ * that sleeps (activity.ts) reports rarely, but wakes when its heartbeats are not answered.
  */
 import type { MemberReport } from './group-calls.ts';
 

@@ -27,8 +27,12 @@ export interface StandbySocketOptions {
 const NOBODY_THERE_MS = 100;
 /** The first command of a WAL receiver after its login, and again before each timeline. */
 const STREAM_ATTEMPT = Buffer.from('IDENTIFY_SYSTEM');
+/** Every message with log in it is longer. */
+const KEEPALIVE_BYTES = 23;
 
 export class StandbySocket {
+  /** The standby has connected or disconnected, or is sent more than a keepalive. */
+  onChange: () => void = () => undefined;
   readonly folder: string;
   readonly #options: StandbySocketOptions;
   readonly #server: Server;
@@ -100,10 +104,12 @@ export class StandbySocket {
 
   #accept(socket: Socket): void {
     this.#connections++;
+    this.onChange();
     socket.on('error', () => undefined);
     socket.on('close', () => {
       this.#kept.delete(socket);
       this.#sockets.delete(socket);
+      this.onChange();
     });
     if (this.#primary !== 0) this.#lead(socket, this.#primary);
     else this.#kept.add(socket);
@@ -115,8 +121,9 @@ export class StandbySocket {
     this.#sockets.set(socket, led);
     const tunnel = connect(primary);
     tunnel.on('error', (error) => logger.debug({ error, primary }, 'a standby was cut off'));
-    tunnel.once('data', () => {
+    tunnel.on('data', (chunk: Buffer) => {
       led.hasAnswered = true;
+      if (chunk.length > KEEPALIVE_BYTES) this.onChange();
     });
     socket.pipe(tunnel);
     socket.on('data', (chunk: Buffer) => {

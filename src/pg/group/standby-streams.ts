@@ -32,6 +32,8 @@ interface Stream {
 
 export class StandbyStreams {
   onConfirmed: () => void = () => undefined;
+  /** A standby has left, or has confirmed another position. */
+  onChange: () => void = () => undefined;
   readonly #record: () => GroupRecord | null;
   readonly #streams = new Set<Stream>();
   #guestLimit: bigint | null = 0n;
@@ -62,13 +64,15 @@ export class StandbyStreams {
     const end = (): void => {
       this.#streams.delete(stream);
       for (const each of [standby, server, gate]) each?.destroy();
+      this.onChange();
     };
     for (const each of [standby, server]) each.on('error', end).on('close', end);
     this.#update();
     standby.pipe(server);
     (gate === null ? server : server.pipe(gate)).pipe(standby);
-    listenTo(stream, () => {
+    listenTo(stream, (hasMoved) => {
       this.#update();
+      if (hasMoved) this.onChange();
       this.onConfirmed();
     });
   }
@@ -102,7 +106,7 @@ function lower(a: bigint | null, b: bigint | null): bigint | null {
 }
 
 /** Keeps the stream's name and positions up to date. Other connections than those for replication are left alone. */
-function listenTo(stream: Stream, confirmed: () => void): void {
+function listenTo(stream: Stream, confirmed: (hasMoved: boolean) => void): void {
   let rest: Buffer = Buffer.alloc(0);
   let hasStarted = false;
   const onData = (chunk: Buffer): void => {
@@ -120,9 +124,10 @@ function listenTo(stream: Stream, confirmed: () => void): void {
         stream.name = words[words.indexOf('application_name') + 1] ?? '';
         hasStarted = true;
       } else if (bytes[at] === COPY_DATA && bytes[at + HEADER_BYTES] === STATUS_UPDATE && end - at >= HEAD_BYTES) {
+        const { flushed, replayed } = stream;
         stream.flushed = bytes.readBigUInt64BE(at + 14);
         stream.replayed = bytes.readBigUInt64BE(at + 22);
-        confirmed();
+        confirmed(stream.flushed !== flushed || stream.replayed !== replayed);
       }
       at = end;
     }

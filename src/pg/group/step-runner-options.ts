@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
+import type { Activity } from './activity.ts';
 import type { FolderHistory } from './folder-history.ts';
 import type { Held } from './group-calls.ts';
 import type { GroupRecord } from './group-record.ts';
@@ -13,6 +14,7 @@ import type { WitnessWatch } from './witness-watch.ts';
 
 export interface StepRunnerOptions {
   readonly clock: Clock;
+  readonly activity: Activity;
   readonly logger: Logger;
   readonly server: LocalServer;
   readonly stateFile: string;

@@ -6,6 +6,7 @@ import { silentLogger } from '../../base/log.ts';
 import { RealClock } from '../../node/real-clock.ts';
 import { needsPostgres, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';
 import { WireClient } from '../server/wire-client.ts';
+import { Activity } from './activity.ts';
 import type { Held } from './group-calls.ts';
 import type { GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
@@ -29,6 +30,7 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
     ) as GroupRecord;
     const server = await rig.server('two');
     const member = await StepRunner.open({
+      activity: new Activity(new RealClock()),
       clock: new RealClock(),
       logger: silentLogger,
       server,

@@ -7,6 +7,7 @@ import { silentLogger } from '../../base/log.ts';
 import { RealClock } from '../../node/real-clock.ts';
 import { needsPostgres, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';
 import type { PostgresServer } from '../server/postgres-server.ts';
+import { Activity } from './activity.ts';
 import type { GroupRecord } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
 import { StepRunner } from './step-runner.ts';
@@ -38,6 +39,7 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
     server = await rig.server('one');
     record = changeGroup(null, { type: 'form', voters: [{ node: 1, name: 'one' }] }, 0) as GroupRecord;
     member = await StepRunner.open({
+      activity: new Activity(new HastyClock()),
       clock: new HastyClock(),
       logger: silentLogger,
       server,

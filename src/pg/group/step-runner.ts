@@ -25,6 +25,7 @@ import { whyNotReplaced } from './last-copy.ts';
 import {
   CUTTING,
   copied,
+  isFinal,
   isWitness,
   type MemberView,
   mayAnswerEmpty,
@@ -118,11 +119,11 @@ export class StepRunner {
     this.#options = options;
     this.#log = options.logger;
     this.#file = file;
-    const { clock, server } = options;
+    const { activity, server } = options;
     this.#unwatch = server.watch(() => this.wake());
     this.#timers.push(
-      clock.every(TICK_MS, () => this.wake()),
-      clock.every(REPORT_MS, () => void this.#measure()),
+      activity.every(TICK_MS, () => this.wake()),
+      activity.every(REPORT_MS, () => void this.#measure()),
     );
   }
 
@@ -134,6 +135,11 @@ export class StepRunner {
   /** The epoch in which its server is primary; 0 when it is not. */
   get primaryEpoch(): number {
     return this.#options.server.state === 'primary' ? this.#primaryEpoch : 0;
+  }
+
+  /** It serves, follows or is no member, and waits for nothing. */
+  get isSettled(): boolean {
+    return isFinal(this.#step) && this.#settings !== null && !this.#wantsCopy;
   }
 
   /** As one that counts in that epoch. */
@@ -702,7 +708,9 @@ export class StepRunner {
     if (server.state !== 'primary' && server.state !== 'standby') return;
     if (!this.#isMeasuring) {
       this.#isMeasuring = true;
-      this.#replayed = (await this.#replayedNow()) ?? this.#replayed;
+      const replayed = await this.#replayedNow();
+      if (replayed !== this.#replayed) this.#options.activity.wake();
+      this.#replayed = replayed ?? this.#replayed;
       this.#isMeasuring = false;
     }
     if (this.#follows !== '' && !this.#isRefused && (await server.isRefusedLog())) this.noteRefused();

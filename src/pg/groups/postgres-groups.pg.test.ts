@@ -40,7 +40,13 @@ async function groupsOn(
       },
     },
   } as unknown as GroupCluster;
-  const liveness = { supportFrom: () => 1, supportFor: () => 1, isSupportEnding: () => false, mayVote: () => true };
+  const liveness = {
+    supportFrom: () => 1,
+    supportFor: () => 1,
+    isSupportEnding: () => false,
+    isSupportSteady: () => true,
+    mayVote: () => true,
+  };
   const groups = new PostgresGroups({ cluster, clock: new RealClock(), logger: silentLogger, ...liveness });
   onTestFinished(() => groups.stop());
   await groups.start({ open, remove: async () => undefined });

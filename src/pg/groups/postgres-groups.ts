@@ -238,7 +238,8 @@ export class PostgresGroups {
         await servers.remove(id);
       });
     }
-    if (this.first.record !== null) this.#timer ??= this.#options.clock.every(TICK_MS, () => this.#keep());
+    // A single group has nothing to keep between changes of the catalog.
+    if (this.#groups.size > 1 || move !== null) this.#timer ??= this.#options.clock.every(TICK_MS, () => this.#keep());
     for (const listener of this.#listeners) listener();
     // After the groups, which watch the catalog too.
     queueMicrotask(() => this.#servers !== null && this.#keep());
