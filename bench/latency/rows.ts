@@ -4,7 +4,17 @@ import { BURST } from './burst.ts';
 import { CQL_QUEUE } from './cql-queue.ts';
 import { CQL_REMOVALS } from './cql-removal.ts';
 import { MIXED } from './mixed.ts';
+import { IDLE, START, WARM_UP } from './new-and-idle.ts';
 import { REDIS_REMOVALS } from './redis-removals.ts';
 import type { LatencyRow } from './row.ts';
 
-export const ROWS: readonly LatencyRow[] = [BURST, MIXED, ...REDIS_REMOVALS, CQL_QUEUE, ...CQL_REMOVALS];
+export const ROWS: readonly LatencyRow[] = [
+  BURST,
+  MIXED,
+  ...REDIS_REMOVALS,
+  CQL_QUEUE,
+  ...CQL_REMOVALS,
+  START,
+  WARM_UP,
+  IDLE,
+];
