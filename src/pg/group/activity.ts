@@ -7,6 +7,7 @@
  *  4. PostgreSQL does not tell of all its changes, so sleeping timers still run together once a second.
  */
 import type { Clock, Timer } from '../../base/clock.ts';
+import { type Logger, silentLogger } from '../../base/log.ts';
 
 export const LOOK_MS = 100;
 const LOOKS_PER_SECOND = 1_000 / LOOK_MS;
@@ -21,10 +22,12 @@ interface Repeated {
 
 export class Activity {
   readonly #clock: Timers;
+  readonly #log: Logger;
   readonly #repeated = new Set<Repeated>();
   #settledLooks = 0;
 
-  constructor(clock: Timers) {
+  constructor(clock: Timers, logger: Logger = silentLogger) {
+    this.#log = logger;
     this.#clock = clock;
   }
 
@@ -53,14 +56,17 @@ export class Activity {
     const wasAsleep = this.isAsleep;
     this.#settledLooks = 0;
     if (!wasAsleep) return;
+    this.#log.debug({}, 'the PostgreSQL group wakes');
     for (const repeated of this.#repeated) this.#arm(repeated);
     this.#clock.endOfTurn(() => this.#runAll());
   }
 
   #rest(): void {
     this.#settledLooks += 1;
-    if (this.#settledLooks === LOOKS_PER_SECOND) for (const { timer } of this.#repeated) timer?.cancel();
-    else if (this.#settledLooks % LOOKS_PER_SECOND === 0) this.#runAll();
+    if (this.#settledLooks === LOOKS_PER_SECOND) {
+      this.#log.debug({}, 'the PostgreSQL group sleeps');
+      for (const { timer } of this.#repeated) timer?.cancel();
+    } else if (this.#settledLooks % LOOKS_PER_SECOND === 0) this.#runAll();
   }
 
   #arm(repeated: Repeated): void {

@@ -84,7 +84,7 @@ export class GroupLink {
     this.clock = options.clock;
     this.log = options.logger;
     this.#answer = answer;
-    this.activity = new Activity(options.clock);
+    this.activity = new Activity(options.clock, options.logger);
     this.calls = new GroupCalls(options.cluster, options.id);
   }
 

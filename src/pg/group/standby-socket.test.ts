@@ -115,3 +115,17 @@ test('who waits and is told to follow as somebody else is let go', async () => {
   await ended;
   clearInterval(dropping);
 });
+
+test('log from the primary counts as a change, and a keepalive does not', async () => {
+  socket.lead(1);
+  const client = await standby();
+  const changesBy = async (bytes: number): Promise<number> => {
+    let changes = 0;
+    socket.onChange = () => changes++;
+    client.write('x'.repeat(bytes - 'hello, '.length));
+    await answer(client);
+    return changes;
+  };
+  await changesBy(100);
+  expect([await changesBy(23), await changesBy(31)]).toEqual([0, 1]);
+});

@@ -34,3 +34,23 @@ test.each([1, 7, 1_000])('a guest gets the log exactly up to its limit, from chu
   streams.limitGuests(null);
   await expect.poll(() => Buffer.concat(chunks)).toEqual(pieces(0, 100, 140, 200, 300));
 });
+
+test('a standby that repeats its position changes nothing', async () => {
+  const streams = new StandbyStreams(() => ({ ...FORMED, phase: 'serving' }));
+  const [[standby, toStandby], [, toServer]] = [duplexPair(), duplexPair()];
+  const events: string[] = [];
+  streams.onChange = () => events.push('change');
+  streams.onConfirmed = () => events.push('confirmed');
+  streams.join(1, toStandby, toServer);
+  const startup = Buffer.from('........replication\0true\0\0');
+  startup.writeUInt32BE(startup.length);
+  const updates = [5n, 5n, 6n].map((flushed) => {
+    const update = Buffer.alloc(39);
+    update.write('d....r');
+    update.writeUInt32BE(38, 1);
+    update.writeBigUInt64BE(flushed, 14);
+    return update;
+  });
+  standby.write(Buffer.concat([startup, ...updates]));
+  await expect.poll(() => events).toEqual(['change', 'confirmed', 'confirmed', 'change', 'confirmed']);
+});
