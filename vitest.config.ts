@@ -5,6 +5,8 @@ const ALONE = [
   'src/doors/postgres/pool/causal-reads.test.ts',
   'src/node/metronome.test.ts',
   'src/node/open-store.test.ts',
+  'src/node/warm-up.test.ts',
+  'src/pg/group/activity.test.ts',
   'src/pg/server/unknown-room.pg.test.ts',
   'src/storage/lmdb-store.test.ts',
 ];

@@ -20,6 +20,7 @@ async function groupsOn(
   beforeChange: (type: string) => Promise<unknown> | undefined = () => undefined,
 ) {
   const fenced: boolean[] = [];
+  const watchers = new Set<() => void>();
   const nodes = VOTERS.map(({ node, name }) => ({ id: node, name, ports: { postgres: 5432 } }));
   const cluster = {
     view: () => ({ self: 2, nodes }),
@@ -31,12 +32,17 @@ async function groupsOn(
     folderHistory: { clusterId: 'a', origin: 'a', rolledBack: 0 },
     catalog: {
       serve: () => undefined,
-      watch: () => () => undefined,
+      watch: (_section: string, watcher: () => void) => {
+        watchers.add(watcher);
+        return () => watchers.delete(watcher);
+      },
       section: () => ({ records: catalog.now }),
       change: async (_section: string, request: DirectoryRequest, { isFenced }: ChangeOptions) => {
         fenced.push(isFenced);
         await beforeChange(request.type);
-        return catalog.change(request);
+        const result = catalog.change(request);
+        for (const watcher of watchers) watcher();
+        return result;
       },
     },
   } as unknown as GroupCluster;
