@@ -4,7 +4,6 @@ import type { Mutation } from './mutation.ts';
 import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 
-const GENERATION = 'src/storage/generation.ts';
 const TURN = 'src/tablet/turn-driver.ts';
 const RECOVERED = 'src/tablet/recovered-state.ts';
 const SEAL = 'src/cluster/backup/seal.ts';
@@ -19,7 +18,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'cache-keeps-a-written-key',
     focus: 'disks',
-    edits: [{ file: GENERATION, find: 'cache.isInUse && !this.isDiscarded', replace: 'false' }],
+    edits: [{ file: 'src/storage/flush-set.ts', find: 'if (!cache.isInUse) return;', replace: 'return;' }],
   },
   {
     name: 'frozen-generation-is-not-read',
@@ -193,9 +192,8 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/tablet/store-flusher.ts',
-        find: 'await store.write(ranges, chained(sets), trailer, { inSteps, givesWay });',
-        replace:
-          'await store.write([], [], trailer);\n    await store.write(ranges, chained(sets), [], { inSteps, givesWay });',
+        find: 'await store.write(ranges, FlushSet.entriesOf(sets), trailer,',
+        replace: 'await store.write([], [], trailer);\n    await store.write(ranges, FlushSet.entriesOf(sets), [],',
       },
     ],
   },

@@ -1,4 +1,5 @@
 /** The store thread: what it writes, and what becomes of a store and a node when it cannot start or dies. */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,9 +7,11 @@ import { pathToFileURL } from 'node:url';
 import type { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
+import { FlushSet } from '../src/storage/flush-set.ts';
+import { StoreThreadCode } from '../src/storage/lmdb-thread.ts';
 import { NodeStore } from '../src/storage/node-store.ts';
 import type { MayRest } from '../src/storage/ordered-store.ts';
-import { type FlushSet, Overlay, type PendingBatch } from '../src/storage/overlay.ts';
+import { Overlay, type PendingBatch } from '../src/storage/overlay.ts';
 import { killCommands, portFlags, RunningCommand } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
 
@@ -28,8 +31,8 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-function open(workerFile = WORKER) {
-  const store = new NodeStore({ path: join(folder, 'store'), workerFile });
+function open(file = WORKER, warn?: (error: unknown) => void) {
+  const store = new NodeStore({ path: join(folder, 'store'), threadCode: new StoreThreadCode(file, warn) });
   stores.push(store);
   return store;
 }
@@ -92,6 +95,43 @@ test.each(['its code is missing', 'the lock file is gone'])('the caller writes w
   if (why === 'the lock file is gone') rmSync(join(folder, 'store', 'lock.mdb'));
   expect(await flush(store, 'a')).toBe(0);
   expect(countOf(store, 'a')).toBe(KEYS);
+});
+
+function workerWith(preloaded: string) {
+  writeFileSync(join(folder, 'worker.mjs'), `${preloaded}; await import('${WORKER}');`);
+  return pathToFileURL(join(folder, 'worker.mjs'));
+}
+
+test('code that was installed since the start is not run, also after a compaction, and that is said once', async () => {
+  const warnings: string[] = [];
+  const store = open(workerWith(''), (error) => warnings.push(String(error)));
+  workerWith('"the next version"');
+  expect(await flush(store, 'a')).toBe(0);
+  await store.compact();
+  expect(await flush(store, 'b')).toBe(0);
+  expect(warnings).toEqual([expect.stringContaining('the package was changed')]);
+});
+
+test('the thread ends although a preloaded module has a timer', async () => {
+  const store = open(workerWith('setInterval(() => {}, 1000)'));
+  expect(await flush(store, 'a')).toBe(3);
+  await expect(store.close()).resolves.toBeUndefined();
+});
+
+test('many small tables are copied in steps', async () => {
+  const store = open();
+  const sets = Array.from({ length: 20 }, (_, table) => {
+    const overlay = new Overlay(store);
+    const batch = overlay.openBatch(1);
+    for (let at = 0; at < 100; at++) batch.put(key(table * 100 + at), Buffer.from('a'));
+    batch.seal();
+    overlay.commit(batch, 1);
+    return overlay.beginFlush() as FlushSet;
+  });
+  const mayRest = vi.fn<MayRest>(() => false);
+  await store.write([], FlushSet.entriesOf(sets), [], undefined, mayRest);
+  expect(mayRest.mock.calls.filter(([written]) => written === 0)).toHaveLength(20);
+  expect(countOf(store, 'a')).toBe(2_000);
 });
 
 test.each([0, 2, 5, 10])('a thread that is ended %i ms into a transaction leaves whole ones', async (delay_ms) => {

@@ -46,8 +46,12 @@ export function allowGarbage(): void {
 
 /** V8 collects when something is allocated, so a node that has become quiet would keep its garbage. */
 function release(): void {
-  // Never touched, so it takes no memory. It makes V8 mark in steps, where `gc()` would stop the event loop.
-  Buffer.allocUnsafeSlow(2 * ALLOWED_BYTES);
+  try {
+    // Never touched, so it takes no memory. It makes V8 mark in steps, where `gc()` would stop the event loop.
+    Buffer.allocUnsafeSlow(2 * ALLOWED_BYTES);
+  } catch {
+    // Under a limit of address space. V8 has collected before it refused.
+  }
   setTimeout(() => void mallocTrim(), COLLECTION_MS).unref();
 }
 

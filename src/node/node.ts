@@ -59,7 +59,7 @@ import {
   registerNodeMetrics,
   registerPostgresMetrics,
 } from './node-metrics.ts';
-import { openStore, STORE_WORKER, sparesIn } from './open-store.ts';
+import { openStore, sparesIn, storeThreadCode } from './open-store.ts';
 import { untilNameResolves } from './own-name.ts';
 import { LocalServers } from './postgres.ts';
 import { POSTGRES_PATIENCE_MS, successorsOf, untilServing } from './postgres-groups.ts';
@@ -602,7 +602,9 @@ export class Node implements NodeApi, AdminSource {
       segmentBytes: walSegment_bytes,
     });
     try {
-      const store = await openStore(join(dataFolder, 'store'), canRebuild, this.#log, { workerFile: STORE_WORKER });
+      const store = await openStore(join(dataFolder, 'store'), canRebuild, this.#log, {
+        threadCode: storeThreadCode(this.#log),
+      });
       return { wal, recovery, ...store };
     } catch (error) {
       await wal.close();

@@ -13,14 +13,21 @@ import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
 import type { LmdbStoreOptions } from '../storage/lmdb-store.ts';
+import { StoreThreadCode } from '../storage/lmdb-thread.ts';
 import { NodeStore } from '../storage/node-store.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 
 /** From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of. */
-export const STORE_WORKER = new URL(
+const STORE_WORKER = new URL(
   `../storage/lmdb-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`,
   import.meta.url,
 );
+
+export function storeThreadCode(logger: Logger): StoreThreadCode {
+  return new StoreThreadCode(STORE_WORKER, (error) =>
+    logger.warn({ error: String(error) }, 'the store thread cannot start, so flushes delay clients; restart the node'),
+  );
+}
 
 export function sparesIn(dataFolder: string, logger: Logger): Spares {
   const folder = join(dataFolder, 'store.spare');
@@ -39,7 +46,7 @@ export async function openStore(
   folder: string,
   canRebuild: boolean,
   logger: Logger,
-  more: Pick<LmdbStoreOptions, 'checkedBytesMax' | 'workerFile'> = {},
+  more: Pick<LmdbStoreOptions, 'checkedBytesMax' | 'threadCode'> = {},
 ): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'>> {
   const options = { path: folder, nextTurn, now_ms: () => performance.now(), ...more };
   const aside = `${folder}.damaged`;

@@ -31,7 +31,7 @@ import { type Reading, readInBackground } from './lmdb-pages.ts';
 import { checkPart, checkStoreFile, DAMAGED_KEYS_MAX, type StoreCheck } from './lmdb-store-check.ts';
 import { RESERVE_BYTES, StoreRoom } from './lmdb-store-room.ts';
 import { estimateRanges } from './lmdb-store-size.ts';
-import { StoreThread } from './lmdb-thread.ts';
+import { StoreThread, type StoreThreadCode } from './lmdb-thread.ts';
 import { LmdbWrite } from './lmdb-write.ts';
 import type { MayRest } from './ordered-store.ts';
 import {
@@ -60,8 +60,8 @@ export interface LmdbStoreOptions {
   readonly checkedBytesMax?: number;
   /** Called whenever a read, a write or a check has met what may be damage. */
   readonly suspectDamage?: () => void;
-  /** The built lmdb-worker.ts. Without it, everything is written by the caller's thread. */
-  readonly workerFile?: URL;
+  /** Without it, everything is written by the caller's thread. */
+  readonly threadCode?: StoreThreadCode;
 }
 
 const EIO = 5;
@@ -106,7 +106,7 @@ export class LmdbStore implements OrderedStore {
       nextTurn = () => Promise.resolve(),
       now_ms = () => 0,
       suspectDamage = () => undefined,
-      workerFile,
+      threadCode,
     }: LmdbStoreOptions,
     database: LmdbDatabase,
     check: Pick<StoreCheck, 'damagedKeys'> | null,
@@ -116,7 +116,7 @@ export class LmdbStore implements OrderedStore {
     this.#nextTurn = nextTurn;
     this.#now_ms = now_ms;
     this.#room = new StoreRoom(`${path}/${FILE_NAME}`);
-    this.#thread = workerFile && new StoreThread(workerFile, path, database);
+    this.#thread = threadCode && new StoreThread(threadCode, path, database);
     this.#suspectDamage = suspectDamage;
     this.damagedKeys = check?.damagedKeys ?? [];
     this.isUnchecked = check === null;

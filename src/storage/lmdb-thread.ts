@@ -44,21 +44,49 @@ export type ToStoreThread = StoreJob | 'continue' | 'stop';
 /** A number is that of the changes in a transaction that has ended. */
 export type FromStoreThread = 'ready' | 'done' | 'full' | number;
 
-export class StoreThread {
-  readonly #file: URL;
-  readonly #database: LmdbDatabase;
+/** What the threads of a node's stores run: the code that was installed when the node started. */
+export class StoreThreadCode {
+  readonly file: URL;
   readonly #identity: string;
+  #warn: ((error: unknown) => void) | undefined;
+
+  /** `file` is the built lmdb-worker.ts. `warn` is told of the first thread that cannot start. */
+  constructor(file: URL, warn?: (error: unknown) => void) {
+    this.file = file;
+    this.#identity = this.#identityNow();
+    this.#warn = warn;
+  }
+
+  get isReplaced(): boolean {
+    return this.#identityNow() !== this.#identity;
+  }
+
+  failedToStart(error: unknown): void {
+    this.#warn?.(error);
+    this.#warn = undefined;
+  }
+
+  #identityNow(): string {
+    const stats = statSync(this.file, { throwIfNoEntry: false });
+    return [stats?.ino, stats?.mtimeMs, stats?.size].join();
+  }
+}
+
+export class StoreThread {
+  readonly #code: StoreThreadCode;
+  readonly #database: LmdbDatabase;
+  readonly #inodes: string;
   #running: RunningThread | null = null;
   #stopped: Promise<void> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(file: URL, path: string, database: LmdbDatabase) {
-    this.#file = file;
+  constructor(code: StoreThreadCode, path: string, database: LmdbDatabase) {
+    this.#code = code;
     this.#database = database;
-    this.#identity = this.#identityAt(path);
+    this.#inodes = inodesAt(path);
   }
 
-  /** False when the caller has to write it: it is small, the thread cannot start, or the disk is full. Rejects once the thread has died. */
+  /** False when the caller has to write it: it is small, the thread cannot start, or memory or disk are full. Rejects once the thread has died. */
   async write(write: StoreWrite, entries: Iterable<StoreChange>, mayRest?: MayRest): Promise<boolean> {
     if (this.#running?.failure) throw this.#running.failure;
     const tables = tablesOf(entries);
@@ -97,22 +125,16 @@ export class StoreThread {
   async #start(path: string): Promise<RunningThread | null> {
     await this.#stopped;
     try {
-      if (this.#identityAt(path) !== this.#identity) return null;
-      const thread = new RunningThread(this.#file, path);
+      if (this.#code.isReplaced) throw new Error('the package was changed after the node had started');
+      if (inodesAt(path) !== this.#inodes) throw new Error(`the files in ${path} are not those that the node has open`);
+      const thread = new RunningThread(this.#code.file, path);
       await thread.answer();
       return thread;
-    } catch {
-      // Out of threads, files or memory: slower is better than not at all.
+    } catch (error) {
+      // Also when out of threads, files or memory: slower is better than not at all.
+      this.#code.failedToStart(error);
       return null;
     }
-  }
-
-  /** The thread must find the files that this process has open, and not the code of a version that was installed since. */
-  #identityAt(path: string): string {
-    const [code, data, lock] = [this.#file, `${path}/${FILE_NAME}`, `${path}/${LOCK_NAME}`].map((file) =>
-      statSync(file, { throwIfNoEntry: false }),
-    );
-    return [code?.ino, code?.ctimeMs, data?.ino, lock?.ino].join();
   }
 
   #stopWhenQuiet(): void {
@@ -123,6 +145,10 @@ export class StoreThread {
       else this.#stopWhenQuiet();
     }, UNUSED_MS).unref();
   }
+}
+
+function inodesAt(path: string): string {
+  return [FILE_NAME, LOCK_NAME].map((name) => statSync(`${path}/${name}`, { throwIfNoEntry: false })?.ino).join();
 }
 
 /** Null for entries that are not handed over. */
@@ -164,13 +190,18 @@ class RunningThread {
 
   async write(write: StoreWrite, tables: readonly KeyTable[], rests: Rests): Promise<boolean> {
     const bytes = copyBytesOf(tables);
-    if (bytes > this.#memory.byteLength) this.#memory = new SharedArrayBuffer(2 ** Math.ceil(Math.log2(bytes)));
+    try {
+      if (bytes > this.#memory.byteLength) this.#memory = new SharedArrayBuffer(2 ** Math.ceil(Math.log2(bytes)));
+    } catch {
+      return false;
+    }
     const places = [];
     let at = 0;
     for (const table of tables) {
       for (const _ of table.copyTo(this.#memory, at)) await rests.afterCopying();
       places.push({ at, end: table.end });
       at += table.copyBytes;
+      await rests.afterCopying();
     }
     let answer = await this.answer({ ...write, memory: this.#memory, tables: places });
     for (; typeof answer === 'number'; answer = await this.answer('continue')) await rests.afterWriting(answer);

@@ -46,3 +46,5 @@ async function write(job: StoreJob): Promise<'done' | 'full'> {
 
 for (let job = await say('ready'); typeof job === 'object'; ) job = await say(await write(job));
 await database.close();
+// Ends this thread only. A preloaded module with a timer would keep it alive.
+process.exit(0);

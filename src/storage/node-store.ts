@@ -10,10 +10,10 @@ import { FolkmootError } from '../base/errors.ts';
 import { collectChanges } from './collect-changes.ts';
 import { FILE_NAME, LOCK_NAME } from './lmdb-database.ts';
 import { LmdbStore, type LmdbStoreOptions } from './lmdb-store.ts';
-import type { MayRest } from './ordered-store.ts';
 import {
   type ByteKey,
   type KeyRange,
+  type MayRest,
   type OrderedStore,
   type ScrubbedPart,
   type StoreChange,
@@ -88,7 +88,8 @@ export class NodeStore implements OrderedStore {
     return this.#asWriter(async () => {
       if (this.#failure !== null) throw this.#failure;
       const copy = this.#copy;
-      if (copy === null) return await this.#current.write(ranges, entries, trailer, whenFull, mayRest);
+      const rests: MayRest = (written) => mayRest?.(written) === true && this.#compaction === null;
+      if (copy === null) return await this.#current.write(ranges, entries, trailer, whenFull, rests);
       const changes = await collectChanges(entries, this.#options.nextTurn);
       const givesWay = (): boolean => {
         // The compaction cannot end by itself while this write waits for the room that its copy has.

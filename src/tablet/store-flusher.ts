@@ -11,10 +11,10 @@ import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { gaveUpWaitingForRoom, StoreFullError } from '../storage/errors.ts';
 import { FlushSet } from '../storage/flush-set.ts';
-import type { MayRest } from '../storage/ordered-store.ts';
 import {
   type ByteKey,
   type KeyRange,
+  type MayRest,
   type OrderedStore,
   STORE_TRANSACTION_BYTES,
   STORE_TRANSACTION_CHANGES_MAX,
@@ -36,6 +36,8 @@ const AHEAD_FACTOR = 2;
 const HEAD_START_PART = 1 / 128;
 /** With less on the disk, the log and what was deleted should go at once. */
 const RESTING_FREE_BYTES_MIN = 1024 ** 3;
+/** Other tablets keep their log for as long as a flush lasts. */
+const RESTING_MS_MAX = 30_000;
 const CORRECTING_TURN_MS = 1;
 
 export interface StoreFlusherOptions extends FlushScheduleOptions {
@@ -306,14 +308,16 @@ export class StoreFlusher {
 
   /** A flush that nobody waits for is spread in time, and so is the correction of the read caches. */
   #paceOf(sets: readonly FlushSet[]): MayRest {
-    const { queue, limits, freeBytes } = this.#options;
+    const { clock, queue, limits, freeBytes } = this.#options;
+    const until_ms = clock.monotonic_ms() + RESTING_MS_MAX;
     const changes = sets.reduce((sum, set) => sum + set.entryCount, 1);
     const freedBytes = sets.reduce((sum, set) => sum + set.heldBytes, 0);
     const allowedBytes = this.#heldNow() + limits.overlayBytesMax * HEAD_START_PART;
     return (written) => {
       if (written > 0) sets.some((set) => set.correctCache());
       if (this.#urgent > 0 || queue.waiting > 0 || this.#isStopped || !this.#isStarted) return false;
-      if (this.#told.delay_ms > 0 || freeBytes() < RESTING_FREE_BYTES_MIN) return false;
+      if (this.#told.delay_ms > 0 || freeBytes() < RESTING_FREE_BYTES_MIN || clock.monotonic_ms() > until_ms)
+        return false;
       return this.#heldNow() <= allowedBytes + (Math.min(1, written / changes) * freedBytes) / AHEAD_FACTOR;
     };
   }
