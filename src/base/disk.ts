@@ -9,8 +9,11 @@ export interface Disk {
   makeFolder(folder: string): Promise<void>;
   /** Opens an existing file for reading and writing. What can be read of it is durable when this resolves. */
   open(path: string): Promise<DiskFile>;
-  /** Creates a file (it must not exist) with `size` zero bytes that are allocated and durable when this resolves. */
-  create(path: string, size: number): Promise<DiskFile>;
+  /**
+   * Creates a file (it must not exist) with `size` zero bytes that are allocated and durable when this resolves. For as long as `mayRest`
+   * allows it, that is spread in time, so that other writes do not wait behind it.
+   */
+  create(path: string, size: number, mayRest?: (filledBytes: number) => boolean): Promise<DiskFile>;
   /** Whole contents of a small file. */
   readFile(path: string): Promise<Buffer>;
   /** Replaces a small file atomically and durably (write aside, sync, rename, sync the folder). */

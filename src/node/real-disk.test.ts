@@ -32,6 +32,12 @@ function write(file: DiskFile, position: number, data: Uint8Array): Promise<void
 describe.each([true, false])('the real disk (O_DSYNC: %s)', (useDsync) => {
   const disk: Disk = new RealDisk({ useDsync });
 
+  it('creates a whole file although it rests for a part of it', async () => {
+    const size = 2 * 1024 * 1024 + 4_096;
+    await (await disk.create(join(folder, 'a'), size, (filledBytes) => filledBytes < size / 4)).close();
+    expect(fs.readFileSync(join(folder, 'a')).equals(Buffer.alloc(size))).toBe(true);
+  });
+
   it('makes folders and lists them', async () => {
     const deep = join(folder, 'a', 'b', 'c');
     await disk.makeFolder(deep);

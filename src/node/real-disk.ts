@@ -10,8 +10,10 @@
  *
  * Elsewhere it is write and fdatasync: macOS has O_DSYNC, but only fdatasync (F_FULLFSYNC in libuv) reaches the medium.
  */
+
 import fs from 'node:fs';
 import { dirname } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { assert } from '../base/assert.ts';
 import type { Disk, DiskFile } from '../base/disk.ts';
 import { bytesIn } from '../base/insertions.ts';
@@ -21,6 +23,11 @@ import { freeSpace, noSpace } from '../storage/free-space.ts';
 const FILL_BYTES = 64 * 1024;
 /** So many are under way together, since a busy event loop turns seldom. */
 const FILL_WRITES = 16;
+/** Without hurry, so many are synced together, and a rest follows. A sync of the whole file would hold up the log for tens of milliseconds. */
+const RESTING_FILL_WRITES = 4;
+const REST_MS = 10;
+/** With less on the disk, the room is taken at once. */
+const RESTING_FREE_BYTES_MIN = 1024 ** 3;
 
 export interface RealDiskOptions {
   /** Default: on Linux. */
@@ -62,19 +69,26 @@ export class RealDisk implements Disk {
     }
   }
 
-  async create(path: string, size: number): Promise<DiskFile> {
+  async create(path: string, size: number, mayRest?: (filledBytes: number) => boolean): Promise<DiskFile> {
     // What does not fit is not tried: it would take the last bytes from everybody else on the disk for a while.
-    if ((await freeSpace(dirname(path))).bytes < size) throw noSpace(path, size);
+    const freeBytes = (await freeSpace(dirname(path))).bytes;
+    if (freeBytes < size) throw noSpace(path, size);
     const handle = await fs.promises.open(path, 'wx', PRIVATE);
     try {
       // Zeros are written, not only reserved: a later write into reserved blocks changes metadata and costs a journal
       // commit in its fdatasync.
       const zeros = Buffer.alloc(Math.min(FILL_BYTES, size));
-      for (let from = 0; from < size; from += FILL_WRITES * FILL_BYTES) {
-        const starts = Array.from({ length: FILL_WRITES }, (_, index) => from + index * FILL_BYTES);
+      for (let from = 0; from < size; ) {
+        const rests = freeBytes >= RESTING_FREE_BYTES_MIN && mayRest?.(from) === true;
+        const length = rests ? RESTING_FILL_WRITES : FILL_WRITES;
+        const starts = Array.from({ length }, (_, index) => from + index * FILL_BYTES);
         const writes = starts.map((at) => fill(handle, zeros, at, Math.min(size, at + FILL_BYTES)));
         await Promise.allSettled(writes);
         await Promise.all(writes);
+        from += length * FILL_BYTES;
+        if (!rests || from >= size) continue;
+        await handle.datasync();
+        await sleep(REST_MS);
       }
       await handle.sync();
     } catch (error) {

@@ -30,8 +30,8 @@ export class WatchedDisk implements Disk {
     return new WatchedFile(await this.#disk.open(path), this.#watcher, this.#delay_ms);
   }
 
-  async create(path: string, size: number): Promise<DiskFile> {
-    return new WatchedFile(await this.#disk.create(path, size), this.#watcher, this.#delay_ms);
+  async create(path: string, size: number, mayRest?: (filledBytes: number) => boolean): Promise<DiskFile> {
+    return new WatchedFile(await this.#disk.create(path, size, mayRest), this.#watcher, this.#delay_ms);
   }
 
   readFile(path: string): Promise<Buffer> {

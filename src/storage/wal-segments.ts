@@ -11,6 +11,9 @@ import type { Logger } from '../base/log.ts';
 import { isDiskFull, WalFullError, WalWriteError } from './errors.ts';
 import { segmentName, spareName } from './wal-format.ts';
 
+/** A flush of busy tablets frees many segments at once. Removing them stalls some disks, and they would soon be made anew. */
+const BUSY_SPARES_FACTOR = 16;
+
 export class WalSegment {
   readonly number: number;
   readonly file: DiskFile;
@@ -52,14 +55,18 @@ export class WalSegments {
   readonly #spares: string[];
   #nextNumber: number;
   #spareCounter = 0;
+  #sparesMax: number;
   #prepared: PreparedSegment | null;
   /** False from when a segment is taken until its first batch is durable. */
   #begun = true;
   #work: Promise<void> = Promise.resolve();
+  /** Callers that wait for the queue. */
+  #waiting = 0;
 
   constructor(options: WalSegmentsOptions) {
     this.#options = options;
     this.#spares = [...options.spares];
+    this.#sparesMax = options.spareSegmentsMax;
     this.#nextNumber = options.lastNumber + 1;
     this.#prepared = options.prepared;
     for (const name of options.spares) {
@@ -84,15 +91,16 @@ export class WalSegments {
     return prepared;
   }
 
-  /** The first batch of the segment that was taken last is durable: the one after it may be prepared. */
-  begun(): void {
+  /** The first batch of the segment that was taken last is durable: the one after it may be prepared, well ahead of `usedBytes`. */
+  begun(usedBytes: () => number): void {
     this.#begun = true;
-    this.prepare();
+    const headStartBytes = this.#options.segmentBytes / 8;
+    this.prepare((filledBytes) => this.#waiting === 0 && usedBytes() < headStartBytes + filledBytes / 2);
   }
 
   /** Waits for, or makes, a segment of at least `bytesNeeded`. Rejects with `WalFullError` or `WalWriteError`. */
   async obtain(bytesNeeded: number): Promise<PreparedSegment> {
-    return await this.#enqueue(async () => {
+    return await this.#waitFor(async () => {
       const ready = this.take(bytesNeeded);
       if (ready !== null) return ready;
       this.#begun = false;
@@ -104,11 +112,11 @@ export class WalSegments {
   }
 
   /** Prepares the next segment in the background. */
-  prepare(): void {
+  prepare(mayRest?: (filledBytes: number) => boolean): void {
     void this.#enqueue(async () => {
       if (this.#prepared !== null || !this.#begun) return;
       try {
-        this.#prepared = await this.#make(this.#options.segmentBytes);
+        this.#prepared = await this.#make(this.#options.segmentBytes, mayRest);
         this.spaceError = null;
       } catch (error) {
         const isKnown = this.spaceError !== null;
@@ -121,11 +129,11 @@ export class WalSegments {
   /** The segment is not needed any more: keep its file for later, or remove it. */
   recycle(segment: WalSegment): void {
     void this.#enqueue(async () => {
-      const { disk, folder, logger, segmentBytes, spareSegmentsMax } = this.#options;
+      const { disk, folder, logger, segmentBytes } = this.#options;
       const path = this.path(segment.number);
       try {
         await segment.file.close();
-        if (segment.file.size === segmentBytes && this.#spares.length < spareSegmentsMax) {
+        if (segment.file.size === segmentBytes && this.#spares.length < this.#sparesMax) {
           await this.#keepAsSpare(path);
         } else {
           await disk.remove(path);
@@ -139,19 +147,29 @@ export class WalSegments {
     if (this.#prepared === null && this.#begun) this.prepare();
   }
 
+  keepManySpares(keeps: boolean): void {
+    const { disk, folder, logger, spareSegmentsMax } = this.#options;
+    this.#sparesMax = spareSegmentsMax * (keeps ? BUSY_SPARES_FACTOR : 1);
+    for (const name of this.#spares.splice(this.#sparesMax)) {
+      this.#enqueue(() => disk.remove(`${folder}/${name}`)).catch((error: unknown) =>
+        logger.warn({ error, folder, name }, 'a spare WAL segment could not be removed'),
+      );
+    }
+  }
+
   /** Resolves when the folder is at rest. */
   async settled(): Promise<void> {
     await this.#work;
   }
 
   async close(): Promise<void> {
-    await this.#enqueue(async () => {
+    await this.#waitFor(async () => {
       await this.#prepared?.file.close();
       this.#prepared = null;
     });
   }
 
-  async #make(size: number): Promise<PreparedSegment> {
+  async #make(size: number, mayRest?: (filledBytes: number) => boolean): Promise<PreparedSegment> {
     const { disk, segmentBytes } = this.#options;
     const number = this.#nextNumber;
     const path = this.path(number);
@@ -160,7 +178,7 @@ export class WalSegments {
       if (file === null) {
         // What a failed attempt left must not be in the way.
         await disk.remove(path);
-        file = await disk.create(path, size);
+        file = await disk.create(path, size, mayRest);
       }
       assert(file.size >= size, 'a segment has the size that was asked for');
       this.#nextNumber += 1;
@@ -197,6 +215,14 @@ export class WalSegments {
     const name = spareName(this.#spareCounter);
     await this.#options.disk.rename(path, `${this.#options.folder}/${name}`);
     this.#spares.push(name);
+  }
+
+  #waitFor<T>(task: () => Promise<T>): Promise<T> {
+    this.#waiting += 1;
+    return this.#enqueue(() => {
+      this.#waiting -= 1;
+      return task();
+    });
   }
 
   #enqueue<T>(task: () => Promise<T>): Promise<T> {

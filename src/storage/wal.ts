@@ -193,6 +193,11 @@ export class Wal {
     return Math.max(0, left + this.#segments.preparedBytes - this.openBytes);
   }
 
+  /** True while writes go on and the disk has room: freed segments are kept for them. False removes all but a few. */
+  keepManySpares(keeps: boolean): void {
+    if (this.#state === State.running) this.#segments.keepManySpares(keeps);
+  }
+
   /** Does anew what has failed for want of room. To be called now and then while there is a `spaceError`. */
   tryAgain(): void {
     if (this.#state === State.closed || this.#state === State.failed) return;
@@ -426,7 +431,8 @@ export class Wal {
     assert(this.#writingSequence === this.#durableBatch + 1, 'batches become durable in their order');
     this.#durableBatch = this.#writingSequence;
     // Only now: that the next segment's file exists proves to recovery that this one was begun.
-    if (this.#writingSequence === this.#files[this.#files.length - 1]?.firstSequence) this.#segments.begun();
+    if (this.#writingSequence === this.#files[this.#files.length - 1]?.firstSequence)
+      this.#segments.begun(() => this.#position);
     batch.reset();
     this.#spare = batch;
     this.#writing = null;

@@ -20,7 +20,7 @@ const BUSY_CHANGES_FACTOR = 5;
 /** Fewer changes are not worth waiting for more. */
 const BUSY_CHANGES_MIN = 1_000;
 /** The log grows for as long as a tablet waits. */
-const BUSY_FREE_BYTES_MIN = 4 * 1024 ** 3;
+export const BUSY_FREE_BYTES_MIN = 4 * 1024 ** 3;
 /** From the flush that prepares a split or merge to the one that its writers wait for. */
 const KEEP_FREE_MS = 2_000;
 

@@ -20,7 +20,7 @@ import {
   STORE_TRANSACTION_CHANGES_MAX,
 } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
-import { FlushSchedule, type FlushScheduleOptions } from './flush-schedule.ts';
+import { BUSY_FREE_BYTES_MIN, FlushSchedule, type FlushScheduleOptions } from './flush-schedule.ts';
 import type { LogRetention } from './log-retention.ts';
 import type { StoreQueue } from './store-queue.ts';
 import type { Tablet } from './tablet.ts';
@@ -101,7 +101,7 @@ export class StoreFlusher {
 
   #wake(): void {
     if (!this.#isStarted || this.#timers.length > 0) return;
-    const { clock } = this.#options;
+    const { clock, wal, freeBytes } = this.#options;
     this.#timers = [
       clock.every(this.#schedule.round_ms, () => {
         this.#schedule.noteRound(this.#unflushed);
@@ -110,12 +110,14 @@ export class StoreFlusher {
       clock.every(PACE_INTERVAL_MS, () => {
         this.#setPace();
         if (this.#unflushed.size === 0 && this.#pace.delay_ms === 0) this.#sleep();
+        else wal.keepManySpares(freeBytes() >= BUSY_FREE_BYTES_MIN);
       }),
     ];
   }
 
   #sleep(): void {
     for (const timer of this.#timers.splice(0)) timer.cancel();
+    this.#options.wal.keepManySpares(false);
   }
 
   #setPace(): void {
