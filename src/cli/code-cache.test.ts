@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { CodeCache } from './code-cache.ts';
 
 let folder: string;
@@ -44,6 +44,14 @@ test.each([
   for (const file of cached()) writeFileSync(file, spoil(readFileSync(file)));
   expect(run()).toBe('one');
   expect(inodes()[0]).not.toBe(first);
+});
+
+test('another release of Node.js does not take the files, though its V8 has the same version', () => {
+  run();
+  const { version } = process;
+  onTestFinished(() => void Object.defineProperty(process, 'version', { value: version }));
+  Object.defineProperty(process, 'version', { value: `${version}1` });
+  expect([run(), cached().length]).toEqual(['one', 4]);
 });
 
 test('code runs where no cache can be written', () => {

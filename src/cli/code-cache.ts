@@ -5,6 +5,7 @@
  *   a file of the cache:  CRC-32 of the bundle's path, its text and the rest (4)  what V8 has serialized
  *
  * V8 compares only its version, its flags and the length of the text, and crashes on damaged bytes; hence the checksum.
+ * Releases of Node.js patch V8 without changing that version, so each has files of its own.
  */
 import { accessSync, constants, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -61,7 +62,7 @@ export class CodeCache {
   #compile(path: string): Script {
     const source = readFileSync(path);
     const sourceChecksum = crc32(source, crc32(path));
-    const file = join(this.#folder, `${basename(path)}.${cachedDataVersionTag()}`);
+    const file = join(this.#folder, `${basename(path)}.${process.version}-${process.arch}-${cachedDataVersionTag()}`);
     const cachedData = readChecked(file, sourceChecksum);
     const text = `(function (exports, require, module, __filename, __dirname) {${source.toString()}\n})`;
     const script = new Script(text, { filename: path, cachedData });
