@@ -15,6 +15,8 @@ const CHURN_MS = 20_000;
 const CHURNERS = 16;
 const KEY = '{k}';
 
+/** To the single-endpoint port of the node with that index. */
+type Connect = (node?: number) => Redis;
 type Words = [string, ...(string | number)[]];
 
 interface Removal {
@@ -106,14 +108,13 @@ export const REDIS_REMOVALS: readonly LatencyRow[] = [
 
 async function onCluster(
   { root, folder }: Setup,
-  measure: (cluster: FolkmootCluster, connect: () => Redis) => Promise<Figures>,
+  measure: (cluster: FolkmootCluster, connect: Connect) => Promise<Figures>,
 ): Promise<Figures> {
   const cluster = await FolkmootCluster.create({ root, folder, nodeCount: 3 });
-  const { host, port } = cluster.nodes[0] as { host: string; port: number };
   const clients: Redis[] = [];
   try {
-    return await measure(cluster, () => {
-      // The single-endpoint port.
+    return await measure(cluster, (node = 0) => {
+      const { host, port } = cluster.nodes[node] as { host: string; port: number };
       const client = new Redis({ host, port: port + 1, enableReadyCheck: false });
       clients.push(client);
       return client;
@@ -128,14 +129,17 @@ const numbersFrom = (first: number, count: number): number[] => Array.from({ len
 
 async function measureRemoval(
   cluster: FolkmootCluster,
-  connect: () => Redis,
+  connect: Connect,
   removal: Removal,
   scale: number,
 ): Promise<Figures> {
   const [client, other] = [connect(), connect()];
   const [removed, kept] = [Math.round(REMOVED * scale), Math.round(KEPT * scale)];
   const commands = removal.remove(removed, kept);
-  if (commands.includes(EXPIRE)) await client.config('SET', 'active-expire-enabled', 'no');
+  // Each node has a setting of its own.
+  const nodes = cluster.nodes.map((_, node) => connect(node));
+  const tellAll = (words: Words) => Promise.all(nodes.map((node) => node.call(...words)));
+  if (commands.includes(EXPIRE)) await tellAll(['CONFIG', 'SET', 'active-expire-enabled', 'no']);
   let filled = 0;
   const fill = async (): Promise<void> => {
     while (filled < removed + kept) {
@@ -160,7 +164,7 @@ async function measureRemoval(
     await other.ping();
   };
   const probing = probe();
-  for (const command of commands) await client.call(...command);
+  for (const command of commands) await (command === EXPIRE ? tellAll(command) : client.call(...command));
   const command_ms = performance.now() - start_ms;
   do await pause(POLL_MS);
   while ((await cluster.backlog_s()) > 0);
@@ -177,7 +181,7 @@ async function measureRemoval(
   };
 }
 
-async function measureChurn(cluster: FolkmootCluster, connect: () => Redis, scale: number): Promise<Figures> {
+async function measureChurn(cluster: FolkmootCluster, connect: Connect, scale: number): Promise<Figures> {
   const figures: Record<string, number> = {};
   for (const [kind, line] of Object.entries(GARBAGE)) {
     const end_ms = performance.now() + CHURN_MS * scale;
