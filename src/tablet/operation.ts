@@ -78,6 +78,8 @@ export interface Transaction {
   deferHandover?(): (() => void) | undefined;
   /** On a leader: the calls of `put` in all transactions of this replica so far. */
   readonly puts?: number;
+  /** Clients' writes are slowed down until the store has caught up (write-pace.ts). */
+  readonly isStoreBehind?: boolean;
   /** A write would be refused as `overloaded`. */
   readonly isOverloaded?: boolean;
   /** The value or undefined. Shared with others: read it, never change it, copy it to keep a part of it for long. */

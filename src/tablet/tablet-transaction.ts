@@ -42,6 +42,7 @@ export class LeaderTransaction implements Transaction {
   /** An entry of more has no room on the disk. */
   roomBytes = Number.POSITIVE_INFINITY;
   isOnReserve = false;
+  isStoreBehind = false;
   /** Of the keys that may be written, which are `space u32 | slot u16 | ...`. */
   slotFirst = 0;
   slotLast = 0xffff;

@@ -288,6 +288,7 @@ export class Tablet {
     const transaction = this.#transaction;
     const usesReserve = !this.hasRoom && operation.usesReserve === true;
     transaction.isOnReserve = usesReserve;
+    transaction.isStoreBehind = this.writeDelay_ms > 0;
     transaction.roomBytes = this.entryBytesMax;
     transaction.begin(this.#refusal(usesReserve));
     const { work } = this.#host;

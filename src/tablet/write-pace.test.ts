@@ -79,6 +79,14 @@ describe('writers that are faster than the store', () => {
     tablet.submit(write);
     tablet.submit(read);
     tablet.submit(background, false);
+    let isStoreBehind: boolean | undefined;
+    tablet.submit({
+      execute: (transaction) => {
+        isStoreBehind = transaction.isStoreBehind;
+      },
+      complete: () => undefined,
+    });
+    expect(isStoreBehind).toBe(true);
     await rig.until(() => read.outcome === Outcome.done && background.outcome === Outcome.done);
     expect([read.seen, write.outcome]).toEqual(['v', null]);
     await rig.until(() => write.outcome === Outcome.done);
