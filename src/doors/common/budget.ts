@@ -21,6 +21,7 @@ export class Budget {
   readonly #quietEnd_ms: number;
   readonly #end_ms: number;
   readonly #owedKeys: number;
+  readonly #puts: number;
   #keys = 0;
 
   /** `puts`: the keys that others have put into the tablet since the sweep's last piece. */
@@ -28,6 +29,7 @@ export class Budget {
     const now_ms = clock.monotonic_ms();
     const length_ms = PIECE_MS + backlog_ms * GROWTH;
     this.#clock = clock;
+    this.#puts = puts;
     this.#quietEnd_ms = now_ms + Math.min(length_ms, QUIET_MS_MAX);
     this.#end_ms = now_ms + Math.min(length_ms, KEEPING_UP_MS_MAX);
     this.#owedKeys = backlog_ms > 0 ? puts * KEYS_PER_PUT : 0;
@@ -40,5 +42,13 @@ export class Budget {
     if (this.#keys < this.#owedKeys) this.isSpent = now_ms >= this.#end_ms;
     else this.isSpent = now_ms >= this.#quietEnd_ms || this.#keys >= KEYS_MAX.value;
     return !this.isSpent;
+  }
+
+  /** How long the sweep can pause after this piece and stay ahead of the writers, who took `interval_ms` for their puts. */
+  lead_ms(interval_ms: number): number {
+    const owedKeys = this.#puts * KEYS_PER_PUT;
+    if (this.#keys <= owedKeys) return 0;
+    // With all of the lead, long and short pauses would alternate.
+    return owedKeys === 0 ? Number.POSITIVE_INFINITY : (interval_ms * (this.#keys / owedKeys - 1)) / 2;
   }
 }

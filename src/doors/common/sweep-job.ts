@@ -62,6 +62,9 @@ export class SweepJob implements Job {
   #giveUp_ms = 0;
   #failures = 0;
   #puts = 0;
+  #executedAt_ms = 0;
+  /** Before the next piece, when the last one has left work. */
+  #pause_ms = 0;
   #hasMetDefect = false;
 
   constructor(parts: BackgroundParts, tablet: SweptTablet, name: string, sweep: Sweep) {
@@ -112,7 +115,13 @@ export class SweepJob implements Job {
   #execute(transaction: Transaction, backlog_ms: number): void {
     const { clock, logger } = this.#parts;
     try {
-      this.#sweep.run(transaction, new Budget(clock, backlog_ms, (transaction.puts ?? 0) - this.#puts));
+      const now_ms = clock.monotonic_ms();
+      const budget = new Budget(clock, backlog_ms, (transaction.puts ?? 0) - this.#puts);
+      this.#sweep.run(transaction, budget);
+      // Clients would wait for what the sweep heaps up. But on a full disk it is the store that waits, for removals.
+      const yields = transaction.isStoreBehind === true && transaction.isOnReserve !== true;
+      this.#pause_ms = yields ? Math.min(REST_MS, budget.lead_ms(now_ms - this.#executedAt_ms)) : 0;
+      this.#executedAt_ms = now_ms;
       this.#puts = transaction.puts ?? 0;
     } catch (error) {
       if (error instanceof DamagedError || error instanceof RefusedError) throw error;
@@ -133,7 +142,7 @@ export class SweepJob implements Job {
     if (this.#tablet.term === 0) return;
     if (outcome !== Outcome.notLeader) scheduler.setBehind(this, hasMore || !done || this.#sweep.isHeldUp === true);
     scheduler.cancel(this);
-    scheduler.plan(this, done && hasMore ? 0 : Math.min(this.#asked_ms, this.#rest_ms()));
+    scheduler.plan(this, done && hasMore ? this.#pause_ms : Math.min(this.#asked_ms, this.#rest_ms()));
   }
 
   #rest_ms(): number {
