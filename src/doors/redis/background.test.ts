@@ -145,6 +145,15 @@ test.each([0, 1])('SCAN and RANDOMKEY pass over few expired keys at a time in da
   for (let draw = 0; draw < 5; draw += 1) expect(await client.line('RANDOMKEY')).toBe('alive');
 });
 
+test.each([10, -10])('HRANDFIELD %d passes over expired fields once', async (count) => {
+  await repeat(41, "'HSET', k, 'stays' .. i, i");
+  await repeat(4_000, "'HSETEX', k, 'PX', 1, 'FIELDS', 1, i, i");
+  doors.clock.offset_ms += 10;
+  const { reply, entries } = await measured(`HRANDFIELD {k} ${count}`);
+  expect(reply).toEqual(Array.from({ length: 10 }, () => expect.stringContaining('stays')));
+  expect(entries).toBeLessThan(4_500);
+});
+
 test('expired fields are counted without a visit, and removed in pieces', async () => {
   await client.line('HSET {k} stays 1');
   await repeat(3_000, "'HSETEX', k, 'PX', 1, 'FIELDS', 1, i, i");

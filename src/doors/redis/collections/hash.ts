@@ -127,6 +127,11 @@ export class RedisHash extends Collection {
     });
   }
 
+  /** Whether so many calls of `pick` are likely to end without a walk over all fields. `count` is this hash's. */
+  picksDirectly(picks: number, count: number): boolean {
+    return this.large !== undefined && picks * (1 - count / this.large.count) ** PICK_ATTEMPTS < 1;
+  }
+
   /** Some field, each as likely as any other; `below(n)` draws from 0 to n - 1. undefined when all have expired. */
   pick(below: (bound: number) => number): { field: string; value: Slice } | undefined {
     const { large } = this;

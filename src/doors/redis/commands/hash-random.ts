@@ -23,7 +23,7 @@ function write(reply: ReplyWriter, picked: Picked, withValues: boolean): void {
 function pickDistinct(context: CommandContext, hash: RedisHash, count: number): Picked[] {
   const size = hash.count;
   const wanted = Math.min(count, size);
-  if (hash.isLarge && wanted * 4 < size) {
+  if (wanted * 4 < size && hash.picksDirectly(wanted, size)) {
     const picked = new Map<string, Picked>();
     while (picked.size < wanted) {
       const one = hash.pick((bound) => context.prng.below(bound)) as Picked;
@@ -31,10 +31,15 @@ function pickDistinct(context: CommandContext, hash: RedisHash, count: number): 
     }
     return [...picked.values()];
   }
-  const all: Picked[] = [];
-  hash.visit((field, value) => all.push({ field, value }) > 0);
+  const all = allFields(hash);
   if (wanted === size) return all;
   return distinctRanks(context, size, wanted).map((rank) => all[rank] as Picked);
+}
+
+function allFields(hash: RedisHash): Picked[] {
+  const all: Picked[] = [];
+  hash.visit((field, value) => all.push({ field, value }) > 0);
+  return all;
 }
 
 export const hrandfield = {
@@ -66,12 +71,12 @@ export const hrandfield = {
       return;
     }
     const picks = count > 0 ? pickDistinct(context, hash, count) : undefined;
-    const small = picks === undefined && !hash.isLarge ? pickDistinct(context, hash, hash.count) : undefined;
+    const all = count < 0 && !hash.picksDirectly(-count, hash.count) ? allFields(hash) : undefined;
     const length = picks?.length ?? -count;
     reply.array(withValues && !reply.resp3 ? length * 2 : length);
     for (let index = 0; index < length; index += 1) {
       const below = (bound: number): number => context.prng.below(bound);
-      const repeated = small === undefined ? undefined : small[below(small.length)];
+      const repeated = all?.[below(all.length)];
       const picked = picks?.[index] ?? repeated ?? (hash.pick(below) as Picked);
       write(reply, picked, withValues);
     }
