@@ -5,7 +5,7 @@ import { type BackgroundParts, REST_MS, type Sweep, SweepJob } from './sweep-job
 
 const COMMIT_MS = 5;
 const PIECE_KEYS = 500;
-const PIECES = 100;
+const PIECES = 1_000;
 
 /** The keys that an endless sweep handles in a millisecond, beside writers who put so many. */
 function rateOf(state: Pick<Transaction, 'isStoreBehind' | 'isOnReserve'>, putRate = 0): number {
