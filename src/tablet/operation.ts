@@ -70,7 +70,7 @@ export interface Transaction {
    * On a leader: the same object for as long as the tablet changes only by what its transactions write, and none of that is taken
    * back. What a door derives from the state can be kept under it.
    */
-  readonly lineage?: object;
+  readonly lineage?: object | undefined;
   /**
    * On a leader: keeps it from handing the tablet over until the result is called, once, soon, and outside of any `execute`. Undefined
    * when a handover waits already, or has just happened.
