@@ -145,7 +145,7 @@ export class RowBackground extends Background {
       new WithViews(services, section, [name, sweep], caughtUp),
     ];
     return [
-      ['cql_schema', { run: (transaction) => ceilings.inherited(transaction, slotFirst), settle: () => false }],
+      ['cql_schema', { run: (transaction) => ceilings.assumed(transaction, slotFirst), settle: () => false }],
       ['cql_batches', new BatchSweep(services, section)],
       ['cql_tombstones', new RecentDeletionSweep(clock, slotFirst)],
       ['cql_tombstones', new TombstoneSweep(tables, slotFirst)],

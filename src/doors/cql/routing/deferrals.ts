@@ -18,12 +18,8 @@ export class Deferrals {
   }
 
   /** Null when the section has none, and the command cannot add one. */
-  over(
-    stored: Transaction,
-    lineage: object | undefined,
-    slotFirst: number,
-    command: RowCommand,
-  ): DeferredDeletions | null {
+  over(stored: Transaction, slotFirst: number, command: RowCommand): DeferredDeletions | null {
+    const { lineage } = stored;
     // A restore loads them before their table appears.
     const { version } = this.#schema;
     if (version !== this.#version) this.#clear.clear();

@@ -9,7 +9,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import type { Budget } from '../../common/budget.ts';
 import { spaceBytes } from '../rows/layout.ts';
-import { deferredHead, tabletHead, tombstoneHead } from '../rows/tablet-keys.ts';
+import { deferredHead, highWaterKey, tabletHead, tombstoneHead } from '../rows/tablet-keys.ts';
 import { touchesSlots } from '../schema/slot-ranges.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowServices } from './row-services.ts';
@@ -68,6 +68,8 @@ export class DropSweep implements Sweep {
 
   #remove(transaction: Transaction, space: number, budget: Budget): void {
     const { slotFirst, slotLast } = this.#tablet;
+    const mark = highWaterKey(slotFirst, space);
+    if (transaction.get(mark) !== undefined) transaction.delete(mark);
     removeFirst(transaction, tabletHead(space, slotFirst), afterPrefix(tabletHead(space, slotLast)), budget);
     for (const head of [tombstoneHead(slotFirst), deferredHead(slotFirst)])
       if (!budget.isSpent) removeFirst(transaction, head + spaceBytes(space), head + spaceBytes(space + 1), budget);

@@ -6,7 +6,9 @@ import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { startDoor } from '../conformance/test-door.test-support.ts';
 import { spaceBytes } from '../rows/layout.ts';
 import { momentOfExpiryKey, Space, tombstoneHead } from '../rows/tablet-keys.ts';
+import { WrittenStamps } from '../rows/written-stamps.ts';
 import { afterPrefix } from '../types/key-format.ts';
+import { DeletionSweep } from './deletion-sweep.ts';
 
 const PATIENCE = { timeout: 60_000, interval: 200 };
 const INDEX = 'CREATE INDEX ON t (v)';
@@ -32,16 +34,21 @@ async function start(version = 4, tablets = 1) {
   await run('USE ks');
   await run('CREATE TABLE t (k int, c int, v int, e set<int>, PRIMARY KEY (k, c))');
   const stored = (lo: string, hi = afterPrefix(lo)) => rig.stores.flatMap((store) => [...store.entries(lo, hi)]);
-  return { ...door, run, stored, rowKeys: () => stored(spaceBytes(TABLE_SPACE_FIRST), '\xff').length };
+  const elect = (): Promise<void> => {
+    for (const { id } of rig.tablets) rig.setLeader(id, 1);
+    return rig.elected();
+  };
+  return { ...door, run, elect, stored, rowKeys: () => stored(spaceBytes(TABLE_SPACE_FIRST), '\xff').length };
 }
 
-/** The most keys that one transaction reads during `work`. */
-async function longestRead(work: () => Promise<unknown>): Promise<number> {
+/** The most keys that one transaction reads during `work`, and the keys of all together. */
+async function keysRead(work: () => Promise<unknown>): Promise<{ most: number; all: number }> {
   const { prototype } = LeaderTransaction;
   const { begin, get, scan } = prototype;
-  let [keys, most] = [0, 0];
+  let [keys, most, all] = [0, 0, 0];
   const count = (): void => {
     most = Math.max(most, ++keys);
+    all += 1;
   };
   prototype.begin = function (refusal) {
     keys = 0;
@@ -58,8 +65,10 @@ async function longestRead(work: () => Promise<unknown>): Promise<number> {
     });
   };
   await work().finally(() => Object.assign(prototype, { begin, get, scan }));
-  return most;
+  return { most, all };
 }
+
+const longestRead = async (work: () => Promise<unknown>): Promise<number> => (await keysRead(work)).most;
 
 it.each([
   { what: 'nothing else', schema: [], count: 15_000 },
@@ -76,6 +85,62 @@ it.each([
   });
   expect(longest).toBeLessThan(12_000);
   await expect.poll(rowKeys, PATIENCE).toBe(1 + schema.length);
+});
+
+it.each(['new table', 'new leader', 'newer row'])('queries skip a range that was just deleted: %s', async (what) => {
+  vi.spyOn(DeletionSweep.prototype, 'run').mockReturnValue();
+  const { run, clock, elect } = await start();
+  await run(INDEX);
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(5_100)})`);
+  clock.offset_ms += 1_000;
+  if (what === 'new leader') await elect();
+  const stamp = Math.floor(clock.wall_ms()) * 1_000;
+  const write = () => run('UPDATE t SET v = 1, e = {1} WHERE k = 1 AND c = 3000', stamp + 1);
+  if (what === 'newer row') await write();
+  await run('DELETE FROM t WHERE k = 1 AND c < 5099', stamp);
+  if (what !== 'newer row') await write();
+  for (const where of ['k = 1', 'v = 1']) {
+    const query = async () => expect(await run(`SELECT c FROM t WHERE ${where}`)).toEqual(['= 3000', '= 5099']);
+    expect((await keysRead(query)).all, where).toBeLessThan(1_000);
+  }
+});
+
+it('a new leader reads only the beginning of a range that is deleted without a stamp', async () => {
+  const { run, clock, elect } = await start();
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(8_000)})`);
+  clock.offset_ms += 1_000;
+  await elect();
+  expect(await longestRead(() => run('DELETE FROM t WHERE k = 1'))).toBeLessThan(11_000);
+  expect(await run('SELECT c FROM t')).toEqual([]);
+});
+
+it('the high-water mark covers what was written before the upgrade, and goes with its table', async () => {
+  const { run, rig, clock, elect, stored } = await start(3);
+  const marks = () => stored(`${spaceBytes(Space.records)}\0\0h`);
+  const now_us = Math.floor(clock.wall_ms()) * 1_000;
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(5_100)})`, now_us);
+  await run('UPDATE t SET v = 1 WHERE k = 1 AND c = 5099', now_us + 59_000_000);
+  expect(marks()).toEqual([]);
+  rig.upgrade = undefined;
+  rig.version += 1;
+  await run('UPDATE t SET v = 1 WHERE k = 1 AND c = 0', now_us);
+  expect(marks()[0]?.[1].readBigInt64BE()).toBeGreaterThan(now_us + 59_000_000);
+  await elect();
+  await run('DELETE FROM t WHERE k = 1', now_us + 58_000_000);
+  expect(await run('SELECT c FROM t')).toEqual(['= 5099']);
+  await run('DROP TABLE t');
+  await expect.poll(marks, PATIENCE).toEqual([]);
+});
+
+it("a new leader's deletion keeps a newer row that another node has written", async () => {
+  const { run, clock, elect } = await start();
+  const now_us = Math.floor(clock.wall_ms()) * 1_000;
+  vi.spyOn(WrittenStamps.prototype, 'newerPart').mockReturnValue(null);
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(5_100)})`, now_us);
+  await run('UPDATE t SET v = 1 WHERE k = 1 AND c = 5099', now_us + 59_000_000);
+  await elect();
+  await run('DELETE FROM t WHERE k = 1', now_us + 58_000_000);
+  expect(await run('SELECT c FROM t')).toEqual(['= 5099']);
 });
 
 it('a query passes over stale index entries in pieces', async () => {

@@ -141,7 +141,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
         // Apart from the command's own, which may be refused. The background carries them.
         queuing?.finish();
       }
-      const deferred = deferrals.over(queuing ?? keys, transaction.lineage, slotFirst, command);
+      const deferred = deferrals.over(queuing ?? keys, slotFirst, command);
       if (!this.#lags) this.#evaluate(deferred ?? queuing ?? keys, command, slotFirst);
       else if (command.kind === 'read') {
         this.#lags = false;

@@ -4,7 +4,7 @@
  */
 
 import { threshold } from '../../../base/thresholds.ts';
-import type { ByteKey } from '../../../storage/ordered-store.ts';
+import type { ByteKey, KeyRange } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
@@ -65,16 +65,17 @@ export function deleteRows(
   const { table } = place;
   const [lo, hi] = deletedKeys(partition, deletion);
   const stamp = deletion.stamp ?? place.stamp ?? null;
-  const isTotal =
-    stamp === null
-      ? (place.age_ms ?? 0) === 0 && !isAheadOfTime(transaction, table, slotOfKey(partition))
-      : isLargeAndOlder(transaction, place, lo, hi, stamp);
+  const newer = newerPart(transaction, place, { lo, hi }, stamp);
+  const isTotal = newer === null;
   // Null: no one stamp says what goes.
   const upTo = isTotal ? STAMP_MAX : place.beats === undefined ? stamp : null;
   const visitsRows = !isTotal || hasEntries(table);
-  if (deferred !== null && upTo !== null && visitsRows && !takeKeys(deferred, table, lo, hi))
+  if (deferred !== null && upTo !== null && visitsRows && !takeKeys(deferred, table, lo, hi)) {
     deferred.defer(lo, hi, upTo);
-  else if (stamp !== null && place.stamp !== undefined && !isTotal)
+    if (newer === null) return;
+    deferred.defer(lo, newer.lo, STAMP_MAX);
+    deferred.defer(newer.hi, hi, STAMP_MAX);
+  } else if (stamp !== null && place.stamp !== undefined && !isTotal)
     deleteOlder(transaction, place, partition, lo, hi, stamp);
   else {
     const rows = rowsWithin(transaction, lo, hi, isTotal ? oneByOneMax(table) : Number.POSITIVE_INFINITY);
@@ -83,11 +84,13 @@ export function deleteRows(
   }
 }
 
-function isLargeAndOlder(transaction: Transaction, place: RowPlace, lo: ByteKey, hi: ByteKey, stamp: Stamp): boolean {
-  const { ceilings, table, slotFirst } = place;
-  if (ceilings === undefined || place.stamp === undefined || table.clustering.length === 0) return false;
-  if (place.isNewest !== true && ceilings.of(transaction, slotFirst, table, slotOfKey(lo)) > stamp) return false;
-  return rowsWithin(transaction, lo, hi, ROWS_ALWAYS_READ.value) === null;
+/** The part of the range in which cells may survive; null when none does. */
+function newerPart(transaction: Transaction, place: RowPlace, range: KeyRange, stamp: Stamp | null): KeyRange | null {
+  const { ceilings, table, age_ms = 0 } = place;
+  if (stamp === null) return age_ms === 0 && !isAheadOfTime(transaction, table, slotOfKey(range.lo)) ? null : range;
+  if (ceilings === undefined || place.stamp === undefined || table.clustering.length === 0) return range;
+  if (rowsWithin(transaction, range.lo, range.hi, ROWS_ALWAYS_READ.value) !== null) return range;
+  return place.isNewest === true ? null : ceilings.newerPart(transaction, place, range, stamp);
 }
 
 /** False when the range has more keys than the command may still visit. */

@@ -4,12 +4,12 @@
  * are named apart (future-stamps.ts): they would spread, and hide the writes of drivers from then on.
  */
 
-import type { ByteKey } from '../../../storage/ordered-store.ts';
+import type { ByteKey, KeyRange } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { elementKeys } from './collections.ts';
 import type { CollectionChange, RowChange, RowWrite, Stamp, StampRange, Upsert } from './commands.ts';
 import { deletedKeys } from './delete.ts';
-import { elementPrefix, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
+import { elementPrefix, ROW_VALUE, rowKey } from './layout.ts';
 import { elementStamp, isElementValue, StampBounds, StoredRow } from './row-value.ts';
 import { ROWS_ALWAYS_READ, type StampCeilings } from './stamp-ceilings.ts';
 import { spanning } from './stamp-range.ts';
@@ -46,12 +46,10 @@ export function leaderStamp(
         met = newestInRow(transaction, rowKey(partition, change.clustering), change);
         if (tombstones.newest >= stampBefore(stamp)) met = later(met, tombstones.newestOver(change));
       } else {
-        const isAllOlder =
-          ceilings !== undefined && ceilings.of(transaction, slotFirst, table, slotOfKey(partition)) < stamp;
-        met = newestWithin(
-          transaction,
-          ...deletedKeys(partition, change),
-          isAllOlder ? ROWS_ALWAYS_READ.value : undefined,
+        met = newestDeleted(transaction, ...deletedKeys(partition, change), (rest) =>
+          ceilings === undefined
+            ? rest
+            : ceilings.newerPart(transaction, { table, slotFirst }, rest, stampBefore(stamp)),
         );
       }
       if (met <= horizon) meet(chosen, met, horizon);
@@ -128,13 +126,30 @@ function newestElement(transaction: Transaction, row: ByteKey, change: Collectio
   return newest;
 }
 
-function newestWithin(transaction: Transaction, lo: ByteKey, hi: ByteKey, rowsMax = Number.POSITIVE_INFINITY): Stamp {
+/** Behind the first rows of a large range, it reads only the part that `toRead` names. */
+function newestDeleted(
+  transaction: Transaction,
+  lo: ByteKey,
+  hi: ByteKey,
+  toRead: (rest: KeyRange) => KeyRange | null,
+): Stamp {
   const bounds = new StampBounds();
   let rows = 0;
+  let end = hi;
+  transaction.scan(lo, hi, false, (key, value) => {
+    bounds.add(value);
+    if (!isElementValue(value) && ++rows > ROWS_ALWAYS_READ.value) end = key;
+    return end === hi;
+  });
+  const part = end === hi ? null : toRead({ lo: end, hi });
+  return part === null ? bounds.newest : later(bounds.newest, newestWithin(transaction, part.lo, part.hi));
+}
+
+function newestWithin(transaction: Transaction, lo: ByteKey, hi: ByteKey): Stamp {
+  const bounds = new StampBounds();
   transaction.scan(lo, hi, false, (_key, value) => {
     bounds.add(value);
-    if (!isElementValue(value)) rows += 1;
-    return rows <= rowsMax;
+    return true;
   });
   return bounds.newest;
 }

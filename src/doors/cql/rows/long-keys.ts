@@ -52,6 +52,10 @@ export class LongKeys implements Transaction {
     return this.#inner.sequence;
   }
 
+  get lineage(): object | undefined {
+    return this.#inner.lineage;
+  }
+
   get(key: ByteKey): Buffer | undefined {
     if (key.length <= STEM_BYTES) return this.#inner.get(key);
     return this.#inner.get(forkOf(key)) === undefined ? undefined : this.get(this.#rest(key));

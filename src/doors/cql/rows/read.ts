@@ -11,6 +11,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { IndexSource, PartitionSource, Position, RowPage, RowRead, Slice, TokenSource } from './commands.ts';
+import { firstKey } from './first-key.ts';
 import { entriesHeads, rowOfEntry } from './index-entries.ts';
 import {
   compareRows,
@@ -395,8 +396,15 @@ class RowReader {
         this.#endPartition();
         return;
       }
-      lo = `${(rows.at(-1) as ByteKey).slice(SPACE_BYTES)}\x00`;
+      lo = this.#behind(rows.at(-1) as ByteKey).slice(SPACE_BYTES);
     }
+  }
+
+  /** Where an index is read on after this row. The entries of a deleted range stay for a while, and are skipped with it. */
+  #behind(row: ByteKey): ByteKey {
+    const end = afterPrefix(view.partition);
+    const next = firstKey(this.#transaction, row, end)?.slice(0, -1) ?? end;
+    return next > row ? next : `${row}\x00`;
   }
 
   /** The next rows that have an entry behind one of `heads`, in their order. */

@@ -7,6 +7,7 @@
  *   space 19 | slot u16 | 'v'                                      schema version that a leader must have applied, u48
  *   space 19 | slot u16 | 'i' space of the index u32               an index that may have entries of rows that are gone
  *   space 19 | slot u16 | 't' space of the table u32               the greatest stamp of clients that was ahead of time, i64
+ *   space 19 | slot u16 | 'h' space of the table u32               high-water mark of its other stamps, i64 (stamp-ceilings.ts)
  *   space 19 | slot u16 | 'k' space of the table u32               its rows have the keys that their values have now (renew-keys.ts)
  *   space 19 | slot u16 | 'q' and 'w'                              changes of views on their way (routing/views/queue.ts)
  *   space 19 | slot u16 | 'b' and 'f'                              the rest of keys that are too long for the store (long-keys.ts)
@@ -65,6 +66,10 @@ export function renewedKey(slotFirst: number, tableSpace: number): ByteKey {
 
 export function aheadOfTimeKey(slot: number, tableSpace: number): ByteKey {
   return `${tabletHead(Space.records, slot)}t${spaceBytes(tableSpace)}`;
+}
+
+export function highWaterKey(slotFirst: number, tableSpace: number): ByteKey {
+  return `${tabletHead(Space.records, slotFirst)}h${spaceBytes(tableSpace)}`;
 }
 
 export function recentDeletionsHead(slotFirst: number): ByteKey {

@@ -7,6 +7,7 @@ export class TransactionWrapper implements Transaction {
   readonly doubt_ms: number;
   readonly term: number;
   readonly sequence: number;
+  readonly lineage: object | undefined;
   protected readonly inner: Transaction;
 
   constructor(inner: Transaction) {
@@ -14,6 +15,7 @@ export class TransactionWrapper implements Transaction {
     this.doubt_ms = inner.doubt_ms ?? 0;
     this.term = inner.term;
     this.sequence = inner.sequence;
+    this.lineage = inner.lineage;
     this.inner = inner;
   }
 

@@ -51,7 +51,7 @@ export function upsertRow(transaction: Transaction, place: RowPlace, change: Ups
   const stamp = stampOfRow();
   const unnoted_us = time.isExplicit ? time.now_us : time.now_us + STAMP_AHEAD_MS_MAX * 1_000;
   if (stamp > unnoted_us) noteAheadOfTime(transaction, place, stamp);
-  place.ceilings?.wrote(transaction, slotOfKey(key), stamp);
+  place.ceilings?.writes(transaction, place, key, stamp);
   const isChanged = mergeCells(change, stamp) || losesSpelling;
   let mayHaveElements = old.mayHaveElements;
   let soonest_ms = encoder.soonest_ms;
