@@ -105,6 +105,16 @@ it.each(['new table', 'new leader', 'newer row'])('queries skip a range that was
   }
 });
 
+it('the rows of an indexed table go as ranges, which scans need not step over', async () => {
+  const { run, rowKeys } = await start();
+  await run(INDEX);
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(1_000)})`);
+  const deletions = vi.spyOn(LeaderTransaction.prototype, 'delete');
+  await run('DELETE FROM t WHERE k = 1');
+  await expect.poll(rowKeys, PATIENCE).toBe(0);
+  expect(deletions.mock.calls.length).toBeLessThan(1_500);
+});
+
 it('a new leader reads only the beginning of a range that is deleted without a stamp', async () => {
   const { run, clock, elect } = await start();
   await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(8_000)})`);

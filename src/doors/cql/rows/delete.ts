@@ -116,6 +116,7 @@ export function completeRow(deferred: DeferredDeletions, { key, table, slotFirst
 export function completeFirstRows(deferred: DeferredDeletions, piece: Piece, table: Table, slotFirst: number): number {
   const countMax = KEYS_A_STEP.value / costOfKey(table);
   const stamps = new StampBounds();
+  const rows: ByteKey[] = [];
   let count = 0;
   let end = piece.hi;
   deferred.stored.scan(piece.lo, piece.hi, false, (key, value) => {
@@ -123,11 +124,14 @@ export function completeFirstRows(deferred: DeferredDeletions, piece: Piece, tab
     else {
       count += 1;
       stamps.add(value);
+      if (hasEntries(table) && !isElementValue(value)) rows.push(key.slice(0, -1));
     }
     return end !== key;
   });
-  if (hasEntries(table) || stamps.newest > piece.stamp) complete(deferred, piece, table, slotFirst, piece.lo, end);
+  if (stamps.newest > piece.stamp) complete(deferred, piece, table, slotFirst, piece.lo, end);
   else {
+    for (const key of rows) keeper.remove(deferred.stored, { key, table, slotFirst });
+    // Until the next flush, a query would step over each row that was deleted by its key.
     deferred.stored.deleteRange(piece.lo, end);
     deferred.cut(piece, piece.lo, end);
   }

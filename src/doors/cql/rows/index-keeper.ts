@@ -110,6 +110,12 @@ export class IndexKeeper {
     }
   }
 
+  /** The row is about to go as a whole. Elements of a view's row go before its value, as in `replace`. */
+  remove(transaction: Transaction, place: RowPlace): void {
+    const partition = place.key.slice(0, partitionEnd(place.table, place.key));
+    for (const entry of [...this.entriesOf(transaction, place, partition).keys()].reverse()) transaction.delete(entry);
+  }
+
   /** Puts what a row has in the index or view with this space. */
   build(transaction: Transaction, place: RowPlace, space: number): void {
     const partition = place.key.slice(0, partitionEnd(place.table, place.key));
