@@ -4,7 +4,7 @@ import { Metronome } from './metronome.ts';
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }));
 afterEach(() => void vi.useRealTimers());
 
-test('timers that began at different moments keep their intervals and share their wake-ups', () => {
+test('timers that began at different moments fall into phase and share their wake-ups', () => {
   const metronome = new Metronome();
   const calls = [50, 100, 250].map((interval_ms) => {
     vi.advanceTimersByTime(7);
@@ -15,8 +15,8 @@ test('timers that began at different moments keep their intervals and share thei
   vi.advanceTimersByTime(540);
   expect(calls).toEqual([
     [100, 150, 200, 250, 300, 350, 400, 450, 500, 550],
-    [150, 250, 350, 450, 550],
-    [300, 550],
+    [150, 200, 300, 400, 500],
+    [300, 500],
   ]);
 });
 

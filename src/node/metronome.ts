@@ -1,6 +1,7 @@
 /**
  * Repeating timers that wake the process together. A node has some twenty, and waking up costs an idle one more than their work.
- * Each is due at a multiple of the beat, so one timer of the runtime serves all.
+ * Each is due at a multiple of the beat, so one timer of the runtime serves all. Those that divide a second also move to the
+ * multiples of their interval, so that their messages to a peer leave in one write.
  */
 import type { Timer } from '../base/clock.ts';
 
@@ -52,17 +53,24 @@ export class Metronome {
     // The runtime counts whole milliseconds, and may be a little early.
     const now_ms = Math.max(this.#runtime.now_ms(), this.#wake_ms);
     this.#wake_ms = Number.NaN;
+    this.#handle = undefined;
     try {
       for (const repeated of this.#repeated) {
         if (repeated.due_ms > now_ms) continue;
-        const step_ms = stepOf(repeated.interval_ms);
-        repeated.due_ms = Math.round(now_ms / step_ms) * step_ms + repeated.interval_ms;
+        repeated.due_ms = nextDue_ms(now_ms, repeated.interval_ms);
         repeated.callback();
       }
     } finally {
       this.#arm();
     }
   };
+}
+
+/** One that is out of phase gains a step with each call: it is never late for that, and never much too early. */
+function nextDue_ms(now_ms: number, interval_ms: number): number {
+  const step_ms = stepOf(interval_ms);
+  const due_ms = Math.round(now_ms / step_ms) * step_ms + interval_ms;
+  return 1_000 % interval_ms === 0 && due_ms % interval_ms !== 0 ? due_ms - step_ms : due_ms;
 }
 
 function stepOf(interval_ms: number): number {

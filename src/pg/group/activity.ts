@@ -36,7 +36,16 @@ export class Activity {
   }
 
   start(isSettled: () => boolean): Timer {
-    return this.#clock.every(LOOK_MS, () => (isSettled() ? this.#rest() : this.wake()));
+    const looks = this.#clock.every(LOOK_MS, () => (isSettled() ? this.#rest() : this.wake()));
+    const rounds = this.#clock.every(1_000, () => {
+      if (this.#settledLooks > LOOKS_PER_SECOND) this.#runAll();
+    });
+    return {
+      cancel: () => {
+        looks.cancel();
+        rounds.cancel();
+      },
+    };
   }
 
   /** As `Clock.every`, while the group is awake. */
@@ -63,10 +72,9 @@ export class Activity {
 
   #rest(): void {
     this.#settledLooks += 1;
-    if (this.#settledLooks === LOOKS_PER_SECOND) {
-      this.#log.debug({}, 'the PostgreSQL group sleeps');
-      for (const { timer } of this.#repeated) timer?.cancel();
-    } else if (this.#settledLooks % LOOKS_PER_SECOND === 0) this.#runAll();
+    if (this.#settledLooks !== LOOKS_PER_SECOND) return;
+    this.#log.debug({}, 'the PostgreSQL group sleeps');
+    for (const { timer } of this.#repeated) timer?.cancel();
   }
 
   #arm(repeated: Repeated): void {
