@@ -224,6 +224,11 @@ export class LivenessCore {
     else this.#support(peer);
   }
 
+  /** For each peer, as in `stats`. */
+  get sequenceGaps(): number[] {
+    return this.#peers.map((peer) => peer.sequenceGaps);
+  }
+
   /** Values of the last second or so are reset by reading them. */
   stats(): LivenessStats {
     const peers: LivenessPeerStats[] = [];

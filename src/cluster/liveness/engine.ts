@@ -87,6 +87,10 @@ export class LivenessEngine {
     this.#core.block(nodes, deafTo, unsupported);
   }
 
+  get sequenceGaps(): number[] {
+    return this.#core.sequenceGaps;
+  }
+
   stats(): LivenessStats {
     return this.#core.stats();
   }

@@ -7,13 +7,17 @@ import { createSocket, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns';
 import { isIP } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
+import type { Timer } from '../../base/clock.ts';
 import { AddressError } from '../../base/network.ts';
+import { everyAligned } from './aligned-timer.ts';
 import { LivenessEngine } from './engine.ts';
 import type { DatagramNetwork, DatagramSocket } from './liveness.ts';
 import { LivenessMemory } from './memory.ts';
 import type { FromLivenessWorker, LivenessWorkerData, ToLivenessWorker } from './messages.ts';
 
-const STATS_INTERVAL_MS = 250;
+/** A multiple of the usual heartbeat interval, whose wake-up it shares. */
+const STATS_INTERVAL_MS = 200;
+const LOOKS_PER_REPORT = 5;
 const LOOKUP_INTERVAL_MS = 10_000;
 
 /** `process.hrtime`, as the main thread's `RealClock`: the same in all threads. */
@@ -26,10 +30,7 @@ const clock = {
     const handle = setTimeout(callback, Math.ceil(delay_ms));
     return { cancel: () => clearTimeout(handle) };
   },
-  every: (interval_ms: number, callback: () => void) => {
-    const handle = setInterval(callback, interval_ms);
-    return { cancel: () => clearInterval(handle) };
-  },
+  every: everyAligned,
 };
 
 class UdpSocket implements DatagramSocket {
@@ -113,6 +114,18 @@ const udp: DatagramNetwork = {
   },
 };
 
+/** Each report wakes the main thread. Only new peers and lost datagrams are urgent there (health/link-monitor.ts). */
+function reportStats(engine: LivenessEngine, post: (message: FromLivenessWorker) => void): Timer {
+  let looks = 0;
+  let reported = '';
+  return clock.every(STATS_INTERVAL_MS, () => {
+    const gaps = engine.sequenceGaps.join();
+    if (looks++ % LOOKS_PER_REPORT !== 0 && gaps === reported) return;
+    reported = gaps;
+    post({ kind: 'stats', stats: engine.stats() });
+  });
+}
+
 function run(): void {
   const port = parentPort;
   if (port === null) throw new Error('liveness-worker is started by WorkerLiveness');
@@ -126,12 +139,12 @@ function run(): void {
     options,
     onChange: (node, change) => post({ kind: 'changed', node, change }),
   });
-  const reporter = setInterval(() => post({ kind: 'stats', stats: engine.stats() }), STATS_INTERVAL_MS);
+  const reporter = reportStats(engine, post);
   port.on('message', (message: ToLivenessWorker) => {
     if (message.kind === 'peers') engine.setPeers(message.peers, message.seal);
     else if (message.kind === 'block') engine.block(message.nodes, message.deafTo, message.unsupported);
     else {
-      clearInterval(reporter);
+      reporter.cancel();
       engine.stop();
       port.close();
     }
@@ -139,7 +152,7 @@ function run(): void {
   engine.start().then(
     (started) => post({ kind: 'started', port: started.port }),
     (error: unknown) => {
-      clearInterval(reporter);
+      reporter.cancel();
       const code = error instanceof AddressError ? error.code : '';
       post({ kind: 'refused', code, text: error instanceof Error ? error.message : String(error) });
       port.close();
