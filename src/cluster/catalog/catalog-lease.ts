@@ -119,7 +119,7 @@ export class CatalogLease implements Lease {
   step(): void {
     const { clock, isWaived } = this.#options;
     const now_ms = clock.monotonic_ms();
-    if (isWaived()) {
+    if ((!this.#hasCaughtUp || this.#behindSince_ms !== null) && isWaived()) {
       this.#hasCaughtUp = true;
       this.#behindSince_ms = null;
     }

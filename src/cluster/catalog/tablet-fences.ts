@@ -68,6 +68,8 @@ export class TabletFences {
   readonly #grantedAt_ms = new Map<NodeId, number>();
   /** Earlier leaders may have granted leases until then, to anybody. */
   readonly #ledSince = new WeakMap<Tablet, { readonly term: number; readonly at_ms: number }>();
+  /** No fence changes while all tablets sleep, so an idle node renews its lease without the store. */
+  #lastRead: { readonly tablet: Tablet; readonly asleepSince: number; readonly version: number } | null = null;
 
   constructor(options: TabletFencesOptions) {
     this.#options = options;
@@ -103,10 +105,14 @@ export class TabletFences {
 
   #readFence(tablet: Tablet): number | null {
     if (!tablet.serving || !tablet.raft.hasLease()) return null;
+    const asleepSince = this.#options.host()?.asleepSince ?? null;
+    const last = this.#lastRead;
+    if (last?.tablet === tablet && last.asleepSince === asleepSince) return last.version;
     let version: number | null = null;
     tablet.readLocal((transaction) => {
       version = this.#fenceIn(transaction, tablet.id);
     });
+    this.#lastRead = asleepSince === null || version === null ? null : { tablet, asleepSince, version };
     return version;
   }
 
