@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { StoreFullError } from '../storage/errors.ts';
 import { get, Outcome, Probe, put, Rig, type Station, turns } from './host-rig.test-support.ts';
 
@@ -196,4 +196,26 @@ it('keeps the reserve from a burst of writes between two looks at the disk', asy
   expect(outcome).toBe(Outcome.full);
   const removal = new Probe((transaction) => void transaction.delete('k0'));
   expect(await run(Object.assign(removal, { usesReserve: true }))).toBe(Outcome.done);
+});
+
+it('asks a roomy disk once a second while nothing is written, and at each look otherwise', async () => {
+  const rig = new Rig(1);
+  await rig.found([1]);
+  const station = await rig.elect(1);
+  const freeBytes = vi.fn(async () => 2 ** 40);
+  Object.assign(station.store, { freeBytes });
+  const questionsIn = async (duration_ms: number): Promise<number> => {
+    freeBytes.mockClear();
+    await rig.pass(duration_ms);
+    return freeBytes.mock.calls.length;
+  };
+  await rig.pass(1_000);
+  expect(await questionsIn(2_000)).toBe(2);
+  freeBytes.mockResolvedValue(2 ** 30);
+  await rig.pass(1_000);
+  expect(await questionsIn(1_000)).toBe(4);
+  freeBytes.mockResolvedValue(2 ** 40);
+  await rig.pass(1_000);
+  await rig.run(station, put('key', VALUE));
+  expect(await questionsIn(250)).toBe(1);
 });

@@ -15,6 +15,8 @@ import type { Wal } from '../storage/wal.ts';
 const LOOK_INTERVAL_MS = 250;
 /** What has failed for want of room is tried again so often. */
 const RETRY_LOOKS = 4;
+/** With so much free and nothing to write, the disk is asked no more often than that, either. */
+const AMPLE_BYTES = 2 * 1024 ** 3;
 /** Once full, a disk must have so much more than is needed: what frees a little takes it again. */
 const MARGIN_BYTES = 8 * 1024 * 1024;
 /** The decay of what was needed, with each look. */
@@ -48,6 +50,7 @@ export class DiskRoom {
   #free_bytes = Number.POSITIVE_INFINITY;
   #needed_bytes = 0;
   #isLooking = false;
+  #hasAppended = true;
   #looks = 0;
   #refused = { bytes: 0, look: 0 };
 
@@ -70,6 +73,7 @@ export class DiskRoom {
 
   /** Under load, writes would use up the log's last segment and its reserve before the next look. */
   appended(): void {
+    this.#hasAppended = true;
     if (!this.isFull && this.#options.wal.spaceError !== null) this.#judge();
   }
 
@@ -104,6 +108,9 @@ export class DiskRoom {
     }
     this.#judge();
     if (this.#isLooking || store.freeBytes === undefined) return;
+    const isAtRest = !this.#hasAppended && this.spareBytes >= AMPLE_BYTES && this.#options.waitingBytes() === 0;
+    if (isAtRest && this.#looks % RETRY_LOOKS !== 0) return;
+    this.#hasAppended = false;
     this.#isLooking = true;
     void store.freeBytes().then((bytes) => {
       this.#free_bytes = bytes;
