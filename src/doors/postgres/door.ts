@@ -84,6 +84,9 @@ export interface PostgresDoorOptions extends ListenOptions {
 
 const NOT_BY_SQL: ReadonlySet<string> = new Set([...MANAGED_SETTINGS, ...SHARED_SETTINGS]);
 const SWEEP_MS = 100;
+/** After so many sweeps without clients or news, only each tenth is made. */
+const QUIET_SWEEPS_MIN = 50;
+const QUIET_SWEEP_EVERY = 10;
 /** For superusers, when all other places are taken. */
 const RESERVED_CLIENTS = 3;
 /** Bits of a process id that tell the node, and those that tell the session on it. */
@@ -119,6 +122,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   #sessionCount = randomBytes(4).readUInt32LE(0);
   readonly #ports: DoorPorts;
   #sweeping: Timer | undefined;
+  #quietSweeps = 0;
   #unwatch: () => void = () => undefined;
 
   constructor(options: PostgresDoorOptions) {
@@ -303,7 +307,9 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     if (result !== RoleSync.done) throw new Error(`group ${group} did not get the roles`);
   }
 
+  /** Also called when the routes of a group change. */
   transactionEnded(): void {
+    this.#quietSweeps = 0;
     if (this.#quiescing.size === 0) return;
     for (const look of [...this.#quiescing]) look();
   }
@@ -445,6 +451,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   }
 
   #revokedBySql(): void {
+    this.#quietSweeps = 0;
     for (const { revocations } of this.#all) revocations.revokedBySql();
   }
 
@@ -536,6 +543,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   }
 
   #usersChanged(): void {
+    this.#quietSweeps = 0;
     for (const { consumers, revocations } of this.#all) {
       consumers.usersChanged();
       revocations.rolesChanged();
@@ -552,8 +560,16 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     return this.#all.flatMap(({ consumers }) => [...consumers.sessions]);
   }
 
+  get #isUnused(): boolean {
+    if (this.#sessions.size + this.#logins.size > 0 || this.isRestoring) return false;
+    // With more groups, a move may be under way.
+    return this.#groups.groups.size === 1 && this.first.consumers.sessions.size === 0;
+  }
+
   #sweep(): void {
     this.now_ms = this.#options.clock.monotonic_ms();
+    this.#quietSweeps = this.#isUnused ? this.#quietSweeps + 1 : 0;
+    if (this.#quietSweeps > QUIET_SWEEPS_MIN && this.#quietSweeps % QUIET_SWEEP_EVERY !== 0) return;
     for (const { routes } of this.#all) routes.rotate();
     if (this.isRestoring)
       for (const each of [...this.#sessions.values(), ...this.#consumers]) each.terminate(restoring());
@@ -567,6 +583,8 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
       if (database.pools.size === 0) this.#groups.databases.delete(name);
     }
     for (const group of this.#all) group.sweep();
+    // The primary's gateway looks after roles and subscriptions for the clients of all nodes.
+    if (this.first.routes.primary === this.#options.router.view().self) this.#quietSweeps = 0;
   }
 }
 

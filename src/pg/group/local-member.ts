@@ -179,7 +179,7 @@ export class LocalMember {
     this.#slots = new SlotKeeper(server, link);
     this.#timers = [
       // A server that hangs causes no event.
-      clock.every(REPORT_MS, () => this.#stallWatch.look(clock.monotonic_ms())),
+      clock.every(REPORT_MS, () => this.#stallWatch.look(clock.monotonic_ms(), activity.isAsleep)),
       activity.every(REPORT_MS, () => this.#sendReports()),
       activity.every(WITNESS_MS, () => this.#tellWitnesses()),
       clock.every(OUTGROWN_MS, () => void server.endOutgrown().catch(() => undefined)),

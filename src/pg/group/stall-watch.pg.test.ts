@@ -72,6 +72,24 @@ describe.skipIf(binaries === null)(`a server${needsPostgres}`, PATIENCE, () => {
   );
 });
 
+test.each([
+  ['primary', 10],
+  ['standby', 3],
+] as const)(
+  'a sleeping %s is asked %i times in three seconds, and its stall is found in time',
+  async (state, count) => {
+    let answers = 0;
+    let now_ms = 0;
+    const makesProgress = async (): Promise<boolean> => now_ms < 3_000 && ++answers > 0;
+    const watch = new StallWatch({ state, makesProgress, fence: () => Promise.resolve() }, silentLogger);
+    for (; now_ms < 3_000 + STALL_MS; now_ms += 100) {
+      watch.look(now_ms, true);
+      await Promise.resolve();
+    }
+    expect([answers, watch.isStalled]).toEqual([count, true]);
+  },
+);
+
 test('a primary that answers nothing counts as stalled sooner than one whose log is slow', async () => {
   const stalledAfter_ms = async (makesProgress: () => Promise<boolean>): Promise<number> => {
     const watch = new StallWatch({ state: 'primary', makesProgress, fence: () => Promise.resolve() }, silentLogger);

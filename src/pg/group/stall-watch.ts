@@ -11,6 +11,8 @@ export const STALL_MS = 8_000;
 /** For a primary that answers nothing at all. That takes no disk, and no more of the processor than this node has had. */
 export const SILENCE_MS = 2_000;
 const ASK_EVERY_MS = 250;
+/** For a standby that is sent nothing. Its stall is counted from its last answer, so it is found no later. */
+const ASLEEP_ASK_EVERY_MS = 950;
 
 type WatchedServer = Pick<LocalServer, 'state' | 'makesProgress' | 'fence'>;
 
@@ -33,7 +35,7 @@ export class StallWatch {
   }
 
   /** To be called several times a second. */
-  look(now_ms: number): void {
+  look(now_ms: number, isGroupAsleep = false): void {
     const { state } = this.#server;
     // A stop has timeouts of its own. Processes on a hung volume outlast even SIGKILL: then the server stays stalled.
     if (state === 'stopping') {
@@ -41,7 +43,8 @@ export class StallWatch {
       this.#unanswered.reset();
       return;
     }
-    if (!this.#isAsking && now_ms - this.#askedAt_ms >= ASK_EVERY_MS) void this.#ask(now_ms);
+    const every_ms = isGroupAsleep && state === 'standby' ? ASLEEP_ASK_EVERY_MS : ASK_EVERY_MS;
+    if (!this.#isAsking && now_ms - this.#askedAt_ms >= every_ms) void this.#ask(now_ms);
     const isSilent = this.#unanswered.advance(now_ms) >= SILENCE_MS && state === 'primary';
     if (state !== 'primary') this.#unanswered.reset();
     if (this.#withoutProgress.advance(now_ms) < STALL_MS && !isSilent) return;

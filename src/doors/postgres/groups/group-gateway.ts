@@ -96,7 +96,7 @@ export class GroupGateway extends GatewayContext {
     for (const pool of this.pools.values()) pool.end();
   }
 
-  /** Ten times a second, after its pools. */
+  /** Ten times a second while the door is in use, after its pools. */
   sweep(): void {
     this.#sweepParts();
     this.databaseUse.sweep();
