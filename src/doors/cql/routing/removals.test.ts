@@ -164,6 +164,18 @@ it('a query passes over stale index entries in pieces', async () => {
   expect(await longestRead(query)).toBeLessThan(6_000);
 });
 
+it('an index query skips no row whose descending key is the beginning of another', async () => {
+  const { run } = await start();
+  await run('CREATE TYPE u (x int)');
+  await run('CREATE TABLE d (k int, c frozen<u>, v int, PRIMARY KEY (k, c)) WITH CLUSTERING ORDER BY (c DESC)');
+  await run('CREATE INDEX ON d (v)');
+  for (const field of ['y', 'z']) await run(`ALTER TYPE u ADD ${field} int`);
+  // {x: 0} is the last of the entries that are read at a time.
+  const keys = [...Array.from({ length: 128 }, (_, x) => `{x: ${x}}`), '{x: 0, y: 1}', '{x: 0, y: 1, z: 1}'];
+  for (const key of keys) await run(`INSERT INTO d (k, c, v) VALUES (1, ${key}, 1)`);
+  expect(await run('SELECT c.x FROM d WHERE v = 1')).toHaveLength(keys.length);
+});
+
 it('a large collection rests between the removals of its expired elements', async () => {
   const { run, clock, stored, rowKeys } = await start();
   const add = (elements: string, ttl: number) =>
