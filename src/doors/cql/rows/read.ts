@@ -9,7 +9,7 @@ import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
-import { afterPrefix } from '../types/key-format.ts';
+import { afterPrefix, mayGoOn } from '../types/key-format.ts';
 import type { IndexSource, PartitionSource, Position, RowPage, RowRead, Slice, TokenSource } from './commands.ts';
 import { firstKey } from './first-key.ts';
 import { entriesHeads, rowOfEntry } from './index-entries.ts';
@@ -402,6 +402,9 @@ class RowReader {
 
   /** Where an index is read on after this row. The entries of a deleted range stay for a while, and are skipped with it. */
   #behind(row: ByteKey): ByteKey {
+    const { hasOlderKeys, clustering } = this.#read.table;
+    // Entries are not in the order of such rows (`compareRows`).
+    if (hasOlderKeys || clustering.some(({ type, isDescending }) => isDescending && mayGoOn(type))) return `${row}\x00`;
     const end = afterPrefix(view.partition);
     const next = firstKey(this.#transaction, row, end)?.slice(0, -1) ?? end;
     return next > row ? next : `${row}\x00`;

@@ -74,7 +74,7 @@ function keyFieldsOf(type: TupleDataType | UserDataType): number {
 }
 
 /** Whether a key of one value may be the beginning of another's, which has an added field. */
-function mayGoOn(type: DataType): boolean {
+export function mayGoOn(type: DataType): boolean {
   switch (type.kind) {
     case 'tuple':
     case 'udt': {
