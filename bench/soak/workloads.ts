@@ -7,11 +7,11 @@ import { CqlSession, rowCountOf } from '../cql/session.ts';
 import type { Endpoint } from '../load/client.ts';
 import type { FolkmootCluster } from '../servers/folkmoot.ts';
 
-const JOBS = { perSecond: 5, kept: 500, events: 2_000, bytes: 200 };
+const JOBS = { perSecond: 50, kept: 5_000, events: 20_000, bytes: 200 };
 /** Without eviction the cache would grow to about twice its limit. */
-const CACHE = { perSecond: 30, keys: 30_000, bytes: 2_000, ttl_s: [20, 240], limit_bytes: 4_500_000 } as const;
+const CACHE = { perSecond: 300, keys: 300_000, bytes: 2_000, ttl_s: [20, 240], limit_bytes: 45_000_000 } as const;
 /** Expired rows leave tombstones for `grace_s`, which by default would outlast the run. */
-const SERIES = { perSecond: 10, sensors: 50, rows: 30, bucket_ms: 60_000, ttl_s: 120, grace_s: 60 };
+const SERIES = { perSecond: 40, sensors: 50, rows: 30, bucket_ms: 60_000, ttl_s: 120, grace_s: 60 };
 
 export interface Workload {
   readonly name: string;

@@ -4,16 +4,16 @@
  * The store writes a whole page for each that a flush touches, so under writes to random keys the bytes for a change fall with the number
  * of changes in a flush. A tablet that is written without a pause therefore waits longer, while memory and disk allow it.
  */
+
 import type { Clock } from '../base/clock.ts';
 import type { Tablet, TabletLimits } from './tablet.ts';
+import { isLarge } from './write-pace.ts';
 
 /** In so many parts of the flush interval is looked which tablets are due. */
 const FLUSH_ROUNDS = 20;
 /** A short interval has fewer rounds, down to two: an idle node is not to wake hundreds of times a second. */
 const ROUND_MS_MIN = 50;
-/** A tablet with so much of its limit is flushed. Below what slows writers down. */
-const LARGE_PART = 1 / 8;
-/** The same for all tablets together. */
+/** When all tablets together hold so much of one's limit, each is flushed. */
 const PRESSED_PART = 3 / 4;
 /** Times `flushChangesMax`: a flush holds the store for a second or two. */
 const BUSY_CHANGES_FACTOR = 5;
@@ -115,7 +115,7 @@ export class FlushSchedule {
 
   #isDue({ overlay }: Scheduled, turn: Turn, now_ms: number): boolean {
     const { flushInterval_ms, busyFlushInterval_ms = flushInterval_ms, flushChangesMax, limits } = this.#options;
-    if (overlay.heldBytes >= limits.overlayBytesMax * LARGE_PART) return true;
+    if (isLarge(overlay, limits)) return true;
     const { cellCount } = overlay;
     const hasRoom = this.#options.freeBytes() >= BUSY_FREE_BYTES_MIN;
     if (cellCount >= flushChangesMax) {

@@ -78,7 +78,7 @@ export interface Transaction {
   deferHandover?(): (() => void) | undefined;
   /** On a leader: the calls of `put` in all transactions of this replica so far. */
   readonly puts?: number;
-  /** Clients' writes are slowed down until the store has caught up (write-pace.ts). */
+  /** Clients' writes are slowed down until the store has caught up, or soon would be (write-pace.ts). */
   readonly isStoreBehind?: boolean;
   /** A write would be refused as `overloaded`. */
   readonly isOverloaded?: boolean;

@@ -34,6 +34,7 @@ import type { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type TabletOperation, type TabletRead, type Transaction } from './operation.ts';
 import type { RequestBatch } from './request-batch.ts';
 import { AppliedTransaction, LeaderTransaction } from './tablet-transaction.ts';
+import { isLarge } from './write-pace.ts';
 
 export interface TabletLimits {
   /** A batch this large is sealed before the turn ends, so that one entry stays a reasonable message. */
@@ -288,7 +289,7 @@ export class Tablet {
     const transaction = this.#transaction;
     const usesReserve = !this.hasRoom && operation.usesReserve === true;
     transaction.isOnReserve = usesReserve;
-    transaction.isStoreBehind = this.writeDelay_ms > 0;
+    transaction.isStoreBehind = this.writeDelay_ms > 0 || isLarge(this.overlay, this.#limits);
     transaction.roomBytes = this.entryBytesMax;
     transaction.begin(this.#refusal(usesReserve));
     const { work } = this.#host;

@@ -68,6 +68,18 @@ describe('writers that are faster than the store', () => {
     expect(beyond.delay_ms).toBe(0);
   });
 
+  it('are not yet slowed down when sweeps are told to give way', async () => {
+    const rig = new Rig(3, { overlayBytesMax: 6_000_000 });
+    await rig.found([1, 2, 3]);
+    const { tablet } = await rig.elect(1);
+    const seen: unknown[] = [];
+    const look = () => tablet.submit(new Probe(({ isStoreBehind }) => void seen.push(isStoreBehind)));
+    look();
+    tablet.submit(put('k', 'v'.repeat(1_000_000)));
+    look();
+    expect([...seen, tablet.writeDelay_ms]).toEqual([false, true, 0]);
+  });
+
   it('are answered later, while reads and the background are answered at once', async () => {
     const rig = new Rig(3);
     await rig.found([1, 2, 3]);

@@ -13,6 +13,14 @@ export const NODE_TABLETS = 4;
 /** It rises at once and falls in steps: a flush lets go of much, and soon there will be as much again. */
 const FALL = 0.05;
 
+/** Such an overlay is flushed at once, and sweeps give way to the store, well before clients are slowed down. */
+export function isLarge(
+  overlay: { readonly heldBytes: number },
+  limits: { readonly overlayBytesMax: number },
+): boolean {
+  return overlay.heldBytes >= (limits.overlayBytesMax * FREE_PART) / 2;
+}
+
 export class WritePace {
   /** Answers to writes wait so long. */
   delay_ms = 0;
