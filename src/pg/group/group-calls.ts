@@ -26,6 +26,8 @@ export interface MemberReport {
   readonly held?: Held;
   /** While it is being copied: how much has arrived. */
   readonly copied_bytes?: number;
+  /** How many copies it has begun since it last followed a primary; may be left out below two, and by older software. */
+  readonly copiesInARow?: number;
   /** Its server makes no progress (stall-watch.ts); left out by all others, and by older software. */
   readonly isStalled?: boolean;
   /** Its disk has too little room (disk-guard.ts); left out by older software. */
