@@ -76,16 +76,10 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
     await client.end();
   });
 
-  test('and where the trigger does not fire, which is enabled again', async () => {
+  test('a disabled trigger is enabled again before a statement about subscriptions', async () => {
     const client = await connectPostgres(primary);
-    const mode = "SELECT subsynccommit FROM pg_subscription WHERE subname = 'unseen'";
     const disable = 'ALTER EVENT TRIGGER folkmoot_synchronous_subscriptions DISABLE';
-    await client.query(`BEGIN; ${disable}; CREATE SUBSCRIPTION unseen ${source} WITH (connect = false)`);
-    for (const change of ['ENABLE', 'SET (synchronous_commit = off)']) {
-      await client.query(`ALTER SUBSCRIPTION unseen ${change}`);
-      expect.soft((await client.query(mode)).rows).toEqual([{ subsynccommit: 'on' }]);
-    }
-    await client.query(`ROLLBACK; ${disable}`);
+    await client.query(disable);
     await client.query(`BEGIN; CREATE SUBSCRIPTION unseen ${source} WITH (connect = false); ROLLBACK`);
     expect((await client.query('SELECT evtenabled FROM pg_event_trigger')).rows).toEqual([{ evtenabled: 'A' }]);
     await client.end();

@@ -3,58 +3,64 @@
  * which only the primary has, and a failover then loses those. No setting of the server overrides theirs, so each database
  * gets an event trigger that corrects an enabled subscription in the transaction that makes or alters it, whatever code runs the
  * statement. New databases inherit it from their template. One made from template0 gets it at the next look, before its
- * first client, or before a statement about subscriptions. An open transaction may notice that one statement late, and a superuser
- * can turn triggers off, so the gateway corrects, too (session/corrections.ts). What has passed both is
- * corrected at each look.
+ * first client, or before a statement about subscriptions. A superuser can turn triggers off, so each look also corrects
+ * what has got past them.
  */
-import type { NodeId } from '../../cluster/view.ts';
+import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
+import type { Router } from '../../cluster/view.ts';
 import type { PoolContext } from './pool/pool-context.ts';
 import { Probe } from './pool/probe.ts';
-import {
-  AT_COMMIT,
-  CORRECT_ALL,
-  CORRECT_OWN,
-  ENABLE_GUARD,
-  GUARD,
-  HAS_GUARD,
-  PRIVILEGED_GUARD,
-} from './sql/subscriptions.ts';
+import { GUARD } from './sql/subscriptions.ts';
 
-/** -2 marks a database whose DROP was interrupted. */
-const LOOK = `${CORRECT_ALL}; SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2`;
-/** As members of a built-in extension they are in no dump. The role `replica` keeps users' event triggers from firing. */
-const INSTALL = `SET session_replication_role = replica; SET lock_timeout = '200ms'; DO $install$ BEGIN
-  ${ENABLE_GUARD};
-  IF to_regprocedure('${GUARD}(text)') IS NULL THEN
-    CREATE FUNCTION pg_catalog.${GUARD}(action text) RETURNS void LANGUAGE plpgsql
-      SET search_path = pg_catalog AS $body$ ${AT_COMMIT} $body$;
-    GRANT EXECUTE ON FUNCTION pg_catalog.${GUARD}(text) TO PUBLIC;
-    ALTER EXTENSION plpgsql ADD FUNCTION pg_catalog.${GUARD}(text);
+/** A disabled subscription confirms nothing, and stays as it was told. */
+const IS_WEAK = "subenabled AND subsynccommit NOT IN ('on', 'remote_apply')";
+/**
+ * ALTER SUBSCRIPTION would need a connection to each database; workers notice the UPDATE just as well. -2 marks a database whose
+ * DROP was interrupted.
+ */
+const LOOK = `UPDATE pg_subscription SET subsynccommit = 'on' WHERE ${IS_WEAK};
+  SELECT oid, datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2`;
+const FUNCTION = `pg_catalog.${GUARD}()`;
+/** It runs with the rights of the client. */
+const BODY = `DECLARE weak pg_catalog.name; BEGIN FOR weak IN
+  SELECT subname FROM pg_catalog.pg_subscription s JOIN pg_catalog.pg_database d ON d.oid = s.subdbid
+    WHERE datname = current_database() AND ${IS_WEAK} AND pg_has_role(subowner, 'USAGE')
+  LOOP EXECUTE format('ALTER SUBSCRIPTION %I SET (synchronous_commit = on)', weak); END LOOP; END`;
+const leaveExtension = (signature: string): string => `IF EXISTS (SELECT FROM pg_depend
+    WHERE classid = 'pg_proc'::regclass AND objid = to_regprocedure('${signature}') AND deptype = 'e')
+  THEN ALTER EXTENSION plpgsql DROP FUNCTION ${signature}; END IF`;
+/**
+ * As members of a built-in extension they are in no dump, but rights that users' default privileges give the function would be.
+ * The role `replica` keeps users' event triggers from firing.
+ */
+const INSTALL = `SET session_replication_role = replica; SET lock_timeout = '200ms'; DO $install$ DECLARE holder regrole; BEGIN
+  IF NOT EXISTS (SELECT FROM pg_event_trigger WHERE evtname = '${GUARD}') THEN
+    CREATE OR REPLACE FUNCTION ${FUNCTION} RETURNS event_trigger LANGUAGE plpgsql
+      SET search_path = pg_catalog AS $body$ ${BODY} $body$;
+    CREATE EVENT TRIGGER ${GUARD} ON ddl_command_end WHEN TAG IN ('CREATE SUBSCRIPTION', 'ALTER SUBSCRIPTION')
+      EXECUTE FUNCTION ${FUNCTION};
+    ALTER EXTENSION plpgsql ADD EVENT TRIGGER ${GUARD};
   END IF;
-  IF to_regproc('${PRIVILEGED_GUARD}') IS NULL AND EXISTS (SELECT FROM pg_proc
-      WHERE oid >= 16384 AND prosecdef AND prosrc ~* '((create|alter)[[:space:]]+|pg_)subscription') THEN
-    CREATE FUNCTION pg_catalog.${PRIVILEGED_GUARD}() RETURNS void LANGUAGE sql SECURITY DEFINER
-      SET search_path = pg_catalog, pg_temp
-      AS $body$ ${CORRECT_ALL} AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database()) $body$;
-    GRANT EXECUTE ON FUNCTION pg_catalog.${PRIVILEGED_GUARD}() TO PUBLIC;
-    ALTER EXTENSION plpgsql ADD FUNCTION pg_catalog.${PRIVILEGED_GUARD}();
-  END IF;
-  IF EXISTS (SELECT FROM pg_event_trigger WHERE evtname = '${GUARD}') THEN RETURN; END IF;
-  CREATE OR REPLACE FUNCTION pg_catalog.${GUARD}() RETURNS event_trigger LANGUAGE plpgsql
-    SET search_path = pg_catalog AS $body$ ${CORRECT_OWN} $body$;
-  CREATE EVENT TRIGGER ${GUARD} ON ddl_command_end WHEN TAG IN ('CREATE SUBSCRIPTION', 'ALTER SUBSCRIPTION')
-    EXECUTE FUNCTION pg_catalog.${GUARD}();
+  IF EXISTS (SELECT FROM pg_event_trigger JOIN pg_proc p ON p.oid = evtfoid
+    WHERE evtname = '${GUARD}' AND evtenabled = 'A' AND proacl IS NULL) THEN RETURN; END IF;
   ALTER EVENT TRIGGER ${GUARD} ENABLE ALWAYS;
-  ALTER EXTENSION plpgsql ADD FUNCTION pg_catalog.${GUARD}();
-  ALTER EXTENSION plpgsql ADD EVENT TRIGGER ${GUARD};
+  ${leaveExtension(FUNCTION)};
+  FOR holder IN SELECT grantee FROM pg_proc, aclexplode(proacl) WHERE oid = '${FUNCTION}'::regprocedure AND grantee <> 0
+  LOOP EXECUTE format('REVOKE ALL ON FUNCTION ${FUNCTION} FROM %s CASCADE', holder); END LOOP;
+  UPDATE pg_proc SET proacl = NULL WHERE oid = '${FUNCTION}'::regprocedure;
+  ALTER EXTENSION plpgsql ADD FUNCTION ${FUNCTION};
 END $install$`;
+/** Gateways of release 0.3 make these functions, and call them in their clients' transactions. */
+const DROP_OBSOLETE = [`pg_catalog.${GUARD}(text)`, `pg_catalog.${GUARD}_privileged()`]
+  .map((signature) => `DO $$ BEGIN ${leaveExtension(signature)}; DROP FUNCTION IF EXISTS ${signature}; END $$`)
+  .join('; ');
 const EVERY_MS = 500;
 const RETRY_MS = 10_000;
 const INSTALL_MS = 5_000;
 const INSTALL_TRIES = 3;
 
 /** An SQL condition that needs no rights: the database could have the trigger, and has not. */
-export const LACKS_TRIGGER = `NOT ${HAS_GUARD} AND pg_catalog.to_regproc('pg_catalog.plpgsql_call_handler') IS NOT NULL`;
+export const LACKS_TRIGGER = `pg_catalog.to_regprocedure('${FUNCTION}') IS NULL AND pg_catalog.to_regproc('pg_catalog.plpgsql_call_handler') IS NOT NULL`;
 
 /** Gives up where the catalogs stay locked. */
 export async function ensureTrigger(host: PoolContext, database: string): Promise<void> {
@@ -74,25 +80,30 @@ export async function ensureTrigger(host: PoolContext, database: string): Promis
 
 export class SubscriptionKeeper {
   readonly #host: PoolContext;
-  readonly #self: () => NodeId;
+  readonly #router: Router;
   #probe: Probe | null = null;
   #installing: Probe | null = null;
   /** When the trigger is to be installed, by the database's oid; never, where it is known to be. */
   #installAt_ms = new Map<string, number>();
+  #dropsObsolete = false;
   #isAsking = false;
   #due_ms = 0;
 
-  constructor(host: PoolContext, self: () => NodeId) {
+  constructor(host: PoolContext, router: Router) {
     this.#host = host;
-    this.#self = self;
+    this.#router = router;
   }
 
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
     const { routes, now_ms } = this.#host;
-    const isHere = !routes.isHeld('primary') && routes.primary === this.#self();
+    const isHere = !routes.isHeld('primary') && routes.primary === this.#router.view().self;
     if (!isHere || this.#probe?.epoch !== routes.epoch) this.end();
     if (!isHere || this.#isAsking || now_ms < this.#due_ms) return;
+    if (!this.#dropsObsolete && hasVersion(this.#router.view(), ClusterVersion.v0_4)) {
+      this.#dropsObsolete = true;
+      this.end();
+    }
     if (this.#probe === null || this.#probe.isClosed) this.#probe = new Probe(this.#host, routes.primary);
     this.#isAsking = true;
     this.#due_ms = now_ms + EVERY_MS;
@@ -117,9 +128,9 @@ export class SubscriptionKeeper {
     const { now_ms } = this.#host;
     const due = databases.find(({ oid }) => (this.#installAt_ms.get(oid) ?? Number.POSITIVE_INFINITY) <= now_ms);
     if (due === undefined || this.#installing !== null) return;
-    const probe = new Probe(this.#host, this.#self(), due.name);
+    const probe = new Probe(this.#host, this.#router.view().self, due.name);
     this.#installing = probe;
-    probe.ask(INSTALL, (rows) => {
+    probe.ask(this.#dropsObsolete ? `${INSTALL}; ${DROP_OBSOLETE}` : INSTALL, (rows) => {
       probe.end();
       this.#installing = null;
       if (!this.#installAt_ms.has(due.oid)) return;

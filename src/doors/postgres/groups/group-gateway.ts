@@ -66,7 +66,7 @@ export class GroupGateway extends GatewayContext {
     this.admissions = new Admissions(this);
     this.consumers = new Consumers(this);
     this.databaseUse = new DatabaseUse(this, this.pools, this.sessions);
-    this.#subscriptions = new SubscriptionKeeper(this, self);
+    this.#subscriptions = new SubscriptionKeeper(this, router);
   }
 
   get isRestoring(): boolean {

@@ -23,8 +23,6 @@ export const Expect = {
   description: 7,
   /** No answer: here the client has ended a copy that PostgreSQL has not yet said to have begun. */
   copyEnd: 8,
-  /** ParseComplete and BindComplete that the client does not know of. */
-  parseAndBindUnseen: 9,
 } as const;
 
 /** ParseComplete of a named statement. */
@@ -59,5 +57,5 @@ export function isEnd(answer: Expected): boolean {
 }
 
 export function isUnseenAnswer(answer: Expected): boolean {
-  return answer === Expect.closeUnseen || answer === Expect.parseUnseen || answer === Expect.parseAndBindUnseen;
+  return answer === Expect.closeUnseen || answer === Expect.parseUnseen;
 }

@@ -7,17 +7,11 @@
  */
 import { fieldOf } from '../protocol/messages.ts';
 import { dottedNamesIn, type PossibleState, possibleStateOf } from '../sql/session-state.ts';
-import {
-  CHANGES_SUBSCRIPTIONS,
-  IS_USERS_FUNCTION,
-  STOPS_TRIGGERS,
-  WEAKENS_SUBSCRIPTIONS,
-} from '../sql/subscriptions.ts';
+import { IS_USERS_FUNCTION } from '../sql/subscriptions.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { Rows, ServerConnection } from './server-connection.ts';
 
 const EVERY_MS = 1_000;
-const AMONG_SETTINGS = /[{,]event_triggers=/;
 const INSUFFICIENT_PRIVILEGE = '42501';
 /** A function is known by the transaction that wrote it, so each is read once, also during a migration that makes thousands. */
 const VERSIONS = `SELECT DISTINCT p.xmin::pg_catalog.text FROM pg_catalog.pg_proc p WHERE ${IS_USERS_FUNCTION}`;
@@ -28,9 +22,6 @@ const OVERLAP_CHARS = 4_000;
 interface Routine extends PossibleState {
   readonly name: string;
   readonly dottedNames: readonly string[];
-  readonly stopsTriggers: boolean;
-  readonly changesSubscriptions: boolean;
-  readonly weakensSubscriptions: boolean;
   /** Null but for a function of that extension. */
   readonly dblinkSchema: string | null;
 }
@@ -43,11 +34,6 @@ export class FunctionSurvey {
   blindSetters: RegExp | null = null;
   /** Where the extension is; null without it. */
   dblinkSchema: string | null = null;
-  /** A function may turn event triggers off. */
-  stopsTriggers = false;
-  changesSubscriptions = false;
-  /** Finds calls of functions that may leave a running subscription that waits for no standby; null when there are none. */
-  subscribingCalls: RegExp | null = null;
   readonly #host: PoolContext;
   #byVersion = new Map<string, readonly Routine[]>();
   /** When the last survey began. */
@@ -108,9 +94,6 @@ export class FunctionSurvey {
       unmovable: routines.some(({ unmovable }) => unmovable),
     };
     this.blindSetters = callsOf(setters);
-    this.subscribingCalls = callsOf(routines.filter(({ weakensSubscriptions }) => weakensSubscriptions));
-    this.stopsTriggers = routines.some(({ stopsTriggers }) => stopsTriggers);
-    this.changesSubscriptions = routines.some(({ changesSubscriptions }) => changesSubscriptions);
     this.dblinkSchema = routines.find(({ dblinkSchema }) => dblinkSchema !== null)?.dblinkSchema ?? null;
   }
 }
@@ -125,8 +108,7 @@ function bodiesQuery(versions: readonly string[]): string {
   const ascii = (text: string): string =>
     `pg_catalog.regexp_replace(${text}, '[^ -~' || pg_catalog.chr(10) || ']', ' ', 'g')`;
   return `SET LOCAL statement_timeout = 0; SELECT p.xmin, ${ascii('p.proname::pg_catalog.text')}, ${ascii(`pg_catalog.substr(body, at, ${PIECE_CHARS + OVERLAP_CHARS})`)},
-      CASE WHEN p.prosrc = 'dblink_get_connections' THEN pg_catalog.encode(pg_catalog.convert_to(n.nspname, 'UTF8'), 'hex') END,
-      ${ascii('p.proconfig::pg_catalog.text')}
+      CASE WHEN p.prosrc = 'dblink_get_connections' THEN pg_catalog.encode(pg_catalog.convert_to(n.nspname, 'UTF8'), 'hex') END
     FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace,
       coalesce(pg_catalog.pg_get_function_sqlbody(p.oid), p.prosrc) body,
       pg_catalog.generate_series(1, pg_catalog.length(body), ${PIECE_CHARS}) at
@@ -136,16 +118,13 @@ function bodiesQuery(versions: readonly string[]): string {
 
 function withRoutines(byVersion: Map<string, readonly Routine[]>, rows: Rows): Map<string, readonly Routine[]> {
   const found = new Map<string, Routine[]>();
-  for (const [version, name, body, schema, settings] of rows) {
+  for (const [version, name, body, schema] of rows) {
     const routines = found.get(version ?? '') ?? [];
     found.set(version ?? '', routines);
     routines.push({
       ...possibleStateOf(body ?? ''),
       name: name ?? '',
       dottedNames: dottedNamesIn(body ?? ''),
-      stopsTriggers: STOPS_TRIGGERS.test(body ?? '') || AMONG_SETTINGS.test(settings ?? ''),
-      changesSubscriptions: CHANGES_SUBSCRIPTIONS.test(body ?? ''),
-      weakensSubscriptions: WEAKENS_SUBSCRIPTIONS.test(body ?? ''),
       dblinkSchema: typeof schema === 'string' ? Buffer.from(schema, 'hex').toString() : null,
     });
   }

@@ -316,7 +316,7 @@ export class Pool implements ConnectionOwner {
       }
       const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid, isSuperuser, ...settings] =
         rows[0] ?? [];
-      const [commits, level, triggers, lacksTrigger] = settings;
+      const [commits, level, lacksTrigger] = settings;
       // A standby that is behind may still have an old role of the same name, or a superuser who has been demoted.
       const beganAsSuperuser =
         isSuperuser === 't' || (oid === roleOid && connection.reportedValues.get('is_superuser') === 'on');
@@ -340,8 +340,6 @@ export class Pool implements ConnectionOwner {
       connection.roleOid = roleOid ?? '0';
       connection.beganWeak = !keepsCommitsSafe(commits ?? '') || hidesWarnings(level ?? '');
       connection.mayCommitAlone = connection.beganWeak;
-      connection.beganWithoutTriggers = triggers === 'off';
-      connection.mayLackTriggers = connection.beganWithoutTriggers;
       this.#noteMessageLevel(connection);
       this.causalReads = causal !== 'off' && causal !== 'false';
       if (lacksTrigger === 't' && this.kind === 'primary') void this.#guardFirst(connection);
@@ -542,7 +540,7 @@ const OWN_SETTINGS = `SELECT pg_catalog.current_setting('folkmoot.pool_mode', tr
   pg_catalog.pg_is_in_recovery(), ${oidOf('session_user')}, ${oidOf('current_user')},
   pg_catalog.has_parameter_privilege(session_user, 'block_size', 'alter system'),
   pg_catalog.current_setting('synchronous_commit'), pg_catalog.current_setting('client_min_messages'),
-  pg_catalog.current_setting('event_triggers', true), ${LACKS_TRIGGER}`;
+  ${LACKS_TRIGGER}`;
 
 /** 0 for a setting that is missing or no positive number. */
 function countOf(setting: string | null | undefined): number {

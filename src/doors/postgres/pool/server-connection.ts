@@ -28,7 +28,6 @@ import {
 } from '../protocol/messages.ts';
 import { learn, type Prepared } from '../session/prepared-statements.ts';
 import { MAKE_CLEAN, SessionSettings } from '../session/settings.ts';
-import { CORRECTED, GUARD } from '../sql/subscriptions.ts';
 import { Expect, type Expected, type ExpectedDescription, isEnd, isUnseenAnswer } from './expected.ts';
 import { setHiddenValue } from './hidden-value.ts';
 import { ServerStatements } from './server-statements.ts';
@@ -185,11 +184,6 @@ export class ServerConnection {
   rowsReportCommits = false;
   /** Its role, database or server has a lower `synchronous_commit`, or hides warnings. */
   beganWeak = false;
-  /** Event triggers may be off (corrections.ts): from its start, and now. */
-  beganWithoutTriggers = false;
-  mayLackTriggers = false;
-  /** The type of a coming message that the client does not know of; null for none. */
-  #unseen: number | null = null;
   /** COPY FROM STDIN goes on: PostgreSQL passes over each Sync until its end. */
   isCopyingIn = false;
   /** Statements are being deallocated by the client. */
@@ -296,7 +290,6 @@ export class ServerConnection {
     this.hasRun = false;
     this.mayHaveDrawn = false;
     this.mayCommitAlone = this.beganWeak;
-    this.mayLackTriggers = this.beganWithoutTriggers;
     this.rowsReportCommits = false;
   }
 
@@ -423,17 +416,12 @@ export class ServerConnection {
   // --- while it serves
 
   #relay(session: Served, type: number, chunk: Buffer, start: number, end: number): void {
-    if (type === this.#unseen) {
-      this.#unseen = null;
-      return;
-    }
     switch (type) {
       case CONTINUATION:
         if (!this.#dropRest) session.pass(chunk, start, end);
         return;
       case Server.readyForQuery:
         this.status = chunk[start + 5] as number;
-        this.#unseen = null;
         this.#requestEnded(session, chunk, start, end);
         return;
       case Server.parseComplete:
@@ -445,7 +433,6 @@ export class ServerConnection {
         return;
       case Server.notice:
         if (this.#isCommittedAlone(chunk, start, end)) session.committedAlone(this);
-        else if (endsCorrection(chunk, start, end)) this.#unseen = Server.commandComplete;
         else session.passNotice(chunk, start, end);
         break;
       case Server.parameterStatus: {
@@ -537,7 +524,6 @@ export class ServerConnection {
     if (answer !== undefined && !isEnd(answer)) {
       this.#expected.shift();
       const isUnseen = typeof answer === 'object' && (answer.kind !== 'parse' || answer.name === null);
-      if (answer === Expect.parseAndBindUnseen) this.#unseen = Server.bindComplete;
       if (isUnseen || isUnseenAnswer(answer)) return;
     }
     session.pass(chunk, start, end);
@@ -568,7 +554,6 @@ export class ServerConnection {
 
   #relayError(session: Served, chunk: Buffer, start: number, end: number): void {
     this.isCopyingIn = false;
-    this.#unseen = null;
     let isAwaited = this.#describing?.use === 'awaited';
     this.#describing = null;
     // Nothing up to the next Sync will be answered any more.
@@ -704,8 +689,4 @@ function mayReportCommit({ type, chunk, start }: FrameReader, status: number): b
   if (type !== Server.commandComplete) return false;
   const tag = chunk.readUInt32BE(start + 4) & TAG_MASK;
   return status === Status.idle ? tag !== BEGIN : tag === COMMIT || tag === PREPARE;
-}
-
-function endsCorrection(chunk: Buffer, start: number, end: number): boolean {
-  return fieldOf(chunk, start, end, 'C') === CORRECTED && fieldOf(chunk, start, end, 'M') === GUARD;
 }

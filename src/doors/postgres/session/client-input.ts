@@ -219,8 +219,7 @@ export class ClientInput {
     const session = this.#session;
     switch (type) {
       case CONTINUATION:
-        if (!this.#dropRest && session.connection !== null)
-          this.#translator.continued(chunk, start, end, this.#reader.rest);
+        if (!this.#dropRest && session.connection !== null) this.#toServer.add(chunk, start, end);
         return;
       case Client.terminate:
         this.#flush();

@@ -263,7 +263,6 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     // A function may be called and dropped before any survey sees it.
     if (effects.mayLowerCommits || effects.functions || effects.readsSlot) connection.mayCommitAlone = true;
     if (effects.runsDynamicSql && !this.#host.ownsRoles) connection.mayCommitAlone = true;
-    if (effects.stopsTriggers) connection.mayLackTriggers = true;
     if (effects.readsSlot) connection.rowsReportCommits = true;
     if (effects.drawsNumber) connection.mayHaveDrawn = true;
     // Within a transaction it has its connection anyway.

@@ -1,5 +1,3 @@
-import { COMMIT_CURSOR } from '../sql/subscriptions.ts';
-
 /** They say who asks, how long it may take, and what is told of it. */
 const WITHOUT_MEANING = new Set([
   'application_name',
@@ -128,7 +126,7 @@ export function restQuery(
     "pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid()",
     // Whatever is in a schema depends on it, and this has an index.
     "pg_depend WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema()",
-    `pg_cursors WHERE name <> '${COMMIT_CURSOR}'`,
+    'pg_cursors',
     "pg_prepared_statements WHERE from_sql OR NOT pg_catalog.starts_with(name, 'S_folkmoot_')",
     'pg_listening_channels()',
   ];

@@ -19,7 +19,6 @@ import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import type { Cancellation } from './cancellation.ts';
 import { ChannelHandover } from './channel-handover.ts';
 import type { ClientOutput } from './client-output.ts';
-import { lacksTriggers } from './corrections.ts';
 import type { ListeningSession } from './listeners.ts';
 import type { SessionContext } from './session-context.ts';
 import { customSettingsQuery, ROLE, restQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
@@ -320,9 +319,7 @@ export class Settling {
   /** What functions have left on a connection that is kept anyway is looked for when it is to go back. */
   #settle(connection: ServerConnection): void {
     const session = this.#session;
-    const needsSurvey = session.keepsConnection && session.pool.functions.isDue && lacksTriggers(session, connection);
-    if (needsSurvey && !session.isClosed) this.#survey(connection, () => this.#settleSettings(connection));
-    else if (session.keepsConnection || session.isClosed) this.#settleSettings(connection);
+    if (session.keepsConnection || session.isClosed) this.#settleSettings(connection);
     else if (session.pool.functions.isDue) this.#survey(connection, () => this.#keepForFunctions(connection));
     else this.#keepForFunctions(connection);
   }

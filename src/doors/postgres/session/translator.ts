@@ -10,13 +10,13 @@ import type { Failure } from '../errors.ts';
 import { tooManyStatements } from '../errors.ts';
 import { Expect } from '../pool/expected.ts';
 import type { PoolMode } from '../pool/kinds.ts';
+import type { Pool } from '../pool/pool.ts';
 import { CHANGED_NAME, type ServerConnection } from '../pool/server-connection.ts';
 import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
+import { effectsOf } from '../sql/effects.ts';
 import { type Effects, forgets, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
-import { type Running, withSynchronousSubscriptions } from '../sql/subscriptions.ts';
-import { type CorrectedSession, Corrections, runningAt } from './corrections.ts';
 import type { LastStatement } from './last-statement.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { ROLES_ELSEWHERE, refusal } from './refusals.ts';
@@ -27,7 +27,6 @@ const HEADER_BYTES = 5;
 const STATEMENT = 0x53; // S
 /** In a Parse: the end of the text, and no types of parameters. */
 const NO_TEXT = Buffer.alloc(3);
-const END_OF_TEXT = Buffer.alloc(1);
 const CLOSE_UNNAMED = message(Client.close, Buffer.from('S\0'));
 const DESCRIBE_UNNAMED = message(Client.describe, Buffer.from('S\0'));
 /** In a Bind: no name, and neither formats nor values. */
@@ -45,7 +44,8 @@ export const Taken = {
 } as const;
 export type Taken = (typeof Taken)[keyof typeof Taken];
 
-export interface TranslatedSession extends CorrectedSession {
+export interface TranslatedSession {
+  readonly pool: Pool;
   readonly mode: PoolMode;
   readonly processId: number;
   readonly lastStatement: LastStatement;
@@ -73,13 +73,10 @@ export class Translator {
   readonly #host: SessionContext;
   readonly #out: Burst;
   readonly #goOn: () => void;
-  readonly #corrections: Corrections;
   /** By the client's name, a character for each of its bytes. */
   readonly #prepared = new Map<string, Prepared>();
   /** The effects of named statements that PostgreSQL has under the client's own names, where they have any. */
   readonly #effectsByName = new Map<string, Effects>();
-  /** Of the named statements that PostgreSQL has under the client's own names: those that may run functions. */
-  readonly #running = new Map<string, Running>();
   /** By portal: effects that wait for its Execute. */
   readonly #bound = new Map<string, Effects>();
   #unnamed: Unnamed | null = null;
@@ -102,7 +99,6 @@ export class Translator {
     this.#session = session;
     this.#host = host;
     this.#out = out;
-    this.#corrections = new Corrections(session, out);
   }
 
   /** Nothing is taken until PostgreSQL has described a statement. */
@@ -135,7 +131,6 @@ export class Translator {
     if (to.status === Status.idle) to.mayHaveCommitted = true;
     // Portals end with their transaction.
     if (this.#bound.size > 0 && to.isQuiet) this.#bound.clear();
-    if (this.#corrections.hasPortals && to.isQuiet) this.#corrections.transactionEnded();
     switch (type) {
       case Client.query:
         return this.#query(to, chunk, start, end, rest);
@@ -156,9 +151,7 @@ export class Translator {
         to.isUnsynced = true;
         to.hasRun = true;
         if (this.#bound.size > 0) this.#executes(to, portalAt(chunk, start + HEADER_BYTES));
-        if (!this.#corrections.hasPortals || rest > 0) break;
-        this.#corrections.execute(portalAt(chunk, start + HEADER_BYTES), to, chunk, start, end);
-        return Taken.whole;
+        break;
       case Client.sync:
         if (to.isCopyingIn) break;
         to.isUnsynced = false;
@@ -181,11 +174,6 @@ export class Translator {
     }
     this.#out.add(chunk, start, end);
     return Taken.whole;
-  }
-
-  /** A further piece of the message that was taken last. */
-  continued(chunk: Buffer, start: number, end: number, rest: number): void {
-    this.#corrections.continued(chunk, start, end, rest);
   }
 
   /** The session leaves its connection. */
@@ -213,7 +201,6 @@ export class Translator {
     for (const prepared of this.#prepared.values()) this.#host.prepared.drop(prepared);
     this.#prepared.clear();
     this.#effectsByName.clear();
-    this.#running.clear();
   }
 
   get #renames(): boolean {
@@ -222,7 +209,7 @@ export class Translator {
 
   #query(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
     this.#session.lastStatement.set(chunk, start + HEADER_BYTES);
-    const effects = this.#corrections.effectsOf(chunk, start + HEADER_BYTES, end - 1);
+    const effects = effectsOf(chunk, start + HEADER_BYTES, end - 1);
     if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
     this.#areClientsRevealed = false;
     this.#pinForSetters(chunk, start + HEADER_BYTES, end);
@@ -236,10 +223,7 @@ export class Translator {
     else if (effects !== null && other === null) this.#runs(effects, to);
     this.#syncUnseen(to);
     to.expect(Expect.query);
-    const text = rest > 0 ? null : this.#corrections.ofQuery(effects, to, chunk, start + HEADER_BYTES, end - 1);
     if (other !== null) this.#out.addWhole(query(other));
-    else if (text !== null) this.#out.addWhole(message(Client.query, text, END_OF_TEXT));
-    else if (rest > 0) this.#corrections.beginLongQuery(to, chunk, start, end);
     else this.#out.add(chunk, start, end);
     return Taken.whole;
   }
@@ -361,18 +345,13 @@ export class Translator {
     }
     this.#session.lastStatement.set(chunk, nameEnd + 1);
     const textEnd = chunk.indexOf(0, nameEnd + 1);
-    const effects = textEnd < 0 ? null : this.#corrections.effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end));
+    const effects = textEnd < 0 ? null : effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end));
     if (this.#mustCheck(effects)) return Taken.not;
-    this.#corrections.parsed(effects);
     const other = effects === null ? null : this.#replacement(effects, to);
     this.#pinForSetters(chunk, nameEnd + 1, end);
     if (other !== null) {
       const refused = message(Client.parse, chunk.subarray(nameStart, nameEnd + 1), Buffer.from(other), NO_TEXT);
       this.#parseChecked(to, null, refused, 0, nameEnd - start, refused.length);
-    } else if (effects?.subscribes && textEnd < end) {
-      const text = withSynchronousSubscriptions(chunk.subarray(nameEnd + 1, textEnd));
-      const changed = message(Client.parse, chunk.subarray(nameStart, nameEnd + 1), text, chunk.subarray(textEnd, end));
-      this.#parseChecked(to, effects, changed, 0, nameEnd - start, changed.length);
     } else this.#parseChecked(to, effects, chunk, start, nameEnd, end);
     return Taken.whole;
   }
@@ -395,9 +374,6 @@ export class Translator {
     } else if (effects === null) this.#effectsByName.delete(name);
     else if (this.#effectsByName.size < this.#host.limits.statements_max) this.#effectsByName.set(name, effects);
     else this.#session.fail(tooManyStatements(this.#host.limits.statements_max));
-    if (name !== '') this.#running.delete(name);
-    const running = name === '' ? null : runningAt(chunk, nameEnd + 1, end);
-    if (running !== null && this.#running.size < this.#host.limits.statements_max) this.#running.set(name, running);
     to.expect(Expect.parse);
     this.#out.add(chunk, start, end);
   }
@@ -469,7 +445,6 @@ export class Translator {
     const nameEnd = portalEnd < 0 ? -1 : chunk.indexOf(0, portalEnd + 1);
     const isCut = nameEnd < 0 || nameEnd >= end;
     if (this.#bound.size > 0) this.#bound.delete(portalAt(chunk, start + HEADER_BYTES));
-    if (!isCut) this.#noteCorrection(to, chunk, start, portalEnd, nameEnd, end);
     if (!isCut && nameEnd === portalEnd + 1) {
       const taken = this.#admit(this.#unnamed?.effects, to, chunk, start) ?? this.#useUnnamed(to);
       if (taken !== Taken.whole) return taken;
@@ -487,25 +462,6 @@ export class Translator {
     }
     this.#out.add(chunk, start, end);
     return Taken.whole;
-  }
-
-  #noteCorrection(
-    to: ServerConnection,
-    chunk: Buffer,
-    start: number,
-    portalEnd: number,
-    nameEnd: number,
-    end: number,
-  ): void {
-    if (!this.#corrections.looksAtBinds(to)) return;
-    const name = chunk.latin1Slice(portalEnd + 1, nameEnd);
-    const text = this.#prepared.get(name)?.text;
-    const unnamed = name === '' ? this.#unnamed : null;
-    const body = unnamed?.message.subarray(HEADER_BYTES + 1) ?? text?.body;
-    const running = body === undefined ? (this.#running.get(name) ?? null) : runningAt(body, 0, body.length);
-    const texts = [body ?? NO_TEXT, chunk.subarray(nameEnd, end)];
-    const effects = unnamed?.effects ?? text?.effects ?? this.#effectsByName.get(name);
-    this.#corrections.bound(portalAt(chunk, start + HEADER_BYTES), effects, running, texts, to);
   }
 
   /**
@@ -587,7 +543,6 @@ export class Translator {
     } else if (isStatement) {
       const name = chunk.latin1Slice(nameStart, end - 1);
       this.#effectsByName.delete(name);
-      this.#running.delete(name);
       const prepared = this.#prepared.get(name);
       if (prepared !== undefined) {
         // It is closed there, and on other connections, when there is something else to be prepared.

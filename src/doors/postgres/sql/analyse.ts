@@ -5,7 +5,7 @@ import { databasesNamedIn } from './database-names.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
 import { possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
-import { isOfSubscription, needsCorrection, stopsTriggers } from './subscriptions.ts';
+import { isOfSubscription } from './subscriptions.ts';
 import { statementsOf, type Token, wordAt } from './tokens.ts';
 import { hidesWarnings, mayLowerCommits, QUERY_RUNNERS } from './weak-commits.ts';
 
@@ -49,8 +49,6 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
   lookAnywhere(tokens, effects);
   if (isDefinition(tokens)) effects.definitions.push(auditTextOf(tokens));
   if (isOfSubscription(tokens)) effects.subscribes = true;
-  if (needsCorrection(tokens)) effects.needsCorrection = true;
-  if (stopsTriggers(tokens)) effects.stopsTriggers = true;
   if (DEFINES_FUNCTIONS.test([0, 1, 2, 3].map((at) => wordAt(tokens, at)).join(' '))) {
     effects.functions = true;
     lookAtRoutine(tokens, effects);

@@ -13,8 +13,6 @@ export const Word = {
 const ANYWHERE = [
   'set_config',
   'pg_settings',
-  'pg_subscription',
-  'pg_event_trigger',
   ...QUERY_RUNNERS,
   'pg_advisory_lock',
   'pg_advisory_lock_shared',

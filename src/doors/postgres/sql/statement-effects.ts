@@ -65,12 +65,6 @@ export interface Effects {
   readonly functions: boolean;
   /** It makes or alters a subscription. */
   readonly subscribes: boolean;
-  /** It calls a function that does. */
-  readonly subscribesByCall: boolean;
-  /** It may leave a running one that waits for no standby, or disable the trigger that guards them. */
-  readonly needsCorrection: boolean;
-  /** It may turn event triggers off, or write the catalogs behind them. */
-  readonly stopsTriggers: boolean;
   /** Nobody may be connected to this database for it; null for none. */
   readonly leaves: string | null;
   /** Databases that it alters, drops, copies or gives rights in, and the names that it gives. */
@@ -115,9 +109,6 @@ export function noEffects(): MutableEffects {
     definesRoles: false,
     functions: false,
     subscribes: false,
-    subscribesByCall: false,
-    needsCorrection: false,
-    stopsTriggers: false,
     leaves: null,
     databases: [],
     newDatabases: [],
