@@ -30,9 +30,10 @@ writeEsmEntry('main', "require('../cjs/code-cache.cjs').runWithCodeCache(require
 for (const { name, exports } of chunks.filter(({ isEntry, name }) => isEntry && name in libraries)) {
   writeEsmEntry(name, `export const { ${exports.join(', ')} } = require('../cjs/${name}.cjs');`);
 }
-// In their places among the modules: they are found by their paths (src/node/worker-liveness.ts, open-store.ts).
+// In their places among the modules: they are found by their paths (src/node/worker-liveness.ts, open-store.ts, relay-threads.ts).
 await bundle({ worker: join(dist, 'cluster/liveness/worker.js') }, 'cluster/liveness', 'esm', 'js');
 await bundle({ 'lmdb-worker': join(dist, 'storage/lmdb-worker.js') }, 'storage', 'esm', 'js');
+await bundle({ 'relay-worker': join(dist, 'node/relay-worker.js') }, 'node', 'esm', 'js');
 await import('./build-console.js');
 copyTypes(['index.d.ts', 'testing/index.d.ts']);
 chmodSync(join(root, 'bin/folkmoot.js'), 0o755);

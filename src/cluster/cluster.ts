@@ -76,6 +76,7 @@ import { PeerCalls } from './transport/calls.ts';
 import type { HostPort } from './transport/peer-addresses.ts';
 import { Rpc } from './transport/rpc.ts';
 import { Transport } from './transport/transport.ts';
+import type { TunnelHandler, TunnelRoute, Tunnels } from './transport/tunnel.ts';
 import { Channel, defaultTransportOptions } from './transport/types.ts';
 import {
   type ClusterView,
@@ -100,10 +101,7 @@ const RECONNECT_MS_MAX = 250;
 const LINEAGE_INTERVAL_MS = 1_000;
 const SEARCH_INTERVAL_MS = 1_000;
 
-/** Asked for each tunnel: who takes this end of it, or why nobody does. */
-export type TunnelHandler = (from: NodeId) => ((connection: Connection) => void) | string;
-
-export class Cluster implements Router {
+export class Cluster implements Router, Tunnels {
   readonly #options: ClusterOptions;
   readonly #log: Logger;
   readonly #transport: Transport;
@@ -687,12 +685,14 @@ export class Cluster implements Router {
     this.#calls.serve(service, handler);
   }
 
-  /** A stream of bytes in both directions to whoever serves tunnels of this name on a node. */
-  openTunnel(node: NodeId, name: string): Connection {
-    return this.#transport.openTunnel(node, Buffer.from(name));
+  openTunnel(node: NodeId, name: string, argument?: string): Connection {
+    return this.#transport.openTunnel(node, Buffer.from(argument === undefined ? name : `${name}\0${argument}`));
   }
 
-  /** Registers who takes the tunnels of a name. */
+  tunnelRoute(node: NodeId, name: string, argument: string): TunnelRoute | null {
+    return this.#transport.tunnelRoute(node, Buffer.from(`${name}\0${argument}`));
+  }
+
   serveTunnel(name: string, handler: TunnelHandler): void {
     assert(!this.#tunnels.has(name), 'the tunnels of a name have one handler');
     this.#tunnels.set(name, handler);
@@ -871,9 +871,9 @@ export class Cluster implements Router {
   }
 
   #acceptTunnel(from: NodeId, header: Buffer): ((connection: Connection) => void) | string {
-    const name = header.toString('utf8');
+    const [name = '', argument = ''] = header.toString('utf8').split('\0');
     const handler = this.#tunnels.get(name);
-    return handler === undefined ? `nobody takes tunnels of the name ${name}` : handler(from);
+    return handler === undefined ? `nobody takes tunnels of the name ${name}` : handler(from, argument);
   }
 
   #heardLeaders(from: NodeId, announcement: Buffer): void {

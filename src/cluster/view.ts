@@ -187,6 +187,7 @@ export const Service = {
   catalog: 4,
   postgresGateway: 5,
   postgresGroup: 6,
+  postgresPosition: 32,
   redisPubSub: 7,
   rpc: 13,
   redisScan: 17,

@@ -68,6 +68,7 @@ import { closeToOthers } from './private-folder.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
 import { recoverSections } from './recover-sections.ts';
+import { RelayThreads } from './relay-threads.ts';
 import { watchSickPrimaries } from './sick-primary.ts';
 import { storeAdmin } from './store-admin.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
@@ -203,6 +204,10 @@ export class Node implements NodeApi, AdminSource {
       cluster: this.#cluster,
       clock,
       logger,
+      relay: new RelayThreads(
+        () => ({ certificates: certificates?.current, secret: secret?.copy, step: peerTls }),
+        logger,
+      ),
       supportFrom: (node) => this.#liveness.supportFrom(node),
       supportFor: (node) => this.#liveness.supportFor(node),
       isSupportEnding: (node) => this.#liveness.isSupportEnding(node),

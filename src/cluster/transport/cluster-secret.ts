@@ -19,13 +19,32 @@ export interface Nonces {
   readonly accepted: Uint8Array;
 }
 
+/** What another thread needs to prove its connections. */
+export interface SecretCopy {
+  readonly connectionKey: Uint8Array | null;
+  readonly isUsed: boolean;
+  readonly isStrict: boolean;
+}
+
 export class ClusterSecret {
-  #connectionKey: Buffer | null = null;
+  #connectionKey: Uint8Array | null = null;
   #sealKey = '';
   #isUsed = false;
   #isStrict = false;
   /** Where the last connection ended at somebody who knows the secret. */
   readonly #proven = new Set<string>();
+
+  static from({ connectionKey, isUsed, isStrict }: SecretCopy): ClusterSecret {
+    const secret = new ClusterSecret();
+    secret.#connectionKey = connectionKey;
+    secret.#isUsed = isUsed;
+    secret.#isStrict = isStrict;
+    return secret;
+  }
+
+  get copy(): SecretCopy {
+    return { connectionKey: this.#connectionKey, isUsed: this.#isUsed, isStrict: this.#isStrict };
+  }
 
   get isKnown(): boolean {
     return this.#connectionKey !== null;

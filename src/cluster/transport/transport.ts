@@ -27,7 +27,7 @@ import {
 } from './handshake.ts';
 import { type LinkStats, PeerLink } from './peer.ts';
 import type { HostPort } from './peer-addresses.ts';
-import { type AcceptedTunnel, closedConnection, DialledTunnel } from './tunnel.ts';
+import { type AcceptedTunnel, closedConnection, DialledTunnel, type TunnelRoute } from './tunnel.ts';
 import {
   type BulkHandler,
   type BulkStream,
@@ -300,16 +300,23 @@ export class Transport {
    * TCP. `onConnect` follows when the member has taken it, else `onClose` with why not.
    */
   openTunnel(node: NodeId, header: Uint8Array): Connection {
+    const { clock, network } = this.world;
+    const route = this.tunnelRoute(node, header);
+    if (route === null) return closedConnection(clock, new Error(`node ${node} cannot be reached`));
+    const connection = network.connect(route.host, route.port);
+    const tunnel = new DialledTunnel(route, connection, clock, () => this.#bulks.delete(tunnel));
+    this.#bulks.add(tunnel);
+    return tunnel;
+  }
+
+  tunnelRoute(node: NodeId, header: Uint8Array): TunnelRoute | null {
     assert(header.length <= HELLO_EXTRA_BYTES_MAX, 'a tunnel header is longer than the limit');
     const link = this.#links.get(node);
     const identity = this.#identity;
-    if (link === undefined || identity === null || this.#blocked.has(node) || this.#deafTo.has(node) || this.#stopped) {
-      return closedConnection(this.world.clock, new Error(`node ${node} cannot be reached`));
-    }
+    if (link === undefined || identity === null || this.#blocked.has(node) || this.#deafTo.has(node) || this.#stopped)
+      return null;
     const hello = this.#hello(HelloKind.tunnel, identity, node, header);
-    const tunnel = new DialledTunnel(node, this.#connect(link), hello, this, () => this.#bulks.delete(tunnel));
-    this.#bulks.add(tunnel);
-    return tunnel;
+    return { node, host: link.place.host, port: link.place.port, hello, timeout_ms: this.options.tunnel_timeout_ms };
   }
 
   /** Asks a process of any cluster, or of none, as a guest. Rejects with `GuestCallError`. */

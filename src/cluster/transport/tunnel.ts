@@ -10,7 +10,27 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import type { Connection } from '../../base/network.ts';
 import type { NodeId } from '../view.ts';
 import { HandshakeReader, Verdict } from './handshake.ts';
-import type { StreamOwner } from './types.ts';
+
+/** Asked for each tunnel: who takes this end of it, or why nobody does. */
+export type TunnelHandler = (from: NodeId, argument: string) => ((connection: Connection) => void) | string;
+
+/** All that it takes to dial a tunnel, also from another thread. */
+export interface TunnelRoute {
+  readonly node: NodeId;
+  readonly host: string;
+  readonly port: number;
+  readonly hello: Uint8Array;
+  readonly timeout_ms: number;
+}
+
+/** Tunnels by name. An `argument` needs cluster version 4. */
+export interface Tunnels {
+  /** A stream of bytes in both directions to whoever serves tunnels of this name on a node. */
+  openTunnel(node: NodeId, name: string, argument?: string): Connection;
+  /** Null when the node cannot be reached. A tunnel that is dialled by it is cut only at its other end. */
+  tunnelRoute(node: NodeId, name: string, argument: string): TunnelRoute | null;
+  serveTunnel(name: string, handler: TunnelHandler): void;
+}
 
 const nothing = (): void => undefined;
 
@@ -96,12 +116,9 @@ export class DialledTunnel extends Tunnel {
   #early: Uint8Array[] = [];
   #ended = false;
 
-  constructor(node: NodeId, connection: Connection, hello: Buffer, owner: StreamOwner, forget: () => void) {
+  constructor({ node, hello, timeout_ms }: TunnelRoute, connection: Connection, clock: Clock, forget: () => void) {
     super(node, connection, forget);
-    const { tunnel_timeout_ms } = owner.options;
-    this.#timeout = owner.world.clock.after(tunnel_timeout_ms, () =>
-      this.#fail(`no answer within ${tunnel_timeout_ms} ms`),
-    );
+    this.#timeout = clock.after(timeout_ms, () => this.#fail(`no answer within ${timeout_ms} ms`));
     const reader = HandshakeReader.forAnswer();
     connection.onConnect = () => connection.write(hello);
     connection.onData = (chunk) => {

@@ -44,9 +44,13 @@ export interface PostgresServers {
   watch(listener: () => void): () => void;
   /**
    * A byte stream to the PostgreSQL server of a node: its unix socket here, or through the tunnel. Errors come as 'error'; nothing
-   * was sent yet then.
+   * was sent yet then. `pooled`: it is for clients' statements.
    */
-  connect(node: NodeId): Duplex;
+  connect(node: NodeId, use?: 'pooled'): Duplex;
+  /** On the node of that epoch's primary: a position in its log with all that was acknowledged or read. Else null. */
+  shippedPosition?(epoch: number): bigint | null;
+  /** Asks the primary's node for that. Null: only the server can tell. `done` may be called at once. */
+  askShippedPosition?(done: (lsn: bigint | null) => void): void;
 }
 
 export type GroupId = number;

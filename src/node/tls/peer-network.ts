@@ -12,12 +12,14 @@ import { type CertificateFiles, isOfNode } from './certificate-files.ts';
 import { HANDSHAKE_TIMEOUT_MS } from './door-server.ts';
 import { type Issued, isRevoked } from './revocations.ts';
 
+export type CertificateSource = Pick<CertificateFiles, 'current' | 'onChange'>;
+
 export class TlsNetwork implements Network {
-  readonly #certificates: CertificateFiles;
+  readonly #certificates: CertificateSource;
   /** Open connections, with the certificate of the other side. */
   readonly #open = new Map<TLSSocket, Issued>();
 
-  constructor(certificates: CertificateFiles) {
+  constructor(certificates: CertificateSource) {
     this.#certificates = certificates;
     certificates.onChange(() => {
       for (const [socket, issued] of this.#open) {

@@ -9,18 +9,18 @@
  */
 import { createServer, type Socket } from 'node:net';
 import type { Network } from '../../base/network.ts';
-import type { ClusterSecret } from '../../cluster/transport/cluster-secret.ts';
+import { ClusterSecret, type SecretCopy } from '../../cluster/transport/cluster-secret.ts';
 import { ProvingNetwork } from '../../cluster/transport/proving-network.ts';
 import { listenOn, RealNetwork, remoteOf, SocketConnection } from '../real-network.ts';
-import type { CertificateFiles } from './certificate-files.ts';
+import type { NodeCertificates } from './certificate-files.ts';
 import { HANDSHAKE_TIMEOUT_MS, TLS_HANDSHAKE } from './door-server.ts';
-import { TlsNetwork } from './peer-network.ts';
+import { type CertificateSource, TlsNetwork } from './peer-network.ts';
 
 export type PeerTls = 'accept' | 'use' | 'require';
 
 /** `secret`: undefined where only certificates count. */
 export function peerNetwork(
-  certificates: CertificateFiles | null,
+  certificates: CertificateSource | null,
   secret: ClusterSecret | undefined,
   step: PeerTls,
 ): Network {
@@ -46,6 +46,18 @@ export function peerNetwork(
     listen: (host, port, onConnection) => proving.listen(host, port, onConnection),
     connect: (host, port) => (step === 'use' ? tls : proving).connect(host, port),
   };
+}
+
+/** The arguments of `peerNetwork` at one moment, as they can be sent to another thread. */
+export interface PeerCredentials {
+  readonly certificates: NodeCertificates | undefined;
+  readonly secret: SecretCopy | undefined;
+  readonly step: PeerTls;
+}
+
+export function diallerWith({ certificates, secret, step }: PeerCredentials): Pick<Network, 'connect'> {
+  const source = certificates === undefined ? null : { current: certificates, onChange: () => undefined };
+  return peerNetwork(source, secret && ClusterSecret.from(secret), step);
 }
 
 /** The byte stays to be read. */

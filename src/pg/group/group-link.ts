@@ -2,11 +2,12 @@
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
-import type { Connection } from '../../base/network.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
 import type { NodeHealth } from '../../cluster/health/node-health.ts';
+import type { Tunnels } from '../../cluster/transport/tunnel.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
+import type { Relay } from '../relay/relay.ts';
 import { Activity } from './activity.ts';
 import type { FolderHistory } from './folder-history.ts';
 import { addressed, type GroupAnswer, type GroupCall, GroupCalls, type MemberReport } from './group-calls.ts';
@@ -14,7 +15,7 @@ import { GROUP_SECTION, type GroupId, type GroupRecord, readGroup } from './grou
 import type { GroupRequest } from './group-rules.ts';
 
 /** What the group needs of the cluster beside calls. */
-export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'> {
+export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'>, Tunnels {
   readonly catalog: Catalog;
   readonly access: AccessControl;
   readonly backup: { readonly isRestoring: boolean };
@@ -30,14 +31,13 @@ export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'> {
   noteFolderChanged(): void;
   /** Lets this node's present support for that one run out. */
   endSupport(node: NodeId): void;
-  openTunnel(node: NodeId, name: string): Connection;
-  serveTunnel(name: string, handler: (from: NodeId) => ((connection: Connection) => void) | string): void;
 }
 
 export interface GroupOptions {
   readonly cluster: GroupCluster;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly relay: Relay;
   /** The generation of the support that a node gives, 0 for none (`Liveness`). */
   readonly supportFrom: (node: NodeId) => number;
   /** The support that this node gives. */

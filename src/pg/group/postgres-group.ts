@@ -7,24 +7,24 @@
  * `operations.handOver` before a stop in order; `stop`.
  */
 import { connect as connectSocket } from 'node:net';
-import { type Duplex, duplexPair, PassThrough } from 'node:stream';
+import { type Duplex, duplexPair } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
-import { FolkmootError } from '../../base/errors.ts';
 import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { ClusterView, NodeId } from '../../cluster/view.ts';
 import { freeSpace } from '../../storage/free-space.ts';
+import { ConnectionStream } from '../relay/connection-stream.ts';
+import { ServerAccess } from '../relay/server-access.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { LOOK_MS } from './activity.ts';
-import { ConnectionStream, join } from './connection-stream.ts';
-import { GatewayTunnels } from './gateway-tunnels.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
 import { type DirectorOptions, GroupDirector } from './group-director.ts';
 import { GroupLink, type LinkOptions } from './group-link.ts';
 import { GroupOperations } from './group-operations.ts';
 import { type GroupPicture, pictureOf } from './group-picture.ts';
-import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, inGroup } from './group-record.ts';
+import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, inGroup, membersOf } from './group-record.ts';
 import { answerOf, LocalMember, type LocalOptions, type MemberParts } from './local-member.ts';
 import { readPrimarySlots } from './primary-slots.ts';
+import { askShippedPosition } from './shipped-position.ts';
 import { type SlotPicture, slotsOf } from './slot-rules.ts';
 
 export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
@@ -43,7 +43,6 @@ const TICK_MS = 25;
 /** So the group is awake well before a lease runs out. */
 const STEADY_FOR_MS = 3 * LOOK_MS;
 const QUIESCE_MS = 5_000;
-const TUNNEL = 'postgres';
 /** For standbys: leads on when `StandbyAdmission` allows it. */
 const STANDBY_TUNNEL = 'postgres-standby';
 /** The same for the servers of the group that a move is making. */
@@ -56,7 +55,7 @@ export class PostgresGroup {
   readonly #link: GroupLink;
   readonly #director: GroupDirector;
   readonly #listeners = new Set<() => void>();
-  readonly #tunnels = new GatewayTunnels();
+  readonly #access: ServerAccess;
   #timers: Timer[] = [];
   #lastView: ClusterView | null = null;
   #local: LocalOptions | null = null;
@@ -78,15 +77,11 @@ export class PostgresGroup {
         primary === 0 ? null : readPrimarySlots(this.connect(primary), version ?? 0, options.clock),
     );
     this.#director = new GroupDirector(this.#link, this.operations, options);
-    cluster.serveTunnel(inGroup(TUNNEL, id), (from) => {
-      const server = this.#local?.server;
-      if (server === undefined) return 'no PostgreSQL runs on this node';
-      if (!takesClients(server)) return 'the PostgreSQL server of this node is not ready';
-      return (connection) => {
-        const stream = new ConnectionStream(connection);
-        this.#tunnels.add(from, stream);
-        join(stream, connectSocket(server.socketPath));
-      };
+    this.#access = new ServerAccess({
+      ...options,
+      nameOf: (tunnel) => inGroup(tunnel, id),
+      server: () => this.server,
+      isAlive: (node) => this.#link.isAlive(node),
     });
     const serveStandbys = (name: string, sign: number): void =>
       cluster.serveTunnel(inGroup(name, id), (from) => {
@@ -122,7 +117,11 @@ export class PostgresGroup {
     await this.use(local);
     this.#unwatch = cluster.catalog.watch(GROUP_SECTION, () => this.#changed());
     const { activity } = this.#link;
-    this.#timers = [activity.every(TICK_MS, () => this.#tick()), activity.start(() => this.#isSettled())];
+    const look = (): boolean => {
+      this.#extendRelaying();
+      return this.#isSettled();
+    };
+    this.#timers = [activity.every(TICK_MS, () => this.#tick()), activity.start(look)];
     this.#changed();
   }
 
@@ -149,6 +148,7 @@ export class PostgresGroup {
   async stop(): Promise<void> {
     this.#unwatch();
     for (const timer of this.#timers) timer.cancel();
+    this.#access.update([]);
     await this.#member?.stop();
   }
 
@@ -185,12 +185,19 @@ export class PostgresGroup {
     await this.#link.until(patience_ms, ({ phase }) => phase === 'serving');
   }
 
-  connect(node: NodeId): Duplex {
-    const local = this.#local;
-    if (node === this.#link.self && local !== null) {
-      return takesClients(local.server) ? connectSocket(local.server.socketPath) : closedStream();
-    }
-    return this.#openTunnel(node, TUNNEL);
+  connect(node: NodeId, use?: 'pooled'): Duplex {
+    return use === 'pooled' ? this.#access.connectPooled(node) : this.#access.connect(node);
+  }
+
+  /** Null unless this node's server is the primary of that epoch, and its commits wait for a standby. */
+  shippedPosition(epoch: number): bigint | null {
+    const { record, self } = this.#link;
+    if (record?.primary !== self || record.epoch !== epoch || record.k === 0 || !this.#mayServe()) return null;
+    return this.#member?.streams.shippedIn(epoch) ?? null;
+  }
+
+  askShippedPosition(done: (lsn: bigint | null) => void): void {
+    askShippedPosition(this.#link.cluster, this.id, this.record, done);
   }
 
   #openTunnel(node: NodeId, name: string): Duplex {
@@ -273,8 +280,25 @@ export class PostgresGroup {
     this.#link.lookAtPrimary();
     if (this.#options.cluster.leadsMetadata) this.#director.direct(this.record);
     if (this.#local === null && !this.#isOff) this.#resign();
-    this.#tunnels.endThoseOfDeadNodes((node) => this.#link.isAlive(node));
+    this.#updateAccess();
+    this.#extendRelaying();
     this.#repaint();
+  }
+
+  #updateAccess(): void {
+    const record = this.#link.followed;
+    const members = record === null ? [] : membersOf(record).map(({ node }) => node);
+    this.#access.update(members.filter((node) => this.#link.isPresent(node)));
+  }
+
+  /** Up to the next tick and a little more, which is how late a primary is fenced; for longer where no lease can end. */
+  #extendRelaying(): void {
+    const { clock, isSupportSteady } = this.#options;
+    const { record, self } = this.#link;
+    const now_ms = clock.monotonic_ms();
+    if (record?.phase === 'serving' && !this.#mayServe()) return;
+    const isSafe = record?.primary !== self || record.voters.every(({ node }) => isSupportSteady(node, STEADY_FOR_MS));
+    this.#access.relayUntil(now_ms + (isSafe ? STEADY_FOR_MS : 2 * TICK_MS));
   }
 
   /** The others see an open door, and cannot know that the server could not be opened. */
@@ -289,6 +313,7 @@ export class PostgresGroup {
   #changed(): void {
     this.#link.activity.wake();
     this.#member?.recordChanged();
+    this.#updateAccess();
     this.#repaint();
   }
 
@@ -324,14 +349,4 @@ export class PostgresGroup {
       mayServe: this.#mayServe(),
     });
   }
-}
-
-/** A server that starts takes connections before it shows all that it has shown in its life before. */
-function takesClients({ state }: LocalServer): boolean {
-  return state === 'standby' || state === 'primary';
-}
-
-function closedStream(): Duplex {
-  const text = 'the PostgreSQL server of this node is not ready';
-  return new PassThrough().destroy(new FolkmootError('NOT_READY', text, 'Try again.'));
 }

@@ -1,13 +1,13 @@
 /**
  * On the primary's node: the connections of its standbys. It listens to what they confirm, and keeps log back from
- * readers until a quorum has it (reader-limit.ts). What goes to voters is passed on unread.
+ * readers until a quorum has it (reader-limit.ts). It also notes how far the log has gone to voters (shipped-position.ts).
  *
  *   from a standby:  start-up packet, then  'd' length 'r' written(8) flushed(8) replayed(8) ...
  *   to a standby:    'd' length 'w' start(8) end of the primary's log(8) time(8) log...
  */
 import { type Duplex, Transform, type TransformCallback } from 'node:stream';
 import type { NodeId } from '../../cluster/view.ts';
-import { type GroupRecord, hasNode, learnersOf, readersOf } from './group-record.ts';
+import { type GroupRecord, hasNode, learnersOf, readersOf, voterName } from './group-record.ts';
 import { type Flushed, readerLimit } from './reader-limit.ts';
 
 const COPY_DATA = 0x64;
@@ -37,6 +37,7 @@ export class StandbyStreams {
   readonly #record: () => GroupRecord | null;
   readonly #streams = new Set<Stream>();
   #guestLimit: bigint | null = 0n;
+  #shipped = { epoch: 0, lsn: 0n };
 
   constructor(record: () => GroupRecord | null) {
     this.#record = record;
@@ -48,6 +49,11 @@ export class StandbyStreams {
 
   get readers(): NodeId[] {
     return [...this.#streams].filter(({ isReadable, node }) => isReadable && node > 0).map(({ node }) => node);
+  }
+
+  /** The furthest that a voter of that epoch was sent or told of; null before any was. */
+  shippedIn(epoch: number): bigint | null {
+    return this.#shipped.epoch === epoch ? this.#shipped.lsn : null;
   }
 
   /** The servers of another group get the log exactly up to there; null for all that readers get. */
@@ -68,9 +74,12 @@ export class StandbyStreams {
     };
     for (const each of [standby, server]) each.on('error', end).on('close', end);
     this.#update();
+    watchLogEnd(server, (lsn) => this.#noteShipped(stream, lsn));
     standby.pipe(server);
     (gate === null ? server : server.pipe(gate)).pipe(standby);
     listenTo(stream, (hasMoved) => {
+      // A new copy has log that it was never sent as a voter, and may acknowledge commits with it.
+      if (this.#shipped.epoch === this.#record()?.epoch) this.#noteShipped(stream, stream.flushed);
       this.#update();
       if (hasMoved) this.onChange();
       this.onConfirmed();
@@ -83,6 +92,13 @@ export class StandbyStreams {
       if (gate === null && record !== null && hasNode(readersOf(record), node)) standby.destroy();
     }
     this.#update();
+  }
+
+  #noteShipped({ node, name }: Stream, lsn: bigint): void {
+    const record = this.#record();
+    // Until its promotion, a server may name the end of a partial record, which the new history lacks.
+    if (record === null || record.phase === 'promoting' || name !== voterName(node, record.epoch)) return;
+    if (this.#shipped.epoch !== record.epoch || lsn > this.#shipped.lsn) this.#shipped = { epoch: record.epoch, lsn };
   }
 
   #update(): void {
@@ -134,6 +150,26 @@ function listenTo(stream: Stream, confirmed: (hasMoved: boolean) => void): void 
     rest = bytes.subarray(at);
   };
   stream.standby.on('data', onData);
+}
+
+/** Tells the end of the primary's log, as each piece of log names it. */
+function watchLogEnd(server: Duplex, note: (lsn: bigint) => void): void {
+  let rest: Buffer | null = null;
+  let left = 0;
+  server.on('data', (chunk: Buffer) => {
+    const bytes: Buffer = rest === null ? chunk : Buffer.concat([rest, chunk]);
+    let at = left;
+    while (bytes.length - at >= HEADER_BYTES) {
+      const size = 1 + bytes.readUInt32BE(at + 1);
+      if (bytes[at] === COPY_DATA && size >= HEAD_BYTES) {
+        if (bytes.length - at < HEAD_BYTES) break;
+        if (bytes[at + HEADER_BYTES] === LOG_DATA) note(bytes.readBigUInt64BE(at + 14));
+      }
+      at += size;
+    }
+    left = Math.max(0, at - bytes.length);
+    rest = at < bytes.length ? bytes.subarray(at) : null;
+  });
 }
 
 /** Passes on what a server says, and stops at a piece of log that ends beyond the limit. */

@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import type { ChangeOptions } from '../../cluster/catalog/catalog.ts';
 import { RealClock } from '../../node/real-clock.ts';
+import { RelayThreads } from '../../node/relay-threads.ts';
 import type { GroupCluster } from '../group/group-link.ts';
 import { GROUP_KEY } from '../group/group-record.ts';
 import { needsPostgres, oneValue, PATIENCE, systemUser, until, useServers } from '../server/postgres.test-support.ts';
@@ -52,6 +53,7 @@ async function groupsOn(
     isSupportEnding: () => false,
     isSupportSteady: () => true,
     mayVote: () => true,
+    relay: new RelayThreads(() => ({ certificates: undefined, secret: undefined, step: 'require' }), silentLogger),
   };
   const groups = new PostgresGroups({ cluster, clock: new RealClock(), logger: silentLogger, ...liveness });
   onTestFinished(() => groups.stop());

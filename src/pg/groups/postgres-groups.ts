@@ -4,6 +4,7 @@
  *
  * Life: the constructor registers what other nodes may ask; `start` when the node belongs to a cluster; `stop`.
  */
+
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
@@ -13,6 +14,7 @@ import { changeSection, type GroupOptions } from '../group/group-link.ts';
 import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, readGroup } from '../group/group-record.ts';
 import type { LocalOptions } from '../group/local-member.ts';
 import { PostgresGroup } from '../group/postgres-group.ts';
+import { serveShippedPositions } from '../group/shipped-position.ts';
 import { DatabaseKeeper, type KeeperParts } from './database-keeper.ts';
 import { isHolding, type Move, openMove, readAbandoned, readDatabase, readGroups } from './directory.ts';
 import { changeDirectory, type DirectoryRequest } from './directory-rules.ts';
@@ -79,6 +81,7 @@ export class PostgresGroups {
       noteRoles: async (query) => this.gateway?.noteRoles(query),
     };
     cluster.catalog.serve(GROUP_SECTION, (request, records) => changeDirectory(request as DirectoryRequest, records));
+    serveShippedPositions(cluster, (group, epoch) => this.#groups.get(group)?.shippedPosition(epoch) ?? null);
     serveGroupCalls(cluster, async (group, from, call) => (await this.#groups.get(group)?.answer(from, call)) ?? {});
   }
 

@@ -525,7 +525,7 @@ export class Pool implements ConnectionOwner {
     const { routes, servers, now_ms } = this.#host;
     const { user, database } = this;
     const place = { node, epoch: routes.epoch, user, database, atStart: this.atStart.values };
-    const connection = new ServerConnection(this, place, servers.connect(node), now_ms);
+    const connection = new ServerConnection(this, place, servers.connect(node, 'pooled'), now_ms);
     this.#opening.add(connection);
     this.#all.add(connection);
   }

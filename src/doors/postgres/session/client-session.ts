@@ -17,6 +17,7 @@
  */
 
 import type { Socket } from 'node:net';
+import { readDirectly } from '../../../base/direct-socket.ts';
 import {
   cancelled,
   connectionEnded,
@@ -172,6 +173,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   run(first: Buffer): void {
     const socket = this.#socket;
     const input = this.#input;
+    readDirectly(socket);
     socket.on('data', (chunk: Buffer) => input.received(chunk));
     socket.on('error', () => this.#socketEnded());
     socket.on('end', () => this.#socketEnded());
