@@ -11,7 +11,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   scale: 'what another machine adds, and what growing costs',
   cql: 'the Cassandra door beside Apache Cassandra',
   vectors: 'vector search',
-  postgres: 'the PostgreSQL gateway beside PgBouncer and HAProxy',
+  postgres: 'SQL through three nodes beside PgBouncer',
   'postgres-failover': 'how long nobody can write when a primary fails',
   'postgres-move': 'how long a move of a database holds its clients',
   backup: 'speed, size and cost of backups',

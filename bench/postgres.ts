@@ -1,178 +1,169 @@
-/**
- * The gateway of the PostgreSQL door against what it replaces, side by side in one run: `npm run bench -- postgres --rounds=3 --seconds=5`.
- * pgbench through each of: nothing (direct), the gateway, PgBouncer, HAProxy before PgBouncer. What counts is the CPU time that each
- * spends on a transaction, and how many transactions there are.
- */
-import { execFile } from 'node:child_process';
+/** SQL through three real nodes, beside PgBouncer before PostgreSQL, in one run: `npm run bench -- postgres`. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { RESULTS } from './comparison.ts';
 import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
-import { cpuOf_ms, familyCpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { measureGroups } from './postgres-groups.ts';
-import { type PostgresRound, postgresReport, WRITES_PER_S } from './postgres-report.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
-import { PostgresServers, postgresProgram, type Way } from './servers/postgres.ts';
+import { type Address, PostgresServers, postgresProgram, type Way } from './servers/postgres.ts';
+import { SqlCluster } from './sql/cluster.ts';
+import { type Load, measure, runClient } from './sql/pgbench.ts';
+import { PEER, postgresReport, type Series, type Table, tableText } from './sql/report.ts';
 
-const execute = promisify(execFile);
 /** bench/dist/ is two folders below the package. */
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
+const PARTS = ['reads', 'full-pool', 'mixed', 'tpc-b', 'capped', 'extensions'];
+/** Three times the connections of a pool. */
+const CROWD = 60;
+const WRITES_PER_S = 100;
 
-const flags = Flags.parse('Measures the gateway of the PostgreSQL door against PgBouncer and HAProxy, side by side.', {
-  rounds: { default: '3', help: 'rounds of every row, the ways in turn' },
-  seconds: { default: '5', help: 'how long a row is measured' },
-  clients: { default: '16', help: 'clients of pgbench' },
-  scale: { default: '10', help: 'of the tables of pgbench' },
-  standbys: { default: '2', help: 'for the run on the read port; 0 leaves it out' },
-  spread: { default: '2,4,6', help: 'numbers of standbys, rising, for the rows with the CPU of each server' },
-  proxies: { default: 'yes', help: 'no: without PgBouncer and HAProxy' },
-  ways: { default: 'yes', help: 'no: only the rows of --spread' },
-  groups: { default: 'no', help: 'yes: instead, compare one group with two in a real cluster' },
-  pairs: { default: '20', help: 'with --groups: pairs of runs for the cost of routing' },
-  data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
-  out: { default: RESULTS, help: 'where to write postgres.json and postgres.md, or postgres-groups.md' },
-  root: { default: REPOSITORY, help: 'the built package to measure' },
-  before: { default: '', help: 'another built package, whose gateway is measured beside this one' },
-});
-
+const flags = Flags.parse(
+  `Measures SQL through three nodes beside PgBouncer. Name any of ${PARTS.join(', ')}; the default is all.`,
+  {
+    rounds: { default: '5', help: 'rounds of every row, in turns' },
+    seconds: { default: '4', help: 'how long a row is measured, and warmed before its first round' },
+    clients: { default: '16', help: 'clients of pgbench' },
+    scale: { default: '10', help: 'of the tables of pgbench' },
+    cores: { default: '0.4', help: 'for capped: of each node with its PostgreSQL server; needs root' },
+    groups: { default: 'no', help: 'yes: instead, compare one group with two' },
+    pairs: { default: '20', help: 'with --groups: pairs of runs for the cost of routing' },
+    data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
+    out: { default: RESULTS, help: 'where to write postgres.json and postgres.md, or postgres-groups.md' },
+    root: { default: REPOSITORY, help: 'the built package to measure' },
+    before: { default: '', help: 'another built package, which is measured beside this one' },
+  },
+  PARTS,
+);
+const settings = {
+  rounds: flags.number('rounds'),
+  seconds: flags.number('seconds'),
+  clients: flags.number('clients'),
+  scale: flags.number('scale'),
+};
+const READS: Load = { args: ['-S'], clients: settings.clients };
 const root = flags.text('root');
 const folder = makeWorkFolder(root, flags.text('data') || undefined);
-const servers = new PostgresServers(join(folder, 'postgres'));
-const rounds: PostgresRound[] = [];
+const peer = new PostgresServers(join(folder, 'postgres'));
+const clusters: SqlCluster[] = [];
+const tables: Table[] = [];
 
-/** Arguments of pgbench. PgBouncer of Debian 12 knows no prepared statements, so those are measured without it. */
-const LOADS = [
-  { name: 'read, simple', args: ['-S', '-M', 'simple'], isPrepared: false },
-  { name: 'read, prepared', args: ['-S', '-M', 'prepared'], isPrepared: true },
-  { name: 'TPC-B-like, simple', args: ['-M', 'simple'], isPrepared: false },
-];
+type Row = readonly [title: string, way: Way, load?: Partial<Load>];
+
+const wants = (part: string): boolean => flags.words.length === 0 || flags.words.includes(part);
 
 async function main(): Promise<void> {
   endServersWithThisProcess(() => rmSync(folder, { recursive: true, force: true }));
   const machine = describeMachine(root, folder);
-  if (machine.coresBusyBefore > 0.2)
-    say(`${machine.coresBusyBefore.toFixed(1)} cores are busy: something else is running`);
-  const settings = { clients: flags.number('clients'), seconds: flags.number('seconds'), scale: flags.number('scale') };
   if (flags.text('groups') === 'yes') {
-    const counts = { rounds: flags.number('rounds'), pairs: flags.number('pairs') };
-    publish('postgres-groups.md', await measureGroups({ ...settings, ...counts, machine, root, folder }));
+    const pairs = flags.number('pairs');
+    publish('postgres-groups.md', await measureGroups({ ...settings, pairs, machine, root, folder }));
     return;
   }
-  await servers.startPrimary();
-  const direct = await servers.direct();
-  await pgbench(direct, ['-i', '-q', '-s', flags.text('scale')]);
-  for (let i = 1; i <= flags.number('standbys'); i += 1) await servers.startStandby(`standby${i}`);
-  if (flags.text('ways') === 'yes') await measureWays(direct);
-  await measureSpread(direct);
-  await servers.stop();
-  const versions = {
-    postgres: output(postgresProgram('postgres'), '--version'),
-    pgbouncer: output('pgbouncer', '--version').split('\n')[0] ?? '',
-    haproxy: /version (\S+)/.exec(output('haproxy', '-v'))?.[1] ?? '',
-  };
-  const text = postgresReport({ machine, versions, settings, standbys: flags.number('standbys'), rounds });
-  publish('postgres.md', text);
-  if (flags.text('out') !== '')
-    publish('postgres.json', `${JSON.stringify({ format: 1, machine, versions, settings, rounds }, undefined, 1)}\n`);
+  for (const build of [root, ...flags.list('before')]) {
+    const cluster = await SqlCluster.start(build, join(folder, `cluster${clusters.length}`));
+    clusters.push(cluster);
+    await fill(cluster.writer, 'plain');
+  }
+  if (PARTS.slice(0, 4).some(wants)) await besidePeer();
+  if (wants('capped')) await capped(clusters[0] as SqlCluster);
+  if (wants('extensions')) await withExtensions(clusters[0] as SqlCluster);
+  const versions = [postgresProgram('postgres'), 'pgbouncer'].map(
+    (each) => output(each, '--version').split('\n')[0] ?? '',
+  );
+  const results = { machine, versions, settings, tables };
+  publish('postgres.md', postgresReport(results));
+  const rounded = (_: string, value: unknown): unknown =>
+    typeof value === 'number' ? Number(value.toFixed(1)) : value;
+  publish('postgres.json', `${JSON.stringify({ format: 2, ...results }, rounded)}\n`);
+}
+
+async function besidePeer(): Promise<void> {
+  await peer.startPrimary();
+  const way = await peer.pgbouncer();
+  const first: Row = [PEER, way];
+  await fill(way.writer, 'plain');
+  const rows = (title: string, port: 'postgres' | 'postgresRead', node: number): Row[] =>
+    clusters.map((cluster, at) => [at === 0 ? title : `${title}, other build`, cluster.way(port, node)]);
+  const own = rows("the primary's node", 'postgres', 0);
+  const other = rows('another node', 'postgres', 1);
+  const readPort = rows("read port, a standby's node", 'postgresRead', 1);
+  const farReadPort = rows("read port, the primary's node", 'postgresRead', 0);
+  if (wants('reads')) await compare('Reads', READS, [first, ...own, ...other, ...readPort, ...farReadPort]);
+  if (wants('full-pool')) await compare(`Reads, ${CROWD} clients`, { ...READS, clients: CROWD }, [first, ...own]);
+  if (wants('mixed') || wants('tpc-b')) await peer.startStandbys();
+  if (wants('mixed'))
+    await compare(`Reads beside ${WRITES_PER_S} commits/s`, { ...READS, writes: WRITES_PER_S }, [first, ...readPort]);
+  if (wants('tpc-b')) await compare('TPC-B', { ...READS, args: [] }, [first, ...own, ...other]);
+  await peer.stop();
+}
+
+async function capped(cluster: SqlCluster): Promise<void> {
+  const rows: Row[] = [
+    ['write port, all nodes', cluster.way('postgres', 0, 1, 2)],
+    ["write port, the primary's node", cluster.way('postgres', 0)],
+    ['read port, all nodes', cluster.way('postgresRead', 0, 1, 2)],
+    ["read port, the primary's node", cluster.way('postgresRead', 0)],
+  ];
+  // Under the cap the compiler would need many seconds.
+  for (const [, way] of rows) await measure(way, READS, settings.seconds);
+  const lift = cluster.cap(flags.number('cores'));
+  await compare(`Reads with ${flags.text('cores')} cores for each node`, READS, rows).finally(lift);
+}
+
+/** Last, since preloaded libraries cost every database something. */
+async function withExtensions(cluster: SqlCluster): Promise<void> {
+  const names = await cluster.furnish();
+  await fill(cluster.writer, 'postgres');
+  // Both databases must be able to fill their pools.
+  await runClient('psql', cluster.writer, ['-X', '-c', 'ALTER ROLE ALL SET folkmoot.server_connections = 50']);
+  await runClient('dropdb', cluster.writer, ['plain']);
+  await fill(cluster.writer, 'plain');
+  const way = cluster.way('postgres', 0);
+  const rows: Row[] = [
+    ['no extension', way],
+    [names.join(', '), way, { database: 'postgres' }],
+  ];
+  for (const clients of [settings.clients, CROWD])
+    await compare(`Reads with extensions, ${clients} clients`, { ...READS, clients }, rows);
+}
+
+async function fill(address: Address, database: string): Promise<void> {
+  if (database !== 'postgres') await runClient('createdb', address, [database]);
+  await runClient('pgbench', address, ['-i', '-q', '-s', String(settings.scale), database]);
+  await runClient('psql', address, ['-X', '-c', 'CHECKPOINT']);
+}
+
+async function compare(title: string, load: Load, rows: readonly Row[]): Promise<void> {
+  const all = rows.map(([title, way, own]) => ({ way, own, series: { title, rounds: [] } as Series }));
+  // Round 0 warms up. The order alternates, so that a machine that gets slower favours nobody.
+  for (let round = 0; round <= settings.rounds; round += 1) {
+    for (const { way, own, series } of round % 2 === 0 ? all : all.toReversed()) {
+      const sample = await measure(way, { ...load, ...own }, settings.seconds);
+      if (round > 0) series.rounds.push(sample);
+    }
+  }
+  const table = { title, series: all.map(({ series }) => series) };
+  tables.push(table);
+  console.log(tableText(table));
 }
 
 function publish(name: string, text: string): void {
   const out = flags.text('out');
-  if (out === '') say(`\n${text}`);
-  else {
+  if (out !== '') {
     mkdirSync(out, { recursive: true });
     writeFileSync(join(out, name), text);
-    say(`written: ${join(out, name)}`);
-  }
+    console.log(`written: ${join(out, name)}`);
+  } else if (tables.length === 0) console.log(text);
 }
 
-async function measureWays(direct: Way): Promise<void> {
-  const { main: gateway, read } = await servers.gateway(root);
-  const pgbouncer = flags.text('proxies') === 'no' ? null : await servers.pgbouncer();
-  const gateways = [gateway];
-  if (flags.text('before') !== '') {
-    const { folkmoot } = describeMachine(flags.text('before'), folder);
-    gateways.push({ ...(await servers.gateway(flags.text('before'))).main, name: `gateway of ${folkmoot}` });
-  }
-  const ways = [direct, ...gateways, ...(pgbouncer === null ? [] : [pgbouncer, await servers.haproxy(pgbouncer)])];
-  // The compiler of JavaScript has most of its work in the first seconds; servers run for weeks.
-  for (const way of gateways) {
-    for (const { args } of LOADS) await pgbench(way, ['-n', '-c', flags.text('clients'), '-T', '3', ...args]);
-  }
-  for (let round = 0; round < flags.number('rounds'); round += 1) {
-    for (const load of LOADS) {
-      // Alternating who is first, so that a machine that gets slower favours nobody.
-      const order = round % 2 === 0 ? ways : [...ways].reverse();
-      for (const way of order) {
-        if (!load.isPrepared || !way.name.includes('PgBouncer')) await measure(way, load.name, load.args, round);
-      }
-    }
-    if (flags.number('standbys') > 0) await measure(read, 'read, simple', ['-S', '-M', 'simple'], round);
-  }
-}
-
-/** Last, since more standbys would slow the other rows. */
-async function measureSpread(direct: Way): Promise<void> {
-  for (const count of flags.list('spread').map(Number)) {
-    if (count < Math.max(1, servers.pids.length - 1)) continue;
-    while (servers.pids.length <= count) await servers.startStandby(`standby${servers.pids.length}`);
-    const { read } = await servers.gateway(root);
-    const way = { ...read, name: `read port, ${count} standbys`, pids: [...read.pids, ...servers.pids] };
-    await pgbench(way, ['-n', '-c', flags.text('clients'), '-T', '3', '-S']);
-    for (let round = 0; round < flags.number('rounds'); round += 1) {
-      await measure(way, 'read, simple', ['-S'], round, true);
-      const writes = ['-n', '-N', '-R', String(WRITES_PER_S), '-T', flags.text('seconds')];
-      await Promise.all([measure(way, 'read, beside writes', ['-S'], round, true), pgbench(direct, writes)]);
-    }
-  }
-}
-
-async function measure(
-  way: Way,
-  load: string,
-  args: readonly string[],
-  round: number,
-  countsReads = false,
-): Promise<void> {
-  const cpuOfPart_ms = (pid: number): number => (servers.pids.includes(pid) ? familyCpuOf_ms(pid) : cpuOf_ms(pid));
-  const readsBefore = countsReads ? servers.readsServed() : [];
-  const before = way.pids.map(cpuOfPart_ms);
-  const said = await pgbench(way, ['-n', '-c', flags.text('clients'), '-T', flags.text('seconds'), ...args]);
-  const transactions = Number(/actually processed: (\d+)/.exec(said)?.[1] ?? 0);
-  const cpu_us = way.pids.map((pid, index) => ((cpuOfPart_ms(pid) - (before[index] ?? 0)) * 1_000) / transactions);
-  const result = {
-    way: way.name,
-    load,
-    round,
-    transactionsPerSecond: Number(/tps = ([\d.]+)/.exec(said)?.[1] ?? 0),
-    latency_ms: Number(/latency average = ([\d.]+)/.exec(said)?.[1] ?? 0),
-    cpu_us,
-    ...(countsReads && { reads: servers.readsServed().map((reads, at) => reads - (readsBefore[at] ?? 0)) }),
-  };
-  rounds.push(result);
-  const cpu = cpu_us.map((value) => value.toFixed(1)).join(' + ');
-  say(
-    `round ${round + 1} ${load.padEnd(20)} ${way.name.padEnd(20)} ${result.transactionsPerSecond.toFixed(0).padStart(7)}/s  cpu ${cpu} us${result.reads ? `  reads ${result.reads.join(' + ')}` : ''}`,
+main()
+  .finally(() => Promise.all(clusters.map((cluster) => cluster.close())))
+  .then(
+    () => process.exit(0),
+    (error: unknown) => {
+      console.error(error);
+      process.exit(1);
+    },
   );
-}
-
-async function pgbench(way: Way, args: readonly string[]): Promise<string> {
-  const place = ['-h', way.host, '-p', String(way.port), '-U', 'postgres', 'postgres'];
-  const { stdout } = await execute(postgresProgram('pgbench'), [...args, ...place]);
-  return stdout;
-}
-
-function say(text: string): void {
-  console.log(text);
-}
-
-main().then(
-  () => process.exit(0),
-  (error: unknown) => {
-    console.error(error);
-    process.exit(1);
-  },
-);

@@ -6,9 +6,9 @@ import type { Comparison } from '../comparison.ts';
 import { CQL_POINTS, WHAT } from '../cql/load.ts';
 import type { CqlResults } from '../cql/results.ts';
 import type { Machine } from '../measure/machine.ts';
-import type { PostgresResults } from '../postgres-report.ts';
 import type { Results } from '../results.ts';
 import type { SavedRow } from '../speed/report.ts';
+import { PEER, type PostgresResults, type Series } from '../sql/report.ts';
 import { ratiosOf, type Spread, spreadOf } from '../statistics.ts';
 
 export interface Row {
@@ -55,13 +55,12 @@ function cqlRows({ rounds }: CqlResults): Row[] {
   return CQL_POINTS.map((point) => row(WHAT[point], rates(rounds.folkmoot[point]), rates(rounds.cassandra[point])));
 }
 
-function postgresRows({ rounds }: PostgresResults): Row[] {
-  const through = (way: string, load: string): number[] =>
-    rounds.filter((each) => each.way === way && each.load === load).map((each) => each.transactionsPerSecond);
-  return ['PgBouncer', 'HAProxy + PgBouncer'].flatMap((way) =>
-    ['read', 'TPC-B-like'].map((load) =>
-      row(`${load}, beside ${way}`, through('gateway', `${load}, simple`), through(way, `${load}, simple`)),
-    ),
+function postgresRows({ tables }: PostgresResults): Row[] {
+  const ratesOf = ({ rounds }: Series): number[] => rounds.map(({ rate }) => rate);
+  return tables.flatMap(({ title, series: [peer, ...ours] }) =>
+    peer?.title === PEER
+      ? ours.map((each) => row(ours.length > 1 ? `${title}, ${each.title}` : title, ratesOf(each), ratesOf(peer)))
+      : [],
   );
 }
 
@@ -91,6 +90,6 @@ export function readGroups(folder: string): Group[] {
     ...group('sustained-1000000', 'Redis door / Redis, sustained', sustainedRows),
     ...group('etcd', 'Redis door / etcd', etcdRows),
     ...group('cql-3', 'Cassandra door / Cassandra', cqlRows),
-    ...group('postgres', 'PostgreSQL gateway / proxies', postgresRows),
+    ...group('postgres', 'PostgreSQL door / PgBouncer', postgresRows),
   ];
 }

@@ -17,13 +17,17 @@ export function mainThreadCpuOf_ms(pid: number): number {
   return cpuFields_ms(`/proc/${pid}/task/${pid}/stat`);
 }
 
+export function childrenOf(pid: number): number[] {
+  return (readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g) ?? []).map(Number);
+}
+
 /** With its children, those that run and those that have ended. */
 export function familyCpuOf_ms(pid: number): number {
-  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g) ?? [];
+  const children = childrenOf(pid);
   let total = cpuOf_ms(pid) + cpuFields_ms(`/proc/${pid}/stat`, CHILDREN_TIME_FIELD);
   for (const child of children) {
     try {
-      total += cpuOf_ms(Number(child));
+      total += cpuOf_ms(child);
     } catch {
       // It has ended meanwhile.
     }

@@ -34,11 +34,23 @@ export function capCpu(pids: readonly number[], cores: number): () => void {
       ? { 'cpu.max': `${quota_us} ${PERIOD_US}` }
       : { 'cpu.cfs_period_us': PERIOD_US, 'cpu.cfs_quota_us': quota_us },
   );
-  for (const pid of pids) writeFileSync(join(group, 'cgroup.procs'), String(pid));
+  moveTo(group, pids);
   return () => {
-    for (const pid of pids) if (existsSync(`/proc/${pid}`)) writeFileSync(join(home, 'cgroup.procs'), String(pid));
+    // With the children that they have started meanwhile.
+    const members = (): string[] => readFileSync(join(group, 'cgroup.procs'), 'latin1').match(/\d+/g) ?? [];
+    while (members().length > 0) moveTo(home, members().map(Number));
     rmdirSync(group);
   };
+}
+
+function moveTo(group: string, pids: readonly number[]): void {
+  for (const pid of pids) {
+    try {
+      writeFileSync(join(group, 'cgroup.procs'), String(pid));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    }
+  }
 }
 
 /** The limit covers the page cache too. */

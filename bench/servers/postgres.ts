@@ -1,28 +1,33 @@
-/** PostgreSQL servers and what stands before them: the gateway, PgBouncer, HAProxy before PgBouncer. All on loopback addresses. */
+/** The peer: PostgreSQL servers, and PgBouncer before the primary on a loopback address. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { pause } from '../load/run.ts';
 import { ServerProcess } from './child.ts';
 
 const VERSIONS = [18, 17, 16, 15];
-const BIN = VERSIONS.map((version) => `/usr/lib/postgresql/${version}/bin`).find((folder) =>
-  existsSync(join(folder, 'pgbench')),
-);
+const BIN =
+  process.env['POSTGRES_BIN'] ??
+  VERSIONS.map((version) => `/usr/lib/postgresql/${version}/bin`).find((folder) => existsSync(join(folder, 'pgbench')));
 
 export function postgresProgram(name: string): string {
   if (BIN === undefined) throw new Error('PostgreSQL is needed (Debian: postgresql)');
   return join(BIN, name);
 }
 
-/** Where clients connect, and the processes between them and PostgreSQL. */
-export interface Way {
-  readonly name: string;
+export interface Address {
   readonly host: string;
   readonly port: number;
-  readonly pids: readonly number[];
+}
+
+export interface Way {
+  /** Where clients connect, and where one can write. */
+  readonly addresses: readonly Address[];
+  readonly writer: Address;
+  /** The processes between them and PostgreSQL, and the servers' main processes. The primary's come first. */
+  readonly proxies: readonly number[];
+  readonly servers: readonly number[];
 }
 
 const SETTINGS = `
@@ -52,10 +57,17 @@ export class PostgresServers {
     run('initdb', '-D', data, '-U', 'postgres', '-A', 'trust', '--locale=C.UTF-8', '-E', 'UTF8');
     writeFileSync(join(data, 'postgresql.auto.conf'), SETTINGS);
     await this.#start(folder);
-    ask(folder, 'CREATE EXTENSION pg_stat_statements');
   }
 
-  async startStandby(name: string): Promise<void> {
+  /** From now on a commit is as durable as in a group of three. */
+  async startStandbys(): Promise<void> {
+    const [primary = ''] = this.socketFolders;
+    for (const name of ['standby1', 'standby2']) await this.#startStandby(name);
+    ask(primary, "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'");
+    ask(primary, 'SELECT pg_reload_conf()');
+  }
+
+  async #startStandby(name: string): Promise<void> {
     const folder = this.#makeFolder(name);
     const [primary = ''] = this.socketFolders;
     run(
@@ -72,27 +84,7 @@ export class PostgresServers {
       '-c',
       'fast',
     );
-    await this.#start(folder, '--shared_preload_libraries=pg_stat_statements');
-  }
-
-  async direct(): Promise<Way> {
-    return { name: 'direct', host: this.socketFolders[0] ?? '', port: 5_432, pids: [] };
-  }
-
-  async gateway(root: string): Promise<{ main: Way; read: Way }> {
-    const [port, readPort] = [await freePort(), await freePort()];
-    const program = fileURLToPath(new URL('postgres-gateway.js', import.meta.url));
-    const process_ = new ServerProcess(process.execPath, [
-      program,
-      root,
-      String(port),
-      String(readPort),
-      ...this.socketFolders,
-    ]);
-    this.#processes.push(process_);
-    await process_.line('ready', 20_000);
-    const way = { name: 'gateway', host: '127.0.0.1', port, pids: [process_.pid] };
-    return { main: way, read: { ...way, name: 'gateway, read port', port: readPort } };
+    await this.#start(folder);
   }
 
   async pgbouncer(): Promise<Way> {
@@ -102,7 +94,7 @@ export class PostgresServers {
     writeFileSync(
       join(folder, 'pgbouncer.ini'),
       `[databases]
-postgres = host=${primary} port=5432 dbname=postgres user=postgres
+* = host=${primary} port=5432 user=postgres
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = ${port}
@@ -117,40 +109,9 @@ pidfile = ${join(folder, 'pid')}
     );
     const process_ = new ServerProcess('pgbouncer', ['-q', join(folder, 'pgbouncer.ini')], identity());
     this.#processes.push(process_);
-    const way = { name: 'PgBouncer', host: '127.0.0.1', port, pids: [process_.pid] };
-    await answers(way.host, way.port);
-    return way;
-  }
-
-  async haproxy(before: Way): Promise<Way> {
-    const folder = this.#makeFolder('haproxy');
-    const port = await freePort();
-    writeFileSync(
-      join(folder, 'haproxy.cfg'),
-      `global
-  maxconn 1000
-  nbthread 1
-defaults
-  mode tcp
-  timeout connect 5s
-  timeout client 1h
-  timeout server 1h
-listen postgres
-  bind 127.0.0.1:${port}
-  server one ${before.host}:${before.port}
-`,
-    );
-    const process_ = new ServerProcess('haproxy', ['-db', '-f', join(folder, 'haproxy.cfg')]);
-    this.#processes.push(process_);
-    const way = { name: 'HAProxy + PgBouncer', host: '127.0.0.1', port, pids: [process_.pid, ...before.pids] };
-    await answers(way.host, way.port);
-    return way;
-  }
-
-  /** How many reads of pgbench each standby has served so far, by its own count. */
-  readsServed(): number[] {
-    const sql = "SELECT sum(calls) FROM pg_stat_statements WHERE query LIKE 'SELECT abalance%'";
-    return this.socketFolders.slice(1).map((folder) => Number(ask(folder, sql)));
+    const writer = { host: '127.0.0.1', port };
+    await answers(writer.host, port);
+    return { addresses: [writer], writer, proxies: [process_.pid], servers: this.pids };
   }
 
   async stop(): Promise<void> {
@@ -166,10 +127,10 @@ listen postgres
     return folder;
   }
 
-  async #start(folder: string, ...settings: readonly string[]): Promise<void> {
+  async #start(folder: string): Promise<void> {
     const process_ = new ServerProcess(
       postgresProgram('postgres'),
-      ['-D', join(folder, 'data'), '-k', folder, ...settings],
+      ['-D', join(folder, 'data'), '-k', folder],
       identity(),
     );
     this.#processes.push(process_);
