@@ -33,16 +33,26 @@ function answer(node: number, lsn: string): void {
 }
 
 /** A gateway on the primary's node, 1, with the standbys 2 and 3. Its last sweep was at 0 ms. */
-function gateway() {
+function gateway(servers = {}) {
   questions.clear();
   const routes = routesTo([{}, {}]);
   const time = { now_ms: 0 };
-  const host = { routes, now_ms: 0, limits: { replay_ms: 100, wait_ms: 10_000 }, statistics: { readsOnPrimary: 0 } };
-  const clock = { monotonic_ms: () => time.now_ms, after: (_: number, work: () => void) => work() };
+  const host = {
+    routes,
+    servers,
+    now_ms: 0,
+    limits: { replay_ms: 100, wait_ms: 10_000 },
+    statistics: { readsOnPrimary: 0 },
+  };
+  const clock = {
+    monotonic_ms: () => time.now_ms,
+    after: (_: number, work: () => void) => work(),
+    endOfTurn: (work: () => void) => work(),
+  };
   const reads = new CausalReads(host as unknown as PoolContext, clock as unknown as Clock);
   const chosen: number[] = [];
   const read = (): void => {
-    reads.choose((node) => chosen.push(node));
+    reads.choose((node) => chosen.push(node), 2, false);
     answer(1, '0/10');
   };
   return { routes, time, reads, chosen, read };
@@ -61,21 +71,31 @@ test.each([
   expect(chosen).toEqual([node]);
 });
 
-test('reads that wait together wait for different standbys', () => {
-  const { chosen, read } = gateway();
-  for (let count = 0; count < 4; count += 1) read();
-  for (const node of [2, 3]) answer(node, '0/10');
-  expect(chosen).toEqual([2, 2, 3, 3]);
+test.each([
+  [4, []],
+  [6, [3]],
+])('a read whose standby is still behind after %i ms goes to %j, which is known to be current', (now_ms, nodes) => {
+  const { routes, time, chosen, read } = gateway();
+  routes.noteReplayed(3, 0x10n);
+  read();
+  time.now_ms = now_ms;
+  answer(2, '0/8');
+  expect(chosen).toEqual(nodes);
 });
 
-test('a standby whose position is old is asked, while reads go to one that is known to be current', () => {
-  const { routes, chosen, read } = gateway();
-  routes.noteReplayed(2, 0x10n);
-  routes.readBegins(2);
+test('a read that comes during a question waits for the next, and a former primary is not believed', () => {
+  const asked: ((lsn: bigint) => void)[] = [];
+  const { routes, reads, chosen, read } = gateway({ askShippedPosition: (done: () => void) => asked.push(done) });
   read();
-  answer(3, '0/10');
   read();
-  expect(chosen).toEqual([2, 3]);
+  asked[0]?.(0n);
+  expect(chosen).toEqual([2]);
+  Object.assign(routes.view, { epoch: 2 });
+  reads.sweep();
+  asked[1]?.(0n);
+  expect(chosen).toEqual([2]);
+  asked[2]?.(0n);
+  expect(chosen).toEqual([2, 2]);
 });
 
 test('a position from before a failover is not taken for one of the new history', () => {

@@ -1,10 +1,9 @@
 /**
  * Which server a read may go to, so that it sees everything that was acknowledged before it began, to whomever, on whichever node.
  *
- * The primary is asked how far its log is on disk (everything acknowledged is in there), once for all reads that have come until the
- * question leaves; a standby that has replayed so far will do. Where none is known to have, the one with the least to do is asked until
- * it has, for `replay_ms`; then the primary itself is read. One that is passed over only because its position is old is asked, too, for
- * the reads that follow.
+ * The primary's node is asked for a position with everything acknowledged, once for all reads that have come until the question leaves;
+ * a standby that has replayed so far will do. Where that node cannot tell, its server is asked how far the log is on disk. A standby
+ * that is not known to be so far is asked until it is. After `STAY_MS` another one will do, and after `replay_ms` the primary.
  *
  * The alternative, to remember for each session what it wrote, knows nothing of what an application wrote over another connection, which
  * on two ports is the usual case.
@@ -22,22 +21,30 @@ const WAL_PAGE_BYTES = 8_192n;
 const ASK_STANDBY = 'SELECT pg_catalog.pg_last_wal_replay_lsn()';
 /** Between two questions to a standby that is not there yet. */
 const REPLAY_POLL_MS = 1;
+/** About what a standby needs to flush and replay a commit. A session that changes its server needs another backend. */
+const STAY_MS = 5;
 
 /** Gets the node to read; -1 when nobody could be asked in time. */
 export type Chosen = (node: NodeId) => void;
 
 interface Wish {
   readonly chosen: Chosen;
-  /** The only one that will do; 0 for any. */
   readonly node: NodeId;
-  readonly last: NodeId;
+  /** No other will do. */
+  readonly isBound: boolean;
   readonly since_ms: number;
+}
+
+interface Question {
+  readonly node: NodeId;
+  readonly epoch: number;
+  readonly wishes: readonly Wish[];
 }
 
 interface Catching {
   readonly lsn: bigint;
-  /** Null where the read has gone to another server. */
-  readonly chosen: Chosen | null;
+  readonly chosen: Chosen;
+  readonly stayUntil_ms: number;
   readonly until_ms: number;
 }
 
@@ -46,7 +53,9 @@ export class CausalReads {
   readonly #clock: Clock;
   /** Reads for which the primary has not been asked yet. */
   #wishes: Wish[] = [];
-  #asking = false;
+  #question: Question | null = null;
+  #isPlanned = false;
+  #isEnded = false;
   /** The last position for which the primary was asked to flush the rest of a record, and whether that is still to be done. */
   #completed = 0n;
   #mustFlush = false;
@@ -62,57 +71,86 @@ export class CausalReads {
   }
 
   /**
-   * `node`: who has a connection to it already waits longer for it; it gets another node when that one does not follow.
-   * `last`: where the session has read before.
+   * `node`: where it would like to read. `isBound`: it waits longer for that one, and gets another only when that does not follow.
+   * `chosen` may be called at once, but then not with a failure.
    */
-  choose(chosen: Chosen, node: NodeId = 0, last: NodeId = 0): void {
-    this.#wishes.push({ chosen, node, last, since_ms: this.#host.now_ms });
-    if (!this.#asking) this.#ask();
+  choose(chosen: Chosen, node: NodeId, isBound: boolean): void {
+    const { routes, servers, now_ms } = this.#host;
+    const { availability, epoch } = routes.view;
+    const wish = { chosen, node, isBound, since_ms: now_ms };
+    const lsn = availability === 'serving' ? (servers.shippedPosition?.(epoch) ?? null) : null;
+    if (lsn !== null) this.#chooseBy(lsn, wish);
+    else {
+      this.#wishes.push(wish);
+      this.#planQuestion();
+    }
   }
 
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
-    const { now_ms, limits, routes } = this.#host;
-    const primary = this.#primary;
+    const { now_ms, limits } = this.#host;
     // A server that says nothing any more must not keep who asks; once it is known to be none to ask, its question is over.
-    if (primary !== null && (primary.node !== routes.primary || primary.epoch !== routes.epoch)) primary.end();
+    if (this.#primary !== null && this.#isOutdated(this.#primary)) this.#primary.end();
+    if (this.#question !== null && this.#isOutdated(this.#question)) this.#answered(this.#question, null);
     for (const [node, catching] of this.#catching) this.#giveUp(node, catching);
     const late = this.#wishes.filter(({ since_ms }) => now_ms - since_ms > limits.wait_ms);
     this.#wishes = this.#wishes.filter((wish) => !late.includes(wish));
     for (const { chosen } of late) chosen(-1);
-    if (!this.#asking && (this.#wishes.length > 0 || this.#mustFlush)) this.#ask();
+    this.#planQuestion();
   }
 
   end(): void {
+    this.#isEnded = true;
+    if (this.#question !== null) this.#answered(this.#question, null);
     for (const { chosen } of this.#wishes.splice(0)) chosen(-1);
     this.#primary?.end();
     for (const probe of this.#standbys.values()) probe.end();
   }
 
-  #ask(): void {
-    const { routes } = this.#host;
-    if (routes.isHeld('primary')) return;
-    let probe = this.#primary;
-    if (probe === null || probe.isClosed || probe.node !== routes.primary || probe.epoch !== routes.epoch) {
-      probe?.end();
-      probe = new Probe(this.#host, routes.primary);
-      this.#primary = probe;
-    }
-    const wishes = this.#wishes;
+  /** At the end of the turn, so that all reads that came in it share the question. */
+  #planQuestion(): void {
+    if (this.#question !== null || this.#isPlanned || (this.#wishes.length === 0 && !this.#mustFlush)) return;
+    this.#isPlanned = true;
+    this.#clock.endOfTurn(this.#ask);
+  }
+
+  readonly #ask = (): void => {
+    const { routes, servers } = this.#host;
+    this.#isPlanned = false;
+    if (this.#isEnded || routes.isHeld('primary')) return;
+    const question = { node: routes.primary, epoch: routes.epoch, wishes: this.#wishes };
+    this.#question = question;
     this.#wishes = [];
-    this.#asking = true;
-    const question = this.#mustFlush ? FLUSH_AND_ASK : ASK_PRIMARY;
+    if (this.#mustFlush || servers.askShippedPosition === undefined) this.#askServer(question);
+    else
+      servers.askShippedPosition((lsn) => (lsn === null ? this.#askServer(question) : this.#answered(question, lsn)));
+  };
+
+  #askServer(question: Question): void {
+    if (question !== this.#question) return;
+    if (this.#primary === null || this.#primary.isClosed || this.#isOutdated(this.#primary)) {
+      this.#primary?.end();
+      this.#primary = new Probe(this.#host, question.node);
+    }
+    const sql = this.#mustFlush ? FLUSH_AND_ASK : ASK_PRIMARY;
     this.#mustFlush = false;
-    probe.ask(question, (rows) => {
-      this.#asking = false;
-      const lsn = parseLsn(rows?.at(-1)?.[0]);
-      // Those who have come meanwhile need a new answer: what they must see may be newer than this one.
-      if (lsn === null) this.#wishes = [...wishes, ...this.#wishes];
-      else {
-        for (const wish of wishes) this.#chooseBy(lsn, wish);
-        if (this.#wishes.length > 0 || this.#mustFlush) this.#ask();
-      }
-    });
+    this.#primary.ask(sql, (rows) => this.#answered(question, parseLsn(rows?.at(-1)?.[0])));
+  }
+
+  /** Those who have come meanwhile need a new answer: what they must see may be newer than this one. */
+  #answered(question: Question, lsn: bigint | null): void {
+    if (question !== this.#question) return;
+    this.#question = null;
+    if (lsn === null) {
+      this.#wishes = [...question.wishes, ...this.#wishes];
+      return;
+    }
+    for (const wish of question.wishes) this.#chooseBy(lsn, wish);
+    this.#planQuestion();
+  }
+
+  #isOutdated({ node, epoch }: Pick<Question, 'node' | 'epoch'>): boolean {
+    return node !== this.#host.routes.primary || epoch !== this.#host.routes.epoch;
   }
 
   #giveUp(node: NodeId, catching: readonly Catching[]): void {
@@ -120,34 +158,24 @@ export class CausalReads {
     if (left.length === catching.length) return;
     const late = catching.filter((wish) => !left.includes(wish));
     this.#catching.set(node, left);
-    for (const wish of late) this.#endWait(node, wish, false);
+    for (const wish of late) this.#passOver(node, wish);
     if (left.length > 0) return;
     this.#catching.delete(node);
     this.#standbys.get(node)?.end();
     this.#standbys.delete(node);
   }
 
-  #chooseBy(lsn: bigint, { chosen, node: wanted, last }: Wish): void {
+  #chooseBy(lsn: bigint, { chosen, node: wanted, isBound }: Wish): void {
     const { routes, limits } = this.#host;
-    const best = wanted || routes.standbyWith(0n, last);
-    if (best === 0) {
-      this.#readPrimary(chosen);
-      return;
+    const node = isBound || routes.isFollowing(wanted) ? wanted : routes.standbyWith(0n);
+    if (node === 0) this.#readPrimary(chosen);
+    else if (routes.hasReplayed(node, lsn)) chosen(node);
+    else {
+      // The host's time is that of its last sweep, which may be as long ago as a standby gets.
+      const now_ms = this.#clock.monotonic_ms();
+      const until_ms = now_ms + (isBound ? limits.wait_ms : limits.replay_ms);
+      this.#await(node, { lsn, chosen, stayUntil_ms: isBound ? until_ms : now_ms + STAY_MS, until_ms });
     }
-    if (routes.hasReplayed(best, lsn)) {
-      chosen(best);
-      return;
-    }
-    // The host's time is that of its last sweep, which may be as long ago as a standby gets.
-    const until_ms = this.#clock.monotonic_ms() + (wanted === 0 ? limits.replay_ms : limits.wait_ms);
-    const other = wanted === 0 ? routes.standbyWith(lsn, last) : 0;
-    if (other !== 0) {
-      if (!this.#catching.has(best)) this.#await(best, { lsn, chosen: null, until_ms });
-      chosen(other);
-      return;
-    }
-    routes.readBegins(best);
-    this.#await(best, { lsn, chosen, until_ms });
   }
 
   #await(node: NodeId, wish: Catching): void {
@@ -159,13 +187,12 @@ export class CausalReads {
     this.#askStandby(node);
   }
 
-  #endWait(node: NodeId, { chosen }: Catching, hasReplayed: boolean): void {
+  #passOver(node: NodeId, { chosen, lsn }: Catching): void {
     const { routes } = this.#host;
-    if (!hasReplayed) routes.noteLate(node);
-    if (chosen === null) return;
-    routes.readEnds(node);
-    if (hasReplayed) chosen(node);
-    else this.#readPrimary(chosen);
+    routes.noteLate(node);
+    const other = routes.standbyWith(lsn);
+    if (other === 0) this.#readPrimary(chosen);
+    else chosen(other);
   }
 
   #askStandby(node: NodeId): void {
@@ -188,20 +215,24 @@ export class CausalReads {
   }
 
   #standbyIsAt(node: NodeId, replayed: bigint | null): void {
+    const { routes } = this.#host;
     const catching = this.#catching.get(node) ?? [];
     this.#catching.delete(node);
-    const standsStill = replayed !== null && this.#host.routes.hasReplayed(node, replayed);
-    if (replayed !== null && this.#host.routes.isReadable(node)) this.#host.routes.noteReplayed(node, replayed);
+    const standsStill = replayed !== null && routes.hasReplayed(node, replayed);
+    if (replayed !== null && routes.isReadable(node)) routes.noteReplayed(node, replayed);
+    const now_ms = this.#clock.monotonic_ms();
     const left: Catching[] = [];
     for (const wish of catching) {
-      const hasReplayed = replayed !== null && replayed >= wish.lsn;
-      if (hasReplayed || replayed === null || this.#clock.monotonic_ms() > wish.until_ms)
-        this.#endWait(node, wish, hasReplayed);
+      const other = now_ms > wish.stayUntil_ms ? routes.standbyWith(wish.lsn) : 0;
+      if (replayed !== null && replayed >= wish.lsn) wish.chosen(node);
+      else if (replayed === null || now_ms > wish.until_ms) this.#passOver(node, wish);
+      else if (other !== 0) wish.chosen(other);
       else left.push(wish);
     }
     if (left.length > 0) this.#catching.set(node, [...left, ...(this.#catching.get(node) ?? [])]);
     if (standsStill && left[0] !== undefined) this.#completeRecordAt(left[0].lsn);
-    this.#clock.after(REPLAY_POLL_MS, () => this.#askStandby(node));
+    if (this.#catching.has(node)) this.#clock.after(REPLAY_POLL_MS, () => this.#askStandby(node));
+    else this.#askedStandbys.delete(node);
   }
 
   /**
@@ -212,7 +243,7 @@ export class CausalReads {
     if (lsn % WAL_PAGE_BYTES !== 0n || lsn === this.#completed) return;
     this.#completed = lsn;
     this.#mustFlush = true;
-    if (!this.#asking) this.#ask();
+    this.#planQuestion();
   }
 
   #readPrimary(chosen: Chosen): void {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { routesTo } from './routes.test-support.ts';
-import type { Routes } from './routes.ts';
+import { OWN_LOAD, type Routes } from './routes.ts';
 
 /** Whom reads go to that come one after the other, over `turns` tenths of a second. */
 function chosen(routes: Routes, turns: number): number[] {
@@ -28,32 +28,26 @@ test('a server that was late is passed over for a second', () => {
   expect(chosen(routes, 2)).toEqual([2, 3]);
 });
 
-/** Where the reads of one session go within a turn. */
-function readsOfSession(routes: Routes, count: number): number[] {
-  let last = 0;
+/** Where reads go that all run at once. */
+function runTogether(routes: Routes, count: number, last = 0): number[] {
   return Array.from({ length: count }, () => {
-    last = routes.standbyWith(0n, last);
-    routes.noteChosen(last);
-    return last;
+    const node = routes.standbyWith(0n, last);
+    routes.readBegins(node);
+    return node;
   });
 }
 
-test.each([2, 4, 6])('%i standbys share the reads within a turn, and a session seldom changes its server', (count) => {
-  const nodes = readsOfSession(routesTo(Array.from({ length: count }, () => ({}))), count * 300);
-  for (let node = 2; node <= count + 1; node += 1)
-    expect(Math.abs(nodes.filter((each) => each === node).length - 300)).toBeLessThan(60);
-  expect(nodes.filter((node, at) => node !== nodes[at - 1]).length).toBeLessThan(nodes.length / 20);
+test.each([2, 4, 6])('%i standbys share the reads that run at once', (count) => {
+  const nodes = runTogether(routesTo(Array.from({ length: count }, () => ({}))), count * 3);
+  for (let node = 2; node <= count + 1; node += 1) expect(nodes.filter((each) => each === node)).toHaveLength(3);
 });
 
-test('a slow server and a far one get no reads, however many they have missed', () => {
-  const routes = routesTo([{}, { isNear: false }, {}]);
-  for (let count = 0; count < 2; count += 1) routes.readBegins(2);
-  expect(new Set(readsOfSession(routes, 1_000))).toEqual(new Set([4]));
+test('a session leaves its server only for one that runs two transactions fewer', () => {
+  expect(runTogether(routesTo([{}, {}]), 3, 3)).toEqual([3, 3, 2]);
 });
 
-test("the node's own server is preferred only while nothing else is read", () => {
-  const routes = routesTo([{}, {}, {}], 3);
-  expect(new Set(readsOfSession(routes, 1_000))).toEqual(new Set([3]));
-  routes.readBegins(2);
-  expect(routes.standbyWith(0n)).toBe(4);
+test("the node's own server is read until it is busy", () => {
+  const routes = routesTo([{}, {}], 3);
+  expect(new Set(runTogether(routes, -OWN_LOAD))).toEqual(new Set([3]));
+  expect(runTogether(routes, 2).sort()).toEqual([2, 3]);
 });

@@ -1,4 +1,5 @@
 /** Who is to be asked: the primary, or one of those who may be read. */
+import { availableParallelism } from 'node:os';
 import type { NodeId } from '../../../cluster/view.ts';
 import type { PostgresServers, PostgresView, ServerView } from '../servers.ts';
 import type { PoolKind } from './kinds.ts';
@@ -8,16 +9,10 @@ import type { ServerConnection } from './server-connection.ts';
 const LAG_BYTES_MAX = 16n * 1_024n * 1_024n;
 /** In running transactions: a server in another zone is read only when those in this one have about so many more. */
 const FAR_LOAD = 8;
-/**
- * Which server runs the fewest transactions at a moment is largely chance, so one that has got fewer reads counts as less
- * loaded: by one transaction for so many reads. The bound keeps reads from piling up on one that is slow or comes back.
- */
-const READS_PER_LOAD = 32;
-const READS_BEHIND_MAX = 2 * READS_PER_LOAD - 1;
-/** A session's last connection needs no cleaning, which saves a round trip. */
-const LAST_LOAD = -0.75;
-/** While nothing else is read, this node's own server saves the way to another. */
-const OWN_LOAD = -3;
+/** A session's last connection needs no cleaning, and a difference of one transaction is largely chance. */
+const LAST_LOAD = -1.5;
+/** This node's own server saves the way to another, so it is read until it is ahead by a transaction for each core. */
+export const OWN_LOAD = -Math.max(3, availableParallelism());
 /** One that has kept a read waiting is read only if there is no other, for a second. */
 const LATE_LOAD = 1e6;
 const LATE_TURNS = 10;
@@ -27,11 +22,6 @@ export class Routes {
   readonly #self: () => NodeId;
   /** Transactions of this gateway that run on each standby, or wait for it. */
   readonly #load = new Map<NodeId, number>();
-  #totalLoad = 0;
-  /** Reads that each has got or was let off, and the most of these. */
-  readonly #reads = new Map<NodeId, number>();
-  #mostReads = 0;
-
   /** What standbys were found to have replayed, which may be newer than the view. */
   readonly #replayed = new Map<NodeId, bigint>();
   #replayedEpoch = 0;
@@ -69,9 +59,9 @@ export class Routes {
 
   /** New transactions wait. */
   isHeld(kind: PoolKind): boolean {
-    const { availability, primary } = this.view;
-    if (kind === 'primary') return availability !== 'serving' || primary === 0;
-    return availability === 'off' || this.choose(0n) === 0;
+    const { availability, primary, servers } = this.view;
+    if (availability === 'serving' && primary !== 0) return false;
+    return kind === 'primary' || availability === 'off' || !servers.some(isStandby);
   }
 
   /** Whether a connection may begin a new transaction. */
@@ -82,9 +72,14 @@ export class Routes {
   }
 
   isReadable(node: NodeId): boolean {
-    return this.view.servers.some(
-      (server) => server.node === node && (isStandby(server) || (server.isAlive && server.role === 'primary')),
-    );
+    const server = this.#serverOf(node);
+    return server !== undefined && (isStandby(server) || (server.isAlive && server.role === 'primary'));
+  }
+
+  /** It is a standby or reader, and has kept no read waiting. */
+  isFollowing(node: NodeId): boolean {
+    const server = this.#serverOf(node);
+    return server !== undefined && isStandby(server) && !this.#isLate(node);
   }
 
   /** Whether a transaction that is open on it may go on. */
@@ -117,6 +112,11 @@ export class Routes {
     return found;
   }
 
+  /** Goes up with each `rotate`. */
+  get turn(): number {
+    return this.#turn;
+  }
+
   /** Ten times a second: of equally good standbys another one comes first. */
   rotate(): void {
     this.#turn += 1;
@@ -142,8 +142,8 @@ export class Routes {
 
   /** Whether that one has, as far as is known; the primary always has. */
   hasReplayed(node: NodeId, lsn: bigint): boolean {
-    const server = this.view.servers.find((each) => each.node === node);
-    return node === this.primary || (server !== undefined && this.#replayedBy(server) >= lsn);
+    const server = this.#serverOf(node);
+    return (server !== undefined && this.#replayedBy(server) >= lsn) || node === this.primary;
   }
 
   noteReplayed(node: NodeId, lsn: bigint): void {
@@ -153,34 +153,29 @@ export class Routes {
     this.#replayed.set(node, lsn);
   }
 
-  /** A read goes there. */
-  noteChosen(node: NodeId): void {
-    const reads = this.#mostReads - this.#readsBehind(node) + 1;
-    this.#reads.set(node, reads);
-    this.#mostReads = Math.max(this.#mostReads, reads);
-  }
-
   /** Also for a wait: reads that come together would else all find the same server idle. */
   readBegins(node: NodeId): void {
     this.#load.set(node, (this.#load.get(node) ?? 0) + 1);
-    this.#totalLoad += 1;
   }
 
   readEnds(node: NodeId): void {
     const load = this.#load.get(node) ?? 0;
     if (load === 0) return;
     this.#load.set(node, load - 1);
-    this.#totalLoad -= 1;
-  }
-
-  #readsBehind(node: NodeId): number {
-    return Math.min(READS_BEHIND_MAX, this.#mostReads - (this.#reads.get(node) ?? 0));
   }
 
   #loadOf({ node, isNear }: ServerView): number {
-    const distance = this.#totalLoad === 0 && node === this.#self() ? OWN_LOAD : isNear === false ? FAR_LOAD : 0;
-    const lateness = this.#turn < (this.#lateUntil.get(node) ?? 0) ? LATE_LOAD : 0;
-    return (this.#load.get(node) ?? 0) - this.#readsBehind(node) / READS_PER_LOAD + distance + lateness;
+    const distance = node === this.#self() ? OWN_LOAD : isNear === false ? FAR_LOAD : 0;
+    return (this.#load.get(node) ?? 0) + distance + (this.#isLate(node) ? LATE_LOAD : 0);
+  }
+
+  #isLate(node: NodeId): boolean {
+    return this.#turn < (this.#lateUntil.get(node) ?? 0);
+  }
+
+  #serverOf(node: NodeId): ServerView | undefined {
+    for (const server of this.view.servers) if (server.node === node) return server;
+    return undefined;
   }
 
   #replayedBy({ node, replayedLsn }: ServerView): bigint {

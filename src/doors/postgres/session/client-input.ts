@@ -48,7 +48,7 @@ export interface SendingSession extends TranslatedSession {
   /** Messages can be taken now. */
   readonly takesMessages: boolean;
   /** The connection for the message that has come; null when it has to wait. */
-  connectionToSend(): ServerConnection | null;
+  connectionToSend(message: FrameReader): ServerConnection | null;
   /** Tells the client at once. */
   say(bytes: Buffer): void;
   /** The client has said that it leaves. */
@@ -63,6 +63,7 @@ function isPassedOver(type: number): boolean {
 export class ClientInput {
   /** When the client has sent something last. */
   lastActive_ms: number;
+  chunksArrived = 0;
   readonly #session: SendingSession;
   readonly #host: SessionContext;
   readonly #socket: Socket;
@@ -94,6 +95,7 @@ export class ClientInput {
     this.#host.statistics.bytesIn += chunk.length;
     this.#host.memory.noteTraffic(chunk.length);
     this.lastActive_ms = this.#host.now_ms;
+    this.chunksArrived += 1;
     const tail = chunk.length - 5;
     this.#lastChunkTerminates = chunk[tail] === Client.terminate && chunk.readInt32BE(tail + 1) === 4;
     if (this.#canTake && this.#pending.length === 0) {
@@ -145,6 +147,11 @@ export class ClientInput {
   described(isOther: boolean): void {
     this.#translator.described(isOther);
     this.resume();
+  }
+
+  /** Including the one that is being read. */
+  get chunksTaken(): number {
+    return this.chunksArrived - this.#pending.length;
   }
 
   get bufferedBytes(): number {
@@ -251,7 +258,7 @@ export class ClientInput {
     this.#dropRest = this.#isSkipping || (session.connection?.isSkipping === true && isPassedOver(type));
     if (this.#dropRest) return;
     const { rest } = this.#reader;
-    const connection = session.connectionToSend();
+    const connection = session.connectionToSend(this.#reader);
     const taken = connection === null ? Taken.not : this.#translator.take(connection, type, chunk, start, end, rest);
     if (taken === Taken.not) this.#reader.unread();
     else if (taken === Taken.refused) this.#dropRest = true;

@@ -3,8 +3,7 @@
  * where it has to.
  *
  *   resting -> waiting (for a connection) -> attached -> settling (its settings are read) -> resting
- *                                                    \-> attached, for good: session pooling, or pinned; on the port for reading it
- *                                                        is following before each transaction, until its standby has seen enough
+ *                                                    \-> attached, for good: session pooling, or pinned
  *
  * Here are its states and its ends. `ConnectionWait` gets it a connection, `ClientInput` takes what the client sends, `ClientOutput` tells
  * it, and `Settling` does what the end of a transaction takes.
@@ -32,6 +31,7 @@ import type { PoolMode } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ClientIdentity, Served, ServerConnection } from '../pool/server-connection.ts';
 import { Status } from '../protocol/codes.ts';
+import type { FrameReader } from '../protocol/frame-reader.ts';
 import { channelOf, errorResponse, READY_IDLE } from '../protocol/messages.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
@@ -44,6 +44,7 @@ import { idleFailure, idleInTransactionFailure } from './idle-limits.ts';
 import { LastStatement } from './last-statement.ts';
 import { Notices } from './notices.ts';
 import type { Prepared } from './prepared-statements.ts';
+import { ReplayWait } from './replay-wait.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 import { Settling, type SettlingSession } from './settling.ts';
@@ -86,9 +87,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   #requestAt_ms = 0;
   readonly #identity: ClientIdentity;
   #connection: ServerConnection | null = null;
-  #state: 'resting' | 'waiting' | 'attached' | 'following' | 'settling' | 'closed' = 'resting';
-  /** The standby has seen enough for the next transaction. */
-  #hasFollowed = false;
+  #state: 'resting' | 'waiting' | 'attached' | 'settling' | 'closed' = 'resting';
+  readonly #replay = new ReplayWait();
   #pinned: PinReason | null = null;
   /** It needs its connection for something that PostgreSQL does not tell. */
   #isPinnedForGood = false;
@@ -202,7 +202,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   /** Behind a DISCARD ALL messages are taken only when it has ended, since it ends what came before it, not after it. */
   get takesMessages(): boolean {
     if (this.#state !== 'resting' && this.#state !== 'attached') return false;
-    if (this.#host.isPaused || this.#host.revocations.holds(this.pool.user)) return false;
+    if (this.#replay.isWaiting || this.#host.isPaused || this.#host.revocations.holds(this.pool.user)) return false;
     // The cancel of a statement that has ended meanwhile must not hit the next one.
     if (this.#cancellation.isUnderWay && this.#connection?.isBusy === false) return false;
     return !this.#settling.discards || this.#connection?.isUnsynced === true;
@@ -213,40 +213,33 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     if (this.#input.isWaiting) this.#input.resume();
   }
 
-  connectionToSend(): ServerConnection | null {
+  connectionToSend(message: FrameReader): ServerConnection | null {
     this.#requestAt_ms ||= this.#host.clock.monotonic_ms();
-    const connection = this.#connection;
-    if (connection === null) {
+    if (this.#connection === null) {
       this.#state = 'waiting';
+      this.#replay.freshChunks = this.#input.chunksArrived;
       this.#wait.begin();
-      return this.connection;
-    }
-    if (!this.keepsConnection || !connection.isQuiet) return connection;
-    if (!this.#host.routes.isHeld(this.pool.kind)) {
-      if (this.#hasFollowed || this.#wait.mayReadAtOnce(connection.node)) {
-        this.#hasFollowed = false;
-        return connection;
-      }
-      this.#follow(connection);
+    } else if (this.keepsConnection && this.#connection.isQuiet && this.#host.routes.isHeld(this.pool.kind)) {
+      // It has a connection of its own, but no new transaction may begin now.
+      this.#state = 'waiting';
+      this.#host.transactionEnded();
       return null;
     }
-    // It has a connection of its own, but no new transaction may begin now.
-    this.#state = 'waiting';
-    this.#host.transactionEnded();
+    const connection = this.#connection;
+    if (connection === null || this.pool.kind === 'primary') return connection;
+    const isFresh = this.#input.chunksTaken <= this.#replay.freshChunks || this.#wait.mayReadAtOnce(connection.node);
+    if (!this.#replay.holds(message, isFresh)) return connection;
+    this.#awaitReplay(connection);
     return null;
   }
 
-  #follow(connection: ServerConnection): void {
-    this.#state = 'following';
-    this.#host.causalReads.choose((node) => {
-      if (this.#state !== 'following') return;
-      this.#state = 'attached';
-      if (node === connection.node) {
-        this.#hasFollowed = true;
-        this.#input.resume();
-      } else if (node < 0) this.#refuse(noServer(this.#host.routes.view.reason));
-      else this.fail(connectionEnded('The standby of this session does not follow the primary.'));
-    }, connection.node);
+  #awaitReplay(connection: ServerConnection): void {
+    this.#replay.begin(this.#host.causalReads, connection.node, this.#input.chunksArrived, (node) => {
+      if (this.isClosed) return;
+      if (node === connection.node) this.#input.resume();
+      else if (node < 0 && connection.isQuiet) this.#refuse(noServer(this.#host.routes.view.reason));
+      else this.terminate(connectionEnded('The standby of this session does not follow the primary.'));
+    });
   }
 
   /** What a statement does beside its transaction. */
@@ -403,6 +396,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   transactionEnded(connection: ServerConnection): void {
     const { statistics } = this.#host;
     this.#hasRest = false;
+    this.#replay.end();
     statistics.transactions += 1;
     if (this.pool.kind === 'read') statistics.standbyTransactions += 1;
     this.#settling.transactionEnded(connection);
@@ -615,8 +609,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     if (this.#isLeaving) this.leave();
     if (this.isClosed) return;
     if (connection !== null && this.#state === 'waiting') this.#sweepHeld();
-    if (connection !== null) this.#lookForRest(connection);
-    if (this.#state === 'waiting' || this.#state === 'following' || connection?.isBusy) this.#busyAt_ms = now_ms;
+    if (connection !== null && !this.#replay.isWaiting) this.#lookForRest(connection);
+    if (this.#state === 'waiting' || this.#replay.isWaiting || connection?.isBusy) this.#busyAt_ms = now_ms;
     const idle_ms = now_ms - Math.max(this.#busyAt_ms, this.#input.lastActive_ms);
     const failure = this.isInTransaction
       ? idleInTransactionFailure(this.settings, limits.idleInTransaction_ms, idle_ms)
@@ -639,7 +633,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   /** The node stops: ends when nothing is open. True when it has ended. */
   endWhenIdle(): boolean {
     if (this.#state === 'closed') return true;
-    if (this.isInTransaction || !/^(resting|attached)$/.test(this.#state)) return false;
+    if (this.isInTransaction || this.#replay.isWaiting || !/^(resting|attached)$/.test(this.#state)) return false;
     this.fail(shuttingDown());
     return true;
   }

@@ -38,6 +38,7 @@ export class ConnectionWait implements Waiter {
   #isWaiting = false;
   /** Goes up each time: a server that was looked for before is none that has seen enough now. */
   #turn = 0;
+  #chosenInTurn = -1;
   #isPreparing = false;
   /** Where it counts as load of `node`, from the choice until the session has a connection. */
   #countedIn: Routes | null = null;
@@ -88,27 +89,33 @@ export class ConnectionWait implements Waiter {
       pool.take(this);
       return;
     }
+    const { routes } = this.#host;
     // The workers of a parallel dump share a snapshot, which only one server has.
-    const wanted = this.settings.get('application_name') === 'pg_dump' ? this.#host.routes.firstStandby : 0;
-    const { routes, revocations } = this.#host;
-    const last = this.#last?.node ?? 0;
-    const node = wanted || routes.standbyWith(revocations.floor ?? 0n, last) || routes.choose(0n);
-    if (this.mayReadAtOnce(node)) {
-      this.#takeOn(node);
+    const wanted = this.settings.get('application_name') === 'pg_dump' ? routes.firstStandby : 0;
+    this.#countOn(wanted || this.#chooseServer(routes));
+    if (this.mayReadAtOnce(this.node)) {
+      pool.take(this);
       return;
     }
     const turn = this.#turn;
-    this.#host.causalReads.choose(
-      (node) => {
-        if (!this.#isWaiting || this.#turn !== turn) return;
-        // The database has been held or moved meanwhile.
-        if (routes !== this.#host.routes) this.begin();
-        else if (node < 0) this.refused(null);
-        else this.#takeOn(node);
-      },
-      wanted,
-      last,
-    );
+    const chosen = (node: NodeId): void => {
+      if (!this.#isWaiting || this.#turn !== turn) return;
+      // The database has been held or moved meanwhile.
+      if (routes !== this.#host.routes) this.begin();
+      else if (node < 0) this.refused(null);
+      else {
+        if (node !== this.node) this.#countOn(node);
+        pool.take(this);
+      }
+    };
+    this.#host.causalReads.choose(chosen, this.node, wanted !== 0);
+  }
+
+  /** Another server means another backend, which costs more than a small read. So it chooses only once in a turn of the routes. */
+  #chooseServer(routes: Routes): NodeId {
+    if (this.#chosenInTurn === routes.turn && routes.isFollowing(this.node)) return this.node;
+    this.#chosenInTurn = routes.turn;
+    return routes.standbyWith(this.#host.revocations.floor ?? 0n, this.node) || routes.choose(0n);
   }
 
   /** The session wants none any more. False when it does not wait. */
@@ -136,13 +143,11 @@ export class ConnectionWait implements Waiter {
     else this.#session.refused(queueTimeout(limits.wait_ms));
   }
 
-  #takeOn(node: NodeId): void {
-    const { routes } = this.#host;
+  #countOn(node: NodeId): void {
+    this.#uncount();
     this.node = node;
-    this.#countedIn = routes;
-    routes.noteChosen(node);
-    routes.readBegins(node);
-    this.#session.pool.take(this);
+    this.#countedIn = this.#host.routes;
+    this.#countedIn.readBegins(node);
   }
 
   #uncount(): void {
