@@ -272,6 +272,35 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     }
   });
 
+  test('in a transaction on a standby reads what was acknowledged before each statement', async () => {
+    primary.sql('CREATE TABLE each_read (a int)');
+    const [reader, writer] = [await open(other.readPort), await open()];
+    await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
+    await reader.ask(ask('BEGIN ISOLATION LEVEL REPEATABLE READ'));
+    await reader.ask(ask('COMMIT; BEGIN'));
+    standby.sql('SELECT pg_wal_replay_pause()');
+    await writer.ask(ask('INSERT INTO each_read VALUES (1)'));
+    const read = reader.value('SELECT count(*) FROM each_read');
+    // Time enough for an answer that does not wait.
+    for (let turn = 0; turn < 20; turn += 1) await writer.value('SELECT 1');
+    standby.sql('SELECT pg_wal_replay_resume()');
+    expect(await read).toBe('1');
+  });
+
+  test('waits for no replay in a transaction with one snapshot, nor at its end', async () => {
+    const [repeatable, committed] = [await open(door.readPort), await open(door.readPort)];
+    await repeatable.ask(parse('', 'BEGIN ISOLATION LEVEL REPEATABLE READ'), bind(''), execute, sync);
+    await committed.ask(ask('BEGIN'));
+    standby.sql('SELECT pg_wal_replay_pause()');
+    try {
+      primary.sql('CREATE TABLE not_replayed ()');
+      expect(await repeatable.value('SELECT pg_is_in_recovery()::text')).toBe('true');
+      expect(await committed.ask(parse('end', 'COMMIT'), bind('end'), execute, sync)).toBe('12CZ');
+    } finally {
+      standby.sql('SELECT pg_wal_replay_resume()');
+    }
+  });
+
   test('makes no tablespace that would end a standby', async () => {
     const client = await open();
     for (const [folder, problem] of [

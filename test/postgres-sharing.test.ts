@@ -170,9 +170,11 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
       [2, 'new'],
     ] as const) {
       door.first.routes.standbyWith = () => node;
+      door.first.routes.isFollowing = () => false;
       await reader.ask(ask(`DO $$BEGIN PERFORM set_config('app.tenant', '${tenant}', false); END$$`));
     }
     door.first.routes.standbyWith = () => 1;
+    door.first.routes.isFollowing = () => false;
     expect(await reader.value("SELECT coalesce(current_setting('app.tenant', true), '')")).toBe('new');
   });
 
@@ -182,6 +184,7 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     const backends = new Set();
     for (const node of [1, 2, 1, 2]) {
       door.first.routes.standbyWith = () => node;
+      door.first.routes.isFollowing = () => false;
       backends.add(await reader.value('SELECT pg_backend_pid()'));
     }
     expect(backends.size).toBe(2);

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { duplexPair } from 'node:stream';
 import { expect, test } from 'vitest';
 import type { GroupRecord } from './group-record.ts';
@@ -54,3 +55,26 @@ test('a standby that repeats its position changes nothing', async () => {
   standby.write(Buffer.concat([startup, ...updates]));
   await expect.poll(() => events).toEqual(['change', 'confirmed', 'confirmed', 'change', 'confirmed']);
 });
+
+test.each([1, 7, 1_000])(
+  "the shipped position is what this epoch's voters were told, in chunks of %i",
+  async (size) => {
+    const streams = new StandbyStreams(() => ({ ...FORMED, epoch: 5, phase: 'serving' }));
+    const ship = async (name: string, end: number): Promise<void> => {
+      const [[standby, toStandby], [server, toServer]] = [duplexPair(), duplexPair()];
+      streams.join(1, toStandby, toServer);
+      const startup = Buffer.from(`........replication\0true\0application_name\0${name}\0\0`);
+      startup.writeUInt32BE(startup.length);
+      standby.write(startup);
+      await once(server, 'data');
+      const sent = pieces(0, 100, end);
+      sent.writeBigUInt64BE(BigInt(end), pieces(0, 100).length + 14);
+      for (let at = 0; at < sent.length; at += size) server.write(sent.subarray(at, at + size));
+      await expect.poll(() => standby.read(sent.length)).toEqual(sent);
+    };
+    await ship('n1.e4', 300);
+    expect(streams.shippedIn(5)).toBeNull();
+    await ship('n1.e5', 200);
+    expect([streams.shippedIn(5), streams.shippedIn(6)]).toEqual([200n, null]);
+  },
+);
