@@ -1,12 +1,12 @@
 /**
- * Reads and writes of a plain TCP socket that go past Node's streams while those have nothing queued. A stream allocates 64 KB for each
+ * Reads and writes of a plain socket that go past Node's streams while those have nothing queued. A stream allocates 64 KB for each
  * read, and an object and a tick for each write, which together cost more than a GET.
  *
  * Node offers a reused read buffer (`onread`) only to sockets that dial, and no socket's file descriptor. This is the one file that
  * reaches for them. Where they are not found as expected, and for TLS, the socket stays an ordinary stream.
  */
 import { writeSync } from 'node:fs';
-import { Socket, type SocketConstructorOpts } from 'node:net';
+import { connect, Socket, type SocketConstructorOpts } from 'node:net';
 import { Duplex } from 'node:stream';
 
 interface Handle {
@@ -34,6 +34,12 @@ export function readDirectly(socket: Socket): boolean {
   Object.assign(socket, { [ONREAD.buffer]: arrived, [ONREAD.callback]: onRead, pause, resume, read });
   handle.useUserBuffer(arrived);
   return true;
+}
+
+/** To a Unix socket. */
+export function connectDirectly(path: string): Socket {
+  const socket = connect(path, () => readDirectly(socket));
+  return socket;
 }
 
 /** Writes as much of bytes[0, length) as the system takes at once, and returns how much. The rest is for `socket.write`. */

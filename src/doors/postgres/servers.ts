@@ -40,6 +40,8 @@ export interface PostgresView {
 export interface PostgresServers {
   /** A new object after every change. */
   view(): PostgresView;
+  /** What `view` gave last, or a newer one. Cheaper, since a primary's lease is not checked. */
+  readonly lastView?: PostgresView | null;
   /** Calls `listener` after every change of availability, epoch, primary, upcoming, membership, `hidesWarnings`. Returns what ends that. */
   watch(listener: () => void): () => void;
   /**

@@ -6,9 +6,10 @@
  * Life: the constructor registers what other nodes may ask; `start` when the node belongs to a cluster;
  * `operations.handOver` before a stop in order; `stop`.
  */
-import { connect as connectSocket } from 'node:net';
+
 import { type Duplex, duplexPair } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
+import { connectDirectly } from '../../base/direct-socket.ts';
 import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { ClusterView, NodeId } from '../../cluster/view.ts';
 import { freeSpace } from '../../storage/free-space.ts';
@@ -160,6 +161,10 @@ export class PostgresGroup {
     return this.#repaint();
   }
 
+  get lastView(): GroupPicture | null {
+    return this.#picture;
+  }
+
   /** Why every write hangs though the group serves; empty when none does. */
   get stall(): string {
     const { availability, primary } = this.view();
@@ -189,10 +194,11 @@ export class PostgresGroup {
     return use === 'pooled' ? this.#access.connectPooled(node) : this.#access.connect(node);
   }
 
-  /** Null unless this node's server is the primary of that epoch, and its commits wait for a standby. */
+  /** Null unless this node's server serves as the primary of that epoch, and its commits wait for a standby. */
   shippedPosition(epoch: number): bigint | null {
     const { record, self } = this.#link;
-    if (record?.primary !== self || record.epoch !== epoch || record.k === 0 || !this.#mayServe()) return null;
+    if (record?.primary !== self || record.epoch !== epoch || record.phase !== 'serving') return null;
+    if (record.k === 0 || !this.#mayServe()) return null;
     return this.#member?.streams.shippedIn(epoch) ?? null;
   }
 
@@ -218,7 +224,7 @@ export class PostgresGroup {
     const member = this.#member;
     if (server === undefined || member === null) stream.destroy();
     else
-      member.admission.admit(from, stream, () => member.streams.join(from, stream, connectSocket(server.socketPath)));
+      member.admission.admit(from, stream, () => member.streams.join(from, stream, connectDirectly(server.socketPath)));
   }
 
   /** Null when there is no answer in time. */

@@ -5,23 +5,38 @@ import type { Connection } from '../../base/network.ts';
 export class ConnectionStream extends Duplex {
   readonly #connection: Connection;
   #written: ((error?: Error | null) => void) | null = null;
+  #owesDrain = false;
 
   constructor(connection: Connection) {
     super({ allowHalfOpen: false });
     this.#connection = connection;
     connection.onConnect = () => this.emit('connect');
     connection.onData = (chunk) => {
-      if (!this.push(chunk)) connection.pause();
+      if (this.readableFlowing === true && this.readableLength === 0 && !this.destroyed) this.emit('data', chunk);
+      else if (!this.push(chunk)) connection.pause();
     };
     connection.onDrain = () => {
       const written = this.#written;
       this.#written = null;
       written?.();
+      if (!this.#owesDrain) return;
+      this.#owesDrain = false;
+      this.emit('drain');
     };
     connection.onClose = (error) => {
       if (error !== null) this.destroy(error);
       else this.push(null);
     };
+  }
+
+  /** Past the stream's own bookkeeping, which costs a tick for each write, while nothing is queued. */
+  override write(chunk: unknown, encoding?: unknown, callback?: (error?: Error | null) => void): boolean {
+    const isPlain = chunk instanceof Uint8Array && encoding === undefined && callback === undefined;
+    if (!isPlain || this.writableLength > 0 || !this.writable)
+      return super.write(chunk, encoding as BufferEncoding, callback);
+    if (this.#connection.write(chunk) || this.#connection.bytesQueued < this.writableHighWaterMark) return true;
+    this.#owesDrain = true;
+    return false;
   }
 
   override _read(): void {

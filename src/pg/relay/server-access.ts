@@ -3,10 +3,9 @@
  * connections to another node share a link to its relay (relay.ts). The gateway's own few connections take a tunnel each, and so do
  * all below cluster version 4.
  */
-import { connect as connectSocket } from 'node:net';
 import { type Duplex, PassThrough } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
-import { readDirectly } from '../../base/direct-socket.ts';
+import { connectDirectly } from '../../base/direct-socket.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Connection } from '../../base/network.ts';
 import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
@@ -55,8 +54,7 @@ export class ServerAccess {
     if (server === null) return new ConnectionStream(cluster.openTunnel(node, nameOf(TUNNEL)));
     if (!takesClients(server))
       return new PassThrough().destroy(new FolkmootError('NOT_READY', NOT_READY, 'Try again.'));
-    const socket = connectSocket(server.socketPath, () => readDirectly(socket));
-    return socket;
+    return connectDirectly(server.socketPath);
   }
 
   connectPooled(node: NodeId): Duplex {
@@ -82,7 +80,7 @@ export class ServerAccess {
     const server = this.#options.server();
     if (server === null) return NO_SERVER;
     if (!takesClients(server)) return NOT_READY;
-    return (connection) => join(this.#adopt(from, connection), connectSocket(server.socketPath));
+    return (connection) => join(this.#adopt(from, connection), connectDirectly(server.socketPath));
   }
 
   #acceptRequest(from: NodeId, token: string): ((connection: Connection) => void) | string {

@@ -76,9 +76,8 @@ export class CausalReads {
    */
   choose(chosen: Chosen, node: NodeId, isBound: boolean): void {
     const { routes, servers, now_ms } = this.#host;
-    const { availability, epoch } = routes.view;
     const wish = { chosen, node, isBound, since_ms: now_ms };
-    const lsn = availability === 'serving' ? (servers.shippedPosition?.(epoch) ?? null) : null;
+    const lsn = servers.shippedPosition?.(routes.epoch) ?? null;
     if (lsn !== null) this.#chooseBy(lsn, wish);
     else {
       this.#wishes.push(wish);

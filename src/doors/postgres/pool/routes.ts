@@ -38,8 +38,13 @@ export class Routes {
     return this.#servers.view();
   }
 
+  /** For what does not depend on the lease, which `isHeld` checks once for each transaction. */
+  get #lastView(): PostgresView {
+    return this.#servers.lastView ?? this.view;
+  }
+
   get epoch(): number {
-    return this.view.epoch;
+    return this.#lastView.epoch;
   }
 
   get primary(): NodeId {
@@ -66,7 +71,7 @@ export class Routes {
 
   /** Whether a connection may begin a new transaction. */
   isRight(kind: PoolKind, { node, epoch }: ServerConnection): boolean {
-    const view = this.view;
+    const view = this.#lastView;
     if (kind === 'primary') return epoch === view.epoch && (view.primary === node || view.primary === 0);
     return this.isReadable(node);
   }
@@ -110,11 +115,6 @@ export class Routes {
       foundLoad = load;
     }
     return found;
-  }
-
-  /** Goes up with each `rotate`. */
-  get turn(): number {
-    return this.#turn;
   }
 
   /** Ten times a second: of equally good standbys another one comes first. */
@@ -174,7 +174,7 @@ export class Routes {
   }
 
   #serverOf(node: NodeId): ServerView | undefined {
-    for (const server of this.view.servers) if (server.node === node) return server;
+    for (const server of this.#lastView.servers) if (server.node === node) return server;
     return undefined;
   }
 

@@ -13,6 +13,9 @@ import { statementsMade } from './prepared-statements.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 
+/** Another server means another backend, which costs as much as many small reads. */
+const SAME_SERVER_MS = 500;
+
 export interface WaitingSession {
   readonly pool: Pool;
   readonly settings: SessionSettings;
@@ -38,7 +41,7 @@ export class ConnectionWait implements Waiter {
   #isWaiting = false;
   /** Goes up each time: a server that was looked for before is none that has seen enough now. */
   #turn = 0;
-  #chosenInTurn = -1;
+  #staysUntil_ms = 0;
   #isPreparing = false;
   /** Where it counts as load of `node`, from the choice until the session has a connection. */
   #countedIn: Routes | null = null;
@@ -111,10 +114,9 @@ export class ConnectionWait implements Waiter {
     this.#host.causalReads.choose(chosen, this.node, wanted !== 0);
   }
 
-  /** Another server means another backend, which costs more than a small read. So it chooses only once in a turn of the routes. */
   #chooseServer(routes: Routes): NodeId {
-    if (this.#chosenInTurn === routes.turn && routes.isFollowing(this.node)) return this.node;
-    this.#chosenInTurn = routes.turn;
+    if (this.#host.now_ms < this.#staysUntil_ms && routes.isFollowing(this.node)) return this.node;
+    this.#staysUntil_ms = this.#host.now_ms + SAME_SERVER_MS;
     return routes.standbyWith(this.#host.revocations.floor ?? 0n, this.node) || routes.choose(0n);
   }
 
