@@ -1,8 +1,9 @@
 /** What a function leaves in its session stays with its client, and reaches no other: as in PostgreSQL alone. */
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { PostgresDoor } from '../src/doors/postgres/door.ts';
 import { startGateway } from '../src/doors/postgres/gateway.test-support.ts';
-import { ask, RawClient } from '../src/doors/postgres/raw-client.test-support.ts';
+import { ServerConnection } from '../src/doors/postgres/pool/server-connection.ts';
+import { ask, bind, execute, parse, RawClient, sync } from '../src/doors/postgres/raw-client.test-support.ts';
 import {
   hasPostgres,
   needsPostgres,
@@ -15,6 +16,7 @@ const WAIT = { timeout: 15_000 };
 describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPostgres}`, () => {
   let primary: RealServer;
   let door: PostgresDoor;
+  let servers: TestServers;
   let databases = 0;
 
   beforeAll(async () => {
@@ -24,10 +26,11 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
   afterAll(() => primary?.stop());
 
   /** Two clients in a new database, of which the first has run `definitions`. */
-  async function begin(definitions: string): Promise<[RawClient, RawClient]> {
+  async function begin(definitions: string, pool_max = 20): Promise<[RawClient, RawClient]> {
     const database = `d${++databases}`;
     primary.sql(`CREATE DATABASE ${database}`);
-    door = await startGateway(new TestServers([primary]), { authentication: false });
+    servers = new TestServers([primary]);
+    door = await startGateway(servers, { authentication: false, limits: { pool_max } });
     const one = await RawClient.open(door.port, { database });
     const other = await RawClient.open(door.port, { database });
     await other.value('SELECT 1');
@@ -43,6 +46,7 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
 
   /** The other client asks first, on the connection of the first if that is free. */
   async function answers([one, other]: [RawClient, RawClient], sql: string): Promise<unknown[]> {
+    await door.quiesce(WAIT.timeout);
     await settled();
     const second = await other.value(sql);
     return [await one.value(sql), second];
@@ -133,6 +137,99 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     const client = await RawClient.open(door.port, { user: 'berta', database: `d${databases}` });
     for (let turn = 0; turn < 2; turn++) expect(await client.value('SELECT 1')).toBe('1');
     expect(pinned()).toBe(0);
+  });
+
+  const LOCKING_VIEW = 'CREATE VIEW job AS SELECT pg_try_advisory_lock(1)';
+  const TENANT = "SELECT coalesce(current_setting('app.tenant', true), '')";
+  const failOver = () => servers.set('serving', { epoch: servers.view().epoch + 1 });
+  /** Until definitions pin nobody, and cause no more surveys. */
+  async function surveyed(client: RawClient): Promise<void> {
+    const isOutdated = () => [...door.first.pools.values()].some(({ functions }) => functions.isOutdated);
+    await expect.poll(() => client.value('SELECT 1').then(() => isOutdated() || pinned() > 0), WAIT).toBe(false);
+    await door.quiesce(WAIT.timeout);
+  }
+
+  test.each([20, 2])("a view's lock has one holder in a pool of %i, and ends with it", async (size) => {
+    const [one, other] = await begin(LOCKING_VIEW, size);
+    const third = await RawClient.open(door.port, { database: `d${databases}` });
+    await surveyed(one);
+    expect(await one.value('TABLE job')).toBe('t');
+    for (const client of [other, third, other]) expect(await client.value('TABLE job')).toBe('f');
+    expect(await one.value('TABLE job')).toBe('t');
+    one.close();
+    await expect.poll(() => other.value('TABLE job'), WAIT).toBe('t');
+  });
+
+  test('it outlasts a renewal of the pool, and a switchover ends its holder alone', async () => {
+    const [one, other] = await begin(LOCKING_VIEW);
+    await surveyed(one);
+    await one.value('TABLE job');
+    door.renewConnections();
+    expect(await other.value('TABLE job')).toBe('f');
+    await door.quiesce(WAIT.timeout);
+    failOver();
+    await expect(one.value('SELECT 1')).rejects.toThrow('57P01');
+    expect(await other.value('SELECT 1')).toBe('1');
+  });
+
+  test('a function that nobody calls costs no question, and no session at a failover', async () => {
+    const clients = await begin(body('SET search_path = b; CREATE TEMP TABLE mine ()'));
+    await surveyed(clients[0]);
+    const work = vi.spyOn(ServerConnection.prototype, 'work');
+    onTestFinished(() => work.mockRestore());
+    for (const client of [...clients, ...clients]) await client.value('SELECT 1');
+    expect(work.mock.calls.filter(([sql]) => /catalog.pg_(locks|settings)/.test(sql))).toEqual([]);
+    failOver();
+    for (const client of clients) expect(await client.value('SELECT 1')).toBe('1');
+  });
+
+  test.each([
+    ['another function', "CREATE FUNCTION g() RETURNS void LANGUAGE sql AS 'SELECT F()'", 'SELECT g()'],
+    ['a view', 'CREATE VIEW v AS SELECT f()::text', 'TABLE v'],
+    [
+      'dynamic SQL',
+      "CREATE FUNCTION g(n int) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT ' || chr(n) || '()'; END$$",
+      'SELECT g(102)',
+    ],
+  ])('a setting of a function that %s calls outlasts a hand-over', async (_what, definition, call) => {
+    const [one, other] = await begin(body("SET app.tenant = 'b'"), 1);
+    await surveyed(one);
+    await other.ask(ask(definition));
+    await one.ask(parse('call', call), sync);
+    await one.ask(bind('call'), execute, sync);
+    expect([await other.value(TENANT), await one.value(TENANT)]).toEqual(['', 'b']);
+  });
+
+  test('a failover ends a session that may have unasked state, and none that has gone idle', async () => {
+    const [one, other] = await begin(`${body("SET app.tenant = 'b'")}; CREATE VIEW v AS SELECT f()::text`);
+    await surveyed(one);
+    await other.value('TABLE v');
+    await expect.poll(() => door.first.sessions.get(other.processId)?.settings.get('app.tenant'), WAIT).toBe('b');
+    await one.value('TABLE v');
+    failOver();
+    await expect(one.value(TENANT)).rejects.toThrow('57P01');
+    expect(await other.value(TENANT)).toBe('b');
+  });
+
+  test.each([
+    'BEGIN; SET plpgsql.print_strict_params = on; ROLLBACK',
+    'BEGIN; SET plpgsql.misspelled = on; ROLLBACK',
+    "DO 'BEGIN END'; SET plpgsql.variable_conflict = use_column",
+  ])("an extension's setting is not carried after %s", async (sql) => {
+    await begin(`CREATE ROLE r${databases + 1} LOGIN`, 1);
+    const login = { user: `r${databases}`, database: `d${databases}` };
+    const [one, other] = [await RawClient.open(door.port, login), await RawClient.open(door.port, login)];
+    await one.ask(ask(sql));
+    await other.ask(ask("DO 'BEGIN END'"));
+    expect(await one.value('SHOW plpgsql.print_strict_params')).toBe('off');
+  });
+
+  test('an empty custom setting is carried, also over a default', async () => {
+    const [one] = await begin(`ALTER DATABASE d${databases + 1} SET app.a = 'usual'`);
+    await one.ask(ask("SET app.a = ''; SET app.b = ''"));
+    await door.quiesce(WAIT.timeout);
+    failOver();
+    expect(await one.value("SELECT current_setting('app.a') || '.' || current_setting('app.b')")).toBe('.');
   });
 
   test('functions that leave nothing keep no connection', async () => {

@@ -190,6 +190,22 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     expect(backends.size).toBe(2);
   });
 
+  test("stays with a view's lock when reads go elsewhere, and else leaves a server that is silent", async () => {
+    await begin({ pool_max: 2 });
+    primary.sql('CREATE VIEW job AS SELECT pg_try_advisory_lock(1)');
+    const read = () => RawClient.open(door.readPort, { options: '-c folkmoot.causal_reads=off' });
+    const [holder, reader] = [await read(), await read()];
+    door.first.routes.standbyWith = () => 1;
+    await expect.poll(() => door.first.revocations.floor, PATIENCE).not.toBeNull();
+    servers.replayed.set(2, 2n ** 60n);
+    expect([await holder.value('TABLE job'), await reader.value('TABLE job')]).toEqual(['t', 'f']);
+    door.first.routes.standbyWith = () => 2;
+    expect(await holder.value('SELECT pg_advisory_unlock(1)')).toBe('t');
+    door.first.lockHolders.ask = () => undefined;
+    expect(await reader.value('SELECT pg_is_in_recovery()')).toBe('t');
+    servers.replayed.delete(2);
+  });
+
   test('can have temp_buffers after another one has used temporary tables', async () => {
     const [one] = await begin();
     await one.ask(ask('CREATE TEMP TABLE x ON COMMIT DROP AS SELECT 1'));

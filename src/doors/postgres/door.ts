@@ -274,13 +274,13 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   async quiesce(patience_ms: number, group = FIRST_GROUP, database?: string): Promise<number> {
     const { clock } = this.#options;
     if (database !== undefined) this.#groups.update();
+    const concerned = (): ClientSession[] =>
+      [...(this.#groups.groups.get(group)?.sessions.values() ?? [])].filter(({ pool }) =>
+        database === undefined ? pool.kind === 'primary' : pool.database === database,
+      );
     // Transactions, and the questions that follow them: a session is lost with either.
     const countRunning = (): number =>
-      [...(this.#groups.groups.get(group)?.sessions.values() ?? [])].filter(
-        ({ pool, connection }) =>
-          (database === undefined ? pool.kind === 'primary' : pool.database === database) &&
-          connection?.isQuiet === false,
-      ).length;
+      concerned().filter(({ connection, claimed }) => connection?.isQuiet === false || claimed !== null).length;
     await new Promise<void>((resolve) => {
       const done = (): void => {
         patience.cancel();
@@ -288,6 +288,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
         resolve();
       };
       const look = (): void => {
+        for (const { pool, claimed } of concerned()) if (claimed !== null) pool.handOver.ask(claimed);
         if (countRunning() === 0) done();
       };
       const patience = clock.after(patience_ms, done);

@@ -9,6 +9,7 @@ import type { PoolKind } from '../pool/kinds.ts';
 import { Pool } from '../pool/pool.ts';
 import { HeldRoutes, type Routes } from '../pool/routes.ts';
 import type { ServerRoom } from '../pool/server-room.ts';
+import type { SharedQuestion } from '../pool/shared-question.ts';
 import type { Revocations } from '../roles/revocations.ts';
 import type { GroupId, PostgresServers } from '../servers.ts';
 import type { ClientSession } from '../session/client-session.ts';
@@ -44,6 +45,10 @@ export class DatabaseGateway extends GatewayContext {
 
   get room(): ServerRoom {
     return this.group.room;
+  }
+
+  get lockHolders(): SharedQuestion {
+    return this.group.lockHolders;
   }
 
   get causalReads(): CausalReads {

@@ -11,6 +11,7 @@ import { confirmRunning } from '../pool/probe.ts';
 import type { Routes } from '../pool/routes.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import type { ServerRoom } from '../pool/server-room.ts';
+import type { SharedQuestion } from '../pool/shared-question.ts';
 import type { Revocations } from '../roles/revocations.ts';
 import { RoleSync } from '../roles/role-keeper.ts';
 import { superusersOf } from '../roles/role-state.ts';
@@ -59,6 +60,7 @@ export abstract class GatewayContext implements SessionContext {
   abstract readonly servers: PostgresServers;
   abstract readonly routes: Routes;
   abstract readonly room: ServerRoom;
+  abstract readonly lockHolders: SharedQuestion;
   abstract readonly causalReads: CausalReads;
   abstract readonly commits: CommitGuard;
   abstract readonly listeners: Listeners;

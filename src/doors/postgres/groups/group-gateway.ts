@@ -6,6 +6,7 @@ import { CommitGuard } from '../pool/commit-guard.ts';
 import type { Pool } from '../pool/pool.ts';
 import { Routes } from '../pool/routes.ts';
 import { ServerRoom } from '../pool/server-room.ts';
+import { SharedQuestion } from '../pool/shared-question.ts';
 import { Consumers } from '../replication/consumers.ts';
 import { CarryWait } from '../roles/carry-wait.ts';
 import { Revocations } from '../roles/revocations.ts';
@@ -13,6 +14,7 @@ import { RoleKeeper } from '../roles/role-keeper.ts';
 import { RoleMirror } from '../roles/role-mirror.ts';
 import type { GroupId, PostgresServers } from '../servers.ts';
 import { Admissions } from '../session/admission.ts';
+import { LOCK_HOLDERS } from '../session/backend-claim.ts';
 import type { ClientSession } from '../session/client-session.ts';
 import { Listeners } from '../session/listeners.ts';
 import { SubscriptionKeeper } from '../subscription-keeper.ts';
@@ -26,6 +28,7 @@ export class GroupGateway extends GatewayContext {
   readonly servers: PostgresServers;
   readonly routes: Routes;
   readonly room: ServerRoom;
+  readonly lockHolders: SharedQuestion = new SharedQuestion(this, LOCK_HOLDERS);
   readonly causalReads: CausalReads;
   readonly commits: CommitGuard;
   readonly listeners: Listeners;
@@ -94,6 +97,7 @@ export class GroupGateway extends GatewayContext {
     this.databaseUse.end();
     this.#subscriptions.end();
     for (const pool of this.pools.values()) pool.end();
+    this.lockHolders.end();
   }
 
   /** Ten times a second while the door is in use, after its pools. */
@@ -112,6 +116,7 @@ export class GroupGateway extends GatewayContext {
     for (const session of [...this.sessions.values()]) session.sweep();
     this.causalReads.sweep();
     this.commits.sweep();
+    this.lockHolders.sweep();
     this.consumers.sweep();
     this.listeners.sweep();
     const mayLook = this.#mayLookAround();

@@ -7,6 +7,7 @@ import type { GatewayStatistics } from '../statistics.ts';
 import type { Routes } from './routes.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerRoom } from './server-room.ts';
+import type { SharedQuestion } from './shared-question.ts';
 
 export interface PoolContext {
   readonly clock: Clock;
@@ -18,6 +19,8 @@ export interface PoolContext {
   /** As of the last tick, a tenth of a second ago at most. */
   readonly now_ms: number;
   readonly room: ServerRoom;
+  /** Answers `LOCK_HOLDERS` (session/backend-claim.ts). */
+  readonly lockHolders: SharedQuestion;
   /** False without a lease on the catalog, when `routes` may be out of date too. */
   readonly knowsUsers: boolean;
   /** It is a role of the cluster, so PostgreSQL has it, or will have it in a moment. */

@@ -8,21 +8,26 @@
  *    After an INSERT a connection is kept for its client, who may ask for `lastval()`: while the pool can grow instead, and for a
  *    moment in any case while clients do ask. Once somebody has waited for `KEPT_MS`, a client passes the queue only one more time.
  * 3. A connection is given out only while its server is the one that this pool is for (`Routes.isRight`).
+ * 4. A claimed connection goes only to its session, past the queue, and is asked before it is closed (hand-over.ts).
  */
 import type { NodeId } from '../../../cluster/view.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { SessionSettings } from '../session/settings.ts';
 import { keepsCommitsSafe } from '../sql/analyse.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
-import { ensureTrigger, LACKS_TRIGGER } from '../subscription-keeper.ts';
+import { ensureTrigger } from '../subscription-keeper.ts';
 import { FunctionSurvey } from './function-survey.ts';
+import { HandOver } from './hand-over.ts';
 import type { PoolKind, PoolMode } from './kinds.ts';
+import { codeOf, countOf, isPassing, OF_OLD_COPY, OWN_SETTINGS, ROLE_IS_FULL } from './opening.ts';
 import type { PoolContext } from './pool-context.ts';
 import { type ClientIdentity, type ConnectionOwner, ServerConnection } from './server-connection.ts';
 
 /** A session that wants a connection. */
 export interface Waiter {
   readonly identity: ClientIdentity | null;
+  /** It can have no other until this one has been asked. */
+  readonly claimed?: ServerConnection | null;
   /** It has it from now on. */
   given(connection: ServerConnection): void;
   /** It waits no more. `error`: an ErrorResponse of PostgreSQL, or null for the end of time or the lack of a server. */
@@ -39,6 +44,9 @@ const APPEARS_MS = 1_000;
 const RETRY_MS = 20;
 /** From the first byte to a connection that can serve; past it the way to the server is taken for broken. */
 const OPENING_MS = 5_000;
+
+/** How long a read that goes to another server waits for its former one to answer. */
+const LEAVING_MS = 300;
 
 const KEPT_MS = 1_000;
 const KEPT_WHEN_FULL_MS = 300;
@@ -63,6 +71,7 @@ export class Pool implements ConnectionOwner {
   /** What PostgreSQL reports to a new session with these settings. */
   welcomes = new WeakMap<SessionSettings, SessionSettings>();
   readonly functions: FunctionSurvey;
+  readonly handOver: HandOver;
   readonly #host: PoolContext;
   readonly #all = new Set<ServerConnection>();
   /** The one used last is last: a few warm ones do most of the work, and the others can be closed. */
@@ -88,7 +97,8 @@ export class Pool implements ConnectionOwner {
     this.database = database;
     this.user = user;
     this.atStart = atStart;
-    this.functions = new FunctionSurvey(host);
+    this.functions = new FunctionSurvey(host, kind);
+    this.handOver = new HandOver(host, this.#idle, () => this.serve());
   }
 
   /** Sessions that are of this pool. */
@@ -113,7 +123,7 @@ export class Pool implements ConnectionOwner {
   }
 
   get idleCount(): number {
-    return this.#idle.length;
+    return this.#idle.length + this.handOver.askedCount;
   }
 
   get waitingCount(): number {
@@ -131,7 +141,8 @@ export class Pool implements ConnectionOwner {
 
   /** Calls `given` now, or later, or `refused`. True when it was given now. */
   take(waiter: Waiter): boolean {
-    if ((this.#waiting.length === 0 || this.#keepsOneFor(waiter)) && !this.#host.routes.isHeld(this.kind)) {
+    const { claimed } = waiter;
+    if ((claimed || this.#waiting.length === 0 || this.#keepsOneFor(waiter)) && !this.#host.routes.isHeld(this.kind)) {
       const connection = this.#pick(waiter);
       if (connection !== null) {
         if (this.longestWait_ms(this.#host.now_ms) >= KEPT_MS) this.#outstayed.add(connection);
@@ -139,6 +150,7 @@ export class Pool implements ConnectionOwner {
         return true;
       }
     }
+    if (claimed) this.handOver.ask(claimed);
     this.#host.statistics.waits += 1;
     waiter.waitingSince_ms = this.#host.now_ms;
     this.#waiting.push(waiter);
@@ -158,9 +170,17 @@ export class Pool implements ConnectionOwner {
   }
 
   /** A session has done with it; nothing is owed, no transaction is open. */
-  giveBack(connection: ServerConnection): void {
+  giveBack(connection: ServerConnection, idleSince_ms = this.#host.now_ms): void {
     if (connection.isClosed) return;
-    if (connection.isSpoiled || !this.#host.routes.isRight(this.kind, connection)) {
+    const isUsable = !connection.isSpoiled && this.#host.routes.isRight(this.kind, connection);
+    connection.idleSince_ms = idleSince_ms;
+    if (connection.claim !== null) {
+      this.#idle.push(connection);
+      if (!isUsable || this.#host.room.isWanted(connection.node, this)) this.handOver.ask(connection);
+      else if (this.#waiting.length > 0) this.serve();
+      return;
+    }
+    if (!isUsable) {
       connection.close();
       return;
     }
@@ -172,7 +192,6 @@ export class Pool implements ConnectionOwner {
       connection.close();
       return;
     }
-    connection.idleSince_ms = this.#host.now_ms;
     this.#idle.push(connection);
     if (this.#waiting.length > 0) this.serve();
   }
@@ -205,7 +224,7 @@ export class Pool implements ConnectionOwner {
         waiter.given(connection);
         // Whoever was given one may have given it back already, and others have been served with it.
         i = 0;
-      } else if (waiter.node === 0) break;
+      } else if (waiter.node === 0 && !waiter.claimed) break;
       else i += 1;
     }
     this.#grow();
@@ -228,11 +247,11 @@ export class Pool implements ConnectionOwner {
       // The last one stands for idle clients in pg_stat_activity.
       const isNeeded = this.sessions > 0 && this.#all.size === 1;
       if (isRight && (isNeeded || now_ms - connection.idleSince_ms < limits.serverIdle_ms)) i += 1;
-      else {
-        this.#idle.splice(i, 1);
-        connection.close();
-      }
+      else if (connection.claim !== null) this.handOver.ask(connection);
+      else connection.close();
     }
+    this.handOver.sweep();
+    this.#sweepWaiters();
     for (const connection of [...this.#all]) {
       if (connection.isOpening && now_ms - connection.openedAt_ms > OPENING_MS) connection.destroy();
     }
@@ -248,7 +267,10 @@ export class Pool implements ConnectionOwner {
       this.#noteMessageLevel(connection);
       if (routes.isRight(this.kind, connection)) continue;
       // Whoever has it goes on to the end of the transaction where its server is still there and only its role has changed.
-      if (connection.served !== null && routes.mayFinish(this.kind, connection)) continue;
+      if ((connection.served ?? connection.claim) !== null && routes.mayFinish(this.kind, connection)) {
+        this.handOver.ask(connection);
+        continue;
+      }
       this.#remove(connection);
       connection.destroy();
     }
@@ -271,7 +293,8 @@ export class Pool implements ConnectionOwner {
 
   /** Closes the connection that was used least recently, to make room for another pool. */
   closeOneIdle(node: NodeId): boolean {
-    const at = this.#idle.findIndex((connection) => connection.node === node);
+    const at = this.#idle.findIndex((connection) => connection.node === node && connection.claim === null);
+    if (at < 0) this.handOver.free(node, 1, Number.POSITIVE_INFINITY);
     const [connection] = at < 0 ? [] : this.#idle.splice(at, 1);
     if (connection === undefined) return false;
     this.#remove(connection);
@@ -289,13 +312,13 @@ export class Pool implements ConnectionOwner {
   renew(): void {
     this.welcomes = new WeakMap();
     for (const connection of this.#all) connection.isSpoiled = true;
-    for (const connection of this.#idle.splice(0)) connection.close();
+    for (const connection of [...this.#idle]) this.#retire(connection);
   }
 
   /** Its idle connections are in the way: of another pool of the role, or of a statement about the database. */
   spare(): void {
     if (this.#waiting.length > 0) return;
-    for (const connection of this.#idle.splice(0)) connection.close();
+    for (const connection of [...this.#idle]) this.#retire(connection);
   }
 
   end(): void {
@@ -388,11 +411,31 @@ export class Pool implements ConnectionOwner {
     const at = this.#idle.indexOf(connection);
     if (at >= 0) this.#idle.splice(at, 1);
     this.#remove(connection);
-    if (at >= 0 && connection.wasTerminated) this.#host.idleTerminated(connection, this);
+    const wasIdle = this.handOver.forget(connection) || at >= 0;
+    connection.claim?.lost();
+    if (wasIdle && connection.wasTerminated) this.#host.idleTerminated(connection, this);
     if (this.#waiting.length > 0) this.serve();
   }
 
   // --- inside
+
+  /** Closes an idle one, which is asked first if it is claimed. */
+  #retire(connection: ServerConnection): void {
+    connection.isSpoiled = true;
+    if (connection.claim === null) connection.close();
+    else this.handOver.ask(connection);
+  }
+
+  /** Nobody waits long for a server that it leaves, or for a new connection beside idle ones. */
+  #sweepWaiters(): void {
+    const { now_ms, routes } = this.#host;
+    for (const { node, claimed, waitingSince_ms } of [...this.#waiting]) {
+      const waited_ms = now_ms - waitingSince_ms;
+      if (waited_ms < LEAVING_MS) break;
+      if (!claimed) this.handOver.free(node || routes.primary, 1, waited_ms);
+      else if (node !== 0 && node !== claimed.node) claimed.destroy();
+    }
+  }
 
   /** Running backends take a changed setting of the servers, each at a time of its own. */
   #noteMessageLevel(connection: ServerConnection): void {
@@ -431,6 +474,7 @@ export class Pool implements ConnectionOwner {
     let oldestKept = -1;
     for (let i = idle.length - 1; i >= 0; i -= 1) {
       const connection = idle[i] as ServerConnection;
+      if (waiter.claimed ? connection !== waiter.claimed : connection.claim !== null || connection.isSpoiled) continue;
       if (waiter.node !== 0 && connection.node !== waiter.node) continue;
       if (!routes.isRight(this.kind, connection)) continue;
       if (!this.#isKept(connection)) {
@@ -444,8 +488,8 @@ export class Pool implements ConnectionOwner {
     if (found < 0 && (this.#all.size >= this.size_max || this.#isCramped || this.#isResting)) found = oldestKept;
     if (found < 0) return null;
     const connection = idle[found] as ServerConnection;
-    if (found === idle.length - 1) idle.pop();
-    else idle.splice(found, 1);
+    for (let i = found + 1; i < idle.length; i += 1) idle[i - 1] = idle[i] as ServerConnection;
+    idle.pop();
     return connection;
   }
 
@@ -490,34 +534,38 @@ export class Pool implements ConnectionOwner {
       : Number.POSITIVE_INFINITY;
   }
 
+  /** Opens connections for those who wait, and frees claimed ones for those whom that does not help. */
   #grow(): void {
     const { routes } = this.#host;
-    if (this.#waiting.length === 0 || this.#isResting) return;
-    const isHeld = routes.isHeld(this.kind);
-    if (isHeld && this.kind !== 'primary') return;
+    if (this.#waiting.length === 0) return;
+    if (this.kind === 'primary') this.#growOn(routes.nextPrimary);
+    else if (!routes.isHeld(this.kind)) for (const { node } of routes.view.servers) this.#growOn(node);
+  }
+
+  #growOn(node: NodeId): void {
+    const { routes, room, now_ms } = this.#host;
+    if (node === 0) return;
+    const { nextPrimary } = routes;
+    const isHeld = this.kind === 'primary' && routes.isHeld(this.kind);
     // While transactions are held, those that are there wait for the primary as their sessions do.
     const ready = isHeld ? this.#idle.length : 0;
     const opening_max = isHeld ? AHEAD_MAX - ready : this.#opening_max;
-    // By server: how many need no further connection. One that is full keeps only its own waiting.
-    const { nextPrimary } = routes;
-    const covered = new Map<NodeId, number>([[nextPrimary, ready]]);
-    for (const { node } of this.#opening) covered.set(node, (covered.get(node) ?? 0) + 1);
-    let lacksRoom = false;
+    let wanted = -ready;
+    for (const connection of this.#opening) if (connection.node === node) wanted -= 1;
     for (const waiter of this.#waiting) {
-      const node = waiter.node || nextPrimary;
-      const count = covered.get(node) ?? 0;
-      if (count > 0) covered.set(node, count - 1);
-      else if (this.#opening.size >= opening_max) break;
-      else {
-        const mayGrow = node !== 0 && this.#hasRoom(node);
-        if (mayGrow && this.#host.room.take(node, this)) this.#open(node);
-        else {
-          lacksRoom ||= mayGrow;
-          if (this.kind === 'primary') break;
-          covered.set(node, Number.POSITIVE_INFINITY);
-        }
-      }
+      if ((waiter.node || nextPrimary) === node && !waiter.claimed) wanted += 1;
+      if (wanted > this.size_max) break;
     }
+    let lacksRoom = false;
+    while (wanted > 0 && !this.#isResting && this.#opening.size < opening_max && this.#hasRoom(node)) {
+      // Pools would close each other's connections for ever, only to save questions.
+      if (!room.hasSpace(node) && this.handOver.claimedOn(node) >= wanted) break;
+      lacksRoom = !room.take(node, this);
+      if (lacksRoom) break;
+      this.#open(node);
+      wanted -= 1;
+    }
+    if (wanted > 0) this.handOver.free(node, wanted, this.longestWait_ms(now_ms));
     if (lacksRoom) this.#foundNoRoom();
   }
 
@@ -529,35 +577,4 @@ export class Pool implements ConnectionOwner {
     this.#opening.add(connection);
     this.#all.add(connection);
   }
-}
-
-const oidOf = (role: string): string => `pg_catalog.quote_ident(${role})::pg_catalog.regrole::pg_catalog.oid`;
-
-/** The role may have no right to read `pg_roles`. Only superusers have rights on a setting that cannot be set. */
-const OWN_SETTINGS = `SELECT pg_catalog.current_setting('folkmoot.pool_mode', true),
-  pg_catalog.current_setting('folkmoot.causal_reads', true), pg_catalog.current_setting('folkmoot.pool_size', true),
-  pg_catalog.current_setting('folkmoot.server_connections', true), pg_catalog.current_setting('idle_session_timeout'),
-  pg_catalog.pg_is_in_recovery(), ${oidOf('session_user')}, ${oidOf('current_user')},
-  pg_catalog.has_parameter_privilege(session_user, 'block_size', 'alter system'),
-  pg_catalog.current_setting('synchronous_commit'), pg_catalog.current_setting('client_min_messages'),
-  ${LACKS_TRIGGER}`;
-
-/** 0 for a setting that is missing or no positive number. */
-function countOf(setting: string | null | undefined): number {
-  return Math.max(0, Math.trunc(Number(setting ?? 0)) || 0);
-}
-
-/** CONNECTION LIMIT. It is for clients, which the gateways count; PostgreSQL counts the connections of pools. */
-const ROLE_IS_FULL = 'too many connections for role';
-/** cannot_connect_now, too_many_connections, admin_shutdown */
-const PASSING = new Set(['57P03', '53300', '57P01']);
-/** Closed, dropped, and a cancelled wait for its lock (pg/groups/database-fence.ts). */
-const OF_OLD_COPY = new Set(['55000', '3D000', '57014']);
-
-function isPassing(error: Buffer): boolean {
-  return PASSING.has(codeOf(error) ?? '');
-}
-
-function codeOf(error: Buffer): string | undefined {
-  return fieldOf(error, 0, error.length, 'C');
 }

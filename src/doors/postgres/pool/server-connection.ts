@@ -29,6 +29,7 @@ import {
 import { learn, type Prepared } from '../session/prepared-statements.ts';
 import { MAKE_CLEAN, SessionSettings } from '../session/settings.ts';
 import { Expect, type Expected, type ExpectedDescription, isEnd, isUnseenAnswer } from './expected.ts';
+import type { Claim } from './hand-over.ts';
 import { setHiddenValue } from './hidden-value.ts';
 import { ServerStatements } from './server-statements.ts';
 
@@ -158,6 +159,8 @@ export class ServerConnection {
   settings = SessionSettings.none;
   /** Whose statements have run here since the connection was as new: what functions may have left is that client's. */
   usedBy: ClientIdentity | null = null;
+  /** Null unless it is between two transactions of a session, and has not been asked what that has left. */
+  claim: Claim | null = null;
   /** By name; what PostgreSQL has reported of itself, a character for each byte. */
   readonly reportedValues = new Map<string, string>();
   /** Named ones that are prepared here. */
@@ -635,7 +638,7 @@ export class ServerConnection {
         return;
       case Server.notification:
         if (this.#served !== null) this.#served.passNotification(chunk.subarray(start, end));
-        else this.#owner.notified?.(Buffer.from(chunk.subarray(start, end)));
+        else (this.claim ?? this.#owner).notified?.(Buffer.from(chunk.subarray(start, end)));
         return;
       default:
     }

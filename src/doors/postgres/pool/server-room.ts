@@ -43,23 +43,38 @@ export class ServerRoom {
     this.#counts.set(node, (this.#counts.get(node) ?? 1) - 1);
   }
 
+  /** Whether `pool` may have to give up a connection there. */
+  isWanted(node: NodeId, pool: Tenant): boolean {
+    const other = this.#turnedAway.get(node);
+    return other !== undefined && other.waitingCount > 0 && isNeedier(other, pool);
+  }
+
   /** The pool that `pool` has to give up a connection for; else a busy one would keep all of them for ever. */
   takeNeedier(node: NodeId, pool: Tenant): Tenant | null {
     const other = this.#turnedAway.get(node);
-    if (other === undefined || (other.size > 0 && other.size + 1 >= pool.size)) return null;
+    if (other === undefined || !isNeedier(other, pool)) return null;
     this.#turnedAway.delete(node);
     return other.waitingCount > 0 ? other : null;
   }
 
-  #makeRoom(node: NodeId): boolean {
+  /** Whether one more connection fits without closing another. */
+  hasSpace(node: NodeId): boolean {
     let set_max = 0;
     let usual_max = this.#default_max;
     for (const pool of this.#pools.values()) {
       set_max = Math.max(set_max, pool.serverConnections_max);
       usual_max = Math.max(usual_max, pool.size_max + BESIDE_POOL);
     }
-    if ((this.#counts.get(node) ?? 0) < (set_max || usual_max)) return true;
+    return (this.#counts.get(node) ?? 0) < (set_max || usual_max);
+  }
+
+  #makeRoom(node: NodeId): boolean {
+    if (this.hasSpace(node)) return true;
     for (const pool of this.#pools.values()) if (pool.waitingCount === 0 && pool.closeOneIdle(node)) return true;
     return false;
   }
+}
+
+function isNeedier(one: Tenant, other: Tenant): boolean {
+  return one.size === 0 || one.size + 1 < other.size;
 }

@@ -33,6 +33,7 @@ import type { ClientIdentity, Served, ServerConnection } from '../pool/server-co
 import { Status } from '../protocol/codes.ts';
 import type { FrameReader } from '../protocol/frame-reader.ts';
 import { channelOf, errorResponse, READY_IDLE } from '../protocol/messages.ts';
+import { Leaves } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
 import { Cancellation } from './cancellation.ts';
@@ -142,7 +143,13 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   }
 
   get knownSettings(): SessionSettings | null {
-    return this.#settling.settingsChanged ? null : this.settings;
+    const { settingsChanged, claim } = this.#settling;
+    return settingsChanged || claim.suspected & Leaves.settings ? null : this.settings;
+  }
+
+  /** The idle backend that may have something of it. */
+  get claimed(): ServerConnection | null {
+    return this.#settling.claim.connection;
   }
 
   get connection(): ServerConnection | null {
@@ -268,6 +275,10 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#notices.note(effects, this.mode === 'transaction');
   }
 
+  noteCalls(leaves: number, effects: Effects | null): void {
+    this.#settling.noteCalls(leaves, effects);
+  }
+
   /** It keeps the connection that it has. */
   pin(reason: PinReason): void {
     if (reason === 'load' || reason === 'setting') this.#isPinnedForGood = true;
@@ -290,10 +301,11 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#input.resume();
   }
 
-  #attach(connection: ServerConnection): void {
+  #attach(connection: ServerConnection, asOf = this.#wait.asOf): void {
+    this.#settling.claim.suspend();
     connection.serve(this);
     connection.usedBy = this.#identity;
-    connection.asOf = this.#wait.asOf;
+    connection.asOf = asOf;
     this.#connection = connection;
     this.#state = 'attached';
     if (this.pool.kind === 'read') this.#host.routes.readBegins(connection.node);
@@ -315,8 +327,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   // --- as `Served`
 
   passNotification(bytes: Buffer): void {
-    const { handover, listens } = this.#settling;
-    const isOwn = (this.keepsConnection || listens) && !this.channels.has(channelOf(bytes));
+    const { handover } = this.#settling;
+    const isOwn = !this.channels.has(channelOf(bytes));
     if (handover?.tells(bytes) || isOwn) this.#output.pass(bytes, 0, bytes.length);
     if (handover !== null && handover.count > NOTIFICATIONS_MAX) this.fail(tooManyNotifications());
   }
@@ -347,6 +359,9 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     if (this.#requestAt_ms === 0) return;
     const { clock, statistics, slow } = this.#host;
     const took_ms = clock.monotonic_ms() - this.#requestAt_ms;
+    const { claim } = this.#settling;
+    claim.pause_ms = this.#requestAt_ms - claim.answeredAt_ms;
+    claim.answeredAt_ms = this.#requestAt_ms + took_ms;
     statistics.monitor.took(took_ms);
     if (slow.takes(took_ms)) slow.add(this.lastStatement.text, this.pool.user, this.address, took_ms);
     this.lastStatement.set(null);
@@ -453,13 +468,23 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     else if (connection.mayHaveCommitted && connection.isBusy && this.pool.kind === 'primary') {
       this.#host.statistics.unknownOutcomes += 1;
       this.fail(outcomeUnknown('The connection to the primary was lost.'));
-    } else {
-      this.#host.statistics.interrupted += 1;
-      this.fail(connectionEnded('The connection to PostgreSQL was lost.'));
-    }
+    } else this.stateLost();
   }
 
   // --- as `SettlingSession`
+
+  stateLost(): void {
+    if (this.isClosed) return;
+    this.#host.statistics.interrupted += 1;
+    this.fail(connectionEnded('The connection to PostgreSQL was lost.'));
+  }
+
+  pinTo(connection: ServerConnection, reason: PinReason): void {
+    this.#wait.end();
+    this.pin(reason);
+    this.#attach(connection, connection.asOf);
+    this.#settling.readSettings(connection);
+  }
 
   beginSettling(): void {
     this.#state = 'settling';
@@ -517,6 +542,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#state = 'resting';
     connection.leave();
     if (this.pool.kind === 'read') this.#host.routes.readEnds(connection.node);
+    this.#settling.claim.begin(connection);
     this.pool.giveBack(connection);
     if (this.#input.isWaiting) this.#input.resume();
   }
@@ -589,7 +615,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
       this.committedAlone(connection);
       return;
     }
-    if (this.knownSettings === null) this.#cancellation.isUnseen = true;
+    if (this.#settling.settingsChanged) this.#cancellation.isUnseen = true;
     this.#cancellation.send(connection, (isCommitting) => {
       // PostgreSQL goes on waiting without this client.
       if (isCommitting && this.#connection === connection && connection.isBusy) this.committedAlone(connection);
@@ -663,6 +689,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#wait.end();
     this.#input.end();
     this.#host.listeners.unlisten(this, '*');
+    this.#settling.claim.sessionClosed();
     this.#host.closed(this);
     this.pool.clientGone(this.#identity);
     const connection = this.#connection;

@@ -22,6 +22,7 @@ export interface WaitingSession {
   readonly isClosed: boolean;
   /** Null for one that runs nothing. */
   readonly identity: ClientIdentity | null;
+  readonly claimed?: ServerConnection | null;
   /** It has it from now on, with its settings. */
   attached(connection: ServerConnection): void;
   /** It waits no more. An ErrorResponse is PostgreSQL's own; it is empty when a connection was lost, of which nothing had been used. */
@@ -61,6 +62,10 @@ export class ConnectionWait implements Waiter {
 
   get identity(): ClientIdentity | null {
     return this.#session.identity;
+  }
+
+  get claimed(): ServerConnection | null {
+    return this.#session.claimed ?? null;
   }
 
   /** Whether it may read there without asking how far the primary is. Even stale reads do not go behind a revocation. */
@@ -162,8 +167,10 @@ export class ConnectionWait implements Waiter {
     this.#isPreparing = true;
     session.pool.functions.refresh(connection, () => {
       this.#isPreparing = false;
-      if (session.isClosed) session.pool.giveBack(connection);
-      else if (connection.isClosed) this.refused(Buffer.alloc(0));
+      if (session.isClosed) {
+        this.#uncount();
+        if (!connection.isClosed) session.pool.makeClean(connection);
+      } else if (connection.isClosed) this.refused(Buffer.alloc(0));
       else this.#use(connection);
     });
   }
@@ -192,7 +199,7 @@ export class ConnectionWait implements Waiter {
       else if (error === null) session.attached(connection);
       else {
         connection.destroy();
-        session.refused(isLeftByAnother(error) ? Buffer.alloc(0) : error);
+        if (!session.isClosed) session.refused(isLeftByAnother(error) ? Buffer.alloc(0) : error);
       }
     };
     if (isClean) connection.work(wanted.changeFrom(connection.settings), done);

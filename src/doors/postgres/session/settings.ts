@@ -68,8 +68,9 @@ export class SessionSettings {
   /** SQL that makes a session that has `before` one that has these. */
   changeFrom(before: SessionSettings): string {
     const statements: string[] = [];
-    for (const name of before.values.keys())
-      if (!this.values.has(name) && name !== ROLE) statements.push(`RESET ${quoted(name)}`);
+    for (const [name, value] of before.values)
+      if (value !== BLANK && (this.get(name) ?? BLANK) === BLANK && name !== ROLE)
+        statements.push(`RESET ${quoted(name)}`);
     for (const [name, value] of this.values) {
       if (before.values.get(name) !== value && name !== ROLE) statements.push(setTo(name, value));
     }
@@ -85,6 +86,23 @@ export class SessionSettings {
 /** SET ROLE. It is in no table, and RESET ALL leaves it alone. */
 export const ROLE = 'role';
 
+/**
+ * The value of an empty placeholder, which is what a backend has for a name with a dot that no loaded library knows. A SET that
+ * was undone leaves one too, so it must not reach a backend where an extension has that setting.
+ */
+export const BLANK = '\0';
+
+const isPlaceholder = (name: string): string => `'NO_SHOW_ALL' = ANY (pg_catalog.pg_settings_get_flags(${name}))`;
+
+/** NULL makes the placeholder without giving it a value. A loaded library may have reserved its prefix. */
+function setBlank(name: string): string {
+  const prefix = literal(name.slice(0, name.indexOf('.') + 1));
+  return `SELECT pg_catalog.set_config(${literal(name)}, pg_catalog.left(value, 0), false)
+    FROM pg_catalog.current_setting(${literal(name)}, true) value WHERE CASE WHEN value IS NULL
+    THEN NOT EXISTS (SELECT FROM pg_catalog.pg_settings WHERE pg_catalog.starts_with(name, ${prefix}))
+    ELSE value <> '' AND ${isPlaceholder(literal(name))} END`;
+}
+
 /** Settings that are lists of names: SET takes a text for one name, where `set_config` takes it for all. */
 const LISTS_OF_NAMES = new Set([
   'local_preload_libraries',
@@ -97,6 +115,7 @@ const LISTS_OF_NAMES = new Set([
 
 /** A SET, which takes PostgreSQL less time than a SELECT, where it can say the same. */
 function setTo(name: string, value: string): string {
+  if (value === BLANK) return setBlank(name);
   if (LISTS_OF_NAMES.has(name.toLowerCase()) || !isAscii(name) || !isAscii(value))
     return `SELECT pg_catalog.set_config(${literal(name)}, ${literal(value)}, false)`;
   return `SET ${quoted(name)} TO ${literal(value)}`;
@@ -116,12 +135,7 @@ export const MAKE_CLEAN =
 /**
  * Whether a connection has something that a session needs it for: 't' or an error. `roleOid`: of the role it began with.
  */
-export function restQuery(
-  user: string,
-  roleOid: string,
-  functions: { readonly possible: { readonly listedSettings: boolean }; readonly dblinkSchema: string | null },
-): string {
-  const { possible, dblinkSchema } = functions;
+export function restQuery(user: string, roleOid: string, withSettings: boolean, dblinkSchema: string | null): string {
   const sources = [
     "pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid()",
     // Whatever is in a schema depends on it, and this has an index.
@@ -133,7 +147,7 @@ export function restQuery(
   // A function with its owner's rights may have set what the session could not set again elsewhere.
   const isBeyondRights =
     "source = 'session' AND context <> 'user' AND NOT pg_catalog.has_parameter_privilege(name, 'set')";
-  if (possible.listedSettings) sources.push(`pg_settings WHERE ${isBeyondRights}`);
+  if (withSettings) sources.push(`pg_settings WHERE ${isBeyondRights}`);
   // So may a role that the session has switched to.
   const isByRole = "source = 'session' AND context <> 'user'";
   const isOther = `session_user <> ${literal(user)} OR CASE WHEN ${isSwitched(roleOid)} THEN EXISTS (SELECT FROM pg_catalog.pg_settings WHERE ${isByRole}) ELSE false END`;
@@ -156,26 +170,19 @@ function failWithLinks(schema: string): string {
 /** Past it, those that nobody has any more are looked for. */
 const KNOWN_MAX = 1_000;
 
-/**
- * What the session of a connection has set, by rows of `settingOf`. Settings with a dot, of nobody PostgreSQL knows, are in no table: `custom`
- * names them.
- */
-export function settingsQuery(custom: Iterable<string>, roleOid: string): string {
+/** What the session of a connection has set, by rows of `settingOf`, without placeholders. */
+export function settingsQuery(roleOid: string): string {
   let sql =
     `SELECT ${hex('name')}, ${hex('pg_catalog.current_setting(name)')} FROM pg_catalog.pg_settings WHERE source = 'session'` +
     " AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable', 'session_authorization', 'role')";
   sql += ` UNION ALL SELECT ${hex(literal(ROLE))}, ${hex(`pg_catalog.current_setting(${literal(ROLE)})`)} WHERE ${isSwitched(roleOid)}`;
-  for (const name of custom) {
-    sql += ` UNION ALL SELECT ${hex(literal(name))}, ${hex(`pg_catalog.current_setting(${literal(name)}, true)`)}`;
-  }
   return sql;
 }
 
-/** As `settingsQuery`, for those of the names that are settings of users' own making. They have only letters, digits, `_` and `.`. */
+/** As `settingsQuery`, for those of the names that are placeholders, which are in no table. */
 export function customSettingsQuery(names: readonly string[]): string {
-  return `SELECT ${hex('name')}, ${hex('pg_catalog.current_setting(name, true)')}
-    FROM pg_catalog.unnest('{${names.join(',')}}'::pg_catalog.text[]) name
-    WHERE 'NO_SHOW_ALL' = ANY (pg_catalog.pg_settings_get_flags(name))`;
+  return `SELECT ${hex('name')}, coalesce(nullif(${hex('pg_catalog.current_setting(name, true)')}, ''), '00')
+    FROM pg_catalog.unnest(ARRAY[${names.map(literal).join(', ')}]::pg_catalog.text[]) name WHERE ${isPlaceholder('name')}`;
 }
 
 /** A row of `settingsQuery`; null where there is no such setting. */

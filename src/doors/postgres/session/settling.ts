@@ -5,31 +5,29 @@
  *   transaction ended -> roles known to all nodes -> LISTEN handed over -> client told -> DISCARD ALL -> cancel request arrived
  *     -> what functions have left looked for -> settings read -> settled
  *
- * Each of these only where there is something to do; mostly there is not, and all of it happens within one call.
+ * Each of these only where there is something to do; mostly there is not, and all of it happens within one call. What a statement
+ * may have left without naming it is asked for later (backend-claim.ts).
  */
 
 import { rolesNotKnown } from '../errors.ts';
-import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
-import { errorResponse, fieldOf } from '../protocol/messages.ts';
+import { errorResponse } from '../protocol/messages.ts';
 import { RoleSync } from '../roles/role-keeper.ts';
-import { keepsCommitsSafe } from '../sql/analyse.ts';
-import type { PossibleState } from '../sql/session-state.ts';
+import type { CallGraph } from '../sql/call-graph.ts';
+import { Leaves } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
+import { BackendClaim, type ClaimingSession } from './backend-claim.ts';
 import type { Cancellation } from './cancellation.ts';
 import { ChannelHandover } from './channel-handover.ts';
 import type { ClientOutput } from './client-output.ts';
 import type { ListeningSession } from './listeners.ts';
 import type { SessionContext } from './session-context.ts';
-import { customSettingsQuery, ROLE, restQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
+import { ROLE, restQuery, SessionSettings } from './settings.ts';
+import { SettingsReader } from './settings-reader.ts';
 
-/** For a question that takes no time, on a machine that is busy. */
-const TRIES = 50;
-
-export interface SettlingSession extends ListeningSession {
-  readonly pool: Pool;
+export interface SettlingSession extends ListeningSession, ClaimingSession {
+  readonly channels: Set<string>;
   readonly settings: SessionSettings;
-  readonly isClosed: boolean;
   /** It keeps its connection between transactions. */
   readonly keepsConnection: boolean;
   /** It keeps the connection that it has. */
@@ -46,20 +44,20 @@ export interface SettlingSession extends ListeningSession {
 }
 
 export class Settling {
-  /** What the session has set. */
-  settings: SessionSettings;
+  readonly claim: BackendClaim;
   /** Null but while channels are handed over. */
   handover: ChannelHandover | null = null;
   readonly #session: SettlingSession;
   readonly #host: SessionContext;
   readonly #output: ClientOutput;
   readonly #cancellation: Cancellation;
-  readonly #settingsAtStart: SessionSettings;
+  readonly #reader: SettingsReader;
+  /** Attached functions count as named: a read must outlive its standby, and their RESET must give back start-up parameters. */
+  readonly #asksAtOnce: boolean;
   #settingsChanged = false;
-  /** There was a RESET. */
-  #hasReset = false;
-  /** Names of settings of its own making that it has set. */
-  readonly #custom: Set<string>;
+  /** Bits of `Leaves`, for the functions that the transaction has named; and the survey in which its first statement was looked up. */
+  #named = 0;
+  #namedBy: CallGraph | null = null;
   /** The transaction has a LISTEN in it. */
   #listens = false;
   /** Channels of UNLISTEN: sent, run in the open transaction, and committed. */
@@ -83,9 +81,15 @@ export class Settling {
     this.#host = host;
     this.#output = output;
     this.#cancellation = cancellation;
-    this.#settingsAtStart = settings;
-    this.settings = settings;
-    this.#custom = new Set(settings.customNames);
+    this.#reader = new SettingsReader(settings, session.pool.functions);
+    this.claim = new BackendClaim(session, host, this.#reader);
+    const decidesAccess = (name: string): boolean => name === ROLE || name === 'search_path' || name.includes('.');
+    this.#asksAtOnce = session.pool.kind === 'read' || [...settings.values.keys()].some(decidesAccess);
+  }
+
+  /** What the session has set. */
+  get settings(): SessionSettings {
+    return this.#reader.settings;
   }
 
   /** The session may have other settings than are known. */
@@ -107,24 +111,30 @@ export class Settling {
   note(effects: Effects): void {
     if (effects.settings) this.#settingsChanged = true;
     if (effects.switchesRole) this.#switchesRole = true;
-    if (effects.resets) this.#hasReset = true;
+    if (effects.runsDynamicSql) this.noteCalls(this.#session.pool.functions.calls.byAnyFunction, null);
     if (effects.renews) this.#renews = true;
     if (effects.roles) this.#changesRoles = true;
     if (effects.revokes) this.#revokes = true;
     // What a block composes may be a function that changes roles.
-    const defines = effects.functions || (effects.runsDynamicSql && !this.#host.ownsRoles);
-    // Also now: the word at the end may reach another node later than a client that has heard of the commit.
-    if (defines && !this.#definesFunctions) this.#host.functionsChanged(this.#session.database);
-    if (defines) this.#definesFunctions = true;
-    for (const name of effects.custom) this.#custom.add(name);
+    if (effects.functions || (effects.runsDynamicSql && !this.#host.ownsRoles)) this.#noteDefinition();
+    this.#reader.note(effects);
     if (effects.discardAll) this.#discards = true;
     if (effects.listen.length > 0 && !this.#session.keepsConnection) this.#listens = true;
     this.#unlistens.sent.push(...effects.unlisten);
   }
 
-  /** The transaction has a LISTEN in it, so its connection may hear something before the channel is handed over. */
-  get listens(): boolean {
-    return this.#listens;
+  /** Called for each statement, with what the functions that it names may leave. */
+  noteCalls(leaves: number, effects: Effects | null): void {
+    this.#namedBy ??= this.#session.pool.functions.calls;
+    this.#named |= leaves;
+    // It may attach one of them.
+    if (leaves !== 0 && effects !== null && effects.definitions.length > 0) this.#noteDefinition();
+  }
+
+  #noteDefinition(): void {
+    // Also now: the word at the end may reach another node later than a client that has heard of the commit.
+    if (!this.#definesFunctions) this.#host.functionsChanged(this.#session.database);
+    this.#definesFunctions = true;
   }
 
   /** `noteTag` is to be called. */
@@ -161,18 +171,26 @@ export class Settling {
   lookForRest(connection: ServerConnection, done: (isFree: boolean) => void): void {
     this.#session.beginSettling();
     this.#survey(connection, () =>
-      this.#askForRest(connection, (hasRest) => {
+      this.#askForRest(connection, this.#session.pool.functions.calls.byAnyFunction, (hasRest) => {
         done(!hasRest);
         // What it was pinned for, as a prepared statement, may have set a role or anything else.
-        if (!hasRest) this.#settingsChanged = true;
         if (hasRest) this.#session.settled(connection);
-        else this.#settleSettings(connection);
+        else this.readSettings(connection);
       }),
     );
   }
 
-  #askForRest(connection: ServerConnection, done: (hasRest: boolean) => void): void {
-    connection.work(restQuery(connection.user, connection.roleOid, this.#session.pool.functions), (error, rows) => {
+  /** For a session that has just been pinned or unpinned. */
+  readSettings(connection: ServerConnection): void {
+    this.#named = 0;
+    this.claim.suspected = 0;
+    this.#settleSettings(connection, Leaves.settings);
+  }
+
+  #askForRest(connection: ServerConnection, leaves: number, done: (hasRest: boolean) => void): void {
+    const { dblinkSchema } = this.#session.pool.functions;
+    const withSettings = (leaves & Leaves.listedSettings) !== 0;
+    connection.work(restQuery(connection.user, connection.roleOid, withSettings, dblinkSchema), (error, rows) => {
       if (connection.isClosed) this.#failed(connection);
       else done(error !== null || rows[0]?.[0] !== 'f');
     });
@@ -308,10 +326,8 @@ export class Settling {
     makeNew(connection);
     if (this.#session.pool.functions.mayHaveLinks) connection.isSpoiled = true;
     this.#discards = false;
-    this.settings = this.#settingsAtStart;
+    this.#reader.discard();
     this.#settingsChanged = false;
-    this.#custom.clear();
-    for (const name of this.settings.customNames) this.#custom.add(name);
     this.#host.listeners.unlisten(this.#session, '*');
     this.#session.discarded();
   }
@@ -319,7 +335,7 @@ export class Settling {
   /** What functions have left on a connection that is kept anyway is looked for when it is to go back. */
   #settle(connection: ServerConnection): void {
     const session = this.#session;
-    if (session.keepsConnection || session.isClosed) this.#settleSettings(connection);
+    if (session.keepsConnection || session.isClosed) this.#settleSettings(connection, 0);
     else if (session.pool.functions.isDue) this.#survey(connection, () => this.#keepForFunctions(connection));
     else this.#keepForFunctions(connection);
   }
@@ -333,84 +349,50 @@ export class Settling {
     }
     session.beginSettling();
     functions.refresh(connection, () => {
-      const hadNothing = !session.keepsConnection && !this.#settingsChanged && leavesNothing(functions.possible);
+      const hadNothing = !session.keepsConnection && !this.#settingsChanged && this.#leftNow === 0;
       if (connection.isClosed && !hadNothing) this.#failed(connection);
       else done();
     });
   }
 
+  /** What is asked for at the end of this transaction. Names that were looked up in an older survey prove nothing. */
+  get #leftNow(): number {
+    const { calls } = this.#session.pool.functions;
+    const named = this.#named | ((this.#namedBy ?? calls) === calls ? 0 : calls.byAnyFunction);
+    return named !== 0 || this.#asksAtOnce ? named | calls.byAttached | this.claim.suspected : 0;
+  }
+
   #keepForFunctions(connection: ServerConnection): void {
     const session = this.#session;
     const mayUseRole = this.#settingsChanged && (this.#switchesRole || this.settings.get(ROLE) !== undefined);
+    const suspected = this.claim.suspected | session.pool.functions.calls.byAttached;
+    const leaves = this.#leftNow | (this.#settingsChanged ? suspected : 0);
+    this.claim.suspected = suspected & ~leaves;
     this.#switchesRole = false;
-    if (!(session.pool.functions.possible.unmovable || mayUseRole) || session.isClosed) {
-      this.#settleSettings(connection);
-      return;
-    }
-    session.beginSettling();
-    this.#askForRest(connection, (hasRest) => {
-      if (hasRest) session.pin(mayUseRole ? 'role' : 'function');
-      this.#settleSettings(connection);
+    this.#named = 0;
+    this.#namedBy = null;
+    if ((leaves & Leaves.unmovable || mayUseRole) && !session.isClosed)
+      this.#pinForRest(connection, leaves, mayUseRole ? 'role' : 'function');
+    else this.#settleSettings(connection, leaves);
+  }
+
+  #pinForRest(connection: ServerConnection, leaves: number, reason: PinReason): void {
+    this.#session.beginSettling();
+    this.#askForRest(connection, leaves, (hasRest) => {
+      if (hasRest) this.#session.pin(reason);
+      this.#settleSettings(connection, hasRest ? 0 : leaves);
     });
   }
 
-  /** To read them afterwards, instead of following the statements, makes rollbacks, SET LOCAL and functions right by themselves. */
-  #settleSettings(connection: ServerConnection): void {
-    const session = this.#session;
-    const { listedSettings, customSettings } = session.pool.functions.possible;
-    const isLeaving = !session.keepsConnection;
-    const isChanged = this.#settingsChanged || (isLeaving && listedSettings);
-    if (session.isClosed || !(isChanged || (isLeaving && customSettings.length > 0))) {
+  #settleSettings(connection: ServerConnection, leaves: number): void {
+    const changed = this.#settingsChanged ? Leaves.settings : leaves & Leaves.settings;
+    if (this.#session.isClosed || changed === 0) {
       this.#apply(connection);
       return;
     }
     this.#settingsChanged = false;
-    session.beginSettling();
-    this.#readSettings(connection, isChanged, null);
-  }
-
-  /**
-   * `isChanged`: any of them may be, not only the custom settings of functions. `timeout`: the session's statement_timeout,
-   * where it had to be taken away for this to end.
-   */
-  #readSettings(connection: ServerConnection, isChanged: boolean, timeout: string | null): void {
-    const { customSettings } = this.#session.pool.functions.possible;
-    const unnamed = customSettings.length === 0 ? '' : `; ${customSettingsQuery(customSettings)}`;
-    connection.work(
-      isChanged ? settingsQuery(this.#custom, connection.roleOid) + unnamed : customSettingsQuery(customSettings),
-      (error, rows) => {
-        if (error !== null) {
-          if (isCancelled(error) && timeout === null) this.#liftTimeout(connection, TRIES);
-          else this.#failed(connection);
-          return;
-        }
-        const values = new Map(isChanged ? [] : connection.settings.values);
-        for (const [name, value] of rows.map(settingOf).filter((setting) => setting !== null)) {
-          // A name that another client has had here is empty.
-          if (value !== '' || !customSettings.includes(name) || this.#custom.has(name)) values.set(name, value);
-          if (value !== '' && customSettings.includes(name)) this.#custom.add(name);
-        }
-        connection.settings = SessionSettings.of(values);
-        // Lowered where the gateway could not see it: that is not to outlast the transaction.
-        if (!keepsCommitsSafe(values.get('synchronous_commit') ?? '')) values.delete('synchronous_commit');
-        if (timeout !== null) values.set('statement_timeout', timeout);
-        // What was reset is again as the client has wanted it when it connected. Settings of its own are empty then, instead of gone.
-        for (const name of this.#hasReset ? this.#custom : []) if (values.get(name) === '') values.delete(name);
-        this.#hasReset = false;
-        this.settings = SessionSettings.of(values).with(this.#settingsAtStart);
-        this.#apply(connection);
-      },
-    );
-  }
-
-  /** The gateway's questions take longer than the client wants its statements to. */
-  #liftTimeout(connection: ServerConnection, tries: number): void {
-    const sql = "SELECT pg_catalog.current_setting('statement_timeout'); SET statement_timeout = 0";
-    connection.work(sql, (error, rows) => {
-      if (error === null) this.#readSettings(connection, true, rows[0]?.[0] ?? '0');
-      else if (isCancelled(error) && tries > 0) this.#liftTimeout(connection, tries - 1);
-      else this.#failed(connection);
-    });
+    this.#session.beginSettling();
+    this.#reader.read(connection, changed, (isRead) => (isRead ? this.#apply(connection) : this.#failed(connection)));
   }
 
   /** A session that keeps its connection has to have its settings there now. */
@@ -466,19 +448,10 @@ export class Settling {
   }
 }
 
-function leavesNothing({ customSettings, unmovable }: PossibleState): boolean {
-  return customSettings.length === 0 && !unmovable;
-}
-
 /** What the listener hears is in UTF-8. A client that reads something else has to hear it on a connection of its own. */
 function readsUtf8({ reportedValues }: ServerConnection): boolean {
   const encoding = reportedValues.get('client_encoding');
   return (encoding === 'SQL_ASCII' ? reportedValues.get('server_encoding') : encoding) === 'UTF8';
-}
-
-/** As by a statement_timeout. */
-function isCancelled(error: Buffer): boolean {
-  return fieldOf(error, 0, error.length, 'C') === '57014';
 }
 
 /** After a DISCARD ALL. */

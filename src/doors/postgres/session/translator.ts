@@ -53,6 +53,8 @@ export interface TranslatedSession {
   readonly knownSettings: SessionSettings | null;
   /** What a statement does beside its transaction. */
   note(effects: Effects, connection: ServerConnection): void;
+  /** `leaves`: what the functions that a statement names may leave in the session. */
+  noteCalls(leaves: number, effects: Effects | null): void;
   /** It keeps the connection that it has. */
   pin(reason: PinReason): void;
   fail(failure: Failure): void;
@@ -167,6 +169,7 @@ export class Translator {
         to.hasRun = true;
         // Only the server knows what its number stands for.
         to.mayCommitAlone = true;
+        this.#session.noteCalls(this.#session.pool.functions.calls.byAnyFunction, null);
         this.#syncUnseen(to);
         to.expect(Expect.query);
         break;
@@ -213,6 +216,7 @@ export class Translator {
     if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
     this.#areClientsRevealed = false;
     this.#pinForSetters(chunk, start + HEADER_BYTES, end);
+    this.#noteCalls(effects, chunk, start + HEADER_BYTES, end);
     // PostgreSQL drops the statement without a name at a simple query.
     this.#unnamed = null;
     to.unnamed = null;
@@ -226,6 +230,10 @@ export class Translator {
     if (other !== null) this.#out.addWhole(query(other));
     else this.#out.add(chunk, start, end);
     return Taken.whole;
+  }
+
+  #noteCalls(effects: Effects | null, bytes: Buffer, start: number, end = bytes.length): void {
+    this.#session.noteCalls(this.#session.pool.functions.calls.namedIn(bytes, start, end), effects);
   }
 
   /** A setting whose name only the function knows cannot be asked for, and so cannot move to another connection. */
@@ -450,6 +458,7 @@ export class Translator {
       if (taken !== Taken.whole) return taken;
       this.#awaitsBind = false;
       if (this.#unnamed !== UNSEEN) this.#session.lastStatement.set(this.#unnamed?.message ?? null, HEADER_BYTES + 1);
+      if (this.#unnamed !== null) this.#noteCalls(this.#unnamed.effects, this.#unnamed.message, HEADER_BYTES);
       if (this.#unnamed?.effects) this.#binds(this.#unnamed.effects, to, chunk, start);
     } else if (!isCut && this.#effectsByName.size > 0) {
       const effects = this.#effectsByName.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
@@ -497,6 +506,7 @@ export class Translator {
     this.#session.lastStatement.set(prepared.text.body);
     const used = this.#admit(prepared.text.effects, to, chunk, start) ?? this.#use(to, prepared);
     if (typeof used === 'number') return used;
+    this.#noteCalls(prepared.text.effects, prepared.text.body, 0);
     if (prepared.text.effects !== null) this.#binds(prepared.text.effects, to, chunk, start);
     const { name } = used;
     const headLength = portalEnd + 1 - start + name.length;

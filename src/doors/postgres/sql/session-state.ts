@@ -14,6 +14,17 @@ export interface PossibleState {
   readonly unmovable: boolean;
 }
 
+/** `PossibleState` as bits, which say what a backend is to be asked for. */
+export const Leaves = { customSettings: 1, listedSettings: 2, settings: 3, unmovable: 4, anything: 7 } as const;
+
+export function leavesOf({ customSettings, computedSetting, listedSettings, unmovable }: PossibleState): number {
+  return (
+    (customSettings.length > 0 || computedSetting ? Leaves.customSettings : 0) |
+    (listedSettings ? Leaves.listedSettings : 0) |
+    (unmovable ? Leaves.unmovable : 0)
+  );
+}
+
 const UNMOVABLE =
   /\bpg_(?:try_)?advisory_lock|\b(?:create|into|replace|local|global)\s+temp(?:orary)?\b|\bpg_temp\b|\b(?:listen|prepare)\s|\bwith\s+hold\b|\bdblink_connect/i;
 /** Where a statement can begin, unlike the SET of an UPDATE: also a string that is executed. */

@@ -1,0 +1,116 @@
+/**
+ * When a pool asks its claimed backends what their sessions have left (session/backend-claim.ts): when others need them, before they
+ * are closed, and when their sessions have gone idle. A busy session in a pool with room is never asked.
+ */
+import type { NodeId } from '../../../cluster/view.ts';
+import type { PoolContext } from './pool-context.ts';
+import type { ServerConnection } from './server-connection.ts';
+
+/** A failover ends a session that is suspected of state and unasked, so those are asked sooner. */
+const SUSPECTED_IDLE_MS = 500;
+const IDLE_MS = 5_000;
+/** While others wait, a session that comes back faster than a hand-over takes keeps its backend for a turn within these bounds. */
+const TURN_TRANSACTIONS_MAX = 8;
+const TURN_MS_MAX = 20;
+const PAUSE_MS_MAX = 3;
+/** Turns make a long queue longer, so there are none once somebody has waited for so long. */
+const QUEUE_MS_MAX = 150;
+/** The question, and the cleaning. */
+const ROUND_TRIPS = 2;
+
+/** A session's hold on the idle backend that it has used last. */
+export interface Claim {
+  /** Bits of `Leaves`: what functions that it may have reached can leave. */
+  readonly suspected: number;
+  /** When its last request ended, and how long its client had paused before that one. */
+  readonly answeredAt_ms: number;
+  readonly pause_ms: number;
+  /** When its first transaction on this backend ended, and how many there were. */
+  readonly since_ms: number;
+  readonly transactions: number;
+  /** Ends the claim, later: the backend is given back, pinned or closed. Unless `isThorough`, asks only for locks and `suspected`. */
+  ask(connection: ServerConnection, isThorough: boolean): void;
+  notified(bytes: Buffer): void;
+  lost(): void;
+}
+
+export class HandOver {
+  readonly #host: PoolContext;
+  readonly #idle: ServerConnection[];
+  readonly #asked = new Set<ServerConnection>();
+  readonly #pauseEnded: () => void;
+  #awaitsPause = false;
+
+  /** `idle`: the pool's own list, which a backend leaves while it is asked. */
+  constructor(host: PoolContext, idle: ServerConnection[], serve: () => void) {
+    this.#host = host;
+    this.#idle = idle;
+    this.#pauseEnded = () => {
+      this.#awaitsPause = false;
+      serve();
+    };
+  }
+
+  get askedCount(): number {
+    return this.#asked.size;
+  }
+
+  /** How many idle backends of a server are claimed, those that are being asked included. */
+  claimedOn(node: NodeId): number {
+    let count = this.#askedOn(node);
+    for (const connection of this.#idle) if (connection.node === node && connection.claim !== null) count += 1;
+    return count;
+  }
+
+  /** Does nothing unless it is idle and claimed. */
+  ask(connection: ServerConnection, isThorough = false): void {
+    const at = this.#idle.indexOf(connection);
+    if (at < 0 || connection.claim === null) return;
+    this.#idle.splice(at, 1);
+    this.#asked.add(connection);
+    connection.claim.ask(connection, isThorough);
+  }
+
+  /** It has answered, or is closed. False if it was not asked. */
+  forget(connection: ServerConnection): boolean {
+    return this.#asked.delete(connection);
+  }
+
+  /** Up to `wanted` sessions need a backend there. Those without suspicion share a question, so all of them are asked. */
+  free(node: NodeId, wanted: number, longestWait_ms: number): void {
+    const { clock } = this.#host;
+    for (let at = 0; at < this.#idle.length; ) {
+      const connection = this.#idle[at] as ServerConnection;
+      const { claim } = connection;
+      if (claim === null || connection.node !== node || (claim.suspected !== 0 && this.#askedOn(node) >= wanted))
+        at += 1;
+      else if (longestWait_ms < QUEUE_MS_MAX && this.#hasTurn(claim)) {
+        if (!this.#awaitsPause) clock.after(PAUSE_MS_MAX, this.#pauseEnded);
+        this.#awaitsPause = true;
+        at += 1;
+      } else this.ask(connection);
+    }
+  }
+
+  /** Ten times a second. */
+  sweep(): void {
+    for (const connection of this.#idle.filter(({ claim }) => claim !== null)) {
+      const timeout_ms = connection.claim?.suspected === 0 ? IDLE_MS : SUSPECTED_IDLE_MS;
+      if (this.#host.now_ms - connection.idleSince_ms >= timeout_ms) this.ask(connection, true);
+    }
+  }
+
+  #hasTurn({ suspected, transactions, since_ms, answeredAt_ms, pause_ms }: Claim): boolean {
+    const { clock, lockHolders } = this.#host;
+    const handOver_ms = suspected === 0 ? ROUND_TRIPS * lockHolders.roundTrip_ms : PAUSE_MS_MAX;
+    if (transactions >= TURN_TRANSACTIONS_MAX || pause_ms >= Math.min(handOver_ms, PAUSE_MS_MAX)) return false;
+    const now_ms = clock.monotonic_ms();
+    return now_ms - since_ms < TURN_MS_MAX && now_ms - answeredAt_ms < PAUSE_MS_MAX;
+  }
+
+  #askedOn(node: NodeId): number {
+    let count = 0;
+    for (const connection of this.#asked) if (connection.node === node) count += 1;
+    return count;
+  }
+}

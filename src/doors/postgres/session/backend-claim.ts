@@ -1,0 +1,129 @@
+/**
+ * Any statement may leave something in its backend, and only PostgreSQL knows whether it did. So a backend that goes back to its pool
+ * stays claimed by its session until it has been asked, which the pool puts off for as long as it can (pool/hand-over.ts).
+ *
+ * Invariants:
+ * 1. A claimed backend serves no other session, and its session uses no other backend.
+ * 2. A session that loses its claimed backend is ended if `suspected` is not 0: it might go on without its lock.
+ */
+import type { Claim } from '../pool/hand-over.ts';
+import type { Pool } from '../pool/pool.ts';
+import type { ServerConnection } from '../pool/server-connection.ts';
+import { channelOf } from '../protocol/messages.ts';
+import { Leaves } from '../sql/session-state.ts';
+import type { PinReason } from '../sql/statement-effects.ts';
+import type { SessionContext } from './session-context.ts';
+import { restQuery } from './settings.ts';
+import type { SettingsReader } from './settings-reader.ts';
+
+/** The backends that hold advisory locks, each between spaces. PostgreSQL walks through all locks anyway, so one answer serves many. */
+export const LOCK_HOLDERS = `SELECT concat(' ', string_agg(DISTINCT pid::text, ' '), ' ') FROM pg_locks WHERE locktype = 'advisory'`;
+
+export interface ClaimingSession {
+  readonly pool: Pool;
+  readonly isClosed: boolean;
+  readonly channels: ReadonlySet<string>;
+  notify(bytes: Buffer): void;
+  /** The backend has something that cannot move, and is the session's own from now on. */
+  pinTo(connection: ServerConnection, reason: PinReason): void;
+  stateLost(): void;
+}
+
+export class BackendClaim implements Claim {
+  connection: ServerConnection | null = null;
+  suspected = 0;
+  answeredAt_ms = 0;
+  pause_ms = 0;
+  since_ms = 0;
+  transactions = 0;
+  readonly #session: ClaimingSession;
+  readonly #host: SessionContext;
+  readonly #reader: SettingsReader;
+
+  constructor(session: ClaimingSession, host: SessionContext, reader: SettingsReader) {
+    this.#session = session;
+    this.#host = host;
+    this.#reader = reader;
+  }
+
+  /** Before the backend goes back to the pool. */
+  begin(connection: ServerConnection): void {
+    if (this.transactions === 0) this.since_ms = this.answeredAt_ms;
+    this.transactions += 1;
+    this.connection = connection;
+    connection.claim = this;
+    if (connection.isClosed) this.lost();
+  }
+
+  /** The session uses the backend again, unasked. */
+  suspend(): void {
+    if (this.connection !== null) this.connection.claim = null;
+    this.connection = null;
+  }
+
+  /** Cleaning ends neither a function's prepared statements nor its links, so these are still asked for. */
+  sessionClosed(): void {
+    if (this.connection !== null && this.suspected & Leaves.unmovable) this.#session.pool.handOver.ask(this.connection);
+    else this.#end();
+  }
+
+  notified(bytes: Buffer): void {
+    if (!this.#session.channels.has(channelOf(bytes))) this.#session.notify(bytes);
+  }
+
+  lost(): void {
+    const { suspected } = this;
+    this.#end();
+    if (suspected !== 0) this.#session.stateLost();
+    this.#host.transactionEnded();
+  }
+
+  ask(connection: ServerConnection, isThorough: boolean): void {
+    const leaves = isThorough ? Leaves.anything : this.suspected;
+    if (this.suspected & Leaves.unmovable) {
+      this.#askBackend(connection, leaves);
+      return;
+    }
+    this.#host.lockHolders.ask(connection.node, (holders) => {
+      if (connection.isClosed) return;
+      if (holders?.includes(` ${connection.processId} `)) this.#answered(connection, 'advisory');
+      else this.#askBackend(connection, holders === null ? leaves | Leaves.unmovable : leaves);
+    });
+  }
+
+  #askBackend(connection: ServerConnection, leaves: number): void {
+    if (leaves & Leaves.unmovable) {
+      const isSuspected = (this.suspected & Leaves.unmovable) !== 0;
+      const dblinkSchema = isSuspected ? this.#session.pool.functions.dblinkSchema : null;
+      const withSettings = (leaves & Leaves.listedSettings) !== 0;
+      connection.work(restQuery(connection.user, connection.roleOid, withSettings, dblinkSchema), (error, rows) => {
+        if (connection.isClosed) return;
+        // A role that may not read the catalogs is not pinned for that alone.
+        if (error === null ? rows[0]?.[0] !== 'f' : isSuspected) this.#answered(connection, 'function');
+        else this.#askBackend(connection, (error === null ? leaves : this.suspected) & Leaves.settings);
+      });
+    } else if (leaves === 0 || this.#session.isClosed) this.#answered(connection, null);
+    else
+      this.#reader.read(connection, leaves, (isRead) =>
+        isRead ? this.#answered(connection, null) : connection.destroy(),
+      );
+  }
+
+  #answered(connection: ServerConnection, pin: PinReason | null): void {
+    const { pool, isClosed } = this.#session;
+    this.#end();
+    pool.handOver.forget(connection);
+    if (pin !== null && isClosed) connection.close();
+    else if (pin !== null) this.#session.pinTo(connection, pin);
+    else if (isClosed) pool.makeClean(connection);
+    else pool.giveBack(connection, connection.idleSince_ms);
+    if (pin !== null) pool.serve();
+    this.#host.transactionEnded();
+  }
+
+  #end(): void {
+    this.suspend();
+    this.suspected = 0;
+    this.transactions = 0;
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * What a session has set. To read that from its backend, instead of following the statements, makes rollbacks, SET LOCAL and
+ * functions right by themselves.
+ */
+import type { FunctionSurvey } from '../pool/function-survey.ts';
+import type { Rows, ServerConnection } from '../pool/server-connection.ts';
+import { fieldOf } from '../protocol/messages.ts';
+import { keepsCommitsSafe } from '../sql/analyse.ts';
+import { Leaves } from '../sql/session-state.ts';
+import type { Effects } from '../sql/statement-effects.ts';
+import { BLANK, customSettingsQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
+
+/** For a question that takes no time, on a machine that is busy. */
+const TRIES = 50;
+
+type Done = (isRead: boolean) => void;
+
+export class SettingsReader {
+  /** As they were last read. */
+  settings: SessionSettings;
+  readonly #atStart: SessionSettings;
+  readonly #functions: FunctionSurvey;
+  /** Names with a dot that the session may have set. */
+  #custom: Set<string>;
+  /** There was a RESET. */
+  #hasReset = false;
+
+  constructor(atStart: SessionSettings, functions: FunctionSurvey) {
+    this.settings = atStart;
+    this.#atStart = atStart;
+    this.#functions = functions;
+    this.#custom = new Set(atStart.customNames);
+  }
+
+  note({ resets, custom }: Effects): void {
+    if (resets) this.#hasReset = true;
+    for (const name of custom) this.#custom.add(name);
+  }
+
+  /** After a DISCARD ALL. */
+  discard(): void {
+    this.settings = this.#atStart;
+    this.#custom = new Set(this.#atStart.customNames);
+  }
+
+  /** `leaves`: bits of `Leaves`, for the settings that may have changed. */
+  read(connection: ServerConnection, leaves: number, done: Done): void {
+    this.#read(connection, (leaves & Leaves.listedSettings) !== 0, null, done);
+  }
+
+  /** `timeout`: the session's statement_timeout, where it had to be taken away for this to end. */
+  #read(connection: ServerConnection, withListed: boolean, timeout: string | null, done: Done): void {
+    const names = [...new Set([...this.#custom, ...this.#functions.customSettings])];
+    const custom = names.length === 0 ? '' : customSettingsQuery(names);
+    connection.work(withListed ? `${settingsQuery(connection.roleOid)}; ${custom}` : custom, (error, rows) => {
+      if (error === null) this.#adopt(connection, new Map(withListed ? [] : connection.settings.values), rows, timeout);
+      if (isCancelled(error, connection) && timeout === null) this.#liftTimeout(connection, TRIES, done);
+      else done(error === null);
+    });
+  }
+
+  #adopt(connection: ServerConnection, values: Map<string, string>, rows: Rows, timeout: string | null): void {
+    for (const [name, value] of rows.map(settingOf).filter((setting) => setting !== null)) {
+      // A name that another client has had here is blank.
+      if (value === BLANK && !this.#custom.has(name)) continue;
+      values.set(name, value);
+      if (name.includes('.')) this.#custom.add(name);
+    }
+    connection.settings = SessionSettings.of(values);
+    // Lowered where the gateway could not see it: that is not to be carried on.
+    if (!keepsCommitsSafe(values.get('synchronous_commit') ?? '')) values.delete('synchronous_commit');
+    if (timeout !== null) values.set('statement_timeout', timeout);
+    // What was reset is again as the client has wanted it when it connected. Placeholders are blank then, instead of gone.
+    for (const name of this.#hasReset ? this.#custom : []) if (values.get(name) === BLANK) values.delete(name);
+    this.#hasReset = false;
+    this.settings = SessionSettings.of(values).with(this.#atStart);
+  }
+
+  /** The gateway's questions take longer than the client wants its statements to. */
+  #liftTimeout(connection: ServerConnection, tries: number, done: Done): void {
+    const sql = "SELECT pg_catalog.current_setting('statement_timeout'); SET statement_timeout = 0";
+    connection.work(sql, (error, rows) => {
+      if (error === null) this.#read(connection, true, rows[0]?.[0] ?? '0', done);
+      else if (isCancelled(error, connection) && tries > 0) this.#liftTimeout(connection, tries - 1, done);
+      else done(false);
+    });
+  }
+}
+
+/** As by a statement_timeout. */
+function isCancelled(error: Buffer | null, { isClosed }: ServerConnection): boolean {
+  return error !== null && !isClosed && fieldOf(error, 0, error.length, 'C') === '57014';
+}

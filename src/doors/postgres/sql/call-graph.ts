@@ -1,0 +1,81 @@
+/**
+ * Which statements can reach a function that leaves state. A function runs when a statement or another function names it, or when
+ * it is attached to something, as to a trigger, a view or an operator. Names are compared by the hash of their first word, wherever
+ * that stands, so mistakes are towards yes.
+ */
+import { hashStep } from './keywords.ts';
+import { QUERY_RUNNERS } from './weak-commits.ts';
+
+/** PostgreSQL cuts longer names. */
+const NAME_BYTES_MAX = 63;
+/** Small integers are keys of a Map without allocation. */
+const HASH_MASK = 0x3fff_ffff;
+const IS_LETTER = Uint8Array.from({ length: 256 }, (_, byte) => Number(/\w/.test(String.fromCharCode(byte))));
+
+export interface Callable {
+  readonly name: string;
+  /** Of its body, by `wordsIn`. */
+  readonly words: readonly number[];
+  /** Bits of `Leaves`, by its own text. */
+  readonly leaves: number;
+  /** It executes text that it does not show, and so may call any function outside extensions. */
+  readonly isDynamic: boolean;
+  readonly isAttached: boolean;
+  readonly isOfExtension: boolean;
+}
+
+export class CallGraph {
+  /** What some function may leave. */
+  readonly byAnyFunction: number = 0;
+  /** What a statement may leave without naming a function. */
+  readonly byAttached: number = 0;
+  readonly #byWord = new Map<number, number>();
+
+  constructor(functions: readonly Callable[]) {
+    let byDynamic = 0;
+    for (let hasGrown = true; hasGrown; ) {
+      hasGrown = false;
+      for (const { name, words, leaves: own, isDynamic, isAttached, isOfExtension } of functions) {
+        let leaves = own | (isDynamic && !isOfExtension ? byDynamic : 0);
+        for (const word of words) leaves |= this.#byWord.get(word) ?? 0;
+        if (leaves === 0) continue;
+        this.byAnyFunction |= leaves;
+        if (isAttached || !/\w/.test(name)) this.byAttached |= leaves;
+        if (!isOfExtension) byDynamic |= leaves;
+        if (this.#add(name, leaves)) hasGrown = true;
+      }
+    }
+    for (const name of QUERY_RUNNERS) this.#add(name, byDynamic);
+  }
+
+  /** What the functions that a text names may leave. Called for every statement. */
+  namedIn(bytes: Buffer, start: number, end: number): number {
+    if (this.byAnyFunction === 0) return 0;
+    let leaves = 0;
+    for (let at = start; at < end; at += 1) {
+      const first = at;
+      while (at < end && IS_LETTER[bytes[at] as number] === 1) at += 1;
+      if (at > first) leaves |= this.#byWord.get(hashOf(bytes, first, at)) ?? 0;
+    }
+    return leaves;
+  }
+
+  /** Whether that is news. */
+  #add(name: string, leaves: number): boolean {
+    const [word = 0] = wordsIn(name);
+    const before = this.#byWord.get(word) ?? 0;
+    this.#byWord.set(word, before | leaves);
+    return (before | leaves) !== before;
+  }
+}
+
+/** The hashes of the distinct words of a text in ASCII. */
+export function wordsIn(text: string): number[] {
+  return [...new Set(text.match(/\w+/g))].map((word) => hashOf(Buffer.from(word), 0, word.length));
+}
+
+function hashOf(bytes: Buffer, start: number, end: number): number {
+  let hash = 0;
+  for (let at = start; at < end && at < start + NAME_BYTES_MAX; at += 1) hash = hashStep(hash, bytes[at] as number);
+  return hash & HASH_MASK;
+}
