@@ -1,6 +1,7 @@
 /** The last statement of the request that runs. Only its place is noted, since few requests turn out to be slow. */
+
+import { statementsOf, type Token } from '../../../base/postgres-tokens.ts';
 import { auditTextOf, isDefinition, mayEndElsewhere } from '../sql/audit-text.ts';
-import { statementsOf, type Token } from '../sql/tokens.ts';
 
 const TEXT_BYTES_MAX = 500;
 /** Of a request that got no connection, or of a named statement with session pooling. */

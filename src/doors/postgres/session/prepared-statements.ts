@@ -9,8 +9,9 @@
  * types, shape and settings. And it was made there after each of them was told of its own, so it has seen every table and function that
  * theirs has seen: PostgreSQL itself does not look again when a name leads to a new table that comes before the old one in the search path.
  */
+
+import { statementsOf } from '../../../base/postgres-tokens.ts';
 import type { Effects } from '../sql/statement-effects.ts';
-import { statementsOf } from '../sql/tokens.ts';
 import type { SessionSettings } from './settings.ts';
 
 /** What PostgreSQL has said of a statement. */

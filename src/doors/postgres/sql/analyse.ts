@@ -1,12 +1,13 @@
 /** The second step of `effectsOf`: statements that may do more than their transaction, token by token. */
+import { codeOf } from '../../../base/postgres-code.ts';
 import { truncatedName } from '../../../base/postgres-names.ts';
+import { statementsOf, type Token, wordAt } from '../../../base/postgres-tokens.ts';
 import { auditTextOf, isDefinition } from './audit-text.ts';
 import { databasesNamedIn } from './database-names.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
 import { possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
 import { isOfSubscription } from './subscriptions.ts';
-import { statementsOf, type Token, wordAt } from './tokens.ts';
 import { hidesWarnings, mayLowerCommits, QUERY_RUNNERS } from './weak-commits.ts';
 
 /** They tell what a statement before has done in this session. */
@@ -19,7 +20,7 @@ const MESSAGE_LEVEL = 'client_min_messages';
 const SAFE = /(?:default|on|true|yes|1|remote_apply)\b/.source;
 const SAFE_VALUE = new RegExp(`^${SAFE}`, 'i');
 const HIDDEN_SET = new RegExp(
-  `\\b(?:set\\s+(?:local\\s+|session\\s+)?"?synchronous_commit\\b(?!"?\\s*(?:=|to\\b)[\\s']*${SAFE})|set_config\\s*\\(\\s*'synchronous_commit'(?!\\s*,\\s*'${SAFE}'\\s*,))`,
+  `\\b(?:set\\s+(?:local\\s+|session\\s+)?"?synchronous_commit\\b(?!"?\\s*(?:=|to\\b)[\\s'"]*${SAFE})|set_config\\s*\\(\\s*'synchronous_commit'(?!\\s*,\\s*'${SAFE}'\\s*,))`,
   'i',
 );
 
@@ -266,10 +267,11 @@ function lookAtDatabase(tokens: readonly Token[], effects: MutableEffects): void
 
 /** In the bodies of functions, and for roles, databases and functions: SET synchronous_commit. */
 function lookForHidden(tokens: readonly Token[], effects: MutableEffects): void {
-  const text = tokens.map((token) => (token.kind === 'text' ? `'${token.value}'` : token.value)).join(' ');
-  if (!HIDDEN_SET.test(text)) return;
+  if (!tokens.some(({ value }) => /synchronous_commit/i.test(value))) return;
+  const code = codeOf([tokens]);
+  if (!code.some((statement) => HIDDEN_SET.test(statement))) return;
   // A dump has to load whole.
-  if (wordAt(tokens, 0) !== 'do' && DEFINES_FUNCTIONS.test(text.slice(0, 40))) effects.weakensCommits = true;
+  if (wordAt(tokens, 0) !== 'do' && DEFINES_FUNCTIONS.test(code[0]?.slice(0, 40) ?? '')) effects.weakensCommits = true;
   else effects.refused = SYNCHRONOUS_COMMIT;
 }
 

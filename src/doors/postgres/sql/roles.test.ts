@@ -14,10 +14,27 @@ test.each([
     false,
   ],
   ['ALTER ROLE anna IN DATABASE shop SET work_mem = 1', false],
+  ["DO $$BEGIN IF true THEN EXECUTE 'GRANT ' || r || ' TO anna'; END IF; END$$", true],
+  ['DO $$BEGIN -- Create user settings table\n CREATE TABLE s (); END$$', false],
+  ["DO $$BEGIN INSERT INTO t VALUES ('Create user accounts'); END$$", false],
+  ["DO $$BEGIN EXECUTE format('INSERT INTO t VALUES (%L, $1);', 'Drop user x') USING 'Drop user y'; END$$", false],
+  ["CREATE PROCEDURE p() AS $$BEGIN /* then drop user data */ EXECUTE q; x := 'Create user accounts'; END$$", false],
   ['GRANT SELECT ON t TO anna', false],
   ['CREATE USER MAPPING FOR anna SERVER s', false],
   ['DO $$BEGIN GRANT ALL ON t TO anna; REVOKE ALL ON t FROM bob; END$$', false],
   ['DO $$BEGIN ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO anna; END$$', false],
 ])('%s defines roles for all groups: %s', (sql, isSo) => {
   expect(analyse(sql)?.definesRoles ?? false).toBe(isSo);
+});
+
+test.each([
+  ["CREATE TABLE t (hint text DEFAULT 'set synchronous_commit = off')", ''],
+  ['DO $$BEGIN /* never SET synchronous_commit = off or ALTER ROLE postgres NOLOGIN */ END$$', ''],
+  ["DO $$BEGIN RAISE 'set synchronous_commit first'; END$$", ''],
+  ['ALTER ROLE anna SET "synchronous_commit" TO "on"', ''],
+  ["DO $$BEGIN EXECUTE 'SET synchronous_commit = off'; END$$", 'synchronous_commit'],
+  ["DO $$BEGIN PERFORM set_config('synchronous_commit', 'off', true); END$$", 'synchronous_commit'],
+  ["DO $$DECLARE q text = 'ALTER ROLE postgres NOLOGIN'; BEGIN EXECUTE q; END$$", 'role postgres'],
+])('%s is refused for: %s', (sql, refused) => {
+  expect(analyse(sql)?.refused ?? '').toBe(refused);
 });

@@ -1,8 +1,10 @@
 /** Statements that make, change and drop roles: the cluster has to know of them before their client is told that they are done. */
+
+import { codeOf } from '../../../base/postgres-code.ts';
 import { changesRoles, ROLE_CHANGE } from '../../../base/postgres-role-changes.ts';
+import { statementsOf, type Token } from '../../../base/postgres-tokens.ts';
 import { type MutableEffects, OWN_ROLE } from './statement-effects.ts';
 import { IS_USERS_FUNCTION } from './subscriptions.ts';
-import type { Token } from './tokens.ts';
 import { asLiteral, QUERY_RUNNERS } from './weak-commits.ts';
 
 const ROLES_HIDDEN = /\b(?:create|alter|drop)\s+(?:role|user|group)\b|\b(?:grant|revoke)\b/i;
@@ -58,10 +60,19 @@ export function lookAtGrant(tokens: readonly Token[], effects: MutableEffects): 
 /** In the body of a DO. */
 export function lookForRoles(body: string, effects: MutableEffects): void {
   if (ROLES_HIDDEN.test(body)) effects.roles = true;
-  if (DYNAMIC.test(body)) effects.runsDynamicSql = true;
-  if (ROLE_CHANGE.test(body)) effects.definesRoles = true;
+  // A change that is not seen as a statement, and so not refused, is carried to the first group.
+  if (DYNAMIC.test(body) || ROLE_CHANGE.test(body)) effects.runsDynamicSql = true;
+  if (changesRoles(body)) effects.definesRoles = true;
   if (/\brevoke\b/i.test(body)) effects.revokes = true;
-  if (LOSS_HIDDEN.test(body)) effects.refused = OWN_ROLE;
+  if (LOSS_HIDDEN.test(body) && locksNodesOut(statementsOf(body))) effects.refused = OWN_ROLE;
+}
+
+/** Nothing could repair that, so in a block that executes strings, all of them count. */
+function locksNodesOut(statements: readonly Token[][]): boolean {
+  const tokens = statements.flat();
+  const runsStrings = tokens.some(({ kind, value }) => kind === 'word' && /exec|dblink/.test(value));
+  const strings = runsStrings ? [tokens.map(({ value }) => value).join(' ')] : [];
+  return [...codeOf(statements), ...strings].some((text) => LOSS_HIDDEN.test(text));
 }
 
 /** CREATE FUNCTION and PROCEDURE. */

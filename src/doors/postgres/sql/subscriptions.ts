@@ -1,5 +1,5 @@
 /** A subscription has a `synchronous_commit` of its own, which is off by default (subscription-keeper.ts). */
-import { type Token, wordAt } from './tokens.ts';
+import { type Token, wordAt } from '../../../base/postgres-tokens.ts';
 
 /** The event trigger, and its function in `pg_catalog`. */
 export const GUARD = 'folkmoot_synchronous_subscriptions';

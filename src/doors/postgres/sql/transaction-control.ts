@@ -1,5 +1,5 @@
 /** What a text means for the snapshots of a transaction. It only saves waits on the read port: whatever is not recognised `reads`. */
-import { statementsOf, type Token, wordAt } from './tokens.ts';
+import { statementsOf, type Token, wordAt } from '../../../base/postgres-tokens.ts';
 
 export type SnapshotUse =
   | 'reads'
