@@ -1,4 +1,6 @@
 /** Commits that PostgreSQL does not keep waiting for a standby, and rights that a server still grants. */
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { newRole } from '../src/cluster/access/role.ts';
@@ -34,6 +36,10 @@ async function open(config: pg.ClientConfig, port = door.port): Promise<pg.Clien
 describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => {
   beforeAll(async () => {
     primary = await RealServer.primary(1);
+    appendFileSync(join(primary.data, 'postgresql.conf'), 'max_prepared_transactions = 1\nautovacuum = off\n');
+    primary.signal('SIGINT');
+    await primary.ended();
+    await primary.start();
     standby = await RealServer.standby(2, primary);
     primary.sql("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (standby2)'; SELECT pg_reload_conf()");
     primary.sql('CHECKPOINT');
@@ -69,6 +75,19 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     ['a function in a transaction', LOWER, ['BEGIN', { text: 'SELECT f($1)', values: [''] }, INSERT, 'COMMIT']],
     ['a function, for a session', define('SET synchronous_commit = local'), ["SELECT f('')", INSERT], SESSION],
     ['an argument', define('EXECUTE sql'), [`SELECT f('SET LOCAL synchronous_' || 'commit = off'); ${INSERT}`]],
+    ['a function that writes', define(`PERFORM ${OFF}; ${INSERT}`), ["SELECT f('')"]],
+    ['a function with a parameter', define(`PERFORM ${OFF}; ${INSERT}`), [{ text: 'SELECT f($1)', values: [''] }]],
+    [
+      'a prepared session',
+      define('SET synchronous_commit = off'),
+      ["SELECT f('')", `SELECT; BEGIN; ${INSERT}; PREPARE TRANSACTION 'p'`],
+      SESSION,
+    ],
+    [
+      'an extension',
+      `${define("EXECUTE 'SET ' || sql")}; ALTER EXTENSION plpgsql ADD FUNCTION f`,
+      [`SELECT f('synchronous_commit = off'); ${INSERT}`],
+    ],
     ['a new function', '', [`${LOWER}; SELECT f(''); ${INSERT}`]],
     ['a view', `CREATE VIEW v AS SELECT ${OFF}`, [`TABLE v; ${INSERT}`]],
     ['a default', `ALTER TABLE t ADD c text DEFAULT ${OFF}`, [INSERT]],
@@ -116,6 +135,35 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
       process.kill(receiver, 'SIGCONT');
     }
     await told;
+    if (name === 'a prepared session') await client.query("ROLLBACK PREPARED 'p'");
+  });
+
+  test.each([
+    ['dynamic', define("EXECUTE 'TABLE ' || sql")],
+    ['plain', ''],
+  ])('reads go on beside a write that waits, in a %s database', async (database, setUp) => {
+    primary.sql(`CREATE DATABASE ${database}`);
+    primary.sql(`CREATE TABLE t (n int); ${setUp}`, database);
+    const [writer, reader] = [await open({ database }), await open({ database, query_timeout: 15_000 })];
+    await writer.query(INSERT);
+    const receiver = await stopReceiver();
+    const written = writer.query(INSERT);
+    try {
+      await expect
+        .poll(() => primary.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"), WAIT)
+        .toBe('1');
+      const local = { text: 'SELECT set_config($1, $2, true)', values: ['app.user', 'anna'] };
+      for (const query of ['SELECT 1', 'BEGIN', local, 'TABLE t', 'COMMIT', local]) await reader.query(query);
+    } finally {
+      process.kill(receiver, 'SIGCONT');
+    }
+    await written;
+  });
+
+  test('an extension that puts an UPDATE together, as PostGIS does, costs no wait', () => {
+    const update = define("EXECUTE 'UPDATE ' || sql ||\n ' SET ' || sql");
+    const count = `SELECT count(*) FROM (${FIND_LOWERING}) found`;
+    expect(primary.sql(`BEGIN; ${update}; ALTER EXTENSION plpgsql ADD FUNCTION f; ${count}; ROLLBACK`)).toBe('0');
   });
 
   test('such a commit goes on waiting when the backend that waits for it is ended', async () => {

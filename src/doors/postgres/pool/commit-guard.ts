@@ -8,6 +8,7 @@ import type { PoolContext } from './pool-context.ts';
 import { Probe } from './probe.ts';
 import { type Aftermath, type QuorumDone, QuorumWait } from './quorum-wait.ts';
 import type { ServerConnection } from './server-connection.ts';
+import { WriteWatch } from './write-watch.ts';
 
 const REFRESH_MS = 10_000;
 /** A definition may not be committed yet when it is heard of. */
@@ -33,6 +34,7 @@ interface Finding {
 const surveyWith = (more?: string): string => (more === undefined ? FIND_LOWERING : `${FIND_LOWERING}; ${more}`);
 
 export class CommitGuard {
+  readonly writes: WriteWatch;
   readonly #host: GuardContext;
   readonly #quorum: QuorumWait;
   readonly #survey: string;
@@ -42,6 +44,7 @@ export class CommitGuard {
 
   constructor(host: GuardContext, aftermath: Aftermath | null) {
     this.#host = host;
+    this.writes = new WriteWatch(host);
     this.#survey = surveyWith(aftermath?.survey);
     this.#quorum = new QuorumWait(host, 'committed', aftermath);
   }
@@ -62,8 +65,8 @@ export class CommitGuard {
   /** Calls `done` later, never now. */
   confirm(connection: ServerConnection, done: QuorumDone): void {
     const { lowers, waiting } = this.#findingOf(connection.database);
-    if (lowers !== null || waiting === null) this.#quorum.wait(connection, done);
-    else waiting.push(() => (this.doubts(connection) ? this.#quorum.wait(connection, done) : done(true)));
+    if (lowers !== null || waiting === null) this.#wait(connection, done);
+    else waiting.push(() => (this.doubts(connection) ? this.#wait(connection, done) : done(true)));
   }
 
   /** Its functions are being changed, or another database may get its name. */
@@ -87,6 +90,7 @@ export class CommitGuard {
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
     const { now_ms, routes, isRestoring } = this.#host;
+    this.writes.sweep();
     this.#quorum.sweep();
     for (const [probe, until_ms] of this.#probes) if (probe.epoch !== routes.epoch || now_ms > until_ms) probe.end();
     for (const [database, { askedAt_ms, changingUntil_ms, waiting }] of this.#findings) {
@@ -97,7 +101,17 @@ export class CommitGuard {
 
   end(): void {
     for (const probe of this.#probes.keys()) probe.end();
+    this.writes.end();
     this.#quorum.end();
+  }
+
+  #wait(connection: ServerConnection, done: QuorumDone): void {
+    this.writes.mayHaveWritten(connection, (mayHave) => {
+      // A question to a primary that was replaced meanwhile could hang, and all later waits behind it.
+      if (connection.isClosed) done(false);
+      else if (mayHave) this.#quorum.wait(connection, done);
+      else done(true);
+    });
   }
 
   #findingOf(database: string): Finding {

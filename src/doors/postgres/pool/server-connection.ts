@@ -28,6 +28,7 @@ import {
 } from '../protocol/messages.ts';
 import { learn, type Prepared } from '../session/prepared-statements.ts';
 import { MAKE_CLEAN, SessionSettings } from '../session/settings.ts';
+import { mayReportCommit, reportsWrite } from './commit-reports.ts';
 import { Expect, type Expected, type ExpectedDescription, isEnd, isUnseenAnswer } from './expected.ts';
 import type { Claim } from './hand-over.ts';
 import { setHiddenValue } from './hidden-value.ts';
@@ -70,9 +71,6 @@ const CURRENT_USER = functionCall(745);
 const RESULT_AT = 9;
 /** The first letter of its tag. */
 const INSERT = 0x49;
-/** Tags by their first three letters. */
-const TAG_MASK = 0xff_ffff;
-const [BEGIN, COMMIT, PREPARE] = ['BEG', 'COM', 'PRE'].map((tag) => Buffer.from(tag).readUIntBE(0, 3));
 
 /** In `unnamed`: what is there depends on where an error has come. */
 const UNKNOWN = {};
@@ -183,6 +181,10 @@ export class ServerConnection {
   mayHaveCommitted = false;
   /** Something has run here that may have lowered `synchronous_commit` (commit-guard.ts). */
   mayCommitAlone = false;
+  /** The server's snapshot from before all unanswered requests were sent (write-watch.ts); null if there is none, or they wrote. */
+  snapshotBefore: string | null = null;
+  /** Something has been sent since all requests were last answered. */
+  hasSent = false;
   /** A logical slot has been read here. */
   rowsReportCommits = false;
   /** Its role, database or server has a lower `synchronous_commit`, or hides warnings. */
@@ -404,6 +406,7 @@ export class ServerConnection {
 
   #park(session: Served): void {
     const parked: Buffer[] = [];
+    if (this.rowsReportCommits || reportsWrite(this.#reader)) this.snapshotBefore = null;
     this.#reader.unread();
     this.#parked = parked;
     session.confirmCommits(this, (isSafe) => {
@@ -517,6 +520,8 @@ export class ServerConnection {
     }
     if (this.#expected.length > 0 || this.isUnsynced) return;
     this.mayHaveCommitted = false;
+    this.snapshotBefore = null;
+    this.hasSent = false;
     if (this.status === Status.idle) session.transactionEnded(this);
   }
 
@@ -684,12 +689,4 @@ export class ServerConnection {
     if (done !== null) done(this.#workError ?? Buffer.alloc(0), []);
     else session?.connectionLost(this, this.#lastWords);
   }
-}
-
-/** Whether the reader's message can tell a client that something is committed. `status`: as it was last reported. */
-function mayReportCommit({ type, chunk, start }: FrameReader, status: number): boolean {
-  if (type === Server.readyForQuery) return chunk[start + 5] === Status.idle;
-  if (type !== Server.commandComplete) return false;
-  const tag = chunk.readUInt32BE(start + 4) & TAG_MASK;
-  return status === Status.idle ? tag !== BEGIN : tag === COMMIT || tag === PREPARE;
 }

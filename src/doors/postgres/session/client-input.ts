@@ -49,6 +49,8 @@ export interface SendingSession extends TranslatedSession {
   readonly takesMessages: boolean;
   /** The connection for the message that has come; null when it has to wait. */
   connectionToSend(message: FrameReader): ServerConnection | null;
+  /** A commit there may not wait for standbys. */
+  doubtsCommits(connection: ServerConnection): boolean;
   /** Tells the client at once. */
   say(bytes: Buffer): void;
   /** The client has said that it leaves. */
@@ -73,6 +75,12 @@ export class ClientInput {
   #pending: Buffer[] = [];
   #pendingBytes = 0;
   #isServerFull = false;
+  /** What was taken leaves only when the server's snapshot is known (pool/write-watch.ts). */
+  #awaitsSnapshot = false;
+  readonly #snapshotTaken = (): void => {
+    this.#awaitsSnapshot = false;
+    this.resume();
+  };
   /** After an error of the gateway's own: nothing is taken until Sync. */
   #isSkipping = false;
   /** The rest of a message that is not sent. */
@@ -215,6 +223,7 @@ export class ClientInput {
   }
 
   get #isOpen(): boolean {
+    if (this.#awaitsSnapshot) return false;
     return !this.#hasTerminated && this.#session.takesMessages && !this.#isServerFull && !this.#translator.isWaiting;
   }
 
@@ -271,6 +280,15 @@ export class ClientInput {
       this.#toServer.clear();
       return;
     }
+    if (
+      !connection.hasSent &&
+      connection.mayHaveCommitted &&
+      connection.isBusy &&
+      this.#session.doubtsCommits(connection)
+    )
+      this.#awaitsSnapshot = !this.#host.commits.writes.begin(connection, this.#snapshotTaken);
+    connection.hasSent = true;
+    if (this.#awaitsSnapshot) return;
     if (!this.#toServer.flush(connection.stream)) this.#isServerFull = true;
   }
 }

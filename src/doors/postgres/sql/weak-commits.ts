@@ -12,6 +12,8 @@ const NAMES_IT = new RegExp(`synchronous_commit|client_min_messages(?!${SHOWING_
 const COMPUTES_A_NAME =
   /\bset_config"?\s*\((?!\s*'[\w.]+'(?:::text)?\s*,)|\bupdate\s+(?:only\s+)?(?:"?pg_catalog"?\.)?"?pg_settings\b/;
 const BUILDS_A_SET = /['$;]\s*set\s+(?:local\s+|session\s+)?\w*(?:%|'\s*\|\|)/;
+/** The SET of an UPDATE that is put together from pieces, as in PostGIS. No semicolon has come since the UPDATE began. */
+const BUILDS_AN_UPDATE = /'update\s[^;]*\|\|\s*'\s+set\s/;
 
 const LITERAL = /e?'[^']*(?:''[^']*)*'|\$\w*\$[^$]*(?:\$\d[^$]*)*\$\w*\$/.source;
 /** Without %s. */
@@ -25,8 +27,8 @@ const FIXED_TEXT = `${PIECE}(?:\\s*\\|\\|\\s*${PIECE})*\\s*(?:;|(?:into|using|lo
 export const QUERY_RUNNERS = ['query_to_xml', 'query_to_xml_and_xmlschema', 'ts_stat', 'ts_rewrite'];
 export const RUNS_ANY_SQL = `\\bexecute\\b\\s*(?!\\s|${FIXED_TEXT}|(?:function|procedure|on)\\b)|\\b(?:${QUERY_RUNNERS.join('|')})\\b`;
 
-const SETS = [NAMES_IT, COMPUTES_A_NAME, BUILDS_A_SET].map(({ source }) => source).join('|');
-const MAY_LOWER = new RegExp(`${SETS}|${RUNS_ANY_SQL}`, 'i');
+const NAMES_OR_COMPUTES = `${NAMES_IT.source}|${COMPUTES_A_NAME.source}`;
+const MAY_LOWER = new RegExp(`${NAMES_OR_COMPUTES}|${BUILDS_A_SET.source}|${RUNS_ANY_SQL}`, 'i');
 
 /** `level`: a value of `client_min_messages`. */
 export const hidesWarnings = (level: string): boolean => !SHOWING_LEVEL.test(level);
@@ -60,6 +62,9 @@ const IN_EXPRESSIONS = EXPRESSIONS.map(
  * set anything show it in their text. A SET clause of a function is harmless: it ends before the commit.
  */
 export const FIND_LOWERING = `SELECT FROM pg_proc p, coalesce(pg_get_function_sqlbody(p.oid), p.prosrc) body
-  WHERE ${IS_USERS_FUNCTION} AND p.probin IS NULL AND (body ~* ${asLiteral(SETS)} OR body ~* ${asLiteral(RUNS_ANY_SQL)}
-    AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_proc'::regclass AND d.objid = p.oid AND d.deptype = 'e'))
+  WHERE ${IS_USERS_FUNCTION} AND p.probin IS NULL AND CASE
+    WHEN EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_proc'::regclass AND d.objid = p.oid AND d.deptype = 'e')
+    THEN body ~* ${asLiteral(NAMES_OR_COMPUTES)}
+      OR regexp_replace(body, ${asLiteral(BUILDS_AN_UPDATE.source)}, '', 'gi') ~* ${asLiteral(BUILDS_A_SET.source)}
+    ELSE body ~* ${asLiteral(MAY_LOWER.source)} END
   ${IN_EXPRESSIONS} LIMIT 1`;
