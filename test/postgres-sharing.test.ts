@@ -195,6 +195,7 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     primary.sql('CREATE VIEW job AS SELECT pg_try_advisory_lock(1)');
     const read = () => RawClient.open(door.readPort, { options: '-c folkmoot.causal_reads=off' });
     const [holder, reader] = [await read(), await read()];
+    door.first.routes.isFollowing = () => false;
     door.first.routes.standbyWith = () => 1;
     await expect.poll(() => door.first.revocations.floor, PATIENCE).not.toBeNull();
     servers.replayed.set(2, 2n ** 60n);
@@ -204,6 +205,21 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     door.first.lockHolders.ask = () => undefined;
     expect(await reader.value('SELECT pg_is_in_recovery()')).toBe('t');
     servers.replayed.delete(2);
+  });
+
+  test('that such a lock keeps on a late standby reads nothing stale there', async () => {
+    const [writer] = await begin();
+    const standby = servers.servers[1] as RealServer;
+    primary.sql('CREATE VIEW late AS SELECT pg_is_in_recovery() AND pg_try_advisory_lock(2); CREATE TABLE news ()');
+    const reader = await RawClient.open(door.readPort);
+    await expect.poll(() => reader.value('TABLE late'), PATIENCE).toBe('t');
+    standby.sql('SELECT pg_wal_replay_pause()');
+    await writer.ask(ask('INSERT INTO news DEFAULT VALUES'));
+    const count = reader.value('SELECT count(*) FROM news');
+    await expect.poll(() => door.statistics.pinned.advisory, PATIENCE).toBe(1);
+    await swept();
+    standby.sql('SELECT pg_wal_replay_resume()');
+    expect(await count).toBe('1');
   });
 
   test('can have temp_buffers after another one has used temporary tables', async () => {

@@ -481,6 +481,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   pinTo(connection: ServerConnection, reason: PinReason): void {
     this.#wait.end();
+    // The wait was for another server, or has not ended.
+    this.#replay.freshChunks = 0;
     this.pin(reason);
     this.#attach(connection, connection.asOf);
     this.#settling.readSettings(connection);
