@@ -34,7 +34,7 @@ describe.skipIf(binaries === null)(`the start of a PostgreSQL server that was ki
     expect((await standby.position()).replayed).toBe(received);
   });
 
-  test('a standby that was killed while it fetched the segment of a fork tells all that it had', async () => {
+  test('a standby that was killed or lost power while it fetched the segment of a fork tells all that it had', async () => {
     const primary = await rig.primary('a');
     const [standby, next] = [await rig.standby('b', primary), await rig.standby('c', primary)];
     await makeTable(primary);
@@ -58,6 +58,9 @@ describe.skipIf(binaries === null)(`the start of a PostgreSQL server that was ki
     const whole = await readFile(join(from, segment));
     const before = await replayedWith(Buffer.from(whole).fill(0, 8_192));
     expect(before).toBeGreaterThanOrEqual(received);
+    // After a power cut any sector may be missing.
+    const sector = Number((received - 5_000n) % BigInt(whole.length)) & ~511;
+    expect(await replayedWith(Buffer.from(whole).fill(0, sector, sector + 512))).toBeGreaterThanOrEqual(received);
     expect(await replayedWith(whole)).toBeGreaterThan(before);
   });
 

@@ -17,7 +17,7 @@ import type { Binaries } from './binaries.ts';
 import type { Configuration } from './configuration.ts';
 import { type LogPlace, readReplayed, wasPrimary } from './control-file.ts';
 import { isComplete, isThere, makePrivate, removeOthers, type ServerFolders, SOCKET_NAME } from './folders.ts';
-import { removePartialForkSegments } from './fork-segments.ts';
+import { completeForkSegments } from './fork-segments.ts';
 import { Guardian } from './guardian.ts';
 import type { InstalledVersions } from './installed-versions.ts';
 import type { Position, ServerState, StopMode } from './local-server.ts';
@@ -191,7 +191,7 @@ export class ServerLife {
     if (as === 'standby') await this.configuration.learnRequired(this.#failure !== '');
     else await this.configuration.dropRequired();
     if (as === 'standby' && (await wasPrimary(this.folders.data))) await writeFile(this.folders.formerPrimary, '');
-    if (as !== 'primary') await removePartialForkSegments(this.dataFile('pg_wal'));
+    if (as !== 'primary') await completeForkSegments(this.dataFile('pg_wal'));
     // Users have lowered the setting, without which there are no such slots; PostgreSQL would never start.
     const cannotHave = /logical replication slot .* exists, but wal_level/.test(this.#failure);
     if (cannotHave) await removeOthers(this.dataFile('pg_replslot'), '');
