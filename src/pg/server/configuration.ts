@@ -8,14 +8,15 @@
  *   log.conf          how much log is kept for standbys; a hint, so it need not be durable
  *   room.conf         whether transactions are read-only for lack of room; emptied when the node starts
  *   no-room.conf      not included: what is renamed to room.conf when the disk is full
+ *   standby.conf      the timers of a standby, and empty for a primary; written at each start
  *   following.conf    whom it follows; written at each start, so it need not be durable
  *   synchronous.conf  whom a commit waits for
  *   pg_hba.conf, pg_ident.conf
  *
- * What is fixed is on the command line. PostgreSQL reads postgresql.auto.conf (ALTER SYSTEM) last, which would override the last two:
+ * What is fixed is on the command line. PostgreSQL reads postgresql.auto.conf (ALTER SYSTEM) last, which would override the last three:
  * lines of managed settings are taken out of it before each start and each reload.
  */
-import { open, readFile, rename } from 'node:fs/promises';
+import { open, readFile, rename, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
 import { type Binaries, findLibraries, POSTGRES_VERSION_MIN } from './binaries.ts';
@@ -23,12 +24,12 @@ import { readOrderedValues } from './control-file.ts';
 import { isThere, type ServerFolders, syncFolder } from './folders.ts';
 import type { Follow } from './local-server.ts';
 import { type OrderedValues, orderedValuesIn, SettingsOrder } from './required-settings.ts';
-import { type SettingContext, settingLine, settingsOn, settingValue } from './settings.ts';
+import { type Setting, type SettingContext, settingLine, settingsOn, settingValue } from './settings.ts';
 import type { SystemUser } from './system-user.ts';
 import { refusalOf, withoutRefused } from './user-settings.ts';
 
 const HBA = 'local all all trust\nlocal replication all trust\n';
-const MAIN = ['defaults', 'users', 'required', 'log', 'room', 'following', 'synchronous']
+const MAIN = ['defaults', 'users', 'required', 'log', 'room', 'standby', 'following', 'synchronous']
   .map((name) => `include '${name}.conf'\n`)
   .join('');
 
@@ -110,6 +111,13 @@ export class Configuration {
     this.#conninfo = follow === null ? '' : conninfoOf(follow);
     // A new primary has no slot for it yet, and a failover must not wait for one.
     await this.setSlotName('');
+  }
+
+  /** A primary's need no room on the disk. */
+  async setTimersOf(role: 'primary' | 'standby'): Promise<void> {
+    const path = this.#path('standby.conf');
+    if (role === 'primary') await truncate(path);
+    else await replaceFile(path, this.#linesOf('standby'), this.#user, { isDurable: false });
   }
 
   async setSlotName(name: string): Promise<void> {
@@ -208,16 +216,18 @@ export class Configuration {
     if (kept !== text) await replaceFile(path, kept, this.#user);
   }
 
+  #linesOf(kind: Setting['kind']): string {
+    return settingsOn(this.#context.platform)
+      .filter((setting) => setting.kind === kind)
+      .map((setting) => `# ${setting.why}\n${settingLine(setting.name, settingValue(setting, this.#context))}`)
+      .join('');
+  }
+
   async #prepare(): Promise<void> {
-    let defaults = '';
-    for (const setting of settingsOn(this.#context.platform)) {
-      if (setting.kind === 'default') {
-        defaults += `# ${setting.why}\n${settingLine(setting.name, settingValue(setting, this.#context))}`;
-      }
-    }
+    await this.setTimersOf('standby');
     await this.setReadOnly(false);
     await this.#write('postgresql.conf', MAIN);
-    await this.#write('defaults.conf', defaults);
+    await this.#write('defaults.conf', this.#linesOf('default'));
     await this.#write('pg_hba.conf', HBA);
     await this.#write('pg_ident.conf', '');
     for (const file of ['users.conf', 'required.conf', 'log.conf']) {

@@ -310,6 +310,7 @@ export class PostgresServer implements LocalServer {
       this.#life.configuration.order.promoted();
       sessions.endReplication();
       this.#life.become('primary');
+      this.#settings.dropStandbyTimers();
       return primaryPosition(sessions);
     });
   }

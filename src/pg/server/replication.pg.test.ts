@@ -131,6 +131,18 @@ describe.skipIf(binaries === null)(`replication of real PostgreSQL servers${need
     await expect(other.forkOf(3)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
+  test('only a standby has short timers, since the subscriptions of a primary use the same settings', async () => {
+    const changed = `SELECT count(*) FROM pg_settings WHERE setting <> boot_val
+      AND name IN ('wal_receiver_timeout', 'wal_receiver_status_interval', 'wal_retrieve_retry_interval')`;
+    const server = await rig.primary('a');
+    expect(await oneValue(server, changed)).toBe('0');
+    await server.stop('fast');
+    await server.startStandby(null);
+    expect(await oneValue(server, changed)).toBe('3');
+    await server.promote();
+    await until(async () => (await oneValue(server, changed)) === '0');
+  });
+
   test('a primary that hands over tells its last record, and a standby that has replayed it needs nothing else', async () => {
     const primary = await rig.primary('a');
     await primary.query('CREATE TABLE t (n int PRIMARY KEY)');

@@ -9,6 +9,9 @@ import type { Sessions } from './sessions.ts';
 import { tryToStart } from './settings-trial.ts';
 import { wantedBySlots } from './user-settings.ts';
 
+/** Every process reads the configuration at a reload, which the first commits after a failover should not wait for. */
+const TIMERS_DELAY_MS = 200;
+
 /** Opens another server with the same programs, for a trial. */
 type OpenTrial = (folder: string) => Promise<LocalServer>;
 
@@ -103,6 +106,20 @@ export class ServerSettings {
       await this.#life.configuration.setReadOnly(isReadOnly);
       if (this.#life.running !== null) await this.#life.signalReload();
     });
+  }
+
+  /** After a promotion: soon gives the server PostgreSQL's own timers. */
+  dropStandbyTimers(): void {
+    const { operations, configuration, logger, running } = this.#life;
+    const drop = async (): Promise<void> => {
+      if (this.#life.running !== running) return;
+      await configuration.setTimersOf('primary');
+      await this.#life.signalReload();
+    };
+    const failed = (error: unknown): void => {
+      if (this.#life.state === 'primary') logger.warn({ error }, 'subscriptions keep the short timeouts of a standby');
+    };
+    setTimeout(() => operations.run(drop).catch(failed), TIMERS_DELAY_MS).unref();
   }
 
   async #reload(name: string, value: string, signal: AbortSignal): Promise<void> {

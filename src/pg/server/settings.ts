@@ -3,6 +3,7 @@
  *
  * - fixed: given on the command line, which no file and no ALTER SYSTEM overrides. Users may not set them.
  * - moving: changed while it runs, in a file of ours (configuration.ts). Users may not set them.
+ * - standby: in force only while it is a standby, since a primary's subscriptions use them too. Users may not set them.
  * - default: another value than PostgreSQL's own; users may set another one.
  */
 import { MANAGED_SETTINGS } from '../../base/postgres-settings.ts';
@@ -18,7 +19,7 @@ export interface SettingContext {
 
 export interface Setting {
   readonly name: string;
-  readonly kind: 'fixed' | 'moving' | 'default';
+  readonly kind: 'fixed' | 'moving' | 'standby' | 'default';
   readonly value: string | ((context: SettingContext) => string);
   readonly why: string;
   /** The only one on which it is set. */
@@ -31,6 +32,10 @@ function fixed(name: string, value: Setting['value'], why: string): Setting {
 
 function moving(name: string, why: string): Setting {
   return { name, kind: 'moving', value: '', why };
+}
+
+function onStandby(name: string, value: string, why: string): Setting {
+  return { name, kind: 'standby', value, why };
 }
 
 function byDefault(name: string, value: string, why: string): Setting {
@@ -64,9 +69,9 @@ export const SETTINGS: readonly Setting[] = [
   fixed('hot_standby', 'on', 'standbys answer reads, and tell how far they are'),
   fixed('max_wal_senders', '16', 'standbys, clones and rewinds; equal on all, as a standby must not have fewer'),
   fixed('wal_sender_timeout', '3s', 'a standby that is gone is noticed'),
-  fixed('wal_receiver_timeout', '3s', 'a primary that is gone is noticed'),
-  fixed('wal_receiver_status_interval', '1s', 'often enough for the timeout of the sender'),
-  fixed('wal_retrieve_retry_interval', '10ms', 'a standby connects to the new primary at once'),
+  onStandby('wal_receiver_timeout', '3s', 'a primary that is gone is noticed'),
+  onStandby('wal_receiver_status_interval', '1s', 'often enough for the timeout of the sender'),
+  onStandby('wal_retrieve_retry_interval', '10ms', 'a standby connects to the new primary at once'),
   fixed('recovery_target_timeline', 'latest', 'a standby follows a promotion'),
   fixed('recovery_target', '', 'a standby never stops following'),
   fixed('recovery_target_lsn', '', 'the same'),
