@@ -1,5 +1,5 @@
 /** What is written while a standby is away. */
-import { chmod, open } from 'node:fs/promises';
+import { chmod, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -54,6 +54,16 @@ describe.skipIf(!hasPostgres)(`the log of PostgreSQL${needsPostgres}`, () => {
     },
     SETTLE_MS,
   );
+
+  test('a standby whose socket to the primary was deleted follows again', async () => {
+    const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+    const standby = cluster.nodes.find((node) => node !== primary) as ClusterNode;
+    const receiver = 'SELECT sender_host FROM pg_stat_wal_receiver';
+    await expect.poll(() => askServer(standby, receiver)).toBeTruthy();
+    await rm(join(String(await askServer(standby, receiver)), '.s.PGSQL.5432'));
+    await runSql(primary, 'SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_replication');
+    await expect.poll(() => askServer(primary, 'SELECT count(*)::int FROM pg_stat_replication')).toBe(2);
+  });
 
   async function overwrite(path: string, at: number): Promise<void> {
     const file = await open(path, 'r+');

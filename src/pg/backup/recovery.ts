@@ -18,7 +18,7 @@ import {
   syncTree,
 } from '../server/folders.ts';
 import { Guardian } from '../server/guardian.ts';
-import { segmentFileName } from '../server/log-stream.ts';
+import { segmentFileName } from '../server/log-spool.ts';
 import { untilSome } from '../server/operations.ts';
 import type { RecoveryPlace } from '../server/postgres-server.ts';
 import { Postmaster } from '../server/postmaster.ts';

@@ -252,6 +252,7 @@ export class LocalMember {
 
   #sendReports(): void {
     this.#slots.look();
+    this.#socket.restore();
     const report = this.#withStall(this.report());
     this.#link.noteReport(this.#link.self, report);
     this.#keepLog(report);

@@ -1,4 +1,4 @@
-import { open } from 'node:fs/promises';
+import { open, readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
@@ -11,6 +11,25 @@ import { StandbySocket } from './standby-socket.ts';
 
 describe.skipIf(needsPostgres !== '')(`a standby that retries${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
+
+  test('at a damaged record before it is consistent is found, though it takes no connections', async () => {
+    const primary = await rig.primary('a');
+    const standby = await rig.server('b');
+    await standby.clone(() => connect(primary.socketPath), 'b');
+    const label = await readFile(join(rig.folder, 'b', 'data', 'backup_label'), 'utf8');
+    const checkpoint = /CHECKPOINT LOCATION: (\S+)/.exec(label)?.[1];
+    // The checksum of the record after the checkpoint, which comes before the backup's end or is that.
+    const [[name, offset] = []] = await primary.query(
+      `SELECT * FROM pg_walfile_name_offset('${checkpoint}'::pg_lsn + 140)`,
+    );
+    for (const server of ['a', 'b']) {
+      const file = await open(join(rig.folder, server, 'data', 'pg_wal', name ?? ''), 'r+');
+      await file.write('yyyy', Number(offset)).finally(() => file.close());
+    }
+    standby.startStandby({ applicationName: 'b', socketFolder: primary.socketFolder }).catch(() => undefined);
+    await expect.poll(() => standby.retriesRecord()).toBe(true);
+    await expect(standby.position()).rejects.toMatchObject({ code: 'NOT_READY' });
+  });
 
   test('at a long damaged record is found, though it hangs up each time before its primary answers', async () => {
     const primary = await rig.primary('a');

@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
@@ -25,6 +26,13 @@ describe.skipIf(binaries === null)(`a server${needsPostgres}`, PATIENCE, () => {
     await user.query(`SELECT pg_terminate_backend(${probe}, 60000)`);
     for (let i = 0; i < 3; i++) expect(await server.makesProgress()).toBe(true);
     user.close();
+  });
+
+  test('makes none when its socket file was deleted, though its sessions answer', async () => {
+    const server = await rig.primary('a');
+    await untilProbed(server);
+    await rm(server.socketPath);
+    expect(await server.makesProgress()).toBe(false);
   });
 
   test('makes none while a writer of its log stands still, though it answers', async () => {

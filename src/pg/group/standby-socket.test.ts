@@ -116,6 +116,20 @@ test('who waits and is told to follow as somebody else is let go', async () => {
   clearInterval(dropping);
 });
 
+test('an attempt to stream counts when the standby gives it up, and not when the link breaks', async () => {
+  socket.lead(1);
+  const attempt = async (endedBy: 'link' | 'standby'): Promise<number> => {
+    const link = new Promise<Socket>((resolve) => primary.once('connection', resolve));
+    const client = await standby();
+    client.write('IDENTIFY_SYSTEM');
+    await answer(client);
+    (endedBy === 'link' ? await link : client).destroy();
+    await expect.poll(() => socket.isConnected).toBe(false);
+    return socket.counts.streamAttempts;
+  };
+  expect([await attempt('link'), await attempt('standby')]).toEqual([0, 1]);
+});
+
 test('log from the primary counts as a change, and a keepalive does not', async () => {
   socket.lead(1);
   const client = await standby();

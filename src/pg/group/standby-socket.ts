@@ -5,6 +5,7 @@
  * A standby without a primary asks for one every few milliseconds, with a new process each time. So while there is nobody to lead to, it
  * is kept waiting with an open connection, which then leads to the next primary; and one that found nobody there is told so late.
  */
+import { once } from 'node:events';
 import { chmod, chown, mkdir, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { join as joinPath } from 'node:path';
@@ -12,6 +13,7 @@ import type { Duplex } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { isThere, SOCKET_NAME } from '../server/folders.ts';
 
 export interface StandbySocketOptions {
   /** Made for it; short enough for the path of a socket. */
@@ -42,27 +44,42 @@ export class StandbySocket {
   #primary: NodeId = 0;
   #connections = 0;
   #streamAttempts = 0;
+  #restoring: Promise<void> | null = null;
 
   constructor(options: StandbySocketOptions) {
     this.#options = options;
     this.folder = options.folder;
     this.#server = createServer((socket) => this.#accept(socket));
+    this.#server.on('error', (error) => options.logger.warn({ error }, 'the socket for standbys failed'));
   }
 
   async start(): Promise<void> {
     const { folder, user } = this.#options;
-    const path = joinPath(folder, '.s.PGSQL.5432');
+    const path = joinPath(folder, SOCKET_NAME);
     await mkdir(folder, { recursive: true, mode: 0o700 });
     await rm(path, { force: true });
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen(path, resolve);
-    });
-    this.#server.on('error', (error) => this.#options.logger.warn({ error }, 'the socket for standbys failed'));
+    await once(this.#server.listen(path), 'listening');
     await chmod(path, 0o600);
     if (user === null) return;
     await chown(path, user.uid, user.gid);
     await chown(folder, user.uid, user.gid);
+  }
+
+  /** Makes the socket again if its file was deleted. Costs nothing while the standby is connected, or has no primary. */
+  restore(): void {
+    if (this.#primary === 0 || this.#sockets.size > 0) return;
+    this.#restoring ??= this.#restore()
+      .catch((error: unknown) => this.#options.logger.debug({ error }, 'the socket for standbys was not made again'))
+      .finally(() => {
+        this.#restoring = null;
+      });
+  }
+
+  async #restore(): Promise<void> {
+    if (await isThere(joinPath(this.folder, SOCKET_NAME))) return;
+    this.#server.close();
+    await this.start();
+    this.#options.logger.warn({ folder: this.folder }, 'the socket for standbys was deleted, and is made again');
   }
 
   /** Whether a primary has answered on a connection that is still open. */
@@ -70,7 +87,7 @@ export class StandbySocket {
     return [...this.#sockets.values()].some(({ hasAnswered }) => hasAnswered);
   }
 
-  /** How often the standby has connected, and has set out to stream without being turned away. */
+  /** How often the standby has connected, and has given up an attempt to stream that neither a refused login nor the link ended. */
   get counts(): { readonly connections: number; readonly streamAttempts: number } {
     return { connections: this.#connections, streamAttempts: this.#streamAttempts };
   }
@@ -96,7 +113,8 @@ export class StandbySocket {
     for (const socket of this.#kept) socket.destroy();
   }
 
-  stop(): Promise<void> {
+  async stop(): Promise<void> {
+    await this.#restoring;
     this.lead(0);
     this.dropWaiting();
     return new Promise((resolve) => this.#server.close(() => resolve()));
@@ -125,13 +143,18 @@ export class StandbySocket {
       led.hasAnswered = true;
       if (chunk.length > KEEPALIVE_BYTES) this.onChange();
     });
+    let isAttempting = false;
+    const hungUp = (): void => {
+      socket.off('end', hungUp).off('error', hungUp);
+      // A standby that fails at a long record ends its receiver between the connection and the login.
+      if ((isAttempting || !led.hasAnswered) && tunnel.readable) this.#streamAttempts++;
+    };
+    socket.on('end', hungUp).on('error', hungUp);
     socket.pipe(tunnel);
     socket.on('data', (chunk: Buffer) => {
-      if (chunk.includes(STREAM_ATTEMPT)) this.#streamAttempts++;
-    });
-    // A standby that fails at a long record ends its receiver between the connection and the login.
-    socket.on('end', () => {
-      if (!led.hasAnswered && !tunnel.destroyed) this.#streamAttempts++;
+      if (!chunk.includes(STREAM_ATTEMPT)) return;
+      if (isAttempting) this.#streamAttempts++;
+      isAttempting = true;
     });
     tunnel.pipe(socket, { end: false });
     socket.on('close', () => tunnel.destroy());

@@ -48,6 +48,25 @@ describe.skipIf(binaries === null)(`copies of a real PostgreSQL server${needsPos
     expect(await oneValue(standby, 'SELECT count(*) FROM t')).toBe(await oneValue(primary, 'SELECT count(*) FROM t'));
   });
 
+  test('a copy follows, though more is written before it has replayed its log than the primary keeps', async () => {
+    const primary = await frugalPrimary();
+    const standby = await rig.server('b');
+    await standby.clone(() => connect(primary.socketPath), 'b');
+    const behind = 'SELECT count(*) FROM pg_replication_slots WHERE pg_current_wal_lsn() - restart_lsn > 16000000';
+    const taken = () => until(async () => (await oneValue(primary, behind)) === '0');
+    await write(primary, 48, taken);
+    const starting = standby.startStandby({ applicationName: 'b', socketFolder: primary.socketFolder });
+    await until(() => standby.query('SELECT pg_wal_replay_pause()').then(Boolean, () => false));
+    await write(primary, 48, taken);
+    await standby.query('SELECT pg_wal_replay_resume()');
+    await starting;
+    await primary.query('INSERT INTO t VALUES (0)');
+    const { received } = await primary.position();
+    await until(async () => (await standby.isRefusedLog()) || (await standby.position()).replayed >= received);
+    expect(await oneValue(standby, 'SELECT count(*) FROM t')).toBe('96001');
+    await until(async () => (await oneValue(primary, 'SELECT count(*) FROM pg_replication_slots')) === '0');
+  });
+
   test('a copy outlives a node or a disk that stands still for some seconds', async () => {
     const primary = await rig.primary('a');
     await primary.query('CREATE TABLE t AS SELECT generate_series(1, 1000) AS n');

@@ -6,14 +6,13 @@
 import { mkdir, statfs, symlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { parseLsn } from '../../base/postgres-lsn.ts';
 import { ownParameters } from '../../base/postgres-own-session.ts';
 import { FileWriter } from './file-writer.ts';
 import { syncTree } from './folders.ts';
 import type { Row } from './local-server.ts';
 import { LogStream } from './log-stream.ts';
+import { lsnOf } from './replay.ts';
 import { giveTo, type SystemUser } from './system-user.ts';
 import { type TarEntry, TarReader } from './tar-reader.ts';
 import { WireClient } from './wire-client.ts';
@@ -24,6 +23,8 @@ export interface BackupOptions {
   readonly label: string;
   /** An empty folder that belongs to the user. */
   readonly folder: string;
+  /** For log that the copy has not been given yet. */
+  readonly spoolFolder: string;
   /** Where the contents of the source's tablespaces go, a folder each. */
   readonly tablespaces: string;
   readonly user: SystemUser | null;
@@ -35,8 +36,8 @@ export interface BackupOptions {
   readonly onProgress: (bytes: number, total: number) => void;
 }
 
-/** Resolves when the copy is complete and durable. */
-export async function receiveBackup(options: BackupOptions): Promise<void> {
+/** Resolves when the copy is complete and durable, with the stream of the log after it, which the caller has to close. */
+export async function receiveBackup(options: BackupOptions): Promise<LogStream> {
   const { signal, label } = options;
   const streams: Duplex[] = [];
   const connect = (): Duplex => {
@@ -57,14 +58,17 @@ export async function receiveBackup(options: BackupOptions): Promise<void> {
     try {
       checkVersion(client.majorVersion, await options.ownVersionFor(client.majorVersion));
       signal.throwIfAborted();
-      const log = await LogStream.open({ ...options, stream: connect() });
+      const logFolder = join(options.folder, 'pg_wal');
+      const log = await LogStream.open({ ...options, logFolder, stream: connect() });
       try {
         await receive(client, log, options);
+        await log.spool.deliverAll(logFolder);
         await syncTree(options.folder);
         await syncTree(options.tablespaces);
-      } finally {
-        // To the last moment: the server that starts with the copy asks for what comes after it.
+        return log;
+      } catch (error) {
         await log.close();
+        throw error;
       }
     } finally {
       client.close();
@@ -79,7 +83,11 @@ export async function receiveBackup(options: BackupOptions): Promise<void> {
 
 async function receive(client: WireClient, log: LogStream, options: BackupOptions): Promise<void> {
   const label = options.label.replaceAll("'", "''");
-  const unpacker = new Unpacker(options, (place, timeline) => log.start(place, timeline));
+  const unpacker = new Unpacker(options, (start) => {
+    // A standby's backup begins at an older checkpoint.
+    if (start < log.spool.delivered)
+      throw new FolkmootError('CONFLICT', 'the source of the copy is no primary', 'It is copied again.');
+  });
   const copying = client.copyOut(
     `BASE_BACKUP (LABEL '${label}', PROGRESS true, CHECKPOINT 'fast', WAL false, MANIFEST 'no')`,
     (row) => unpacker.row(row),
@@ -99,12 +107,6 @@ async function receive(client: WireClient, log: LogStream, options: BackupOption
   } finally {
     await unpacker.close();
   }
-}
-
-function lsnOf(text: string | null | undefined): bigint {
-  const place = parseLsn(text ?? '');
-  assert(place !== null, 'PostgreSQL writes places as two hexadecimal numbers');
-  return place;
 }
 
 function checkVersion(theirs: number, ours: number): void {

@@ -5,6 +5,7 @@
  *   data.part/    one that is being made by initdb or a clone
  *   data.new/     one that is complete and takes the place of data/
  *   data.old/     what was replaced; is being deleted
+ *   log.spool/    log that a clone has not been given yet (log-spool.ts)
  *   recovery/     a backup that is being recovered, with folders like these (backup/recovery.ts)
  *   data.restored/  its result, until the group adopts it
  *   rewinding     exists while pg_rewind changes data/, which is not usable until it has ended well
@@ -31,6 +32,7 @@ export interface ServerFolders {
   readonly root: string;
   readonly data: string;
   readonly part: string;
+  readonly spool: string;
   readonly recovery: string;
   readonly restored: string;
   readonly conf: string;
@@ -53,6 +55,7 @@ export async function prepareFolders(folder: string, user: SystemUser | null): P
     await makePrivate(folders.socket, user);
     await finishReplacement(folders);
     await removeRecovery(folders);
+    await rm(folders.spool, { recursive: true, force: true });
     return folders;
   } catch (error) {
     throw folderError(error, folder);
@@ -172,6 +175,7 @@ function foldersIn(root: string): ServerFolders {
     root,
     data: join(root, 'data'),
     part: join(root, 'data.part'),
+    spool: join(root, 'log.spool'),
     recovery: join(root, 'recovery'),
     restored: join(root, 'data.restored'),
     conf: join(root, 'conf'),

@@ -105,7 +105,8 @@ export interface LocalServer {
   initialize(): Promise<void>;
   /**
    * Replaces what is there by a copy of the server that `connect` leads to. `onProgress` hears how much has arrived. What was there stays until the copy is complete. When the disk has
-   * no room for both, `mayGiveUp` is asked whether it may be deleted before; if not, that throws `NoRoom`.
+   * no room for both, `mayGiveUp` is asked whether it may be deleted before; if not, that throws `NoRoom`. The source's log goes on
+   * arriving until the next start or stop; a start that follows resolves when the server has caught up (catch-up.ts).
    */
   clone(
     connect: () => Duplex,
@@ -149,7 +150,7 @@ export interface LocalServer {
   /** Whether it follows a primary, has failed to read log that it has received, and waits just now to try again. */
   retriesRecord(): Promise<boolean>;
   /**
-   * False, or no answer, when its processes stand still or it has waited for its disk since the last call without writing
+   * False, or no answer, when its processes stand still, its socket is gone, or it has waited for its disk since the last call without writing
    * any log. True for one that does not run. Never rejects. One call at a time.
    */
   makesProgress(): Promise<boolean>;

@@ -1,16 +1,17 @@
 /**
- * Receives the write-ahead log of a server beside a copy of its data, from the copy's start: however long the copy takes, the source has to
- * keep only what is on its way. A temporary slot, which goes with the connection, keeps that much. Where users hold all slots, wal_keep_size
- * has to do.
+ * Receives the write-ahead log of a server beside a copy of its data, from before the copy's start until the copy follows by itself
+ * (catch-up.ts). However long that takes, the source has to keep only what is on its way. A temporary slot, which goes with the
+ * connection, keeps that much. Where users hold all slots, wal_keep_size has to do.
  */
 import { randomBytes } from 'node:crypto';
-import { type FileHandle, mkdir, open, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
 import { formatLsn } from '../../base/postgres-lsn.ts';
 import { ownParameters } from '../../base/postgres-own-session.ts';
-import { syncTree } from './folders.ts';
+import { LogSpool } from './log-spool.ts';
+import { lsnOf } from './replay.ts';
 import { giveTo, type SystemUser } from './system-user.ts';
 import { historyFileName } from './timeline-history.ts';
 import { PostgresError, WireClient } from './wire-client.ts';
@@ -24,29 +25,23 @@ const REPLY_BYTES = 1024 * 1024;
 const PATIENCE = '5min';
 /** All slots are in use; max_replication_slots is 0. */
 const NO_SLOT: ReadonlySet<string> = new Set(['53400', '55000']);
-/** Names of segments count within 4 GiB. */
-const NAME_BYTES = 0x1_0000_0000n;
 
 export interface LogStreamOptions {
   /** To the source; a new connection. */
   readonly stream: Duplex;
   readonly label: string;
-  /** The data folder of the copy. */
-  readonly folder: string;
+  /** pg_wal of the copy. */
+  readonly logFolder: string;
+  readonly spoolFolder: string;
   readonly user: SystemUser | null;
 }
 
 export class LogStream {
-  readonly #options: LogStreamOptions;
+  readonly spool: LogSpool;
+  readonly #stream: Duplex;
   readonly #client: WireClient;
-  readonly #slot: string | null;
-  readonly #segmentBytes: bigint;
-  #timeline = 0;
-  #file: FileHandle | null = null;
-  /** Everything before it is in files. */
-  #end = 0n;
+  readonly #running: Promise<void>;
   #toldEnd = 0n;
-  #running: Promise<void> = Promise.resolve();
   #failure: Error | null = null;
   #reject: (error: Error) => void = () => undefined;
   /** Rejected when it breaks off. */
@@ -55,9 +50,9 @@ export class LogStream {
   });
   #onProgress: () => void = () => undefined;
 
-  /** From now on the source keeps the log. */
+  /** Receives from the source's current segment on, until it is closed. */
   static async open(options: LogStreamOptions): Promise<LogStream> {
-    const { stream, label } = options;
+    const { stream, label, spoolFolder, user } = options;
     const client = await WireClient.open(stream, {
       ...ownParameters(0),
       replication: 'true',
@@ -65,32 +60,41 @@ export class LogStream {
       wal_sender_timeout: PATIENCE,
     });
     try {
+      const [[size] = []] = await client.query('SHOW wal_segment_size');
+      const segmentBytes = bytesOf(size ?? '');
       const slot = await takeSlot(client);
-      const [row = []] = await client.query('SHOW wal_segment_size');
-      return new LogStream(options, client, slot, bytesOf(row[0] ?? ''));
+      const [identity = []] = await client.query('IDENTIFY_SYSTEM');
+      const [timeline, place] = [Number(identity[1]), lsnOf(identity[2])];
+      const start = place - (place % segmentBytes);
+      await copyHistory(client, timeline, options);
+      const spool = await LogSpool.open({ folder: spoolFolder, user, timeline, segmentBytes, start });
+      const from = `${slot === null ? '' : `SLOT ${slot} `}PHYSICAL ${formatLsn(start)} TIMELINE ${timeline}`;
+      return new LogStream(stream, client, spool, from);
     } catch (error) {
       client.close();
       throw error;
     }
   }
 
-  private constructor(options: LogStreamOptions, client: WireClient, slot: string | null, segmentBytes: bigint) {
-    this.#options = options;
+  private constructor(stream: Duplex, client: WireClient, spool: LogSpool, from: string) {
+    this.spool = spool;
+    this.#stream = stream;
     this.#client = client;
-    this.#slot = slot;
-    this.#segmentBytes = segmentBytes;
     // Whoever waits hears of it.
     this.failed.catch(() => undefined);
-  }
-
-  /** Receives from the segment on that holds `place`, until it is closed. */
-  start(place: bigint, timeline: number): void {
-    this.#timeline = timeline;
-    this.#end = place - (place % this.#segmentBytes);
-    this.#running = this.#receive().then(
+    const receiving = client.copyOut(
+      `START_REPLICATION ${from}`,
+      () => undefined,
+      (piece) => this.#take(piece),
+    );
+    this.#running = receiving.then(
       () => this.#fail(new FolkmootError('NODE_UNREACHABLE', 'the primary ended its log', 'It is copied again.')),
       (error: Error) => this.#fail(error),
     );
+  }
+
+  get hasFailed(): boolean {
+    return this.#failure !== null;
   }
 
   /** Resolves when everything before `place` is here. */
@@ -98,37 +102,17 @@ export class LogStream {
     return new Promise((resolve, reject) => {
       this.#onProgress = () => {
         if (this.#failure !== null) reject(this.#failure);
-        else if (this.#end >= place) resolve();
+        else if (this.spool.end >= place) resolve();
       };
       this.#onProgress();
     });
   }
 
-  /** Resolves when what has come is durable. */
+  /** What was not delivered is thrown away. */
   async close(): Promise<void> {
     this.#client.close();
     await this.#running;
-    await this.#fill();
-    await syncTree(join(this.#options.folder, 'pg_wal'));
-  }
-
-  async #receive(): Promise<void> {
-    const { folder, user } = this.#options;
-    const logFolder = join(folder, 'pg_wal');
-    await mkdir(logFolder, { recursive: true, mode: 0o700 });
-    await giveTo(user, logFolder);
-    if (this.#timeline > 1) {
-      const [row = []] = await this.#client.query(`TIMELINE_HISTORY ${this.#timeline}`);
-      const path = join(logFolder, historyFileName(this.#timeline));
-      await writeFile(path, row[1] ?? '', { mode: 0o600 });
-      await giveTo(user, path);
-    }
-    const from = `${formatLsn(this.#end)} TIMELINE ${this.#timeline}`;
-    await this.#client.copyOut(
-      `START_REPLICATION ${this.#slot === null ? '' : `SLOT ${this.#slot} `}PHYSICAL ${from}`,
-      () => undefined,
-      (piece) => this.#take(piece),
-    );
+    await this.spool.remove();
   }
 
   async #take(piece: Buffer): Promise<void> {
@@ -138,41 +122,9 @@ export class LogStream {
       return;
     }
     if (kind !== 'w') return;
-    await this.#write(piece.subarray(LOG_AT));
-    if (this.#end - this.#toldEnd >= REPLY_BYTES) this.#reply();
+    await this.spool.append(piece.subarray(LOG_AT));
+    if (this.spool.end - this.#toldEnd >= REPLY_BYTES) this.#reply();
     this.#onProgress();
-  }
-
-  async #write(bytes: Buffer): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
-      const place = Number(this.#end % this.#segmentBytes);
-      this.#file ??= await this.#openSegment();
-      const length = Math.min(bytes.length - at, Number(this.#segmentBytes) - place);
-      const { bytesWritten } = await this.#file.write(bytes, at, length, place);
-      at += bytesWritten;
-      this.#end += BigInt(bytesWritten);
-      if (this.#end % this.#segmentBytes === 0n) await this.#closeSegment();
-    }
-  }
-
-  async #openSegment(): Promise<FileHandle> {
-    const { folder, user } = this.#options;
-    const name = segmentFileName(this.#timeline, this.#end, this.#segmentBytes);
-    const file = await open(join(folder, 'pg_wal', name), 'w', 0o600);
-    if (user !== null) await file.chown(user.uid, user.gid);
-    return file;
-  }
-
-  async #closeSegment(): Promise<void> {
-    await this.#file?.close();
-    this.#file = null;
-  }
-
-  /** PostgreSQL wants whole segments; after the end of the log there are zeros. */
-  async #fill(): Promise<void> {
-    const place = Number(this.#end % this.#segmentBytes);
-    if (this.#file !== null) await this.#file.write(Buffer.alloc(Number(this.#segmentBytes) - place), 0, null, place);
-    await this.#closeSegment();
   }
 
   /**
@@ -180,17 +132,19 @@ export class LogStream {
    * counts for no commit, since the primary knows this connection by no name that it waits for.
    */
   #reply(): void {
-    this.#toldEnd = this.#end;
+    this.#toldEnd = this.spool.end;
     const message = Buffer.alloc(5 + 34);
     message.write('d', 0, 'latin1');
     message.writeInt32BE(message.length - 1, 1);
     message.write('r', 5, 'latin1');
-    for (const at of [6, 14, 22]) message.writeBigUInt64BE(this.#end, at);
-    if (this.#client.isOpen) this.#options.stream.write(message);
+    for (const at of [6, 14, 22]) message.writeBigUInt64BE(this.spool.end, at);
+    if (this.#client.isOpen) this.#stream.write(message);
   }
 
   #fail(error: Error): void {
     this.#failure ??= error;
+    // A primary that shuts down would wait for this connection's replies.
+    this.#client.close();
     this.#reject(error);
     this.#onProgress();
   }
@@ -208,12 +162,14 @@ async function takeSlot(client: WireClient): Promise<string | null> {
   }
 }
 
-export function segmentFileName(timeline: number, lsn: bigint, segmentBytes: bigint): string {
-  return [BigInt(timeline), lsn / NAME_BYTES, (lsn % NAME_BYTES) / segmentBytes].map(hexOf).join('');
-}
-
-function hexOf(part: bigint): string {
-  return part.toString(16).toUpperCase().padStart(8, '0');
+async function copyHistory(client: WireClient, timeline: number, { logFolder, user }: LogStreamOptions): Promise<void> {
+  await mkdir(logFolder, { recursive: true, mode: 0o700 });
+  await giveTo(user, logFolder);
+  if (timeline === 1) return;
+  const [row = []] = await client.query(`TIMELINE_HISTORY ${timeline}`);
+  const path = join(logFolder, historyFileName(timeline));
+  await writeFile(path, row[1] ?? '', { mode: 0o600 });
+  await giveTo(user, path);
 }
 
 /** As PostgreSQL shows a size: 4MB, 1GB. */

@@ -288,8 +288,17 @@ export class PostgresServer implements LocalServer {
   }
 
   async retriesRecord(): Promise<boolean> {
-    const { running, state, configuration } = this.#life;
-    return running !== null && state === 'standby' && configuration.conninfo !== '' && retriesRecord(running.sessions);
+    const { running, configuration } = this.#life;
+    if (running === null || !this.#isReplaying || configuration.conninfo === '') return false;
+    const { postmaster, sessions } = running;
+    // One that is not consistent cannot be asked.
+    return retriesRecord(sessions).catch(async () => !(await postmaster.isReady()) && postmaster.hasRetried());
+  }
+
+  /** A copy is still starting while it catches up. */
+  get #isReplaying(): boolean {
+    const { state, configuration } = this.#life;
+    return state === 'standby' || (state === 'starting' && configuration.conninfo !== '');
   }
 
   promote(): Promise<Position> {
@@ -350,7 +359,7 @@ export class PostgresServer implements LocalServer {
 
   async endOutgrown(): Promise<void> {
     const running = this.#life.running;
-    if (running === null || this.#life.state !== 'standby') return;
+    if (running === null || !this.#isReplaying) return;
     const [row = []] = await running.sessions.look('SELECT pg_is_wal_replay_paused()');
     if (row[0] !== 't') return;
     // PostgreSQL ends by itself when the replay is resumed.

@@ -13,6 +13,7 @@ const LOG_LOOK_INTERVAL_MS = 60_000;
 const LOG_TAIL_BYTES = 16 * 1024;
 const LOG_HEAD_BYTES = 64 * 1024;
 const WAITING = 'waiting for WAL to become available at';
+const RECEIVER_ENDED = 'terminating walreceiver process';
 const OUTGROWN = 'hot standby is not possible because of insufficient parameter settings';
 const CONSISTENT = 'consistent recovery state reached at';
 const FROM_PRIMARY =
@@ -120,13 +121,23 @@ export class Postmaster {
    * second.
    */
   async waitsFor_ms(): Promise<number> {
-    const size = await sizeOf(this.#folders.log);
-    const from = Math.max(Math.min(this.#waitSeen, size), size - LOG_TAIL_BYTES);
-    this.#waitSeen = size;
-    const waits = size > from && (await textOf(this.#folders.log, from, size - from)).includes(WAITING);
+    const waits = (await this.#newLines()).includes(WAITING);
     const now_ms = performance.now();
     this.#waitsSince_ms = waits ? (this.#waitsSince_ms ?? now_ms) : null;
     return waits ? now_ms - (this.#waitsSince_ms ?? now_ms) : 0;
+  }
+
+  /** For one that follows a primary: whether its replay has given up on the receiver since the last call. */
+  async hasRetried(): Promise<boolean> {
+    const lines = await this.#newLines();
+    return lines.includes(WAITING) || lines.includes(RECEIVER_ENDED);
+  }
+
+  async #newLines(): Promise<string> {
+    const size = await sizeOf(this.#folders.log);
+    const from = Math.max(Math.min(this.#waitSeen, size), size - LOG_TAIL_BYTES);
+    this.#waitSeen = size;
+    return size > from ? textOf(this.#folders.log, from, size - from) : '';
   }
 
   /** `waitsFor_ms` counts from now on. */

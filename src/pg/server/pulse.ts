@@ -3,6 +3,7 @@
  * stalled: every answer counts, also an error, and nothing here waits for a lock.
  */
 
+import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isSuspended } from './processes.ts';
@@ -36,6 +37,8 @@ export class Pulse {
   async beats(takesSessions: boolean): Promise<boolean> {
     // Backends that run may still answer, but no client gets a new one.
     while (isSuspended(this.#postmasterPid)) await sleep(SUSPENDED_POLL_MS, undefined, { ref: false });
+    // The same when a cleaner of temporary folders has taken the socket, which only a start makes.
+    if (takesSessions && !existsSync(this.#socketPath)) return false;
     const session = takesSessions ? this.#sessions.probing() : null;
     if (session === null) return this.#knock();
     const [[position, isWriting] = []] = await session.query(LOG_STATE).catch(() => []);

@@ -168,7 +168,7 @@ export function isNotReady(error: unknown): boolean {
   return error instanceof FolkmootError && error.code === 'NODE_UNREACHABLE';
 }
 
-function lsnOf(text: string | null | undefined): bigint {
+export function lsnOf(text: string | null | undefined): bigint {
   if (text === null || text === undefined) return NO_LSN;
   const lsn = parseLsn(text);
   assert(lsn !== null, 'PostgreSQL writes places as two hexadecimal numbers');

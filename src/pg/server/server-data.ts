@@ -56,10 +56,12 @@ export class ServerData {
       await this.#life.mustNotRun();
       await this.#makePart();
       const tablespaces = join(folders.tablespaces, String(Date.now()));
-      await receiveBackup({
+      await this.#life.setLogStream(null);
+      const stream = await receiveBackup({
         connect: connectTo,
         label,
         folder: folders.part,
+        spoolFolder: folders.spool,
         tablespaces,
         user,
         ownVersionFor: async (source) => ((await versions.find(source)) ?? this.#life.binaries).majorVersion,
@@ -80,6 +82,7 @@ export class ServerData {
           if (!hasData && bytes > free) throw new NoRoom(needed, free, false);
         },
       });
+      await this.#life.setLogStream(stream);
       await replaceData(folders);
       await removeOthers(folders.tablespaces, tablespaces);
       this.#life.become('stopped');

@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Binaries } from './binaries.ts';
+import { untilCaughtUp } from './catch-up.ts';
 import type { Configuration } from './configuration.ts';
 import { type LogPlace, readReplayed, wasPrimary } from './control-file.ts';
 import { isComplete, isThere, makePrivate, removeOthers, type ServerFolders, SOCKET_NAME } from './folders.ts';
@@ -21,6 +22,7 @@ import { completeForkSegments } from './fork-segments.ts';
 import { Guardian } from './guardian.ts';
 import type { InstalledVersions } from './installed-versions.ts';
 import type { Position, ServerState, StopMode } from './local-server.ts';
+import type { LogStream } from './log-stream.ts';
 import { Operations } from './operations.ts';
 import { Postmaster, pidFileOf } from './postmaster.ts';
 import { endProcesses, type ServerMark } from './processes.ts';
@@ -70,6 +72,8 @@ export class ServerLife {
   /** What a standby has that takes no connections: it is found out without them, and no process of it runs after that. */
   #mute: Position | null = null;
   #guardian: Guardian | null = null;
+  /** From a clone until its first start is over. */
+  #logStream: LogStream | null = null;
   /** The end that is going on. */
   #ending: Promise<void> | null = null;
   /** The guardian of the server before, which could mistake the next one for it. */
@@ -119,6 +123,13 @@ export class ServerLife {
     return isComplete(this.folders);
   }
 
+  /** Within an operation. Closes the one before. */
+  async setLogStream(stream: LogStream | null): Promise<void> {
+    const before = this.#logStream;
+    this.#logStream = stream;
+    await before?.close().catch((error: unknown) => this.logger.warn({ error }, 'the log of a copy was not removed'));
+  }
+
   stop(mode: StopMode): Promise<void> {
     if (this.#state === 'failed') this.#failure = '';
     return this.#end(mode);
@@ -132,7 +143,9 @@ export class ServerLife {
 
   /** One that comes while another one goes on makes it faster when it is stricter, and then shares its end. */
   async #end(mode: StopMode, reason: Error = stopped()): Promise<void> {
-    const idle = this.operations.interrupt(reason);
+    void this.operations.interrupt(reason);
+    // After the interrupted ones, of which a clone may still leave a stream.
+    const idle = this.operations.run(() => this.setLogStream(null)).catch(() => undefined);
     if (this.#running !== null) this.become('stopping');
     this.#running?.sessions.close();
     if (mode !== 'immediate') {
@@ -162,8 +175,18 @@ export class ServerLife {
   }
 
   async start(as: 'standby' | 'primary', signal: AbortSignal, isAlone = false): Promise<void> {
+    if (isAlone || as === 'primary') await this.setLogStream(null);
     const { postmaster, sessions } = await this.launch(as, signal, isAlone);
     try {
+      const stream = this.#logStream;
+      if (stream !== null) {
+        await untilCaughtUp(
+          { stream, logFolder: this.dataFile('pg_wal'), postmaster, sessions, mark: this.mark },
+          signal,
+        );
+        await postmaster.followsAnew();
+        await this.setLogStream(null);
+      }
       const isUp = await untilUsable(postmaster, this.mark, sessions, as, isAlone, signal);
       if (!isUp) return await this.askMute(signal);
     } catch (error) {
