@@ -256,3 +256,12 @@ export function recordForLease(record: GroupRecord, barrier: { readonly revision
 export function readGroup(records: Pick<ReadonlyMap<string, unknown>, 'get'>, id = FIRST_GROUP): GroupRecord | null {
   return (records.get(groupKey(id)) as GroupRecord | undefined) ?? null;
 }
+
+/** Its primary has clients. */
+export function isOpen({ phase }: GroupRecord): boolean {
+  return phase === 'serving' || phase === 'switching';
+}
+
+export function isOnlyVoter(record: GroupRecord | null, node: NodeId): boolean {
+  return record?.voters.length === 1 && record.voters[0]?.node === node;
+}

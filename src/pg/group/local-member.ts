@@ -179,7 +179,9 @@ export class LocalMember {
     this.#slots = new SlotKeeper(server, link);
     this.#timers = [
       // A server that hangs causes no event.
-      clock.every(REPORT_MS, () => this.#stallWatch.look(clock.monotonic_ms(), activity.isAsleep)),
+      clock.every(REPORT_MS, () => {
+        if (this.#stallWatch.look(clock.monotonic_ms(), activity.isAsleep)) runner.noteStall();
+      }),
       activity.every(REPORT_MS, () => this.#sendReports()),
       activity.every(WITNESS_MS, () => this.#tellWitnesses()),
       clock.every(OUTGROWN_MS, () => void server.endOutgrown().catch(() => undefined)),
@@ -256,7 +258,7 @@ export class LocalMember {
     const report = this.#withStall(this.report());
     this.#link.noteReport(this.#link.self, report);
     this.#keepLog(report);
-    void this.#endRetryLoop(report);
+    void this.#lookForRetryLoop(report);
     this.#diskGuard.look(this.#view().isFull);
     if (report.isFull === true) this.#leaveFullDisk();
     // A promotion waits for the worker that copies slots, which may be waiting here.
@@ -269,17 +271,12 @@ export class LocalMember {
     this.#runner.notePrimaryLost(this.#epochOfLostPrimary());
   }
 
-  async #endRetryLoop({ replayed }: MemberReport): Promise<void> {
-    const { clock, followed, log } = this.#link;
+  async #lookForRetryLoop({ replayed }: MemberReport): Promise<void> {
+    const { clock, followed } = this.#link;
     if (followed === null) return;
-    const remedy = await this.#retryWatch.look(clock.monotonic_ms(), followed.epoch, replayed);
+    const loops = await this.#retryWatch.look(clock.monotonic_ms(), followed.epoch, replayed);
     const { state } = this.#server;
-    if (remedy === null || this.#link.followed?.epoch !== followed.epoch) return;
-    if (state !== 'standby' && state !== 'starting') return;
-    log.warn({ replayed, remedy }, 'PostgreSQL retries without progress; postgres.log says why');
-    if (remedy === 'clone' && state === 'standby') this.#runner.noteRefused();
-    // A copy that does not become consistent is replaced after a few failed starts.
-    else await this.#server.fence().catch((error: unknown) => log.error({ error }, 'PostgreSQL could not be fenced'));
+    if (loops > 0 && (state === 'standby' || state === 'starting')) this.#runner.noteRetryLoops(followed.epoch, loops);
   }
 
   /** 0 while this node or its standby has a connection to the primary, and that has not fallen silent. */

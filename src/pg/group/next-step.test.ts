@@ -2,7 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { type DurableState, NEW_MEMBER } from './durable-state.ts';
 import { type GroupRecord, voterName } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
-import { type MemberView, nextStep, type ServerView, takesPart } from './next-step.ts';
+import type { MemberView, ServerView } from './member-view.ts';
+import { type FenceView, nextStep, takesPart, whyFenceNow } from './next-step.ts';
 
 const VOTERS = [1, 2, 3].map((node) => ({ node, name: `node-${node}` }));
 
@@ -43,6 +44,7 @@ const SERVER: ServerView = {
   failures: 0,
   isPartial: false,
   isRefused: false,
+  retryLoops: 0,
 };
 
 const STATE: DurableState = {
@@ -92,6 +94,23 @@ test('a server that may have left the source of a move does not act on an old re
   expect(nextStep(view({ record, state })).do).toBe('nothing');
   expect(nextStep(view({ record, isRecordCurrent: false })).do).toBe('nothing');
   expect(nextStep(view({ record })).do).toBe('remember');
+});
+
+test.each<[string, boolean, Partial<FenceView>]>([
+  ['a stalled standby', true, { symptom: 'stall' }],
+  ['a standby in a retry loop', true, { symptom: 'retry-loop' }],
+  ['a stalled primary', false, { self: 1, primary: { epoch: 7, holdsLease: () => true }, symptom: 'stall' }],
+  ['a copy of an earlier primary', true, { running: { step: { do: 'rebuild', by: 'clone' }, epoch: 4 } }],
+  ['a start that follows nobody', false, { running: { step: { do: 'start', as: '' }, epoch: 4 } }],
+])('%s is fenced at once: %s', (_what, isFenced, changes) => {
+  const why = whyFenceNow({ self: 3, record: SERVING, primary: null, running: null, symptom: null, ...changes });
+  expect(why !== '').toBe(isFenced);
+});
+
+test('a standby starts again after one retry loop, and is copied after two', () => {
+  const stepAfter = (retryLoops: number) => nextStep(view({ server: { is: 'stopped', retryLoops } }));
+  expect(stepAfter(1).do).toBe('start');
+  expect(stepAfter(2)).toMatchObject({ state: { rebuild: { by: 'clone' } } });
 });
 
 describe('a server that comes back', () => {

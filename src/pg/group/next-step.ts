@@ -31,6 +31,7 @@ import {
   endOfEpoch,
   type GroupRecord,
   hasNode,
+  isOpen,
   lastRecordOf,
   learnerName,
   membersOf,
@@ -39,74 +40,11 @@ import {
   voterName,
 } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
+import type { MemberView, ServerView, Symptom } from './member-view.ts';
 import { seenOf } from './membership-rules.ts';
 
 /** What a server follows whose cut has begun and is not known to be complete. */
 export const CUTTING = 'cutting';
-
-export interface MemberView {
-  readonly self: NodeId;
-  readonly record: GroupRecord;
-  readonly state: DurableState;
-  readonly server: ServerView;
-  /** Another node's lease as primary may rest on this node. */
-  readonly supportsFormerPrimary: boolean;
-  /** The record is known not to be an old one. */
-  readonly isRecordCurrent: boolean;
-  /** False while a lease may rest on promises of this node's life before, which it has forgotten. */
-  readonly mayVote: boolean;
-  /** How long the group has been in this phase of this epoch, as far as the node knows. */
-  readonly phaseFor_ms: number;
-  /** So many other voters are alive that they can find every acknowledged transaction without this one. */
-  readonly othersSuffice: boolean;
-  /** `takesPart` has held since this node's process began. */
-  readonly hasTakenPart: boolean;
-  /** So many other voters are witnesses (`isWitness`) that they can elect without this one. */
-  readonly witnessesSuffice: boolean;
-  /** Enough voters stand by this node as primary. */
-  readonly holdsLease: boolean;
-  /** The same among the voters that an open change leads to. */
-  readonly holdsNextLease: boolean;
-  /** The epoch after which this node is to be primary, for all that its operator knows; 0 for none. */
-  readonly preparesFor: number;
-  /** It has followed the record's primary, and has no connection to that node any more. */
-  readonly hasLostPrimary: boolean;
-  /** Every node has software that keeps rule 8. */
-  readonly mayFollowAhead: boolean;
-}
-
-export interface ServerView {
-  readonly is: 'absent' | 'stopped' | 'busy' | 'standby' | 'primary';
-  /** The name under which it follows the primary of the record; empty for nobody, or for another primary. */
-  readonly follows: string;
-  /**
-   * For a standby, when somebody has to know: what it has replayed. When it follows nobody that is everything it has.
-   */
-  readonly replayed: bigint;
-  /**
-   * For the primary of this epoch, once it was shut down cleanly: where the last record begins that it wrote; else
-   * null.
-   */
-  readonly lastRecord: bigint | null;
-  /** The epoch in which this process of it was made primary; 0 for none. */
-  readonly primaryEpoch: number;
-  readonly timeline: number;
-  /** Where that timeline began. */
-  readonly fork: bigint;
-  readonly systemIdentifier: string;
-  /** The names and the number that its commits wait for, as `ruleOf` says them. */
-  readonly rule: string;
-  /** For the epoch's first record: how many voters have it; -1 while it is not written. */
-  readonly flushedBy: number;
-  /** How many of the new voters have the barrier of the record's revision; -1 while it is not written. */
-  readonly barrierFlushedBy: number;
-  /** How often in a row a standby did not start, or a rewind failed. */
-  readonly failures: number;
-  /** What is there is a copy that is not consistent without log that it does not have. */
-  readonly isPartial: boolean;
-  /** It follows a primary that does not have the log which it needs, or has another history. */
-  readonly isRefused: boolean;
-}
 
 export type Step =
   | { readonly do: 'nothing'; readonly why: string }
@@ -140,6 +78,17 @@ export type Step =
   /** Steps of which none needs the effect of another: at most one of them is for the server. */
   | { readonly do: 'together'; readonly steps: readonly Step[] };
 
+/** What is known at any moment, without asking the server. */
+export interface FenceView {
+  readonly self: NodeId;
+  readonly record: GroupRecord;
+  /** Null unless its server is one. Asking for the lease asks the other voters. */
+  readonly primary: { readonly epoch: number; readonly holdsLease: () => boolean } | null;
+  /** The step that goes on, and the epoch in which it was decided. */
+  readonly running: { readonly step: Step; readonly epoch: number } | null;
+  readonly symptom: Symptom | null;
+}
+
 /** Opening takes so long only when a standby is missing. */
 const STUCK_MS = 2_000;
 /** The last record of a primary that was shut down cleanly needs no longer to a standby that is not held up. */
@@ -148,6 +97,8 @@ const ARRIVAL_MS = 100;
 const ABSTAIN_MS = 10_000;
 /** How often a standby may fail to start, or a rewind, before the server is cloned. */
 const FAILURES_MAX = 2;
+/** One restart fetches the segment again, which is enough where only the standby's copy of it is damaged. */
+const RETRY_LOOPS_MAX = 1;
 
 const SERVING = nothing('serving');
 const FOLLOWING = nothing('following');
@@ -155,10 +106,9 @@ const NO_MEMBER = nothing('no member');
 
 export function nextStep(view: MemberView): Step {
   const { self, record, server, state } = view;
-  const isMine = record.primary === self && record.phase !== 'recruiting';
-  if (server.is === 'primary' && !(isMine && server.primaryEpoch === record.epoch)) {
-    return { do: 'fence', why: `the group is in epoch ${record.epoch}, with another primary` };
-  }
+  const primary = server.is === 'primary' ? { epoch: server.primaryEpoch, holdsLease: () => view.holdsLease } : null;
+  const why = whyFenceNow({ self, record, primary, running: null, symptom: null });
+  if (why !== '') return { do: 'fence', why };
   if (record.isForeign && (!view.isRecordCurrent || state.pledged > record.epoch)) {
     return nothing('its own group may have split off; waiting for the catalog');
   }
@@ -179,10 +129,33 @@ export function nextStep(view: MemberView): Step {
     return { do: 'remember', state: { ...state, systemIdentifier: record.systemIdentifier } };
   }
   if (state.isOutdated === true) return asOutdated(view);
-  if (isMine) return asPrimary(view);
+  if (isChosen(self, record)) return asPrimary(view);
   if (record.phase === 'forming') return nothing('another node makes the database');
   if (record.phase === 'recruiting' || record.phase === 'promoting') return inElection(view);
   return asStandby(view);
+}
+
+/** Why the server has to end at once, which interrupts the step that goes on; empty when it does not. */
+export function whyFenceNow({ self, record, primary, running, symptom }: FenceView): string {
+  // No symptom ends a primary: it is replaced only if the others can elect (suspicion.ts).
+  if (primary !== null) {
+    if (!isChosen(self, record) || primary.epoch !== record.epoch)
+      return `the group is in epoch ${record.epoch}, with another primary`;
+    return isOpen(record) && !primary.holdsLease() ? 'too few nodes stand by this one as primary' : '';
+  }
+  if (symptom === 'stall') return 'it makes no progress';
+  if (symptom === 'retry-loop') return 'it retries without progress; postgres.log says why';
+  const isOutdated = running !== null && running.epoch !== record.epoch && isOfPrimary(running.step);
+  return isOutdated ? 'it waits for the primary of an earlier epoch' : '';
+}
+
+function isChosen(self: NodeId, { primary, phase }: GroupRecord): boolean {
+  return primary === self && phase !== 'recruiting';
+}
+
+/** It waits for the primary of its epoch. A server that starts alone is wanted in every epoch, and may have hours of log to replay. */
+function isOfPrimary(step: Step): boolean {
+  return step.do === 'rebuild' || (step.do === 'start' && step.as !== '');
 }
 
 /** The server is what it should be: no step comes of time passing alone. */
@@ -253,7 +226,6 @@ function asPrimary(view: MemberView): Step {
     if (server.flushedBy < record.k) return nothing('waiting for standbys that have the first record of the epoch');
     return { do: 'tell', request: { type: 'open', epoch, node: self } };
   }
-  if (!view.holdsLease) return { do: 'fence', why: 'too few nodes stand by this one as primary' };
   if (record.phase === 'switching') return { do: 'hand-over' };
   if (openChange(record) !== null) return changeVoters(view);
   return isRuled ? SERVING : synchronous;
@@ -475,7 +447,7 @@ function asStandby(view: MemberView): Step {
   const counts = voterName(self, epoch);
   const learner = learnerName(self);
   if (state.rebuild?.epoch === epoch) return goOnRebuilding(view, state.rebuild.by);
-  if (server.is === 'absent') return decideRebuild(view, 'clone');
+  if (server.is === 'absent' || server.retryLoops > RETRY_LOOPS_MAX) return decideRebuild(view, 'clone');
   if (server.is === 'stopped') {
     if (server.isPartial || server.failures > FAILURES_MAX) return decideRebuild(view, 'clone');
     // It takes reads again when it has replayed all that it had, since who knows how far it was relies on that. A copy needs the primary.
@@ -527,7 +499,7 @@ function followed(state: DurableState, lsn: bigint, start: Pick<EpochStart, 'epo
  */
 function decideRebuild({ record, state, server, phaseFor_ms }: MemberView, by: 'rewind' | 'clone'): Step {
   const { epoch } = record;
-  const isServed = record.phase === 'serving' || record.phase === 'switching';
+  const isServed = isOpen(record);
   if (!isServed && server.is !== 'absent' && phaseFor_ms <= STUCK_MS) return nothing('waiting until the group serves');
   const emptied = isServed ? epoch : state.emptied;
   return { do: 'remember', state: { ...state, emptied, rebuild: { epoch, by: isServed ? by : 'clone' } } };

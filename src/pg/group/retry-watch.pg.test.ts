@@ -56,12 +56,12 @@ describe.skipIf(needsPostgres !== '')(`a standby that retries${needsPostgres}`, 
     socket.lead(1);
     await standby.follow({ applicationName: 'b', socketFolder: socket.folder });
     const watch = new RetryWatch(standby, socket);
-    const remedies = [];
+    const loops = [];
     for (let now_ms = 0; now_ms < 18_000; now_ms += 500) {
       const before = tunnels;
       await until(() => tunnels > before);
-      remedies.push(await watch.look(now_ms, 1, '1'));
+      loops.push(await watch.look(now_ms, 1, '1'));
     }
-    expect(remedies).toContain('restart');
+    expect(loops).toContain(1);
   });
 });

@@ -15,16 +15,13 @@ const LOOK_MS = 400;
 type WatchedServer = Pick<LocalServer, 'retriesRecord'>;
 type WatchedSocket = Pick<StandbySocket, 'counts'>;
 
-/** A restart fetches the segment again, which is enough where only the standby's copy of it is damaged. */
-export type Remedy = 'restart' | 'clone';
-
 export class RetryWatch {
   readonly #server: WatchedServer;
   readonly #socket: WatchedSocket;
   #counts: WatchedSocket['counts'];
   #nextLook_ms = 0;
   #loop = { position: '', first_ms: 0, last_ms: 0 };
-  #restartedAt = '';
+  #found = { position: '', count: 0 };
 
   constructor(server: WatchedServer, socket: WatchedSocket) {
     this.#server = server;
@@ -32,9 +29,9 @@ export class RetryWatch {
     this.#counts = socket.counts;
   }
 
-  /** To be called several times a second. */
-  async look(now_ms: number, epoch: number, replayed: string): Promise<Remedy | null> {
-    if (now_ms < this.#nextLook_ms) return null;
+  /** To be called several times a second. 0, or when it finds a loop, how many it has found at this position. */
+  async look(now_ms: number, epoch: number, replayed: string): Promise<number> {
+    if (now_ms < this.#nextLook_ms) return 0;
     this.#nextLook_ms = Number.POSITIVE_INFINITY;
     const position = `${epoch} ${replayed}`;
     const hasRetried = position === this.#loop.position && (await this.#hasRetried());
@@ -42,13 +39,12 @@ export class RetryWatch {
     if (position !== this.#loop.position || now_ms - this.#loop.last_ms > PAUSE_MS) {
       this.#loop = { position, first_ms: now_ms, last_ms: now_ms };
     }
-    if (!hasRetried) return null;
+    if (!hasRetried) return 0;
     this.#loop.last_ms = now_ms;
-    if (now_ms - this.#loop.first_ms < LOOP_MS) return null;
+    if (now_ms - this.#loop.first_ms < LOOP_MS) return 0;
     this.#loop.first_ms = now_ms;
-    const remedy = this.#restartedAt === position ? 'clone' : 'restart';
-    this.#restartedAt = position;
-    return remedy;
+    this.#found = { position, count: this.#found.position === position ? this.#found.count + 1 : 1 };
+    return this.#found.count;
   }
 
   async #hasRetried(): Promise<boolean> {

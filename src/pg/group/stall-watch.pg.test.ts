@@ -60,7 +60,7 @@ describe.skipIf(binaries === null)(`a server${needsPostgres}`, PATIENCE, () => {
   });
 
   test.skipIf(process.platform !== 'linux')(
-    'that stands still as a standby is ended, but not for a pause of its node',
+    'that stands still as a standby is found, but not for a pause of its node',
     async () => {
       const standby = await rig.standby('b', await rig.primary('a'));
       const watch = new StallWatch(standby, silentLogger);
@@ -69,7 +69,7 @@ describe.skipIf(binaries === null)(`a server${needsPostgres}`, PATIENCE, () => {
       expect(watch.isStalled).toBe(false);
       for (let passed_ms = 0; passed_ms < STALL_MS; passed_ms += 100) watch.look(600_000 + passed_ms);
       expect(watch.isStalled).toBe(true);
-      await until(() => standby.state === 'stopped');
+      await standby.fence();
       let now_ms = 700_000;
       await until(() => {
         now_ms += 100;
@@ -89,7 +89,7 @@ test.each([
     let answers = 0;
     let now_ms = 0;
     const makesProgress = async (): Promise<boolean> => now_ms < 3_000 && ++answers > 0;
-    const watch = new StallWatch({ state, makesProgress, fence: () => Promise.resolve() }, silentLogger);
+    const watch = new StallWatch({ state, makesProgress }, silentLogger);
     for (; now_ms < 3_000 + STALL_MS; now_ms += 100) {
       watch.look(now_ms, true);
       await Promise.resolve();
@@ -100,7 +100,7 @@ test.each([
 
 test('a primary that answers nothing counts as stalled sooner than one whose log is slow', async () => {
   const stalledAfter_ms = async (makesProgress: () => Promise<boolean>): Promise<number> => {
-    const watch = new StallWatch({ state: 'primary', makesProgress, fence: () => Promise.resolve() }, silentLogger);
+    const watch = new StallWatch({ state: 'primary', makesProgress }, silentLogger);
     for (let now_ms = 0; ; now_ms += 100) {
       watch.look(now_ms);
       if (watch.isStalled) return now_ms;

@@ -1,6 +1,6 @@
 /**
  * Whether the server of this node has stalled: its processes stand still, or its disk does. A stalled primary is replaced
- * (suspicion.ts). Any other server is ended here, which frees the step that waits for it, and starts again.
+ * (suspicion.ts). Any other server is ended (`whyFenceNow`), which frees the step that waits for it, and starts again.
  */
 import type { Logger } from '../../base/log.ts';
 import type { LocalServer } from '../server/local-server.ts';
@@ -14,7 +14,7 @@ const ASK_EVERY_MS = 250;
 /** For a standby that is sent nothing. Its stall is counted from its last answer, so it is found no later. */
 const ASLEEP_ASK_EVERY_MS = 950;
 
-type WatchedServer = Pick<LocalServer, 'state' | 'makesProgress' | 'fence'>;
+type WatchedServer = Pick<LocalServer, 'state' | 'makesProgress'>;
 
 export class StallWatch {
   readonly #server: WatchedServer;
@@ -34,25 +34,24 @@ export class StallWatch {
     return this.#isStalled;
   }
 
-  /** To be called several times a second. */
-  look(now_ms: number, isGroupAsleep = false): void {
+  /** To be called several times a second. True each time that it finds the server stalled. */
+  look(now_ms: number, isGroupAsleep = false): boolean {
     const { state } = this.#server;
     // A stop has timeouts of its own. Processes on a hung volume outlast even SIGKILL: then the server stays stalled.
     if (state === 'stopping') {
       this.#withoutProgress.reset();
       this.#unanswered.reset();
-      return;
+      return false;
     }
     const every_ms = isGroupAsleep && state === 'standby' ? ASLEEP_ASK_EVERY_MS : ASK_EVERY_MS;
     if (!this.#isAsking && now_ms - this.#askedAt_ms >= every_ms) void this.#ask(now_ms);
     const isSilent = this.#unanswered.advance(now_ms) >= SILENCE_MS && state === 'primary';
     if (state !== 'primary') this.#unanswered.reset();
-    if (this.#withoutProgress.advance(now_ms) < STALL_MS && !isSilent) return;
+    if (this.#withoutProgress.advance(now_ms) < STALL_MS && !isSilent) return false;
     if (!this.#isStalled) this.#log.warn({ state, isSilent }, 'PostgreSQL has stopped making progress');
     this.#isStalled = true;
-    if (state === 'primary') return;
     this.#withoutProgress.reset();
-    this.#server.fence().catch((error: unknown) => this.#log.error({ error }, 'PostgreSQL could not be fenced'));
+    return true;
   }
 
   async #ask(now_ms: number): Promise<void> {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { RealClock } from '../../node/real-clock.ts';
+import { LogMissing } from '../server/local-server.ts';
 import { needsPostgres, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';
 import { WireClient } from '../server/wire-client.ts';
 import { Activity } from './activity.ts';
@@ -114,6 +115,23 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
       await until(() => server.tryCut());
     } finally {
       reader.close();
+      await member.stop();
+    }
+  });
+
+  test('reports its copies in a row until it follows', async () => {
+    const { server, member } = await following();
+    const { startStandby } = server;
+    const counts: (number | undefined)[] = [];
+    server.startStandby = (follow) => {
+      counts.push(member.report().copiesInARow);
+      return counts.length === 1 ? Promise.reject(new LogMissing('removed')) : startStandby.call(server, follow);
+    };
+    try {
+      member.reinit();
+      await until(() => counts.length === 2 && member.isSettled);
+      expect([...counts, member.report().copiesInARow]).toEqual([undefined, 2, undefined]);
+    } finally {
       await member.stop();
     }
   });

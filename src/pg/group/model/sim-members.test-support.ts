@@ -10,17 +10,8 @@ import {
   synchronousNames,
   voterName,
 } from '../group-record.ts';
-import {
-  CUTTING,
-  copied,
-  isWitness,
-  type MemberView,
-  nextStep,
-  ruleOf,
-  type ServerView,
-  type Step,
-  takesPart,
-} from '../next-step.ts';
+import type { MemberView, ServerView } from '../member-view.ts';
+import { CUTTING, copied, isWitness, nextStep, ruleOf, type Step, takesPart, whyFenceNow } from '../next-step.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { Oracles } from './oracles.test-support.ts';
@@ -132,9 +123,9 @@ export class SimMembers {
   #fenceWhatIsWrong(node: SimNode, record: GroupRecord): void {
     const { clock } = this.#options;
     const { server } = node;
-    const isMine = record.primary === node.id && record.phase !== 'recruiting' && server.primaryEpoch === record.epoch;
-    const isOpen = record.phase === 'serving' || record.phase === 'switching';
-    if (server.is !== 'primary' || (isMine && (!isOpen || this.#holdsLease(node, record)))) return;
+    const holdsLease = (): boolean => this.#holdsLease(node, record);
+    const primary = server.is === 'primary' ? { epoch: server.primaryEpoch, holdsLease } : null;
+    if (whyFenceNow({ self: node.id, record, primary, running: null, symptom: null }) === '') return;
     this.stopServer(node);
     node.busyUntil_ms = clock.now_ms + 20;
   }
@@ -160,6 +151,7 @@ export class SimMembers {
       barrierFlushedBy: this.#barrierFlushedBy(server, next),
       failures: installation.starts.failures,
       isPartial: isPartial && !rules.has('keeps-silent-without-the-rest-of-a-copy'),
+      retryLoops: 0,
       isRefused: isRefused && server.follows !== '' && !rules.has('waits-for-log-that-is-gone'),
     };
   }
