@@ -323,7 +323,7 @@ export class Node implements NodeApi, AdminSource {
     this.#draining = true;
     this.#sickPrimary?.cancel();
     // While the metadata group still has its leader: the change of the primary goes through it.
-    await Promise.all(this.#groups.all.map(({ operations }) => operations.handOver(this.#options.drainTimeout_ms)));
+    await Promise.all(this.#groups.all.map((group) => group.drain(this.#options.drainTimeout_ms)));
     await this.#cluster.drain(this.#options.drainTimeout_ms);
     // Clients that know the cluster are told where the leaders are now, instead of finding a closed connection.
     await this.#sleep(GRACE_MS);
@@ -360,6 +360,7 @@ export class Node implements NodeApi, AdminSource {
     this.#sickPrimary?.cancel();
     await this.console.recorder.stop();
     for (const door of this.#doors) await door.stop();
+    await Promise.all(this.#groups.all.map((group) => group.finishCommits(this.#options.drainTimeout_ms)));
     await Promise.all([this.#stopSqlBackups(), this.#groups.stop()]);
     await this.#cluster.stop();
     await this.#admin.stop();

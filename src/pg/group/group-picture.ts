@@ -54,6 +54,8 @@ export interface PictureInput {
   readonly report: (node: NodeId) => MemberReport | null;
   /** False on the node of the primary while it may not write. */
   readonly mayServe: boolean;
+  /** See stop-hold.ts. */
+  readonly isHeldForStop?: boolean;
 }
 
 export function pictureOf(input: PictureInput): GroupPicture {
@@ -145,6 +147,8 @@ function stateOf(input: PictureInput): Pick<GroupPicture, 'availability' | 'reas
       return { availability: 'failing-over', reason: `node ${primary}, the primary, runs without PostgreSQL` };
     if (!mayServe)
       return { availability: 'failing-over', reason: 'this node, the primary, has too few others behind it' };
+    if (input.isHeldForStop)
+      return { availability: 'switching', reason: 'servers that every commit needs are being stopped' };
     return phase === 'serving'
       ? { availability: 'serving', reason: '' }
       : { availability: 'switching', reason: 'another server is about to become primary' };

@@ -25,6 +25,7 @@ import { StandbyAdmission } from './standby-admission.ts';
 import { StandbySocket } from './standby-socket.ts';
 import { StandbyStreams } from './standby-streams.ts';
 import { StepRunner } from './step-runner.ts';
+import type { StopReport } from './stop-hold.ts';
 import { bestSuccessor, reportedSlots } from './successor.ts';
 import { WitnessWatch } from './witness-watch.ts';
 
@@ -39,6 +40,7 @@ export interface LocalOptions {
 
 export interface MemberParts extends Pick<GroupOptions, 'supportFrom' | 'supportFor' | 'mayVote'> {
   readonly link: GroupLink;
+  readonly isStopping: () => boolean;
   readonly view: () => GroupPicture;
   readonly connect: (node: NodeId) => Duplex;
   /** Leads on when that node's `StandbyAdmission` allows it. */
@@ -66,6 +68,7 @@ export class LocalMember {
   readonly #view: () => GroupPicture;
   readonly #guestReports: MemberParts['guestReports'];
   readonly #remark: () => string;
+  readonly #isStopping: () => boolean;
   readonly #server: LocalServer;
   readonly #runner: StepRunner;
   readonly #socket: StandbySocket;
@@ -144,7 +147,7 @@ export class LocalMember {
   }
 
   private constructor(
-    { link, view, guestReports, remark }: MemberParts,
+    { link, view, guestReports, remark, isStopping }: MemberParts,
     { server, folder }: LocalOptions,
     runner: StepRunner,
     socket: StandbySocket,
@@ -156,6 +159,7 @@ export class LocalMember {
     this.#view = view;
     this.#guestReports = guestReports;
     this.#remark = remark;
+    this.#isStopping = isStopping;
     this.#server = server;
     this.#runner = runner;
     this.#socket = socket;
@@ -182,7 +186,7 @@ export class LocalMember {
       clock.every(REPORT_MS, () => {
         if (this.#stallWatch.look(clock.monotonic_ms(), activity.isAsleep)) runner.noteStall();
       }),
-      activity.every(REPORT_MS, () => this.#sendReports()),
+      activity.every(REPORT_MS, () => this.sendReports()),
       activity.every(WITNESS_MS, () => this.#tellWitnesses()),
       clock.every(OUTGROWN_MS, () => void server.endOutgrown().catch(() => undefined)),
     ];
@@ -236,7 +240,7 @@ export class LocalMember {
     }
   }
 
-  report(): MemberReport {
+  report(): StopReport {
     const { isFull } = this.#diskGuard;
     const { isStalled } = this.#stallWatch;
     const { readers } = this.streams;
@@ -245,6 +249,7 @@ export class LocalMember {
     return {
       ...report,
       ...(remark !== '' && { note: `${report.note}; ${remark}` }),
+      ...(this.#isStopping() && { isStopping: true }),
       ...(isFull && { isFull }),
       ...(isStalled && { isStalled }),
       ...(readers.length > 0 && { readers }),
@@ -252,7 +257,7 @@ export class LocalMember {
     };
   }
 
-  #sendReports(): void {
+  sendReports(): void {
     this.#slots.look();
     this.#socket.restore();
     const report = this.#withStall(this.report());

@@ -4,7 +4,7 @@
  * picture of all servers and connections to them.
  *
  * Life: the constructor registers what other nodes may ask; `start` when the node belongs to a cluster;
- * `operations.handOver` before a stop in order; `stop`.
+ * `drain` and `finishCommits` before a stop in order; `stop`.
  */
 
 import { type Duplex, duplexPair } from 'node:stream';
@@ -27,6 +27,7 @@ import { answerOf, LocalMember, type LocalOptions, type MemberParts } from './lo
 import { readPrimarySlots } from './primary-slots.ts';
 import { askShippedPosition } from './shipped-position.ts';
 import { type SlotPicture, slotsOf } from './slot-rules.ts';
+import { ANY_EPOCH, StopHold } from './stop-hold.ts';
 
 export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
   /** The group that its servers follow while a move makes this one. */
@@ -54,6 +55,7 @@ export class PostgresGroup {
   readonly operations: GroupOperations;
   readonly #options: PostgresGroupOptions;
   readonly #link: GroupLink;
+  readonly #stopHold: StopHold;
   readonly #director: GroupDirector;
   readonly #listeners = new Set<() => void>();
   readonly #access: ServerAccess;
@@ -77,6 +79,7 @@ export class PostgresGroup {
       async ({ primary, version }) =>
         primary === 0 ? null : readPrimarySlots(this.connect(primary), version ?? 0, options.clock),
     );
+    this.#stopHold = new StopHold(this.#link);
     this.#director = new GroupDirector(this.#link, this.operations, options);
     this.#access = new ServerAccess({
       ...options,
@@ -135,6 +138,7 @@ export class PostgresGroup {
       const parts = {
         ...this.#options,
         link: this.#link,
+        isStopping: () => this.#stopHold.isStopping,
         view: () => this.view(),
         connect: (node: NodeId) => (node < 0 ? source().connect(-node) : this.connect(node)),
         connectAsStandby: (node: NodeId) =>
@@ -144,6 +148,19 @@ export class PostgresGroup {
       this.#member = await LocalMember.start(parts, local);
       this.#member.recordChanged();
     }
+  }
+
+  /** Tells the others that this node is stopping, and hands the primary over. */
+  drain(timeout_ms: number): Promise<void> {
+    this.#stopHold.isStopping = true;
+    this.#member?.sendReports();
+    return this.operations.handOver(timeout_ms);
+  }
+
+  /** After `drain`: waits for the transactions of other nodes' clients, if they cannot commit once this server is gone. */
+  async finishCommits(timeout_ms: number): Promise<void> {
+    if (this.#member === null || !this.#stopHold.isNeeded) return;
+    await this.quiesceAll({ type: 'quiesce', epoch: ANY_EPOCH, patience_ms: Math.min(timeout_ms, QUIESCE_MS) });
   }
 
   async stop(): Promise<void> {
@@ -251,6 +268,7 @@ export class PostgresGroup {
   }
 
   async #quiesce(epoch: number, patience_ms: number): Promise<number> {
+    if (epoch === ANY_EPOCH) this.#stopHold.begin();
     // This node has to know before its gateway can hold anybody back.
     await this.#link.until(patience_ms, (record) => record.epoch > epoch || record.phase === 'switching');
     this.#repaint();
@@ -353,6 +371,7 @@ export class PostgresGroup {
       isNear: (node) => zoneOf(node) === zoneOf(this.#link.self),
       report: (node) => (node === this.#link.self ? this.#member?.report() : this.#link.reports.get(node)) ?? null,
       mayServe: this.#mayServe(),
+      isHeldForStop: this.#stopHold.look(),
     });
   }
 }
