@@ -1,4 +1,4 @@
-/** Names of PostgreSQL's databases. */
+/** Names of PostgreSQL's databases, and of what the nodes keep in them. */
 
 const NAME_BYTES_MAX = 63;
 
@@ -7,6 +7,9 @@ export const GROUP_DATABASE = /^(postgres|template1)@([1-9]\d*)$/;
 
 /** What the old copy of a database is called at the end of a move. */
 export const LEAVING = 'folkmoot_moved_database';
+
+/** The event trigger in each database. The names of its functions in pg_catalog begin so too. */
+export const SUBSCRIPTION_GUARD = 'folkmoot_synchronous_subscriptions';
 
 /** As PostgreSQL cuts a name that is too long: between characters. */
 export function truncatedName(name: string): string {

@@ -8,6 +8,7 @@ import { readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
+import { SUBSCRIPTION_GUARD } from '../../base/postgres-names.ts';
 import type { Binaries } from './binaries.ts';
 import { replaceFile } from './configuration.ts';
 import { makePrivate, type ServerFolders, syncTree } from './folders.ts';
@@ -36,6 +37,20 @@ export const LEFT_BEHIND = `SELECT string_agg(format(
     'FROM pg_database WHERE datname = ''template0''', setrole, encode(convert_to(setconfig::text, 'UTF8'), 'hex')), chr(10))
   FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase WHERE datname = 'template0' AND setrole <> 0`;
 
+/** From version 17 on, pg_upgrade refuses a logical slot that has not read all commits of its database, so those get none. */
+const DATABASES_TO_CLEAR = `SELECT 'database:' || encode(namesend(datname), 'hex') FROM pg_database d
+  WHERE datallowconn AND datconnlimit <> -2 AND NOT EXISTS (SELECT FROM pg_replication_slots
+    WHERE datoid = d.oid AND current_setting('server_version_num')::int >= 170000)`;
+/**
+ * As members of a built-in extension the gateway's objects are in no dump, but their privileges are, and would not load. The
+ * gateway makes them anew in whichever version serves next.
+ */
+const DROP_HIDDEN_OBJECTS = `DO $$DECLARE object text; BEGIN FOR object IN
+  SELECT type || ' ' || identity FROM pg_depend, pg_identify_object(classid, objid, 0)
+    WHERE refclassid = 'pg_extension'::regclass AND refobjid = (SELECT oid FROM pg_extension WHERE extname = 'plpgsql')
+      AND deptype = 'e' AND identity ~ '^(pg_catalog[.])?${SUBSCRIPTION_GUARD}' ORDER BY type
+  LOOP EXECUTE 'ALTER EXTENSION plpgsql DROP ' || object; EXECUTE 'DROP ' || object; END LOOP; END$$`;
+
 /** Runs its arguments, and kills their process group when standard input closes, as it does when the node dies. */
 const TETHERED = 'exec 3<&0; { read -r line <&3; kill -KILL 0; } >/dev/null 2>&1 & "$@" </dev/null 2>&1';
 const REASON_CHARS_MAX = 600;
@@ -56,8 +71,9 @@ export async function upgradeData(options: UpgradeOptions): Promise<void> {
     for (const dataFolder of [folders.data, folders.part]) {
       guardians.push(await Guardian.start({ dataFolder, clusterName }, user));
     }
+    await dropHiddenObjects(options);
     await runUpgrade(options);
-    await restoreLeftBehind(options);
+    await runAlone(options, 'new', 'postgres', options.leftBehind.split('\n'));
   } finally {
     await Promise.all(guardians.map((guardian) => guardian.release()));
   }
@@ -106,17 +122,35 @@ function reasonIn(output: string): string {
     .slice(0, REASON_CHARS_MAX);
 }
 
-async function restoreLeftBehind({ to, folders, user, leftBehind, signal }: UpgradeOptions): Promise<void> {
+async function dropHiddenObjects(options: UpgradeOptions): Promise<void> {
+  const output = await runAlone(options, 'old', 'postgres', [DATABASES_TO_CLEAR]);
+  for (const [, hex = ''] of output.matchAll(/"database:([0-9a-f]+)"/g)) {
+    // A database without PL/pgSQL has none. After any other failure, pg_upgrade tells whether they are in its way.
+    await runAlone(options, 'old', Buffer.from(hex, 'hex').toString(), [DROP_HIDDEN_OBJECTS]).catch(() =>
+      options.signal.throwIfAborted(),
+    );
+  }
+}
+
+/** In single-user mode, where no event trigger fires and no commit waits for a standby. Resolves with what was printed. */
+async function runAlone(
+  { from, to, folders, user, signal }: UpgradeOptions,
+  which: 'old' | 'new',
+  database: string,
+  statements: readonly string[],
+): Promise<string> {
+  const [{ folder }, data] = which === 'old' ? [from, folders.data] : [to, folders.part];
   const settings = ['exit_on_error=on', 'search_path=pg_catalog', 'default_transaction_read_only=off'];
   const configuration = `config_file=${join(folders.conf, 'postgresql.conf')}`;
   const flags = [configuration, 'synchronous_standby_names=', ...settings].flatMap((setting) => ['-c', setting]);
-  const run = promisify(execFile)(join(to.folder, 'postgres'), ['--single', '-D', folders.part, ...flags, 'postgres'], {
+  const run = promisify(execFile)(join(folder, 'postgres'), ['--single', '-D', data, ...flags, '--', database], {
     cwd: '/',
     env: environment(),
     signal,
     ...asUser(user),
   });
+  const lines = statements.map((sql) => `${sql.replaceAll('\n', ' ')}\n`);
   // A server that ends early is reported by its exit code.
-  run.child.stdin?.on('error', () => undefined).end(`${leftBehind}\n`);
-  await run;
+  run.child.stdin?.on('error', () => undefined).end(lines.join(''));
+  return (await run).stdout;
 }
