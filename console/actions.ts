@@ -173,10 +173,10 @@ export function switchOver(standbys: readonly NodeStatus[], group = 1): Action {
       { name: 'node', label: 'New primary', choices: [['0', 'The best standby'], ...choicesOf(standbys)] },
       {
         name: 'force',
-        label: 'If it has no copy of a replication slot yet',
+        label: 'If it lacks a replication slot or an extension',
         choices: [
-          ['no', 'Wait, then refuse'],
-          ['yes', 'Lose the slot (--force)'],
+          ['no', 'Refuse, after waiting for slots'],
+          ['yes', 'Go on without (--force)'],
         ],
       },
     ],

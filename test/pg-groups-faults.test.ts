@@ -75,10 +75,10 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, { timeout: 2 * S
   ] as const)('%s: the node of the %s primary is killed', async ([phase, which], { annotate }) => {
     const [cluster, first] = await startCluster(3);
     const load = await startLoad(cluster);
-    // An open transaction makes the hold last.
+    // An open transaction makes the hold last, where force keeps the move from waiting for it.
     if (phase === 'holding') await (await connectTo(cluster.nodes[1] as ClusterNode, 'shop')).query('BEGIN');
     const old = (await cluster.status()).postgres?.primary;
-    const command = commandAt(first, 'pg', 'move', 'shop');
+    const command = commandAt(first, 'pg', 'move', 'shop', ...(phase === 'holding' ? ['--force'] : []));
     const isDue = (move: Move): boolean =>
       PHASES.indexOf(move.phase) >= PHASES.indexOf(phase) && move.copies.some(({ copied_bytes }) => copied_bytes > 0);
     const seen = await untilMove(cluster, isDue);
@@ -99,7 +99,7 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, { timeout: 2 * S
     const [cluster, first] = await startCluster(3);
     const load = await startLoad(cluster);
     await (await connectTo(first, 'shop')).query('BEGIN');
-    const command = commandAt(first, 'pg', 'move', 'shop');
+    const command = commandAt(first, 'pg', 'move', 'shop', '--force');
     await untilMove(cluster, ({ phase }) => phase === 'holding');
     await expect(valueIn(first, 'postgres', 'DROP DATABASE shop')).rejects.toThrow('is being moved');
     expect((await commandAt(first, 'pg', 'cancel-move')).stdout).toContain('shop stays in group 1');

@@ -172,7 +172,7 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     await valueIn(one, 'stays', 'CREATE UNLOGGED TABLE scratch ()');
     expect((await commandAt(one, 'pg', 'move', 'stays')).stderr).toContain('unlogged');
     await valueIn(one, 'stays', `DROP TABLE scratch; ${LOCK_OUT}`);
-    expect((await commandAt(one, 'pg', 'move', 'stays')).stderr).toContain('lock_out');
+    expect((await commandAt(one, 'pg', 'move', 'stays', '--force')).stderr).toContain('lock_out');
     await cluster.setDiskFull(two, true);
     const refused = await commandAt(one, 'pg', 'move', 'shop');
     await cluster.setDiskFull(two, false);
@@ -191,7 +191,15 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     const prepared = { name: 'early', text: 'ALTER ROLE anna NOCREATEDB' };
     await admin.query(prepared);
     await load.more(10);
-    const moved = await commandAt(two, 'pg', 'move', 'shop');
+    const report = await connectTo(two, 'shop', { port: two.ports.postgresRead });
+    onTestFinished(() => report.end());
+    for (const client of [admin, report]) await client.query('BEGIN; SELECT pg_sleep(1)');
+    const moving = commandAt(two, 'pg', 'move', 'shop');
+    const progress = async () => (await cluster.status()).postgresMove?.waiting ?? '';
+    await expect.poll(progress, { timeout: 60_000 }).toMatch(/backend \d+.*backend \d+/);
+    await load.more(10);
+    for (const client of [admin, report]) await client.query('COMMIT');
+    const moved = await moving;
     expect(moved).toMatchObject({ code: 0, stdout: expect.stringContaining('shop is in group 3') });
     await load.more(10);
     expect([await load.stop(), load.errors]).toEqual([[], []]);

@@ -7,7 +7,7 @@ import type { Reshaper } from '../cluster/reshape/reshaper.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
 import type { ConsoleSource } from './console-api.ts';
-import type { Checkup } from './doctor/checkup.ts';
+import type { Checkup, PostgresCheckup } from './doctor/checkup.ts';
 
 /** Whom a cluster begins with. */
 export interface FirstAccess {
@@ -40,6 +40,8 @@ export interface AdminSource {
   readonly console: ConsoleSource;
   status(): ClusterStatus;
   checkup(): Promise<Checkup>;
+  /** Enters every database, so it is not for polling. */
+  postgresCheckups(): Promise<readonly PostgresCheckup[]>;
   moves(): Promise<readonly MoveStatus[]>;
   /** True when every door serves. */
   ready(): boolean;
@@ -90,7 +92,7 @@ export interface AdminSource {
   /** `add` and `move` resolve with the new group as soon as it is in the catalog. */
   readonly postgresGroups: {
     add(): Promise<number>;
-    move(database: string): Promise<number>;
+    move(database: string, options?: PlannedOptions): Promise<number>;
     cancelMove(): Promise<void>;
   };
   /** The node's wall clock jumps, forward or back. */
@@ -113,13 +115,13 @@ export interface SqlSessionFilter {
 export interface SqlGroupAdmin {
   /**
    * Makes another node of the group the primary of PostgreSQL, the best one for 0; resolves with the new one. Unless forced, it
-   * rejects with CONFLICT rather than lose a logical slot that could be kept.
+   * rejects with CONFLICT rather than lose a logical slot that could be kept, or choose a server that lacks a library.
    */
   switchover(target: NodeId, options?: PlannedOptions): Promise<NodeId>;
   /** Replaces the data of a standby by a copy of the primary's; resolves when that has begun. */
   reinit(node: NodeId): Promise<void>;
   /** Begins a major upgrade; resolves with the epoch in which it is tried. */
-  upgrade(version: number): Promise<number>;
+  upgrade(version: number, options?: PlannedOptions): Promise<number>;
   /** A setting of PostgreSQL, on all servers; null for PostgreSQL's own value. Resolves with what takes effect after a restart. */
   set(name: string, value: string | null): Promise<readonly string[]>;
   /** How many servers are to follow the primary only to be read. */

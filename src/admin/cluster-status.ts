@@ -94,6 +94,8 @@ export interface PostgresMoveStatus {
   readonly phase: 'copying' | 'holding' | 'splitting' | 'opening' | 'cleaning' | 'done' | 'releasing' | 'cancelled';
   /** Why it is given up; empty while it is not. */
   readonly problem: string;
+  /** While the copies are ready and old transactions hold it up: which, in words. */
+  readonly waiting?: string;
   /** What each server of the new group copies: the whole old group. */
   readonly bytes: number;
   readonly copies: readonly {
@@ -130,6 +132,8 @@ export interface PostgresServerStatus {
   readonly replayed: string;
   /** Bytes of the log that it still has to replay. */
   readonly lag_bytes: number;
+  /** How often it has been copied without following the primary in between; left out below two. */
+  readonly copiesInARow?: number;
   /** What it does or waits for. */
   readonly note: string;
 }

@@ -66,7 +66,10 @@ export const ROUTES: readonly Route[] = [
     access: 'user',
     path: '/api/doctor',
     summary: 'The findings of `folkmoot doctor`: each has a code, a severity, the problem, its effect and the cure.',
-    answer: async (source) => json(200, { findings: findingsOf(await source.checkup()) }),
+    answer: async (source) => {
+      const [checkup, postgres] = await Promise.all([source.checkup(), source.postgresCheckups()]);
+      return json(200, { findings: findingsOf({ ...checkup, postgres }) });
+    },
   },
   {
     method: 'GET',
@@ -234,7 +237,7 @@ export const ROUTES: readonly Route[] = [
     access: 'superuser',
     path: '/api/postgres/switchover',
     summary:
-      '`{"node": 2}`, or `{}` for the best one: makes that node the primary of PostgreSQL. With `"force": true` it gives up replication slots that have no copy yet; `warnings` names the lost ones.',
+      '`{"node": 2}`, or `{}` for the best one: makes that node the primary of PostgreSQL. With `"force": true` it passes [obstacles](../operations/planned-changes.md); `warnings` names what is lost or left behind.',
     answer: async (source, { body }) => {
       const { node = 0 } = body;
       if (node !== 0 && !isId(node)) {
@@ -247,12 +250,15 @@ export const ROUTES: readonly Route[] = [
     method: 'POST',
     access: 'superuser',
     path: '/api/postgres/upgrade',
-    summary: '`{"version": 18}`: begins an upgrade of PostgreSQL to that major version.',
+    summary:
+      '`{"version": 18}`: begins an upgrade of PostgreSQL to that major version. `force` and `warnings` are as for a switchover.',
     answer: async (source, { body }) => {
-      if (!isId(body['version'])) {
+      const { version } = body;
+      if (!isId(version)) {
         throw new FolkmootError('BAD_REQUEST', '"version" is not a major version', 'Send {"version": 18}.');
       }
-      return json(202, { epoch: await groupIn(source, body).upgrade(body['version']) });
+      const group = groupIn(source, body);
+      return planned(body, async (options) => ({ epoch: await group.upgrade(version, options) }), 202);
     },
   },
   {
@@ -321,11 +327,13 @@ export const ROUTES: readonly Route[] = [
     method: 'POST',
     access: 'superuser',
     path: '/api/postgres/move',
-    summary: '`{"database": "shop"}`: begins to move it to a new group; see `postgresMove` in `/api/status`.',
-    answer: async (source, { body: { database } }) => {
+    summary:
+      '`{"database": "shop"}`: begins to move it to a new group; see `postgresMove` in `/api/status`. `force` and `warnings` are as for a switchover.',
+    answer: async (source, { body }) => {
+      const { database } = body;
       if (typeof database !== 'string')
         throw new FolkmootError('BAD_REQUEST', '"database" is missing', 'Send {"database": "shop"}.');
-      return json(202, { group: await source.postgresGroups.move(database) });
+      return planned(body, async (options) => ({ group: await source.postgresGroups.move(database, options) }), 202);
     },
   },
   {

@@ -6,17 +6,23 @@ export interface Obstacle {
   readonly cure: string;
   /** It stops an operation that is not forced. Any other is only a warning. */
   readonly isBlocking: boolean;
+  /** It stops a forced one too. */
+  readonly resistsForce?: boolean;
 }
 
 export interface PlannedOptions {
-  /** Go on in spite of all obstacles. */
+  /** Go on in spite of what would be lost or broken. */
   readonly force?: boolean;
   /** Is told of each obstacle that the operation passes. */
   readonly onWarning?: (warning: string) => void;
 }
 
+export function notChecked(what: string): Obstacle {
+  return { problem: `the primary did not tell in time ${what}`, cure: 'Try again.', isBlocking: false };
+}
+
 export function blockersAmong(obstacles: readonly Obstacle[], { force }: PlannedOptions): Obstacle[] {
-  return force === true ? [] : obstacles.filter(({ isBlocking }) => isBlocking);
+  return obstacles.filter(({ isBlocking, resistsForce }) => isBlocking && (force !== true || resistsForce));
 }
 
 /** Throws CONFLICT with all that block, or else warns of each. To be called before anything is changed. */
@@ -25,7 +31,8 @@ export function passObstacles(obstacles: readonly Obstacle[], options: PlannedOp
   if (blockers.length > 0) {
     const cures = [...new Set(blockers.map(({ cure }) => cure))].join(' ');
     const problems = blockers.map(({ problem }) => problem).join('; ');
-    throw new FolkmootError('CONFLICT', problems, `Nothing was changed. ${cures} To go on all the same, use --force.`);
+    const offer = blockers.some(({ resistsForce }) => resistsForce) ? '' : ' To go on all the same, use --force.';
+    throw new FolkmootError('CONFLICT', problems, `Nothing was changed. ${cures}${offer}`);
   }
   for (const { problem } of obstacles) options.onWarning?.(problem);
 }

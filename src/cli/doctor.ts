@@ -10,7 +10,7 @@ export const doctorCommand: Command = {
   name: 'doctor',
   summary: 'say what is wrong or soon will be, and how to mend it',
   details:
-    'Checks nodes, replicas, zones, disks, clocks, certificates, versions, PostgreSQL, backups and hot slots, through the node on --host. It needs no quorum. Exit code 0: nothing but advice; 1: an error, or no answer; 3: warnings only.',
+    'Checks nodes, replicas, zones, disks, clocks, certificates, versions, PostgreSQL and its extensions, backups and hot slots, through the node on --host. It needs no quorum. Exit code 0: nothing but advice; 1: an error, or no answer; 3: warnings only.',
   async run({ options, print }) {
     const findings = await askForFindings(adminClient(options));
     if (options.json) print(JSON.stringify({ findings } satisfies DoctorReport, undefined, 2));

@@ -10,6 +10,7 @@ import {
 import { count } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { type CommandContext, ExitCode } from './command.ts';
+import { requestPlanned } from './pg-planned.ts';
 import { left, table } from './table.ts';
 
 const LOOK_MS = 200;
@@ -74,8 +75,9 @@ async function addGroup(client: AdminClient, { print }: CommandContext): Promise
   throw new FolkmootError('TIMED_OUT', `group ${id} does not serve yet`, `See folkmoot pg status --group=${id}.`);
 }
 
-export async function move(client: AdminClient, [database = '']: readonly string[], { print }: CommandContext) {
-  const { group } = (await client.call('POST', '/api/postgres/move', { database })) as { group: number };
+export async function move(client: AdminClient, [database = '']: readonly string[], context: CommandContext) {
+  const { print } = context;
+  const { group } = await requestPlanned<{ group: number }>(client, 'move', { database }, context);
   print(`moving ${database} to the new group ${group}; this goes on without the command, until pg cancel-move`);
   const { phase, problem } = await untilEnded(client, group, print);
   if (phase === 'cancelled')
@@ -109,7 +111,8 @@ async function untilEnded(client: AdminClient, to: number, print: (line: string)
   }
 }
 
-function progressOf({ phase, problem, bytes, copies }: PostgresMoveStatus): string {
+function progressOf({ phase, problem, bytes, copies, waiting }: PostgresMoveStatus): string {
+  if (waiting !== undefined) return `${waiting}; other clients are served meanwhile`;
   if (phase !== 'copying') return problem === '' ? DOING[phase] : `${DOING[phase]}: ${problem}`;
   const each = copies.map(
     ({ name, copied_bytes, note }) => `${name} ${Math.floor((100 * copied_bytes) / bytes)} % (${note})`,

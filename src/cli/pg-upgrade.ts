@@ -4,21 +4,22 @@ import type { AdminClient } from '../admin/admin-client.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { type CommandContext, ExitCode } from './command.ts';
 import { chosenGroup } from './pg-groups.ts';
+import { requestPlanned } from './pg-planned.ts';
 
 const LOOK_MS = 250;
 
 export async function upgrade(
   client: AdminClient,
   [word = '']: readonly string[],
-  { options, print }: CommandContext,
+  context: CommandContext,
 ): Promise<ExitCode> {
+  const { options, print } = context;
   if (!/^[1-9]\d{0,2}$/.test(word)) {
     throw new FolkmootError('OPTION_INVALID', `"${word}" is not a major version`, 'Write folkmoot pg upgrade 18.');
   }
   const version = Number(word);
-  const { epoch } = (await client.call('POST', '/api/postgres/upgrade', { version, group: options.group })) as {
-    epoch: number;
-  };
+  const body = { version, group: options.group };
+  const { epoch } = await requestPlanned<{ epoch: number }>(client, 'upgrade', body, context);
   print(
     `upgrading to PostgreSQL ${version}; SQL is unavailable until that is done, even if this command is interrupted`,
   );

@@ -6,6 +6,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { findNode, throughNode } from './admin-host.ts';
 import { type CommandContext, type CommandGroup, ExitCode } from './command.ts';
 import { cancelMove, chosenGroup, groups, move } from './pg-groups.ts';
+import { requestPlanned } from './pg-planned.ts';
 import { listSessions, terminateSessions } from './pg-sessions.ts';
 import { upgrade } from './pg-upgrade.ts';
 import { left, right, table } from './table.ts';
@@ -27,7 +28,7 @@ export const pgCommand: CommandGroup = {
     },
     {
       syntax: 'switchover [NODE]',
-      summary: 'change the primary, without an error for clients',
+      summary: 'change the primary; running transactions get five seconds',
       run: throughNode(switchOver),
     },
     { syntax: 'readers <COUNT>', summary: 'have that many more servers for the read port', run: throughNode(readers) },
@@ -121,15 +122,12 @@ async function readers(client: AdminClient, [wanted = '']: readonly string[], { 
   return ExitCode.ok;
 }
 
-async function switchOver(client: AdminClient, [wanted]: readonly string[], { options, print }: CommandContext) {
+async function switchOver(client: AdminClient, [wanted]: readonly string[], context: CommandContext) {
+  const { options, print } = context;
   const status = await client.status();
   const target = wanted === undefined ? undefined : findNode(status, wanted).id;
-  const body = { node: target, group: options.group, force: options.force };
-  const { primary, warnings = [] } = (await client.call('POST', '/api/postgres/switchover', body)) as {
-    primary: number;
-    warnings?: string[];
-  };
-  for (const warning of warnings) print(`warning: ${warning}`);
+  const body = { node: target, group: options.group };
+  const { primary } = await requestPlanned<{ primary: number }>(client, 'switchover', body, context);
   print(`${status.nodes.find(({ id }) => id === primary)?.name ?? primary} is the primary`);
   return ExitCode.ok;
 }

@@ -10,7 +10,7 @@ import { AdminServer } from '../admin/admin-server.ts';
 import type { AdminSource, FirstAccess, SqlGroupAdmin, StoreAdmin } from '../admin/admin-source.ts';
 import { AdminToken } from '../admin/admin-token.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-status.ts';
-import type { Checkup } from '../admin/doctor/checkup.ts';
+import type { Checkup, PostgresCheckup } from '../admin/doctor/checkup.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
 import type { Timer } from '../base/clock.ts';
 import { describeError, FolkmootError, folderError, listenError } from '../base/errors.ts';
@@ -36,9 +36,11 @@ import { divideOffline } from '../doors/cql/routing/sections/offline.ts';
 import type { PostgresDoor } from '../doors/postgres/door.ts';
 import type { SessionFilter } from '../doors/postgres/session-list.ts';
 import { serveSqlBackups } from '../pg/backup/serve.ts';
+import { serveInstalledFiles } from '../pg/extensions/installed-files.ts';
 import { FIRST_GROUP, GROUP_SECTION } from '../pg/group/group-record.ts';
 import { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 import { groupsRemovalGuard } from '../pg/groups/removal-guard.ts';
+import { PlannedOperations } from '../pg/planned/planned-operations.ts';
 import { pretendFull } from '../storage/free-space.ts';
 import { Wal } from '../storage/wal.ts';
 import { adminUsers } from './admin-users.ts';
@@ -62,6 +64,7 @@ import {
 import { openStore, sparesIn, storeThreadCode } from './open-store.ts';
 import { untilNameResolves } from './own-name.ts';
 import { LocalServers } from './postgres.ts';
+import { checkGroup } from './postgres-checkups.ts';
 import { POSTGRES_PATIENCE_MS, successorsOf, untilServing } from './postgres-groups.ts';
 import { postgresStatus } from './postgres-status.ts';
 import { closeToOthers } from './private-folder.ts';
@@ -200,6 +203,7 @@ export class Node implements NodeApi, AdminSource {
     this.#audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
     this.#cluster.access.audit = this.#audit;
     this.#servers = new LocalServers(options, logger);
+    serveInstalledFiles(this.#cluster.rpc, (version) => this.#servers.binariesOf(version));
     this.#groups = new PostgresGroups({
       cluster: this.#cluster,
       clock,
@@ -391,6 +395,10 @@ export class Node implements NodeApi, AdminSource {
     return gatherCheckup(this.#cluster, this.status());
   }
 
+  postgresCheckups(): Promise<readonly PostgresCheckup[]> {
+    return Promise.all(this.#groups.all.map((group) => checkGroup(group, this.#cluster.rpc, this.#clock)));
+  }
+
   moves(): Promise<readonly MoveStatus[]> {
     return movesOf(this.#cluster);
   }
@@ -483,9 +491,10 @@ export class Node implements NodeApi, AdminSource {
 
   postgresGroup(group = FIRST_GROUP): SqlGroupAdmin {
     const { operations } = this.#groups.get(group);
+    const planned = new PlannedOperations(this.#groups.get(group), this.#cluster.rpc, this.#clock);
     return {
-      switchover: (target, options) => operations.plannedSwitchover(target, POSTGRES_PATIENCE_MS, options),
-      upgrade: (version) => operations.upgrade(version),
+      switchover: (target, options) => planned.switchover(target, POSTGRES_PATIENCE_MS, options),
+      upgrade: (version, options) => planned.upgrade(version, options),
       reinit: (node) => operations.reinit(node),
       set: (name, value) => operations.set(name, value),
       setReaders: (count) => operations.setReaders(count),
@@ -498,8 +507,8 @@ export class Node implements NodeApi, AdminSource {
     return this.postgresGroup().switchover(target, options);
   }
 
-  postgresUpgrade(version: number): Promise<number> {
-    return this.postgresGroup().upgrade(version);
+  postgresUpgrade(version: number, options?: PlannedOptions): Promise<number> {
+    return this.postgresGroup().upgrade(version, options);
   }
 
   postgresReinit(node: NodeId): Promise<void> {

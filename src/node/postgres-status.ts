@@ -1,10 +1,16 @@
 /** What `status` says about the groups of PostgreSQL servers. */
-import type { ClusterStatus, PostgresMoveStatus, PostgresStatus } from '../admin/cluster-status.ts';
+import type {
+  ClusterStatus,
+  PostgresMoveStatus,
+  PostgresServerStatus,
+  PostgresStatus,
+} from '../admin/cluster-status.ts';
 import { formatLsn } from '../base/postgres-lsn.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { LOST_SLOT_MS } from '../pg/group/slot-rules.ts';
 import { lastMove, readDatabases } from '../pg/groups/directory.ts';
 import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
+import { MOVE_WAITS } from '../pg/planned/old-transactions.ts';
 
 export function postgresStatus(
   groups: PostgresGroups,
@@ -32,7 +38,14 @@ function moveStatus(groups: PostgresGroups): PostgresMoveStatus | null {
     const copied_bytes = isCopied ? bytes : Math.min(bytes, report?.copied_bytes ?? 0);
     return { node, name, copied_bytes, note: report?.note ?? 'not heard of' };
   });
-  return { database, from, to, phase, problem, bytes, copies };
+  const source = phase === 'copying' ? groups.find(from) : undefined;
+  const remarks = source?.reportOf(source.view().primary)?.note.split('; ');
+  const waiting = remarks?.find((remark) => remark.startsWith(MOVE_WAITS));
+  return { database, from, to, phase, problem, bytes, copies, ...(waiting !== undefined && { waiting }) };
+}
+
+function repeatedCopies(copiesInARow = 0): Pick<PostgresServerStatus, 'copiesInARow'> {
+  return copiesInARow < 2 ? {} : { copiesInARow };
 }
 
 /** Null before it is formed. */
@@ -58,6 +71,7 @@ export function groupStatus(group: PostgresGroup): PostgresStatus | null {
       replayed: formatLsn(replayedLsn),
       lag_bytes: Number(end - replayedLsn),
       note,
+      ...repeatedCopies(group.reportOf(node)?.copiesInARow),
     })),
     readersWanted: record.readersWanted ?? 0,
     slots: group.slots.map(({ isActive, isInvalid, ...slot }) => ({ ...slot, active: isActive, invalid: isInvalid })),

@@ -9,7 +9,7 @@ import type { Logger } from '../base/log.ts';
 import { isLoopback } from '../base/loopback.ts';
 import { FIRST_GROUP, type GroupId, inGroup } from '../pg/group/group-record.ts';
 import type { LocalOptions } from '../pg/group/local-member.ts';
-import { findBinaries, versionOfData } from '../pg/server/binaries.ts';
+import { type Binaries, findBinaries, versionOfData } from '../pg/server/binaries.ts';
 import { isThere } from '../pg/server/folders.ts';
 import type { Row } from '../pg/server/local-server.ts';
 import { PostgresServer } from '../pg/server/postgres-server.ts';
@@ -76,6 +76,10 @@ export class LocalServers {
 
   serverOf(group: GroupId): PostgresServer | null {
     return this.#opened.get(group)?.server ?? null;
+  }
+
+  async binariesOf(version: number): Promise<Binaries | undefined> {
+    return (await this.serverOf(FIRST_GROUP)?.placeFor(version))?.binaries;
   }
 
   /** The rows of all that run. */

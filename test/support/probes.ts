@@ -79,6 +79,15 @@ export const needsPostgres = needs(
   process.env['TEST_POSTGRES_BIN'] === undefined ? 'PostgreSQL 15 or newer with psql' : 'NEWEST_POSTGRES_BIN',
 );
 
+/** Whether the build in `GATEWAY_POSTGRES_BIN` has it. */
+export function hasExtension(name: string): boolean {
+  const shared = hasPostgres ? outputOf(join(GATEWAY_POSTGRES_BIN, 'pg_config'), '--sharedir') : null;
+  return shared !== null && existsSync(join(shared.trim(), 'extension', `${name}.control`));
+}
+
+export const hasDebianExtensions = (): boolean =>
+  GATEWAY_POSTGRES_BIN.startsWith('/usr/lib/postgresql/') && ['postgis', 'pg_cron'].every(hasExtension);
+
 /** The programs of PostgreSQL 18, clients included; empty without them. */
 export const NEWEST_POSTGRES_BIN = process.env['NEWEST_POSTGRES_BIN'] ?? '';
 

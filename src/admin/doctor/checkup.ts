@@ -11,6 +11,27 @@ export interface Checkup {
   readonly vitals: readonly NodeVitals[];
   /** The newest restore point of a backup; null before the first. */
   readonly lastSeal_ms: number | null;
+  /** Left out by the console, which asks again and again. */
+  readonly postgres?: readonly PostgresCheckup[];
+}
+
+/** What the servers and databases of one group have answered. */
+export interface PostgresCheckup {
+  readonly group: number;
+  readonly servers: readonly {
+    readonly node: NodeId;
+    readonly name: string;
+    /** The extensions and libraries whose files it lacks, in words. */
+    readonly missing: readonly string[];
+    /** The libraries that it should have loaded at its start. */
+    readonly unloaded: readonly string[];
+  }[];
+  /** The databases whose event trigger for subscriptions is disabled. */
+  readonly unguarded: readonly string[];
+  /** pg_cron is installed, and the primary has no process for it. */
+  readonly isCronStopped: boolean;
+  /** The databases that did not answer in time. */
+  readonly unchecked: readonly string[];
 }
 
 /** What only a node itself knows. */
@@ -51,6 +72,12 @@ export type FindingCode =
   | 'mixed-versions'
   | 'postgres-unavailable'
   | 'postgres-standby'
+  | 'postgres-copied-again'
+  | 'postgres-extension-missing'
+  | 'postgres-library-unloaded'
+  | 'postgres-trigger-disabled'
+  | 'postgres-cron-stopped'
+  | 'postgres-unchecked'
   | 'postgres-readers'
   | 'postgres-primaries'
   | 'postgres-slot-lost'

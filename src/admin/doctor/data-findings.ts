@@ -2,6 +2,7 @@
 import { count } from '../../base/count.ts';
 import { type PostgresGroupStatus, type PostgresStatus, postgresGroupsOf } from '../cluster-status.ts';
 import type { Checkup, Finding } from './checkup.ts';
+import { extensionFindings } from './extension-findings.ts';
 
 const STANDBY_LAG_BYTES_MAX = 256e6;
 const IDLE_SLOT_BYTES_MAX = 1e9;
@@ -9,10 +10,12 @@ const IDLE_SLOT_BYTES_MAX = 1e9;
 const BACKUP_AGE_HOURS_MAX = 26;
 const HOUR_MS = 3_600_000;
 
-export function* postgresFindings({ status }: Checkup): Iterable<Finding> {
+export function* postgresFindings({ status, postgres }: Checkup): Iterable<Finding> {
   const groups = postgresGroupsOf(status);
   for (const group of groups) {
-    for (const finding of groupFindings(group)) {
+    const asked = postgres?.find((each) => each.group === group.id);
+    const installed = asked === undefined ? [] : extensionFindings(asked);
+    for (const finding of [...groupFindings(group), ...copyFindings(group), ...installed]) {
       const { problem, cure } = finding;
       const ofGroup = {
         problem: `Group ${group.id}: ${problem}`,
@@ -54,9 +57,9 @@ function* groupFindings(postgres: PostgresGroupStatus): Iterable<Finding> {
     };
     return;
   }
-  for (const { node, name, role, reader, alive, lag_bytes, note } of postgres.servers) {
+  for (const { node, name, role, reader, alive, lag_bytes, note, copiesInARow = 0 } of postgres.servers) {
     const isDown = role === 'down';
-    if (!alive || !(isDown || lag_bytes > STANDBY_LAG_BYTES_MAX)) continue;
+    if (!alive || copiesInARow >= 2 || !(isDown || lag_bytes > STANDBY_LAG_BYTES_MAX)) continue;
     const state = isDown ? 'does not follow the primary' : `is ${count(Math.round(lag_bytes / 1e6))} MB behind`;
     yield {
       code: 'postgres-standby',
@@ -69,6 +72,20 @@ function* groupFindings(postgres: PostgresGroupStatus): Iterable<Finding> {
   }
   yield* readerFindings(postgres);
   yield* slotFindings(postgres);
+}
+
+function* copyFindings({ servers }: PostgresStatus): Iterable<Finding> {
+  for (const { node, name, copiesInARow = 0 } of servers) {
+    if (copiesInARow < 2) continue;
+    yield {
+      code: 'postgres-copied-again',
+      severity: 'warning',
+      node,
+      problem: `PostgreSQL on ${name} is at its copy number ${copiesInARow} in a row: the last one broke off, was damaged, or lacked WAL that the primary no longer had`,
+      effect: 'It does not follow the primary meanwhile, and each copy loads the primary and the network.',
+      cure: 'Its node logs the cause. Repair its link or disk, or keep more WAL with "folkmoot pg set max_slot_wal_keep_size SIZE".',
+    };
+  }
 }
 
 function* readerFindings({ servers, readersWanted = 0 }: PostgresStatus): Iterable<Finding> {

@@ -87,6 +87,14 @@ test.each<[string, Checkup]>([
   ],
   ['warning postgres-standby', checkup({ postgres: { ...POSTGRES, servers: [{ ...STANDBY, lag_bytes: 1e9 }] } })],
   ['warning postgres-standby', checkup({ postgres: { ...POSTGRES, servers: [{ ...STANDBY, role: 'down' }] } })],
+  [
+    'warning postgres-copied-again',
+    checkup({ postgres: { ...POSTGRES, servers: [{ ...STANDBY, role: 'down', copiesInARow: 2 }] } }),
+  ],
+  [
+    'advice postgres-unchecked',
+    { ...checkup({}), postgres: [{ group: 1, servers: [], unguarded: [], isCronStopped: false, unchecked: ['shop'] }] },
+  ],
   ['warning backup-stale', checkup({}, {}, NOW_MS - 2 * DAY_MS)],
   ['error restore-incomplete,warning clock-skew', checkup({ restoring: 'everything' }, { clockAhead_ms: 5_000 })],
 ])('finds "%s"', (found, given) => {

@@ -168,7 +168,7 @@ export const COMMAND_OPTIONS = {
     default: false,
     placeholder: '',
     description:
-      'Recover although the folder knows of no node that is lost; switch over although a replication slot would be lost.',
+      'Recover although the folder knows of no node that is lost; switch over, move or upgrade in spite of what that loses or breaks.',
     commands: ['recover', 'pg'],
     reloadable: false,
     flagOnly: true,

@@ -156,3 +156,16 @@ test('the operator hears when another standby has taken over', async () => {
   });
   expect(warnings).toEqual([expect.stringMatching(/in place of n2.*read, idle/)]);
 });
+
+test('a standby on a drained node takes over only when it is named, or no other can', async () => {
+  const operations = withCopies(() => ({ 2: BOTH, 3: BOTH }));
+  const warnings: string[] = [];
+  const options = { onWarning: (each: string) => warnings.push(each) };
+  operations.isDrained = (node) => node === 2;
+  expect(await operations.switchover(0, 20_000)).toBe(3);
+  expect(await operations.plannedSwitchover(0, 20_000, options)).toBe(3);
+  expect(await operations.plannedSwitchover(2, 20_000, options)).toBe(2);
+  operations.isDrained = () => true;
+  expect(await operations.plannedSwitchover(0, 20_000, options)).toBe(2);
+  expect(warnings).toEqual(Array(2).fill('n2 takes over although it is drained'));
+});

@@ -1,4 +1,5 @@
 /** What operators ask of the group, through any node. */
+import { assert } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { blockersAmong, type Obstacle, type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
@@ -10,7 +11,15 @@ import type { GroupLink } from './group-link.ts';
 import { awaitsStandby, type GroupPicture, type ServerPicture } from './group-picture.ts';
 import { type GroupRecord, hasNode, membersOf } from './group-record.ts';
 import { hidesWarnings, refusalAfterTrial } from './setting-rules.ts';
-import { bestSuccessor, reportedSlots, type SlotAtStake, slotObstacles, UNKNOWN_SLOTS } from './successor.ts';
+import {
+  bestSuccessor,
+  drainedSuccessor,
+  preferring,
+  reportedSlots,
+  type SlotAtStake,
+  slotObstacles,
+  UNKNOWN_SLOTS,
+} from './successor.ts';
 import { upgradeObstacle } from './upgrade.ts';
 
 const TICK_MS = 25;
@@ -21,6 +30,9 @@ const SLOT_LOOK_MS = 500;
 /** Resolves with null when the primary does not answer. */
 type SlotReader = (record: GroupRecord) => Promise<readonly SlotAtStake[] | null>;
 
+/** What stands in the way of that successor, beside slots. */
+type ObstaclesOf = (node: NodeId) => readonly Obstacle[];
+
 interface SwitchoverPlan {
   readonly record: GroupRecord;
   readonly successor: ServerPicture;
@@ -29,6 +41,8 @@ interface SwitchoverPlan {
 }
 
 export class GroupOperations {
+  /** Whether that node is to lead nothing. */
+  isDrained: (node: NodeId) => boolean = () => false;
   readonly #link: GroupLink;
   readonly #view: () => GroupPicture;
   readonly #slotsOf: SlotReader;
@@ -45,13 +59,19 @@ export class GroupOperations {
   }
 
   /** As `switchover`, for an operator: it waits for the copies of slots, and rejects with CONFLICT when they do not come. */
-  async plannedSwitchover(target: NodeId, patience_ms: number, options: PlannedOptions = {}): Promise<NodeId> {
+  async plannedSwitchover(
+    target: NodeId,
+    patience_ms: number,
+    options: PlannedOptions = {},
+    obstaclesOf: ObstaclesOf = () => [],
+  ): Promise<NodeId> {
     const { clock } = this.#link;
     const record = this.#record();
     const end_ms = clock.monotonic_ms() + patience_ms / 2;
-    await this.#prepare(await this.#untilUnblocked(record, target, end_ms, options), patience_ms);
+    const unblocked = () => this.#untilUnblocked(record, target, end_ms, options, obstaclesOf);
+    await this.#prepare(await unblocked(), patience_ms);
     // Again, since a slot may have been made during the checkpoint.
-    const plan = await this.#untilUnblocked(record, target, end_ms, options);
+    const plan = await unblocked();
     passObstacles(plan.obstacles, options);
     const primary = await this.#switch(plan, patience_ms);
     if (primary !== plan.successor.node && plan.slots.length > 0) {
@@ -68,23 +88,29 @@ export class GroupOperations {
     target: NodeId,
     end_ms: number,
     options: PlannedOptions,
+    obstaclesOf: ObstaclesOf,
   ): Promise<SwitchoverPlan> {
     const { clock } = this.#link;
     for (;;) {
       const slots = await this.#slotsOf(record);
       if (this.#record().epoch !== record.epoch)
         throw new FolkmootError('CONFLICT', 'the primary has changed meanwhile', 'See folkmoot pg status.');
-      const plan = this.#plan(target, slots ?? this.#reportedSlots());
-      const obstacles = slots === null && this.#canCopySlots() ? [UNKNOWN_SLOTS, ...plan.obstacles] : plan.obstacles;
+      const isAble = (node: NodeId): boolean => blockersAmong(obstaclesOf(node), {}).length === 0;
+      const candidates = preferring(preferring(this.#standbys(target), isAble), (node) => !this.isDrained(node));
+      const plan = this.#plan(candidates, slots ?? this.#reportedSlots());
+      const lasting = obstaclesOf(plan.successor.node);
+      const unknown = slots === null && this.#canCopySlots() ? [UNKNOWN_SLOTS] : [];
+      const obstacles = [...unknown, ...plan.obstacles, ...lasting];
       if (blockersAmong(obstacles, options).length === 0) return { ...plan, obstacles };
-      if (clock.monotonic_ms() >= end_ms) passObstacles(obstacles, options);
+      if (clock.monotonic_ms() >= end_ms || blockersAmong(lasting, options).length > 0)
+        passObstacles(obstacles, options);
       await new Promise<void>((resolve) => clock.after(SLOT_LOOK_MS, resolve));
     }
   }
 
   /** Resolves when another node is primary; the best one for a `target` of 0. No slot holds it up. */
   async switchover(target: NodeId, patience_ms: number): Promise<NodeId> {
-    const plan = this.#plan(target, this.#reportedSlots());
+    const plan = this.#plan(this.#standbys(target), this.#reportedSlots());
     await this.#prepare(plan, patience_ms);
     return this.#switch(plan, patience_ms);
   }
@@ -103,22 +129,27 @@ export class GroupOperations {
     return reportedSlots(this.#link.reportOf(this.#link.record?.primary ?? 0));
   }
 
-  #plan(target: NodeId, slots: readonly SlotAtStake[]): SwitchoverPlan {
+  /** At least one. Those of drained nodes come last, and otherwise those that have replayed least. */
+  #standbys(target: NodeId): ServerPicture[] {
+    const drained = ({ node }: ServerPicture): number => Number(this.isDrained(node));
+    const standbys = this.#view()
+      .servers.filter(({ node, role, isAlive }) => role === 'standby' && isAlive && (target === 0 || node === target))
+      .sort((a, b) => drained(a) - drained(b) || Number(b.replayedLsn - a.replayedLsn));
+    if (standbys.length > 0) return standbys;
+    const who = target === 0 ? 'no server follows the primary' : `node ${target} does not follow the primary`;
+    throw new FolkmootError('CONFLICT', `${who} at the moment`, 'See folkmoot pg status.');
+  }
+
+  #plan(candidates: readonly ServerPicture[], slots: readonly SlotAtStake[]): SwitchoverPlan {
     const record = this.#record();
-    const { servers } = this.#view();
-    const wanted = servers
-      .filter(({ node, role, isAlive }) => role === 'standby' && isAlive && (target === 0 || node === target))
-      .sort((a, b) => Number(b.replayedLsn - a.replayedLsn));
     const best = this.successorAmong(
-      wanted.map(({ node }) => node),
+      candidates.map(({ node }) => node),
       slots,
     );
-    const successor = wanted.find(({ node }) => node === best);
-    if (successor === undefined) {
-      const who = target === 0 ? 'no server follows the primary' : `node ${target} does not follow the primary`;
-      throw new FolkmootError('CONFLICT', `${who} at the moment`, 'See folkmoot pg status.');
-    }
+    const successor = candidates.find(({ node }) => node === best);
+    assert(successor !== undefined, 'there is a candidate');
     const obstacles = slotObstacles(slots, successor.name, this.#link.reportOf(successor.node), this.#canCopySlots());
+    if (this.isDrained(successor.node)) obstacles.push(drainedSuccessor(successor.name));
     return { record, successor, slots, obstacles };
   }
 
@@ -172,14 +203,15 @@ export class GroupOperations {
     throw new FolkmootError('CONFLICT', answer?.problem ?? `node ${node} does not answer`, 'See folkmoot pg status.');
   }
 
-  /** Begins a major upgrade. Resolves with the epoch in which it is tried. */
-  async upgrade(version: number): Promise<number> {
+  /** Begins a major upgrade. Resolves with the epoch in which it is tried. `approve` may reject, once all nodes are able. */
+  async upgrade(version: number, approve: () => Promise<void>): Promise<number> {
     const ask = (node: NodeId) => this.#link.ask(node, { type: 'prepare', epoch: 0, version });
     const obstacle = await upgradeObstacle(this.#link.cluster.view().nodes, ask);
     if (obstacle !== '') {
       throw new FolkmootError('CONFLICT', obstacle, 'Every node must be up and have the programs of both versions.');
     }
     const epoch = this.#link.record?.epoch ?? 0;
+    await approve();
     await this.#link.change({ type: 'upgrade', epoch, version });
     return epoch + 1;
   }

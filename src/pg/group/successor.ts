@@ -18,6 +18,19 @@ export const UNKNOWN_SLOTS: Obstacle = {
   isBlocking: true,
 };
 
+export function drainedSuccessor(name: string): Obstacle {
+  return { problem: `${name} takes over although it is drained`, cure: 'Name another node.', isBlocking: false };
+}
+
+/** The good ones, or all where none is good. */
+export function preferring<Server extends { readonly node: NodeId }>(
+  servers: readonly Server[],
+  isGood: (node: NodeId) => boolean,
+): readonly Server[] {
+  const good = servers.filter(({ node }) => isGood(node));
+  return good.length > 0 ? good : servers;
+}
+
 /** A report does not tell which slots are copied, so all are taken to be. */
 export function reportedSlots(primary: MemberReport | null): SlotAtStake[] {
   const valid = (primary?.slots ?? []).filter(({ isInvalid }) => !isInvalid);

@@ -4,9 +4,11 @@
  */
 import { describeError } from '../../base/errors.ts';
 import type { ChangeOptions } from '../../cluster/catalog/catalog.ts';
+import { askServer } from '../group/ask-server.ts';
 import type { GroupOptions } from '../group/group-link.ts';
 import { FIRST_GROUP, guestName, voterName } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
+import { OldTransactionWait } from '../planned/old-transactions.ts';
 import type { WireClient } from '../server/wire-client.ts';
 import { DatabaseSql, type FoundDatabase } from './database-sql.ts';
 import { hasHandedOver, type ListedRecords, type Move, openMove, readDatabases, readGroups } from './directory.ts';
@@ -65,6 +67,8 @@ export class DatabaseKeeper {
   #announced: { readonly stage: string; readonly isDone: Promise<boolean> } | null = null;
   /** Null before it has begun, and after a failure. */
   #closingOthers: Promise<void> | null = null;
+  /** Of the present stage. */
+  #oldTransactions: OldTransactionWait | null = null;
 
   constructor(parts: KeeperParts, group: PostgresGroup, epoch: number) {
     this.#parts = parts;
@@ -76,6 +80,7 @@ export class DatabaseKeeper {
   /** For `status`; empty when all is well. */
   get remark(): string {
     const move = openMove(this.#parts.records());
+    if (move?.phase === 'copying' && this.#oldTransactions !== null) return this.#oldTransactions.remark;
     if (move === null || this.#obstacle !== '' || !this.#sql.fence.isQueued) return this.#obstacle;
     return notLocked(
       move,
@@ -110,7 +115,7 @@ export class DatabaseKeeper {
   /** Resolves with the obstacle. `left`: a move that has taken a database away. */
   async #prepareToOpen(left: Move | null): Promise<string> {
     try {
-      if (this.#group.id !== FIRST_GROUP) await this.#parts.noteRoles((sql) => this.#current.run(sql));
+      if (this.#group.id !== FIRST_GROUP) await this.#parts.noteRoles((sql) => this.#current.ask(sql));
     } catch (error) {
       return `the roles are not noted: ${describeError(error).text}`;
     }
@@ -135,6 +140,7 @@ export class DatabaseKeeper {
     if (stage !== this.#stage) {
       this.#stage = stage;
       this.#stageSince_ms = now_ms;
+      this.#oldTransactions = null;
       this.#feed.reset(guestsOf(records())?.from === this.#group.id);
     } else if (now_ms < this.#due_ms) return;
     this.#isBusy = true;
@@ -252,7 +258,7 @@ export class DatabaseKeeper {
     const find = (which: 'moving' | 'others'): Promise<FoundDatabase[]> => this.#find(move, which);
     return {
       obstacle: () => this.#current.obstacle(move),
-      areCopiesNear: () => this.#areCopiesNear(move),
+      isTimeToHold: () => this.#isTimeToHold(move),
       holdClients: async () => {
         await Promise.all([holdClients(move), this.#announce(move)]);
       },
@@ -299,19 +305,25 @@ export class DatabaseKeeper {
   }
 
   /** A new segment of the log is begun, since the promotion copies the last one and standbys fetch it whole. */
-  async #areCopiesNear({ voters }: Move): Promise<boolean> {
+  async #isTimeToHold(move: Move): Promise<boolean> {
+    const { voters } = move;
     const end = BigInt(this.#group.member?.report().replayed ?? 0);
     const replicas = (await this.#group.server?.replication()) ?? [];
     const near = replicas.filter(({ replayed }) => replayed > 0n && end - replayed <= LAG_BYTES_MAX);
-    if (
-      !this.#areAmong(
-        voters,
-        near.map(({ applicationName }) => applicationName),
-      )
-    )
-      return false;
+    const names = near.map(({ applicationName }) => applicationName);
+    if (!this.#areAmong(voters, names)) return false;
+    if (!move.isForced && !(await this.#haveOldTransactionsEnded(move))) return false;
     await Promise.all([this.#current.switchLog(), this.#current.fence.connect()]);
     return this.#reach(voters, await this.#current.mark());
+  }
+
+  /** On the standbys too, whose copy of the database is dropped. */
+  #haveOldTransactionsEnded({ oid }: Move): Promise<boolean> {
+    const { clock } = this.#parts;
+    const running = this.#group.view().servers.filter(({ role }) => role !== 'down');
+    const servers = running.map(({ node, name }) => ({ name, ask: askServer(this.#group, node, clock) }));
+    this.#oldTransactions ??= new OldTransactionWait(clock);
+    return this.#oldTransactions.isOver(oid, servers);
   }
 
   /** Whether they have flushed so far, in time. */

@@ -1,10 +1,11 @@
 /** The databases of one primary, as moves read and change them. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { LEAVING } from '../../base/postgres-names.ts';
+import { blockersAmong } from '../../base/obstacles.ts';
 import { ownParameters } from '../../base/postgres-own-session.ts';
-import { changesRoles } from '../../base/postgres-role-changes.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import type { Ask } from '../group/ask-server.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
+import { findObstacles } from '../planned/obstacle-list.ts';
 import { quotedName } from '../server/configuration.ts';
 import type { Row } from '../server/local-server.ts';
 import { LastingClient } from '../server/sessions.ts';
@@ -23,19 +24,6 @@ const LOCK_TIMEOUT = '2s';
 const BACKEND_LOOK_MS = 2;
 const FRESH = 'folkmoot_fresh_postgres';
 const FORMER = 'folkmoot_former_postgres';
-
-const obstacles = (oid: string): string => `SELECT problem FROM (VALUES
-  (EXISTS (SELECT FROM pg_subscription), 'its group has a subscription, which would run in both groups'),
-  (EXISTS (SELECT FROM pg_tablespace WHERE oid >= 16384), 'its group has a tablespace'),
-  (EXISTS (SELECT FROM pg_database WHERE datname = '${LEAVING}'), 'its group has a database ${LEAVING}, a name that moves need'),
-  (EXISTS (SELECT FROM pg_replication_slots WHERE datoid = ${oid}), 'it has a replication slot, which would be lost'),
-  (EXISTS (SELECT FROM pg_prepared_xacts x JOIN pg_database d ON d.datname = x.database WHERE d.oid = ${oid}),
-    'it has a prepared transaction'),
-  (EXISTS (SELECT FROM pg_ls_dir('base/${oid}') file WHERE right(file, 5) = '_init'),
-    'it has an unlogged table or sequence, whose contents would be lost')) found (is_so, problem) WHERE is_so`;
-
-const MAY_CHANGE_ROLES = `SELECT proname, prosrc FROM pg_proc
-  WHERE oid >= 16384 AND prosrc ~* 'grant|revoke|(create|alter|drop)[[:space:]]+(role|user|group)'`;
 
 /** In a copy of a group. Their workers would take changes away from the group that has them. */
 const FORGET_SUBSCRIPTIONS = `DELETE FROM pg_subscription;
@@ -107,19 +95,21 @@ export class DatabaseSql {
     return Number((await this.#query('SELECT sum(pg_database_size(oid)) FROM pg_database'))[0]?.[0]);
   }
 
-  /** Why it cannot move; empty when it can. */
-  async obstacle({ oid, database }: Pick<Move, 'oid' | 'database'>): Promise<string> {
+  /** Why a move that has begun cannot go on; empty when it can. */
+  async obstacle({ oid, database, isForced }: Move): Promise<string> {
     const found = (await this.list()).find((each) => each.oid === oid && each.name === database);
     if (found === undefined) return 'it was dropped or renamed';
-    return (await this.#query(obstacles(oid)))[0]?.[0] ?? (found.isOpen ? this.#functionObstacle(database) : '');
+    const obstacles = await findObstacles({ operation: 'move', oid, database, isOpen: found.isOpen }, this.ask);
+    return blockersAmong(obstacles, { force: isForced === true })
+      .map(({ problem }) => problem)
+      .join('; ');
   }
 
-  async #functionObstacle(database: string): Promise<string> {
+  readonly ask: Ask = async (sql, database = 'postgres') => {
+    if (database === 'postgres') return this.#query(sql);
     const client = await this.#open(database);
-    const rows = await client.query(MAY_CHANGE_ROLES).finally(() => client.close());
-    const [name] = rows.find(([, body]) => changesRoles(body ?? '')) ?? [];
-    return name === undefined ? '' : `its function ${name} changes roles, which works only in the first group`;
-  }
+    return client.query(sql).finally(() => client.close());
+  };
 
   /** Resolves with where it ends in the log, when a quorum has it. */
   async mark(): Promise<bigint> {
@@ -159,10 +149,6 @@ export class DatabaseSql {
       if (found.isOpen) await this.close([found]).catch(() => undefined);
     };
     await this.fence.resume(found.name, (sql) => this.#query(sql), clear);
-  }
-
-  run(sql: string): Promise<readonly Row[]> {
-    return this.#query(sql);
   }
 
   /** Durable with the next commit. */

@@ -25,7 +25,7 @@ export type DirectoryRequest =
   | { readonly type: 'add-group'; readonly voters: readonly Voter[]; readonly firstHas: readonly string[] }
   | ({ readonly type: 'begin-move'; readonly firstHas: readonly string[] } & Pick<
       Move,
-      'database' | 'oid' | 'from' | 'voters' | 'bytes'
+      'database' | 'oid' | 'from' | 'voters' | 'bytes' | 'isForced'
     >)
   | { readonly type: 'cancel-move' }
   /** Changes nothing. As a fenced change, it is answered when no node acts on an older phase. */

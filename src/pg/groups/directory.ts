@@ -46,6 +46,8 @@ export interface Move {
   readonly voters: readonly Voter[];
   /** What each of them has to copy. */
   readonly bytes: number;
+  /** It waits for no transaction, and passes the obstacles that force can. A primary of release 0.3 ignores this. */
+  readonly isForced?: true;
   readonly phase: MovePhase;
   /** Goes up with every hold. */
   readonly attempt: number;

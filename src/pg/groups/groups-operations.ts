@@ -1,10 +1,15 @@
 /** What operators ask about several groups, through any node. Whatever can be refused is refused before anything changes. */
+import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
 import { ClusterVersion, versionObstacle } from '../../cluster/cluster-version.ts';
-import type { NodeView } from '../../cluster/view.ts';
+import type { Rpc } from '../../cluster/transport/rpc.ts';
+import type { NodeId, NodeView } from '../../cluster/view.ts';
 import type { GroupCluster } from '../group/group-link.ts';
-import type { GroupId, Voter } from '../group/group-record.ts';
+import type { GroupId, GroupRecord, Voter } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
+import { fileObstacles } from '../planned/file-obstacles.ts';
+import { findObstacles } from '../planned/obstacle-list.ts';
 import { DatabaseSql } from './database-sql.ts';
 import { type ListedRecords, readGroups, STANDARD_DATABASES } from './directory.ts';
 import type { DirectoryRequest } from './directory-rules.ts';
@@ -19,17 +24,21 @@ interface Groups {
   change(request: DirectoryRequest): Promise<unknown>;
 }
 
+type Cluster = GroupCluster & { readonly rpc: Rpc };
+
 /** Beside a copy: its log, and what is written until the end. */
 const COPY_FACTOR = 1.2;
 const SERVER_BYTES = 256 * 1024 * 1024;
 
 export class GroupsOperations {
   readonly #groups: Groups;
-  readonly #cluster: GroupCluster;
+  readonly #cluster: Cluster;
+  readonly #clock: Clock;
 
-  constructor(groups: Groups, cluster: GroupCluster) {
+  constructor(groups: Groups, cluster: Cluster, clock: Clock) {
     this.#groups = groups;
     this.#cluster = cluster;
+    this.#clock = clock;
   }
 
   /** Resolves when the group is in the catalog; it serves a few seconds later. */
@@ -39,25 +48,41 @@ export class GroupsOperations {
   }
 
   /** Resolves with the new group when the move has begun. */
-  async move(database: string): Promise<GroupId> {
+  async move(database: string, options: PlannedOptions = {}): Promise<GroupId> {
     if (STANDARD_DATABASES.includes(database)) {
       const cure = 'Copy its tables into a database of their own.';
       throw new FolkmootError('BAD_REQUEST', `every group has its own database "${database}"`, cure);
     }
     const source = this.#groups.get(this.#groups.ownerOf(database));
-    const plan = await onPrimary(source, async (sql) => {
+    const plan = await onPrimary(source, async (sql, record) => {
       const found = (await sql.list()).find(({ name }) => name === database);
       if (found === undefined)
         throw new FolkmootError('NOT_FOUND', `there is no database "${database}"`, 'See folkmoot pg groups.');
       const { oid, isOpen } = found;
-      const obstacle = isOpen ? await sql.obstacle({ oid, database }) : 'it allows no connections';
-      if (obstacle !== '')
-        throw new FolkmootError('CONFLICT', `"${database}" cannot move: ${obstacle}`, 'Change that, and try again.');
-      return { database, oid, from: source.id, bytes: await sql.bytes() };
+      if (!isOpen)
+        throw new FolkmootError(
+          'CONFLICT',
+          `"${database}" cannot move: it allows no connections`,
+          'Change that, and try again.',
+        );
+      const obstacles = await findObstacles({ operation: 'move', oid, database, isOpen }, sql.ask);
+      const bytes = await sql.bytes();
+      const voters = await this.#place(source, bytes);
+      const missingFiles = await fileObstacles(
+        { rpc: this.#cluster.rpc, clock: this.#clock, record, ask: sql.ask },
+        { servers: voters, mayBePrimary: (node: NodeId) => node === voters[0]?.node, database },
+      );
+      passObstacles([...obstacles, ...missingFiles.values()], options);
+      return {
+        database,
+        oid,
+        from: source.id,
+        bytes,
+        voters,
+        ...(options.force === true && { isForced: options.force }),
+      };
     });
-    const voters = await this.#place(source, plan.bytes);
-    const firstHas = await this.#firstHas();
-    return (await this.#groups.change({ type: 'begin-move', ...plan, voters, firstHas })) as GroupId;
+    return (await this.#groups.change({ type: 'begin-move', ...plan, firstHas: await this.#firstHas() })) as GroupId;
   }
 
   async cancelMove(): Promise<void> {
@@ -103,13 +128,16 @@ export class GroupsOperations {
   }
 }
 
-async function onPrimary<T>(group: PostgresGroup, work: (sql: DatabaseSql) => Promise<T>): Promise<T> {
+async function onPrimary<T>(
+  group: PostgresGroup,
+  work: (sql: DatabaseSql, record: GroupRecord) => Promise<T>,
+): Promise<T> {
   const { record } = group;
   if (record?.phase !== 'serving')
     throw new FolkmootError('UNAVAILABLE', `group ${group.id} has no primary at the moment`, 'See folkmoot pg status.');
   const sql = new DatabaseSql(group, record.primary);
   try {
-    return await work(sql);
+    return await work(sql, record);
   } finally {
     sql.end();
   }

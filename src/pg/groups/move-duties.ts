@@ -7,8 +7,8 @@ import type { MoveOutcome } from './move-rules.ts';
 export interface MoveSite {
   /** Why the database cannot move; empty when it can. */
   obstacle(): Promise<string>;
-  /** Whether all servers of the new group follow closely. */
-  areCopiesNear(): Promise<boolean>;
+  /** Whether all servers of the new group follow closely, and no old transaction would keep clients waiting. */
+  isTimeToHold(): Promise<boolean>;
   /** Resolves when no gateway begins a transaction in the database, and those that ran have ended or had their time. */
   holdClients(): Promise<void>;
   /**
@@ -53,7 +53,7 @@ export function doDuty(move: Move, group: GroupId, site: MoveSite): Promise<Move
 async function asSource(move: Move, site: MoveSite): Promise<MoveOutcome | null> {
   switch (move.phase) {
     case 'copying':
-      if (!(await site.areCopiesNear())) return null;
+      if (!(await site.isTimeToHold())) return null;
       return failureOf(await site.obstacle()) ?? DONE;
     case 'holding': {
       if (site.phaseFor_ms() > HOLDING_MS)

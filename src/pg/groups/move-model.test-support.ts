@@ -135,7 +135,7 @@ export async function runMove(seed: number, mistake: Mistake = {}): Promise<Move
     };
     const site: MoveSite = {
       obstacle: async () => '',
-      areCopiesNear: () => turn().then(() => copied.every((length) => length > 0)),
+      isTimeToHold: () => turn().then(() => copied.every((length) => length > 0)),
       holdClients: turn,
       close: (which) => write(which === 'moving' ? 'close' : 'close others', false),
       fence: async () => undefined,

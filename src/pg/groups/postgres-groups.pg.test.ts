@@ -4,14 +4,13 @@ import { silentLogger } from '../../base/log.ts';
 import type { ChangeOptions } from '../../cluster/catalog/catalog.ts';
 import { RealClock } from '../../node/real-clock.ts';
 import { RelayThreads } from '../../node/relay-threads.ts';
-import type { GroupCluster } from '../group/group-link.ts';
 import { GROUP_KEY } from '../group/group-record.ts';
 import { needsPostgres, oneValue, PATIENCE, systemUser, until, useServers } from '../server/postgres.test-support.ts';
 import { lastMove, MOVE_KEY } from './directory.ts';
 import type { DirectoryRequest } from './directory-rules.ts';
 import { MOVE, TestCatalog, VOTERS } from './move-model.test-support.ts';
 import { guestsOf } from './move-rules.ts';
-import { type LocalServers, PostgresGroups } from './postgres-groups.ts';
+import { type GroupsOptions, type LocalServers, PostgresGroups } from './postgres-groups.ts';
 import { recoverGroups } from './recovered-groups.ts';
 
 /** Those of node 2, which hears of no other. */
@@ -46,7 +45,7 @@ async function groupsOn(
         return result;
       },
     },
-  } as unknown as GroupCluster;
+  } as unknown as GroupsOptions['cluster'];
   const liveness = {
     supportFrom: () => 1,
     supportFor: () => 1,

@@ -8,9 +8,10 @@
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
+import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { type GroupAnswer, type GroupCall, type MemberReport, serveGroupCalls } from '../group/group-calls.ts';
-import { changeSection, type GroupOptions } from '../group/group-link.ts';
+import { changeSection, type GroupCluster, type GroupOptions } from '../group/group-link.ts';
 import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, readGroup } from '../group/group-record.ts';
 import type { LocalOptions } from '../group/local-member.ts';
 import { PostgresGroup } from '../group/postgres-group.ts';
@@ -38,6 +39,10 @@ export interface LocalServers {
   remove(group: GroupId): Promise<void>;
 }
 
+export interface GroupsOptions extends GroupOptions {
+  readonly cluster: GroupCluster & { readonly rpc: Rpc; isDrained(node: NodeId): boolean };
+}
+
 const TICK_MS = 25;
 const QUIESCE_MS = 5_000;
 const SERVING_MS = 1_000;
@@ -49,7 +54,7 @@ export class PostgresGroups {
   readonly operations: GroupsOperations;
   /** It holds its clients back when a primary changes or a database moves. */
   gateway: Gateway | null = null;
-  readonly #options: GroupOptions;
+  readonly #options: GroupsOptions;
   readonly #groups = new Map<GroupId, PostgresGroup>();
   readonly #keepers = new Map<GroupId, DatabaseKeeper>();
   readonly #listeners = new Set<() => void>();
@@ -65,11 +70,11 @@ export class PostgresGroups {
   #timer: Timer | undefined;
   #unwatch: () => void = () => undefined;
 
-  constructor(options: GroupOptions) {
+  constructor(options: GroupsOptions) {
     const { cluster, clock, logger } = options;
     this.#options = options;
     this.first = this.#add(FIRST_GROUP);
-    this.operations = new GroupsOperations(this, cluster);
+    this.operations = new GroupsOperations(this, cluster, clock);
     this.#keeperParts = {
       clock,
       logger,
@@ -185,6 +190,7 @@ export class PostgresGroups {
       remark: () => this.#keepers.get(id)?.remark ?? '',
       answerOthers: (call) => this.#answer(id, call),
     });
+    group.operations.isDrained = (node) => this.#options.cluster.isDrained(node);
     this.#groups.set(id, group);
     return group;
   }

@@ -1,0 +1,60 @@
+/** Findings about what is installed in one group's servers and databases. */
+import { listed } from '../../base/listed.ts';
+import { SUBSCRIPTION_GUARD } from '../../base/postgres-names.ts';
+import type { Finding, PostgresCheckup } from './checkup.ts';
+
+export function* extensionFindings({
+  servers,
+  unguarded,
+  isCronStopped,
+  unchecked,
+}: PostgresCheckup): Iterable<Finding> {
+  for (const { node, name, missing, unloaded } of servers) {
+    if (missing.length > 0) {
+      yield {
+        code: 'postgres-extension-missing',
+        severity: 'warning',
+        node,
+        problem: `PostgreSQL on ${name} lacks ${listed(missing)}`,
+        effect: 'Statements that need those files fail on that server, and a failover may make it the primary.',
+        cure: 'Install the same packages as on the other machines. For a preloaded library, restart the node afterwards.',
+      };
+    } else if (unloaded.length > 0) {
+      yield {
+        code: 'postgres-library-unloaded',
+        severity: 'warning',
+        node,
+        problem: `PostgreSQL on ${name} has not loaded ${listed(unloaded)} of shared_preload_libraries`,
+        effect: 'Such an extension does not work on that server, even when it becomes the primary.',
+        cure: 'Restart the node. If that does not help, its log says why PostgreSQL runs without your settings.',
+      };
+    }
+  }
+  if (isCronStopped) {
+    yield {
+      code: 'postgres-cron-stopped',
+      severity: 'warning',
+      problem: 'the scheduler of pg_cron does not run on the primary',
+      effect: 'No job is started.',
+      cure: 'With pg_cron in shared_preload_libraries, run "folkmoot pg switchover" or restart the node of the primary.',
+    };
+  }
+  if (unguarded.length > 0) {
+    yield {
+      code: 'postgres-trigger-disabled',
+      severity: 'warning',
+      problem: `the event trigger ${SUBSCRIPTION_GUARD} is disabled in ${listed(unguarded)}`,
+      effect: 'For its first half second, a subscription there can confirm rows that a failover loses.',
+      cure: `Run ALTER EVENT TRIGGER ${SUBSCRIPTION_GUARD} ENABLE ALWAYS there.`,
+    };
+  }
+  if (unchecked.length > 0) {
+    yield {
+      code: 'postgres-unchecked',
+      severity: 'advice',
+      problem: `there was no answer in time from ${listed(unchecked)}`,
+      effect: 'Extensions and event triggers were not checked there.',
+      cure: 'Try again when the primary is less busy, and no transaction locks a system catalog.',
+    };
+  }
+}

@@ -1,0 +1,65 @@
+/** What `folkmoot doctor` asks the PostgreSQL servers themselves. It enters every database, so nothing repeats it unasked. */
+import type { PostgresCheckup } from '../admin/doctor/checkup.ts';
+import type { Clock } from '../base/clock.ts';
+import { SUBSCRIPTION_GUARD } from '../base/postgres-names.ts';
+import type { Rpc } from '../cluster/transport/rpc.ts';
+import { askInstalledFiles } from '../pg/extensions/installed-files.ts';
+import {
+  askDatabases,
+  type DatabaseAnswers,
+  describeFile,
+  FILES_OF_DATABASE,
+  lacks,
+  librariesIn,
+  librariesSetIn,
+  neededFiles,
+} from '../pg/extensions/needed-files.ts';
+import { askServer } from '../pg/group/ask-server.ts';
+import type { PostgresGroup } from '../pg/group/postgres-group.ts';
+
+const PRELOADED = 'shared_preload_libraries';
+const OF_DATABASE = `${FILES_OF_DATABASE} UNION SELECT 'disabled', '' FROM pg_event_trigger
+  WHERE evtname = '${SUBSCRIPTION_GUARD}' AND evtenabled IN ('D', 'R')
+  UNION SELECT 'unscheduled', '' FROM pg_extension
+  WHERE extname = 'pg_cron' AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'pg_cron launcher')`;
+
+export async function checkGroup(group: PostgresGroup, rpc: Rpc, clock: Clock): Promise<PostgresCheckup> {
+  const { settings = {}, version = 0 } = group.record ?? {};
+  const databases = checkDatabases(group, clock);
+  const living = group.view().servers.filter(({ isAlive }) => isAlive);
+  const servers = living.map(async ({ node, name }) => {
+    const [files, loaded] = await Promise.all([
+      askInstalledFiles(rpc, node, version),
+      askServer(
+        group,
+        node,
+        clock,
+      )(`SHOW ${PRELOADED}`).then(
+        (rows) => librariesIn(rows[0]?.[0] ?? ''),
+        () => null,
+      ),
+    ]);
+    const missing = neededFiles(settings, await databases).filter((file) => lacks(files, file));
+    const unloaded = librariesSetIn(settings, PRELOADED).filter((library) => loaded?.includes(library) === false);
+    return { node, name, missing: missing.map(describeFile), unloaded };
+  });
+  const { rows, unchecked } = await databases;
+  const thatAre = (wanted: string): string[] =>
+    [...rows].filter(([, found]) => found.some(([kind]) => kind === wanted)).map(([name]) => name);
+  const isCronStopped = thatAre('unscheduled').length > 0;
+  return {
+    group: group.id,
+    servers: await Promise.all(servers),
+    unguarded: thatAre('disabled'),
+    isCronStopped,
+    unchecked,
+  };
+}
+
+/** A group without a primary is a finding of its own. */
+async function checkDatabases(group: PostgresGroup, clock: Clock): Promise<DatabaseAnswers> {
+  const { primary } = group.view();
+  if (primary === 0) return { rows: new Map(), unchecked: [] };
+  const answers = askDatabases(askServer(group, primary, clock), OF_DATABASE, clock);
+  return answers.catch(() => ({ rows: new Map(), unchecked: ['any database'] }));
+}
