@@ -17,6 +17,10 @@ const GATEWAY = [
   'test/postgres-{failover,functions,pooling,session-state,sharing,statements,subscription-guard,users}.test.ts',
 ];
 
+/** These run once more on the system's PostgreSQL, whose extensions are others (test/support/furnished-database.ts). */
+const WITH_EXTENSIONS = ['test/postgres-{as-plain,functions,session-state}.test.ts'];
+const FURNISHED = { TEST_POSTGRES_FURNISHED: '1' };
+
 /** A slow machine needs longer than vitest's second to reach a state. */
 const expect = { poll: { timeout: 30_000 } };
 
@@ -61,12 +65,13 @@ export default defineConfig({
         },
       },
       { test: { ...endToEnd, name: 'end-to-end', include: ['test/*.test.ts'], exclude: [NINE_NODES] } },
+      { test: { ...endToEnd, name: 'extensions', include: WITH_EXTENSIONS, env: FURNISHED } },
       { test: { ...endToEnd, name: 'nine-nodes', include: [NINE_NODES], sequence: { groupOrder: 1 } } },
       {
         test: {
           name: 'newest-postgres',
           include: GATEWAY,
-          env: { TEST_POSTGRES_BIN: NEWEST_POSTGRES },
+          env: { TEST_POSTGRES_BIN: NEWEST_POSTGRES, ...FURNISHED },
           environment: 'node',
           expect,
           testTimeout: 300_000,

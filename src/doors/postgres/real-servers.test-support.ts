@@ -9,6 +9,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
+import { furnish, furnishedSettings, isFurnished } from '../../../test/support/furnished-database.ts';
 import { GATEWAY_POSTGRES_BIN } from '../../../test/support/probes.ts';
 import type { Availability, PostgresServers, PostgresView, ServerView } from './servers.ts';
 
@@ -29,7 +30,7 @@ max_wal_senders = 5
 log_min_messages = fatal
 client_min_messages = notice
 restart_after_crash = off
-`;
+${isFurnished ? furnishedSettings() : ''}`;
 
 export class RealServer {
   readonly node: number;
@@ -46,6 +47,7 @@ export class RealServer {
     run('initdb', '-D', server.data, '-U', 'postgres', '-A', 'trust', '--locale=C.UTF-8', '-E', 'UTF8', '--no-sync');
     writeFileSync(join(server.data, 'postgresql.auto.conf'), SETTINGS + settings);
     await server.start();
+    if (isFurnished) furnish((sql, database) => server.sql(sql, database));
     return server;
   }
 
