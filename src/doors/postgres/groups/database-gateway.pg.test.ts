@@ -1,20 +1,23 @@
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { hasDebianExtensions } from '../../../../test/support/probes.ts';
 import { newRole, type Role } from '../../../cluster/access/role.ts';
 import { Service } from '../../../cluster/view.ts';
 import { PASSWORD, startGateway, TestNodes } from '../gateway.test-support.ts';
+import { Probe } from '../pool/probe.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { hasPostgres, needsPostgres, RealServer, TestServers } from '../real-servers.test-support.ts';
 import { RoleSync } from '../roles/role-keeper.ts';
 import type { PostgresDirectory } from '../servers.ts';
 
 const WAIT = { timeout: 30_000 };
+const WITH_CRON = 'shared_preload_libraries = pg_cron\ncron.database_name = shop';
 
 describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout: 60_000 }, () => {
   let server: RealServer;
 
   beforeAll(async () => {
-    server = await RealServer.primary(1);
+    server = await RealServer.primary(1, hasDebianExtensions() ? WITH_CRON : '');
     server.sql('CREATE DATABASE shop');
   }, 60_000);
 
@@ -62,6 +65,17 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
     };
     return { door, client, login, hold, split, arrive, shop: door.databaseOf('shop') };
   }
+
+  test.skipIf(!hasDebianExtensions())('its reads cost no other query for PostGIS and pg_cron', async () => {
+    server.sql('CREATE EXTENSION postgis; CREATE EXTENSION pg_cron', 'shop');
+    const { client, arrive } = await beginMove();
+    await arrive();
+    await client.query('SELECT');
+    const asked = vi.spyOn(Probe.prototype, 'ask');
+    onTestFinished(() => asked.mockRestore());
+    for (let count = 0; count < 20; count++) await client.query('SELECT ST_Point(1, 2)');
+    expect(asked.mock.calls.filter(([sql]) => /EXECUTE question|emit_message/.test(sql)).length).toBe(0);
+  });
 
   test('its clients wait until the new group has opened it', async () => {
     const { door, client, arrive } = await beginMove();

@@ -93,7 +93,9 @@ export class CommitGuard {
     this.writes.sweep();
     this.#quorum.sweep();
     for (const [probe, until_ms] of this.#probes) if (probe.epoch !== routes.epoch || now_ms > until_ms) probe.end();
-    for (const [database, { askedAt_ms, changingUntil_ms, waiting }] of this.#findings) {
+    for (const [database, { askedAt_ms, changingUntil_ms, waiting, lowers, nextSurvey }] of this.#findings) {
+      // It holds only the word of a move.
+      if (lowers === null && nextSurvey !== this.#survey) continue;
       const isOld = now_ms - Math.max(askedAt_ms, changingUntil_ms) > 2 * REFRESH_MS;
       if ((isOld || isRestoring) && waiting === null) this.#findings.delete(database);
     }

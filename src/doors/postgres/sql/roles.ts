@@ -16,9 +16,9 @@ const SELF = /^(?:current_user|current_role|session_user)$/;
 /** They would keep the nodes out. */
 const LOSES = new Set(['nologin', 'nosuperuser', 'rename']);
 
-/** Of PostgreSQL's own extensions: those with volatile functions, none of which runs a statement. */
-const HARMLESS_LIBRARIES =
-  'pgcrypto,uuid-ossp,pg_stat_statements,pg_trgm,pg_buffercache,pg_prewarm,pgstattuple,amcheck';
+/** They have volatile functions or dynamic SQL, but run no statement that their caller gives. A job of pg_cron has no client. */
+const HARMLESS_EXTENSIONS = `pgcrypto,uuid-ossp,pg_stat_statements,pg_trgm,pg_buffercache,pg_prewarm,pgstattuple,amcheck,
+  unaccent,postgis,postgis_raster,postgis_topology,pg_cron,vector`;
 
 /**
  * Gives a row if a function of the database may change roles: by its text, an extension's too, or because it has none that can be
@@ -26,12 +26,13 @@ const HARMLESS_LIBRARIES =
  * Of extensions' functions in C, those are left out that are immutable, or that only PostgreSQL can call.
  */
 export const FIND_ROLE_CHANGERS = `SELECT FROM pg_proc p JOIN pg_language l ON l.oid = prolang
-  WHERE ${IS_USERS_FUNCTION} AND CASE WHEN lanname IN ('sql', 'plpgsql', 'internal')
+  LEFT JOIN pg_depend d ON classid = 'pg_proc'::regclass AND objid = p.oid AND deptype = 'e'
+  LEFT JOIN pg_extension e ON e.oid = d.refobjid
+  WHERE ${IS_USERS_FUNCTION} AND CASE WHEN extname = ANY ('{${HARMLESS_EXTENSIONS}}') THEN false
+    WHEN lanname IN ('sql', 'plpgsql', 'internal')
     THEN prosrc ~* ${asLiteral(`${ROLES_HIDDEN.source}|${DYNAMIC.source}|${DEFINES_FUNCTIONS.source}`)}
-    WHEN lanname <> 'c' OR NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_proc'::regclass AND objid = p.oid AND deptype = 'e')
-    THEN true
-    ELSE provolatile <> 'i' AND NOT 'internal'::regtype = ANY (proargtypes)
-      AND replace(coalesce(probin, ''), '$libdir/', '') <> ALL ('{${HARMLESS_LIBRARIES}}') END LIMIT 1`;
+    WHEN lanname <> 'c' OR extname IS NULL THEN true
+    ELSE provolatile <> 'i' AND NOT 'internal'::regtype = ANY (proargtypes) END LIMIT 1`;
 
 /** CREATE, ALTER, DROP ROLE, USER and GROUP. */
 export function lookAtRole(tokens: readonly Token[], effects: MutableEffects): void {
