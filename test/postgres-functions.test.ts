@@ -10,6 +10,7 @@ import {
   RealServer,
   TestServers,
 } from '../src/doors/postgres/real-servers.test-support.ts';
+import { hasDebianExtensions } from './support/probes.ts';
 
 const WAIT = { timeout: 15_000 };
 
@@ -41,6 +42,9 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
 
   const body = (statements: string, parameters = '') =>
     `CREATE FUNCTION f(${parameters}) RETURNS void LANGUAGE plpgsql AS $$BEGIN ${statements}; END$$`;
+  const trigger = (statements: string) => `CREATE TABLE t (n int);
+    CREATE FUNCTION g() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN ${statements}; RETURN NULL; END$$;
+    CREATE TRIGGER g AFTER INSERT ON t EXECUTE FUNCTION g()`;
   const pinned = () => door.poolRows().reduce((sum, { clientsPinned }) => sum + clientsPinned, 0);
   const settled = () => expect.poll(() => door.poolRows()[0]?.clientsActive === pinned(), WAIT).toBe(true);
 
@@ -85,9 +89,7 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     ['a function', 'SELECT f()'],
     ['a trigger', 'INSERT INTO t DEFAULT VALUES'],
   ])('the role that %s has set stays', async (_what, call) => {
-    const clients = await begin(`${body('SET ROLE pg_monitor')}; CREATE TABLE t ();
-      CREATE FUNCTION g() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM f(); RETURN NULL; END';
-      CREATE TRIGGER g AFTER INSERT ON t EXECUTE FUNCTION g()`);
+    const clients = await begin(`${body('SET ROLE pg_monitor')}; ${trigger('PERFORM f()')}`);
     await clients[0].ask(ask(call));
     expect(await answers(clients, 'SELECT current_user')).toEqual(['pg_monitor', 'postgres']);
   });
@@ -172,12 +174,27 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     expect(await other.value('SELECT 1')).toBe('1');
   });
 
-  test('a function that nobody calls costs no question, and no session at a failover', async () => {
-    const clients = await begin(body('SET search_path = b; CREATE TEMP TABLE mine ()'));
+  const LEAVES = 'SET search_path = b; CREATE TEMP TABLE mine ()';
+  test.for([
+    ['a function that nobody calls', body(LEAVES), 'SELECT 1'],
+    ['a trigger', trigger(LEAVES), 'SELECT count(*) FROM t'],
+    [
+      'PostGIS',
+      'CREATE EXTENSION postgis; CREATE TABLE t (g geometry)',
+      'INSERT INTO t VALUES (ST_Point(1, 2)) RETURNING 1',
+    ],
+    [
+      'PostGIS and a trigger',
+      `CREATE EXTENSION postgis; ${trigger(LEAVES)}`,
+      'SELECT ST_AsText(ST_Buffer(ST_Point(1, 2), 1))',
+    ],
+  ] as const)('%s: no question, and no session lost at a failover', async ([what, definitions, sql], { skip }) => {
+    skip(what.startsWith('PostGIS') && !hasDebianExtensions(), 'needs PostGIS');
+    const clients = await begin(definitions);
     await surveyed(clients[0]);
     const work = vi.spyOn(ServerConnection.prototype, 'work');
     onTestFinished(() => work.mockRestore());
-    for (const client of [...clients, ...clients]) await client.value('SELECT 1');
+    for (const client of [...clients, ...clients]) await client.value(sql);
     expect(work.mock.calls.filter(([sql]) => /catalog.pg_(locks|settings)/.test(sql))).toEqual([]);
     failOver();
     for (const client of clients) expect(await client.value('SELECT 1')).toBe('1');
@@ -191,6 +208,17 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
       "CREATE FUNCTION g(n int) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT ' || chr(n) || '()'; END$$",
       'SELECT g(102)',
     ],
+    [
+      'a quoted name',
+      "CREATE FUNCTION g(n int) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE format('SELECT %I()', chr(n)); END$$",
+      'SELECT g(102)',
+    ],
+    [
+      'a trigger behind a view',
+      `${trigger('PERFORM f()')}; CREATE FUNCTION h() RETURNS int LANGUAGE sql AS 'INSERT INTO t VALUES (1) RETURNING n';
+        CREATE VIEW v AS SELECT h()`,
+      'TABLE v',
+    ],
   ])('a setting of a function that %s calls outlasts a hand-over', async (_what, definition, call) => {
     const [one, other] = await begin(body("SET app.tenant = 'b'"), 1);
     await surveyed(one);
@@ -200,15 +228,18 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     expect([await other.value(TENANT), await one.value(TENANT)]).toEqual(['', 'b']);
   });
 
-  test('a failover ends a session that may have unasked state, and none that has gone idle', async () => {
-    const [one, other] = await begin(`${body("SET app.tenant = 'b'")}; CREATE VIEW v AS SELECT f()::text`);
+  test.each([
+    ['a view', `${body("SET app.tenant = 'b'")}; CREATE VIEW v AS SELECT f()::text`, 'TABLE v', 'b'],
+    ['a trigger that sets', trigger("SET app.tenant = 'b'"), 'INSERT INTO t VALUES (1)', 'b'],
+    ['a trigger that only seems to', trigger('UPDATE t -- all rows\n SET n = 2'), 'INSERT INTO t VALUES (1)', ''],
+  ])('sessions outlive a failover right after %s', async (_what, definitions, call, tenant) => {
+    const [one, other] = await begin(definitions);
     await surveyed(one);
-    await other.value('TABLE v');
-    await expect.poll(() => door.first.sessions.get(other.processId)?.settings.get('app.tenant'), WAIT).toBe('b');
-    await one.value('TABLE v');
+    await other.value('SELECT 1');
+    await one.ask(ask(call));
+    await settled();
     failOver();
-    await expect(one.value(TENANT)).rejects.toThrow('57P01');
-    expect(await other.value(TENANT)).toBe('b');
+    expect([await other.value(TENANT), await one.value(TENANT)]).toEqual(['', tenant]);
   });
 
   test.each([

@@ -8,7 +8,7 @@ import { fieldOf } from '../protocol/messages.ts';
 import { CallGraph, wordsIn } from '../sql/call-graph.ts';
 import { dottedNamesIn, leavesOf, type PossibleState, possibleStateOf } from '../sql/session-state.ts';
 import { IS_USERS_FUNCTION } from '../sql/subscriptions.ts';
-import { RUNS_ANY_SQL } from '../sql/weak-commits.ts';
+import { QUERY_RUNNERS } from '../sql/weak-commits.ts';
 import type { PoolKind } from './kinds.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { Rows, ServerConnection } from './server-connection.ts';
@@ -24,7 +24,8 @@ const dependencies = (
   FROM pg_catalog.pg_depend WHERE ${side}classid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND ${side}objid >= 16384 AND ${condition})`;
 /** Two lists of oids: the functions that something depends on, and those of extensions. */
 const USES = `SET LOCAL statement_timeout = 0; SELECT ${dependencies('ref', 'true')}, ${dependencies('', "deptype = 'e'")}`;
-const DYNAMIC = new RegExp(RUNS_ANY_SQL, 'i');
+/** Even a quoted name can be that of a function. */
+const DYNAMIC = new RegExp(`\\b(?:execute\\b|spi_|${QUERY_RUNNERS.join('|')})`, 'i');
 /** Bodies come in pieces that fit a row, and overlap by more than any call takes. */
 const PIECE_CHARS = 500_000;
 const OVERLAP_CHARS = 4_000;
@@ -129,8 +130,8 @@ export class FunctionSurvey {
         const isOfExtension = ofExtensions?.has(routine.oid) ?? false;
         const isUsed = attached?.has(routine.oid) ?? true;
         // A user's trigger function is about to get its trigger, which no read fires.
-        const isAttached = routine.isTrigger ? this.#kind === 'primary' && (isUsed || !isOfExtension) : isUsed;
-        return { ...routine, isAttached, isOfExtension };
+        const isFired = routine.isTrigger && this.#kind === 'primary' && (isUsed || !isOfExtension);
+        return { ...routine, isAttached: isUsed && !routine.isTrigger, isFired, isOfExtension };
       }),
     );
     this.customSettings = [...new Set(names)];

@@ -6,8 +6,6 @@ import type { NodeId } from '../../../cluster/view.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { ServerConnection } from './server-connection.ts';
 
-/** A failover ends a session that is suspected of state and unasked, so those are asked sooner. */
-const SUSPECTED_IDLE_MS = 500;
 const IDLE_MS = 5_000;
 /** While others wait, a session that comes back faster than a hand-over takes keeps its backend for a turn within these bounds. */
 const TURN_TRANSACTIONS_MAX = 8;
@@ -20,15 +18,13 @@ const ROUND_TRIPS = 2;
 
 /** A session's hold on the idle backend that it has used last. */
 export interface Claim {
-  /** Bits of `Leaves`: what functions that it may have reached can leave. */
-  readonly suspected: number;
   /** When its last request ended, and how long its client had paused before that one. */
   readonly answeredAt_ms: number;
   readonly pause_ms: number;
   /** When its first transaction on this backend ended, and how many there were. */
   readonly since_ms: number;
   readonly transactions: number;
-  /** Ends the claim, later: the backend is given back, pinned or closed. Unless `isThorough`, asks only for locks and `suspected`. */
+  /** Ends the claim, later: the backend is given back, pinned or closed. Unless `isThorough`, asks only for locks. */
   ask(connection: ServerConnection, isThorough: boolean): void;
   notified(bytes: Buffer): void;
   lost(): void;
@@ -57,7 +53,8 @@ export class HandOver {
 
   /** How many idle backends of a server are claimed, those that are being asked included. */
   claimedOn(node: NodeId): number {
-    let count = this.#askedOn(node);
+    let count = 0;
+    for (const connection of this.#asked) if (connection.node === node) count += 1;
     for (const connection of this.#idle) if (connection.node === node && connection.claim !== null) count += 1;
     return count;
   }
@@ -76,14 +73,13 @@ export class HandOver {
     return this.#asked.delete(connection);
   }
 
-  /** Up to `wanted` sessions need a backend there. Those without suspicion share a question, so all of them are asked. */
-  free(node: NodeId, wanted: number, longestWait_ms: number): void {
+  /** Sessions need a backend there. All share one question, so all are asked. */
+  free(node: NodeId, longestWait_ms: number): void {
     const { clock } = this.#host;
     for (let at = 0; at < this.#idle.length; ) {
       const connection = this.#idle[at] as ServerConnection;
       const { claim } = connection;
-      if (claim === null || connection.node !== node || (claim.suspected !== 0 && this.#askedOn(node) >= wanted))
-        at += 1;
+      if (claim === null || connection.node !== node) at += 1;
       else if (longestWait_ms < QUEUE_MS_MAX && this.#hasTurn(claim)) {
         if (!this.#awaitsPause) clock.after(PAUSE_MS_MAX, this.#pauseEnded);
         this.#awaitsPause = true;
@@ -95,22 +91,15 @@ export class HandOver {
   /** Ten times a second. */
   sweep(): void {
     for (const connection of this.#idle.filter(({ claim }) => claim !== null)) {
-      const timeout_ms = connection.claim?.suspected === 0 ? IDLE_MS : SUSPECTED_IDLE_MS;
-      if (this.#host.now_ms - connection.idleSince_ms >= timeout_ms) this.ask(connection, true);
+      if (this.#host.now_ms - connection.idleSince_ms >= IDLE_MS) this.ask(connection, true);
     }
   }
 
-  #hasTurn({ suspected, transactions, since_ms, answeredAt_ms, pause_ms }: Claim): boolean {
+  #hasTurn({ transactions, since_ms, answeredAt_ms, pause_ms }: Claim): boolean {
     const { clock, lockHolders } = this.#host;
-    const handOver_ms = suspected === 0 ? ROUND_TRIPS * lockHolders.roundTrip_ms : PAUSE_MS_MAX;
+    const handOver_ms = ROUND_TRIPS * lockHolders.roundTrip_ms;
     if (transactions >= TURN_TRANSACTIONS_MAX || pause_ms >= Math.min(handOver_ms, PAUSE_MS_MAX)) return false;
     const now_ms = clock.monotonic_ms();
     return now_ms - since_ms < TURN_MS_MAX && now_ms - answeredAt_ms < PAUSE_MS_MAX;
-  }
-
-  #askedOn(node: NodeId): number {
-    let count = 0;
-    for (const connection of this.#asked) if (connection.node === node) count += 1;
-    return count;
   }
 }

@@ -11,7 +11,7 @@ export const OWN_SETTINGS = `SELECT pg_catalog.current_setting('folkmoot.pool_mo
   pg_catalog.pg_is_in_recovery(), ${oidOf('session_user')}, ${oidOf('current_user')},
   pg_catalog.has_parameter_privilege(session_user, 'block_size', 'alter system'),
   pg_catalog.current_setting('synchronous_commit'), pg_catalog.current_setting('client_min_messages'),
-  ${LACKS_TRIGGER}`;
+  ${LACKS_TRIGGER}, pg_catalog.current_setting('max_connections')`;
 
 /** 0 for a setting that is missing or no positive number. */
 export function countOf(setting: string | null | undefined): number {
@@ -20,8 +20,9 @@ export function countOf(setting: string | null | undefined): number {
 
 /** CONNECTION LIMIT. It is for clients, which the gateways count; PostgreSQL counts the connections of pools. */
 export const ROLE_IS_FULL = 'too many connections for role';
-/** cannot_connect_now, too_many_connections, admin_shutdown */
-const PASSING = new Set(['57P03', '53300', '57P01']);
+export const TOO_MANY_CONNECTIONS = '53300';
+/** With cannot_connect_now and admin_shutdown. */
+const PASSING = new Set(['57P03', TOO_MANY_CONNECTIONS, '57P01']);
 /** Closed, dropped, and a cancelled wait for its lock (pg/groups/database-fence.ts). */
 export const OF_OLD_COPY = new Set(['55000', '3D000', '57014']);
 

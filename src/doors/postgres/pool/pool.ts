@@ -19,7 +19,15 @@ import { ensureTrigger } from '../subscription-keeper.ts';
 import { FunctionSurvey } from './function-survey.ts';
 import { HandOver } from './hand-over.ts';
 import type { PoolKind, PoolMode } from './kinds.ts';
-import { codeOf, countOf, isPassing, OF_OLD_COPY, OWN_SETTINGS, ROLE_IS_FULL } from './opening.ts';
+import {
+  codeOf,
+  countOf,
+  isPassing,
+  OF_OLD_COPY,
+  OWN_SETTINGS,
+  ROLE_IS_FULL,
+  TOO_MANY_CONNECTIONS,
+} from './opening.ts';
 import type { PoolContext } from './pool-context.ts';
 import { type ClientIdentity, type ConnectionOwner, ServerConnection } from './server-connection.ts';
 
@@ -294,7 +302,7 @@ export class Pool implements ConnectionOwner {
   /** Closes the connection that was used least recently, to make room for another pool. */
   closeOneIdle(node: NodeId): boolean {
     const at = this.#idle.findIndex((connection) => connection.node === node && connection.claim === null);
-    if (at < 0) this.handOver.free(node, 1, Number.POSITIVE_INFINITY);
+    if (at < 0) this.handOver.free(node, Number.POSITIVE_INFINITY);
     const [connection] = at < 0 ? [] : this.#idle.splice(at, 1);
     if (connection === undefined) return false;
     this.#remove(connection);
@@ -339,7 +347,8 @@ export class Pool implements ConnectionOwner {
       }
       const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid, isSuperuser, ...settings] =
         rows[0] ?? [];
-      const [commits, level, lacksTrigger] = settings;
+      const [commits, level, lacksTrigger, serverLimit] = settings;
+      this.#host.room.noteLimit(connection.node, countOf(serverLimit));
       // A standby that is behind may still have an old role of the same name, or a superuser who has been demoted.
       const beganAsSuperuser =
         isSuperuser === 't' || (oid === roleOid && connection.reportedValues.get('is_superuser') === 'on');
@@ -389,6 +398,7 @@ export class Pool implements ConnectionOwner {
       return;
     }
     if (fieldOf(error, 0, error.length, 'M')?.startsWith(ROLE_IS_FULL) === true) this.#host.spareConnections(this.user);
+    if (codeOf(error) === TOO_MANY_CONNECTIONS) this.#grow();
     // It starts, or has no room: that passes. Everything else would be the same the next time.
     if (isPassing(error) || this.#isNotThereYet(error)) return;
     if (codeOf(error) === '55000' && this.#host.wasArriving?.(connection.openedAt_ms) === true) return;
@@ -432,7 +442,7 @@ export class Pool implements ConnectionOwner {
     for (const { node, claimed, waitingSince_ms } of [...this.#waiting]) {
       const waited_ms = now_ms - waitingSince_ms;
       if (waited_ms < LEAVING_MS) break;
-      if (!claimed) this.handOver.free(node || routes.primary, 1, waited_ms);
+      if (!claimed) this.handOver.free(node || routes.primary, waited_ms);
       else if (node !== 0 && node !== claimed.node) claimed.destroy();
     }
   }
@@ -558,14 +568,13 @@ export class Pool implements ConnectionOwner {
     }
     let lacksRoom = false;
     while (wanted > 0 && !this.#isResting && this.#opening.size < opening_max && this.#hasRoom(node)) {
-      // Pools would close each other's connections for ever, only to save questions.
-      if (!room.hasSpace(node) && this.handOver.claimedOn(node) >= wanted) break;
+      if (this.handOver.claimedOn(node) >= wanted && !room.hasPlenty(node)) break;
       lacksRoom = !room.take(node, this);
       if (lacksRoom) break;
       this.#open(node);
       wanted -= 1;
     }
-    if (wanted > 0) this.handOver.free(node, wanted, this.longestWait_ms(now_ms));
+    if (wanted > 0) this.handOver.free(node, this.longestWait_ms(now_ms));
     if (lacksRoom) this.#foundNoRoom();
   }
 

@@ -3,6 +3,8 @@ import type { NodeId } from '../../../cluster/view.ts';
 
 /** Connections to a server for other pools, where one pool may have more than all should. */
 const BESIDE_POOL = 10;
+/** Of `max_connections`: what all nodes together may fill only to save hand-overs. */
+const PLENTY_SHARE = 0.6;
 
 export interface Tenant {
   readonly size: number;
@@ -17,11 +19,14 @@ export interface Tenant {
 export class ServerRoom {
   readonly #pools: ReadonlyMap<string, Tenant>;
   readonly #default_max: number;
+  readonly #countNodes: () => number;
+  readonly #limits = new Map<NodeId, number>();
   readonly #counts = new Map<NodeId, number>();
   /** The smallest pool that has found no room there. */
   readonly #turnedAway = new Map<NodeId, Tenant>();
 
-  constructor(pools: ReadonlyMap<string, Tenant>, default_max: number) {
+  constructor(pools: ReadonlyMap<string, Tenant>, default_max: number, countNodes: () => number) {
+    this.#countNodes = countNodes;
     this.#pools = pools;
     this.#default_max = default_max;
   }
@@ -57,8 +62,25 @@ export class ServerRoom {
     return other.waitingCount > 0 ? other : null;
   }
 
+  /** `limit`: the server's `max_connections`. */
+  noteLimit(node: NodeId, limit: number): void {
+    this.#limits.set(node, limit);
+  }
+
+  /** Whether a pool may grow beside idle connections, without taking what other pools and nodes need. */
+  hasPlenty(node: NodeId): boolean {
+    const share = (PLENTY_SHARE * (this.#limits.get(node) ?? 0)) / this.#countNodes();
+    return (this.#counts.get(node) ?? 0) < share && this.#hasSpace(node);
+  }
+
+  /** An idle connection there is claimed no more, so a pool that lacks room can close it. */
+  offer(node: NodeId): void {
+    if (this.#hasSpace(node)) return;
+    for (const pool of this.#pools.values()) if (pool.waitingCount > 0) pool.serve();
+  }
+
   /** Whether one more connection fits without closing another. */
-  hasSpace(node: NodeId): boolean {
+  #hasSpace(node: NodeId): boolean {
     let set_max = 0;
     let usual_max = this.#default_max;
     for (const pool of this.#pools.values()) {
@@ -69,7 +91,7 @@ export class ServerRoom {
   }
 
   #makeRoom(node: NodeId): boolean {
-    if (this.hasSpace(node)) return true;
+    if (this.#hasSpace(node)) return true;
     for (const pool of this.#pools.values()) if (pool.waitingCount === 0 && pool.closeOneIdle(node)) return true;
     return false;
   }

@@ -38,11 +38,11 @@ export class SharedQuestion {
     if (line === undefined || line.probe.isClosed) {
       line = { probe: new Probe(this.#host, node), waiting: [done], isAsking: false, askedAt_ms: 0 };
       this.#lines.set(node, line);
-      this.#send(line, true);
+      this.#sendSoon(line, true);
       return;
     }
     line.waiting.push(done);
-    if (!line.isAsking) this.#send(line, false);
+    if (!line.isAsking) this.#sendSoon(line, false);
   }
 
   /** Ten times a second, and when roles have moved. */
@@ -58,6 +58,16 @@ export class SharedQuestion {
 
   end(): void {
     for (const { probe } of this.#lines.values()) probe.end();
+  }
+
+  /** A pool asks for all its idle backends in a row. */
+  #sendSoon(line: Line, isFirst: boolean): void {
+    line.isAsking = true;
+    line.askedAt_ms = this.#host.now_ms;
+    queueMicrotask(() => {
+      if (line.probe.isClosed) for (const done of line.waiting.splice(0)) done(null);
+      else this.#send(line, isFirst);
+    });
   }
 
   #send(line: Line, isFirst: boolean): void {

@@ -4,7 +4,7 @@
  *
  * Invariants:
  * 1. A claimed backend serves no other session, and its session uses no other backend.
- * 2. A session that loses its claimed backend is ended if `suspected` is not 0: it might go on without its lock.
+ * 2. What a statement or the survey of functions suggests was asked for before (settling.ts), so a session outlives its claimed backend.
  */
 import type { Claim } from '../pool/hand-over.ts';
 import type { Pool } from '../pool/pool.ts';
@@ -26,12 +26,10 @@ export interface ClaimingSession {
   notify(bytes: Buffer): void;
   /** The backend has something that cannot move, and is the session's own from now on. */
   pinTo(connection: ServerConnection, reason: PinReason): void;
-  stateLost(): void;
 }
 
 export class BackendClaim implements Claim {
   connection: ServerConnection | null = null;
-  suspected = 0;
   answeredAt_ms = 0;
   pause_ms = 0;
   since_ms = 0;
@@ -55,16 +53,10 @@ export class BackendClaim implements Claim {
     if (connection.isClosed) this.lost();
   }
 
-  /** The session uses the backend again, unasked. */
+  /** The session uses the backend again, unasked, or has ended. */
   suspend(): void {
     if (this.connection !== null) this.connection.claim = null;
     this.connection = null;
-  }
-
-  /** Cleaning ends neither a function's prepared statements nor its links, so these are still asked for. */
-  sessionClosed(): void {
-    if (this.connection !== null && this.suspected & Leaves.unmovable) this.#session.pool.handOver.ask(this.connection);
-    else this.#end();
   }
 
   notified(bytes: Buffer): void {
@@ -72,41 +64,30 @@ export class BackendClaim implements Claim {
   }
 
   lost(): void {
-    const { suspected } = this;
     this.#end();
-    if (suspected !== 0) this.#session.stateLost();
     this.#host.transactionEnded();
   }
 
   ask(connection: ServerConnection, isThorough: boolean): void {
-    const leaves = isThorough ? Leaves.anything : this.suspected;
-    if (this.suspected & Leaves.unmovable) {
-      this.#askBackend(connection, leaves);
-      return;
-    }
     this.#host.lockHolders.ask(connection.node, (holders) => {
       if (connection.isClosed) return;
       if (holders?.includes(` ${connection.processId} `)) this.#answered(connection, 'advisory');
-      else this.#askBackend(connection, holders === null ? leaves | Leaves.unmovable : leaves);
+      else if (holders === null || isThorough) this.#askBackend(connection, isThorough);
+      else this.#answered(connection, null);
     });
   }
 
-  #askBackend(connection: ServerConnection, leaves: number): void {
-    if (leaves & Leaves.unmovable) {
-      const isSuspected = (this.suspected & Leaves.unmovable) !== 0;
-      const dblinkSchema = isSuspected ? this.#session.pool.functions.dblinkSchema : null;
-      const withSettings = (leaves & Leaves.listedSettings) !== 0;
-      connection.work(restQuery(connection.user, connection.roleOid, withSettings, dblinkSchema), (error, rows) => {
-        if (connection.isClosed) return;
-        // A role that may not read the catalogs is not pinned for that alone.
-        if (error === null ? rows[0]?.[0] !== 'f' : isSuspected) this.#answered(connection, 'function');
-        else this.#askBackend(connection, (error === null ? leaves : this.suspected) & Leaves.settings);
-      });
-    } else if (leaves === 0 || this.#session.isClosed) this.#answered(connection, null);
-    else
-      this.#reader.read(connection, leaves, (isRead) =>
-        isRead ? this.#answered(connection, null) : connection.destroy(),
-      );
+  #askBackend(connection: ServerConnection, withSettings: boolean): void {
+    connection.work(restQuery(connection.user, connection.roleOid, withSettings, null), (error, rows) => {
+      if (connection.isClosed) return;
+      // A role that may not read the catalogs is not pinned for that alone.
+      if (error === null && rows[0]?.[0] !== 'f') this.#answered(connection, 'function');
+      else if (error !== null || !withSettings || this.#session.isClosed) this.#answered(connection, null);
+      else
+        this.#reader.read(connection, Leaves.settings, (isRead) =>
+          isRead ? this.#answered(connection, null) : connection.destroy(),
+        );
+    });
   }
 
   #answered(connection: ServerConnection, pin: PinReason | null): void {
@@ -118,12 +99,12 @@ export class BackendClaim implements Claim {
     else if (isClosed) pool.makeClean(connection);
     else pool.giveBack(connection, connection.idleSince_ms);
     if (pin !== null) pool.serve();
+    else if (pool.waitingCount === 0) this.#host.room.offer(connection.node);
     this.#host.transactionEnded();
   }
 
   #end(): void {
     this.suspend();
-    this.suspected = 0;
     this.transactions = 0;
   }
 }

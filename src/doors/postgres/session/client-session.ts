@@ -33,7 +33,6 @@ import type { ClientIdentity, Served, ServerConnection } from '../pool/server-co
 import { Status } from '../protocol/codes.ts';
 import type { FrameReader } from '../protocol/frame-reader.ts';
 import { channelOf, errorResponse, READY_IDLE } from '../protocol/messages.ts';
-import { Leaves } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
 import { Cancellation } from './cancellation.ts';
@@ -143,8 +142,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   }
 
   get knownSettings(): SessionSettings | null {
-    const { settingsChanged, claim } = this.#settling;
-    return settingsChanged || claim.suspected & Leaves.settings ? null : this.settings;
+    return this.#settling.settingsChanged ? null : this.settings;
   }
 
   /** The idle backend that may have something of it. */
@@ -468,16 +466,13 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     else if (connection.mayHaveCommitted && connection.isBusy && this.pool.kind === 'primary') {
       this.#host.statistics.unknownOutcomes += 1;
       this.fail(outcomeUnknown('The connection to the primary was lost.'));
-    } else this.stateLost();
+    } else {
+      this.#host.statistics.interrupted += 1;
+      this.fail(connectionEnded('The connection to PostgreSQL was lost.'));
+    }
   }
 
   // --- as `SettlingSession`
-
-  stateLost(): void {
-    if (this.isClosed) return;
-    this.#host.statistics.interrupted += 1;
-    this.fail(connectionEnded('The connection to PostgreSQL was lost.'));
-  }
 
   pinTo(connection: ServerConnection, reason: PinReason): void {
     this.#wait.end();
@@ -691,7 +686,7 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#wait.end();
     this.#input.end();
     this.#host.listeners.unlisten(this, '*');
-    this.#settling.claim.sessionClosed();
+    this.#settling.claim.suspend();
     this.#host.closed(this);
     this.pool.clientGone(this.#identity);
     const connection = this.#connection;

@@ -5,8 +5,8 @@
  *   transaction ended -> roles known to all nodes -> LISTEN handed over -> client told -> DISCARD ALL -> cancel request arrived
  *     -> what functions have left looked for -> settings read -> settled
  *
- * Each of these only where there is something to do; mostly there is not, and all of it happens within one call. What a statement
- * may have left without naming it is asked for later (backend-claim.ts).
+ * Each of these only where there is something to do; mostly there is not, and all of it happens within one call. What neither
+ * statement nor survey suggests is asked for later (backend-claim.ts).
  */
 
 import { rolesNotKnown } from '../errors.ts';
@@ -52,8 +52,6 @@ export class Settling {
   readonly #output: ClientOutput;
   readonly #cancellation: Cancellation;
   readonly #reader: SettingsReader;
-  /** Attached functions count as named: a read must outlive its standby, and their RESET must give back start-up parameters. */
-  readonly #asksAtOnce: boolean;
   #settingsChanged = false;
   /** Bits of `Leaves`, for the functions that the transaction has named; and the survey in which its first statement was looked up. */
   #named = 0;
@@ -83,8 +81,6 @@ export class Settling {
     this.#cancellation = cancellation;
     this.#reader = new SettingsReader(settings, session.pool.functions);
     this.claim = new BackendClaim(session, host, this.#reader);
-    const decidesAccess = (name: string): boolean => name === ROLE || name === 'search_path' || name.includes('.');
-    this.#asksAtOnce = session.pool.kind === 'read' || [...settings.values.keys()].some(decidesAccess);
   }
 
   /** What the session has set. */
@@ -183,7 +179,6 @@ export class Settling {
   /** For a session that has just been pinned or unpinned. */
   readSettings(connection: ServerConnection): void {
     this.#named = 0;
-    this.claim.suspected = 0;
     this.#settleSettings(connection, Leaves.settings);
   }
 
@@ -359,15 +354,13 @@ export class Settling {
   get #leftNow(): number {
     const { calls } = this.#session.pool.functions;
     const named = this.#named | ((this.#namedBy ?? calls) === calls ? 0 : calls.byAnyFunction);
-    return named !== 0 || this.#asksAtOnce ? named | calls.byAttached | this.claim.suspected : 0;
+    return named | calls.byAttached;
   }
 
   #keepForFunctions(connection: ServerConnection): void {
     const session = this.#session;
     const mayUseRole = this.#settingsChanged && (this.#switchesRole || this.settings.get(ROLE) !== undefined);
-    const suspected = this.claim.suspected | session.pool.functions.calls.byAttached;
-    const leaves = this.#leftNow | (this.#settingsChanged ? suspected : 0);
-    this.claim.suspected = suspected & ~leaves;
+    const leaves = this.#leftNow;
     this.#switchesRole = false;
     this.#named = 0;
     this.#namedBy = null;

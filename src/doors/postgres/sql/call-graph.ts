@@ -1,7 +1,7 @@
 /**
- * Which statements can reach a function that leaves state. A function runs when a statement or another function names it, or when
- * it is attached to something, as to a trigger, a view or an operator. Names are compared by the hash of their first word, wherever
- * that stands, so mistakes are towards yes.
+ * Which statements can reach a function that leaves state. A function runs when a statement or another function names it, when one
+ * of them writes and it is a trigger's, or when it is attached to something else, as to a view or an operator. Names are compared by
+ * the hash of their first word, wherever that stands, so mistakes are towards yes.
  */
 import { hashStep } from './keywords.ts';
 import { QUERY_RUNNERS } from './weak-commits.ts';
@@ -11,6 +11,7 @@ const NAME_BYTES_MAX = 63;
 /** Small integers are keys of a Map without allocation. */
 const HASH_MASK = 0x3fff_ffff;
 const IS_LETTER = Uint8Array.from({ length: 256 }, (_, byte) => Number(/\w/.test(String.fromCharCode(byte))));
+const FIRING_WORDS = ['insert', 'update', 'delete', 'merge', 'truncate', 'copy'];
 
 export interface Callable {
   readonly name: string;
@@ -18,9 +19,11 @@ export interface Callable {
   readonly words: readonly number[];
   /** Bits of `Leaves`, by its own text. */
   readonly leaves: number;
-  /** It executes text that it does not show, and so may call any function outside extensions. */
+  /** It executes text that it puts together, and so may call any function outside extensions. */
   readonly isDynamic: boolean;
   readonly isAttached: boolean;
+  /** A trigger may run it. */
+  readonly isFired: boolean;
   readonly isOfExtension: boolean;
 }
 
@@ -35,14 +38,14 @@ export class CallGraph {
     let byDynamic = 0;
     for (let hasGrown = true; hasGrown; ) {
       hasGrown = false;
-      for (const { name, words, leaves: own, isDynamic, isAttached, isOfExtension } of functions) {
+      for (const { name, words, leaves: own, isDynamic, isAttached, isFired, isOfExtension } of functions) {
         let leaves = own | (isDynamic && !isOfExtension ? byDynamic : 0);
         for (const word of words) leaves |= this.#byWord.get(word) ?? 0;
         if (leaves === 0) continue;
         this.byAnyFunction |= leaves;
         if (isAttached || !/\w/.test(name)) this.byAttached |= leaves;
-        if (!isOfExtension) byDynamic |= leaves;
-        if (this.#add(name, leaves)) hasGrown = true;
+        if (!isOfExtension || isFired) byDynamic |= leaves;
+        for (const word of isFired ? FIRING_WORDS : [name]) if (this.#add(word, leaves)) hasGrown = true;
       }
     }
     for (const name of QUERY_RUNNERS) this.#add(name, byDynamic);

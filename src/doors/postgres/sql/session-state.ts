@@ -15,7 +15,7 @@ export interface PossibleState {
 }
 
 /** `PossibleState` as bits, which say what a backend is to be asked for. */
-export const Leaves = { customSettings: 1, listedSettings: 2, settings: 3, unmovable: 4, anything: 7 } as const;
+export const Leaves = { customSettings: 1, listedSettings: 2, settings: 3, unmovable: 4 } as const;
 
 export function leavesOf({ customSettings, computedSetting, listedSettings, unmovable }: PossibleState): number {
   return (
