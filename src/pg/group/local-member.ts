@@ -279,7 +279,13 @@ export class LocalMember {
   async #lookForRetryLoop({ replayed }: MemberReport): Promise<void> {
     const { clock, followed } = this.#link;
     if (followed === null) return;
-    const loops = await this.#retryWatch.look(clock.monotonic_ms(), followed.epoch, replayed);
+    // A copy that catches up reports no position, and gets on though its receiver may be refused again and again.
+    const early = this.#server.state === 'starting' ? await this.#server.position().catch(() => null) : null;
+    const loops = await this.#retryWatch.look(
+      clock.monotonic_ms(),
+      followed.epoch,
+      String(early?.replayed ?? replayed),
+    );
     const { state } = this.#server;
     if (loops > 0 && (state === 'standby' || state === 'starting')) this.#runner.noteRetryLoops(followed.epoch, loops);
   }

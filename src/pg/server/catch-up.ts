@@ -6,7 +6,7 @@
  * receiver alone, which cuts and the limits for readers rely on.
  */
 import { parseLsn } from '../../base/postgres-lsn.ts';
-import { LogMissing } from './local-server.ts';
+import { LogMissing, type Position } from './local-server.ts';
 import type { LogStream } from './log-stream.ts';
 import { untilSome } from './operations.ts';
 import type { Postmaster } from './postmaster.ts';
@@ -17,6 +17,12 @@ import type { Sessions } from './sessions.ts';
 const LOOK_MS = 10;
 /** For titles all processes of the machine are listed. */
 const LOOKS_PER_FEEDING = 10;
+/**
+ * A receiver may fall behind, and one that connects anew asks for all that is not replayed. So the stream ends only when the lag of
+ * the replay is a small part of what the primary keeps anyway, or is short.
+ */
+const KEPT_PER_LAG = 8n;
+const SHORT_LAG_BYTES = 4n * 1024n * 1024n;
 
 export interface CatchUpOptions {
   readonly stream: LogStream;
@@ -28,16 +34,20 @@ export interface CatchUpOptions {
 
 /** Throws `LogMissing` when the stream has broken off, and the primary does not have the rest. */
 export async function untilCaughtUp(options: CatchUpOptions, signal: AbortSignal): Promise<void> {
-  const { stream, logFolder, postmaster, mark } = options;
+  const { stream, logFolder, postmaster, sessions, mark } = options;
   const { spool } = stream;
   let looks = 0;
   await untilSome(
     async () => {
-      if (await saysItHasAll(options)) return true;
+      const position = (await postmaster.isReady()) ? await standbyPosition(sessions).catch(() => null) : null;
+      if (position !== null && hasCaughtUp(stream, position)) return true;
       if (looks++ % LOOKS_PER_FEEDING !== 0) return null;
-      // A server that takes no connections tells it by a title. While it receives, the spool is only a reserve.
       const streamed = streamedByTitle(mark);
-      if (streamed !== null) return streamed >= spool.delivered ? true : null;
+      if (streamed !== null) {
+        // While it receives, the spool is only a reserve. A server that takes no connections tells no more than this.
+        await spool.discardBefore(streamed);
+        return position === null && hasCaughtUp(stream, { received: streamed, replayed: streamed }) ? true : null;
+      }
       if (isExhausted(stream) && (await postmaster.isRefusedLog())) {
         throw new LogMissing('the primary does not have it any more');
       }
@@ -49,12 +59,13 @@ export async function untilCaughtUp(options: CatchUpOptions, signal: AbortSignal
   );
 }
 
-async function saysItHasAll({ stream, postmaster, sessions }: CatchUpOptions): Promise<boolean> {
-  const position = (await postmaster.isReady()) ? await standbyPosition(sessions).catch(() => null) : null;
-  if (position === null) return false;
+function hasCaughtUp(stream: LogStream, { received, replayed }: Omit<Position, 'timeline'>): boolean {
   const { delivered, end } = stream.spool;
+  if (isExhausted(stream)) return received >= delivered;
+  const lag = end - replayed;
+  if (lag > SHORT_LAG_BYTES && lag * KEPT_PER_LAG > stream.keptBytes) return false;
   // An idle primary sends the receiver nothing.
-  return position.received > delivered || position.received >= (isExhausted(stream) ? delivered : end);
+  return received > delivered || received >= end;
 }
 
 function isExhausted(stream: LogStream): boolean {

@@ -90,6 +90,14 @@ export class LogSpool {
     await syncFolder(logFolder);
   }
 
+  /** Drops the segments that the server has received by itself. */
+  async discardBefore(lsn: bigint): Promise<void> {
+    const { folder, segmentBytes } = this.#options;
+    for (; this.hasWholeSegment && this.#first + segmentBytes <= lsn; this.#first += segmentBytes) {
+      await rm(this.#pathIn(folder, this.#first));
+    }
+  }
+
   remove(): Promise<void> {
     return rm(this.#options.folder, { recursive: true, force: true });
   }

@@ -38,6 +38,8 @@ export interface LogStreamOptions {
 
 export class LogStream {
   readonly spool: LogSpool;
+  /** What the source kept without a slot when the stream began. */
+  readonly keptBytes: bigint;
   readonly #stream: Duplex;
   readonly #client: WireClient;
   readonly #running: Promise<void>;
@@ -62,6 +64,7 @@ export class LogStream {
     try {
       const [[size] = []] = await client.query('SHOW wal_segment_size');
       const segmentBytes = bytesOf(size ?? '');
+      const [[kept] = []] = await client.query('SHOW wal_keep_size');
       const slot = await takeSlot(client);
       const [identity = []] = await client.query('IDENTIFY_SYSTEM');
       const [timeline, place] = [Number(identity[1]), lsnOf(identity[2])];
@@ -69,14 +72,15 @@ export class LogStream {
       await copyHistory(client, timeline, options);
       const spool = await LogSpool.open({ folder: spoolFolder, user, timeline, segmentBytes, start });
       const from = `${slot === null ? '' : `SLOT ${slot} `}PHYSICAL ${formatLsn(start)} TIMELINE ${timeline}`;
-      return new LogStream(stream, client, spool, from);
+      return new LogStream(stream, client, spool, from, bytesOf(kept ?? ''));
     } catch (error) {
       client.close();
       throw error;
     }
   }
 
-  private constructor(stream: Duplex, client: WireClient, spool: LogSpool, from: string) {
+  private constructor(stream: Duplex, client: WireClient, spool: LogSpool, from: string, keptBytes: bigint) {
+    this.keptBytes = keptBytes;
     this.spool = spool;
     this.#stream = stream;
     this.#client = client;
@@ -174,9 +178,9 @@ async function copyHistory(client: WireClient, timeline: number, { logFolder, us
 
 /** As PostgreSQL shows a size: 4MB, 1GB. */
 function bytesOf(text: string): bigint {
-  const [, number = '', unit = ''] = /^(\d+)(kB|MB|GB|B)?$/.exec(text) ?? [];
-  const factor = { B: 1n, kB: 1024n, MB: 1024n ** 2n, GB: 1024n ** 3n }[unit];
-  if (factor === undefined)
-    throw new FolkmootError('WRONG_VERSION', `no size of segments: ${text}`, 'Update Folkmoot.');
+  const [, number = '', unit = 'B'] = /^(\d+)(kB|MB|GB|TB|B)?$/.exec(text) ?? [];
+  const factor = { B: 1n, kB: 1024n, MB: 1024n ** 2n, GB: 1024n ** 3n, TB: 1024n ** 4n }[unit];
+  if (number === '' || factor === undefined)
+    throw new FolkmootError('WRONG_VERSION', `not a size: ${text}`, 'Update Folkmoot.');
   return BigInt(number) * factor;
 }

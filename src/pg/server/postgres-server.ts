@@ -270,7 +270,7 @@ export class PostgresServer implements LocalServer {
   async position(): Promise<Position> {
     if (this.#life.mute !== null) return this.#life.mute;
     const running = this.#life.running;
-    if (running === null) throw notReady();
+    if (running === null || (await this.#isTooEarlyToAsk())) throw notReady();
     try {
       return await (this.#life.state === 'primary' ? primaryPosition : standbyPosition)(running.sessions);
     } catch (error) {
@@ -292,7 +292,14 @@ export class PostgresServer implements LocalServer {
     if (running === null || !this.#isReplaying || configuration.conninfo === '') return false;
     const { postmaster, sessions } = running;
     // One that is not consistent cannot be asked.
+    if (await this.#isTooEarlyToAsk()) return postmaster.hasRetried();
     return retriesRecord(sessions).catch(async () => !(await postmaster.isReady()) && postmaster.hasRetried());
+  }
+
+  /** Of the servers that start only one that follows is asked, and not before it takes connections: it logs each attempt. */
+  async #isTooEarlyToAsk(): Promise<boolean> {
+    const { state, running } = this.#life;
+    return state === 'starting' && !(this.#isReplaying && (await running?.postmaster.isReady()));
   }
 
   /** A copy is still starting while it catches up. */
