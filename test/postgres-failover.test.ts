@@ -272,30 +272,68 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     }
   });
 
-  test('in a transaction on a standby reads what was acknowledged before each statement', async () => {
-    primary.sql('CREATE TABLE each_read (a int)');
-    const [reader, writer] = [await open(other.readPort), await open()];
-    await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
-    await reader.ask(ask('BEGIN ISOLATION LEVEL REPEATABLE READ'));
-    await reader.ask(ask('COMMIT; BEGIN'));
-    standby.sql('SELECT pg_wal_replay_pause()');
-    await writer.ask(ask('INSERT INTO each_read VALUES (1)'));
-    const read = reader.value('SELECT count(*) FROM each_read');
-    // Time enough for an answer that does not wait.
-    for (let turn = 0; turn < 20; turn += 1) await writer.value('SELECT 1');
-    standby.sql('SELECT pg_wal_replay_resume()');
-    expect(await read).toBe('1');
-  });
+  test.each(['SELECT; COMMIT; BEGIN', 'SET LOCAL work_mem = 100'])(
+    'in a transaction on a standby, after %s, reads what was acknowledged',
+    async (sql) => {
+      primary.sql('DROP TABLE IF EXISTS each_read; CREATE TABLE each_read (a int)');
+      const [reader, writer] = [await open(other.readPort), await open()];
+      await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
+      await reader.ask(ask('BEGIN ISOLATION LEVEL REPEATABLE READ'));
+      await reader.ask(ask(sql));
+      standby.sql('SELECT pg_wal_replay_pause()');
+      await writer.ask(ask('INSERT INTO each_read VALUES (1)'));
+      const read = reader.value('SELECT count(*) FROM each_read');
+      // Time enough for an answer that does not wait.
+      for (let turn = 0; turn < 20; turn += 1) await writer.value('SELECT 1');
+      standby.sql('SELECT pg_wal_replay_resume()');
+      expect(await read).toBe('1');
+    },
+  );
 
   test('waits for no replay in a transaction with one snapshot, nor at its end', async () => {
     const [repeatable, committed] = [await open(door.readPort), await open(door.readPort)];
     await repeatable.ask(parse('', 'BEGIN ISOLATION LEVEL REPEATABLE READ'), bind(''), execute, sync);
+    await repeatable.value('SELECT 1');
     await committed.ask(ask('BEGIN'));
     standby.sql('SELECT pg_wal_replay_pause()');
     try {
       primary.sql('CREATE TABLE not_replayed ()');
       expect(await repeatable.value('SELECT pg_is_in_recovery()::text')).toBe('true');
+      expect(await committed.ask(ask('SAVEPOINT a; RELEASE a'))).toBe('CCZ');
       expect(await committed.ask(parse('end', 'COMMIT'), bind('end'), execute, sync)).toBe('12CZ');
+    } finally {
+      standby.sql('SELECT pg_wal_replay_resume()');
+    }
+  });
+
+  test.each([
+    ['query', [ask('SELECT 1')]],
+    ['prepared statement', [parse('', 'SELECT 1'), bind(''), execute, sync]],
+  ])('whose lock stops the replay gets 40001 for its next %s, and can begin again', async (_, messages) => {
+    primary.sql('CREATE TABLE IF NOT EXISTS locked ()');
+    const reader = await open(door.readPort);
+    await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
+    await reader.ask(ask('BEGIN; TABLE locked'));
+    primary.sql('TRUNCATE locked');
+    const { readsOnPrimary } = door.statistics;
+    expect(await reader.ask(...messages)).toBe('E40001 Z');
+    // It was not given up for late.
+    expect(door.statistics.readsOnPrimary).toBe(readsOnPrimary);
+    expect(await reader.ask(ask('SELECT 1'))).toBe('E25P02 Z');
+    expect(await reader.value('ROLLBACK; SELECT count(*) FROM locked')).toBe('0');
+  });
+
+  test('can cancel a statement that waits for the replay', async () => {
+    const reader = await open(door.readPort);
+    await reader.ask(ask('BEGIN'));
+    standby.sql('SELECT pg_wal_replay_pause()');
+    try {
+      primary.sql('CREATE TABLE waited_for ()');
+      const { bytesIn } = door.statistics;
+      const answer = reader.ask(ask('SELECT 1'));
+      await until(() => door.statistics.bytesIn > bytesIn);
+      await cancel(door.port, reader);
+      expect(await answer).toBe('E57014 Z');
     } finally {
       standby.sql('SELECT pg_wal_replay_resume()');
     }

@@ -271,6 +271,10 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
 
   readonly noteRoles = writeFirstNote;
 
+  get hasClients(): boolean {
+    return this.#sessions.size + this.#logins.size > 0;
+  }
+
   async quiesce(patience_ms: number, group = FIRST_GROUP, database?: string): Promise<number> {
     const { clock } = this.#options;
     if (database !== undefined) this.#groups.update();
@@ -562,7 +566,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   }
 
   get #isUnused(): boolean {
-    if (this.#sessions.size + this.#logins.size > 0 || this.isRestoring) return false;
+    if (this.hasClients || this.isRestoring) return false;
     // With more groups, a move may be under way.
     return this.#groups.groups.size === 1 && this.first.consumers.sessions.size === 0;
   }

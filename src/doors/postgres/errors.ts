@@ -205,3 +205,16 @@ export function signalPassedOn(processId: number): Failure {
     'It takes effect if the session exists and is of your role, or you are a superuser. The result is false either way.';
   return failure('NOTICE', '00000', `the signal for PID ${processId} was passed on to its gateway`, detail);
 }
+
+/** The code is that of PostgreSQL's own conflicts with recovery. */
+export function notReplayed(isBlocking: boolean): Failure {
+  return {
+    severity: 'ERROR',
+    code: '40001',
+    message: 'the standby of this transaction cannot show all acknowledged writes',
+    detail: isBlocking
+      ? 'The primary has locked a table that this transaction has read, so the standby waits for the transaction to end.'
+      : 'The standby does not follow the primary.',
+    hint: 'Repeat the transaction. One with ISOLATION LEVEL REPEATABLE READ waits only before its first query.',
+  };
+}

@@ -75,6 +75,8 @@ export interface PostgresDirectory {
 
 /** The gateway gives this to the groups. */
 export interface GatewayControl {
+  /** Also those that are logging in. */
+  readonly hasClients: boolean;
   /**
    * Resolves when no transaction of this node's clients runs on the group's primary, or after `patience_ms` with how many still do.
    * While the view says `switching` no new one begins. With a database that is held for a move: the same for that one.

@@ -37,6 +37,8 @@ export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
   readonly remark: MemberParts['remark'];
   /** Resolves when this node's clients have no transaction on the primary, or after that time with how many they have. */
   readonly quiesce: (patience_ms: number) => Promise<number>;
+  /** Whether this node's gateway has any, in whichever group. */
+  readonly hasClients: () => boolean;
   /** Calls about databases. */
   readonly answerOthers: (call: GroupCall) => Promise<GroupAnswer>;
 }

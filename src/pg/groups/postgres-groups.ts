@@ -26,6 +26,7 @@ import { WarmSessions } from './warm-sessions.ts';
 
 /** A part of the gateway of this node: see `GatewayControl` in doors/postgres/servers.ts. */
 export interface Gateway {
+  readonly hasClients?: boolean;
   quiesce(patience_ms: number, group: GroupId, database?: string): Promise<number>;
   updateRoles(group: GroupId): Promise<void>;
   readonly noteRoles: (query: (sql: string) => Promise<readonly unknown[]>) => Promise<void>;
@@ -186,6 +187,7 @@ export class PostgresGroups {
           this.all.flatMap((each) => (each.id === id ? [] : (each.record ?? []))),
         ),
       quiesce: async (patience_ms) => (await this.gateway?.quiesce(patience_ms, id)) ?? 0,
+      hasClients: () => this.gateway?.hasClients === true,
       mayOpen: () => this.#keeperOf(group).mayOpen(),
       remark: () => this.#keepers.get(id)?.remark ?? '',
       answerOthers: (call) => this.#answer(id, call),

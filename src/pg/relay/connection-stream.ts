@@ -13,7 +13,7 @@ export class ConnectionStream extends Duplex {
     connection.onConnect = () => this.emit('connect');
     connection.onData = (chunk) => {
       if (this.readableFlowing === true && this.readableLength === 0 && !this.destroyed) this.emit('data', chunk);
-      else if (!this.push(chunk)) connection.pause();
+      else if (!this.push(detached(chunk))) connection.pause();
     };
     connection.onDrain = () => {
       const written = this.#written;
@@ -57,6 +57,11 @@ export class ConnectionStream extends Duplex {
     this.#connection.destroy();
     done(error);
   }
+}
+
+/** A small slice that waits in a queue would keep all that arrived with it in memory. */
+function detached(chunk: Buffer): Buffer {
+  return 2 * chunk.length > chunk.buffer.byteLength ? chunk : Buffer.from(new Uint8Array(chunk).buffer);
 }
 
 /** What one side says the other one hears; the end of either is the end of both. */

@@ -9,7 +9,7 @@ import { Multiplexer } from './multiplexer.ts';
 
 /** After a link could not be made. */
 const RETRY_MS = 1_000;
-/** Links, and with them the other nodes' threads, end so long after the last pooled connection. */
+/** Links, and with them the other nodes' threads, end so long after the last client, or with their last connection. */
 const UNUSED_MS = 10_000;
 
 interface Link {
@@ -26,7 +26,6 @@ export class GatewayLinks {
   /** Those that take new connections. */
   readonly #links = new Map<NodeId, Link>();
   readonly #retryAt_ms = new Map<NodeId, number>();
-  #pooledCount = 0;
   #usedAt_ms = Number.NEGATIVE_INFINITY;
 
   /** `request` opens the tunnel that asks a node for a link. */
@@ -47,15 +46,6 @@ export class GatewayLinks {
     });
   }
 
-  /** A pool has this connection, by whichever way. */
-  notePooled(stream: Duplex): void {
-    this.#pooledCount += 1;
-    stream.once('close', () => {
-      this.#pooledCount -= 1;
-      this.#usedAt_ms = this.#clock.monotonic_ms();
-    });
-  }
-
   /** A relay calls back: who takes its tunnel, or why nobody does. */
   accept(from: NodeId, token: string): ((connection: Connection) => void) | string {
     const link = this.#links.get(from);
@@ -72,9 +62,11 @@ export class GatewayLinks {
    * To be called often, with the other nodes whose servers are alive. While the gateway has clients it keeps a link to each, so that
    * no failover waits for a thread to start. One that comes back gets a new link, since TCP may take long to revive the old one.
    */
-  keep(nodes: readonly NodeId[]): void {
-    const isUsed = this.#pooledCount > 0 || this.#clock.monotonic_ms() - this.#usedAt_ms < UNUSED_MS;
-    for (const link of this.#links.values()) if (!isUsed || !nodes.includes(link.node)) this.#retire(link);
+  keep(nodes: readonly NodeId[], hasClients: boolean): void {
+    if (hasClients) this.#usedAt_ms = this.#clock.monotonic_ms();
+    const isUsed = this.#clock.monotonic_ms() - this.#usedAt_ms < UNUSED_MS;
+    for (const link of this.#links.values())
+      if ((!isUsed && link.multiplexer.size === 0) || !nodes.includes(link.node)) this.#retire(link);
     if (isUsed) for (const node of nodes) this.#linkTo(node);
   }
 

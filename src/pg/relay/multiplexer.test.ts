@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Connection } from '../../base/network.ts';
+import { ConnectionStream } from './connection-stream.ts';
 import { type Channel, Multiplexer, WINDOW_BYTES } from './multiplexer.ts';
 
 /** Two ends of a wire. `queues`: like a TLS socket, it reads what was written only later. */
@@ -86,4 +87,13 @@ test('an unknown frame ends all channels', () => {
   settle();
   far.receive(Buffer.alloc(8, 0xff));
   expect(accepted[0]?.end?.message).toContain('not valid');
+});
+
+test('bytes that wait for their reader keep no other bytes in memory', () => {
+  const { near, accepted, settle } = wire();
+  const stream = new ConnectionStream(near.open());
+  settle();
+  accepted[0]?.channel.write(Buffer.from('small'));
+  settle();
+  expect(stream.read().buffer.byteLength).toBe(5);
 });

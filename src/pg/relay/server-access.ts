@@ -28,6 +28,7 @@ export interface AccessOptions {
   /** The name of a tunnel in this group. */
   readonly nameOf: (tunnel: string) => string;
   readonly server: () => Pick<LocalServer, 'state' | 'socketPath'> | null;
+  readonly hasClients: () => boolean;
   readonly isAlive: (node: NodeId) => boolean;
 }
 
@@ -58,16 +59,14 @@ export class ServerAccess {
   }
 
   connectPooled(node: NodeId): Duplex {
-    const stream = (this.#linked.includes(node) ? this.#links.connect(node) : null) ?? this.connect(node);
-    this.#links.notePooled(stream);
-    return stream;
+    return (this.#linked.includes(node) ? this.#links.connect(node) : null) ?? this.connect(node);
   }
 
   /** To be called often, with the living nodes that have a server of the group. */
   update(members: readonly NodeId[]): void {
     const view = this.#options.cluster.view();
     this.#linked = hasVersion(view, ClusterVersion.v0_4) ? members.filter((node) => node !== view.self) : [];
-    this.#links.keep(this.#linked);
+    this.#links.keep(this.#linked, this.#options.hasClients());
     this.#tunnels.endThoseOfDeadNodes(this.#options.isAlive);
   }
 

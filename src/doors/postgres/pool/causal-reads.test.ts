@@ -113,3 +113,29 @@ test('nor is that of a server which does not follow', () => {
   answer(2, '0/90');
   expect(routes.hasReplayed(2, 0x20n)).toBe(false);
 });
+
+test('a read that waits during a failover asks the next primary, whose log may be shorter', () => {
+  const { routes, reads, chosen, read } = gateway();
+  read();
+  Object.assign(routes.view, { epoch: 2 });
+  reads.sweep();
+  answer(1, '0/0');
+  expect(chosen).toEqual([2]);
+});
+
+test('a read whose standby is late goes nowhere while there is no primary', () => {
+  const { routes, time, reads, chosen, read } = gateway();
+  read();
+  Object.assign(routes.view, { primary: 0, availability: 'failing-over' });
+  time.now_ms = 101;
+  reads.sweep();
+  expect(chosen).toEqual([]);
+});
+
+test('standbys are read during a switchover', () => {
+  const { routes, chosen, read } = gateway();
+  Object.assign(routes.view, { availability: 'switching' });
+  read();
+  answer(2, '0/10');
+  expect(chosen).toEqual([2]);
+});

@@ -19,12 +19,21 @@ const FLUSH_AND_ASK = `BEGIN; SET LOCAL synchronous_commit = local;
   SELECT pg_catalog.pg_logical_emit_message(true, 'folkmoot', ''); COMMIT; ${ASK_PRIMARY}`;
 const WAL_PAGE_BYTES = 8_192n;
 const ASK_STANDBY = 'SELECT pg_catalog.pg_last_wal_replay_lsn()';
+/** On a standby, only the replay asks for such a lock. */
+const ASK_WITH_BLOCKERS = `${ASK_STANDBY}; SELECT held.pid FROM pg_catalog.pg_locks wanted JOIN pg_catalog.pg_locks held
+  USING (database, relation) WHERE wanted.mode = 'AccessExclusiveLock' AND NOT wanted.granted AND held.granted`;
+/** A standby that has kept a read waiting for so long is asked who is in its way, and only at this interval. */
+const STUCK_MS = 20;
 /** Between two questions to a standby that is not there yet. */
 const REPLAY_POLL_MS = 1;
 /** About what a standby needs to flush and replay a commit. A session that changes its server needs another backend. */
 const STAY_MS = 5;
 
-/** Gets the node to read; -1 when nobody could be asked in time. */
+/** Nobody could be asked in time. */
+export const NO_ANSWER = -1;
+/** The replay waits for a lock of the reader's own backend. */
+export const BLOCKS_REPLAY = -2;
+/** Gets the node to read, or one of those two. */
 export type Chosen = (node: NodeId) => void;
 
 interface Wish {
@@ -32,6 +41,8 @@ interface Wish {
   readonly node: NodeId;
   /** No other will do. */
   readonly isBound: boolean;
+  /** The process id of its backend there; 0 for none. */
+  readonly backend: number;
   readonly since_ms: number;
 }
 
@@ -43,8 +54,9 @@ interface Question {
 
 interface Catching {
   readonly lsn: bigint;
-  readonly chosen: Chosen;
-  readonly stayUntil_ms: number;
+  readonly epoch: number;
+  readonly wish: Wish;
+  readonly since_ms: number;
   readonly until_ms: number;
 }
 
@@ -53,6 +65,8 @@ export class CausalReads {
   readonly #clock: Clock;
   /** Reads for which the primary has not been asked yet. */
   #wishes: Wish[] = [];
+  /** Those that begin again at the next sweep. */
+  readonly #deferred: Wish[] = [];
   #question: Question | null = null;
   #isPlanned = false;
   #isEnded = false;
@@ -74,9 +88,9 @@ export class CausalReads {
    * `node`: where it would like to read. `isBound`: it waits longer for that one, and gets another only when that does not follow.
    * `chosen` may be called at once, but then not with a failure.
    */
-  choose(chosen: Chosen, node: NodeId, isBound: boolean): void {
+  choose(chosen: Chosen, node: NodeId, isBound: boolean, backend = 0): void {
     const { routes, servers, now_ms } = this.#host;
-    const wish = { chosen, node, isBound, since_ms: now_ms };
+    const wish = { chosen, node, isBound, backend, since_ms: now_ms };
     const lsn = servers.shippedPosition?.(routes.epoch) ?? null;
     if (lsn !== null) this.#chooseBy(lsn, wish);
     else {
@@ -91,17 +105,18 @@ export class CausalReads {
     // A server that says nothing any more must not keep who asks; once it is known to be none to ask, its question is over.
     if (this.#primary !== null && this.#isOutdated(this.#primary)) this.#primary.end();
     if (this.#question !== null && this.#isOutdated(this.#question)) this.#answered(this.#question, null);
-    for (const [node, catching] of this.#catching) this.#giveUp(node, catching);
+    for (const [node, catching] of [...this.#catching]) this.#giveUp(node, catching);
+    this.#wishes = [...this.#deferred.splice(0), ...this.#wishes];
     const late = this.#wishes.filter(({ since_ms }) => now_ms - since_ms > limits.wait_ms);
     this.#wishes = this.#wishes.filter((wish) => !late.includes(wish));
-    for (const { chosen } of late) chosen(-1);
+    for (const { chosen } of late) chosen(NO_ANSWER);
     this.#planQuestion();
   }
 
   end(): void {
     this.#isEnded = true;
     if (this.#question !== null) this.#answered(this.#question, null);
-    for (const { chosen } of this.#wishes.splice(0)) chosen(-1);
+    for (const { chosen } of [...this.#deferred.splice(0), ...this.#wishes.splice(0)]) chosen(NO_ANSWER);
     this.#primary?.end();
     for (const probe of this.#standbys.values()) probe.end();
   }
@@ -116,7 +131,8 @@ export class CausalReads {
   readonly #ask = (): void => {
     const { routes, servers } = this.#host;
     this.#isPlanned = false;
-    if (this.#isEnded || routes.isHeld('primary')) return;
+    // Also during a switchover: a transaction that it waits for may need a read to finish.
+    if (this.#isEnded || routes.primary === 0) return;
     const question = { node: routes.primary, epoch: routes.epoch, wishes: this.#wishes };
     this.#question = question;
     this.#wishes = [];
@@ -153,27 +169,30 @@ export class CausalReads {
   }
 
   #giveUp(node: NodeId, catching: readonly Catching[]): void {
-    const left = catching.filter(({ until_ms }) => this.#clock.monotonic_ms() <= until_ms);
+    const left = catching.filter(
+      ({ until_ms, epoch }) => this.#clock.monotonic_ms() <= until_ms && epoch === this.#host.routes.epoch,
+    );
     if (left.length === catching.length) return;
     const late = catching.filter((wish) => !left.includes(wish));
     this.#catching.set(node, left);
     for (const wish of late) this.#passOver(node, wish);
-    if (left.length > 0) return;
+    if (this.#catching.get(node)?.length !== 0) return;
     this.#catching.delete(node);
     this.#standbys.get(node)?.end();
     this.#standbys.delete(node);
   }
 
-  #chooseBy(lsn: bigint, { chosen, node: wanted, isBound }: Wish): void {
+  #chooseBy(lsn: bigint, wish: Wish): void {
+    const { chosen, node: wanted, isBound } = wish;
     const { routes, limits } = this.#host;
     const node = isBound || routes.isFollowing(wanted) ? wanted : routes.standbyWith(0n);
-    if (node === 0) this.#readPrimary(chosen);
+    if (node === 0) this.#readPrimary(wish);
     else if (routes.hasReplayed(node, lsn)) chosen(node);
     else {
       // The host's time is that of its last sweep, which may be as long ago as a standby gets.
       const now_ms = this.#clock.monotonic_ms();
       const until_ms = now_ms + (isBound ? limits.wait_ms : limits.replay_ms);
-      this.#await(node, { lsn, chosen, stayUntil_ms: isBound ? until_ms : now_ms + STAY_MS, until_ms });
+      this.#await(node, { lsn, epoch: routes.epoch, wish, since_ms: now_ms, until_ms });
     }
   }
 
@@ -186,12 +205,17 @@ export class CausalReads {
     this.#askStandby(node);
   }
 
-  #passOver(node: NodeId, { chosen, lsn }: Catching): void {
+  #passOver(node: NodeId, { wish, lsn, epoch }: Catching): void {
     const { routes } = this.#host;
+    if (epoch !== routes.epoch) {
+      // The new history may never reach that position.
+      this.#deferred.push(wish);
+      return;
+    }
     routes.noteLate(node);
     const other = routes.standbyWith(lsn);
-    if (other === 0) this.#readPrimary(chosen);
-    else chosen(other);
+    if (other === 0) this.#readPrimary(wish);
+    else wish.chosen(other);
   }
 
   #askStandby(node: NodeId): void {
@@ -206,14 +230,19 @@ export class CausalReads {
     }
     const { routes } = this.#host;
     const { epoch } = routes;
-    probe.ask(ASK_STANDBY, (rows) => {
+    probe.ask(this.#isStuck(node) ? ASK_WITH_BLOCKERS : ASK_STANDBY, (rows) => {
       // After a failover it may be far ahead on a history that is given up.
       if (rows !== null && routes.epoch !== epoch) this.#askStandby(node);
-      else this.#standbyIsAt(node, parseLsn(rows?.[0]?.[0]));
+      else this.#standbyIsAt(node, parseLsn(rows?.[0]?.[0]), rows?.slice(1).map(([pid]) => Number(pid)) ?? []);
     });
   }
 
-  #standbyIsAt(node: NodeId, replayed: bigint | null): void {
+  #isStuck(node: NodeId): boolean {
+    const oldest = this.#catching.get(node)?.[0];
+    return oldest !== undefined && this.#clock.monotonic_ms() - oldest.since_ms > STUCK_MS;
+  }
+
+  #standbyIsAt(node: NodeId, replayed: bigint | null, blockers: readonly number[]): void {
     const { routes } = this.#host;
     const catching = this.#catching.get(node) ?? [];
     this.#catching.delete(node);
@@ -221,16 +250,20 @@ export class CausalReads {
     if (replayed !== null && routes.isReadable(node)) routes.noteReplayed(node, replayed);
     const now_ms = this.#clock.monotonic_ms();
     const left: Catching[] = [];
-    for (const wish of catching) {
-      const other = now_ms > wish.stayUntil_ms ? routes.standbyWith(wish.lsn) : 0;
-      if (replayed !== null && replayed >= wish.lsn) wish.chosen(node);
-      else if (replayed === null || now_ms > wish.until_ms) this.#passOver(node, wish);
-      else if (other !== 0) wish.chosen(other);
-      else left.push(wish);
+    for (const each of catching) {
+      const { chosen, isBound, backend } = each.wish;
+      const other = !isBound && now_ms - each.since_ms > STAY_MS ? routes.standbyWith(each.lsn) : 0;
+      const isGone = replayed === null && !(isBound && routes.isReadable(node));
+      if (replayed !== null && replayed >= each.lsn) chosen(node);
+      else if (blockers.includes(backend)) chosen(BLOCKS_REPLAY);
+      else if (isGone || now_ms > each.until_ms) this.#passOver(node, each);
+      else if (other !== 0) chosen(other);
+      else left.push(each);
     }
     if (left.length > 0) this.#catching.set(node, [...left, ...(this.#catching.get(node) ?? [])]);
     if (standsStill && left[0] !== undefined) this.#completeRecordAt(left[0].lsn);
-    if (this.#catching.has(node)) this.#clock.after(REPLAY_POLL_MS, () => this.#askStandby(node));
+    if (this.#catching.has(node))
+      this.#clock.after(this.#isStuck(node) ? STUCK_MS : REPLAY_POLL_MS, () => this.#askStandby(node));
     else this.#askedStandbys.delete(node);
   }
 
@@ -245,9 +278,14 @@ export class CausalReads {
     this.#planQuestion();
   }
 
-  #readPrimary(chosen: Chosen): void {
+  #readPrimary(wish: Wish): void {
+    const { availability, primary } = this.#host.routes.view;
+    if (availability !== 'serving' || primary === 0) {
+      this.#deferred.push(wish);
+      return;
+    }
     this.#host.statistics.readsOnPrimary += 1;
-    chosen(this.#host.routes.primary);
+    wish.chosen(primary);
   }
 }
 

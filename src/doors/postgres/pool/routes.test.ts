@@ -51,3 +51,9 @@ test("the node's own server is read until it is busy", () => {
   expect(new Set(runTogether(routes, -OWN_LOAD))).toEqual(new Set([3]));
   expect(runTogether(routes, 2).sort()).toEqual([2, 3]);
 });
+
+test("no read queues for the node's own server while another has room", () => {
+  const routes = routesTo([{}, {}], 3);
+  routes.readBegins(3);
+  expect(routes.standbyWith(0n, 3, 1)).toBe(2);
+});

@@ -96,9 +96,9 @@ export class Routes {
 
   /**
    * Whom to read: a standby that has replayed up to `lsn`, as far as is known; the one with the least work of this gateway, near ones
-   * first. 0 when none has. `last`: where the session has read before.
+   * first. 0 when none has. `last`: where the session has read before. `room`: the connections that its pool may have to one server.
    */
-  standbyWith(lsn: bigint, last: NodeId = 0): NodeId {
+  standbyWith(lsn: bigint, last: NodeId = 0, room = Number.POSITIVE_INFINITY): NodeId {
     const standbys = this.view.servers.filter(isStandby);
     let best = 0n;
     for (const { replayedLsn } of standbys) if (replayedLsn > best) best = replayedLsn;
@@ -109,7 +109,7 @@ export class Routes {
       const { node } = server;
       const replayedLsn = this.#replayedBy(server);
       if (replayedLsn < lsn || best - replayedLsn > LAG_BYTES_MAX) continue;
-      const load = this.#loadOf(server) + (node === last ? LAST_LOAD : 0);
+      const load = this.#loadOf(server) + (this.runningOn(node) < room ? this.#advantageOf(node, last) : 0);
       if (load >= foundLoad) continue;
       found = node;
       foundLoad = load;
@@ -153,6 +153,10 @@ export class Routes {
     this.#replayed.set(node, lsn);
   }
 
+  runningOn(node: NodeId): number {
+    return this.#load.get(node) ?? 0;
+  }
+
   /** Also for a wait: reads that come together would else all find the same server idle. */
   readBegins(node: NodeId): void {
     this.#load.set(node, (this.#load.get(node) ?? 0) + 1);
@@ -165,8 +169,12 @@ export class Routes {
   }
 
   #loadOf({ node, isNear }: ServerView): number {
-    const distance = node === this.#self() ? OWN_LOAD : isNear === false ? FAR_LOAD : 0;
-    return (this.#load.get(node) ?? 0) + distance + (this.#isLate(node) ? LATE_LOAD : 0);
+    const distance = isNear === false ? FAR_LOAD : 0;
+    return this.runningOn(node) + distance + (this.#isLate(node) ? LATE_LOAD : 0);
+  }
+
+  #advantageOf(node: NodeId, last: NodeId): number {
+    return (node === this.#self() ? OWN_LOAD : 0) + (node === last ? LAST_LOAD : 0);
   }
 
   #isLate(node: NodeId): boolean {

@@ -12,7 +12,7 @@
 import type { Duplex } from 'node:stream';
 import { assert } from '../../../base/assert.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { diskFull, shapeChanged } from '../errors.ts';
+import { diskFull, type Failure, shapeChanged } from '../errors.ts';
 import { Server, Status } from '../protocol/codes.ts';
 import { CONTINUATION, FrameReader, frameSizes } from '../protocol/frame-reader.ts';
 import {
@@ -58,8 +58,8 @@ const WORK_SIZES = SIZES.slice();
 WORK_SIZES[Server.dataRow] = WHOLE_MAX;
 /** A statement that nobody has. To name it makes an error where it stands, which is told as that of a changed shape. */
 export const CHANGED_NAME = 'S_folkmoot_changed';
-const CHANGED = errorResponse(shapeChanged());
-const DISK_FULL = errorResponse(diskFull());
+/** Another one, whose error is told as `refusal`. */
+export const REFUSED_NAME = 'S_folkmoot_refused';
 const READ_ONLY_TRANSACTION = '25006';
 const ADMIN_SHUTDOWN = '57P01';
 const NO_ROWS = Buffer.alloc(0);
@@ -193,6 +193,7 @@ export class ServerConnection {
   isCopyingIn = false;
   /** Statements are being deallocated by the client. */
   isForgetting = false;
+  refusal: Failure | null = null;
   /** Not used for another session. */
   isSpoiled = false;
   /** Its backend was told to end while it served nobody. */
@@ -584,18 +585,24 @@ export class ServerConnection {
       this.isForgetting = false;
       this.isSpoiled = true;
     }
-    session.errorPassed(fieldOf(chunk, start, end, 'C') ?? '');
+    const words = fieldOf(chunk, start, end, 'M') ?? '';
+    const sqlState = fieldOf(chunk, start, end, 'C') ?? '';
+    const failure = this.#failureFor(sqlState, words);
+    session.errorPassed(failure?.code ?? sqlState);
     if (fieldOf(chunk, start, end, 'V') !== 'ERROR') this.#lastWords = true;
     this.#dropRest = false;
-    const words = fieldOf(chunk, start, end, 'M') ?? '';
-    const isChanged = words.includes(CHANGED_NAME);
     // A function has deallocated the gateway's statements.
     if (/"S_folkmoot_\d+" does not exist/.test(words)) this.isSpoiled = true;
-    const isFull = this.#owner.lacksRoom === true && fieldOf(chunk, start, end, 'C') === READ_ONLY_TRANSACTION;
-    if (isChanged) session.pass(CHANGED, 0, CHANGED.length);
-    else if (isFull) session.pass(DISK_FULL, 0, DISK_FULL.length);
-    else session.pass(chunk, start, end);
+    const told = failure === null ? chunk.subarray(start, end) : errorResponse(failure);
+    session.pass(told, 0, told.length);
     if (isAwaited) session.described(false);
+  }
+
+  /** What the client is told in place of an error of PostgreSQL; null for that error itself. */
+  #failureFor(sqlState: string, words: string): Failure | null {
+    if (words.includes(CHANGED_NAME)) return shapeChanged();
+    if (words.includes(REFUSED_NAME)) return this.refusal;
+    return this.#owner.lacksRoom === true && sqlState === READ_ONLY_TRANSACTION ? diskFull() : null;
   }
 
   /**

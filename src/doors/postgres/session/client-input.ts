@@ -8,7 +8,7 @@
  *    PostgreSQL does not take what was sent.
  */
 import type { Socket } from 'node:net';
-import { protocolViolation } from '../errors.ts';
+import { type Failure, protocolViolation } from '../errors.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { Burst } from '../protocol/burst.ts';
 import { Client } from '../protocol/codes.ts';
@@ -192,6 +192,17 @@ export class ClientInput {
     if (reader.type === Client.query || reader.type === Client.functionCall) return true;
     this.#isSkipping = true;
     return false;
+  }
+
+  /** The message that was given back fails in PostgreSQL, so that the error has its place among the answers and aborts the transaction. */
+  failNext(failure: Failure): void {
+    const { connection } = this.#session;
+    if (connection !== null && this.#reader.next()) {
+      this.#host.statistics.refused += 1;
+      this.#dropRest = true;
+      this.#translator.fail(connection, this.#reader.type, failure);
+    }
+    this.resume();
   }
 
   /** A statement of it cannot be made again elsewhere. */

@@ -22,11 +22,13 @@ import {
   connectionEnded,
   type Failure,
   noServer,
+  notReplayed,
   outcomeUnknown,
   outOfMemory,
   shuttingDown,
   tooManyNotifications,
 } from '../errors.ts';
+import { BLOCKS_REPLAY, NO_ANSWER } from '../pool/causal-reads.ts';
 import type { PoolMode } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ClientIdentity, Served, ServerConnection } from '../pool/server-connection.ts';
@@ -233,17 +235,18 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     const connection = this.#connection;
     if (connection === null || this.pool.kind === 'primary') return connection;
     const isFresh = this.#input.chunksTaken <= this.#replay.freshChunks || this.#wait.mayReadAtOnce(connection.node);
-    if (!this.#replay.holds(message, isFresh)) return connection;
+    if (!this.#replay.holds(message, isFresh, this.knownSettings)) return connection;
     this.#awaitReplay(connection);
     return null;
   }
 
   #awaitReplay(connection: ServerConnection): void {
-    this.#replay.begin(this.#host.causalReads, connection.node, this.#input.chunksArrived, (node) => {
+    this.#replay.begin(this.#host.causalReads, connection, this.#input.chunksArrived, (node) => {
       if (this.isClosed) return;
       if (node === connection.node) this.#input.resume();
-      else if (node < 0 && connection.isQuiet) this.#refuse(noServer(this.#host.routes.view.reason));
-      else this.terminate(connectionEnded('The standby of this session does not follow the primary.'));
+      else if (node === NO_ANSWER) this.#input.failNext(noServer(this.#host.routes.view.reason));
+      else if (!connection.isQuiet) this.#input.failNext(notReplayed(node === BLOCKS_REPLAY));
+      else this.fail(connectionEnded('The standby of this session does not follow the primary.'));
     });
   }
 
@@ -604,6 +607,11 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     if (this.#wait.end()) {
       this.#state = 'resting';
       this.#refuse(cancelled());
+      return;
+    }
+    if (this.#replay.isWaiting && connection?.isBusy === false) {
+      this.#replay.end();
+      this.#input.failNext(cancelled());
       return;
     }
     if (connection === null || !connection.isBusy) return;

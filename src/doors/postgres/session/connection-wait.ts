@@ -120,9 +120,11 @@ export class ConnectionWait implements Waiter {
   }
 
   #chooseServer(routes: Routes): NodeId {
-    if (this.#host.now_ms < this.#staysUntil_ms && routes.isFollowing(this.node)) return this.node;
+    const { size_max } = this.#session.pool;
+    const mayStay = this.#host.now_ms < this.#staysUntil_ms && routes.runningOn(this.node) < size_max;
+    if (mayStay && routes.isFollowing(this.node)) return this.node;
     this.#staysUntil_ms = this.#host.now_ms + SAME_SERVER_MS;
-    return routes.standbyWith(this.#host.revocations.floor ?? 0n, this.node) || routes.choose(0n);
+    return routes.standbyWith(this.#host.revocations.floor ?? 0n, this.node, size_max) || routes.choose(0n);
   }
 
   /** The session wants none any more. False when it does not wait. */

@@ -2,43 +2,61 @@
  * On the read port, for a session that has its connection already: a statement waits until that standby has replayed all that was
  * acknowledged before the statement arrived. What arrived together waits once.
  *
- * A transaction's own locks can stop the replay. So its end never waits, and neither does a statement that takes no new snapshot.
+ * A transaction's own locks can stop the replay, and its statement then fails. So nothing waits that takes no new snapshot.
  */
 import type { NodeId } from '../../../cluster/view.ts';
 import type { CausalReads } from '../pool/causal-reads.ts';
-import { Client } from '../protocol/codes.ts';
+import type { ServerConnection } from '../pool/server-connection.ts';
+import { Client, Status } from '../protocol/codes.ts';
 import type { FrameReader } from '../protocol/frame-reader.ts';
-import { type SnapshotUse, snapshotUseOf } from '../sql/transaction-control.ts';
+import { READS, type SnapshotUse, snapshotUsesOf, UNKNOWN } from '../sql/transaction-control.ts';
+import type { SessionSettings } from './settings.ts';
 
 const HEADER_BYTES = 5;
-/** Past it, the statements of a transaction always wait. */
-const NAMES_MAX = 256;
+const STATEMENT = 0x53; // S
+/** Past either, a prepared statement is not remembered. */
+const NAMES_MAX = 1_000;
+const NAME_CHARS_MAX = 256;
+const NOTHING: readonly SnapshotUse[] = [];
+
+/** Of a transaction: one for each statement, one that is still to be taken, or one that it has. */
+type Snapshot = 'each' | 'first' | 'taken';
 
 export class ReplayWait {
   /** The server has replayed enough for so many of the client's chunks. */
   freshChunks = 0;
   /** Null while it does not wait. */
   #pending: object | null = null;
-  #hasOneSnapshot = false;
-  /** Prepared statements that do something else than read. */
-  readonly #uses = new Map<string, SnapshotUse>();
+  #snapshot: Snapshot = 'each';
+  /** Prepared statements other than queries, and what all others are taken for. */
+  readonly #uses = new Map<string, readonly SnapshotUse[]>();
+  #otherUses = READS;
 
   get isWaiting(): boolean {
     return this.#pending !== null;
   }
 
   /** Whether the reader's message has to wait. If not, it is taken for sent. `isFresh`: its server has replayed enough. */
-  holds(message: FrameReader, isFresh: boolean): boolean {
-    const use = this.#useOf(message);
-    if (use === 'ends' || use === 'unfixes') this.#hasOneSnapshot = false;
-    if (use === 'ends' || use === 'none' || this.#hasOneSnapshot) return false;
-    if (!isFresh) return true;
-    this.#hasOneSnapshot = use === 'fixes' && message.type !== Client.parse && this.#uses.size < NAMES_MAX;
+  holds(message: FrameReader, isFresh: boolean, settings: SessionSettings | null): boolean {
+    let snapshot = this.#snapshot;
+    for (const use of this.#usesOf(message)) {
+      if (use === 'resets') snapshot = 'each';
+      else if (snapshot === 'taken') continue;
+      else if (use === 'repeatable' || (use === 'begins' && isRepeatable(settings))) snapshot = 'first';
+      else if (!isFresh && (use === 'reads' || use === 'other')) return true;
+      else if (use === 'reads' && snapshot === 'first') snapshot = 'taken';
+    }
+    if (message.type !== Client.parse) this.#snapshot = snapshot;
     return false;
   }
 
   /** `chunks`: how many have arrived. `done` is as for `CausalReads.choose`, and is not called after `end`. */
-  begin(reads: CausalReads, node: NodeId, chunks: number, done: (node: NodeId) => void): void {
+  begin(
+    reads: CausalReads,
+    { node, processId, status }: ServerConnection,
+    chunks: number,
+    done: (node: NodeId) => void,
+  ): void {
     const pending = (chosen: NodeId): void => {
       if (this.#pending !== pending) return;
       this.#pending = null;
@@ -46,33 +64,42 @@ export class ReplayWait {
       done(chosen);
     };
     this.#pending = pending;
-    reads.choose(pending, node, true);
+    // Outside a transaction block, the locks of a statement that still runs end with it.
+    reads.choose(pending, node, true, status === Status.idle ? 0 : processId);
   }
 
-  /** The transaction has ended, so the next statement may go to another server. */
+  /** The transaction has ended, so the next statement may go to another server; or it is about to fail. */
   end(): void {
     this.#pending = null;
-    this.#hasOneSnapshot = false;
+    this.#snapshot = 'each';
   }
 
-  #useOf({ type, chunk, start, end, rest }: FrameReader): SnapshotUse {
-    if (type === Client.functionCall) return 'reads';
-    if (type === Client.query)
-      return rest > 0 ? 'unfixes' : snapshotUseOf(chunk.latin1Slice(start + HEADER_BYTES, end - 1));
-    if (type !== Client.parse && type !== Client.bind) return 'none';
-    if (type === Client.bind && this.#uses.size === 0) return 'reads';
+  #usesOf({ type, chunk, start, end, rest }: FrameReader): readonly SnapshotUse[] {
+    const body = start + HEADER_BYTES;
+    if (type === Client.query) return rest > 0 ? UNKNOWN : snapshotUsesOf(chunk.toString('latin1', body, end - 1));
+    if (type === Client.functionCall) return READS;
+    if (type === Client.close && chunk[body] === STATEMENT)
+      this.#uses.delete(chunk.toString('latin1', body + 1, end - 1));
+    if (type !== Client.parse && type !== Client.bind) return NOTHING;
+    if (type === Client.bind && this.#uses.size === 0) return this.#otherUses;
     // A Parse has a name and a text, and a Bind the names of its portal and its statement.
-    const firstEnd = chunk.indexOf(0, start + HEADER_BYTES);
+    const firstEnd = chunk.indexOf(0, body);
     const secondEnd = chunk.indexOf(0, firstEnd + 1);
-    if (firstEnd < 0) return 'reads';
-    const second = chunk.latin1Slice(firstEnd + 1, secondEnd < 0 ? chunk.length : secondEnd);
-    if (type === Client.bind) return this.#uses.get(second) ?? 'reads';
-    const name = chunk.latin1Slice(start + HEADER_BYTES, firstEnd);
-    const use = snapshotUseOf(second);
-    if (this.#uses.size >= NAMES_MAX) {
-      if (this.#uses.has(name)) this.#uses.set(name, use);
-    } else if (use === 'reads') this.#uses.delete(name);
-    else this.#uses.set(name, use);
-    return use;
+    const second = chunk.toString('latin1', firstEnd + 1, secondEnd < 0 ? end : secondEnd);
+    if (type === Client.bind) return this.#uses.get(second) ?? this.#otherUses;
+    const uses = snapshotUsesOf(second);
+    this.#remember(chunk.toString('latin1', body, firstEnd), uses);
+    return uses;
   }
+
+  #remember(name: string, uses: readonly SnapshotUse[]): void {
+    this.#uses.delete(name);
+    if (uses === this.#otherUses) return;
+    if (name === '' || (this.#uses.size < NAMES_MAX && name.length <= NAME_CHARS_MAX)) this.#uses.set(name, uses);
+    else this.#otherUses = UNKNOWN;
+  }
+}
+
+function isRepeatable(settings: SessionSettings | null): boolean {
+  return /^(?:repeatable|serializable)/i.test(settings?.get('default_transaction_isolation') ?? '');
 }

@@ -11,7 +11,7 @@ import { tooManyStatements } from '../errors.ts';
 import { Expect } from '../pool/expected.ts';
 import type { PoolMode } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
-import { CHANGED_NAME, type ServerConnection } from '../pool/server-connection.ts';
+import { CHANGED_NAME, REFUSED_NAME, type ServerConnection } from '../pool/server-connection.ts';
 import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
@@ -33,6 +33,8 @@ const DESCRIBE_UNNAMED = message(Client.describe, Buffer.from('S\0'));
 const UNNAMED_WITHOUT_VALUES = Buffer.alloc(7);
 /** Two names, and neither formats nor values. */
 const BIND_CHANGED = message(Client.bind, Buffer.from(`\0${CHANGED_NAME}\0\0\0\0\0\0\0`));
+const BIND_REFUSED = message(Client.bind, Buffer.from(`\0${REFUSED_NAME}\0\0\0\0\0\0\0`));
+const QUERY_REFUSED = query(`EXECUTE "${REFUSED_NAME}"`);
 
 /** What has become of a message. */
 export const Taken = {
@@ -177,6 +179,20 @@ export class Translator {
     }
     this.#out.add(chunk, start, end);
     return Taken.whole;
+  }
+
+  /** In place of a message of that type. */
+  fail(to: ServerConnection, type: number, failure: Failure): void {
+    to.refusal = failure;
+    if (type === Client.query || type === Client.functionCall) {
+      to.unnamed = null;
+      this.#syncUnseen(to);
+      to.expect(Expect.query);
+      this.#out.addWhole(QUERY_REFUSED);
+    } else {
+      to.isUnsynced = true;
+      this.#out.addWhole(BIND_REFUSED);
+    }
   }
 
   /** The session leaves its connection. */

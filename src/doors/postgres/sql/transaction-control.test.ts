@@ -1,17 +1,19 @@
 import { expect, test } from 'vitest';
-import { snapshotUseOf } from './transaction-control.ts';
+import { READS, snapshotUsesOf, UNKNOWN } from './transaction-control.ts';
 
 test.each([
-  ['SELECT CASE WHEN a THEN 1\nEND', 'reads'],
   ["SELECT '; commit'", 'reads'],
-  ['BEGIN READ ONLY', 'reads'],
-  ['BEGIN /* ISOLATION LEVEL SERIALIZABLE */', 'reads'],
-  ['SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'reads'],
-  ['begin isolation level repeatable read', 'fixes'],
-  ['BEGIN; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'fixes'],
-  ['SET TRANSACTION ISOLATION LEVEL READ COMMITTED', 'unfixes'],
-  ['COMMIT; BEGIN; SELECT 1', 'unfixes'],
-  ['/* app */ COMMIT;', 'ends'],
-  ['ROLLBACK TO SAVEPOINT a', 'none'],
-  ['FETCH 100 FROM rows', 'none'],
-])('%j %s', (sql, use) => expect(snapshotUseOf(sql)).toBe(use));
+  ['BEGIN /* ISOLATION LEVEL SERIALIZABLE */', 'begins'],
+  ['SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'other'],
+  ['begin isolation level repeatable read', 'repeatable'],
+  ['BEGIN; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'begins repeatable'],
+  ['SET TRANSACTION ISOLATION LEVEL READ COMMITTED', 'resets'],
+  ['SELECT 1; /* app */ COMMIT; BEGIN', 'reads resets begins'],
+  ['ROLLBACK TO SAVEPOINT a; RELEASE a', 'none none'],
+  ['LOCK TABLE a', 'other'],
+])('%j: %s', (sql, uses) => expect(snapshotUsesOf(sql).join(' ')).toBe(uses));
+
+test('neither a query nor a long text is cut into tokens', () => {
+  expect(snapshotUsesOf('-- name: a\n/* app */ SELECT CASE WHEN a THEN 1\nEND;')).toBe(READS);
+  expect(snapshotUsesOf(`SELECT ${'1, '.repeat(1_000)} 1; COMMIT`)).toBe(UNKNOWN);
+});

@@ -1,41 +1,48 @@
-/** What a text means for the snapshots of a transaction. It only saves waits on the read port: whatever is not recognised `reads`. */
+/** What statements mean for the snapshots of a transaction. It only saves waits on the read port: what is not recognised waits. */
 import { statementsOf, type Token, wordAt } from '../../../base/postgres-tokens.ts';
 
 export type SnapshotUse =
+  /** It takes a snapshot, unless its transaction has one for good. */
   | 'reads'
-  /** It takes no snapshot, as FETCH. */
+  /** It may read data or catalogs. */
+  | 'other'
+  /** It reads nothing new, as FETCH or SAVEPOINT. */
   | 'none'
-  /** It gives the transaction one snapshot for all its statements. */
-  | 'fixes'
-  /** It only ends the transaction. */
-  | 'ends'
-  /** It reads, and may leave a transaction with a snapshot for each statement. */
-  | 'unfixes';
+  /** A transaction with the session's default isolation. */
+  | 'begins'
+  /** The transaction keeps its first snapshot. */
+  | 'repeatable'
+  /** It ends the transaction, or may lower its isolation. */
+  | 'resets';
 
-/** Spares nearly all texts the tokens. A statement begins behind one of these marks, also after a comment. */
-const CANDIDATE = /(?:^|[;/\n\r])[ \t\f\v]*(?:begin|start|set|reset|commit|end|rollback|abort|fetch|close)\b/i;
-const ENDS = /^(?:commit|end|rollback|abort)\b/;
-const TO_SAVEPOINT = /^rollback (?:\w+ )?to\b/;
-const FIXES = /^(?:begin|start|set transaction) .*level (?:repeatable|serializable)/;
-const SETS_LEVEL = /level read|transaction_isolation/;
-const WORDS_MAX = 32;
+export const READS: readonly SnapshotUse[] = ['reads'];
+export const UNKNOWN: readonly SnapshotUse[] = ['resets', 'other'];
 
-export function snapshotUseOf(sql: string): SnapshotUse {
-  if (!CANDIDATE.test(sql)) return 'reads';
-  const uses = statementsOf(sql).map(useOf);
-  if (uses.length === 1) return uses[0] as SnapshotUse;
-  if (uses.includes('ends') || uses.includes('unfixes')) return 'unfixes';
-  return uses.includes('fixes') ? 'fixes' : 'reads';
+const BY_FIRST_WORD = new Map<string, SnapshotUse>([
+  ...['select', 'with', 'table', 'values', 'declare', 'copy'].map((word) => [word, 'reads'] as const),
+  ...['fetch', 'move', 'close', 'savepoint', 'release', 'show', 'deallocate'].map((word) => [word, 'none'] as const),
+  ...['commit', 'end', 'abort'].map((word) => [word, 'resets'] as const),
+]);
+/** Nearly all texts are one such statement, and need no tokens. */
+const QUERY = /^\s*(?:(?:--[^\n\r]*\n|\/\*[^*]*(?<!\/)\*\/)\s*){0,4}(?:select|with)\b/i;
+const MAY_END_LATER = /;\s*(?:commit|end|rollback|abort|--|\/\*)/i;
+const TOKENS_CHARS_MAX = 1_000;
+
+export function snapshotUsesOf(sql: string): readonly SnapshotUse[] {
+  if (QUERY.test(sql) && !MAY_END_LATER.test(sql)) return READS;
+  if (sql.length <= TOKENS_CHARS_MAX) return statementsOf(sql).map(useOf);
+  const first = statementsOf(sql.slice(0, TOKENS_CHARS_MAX))[0] ?? [];
+  return first.length < 2 || useOf(first) === 'resets' || MAY_END_LATER.test(sql) ? UNKNOWN : ['other'];
 }
 
 function useOf(tokens: readonly Token[]): SnapshotUse {
   const first = wordAt(tokens, 0);
-  const words = tokens
-    .slice(0, WORDS_MAX)
-    .map(({ value }) => value.toLowerCase())
-    .join(' ');
-  if (first === 'fetch' || first === 'close' || TO_SAVEPOINT.test(words)) return 'none';
-  if (ENDS.test(first)) return 'ends';
-  if (SETS_LEVEL.test(words)) return 'unfixes';
-  return FIXES.test(words) ? 'fixes' : 'reads';
+  const known = BY_FIRST_WORD.get(first);
+  if (known !== undefined) return known;
+  const words = tokens.map(({ value }) => value.toLowerCase()).join(' ');
+  if (first === 'rollback') return /^rollback (?:\w+ )?to /.test(words) ? 'none' : 'resets';
+  if (!/^(?:begin|start|set|reset)$/.test(first)) return 'other';
+  if (/level read|transaction_isolation/.test(words)) return 'resets';
+  if (/^(?:begin|start|set transaction) .*level (?:repeatable|serializable)/.test(words)) return 'repeatable';
+  return first === 'begin' || first === 'start' ? 'begins' : 'other';
 }
