@@ -180,12 +180,12 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     ['a trigger', trigger(LEAVES), 'SELECT count(*) FROM t'],
     [
       'PostGIS',
-      'CREATE EXTENSION postgis; CREATE TABLE t (g geometry)',
+      'CREATE EXTENSION IF NOT EXISTS postgis; CREATE TABLE t (g geometry)',
       'INSERT INTO t VALUES (ST_Point(1, 2)) RETURNING 1',
     ],
     [
       'PostGIS and a trigger',
-      `CREATE EXTENSION postgis; ${trigger(LEAVES)}`,
+      `CREATE EXTENSION IF NOT EXISTS postgis; ${trigger(LEAVES)}`,
       'SELECT ST_AsText(ST_Buffer(ST_Point(1, 2), 1))',
     ],
   ] as const)('%s: no question, and no session lost at a failover', async ([what, definitions, sql], { skip }) => {
