@@ -306,34 +306,41 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     }
   });
 
-  test.each([
+  const READS = [
     ['query', [ask('SELECT 1')]],
     ['prepared statement', [parse('', 'SELECT 1'), bind(''), execute, sync]],
-  ])('whose lock stops the replay gets 40001 for its next %s, and can begin again', async (_, messages) => {
-    primary.sql('CREATE TABLE IF NOT EXISTS locked ()');
-    const reader = await open(door.readPort);
-    await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
-    await reader.ask(ask('BEGIN; TABLE locked'));
-    primary.sql('TRUNCATE locked');
-    const { readsOnPrimary } = door.statistics;
-    expect(await reader.ask(...messages)).toBe('E40001 Z');
-    // It was not given up for late.
-    expect(door.statistics.readsOnPrimary).toBe(readsOnPrimary);
-    expect(await reader.ask(ask('SELECT 1'))).toBe('E25P02 Z');
-    expect(await reader.value('ROLLBACK; SELECT count(*) FROM locked')).toBe('0');
-  });
+  ] as const;
 
-  test('can cancel a statement that waits for the replay', async () => {
+  test.each(READS)(
+    'whose lock stops the replay gets 40001 for its next %s, and can begin again',
+    async (_, messages) => {
+      primary.sql('CREATE TABLE IF NOT EXISTS locked ()');
+      const reader = await open(door.readPort);
+      await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
+      await reader.ask(ask('BEGIN; TABLE locked'));
+      primary.sql('TRUNCATE locked');
+      const { readsOnPrimary } = door.statistics;
+      expect(await reader.ask(...messages)).toBe('E40001 Z');
+      // It was not given up for late.
+      expect(door.statistics.readsOnPrimary).toBe(readsOnPrimary);
+      expect(await reader.ask(ask('SELECT 1'))).toBe('E25P02 Z');
+      expect(await reader.value('ROLLBACK; SELECT count(*) FROM locked')).toBe('0');
+    },
+  );
+
+  test.each(READS)('can cancel a %s that waits for the replay', async (_, messages) => {
     const reader = await open(door.readPort);
     await reader.ask(ask('BEGIN'));
     standby.sql('SELECT pg_wal_replay_pause()');
     try {
-      primary.sql('CREATE TABLE waited_for ()');
-      const { bytesIn } = door.statistics;
-      const answer = reader.ask(ask('SELECT 1'));
+      primary.sql('CREATE TABLE waited_for (); DROP TABLE waited_for');
+      const { bytesIn, refused } = door.statistics;
+      const answer = reader.ask(...messages);
       await until(() => door.statistics.bytesIn > bytesIn);
       await cancel(door.port, reader);
       expect(await answer).toBe('E57014 Z');
+      // The rest of the request has not waited for its own timeout.
+      expect(door.statistics.refused).toBe(refused + 1);
     } finally {
       standby.sql('SELECT pg_wal_replay_resume()');
     }

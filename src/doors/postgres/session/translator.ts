@@ -191,6 +191,8 @@ export class Translator {
       this.#out.addWhole(QUERY_REFUSED);
     } else {
       to.isUnsynced = true;
+      // Before the error is back, or the next message of the request would wait again.
+      to.isSkipping = true;
       this.#out.addWhole(BIND_REFUSED);
     }
   }
