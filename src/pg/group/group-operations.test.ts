@@ -67,7 +67,7 @@ const BOTH = ['read', 'idle'];
 function withCopies(
   copiesAt: (now_ms: number) => Record<number, string[]>,
   majorVersion = 18,
-  { slots = (_hasCheckpoint: boolean): string[] | null => BOTH, winner = 0 } = {},
+  { slots = (_hasCheckpoint: boolean): string[] | null => BOTH, winner = 0, reported = BOTH } = {},
 ): GroupOperations {
   let hasCheckpoint = false;
   let now_ms = 0;
@@ -84,7 +84,7 @@ function withCopies(
       },
     },
     reportOf: (node: number) => ({
-      slots: (node === 1 ? ['read', 'idle'] : copiesAt(now_ms)[node])?.map((name) => ({
+      slots: (node === 1 ? reported : copiesAt(now_ms)[node])?.map((name) => ({
         name,
         isActive: name === 'read',
       })),
@@ -140,6 +140,13 @@ test('slots that the primary does not tell are not taken to be safe', async () =
   const operations = withCopies(() => ({ 2: BOTH }), 18, { slots: () => null });
   await expect(operations.plannedSwitchover(0, 20_000)).rejects.toThrow('did not list');
   expect(await operations.plannedSwitchover(0, 20_000, { force: true })).toBe(2);
+});
+
+test('a silent primary that has reported no slot is left with a warning', async () => {
+  const warnings: string[] = [];
+  const operations = withCopies(() => ({}), 18, { slots: () => null, reported: [] });
+  expect(await operations.plannedSwitchover(0, 20_000, { onWarning: (each) => warnings.push(each) })).toBe(2);
+  expect(warnings).toEqual([expect.stringContaining('did not list')]);
 });
 
 test('a slot that is made during the checkpoint counts', async () => {

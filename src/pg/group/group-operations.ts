@@ -18,7 +18,7 @@ import {
   reportedSlots,
   type SlotAtStake,
   slotObstacles,
-  UNKNOWN_SLOTS,
+  unknownSlots,
 } from './successor.ts';
 import { upgradeObstacle } from './upgrade.ts';
 
@@ -38,6 +38,10 @@ interface SwitchoverPlan {
   readonly successor: ServerPicture;
   readonly slots: readonly SlotAtStake[];
   readonly obstacles: readonly Obstacle[];
+}
+
+export function primaryChanged(): FolkmootError {
+  return new FolkmootError('CONFLICT', 'the primary has changed meanwhile', 'See folkmoot pg status.');
 }
 
 export class GroupOperations {
@@ -93,13 +97,13 @@ export class GroupOperations {
     const { clock } = this.#link;
     for (;;) {
       const slots = await this.#slotsOf(record);
-      if (this.#record().epoch !== record.epoch)
-        throw new FolkmootError('CONFLICT', 'the primary has changed meanwhile', 'See folkmoot pg status.');
+      if (this.#record().epoch !== record.epoch) throw primaryChanged();
       const isAble = (node: NodeId): boolean => blockersAmong(obstaclesOf(node), {}).length === 0;
       const candidates = preferring(preferring(this.#standbys(target), isAble), (node) => !this.isDrained(node));
       const plan = this.#plan(candidates, slots ?? this.#reportedSlots());
       const lasting = obstaclesOf(plan.successor.node);
-      const unknown = slots === null && this.#canCopySlots() ? [UNKNOWN_SLOTS] : [];
+      const hadSlots = plan.slots.length > 0 || (plan.record.slots?.names.length ?? 0) > 0;
+      const unknown = slots === null && this.#canCopySlots() ? [unknownSlots(hadSlots)] : [];
       const obstacles = [...unknown, ...plan.obstacles, ...lasting];
       if (blockersAmong(obstacles, options).length === 0) return { ...plan, obstacles };
       if (clock.monotonic_ms() >= end_ms || blockersAmong(lasting, options).length > 0)

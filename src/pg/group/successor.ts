@@ -12,11 +12,14 @@ export interface SlotAtStake {
   readonly isFailover: boolean;
 }
 
-export const UNKNOWN_SLOTS: Obstacle = {
-  problem: 'the switchover may lose replication slots: the primary did not list them in time',
-  cure: 'Try again when it is less busy.',
-  isBlocking: true,
-};
+/** A silent primary may be the reason for the switchover, so this blocks only where slots are known to be in use. */
+export function unknownSlots(hadSlots: boolean): Obstacle {
+  return {
+    problem: 'the switchover may lose replication slots: the primary did not list them in time',
+    cure: 'Try again when it is less busy.',
+    isBlocking: hadSlots,
+  };
+}
 
 export function drainedSuccessor(name: string): Obstacle {
   return { problem: `${name} takes over although it is drained`, cure: 'Name another node.', isBlocking: false };

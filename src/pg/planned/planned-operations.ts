@@ -4,6 +4,7 @@ import { notChecked, type Obstacle, type PlannedOptions, passObstacles } from '.
 import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { askServer } from '../group/ask-server.ts';
+import { primaryChanged } from '../group/group-operations.ts';
 import { hasNode, membersOf } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { fileObstacles } from './file-obstacles.ts';
@@ -26,7 +27,9 @@ export class PlannedOperations {
   }
 
   async switchover(target: NodeId, timeout_ms: number, options: PlannedOptions = {}): Promise<NodeId> {
+    const epoch = this.#group.record?.epoch;
     const { general, byNode } = await this.#find('switchover');
+    if (this.#group.record?.epoch !== epoch) throw primaryChanged();
     const obstaclesOf = (node: NodeId): Obstacle[] => general.concat(byNode.get(node) ?? []);
     return this.#group.operations.plannedSwitchover(target, timeout_ms, options, obstaclesOf);
   }
