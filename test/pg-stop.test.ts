@@ -45,6 +45,19 @@ describe.skipIf(!hasPostgres)(`an orderly stop${needsPostgres}`, { timeout: SETT
     expect(await writers.lost(await startAll())).toEqual([]);
   });
 
+  test('of all nodes at once tells clients that never pause that their last statement did not run', async () => {
+    const primary = await startAll();
+    const clients = await Promise.all(cluster.nodes.map(connectPostgres));
+    const endings = clients.map(async (client) => {
+      const told = new Promise((resolve) => client.connection.once('errorMessage', ({ code }) => resolve(code)));
+      while (await client.query('SELECT txid_current(), pg_sleep(0.2)').catch(() => null));
+      return Promise.race([told, 'nothing']);
+    });
+    await expect.poll(() => askServer(primary, SLEEPERS)).toBe(3);
+    await Promise.all(cluster.nodes.map((node) => cluster.stop(node)));
+    for (const code of await Promise.all(endings)) expect(code).toMatch(/^57P0[13]$/);
+  });
+
   test('of the last standby lets running commits finish, and holds new ones until one is back', async () => {
     const primary = await startAll();
     const [first, last] = cluster.nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];

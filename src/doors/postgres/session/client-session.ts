@@ -222,6 +222,11 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   connectionToSend(message: FrameReader): ServerConnection | null {
     this.#requestAt_ms ||= this.#host.clock.monotonic_ms();
+    if (this.#host.isDraining && this.#connection?.isQuiet !== false) {
+      // The stop could cut a new transaction off, so it waits for `endWhenIdle`.
+      this.#state = 'waiting';
+      return null;
+    }
     if (this.#connection === null) {
       this.#state = 'waiting';
       this.#replay.freshChunks = this.#input.chunksArrived;
@@ -664,7 +669,8 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   /** The node stops: ends when nothing is open. True when it has ended. */
   endWhenIdle(): boolean {
     if (this.#state === 'closed') return true;
-    if (this.isInTransaction || this.#replay.isWaiting || !/^(resting|attached)$/.test(this.#state)) return false;
+    if (this.isInTransaction || this.#replay.isWaiting || !/^(resting|attached|waiting)$/.test(this.#state))
+      return false;
     this.fail(shuttingDown());
     return true;
   }
