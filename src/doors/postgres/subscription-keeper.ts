@@ -6,11 +6,12 @@
  * first client, or before a statement about subscriptions. A superuser can turn triggers off, so each look also corrects
  * what has got past them.
  */
+
+import { SUBSCRIPTION_GUARD as GUARD } from '../../base/postgres-names.ts';
 import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { PoolContext } from './pool/pool-context.ts';
 import { Probe } from './pool/probe.ts';
-import { GUARD } from './sql/subscriptions.ts';
 
 /** A disabled subscription confirms nothing, and stays as it was told. */
 const IS_WEAK = "subenabled AND subsynccommit NOT IN ('on', 'remote_apply')";

@@ -228,11 +228,12 @@ export class Pool implements ConnectionOwner {
       const connection = this.#pick(waiter);
       if (connection !== null) {
         this.#waiting.splice(i, 1);
-        this.#outstayed.delete(connection);
+        if (i > 0 && this.longestWait_ms(this.#host.now_ms) >= KEPT_MS) this.#outstayed.add(connection);
+        else this.#outstayed.delete(connection);
         waiter.given(connection);
         // Whoever was given one may have given it back already, and others have been served with it.
         i = 0;
-      } else if (waiter.node === 0 && !waiter.claimed) break;
+      } else if (waiter.node === 0 && !waiter.claimed && !this.#keepsAny) break;
       else i += 1;
     }
     this.#grow();
@@ -514,6 +515,11 @@ export class Pool implements ConnectionOwner {
   #isKeptWhenFull({ idleSince_ms }: ServerConnection): boolean {
     const { now_ms } = this.#host;
     return now_ms < this.#asksUntil_ms && now_ms - idleSince_ms < KEPT_WHEN_FULL_MS;
+  }
+
+  /** Its client may be far back in the queue, which it joined while the backend was being asked. */
+  get #keepsAny(): boolean {
+    return this.#idle.some((connection) => connection.claim === null && this.#isKept(connection));
   }
 
   #keepsOneFor({ identity }: Waiter): boolean {

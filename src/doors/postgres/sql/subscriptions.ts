@@ -1,10 +1,11 @@
 /** A subscription has a `synchronous_commit` of its own, which is off by default (subscription-keeper.ts). */
-import { type Token, wordAt } from '../../../base/postgres-tokens.ts';
 
 /** The event trigger, and its function in `pg_catalog`. */
-export const GUARD = 'folkmoot_synchronous_subscriptions';
+import { SUBSCRIPTION_GUARD } from '../../../base/postgres-names.ts';
+import { type Token, wordAt } from '../../../base/postgres-tokens.ts';
+
 /** For a row `p` of pg_proc: neither PostgreSQL's, whose oids are low, nor the guard's. */
-export const IS_USERS_FUNCTION = `p.oid >= 16384 AND NOT (p.pronamespace = 11 AND pg_catalog.starts_with(p.proname, '${GUARD}'))`;
+export const IS_USERS_FUNCTION = `p.oid >= 16384 AND NOT (p.pronamespace = 11 AND pg_catalog.starts_with(p.proname, '${SUBSCRIPTION_GUARD}'))`;
 
 const CHANGE = /\b(?:create|alter)\s+subscription\b/i;
 
