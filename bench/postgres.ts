@@ -23,7 +23,7 @@ const flags = Flags.parse(
   `Measures SQL through three nodes beside PgBouncer. Name any of ${PARTS.join(', ')}; the default is all.`,
   {
     rounds: { default: '5', help: 'rounds of every row, in turns' },
-    seconds: { default: '4', help: 'how long a row is measured, and warmed before its first round' },
+    seconds: { default: '4', help: 'how long a row is measured; it is first warmed for twice as long' },
     clients: { default: '16', help: 'clients of pgbench' },
     scale: { default: '10', help: 'of the tables of pgbench' },
     cores: { default: '0.4', help: 'for capped: of each node with its PostgreSQL server; needs root' },
@@ -140,7 +140,7 @@ async function compare(title: string, load: Load, rows: readonly Row[]): Promise
   // Round 0 warms up. The order alternates, so that a machine that gets slower favours nobody.
   for (let round = 0; round <= settings.rounds; round += 1) {
     for (const { way, own, series } of round % 2 === 0 ? all : all.toReversed()) {
-      const sample = await measure(way, { ...load, ...own }, settings.seconds);
+      const sample = await measure(way, { ...load, ...own }, (round === 0 ? 2 : 1) * settings.seconds);
       if (round > 0) series.rounds.push(sample);
     }
   }

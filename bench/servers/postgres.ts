@@ -30,10 +30,12 @@ export interface Way {
   readonly servers: readonly number[];
 }
 
+/** The same for all servers of a run, and enough for the tables of pgbench. */
+export const SHARED_BUFFERS = '256MB';
 const SETTINGS = `
 listen_addresses = ''
 max_connections = 100
-shared_buffers = 256MB
+shared_buffers = ${SHARED_BUFFERS}
 log_min_messages = fatal
 `;
 

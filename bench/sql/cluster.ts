@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import type * as Testing from 'folkmoot/testing';
 import { childrenOf } from '../measure/processes.ts';
 import { capCpu } from '../servers/control-group.ts';
-import { type Address, postgresProgram, type Way } from '../servers/postgres.ts';
+import { type Address, postgresProgram, SHARED_BUFFERS, type Way } from '../servers/postgres.ts';
 import { SETTLE_MS, settled } from '../servers/postgres-cluster.ts';
 import { runClient } from './pgbench.ts';
 
@@ -32,6 +32,7 @@ export class SqlCluster {
     const options = { postgres: 'on', 'postgres-bin': dirname(postgresProgram('postgres')) };
     const cluster = new SqlCluster(await createCluster({ options, dataFolder, startTimeout_ms: SETTLE_MS }), root);
     await cluster.#settle();
+    await cluster.#restartWith('shared_buffers', SHARED_BUFFERS);
     return cluster;
   }
 
@@ -54,14 +55,7 @@ export class SqlCluster {
     const available = (await this.#ask('SELECT name FROM pg_available_extensions')).split('\n');
     const names = EXTENSIONS.filter((name) => available.includes(name));
     const libraries = PRELOADED.filter((name) => names.includes(name)).join();
-    const { host, ports } = this.#nodes[0] as Testing.ClusterNode;
-    const login = [`--host=${host}:${ports.admin}`, '--user=postgres', '--password=postgres'];
-    const command = [join(this.#root, 'bin', 'folkmoot.js'), 'pg', 'set', 'shared_preload_libraries', libraries];
-    await promisify(execFile)(process.execPath, [...command, ...login]);
-    for (const node of this.#nodes.toReversed()) {
-      await this.#cluster.restart(node);
-      await this.#settle();
-    }
+    await this.#restartWith('shared_preload_libraries', libraries);
     await this.#ask(`${names.map((name) => `CREATE EXTENSION ${name};`).join(' ')} ${FURNISH}`);
     return names;
   }
@@ -78,6 +72,17 @@ export class SqlCluster {
 
   close(): Promise<void> {
     return this.#cluster.close();
+  }
+
+  async #restartWith(setting: string, value: string): Promise<void> {
+    const { host, ports } = this.#nodes[0] as Testing.ClusterNode;
+    const login = [`--host=${host}:${ports.admin}`, '--user=postgres', '--password=postgres'];
+    const command = [join(this.#root, 'bin', 'folkmoot.js'), 'pg', 'set', setting, value];
+    await promisify(execFile)(process.execPath, [...command, ...login]);
+    for (const node of this.#nodes.toReversed()) {
+      await this.#cluster.restart(node);
+      await this.#settle();
+    }
   }
 
   async #settle(): Promise<void> {
