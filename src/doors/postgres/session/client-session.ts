@@ -221,12 +221,12 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   }
 
   connectionToSend(message: FrameReader): ServerConnection | null {
-    this.#requestAt_ms ||= this.#host.clock.monotonic_ms();
-    if (this.#host.isDraining && this.#connection?.isQuiet !== false) {
+    if (this.#host.isDraining && this.#requestAt_ms === 0 && this.#connection?.isQuiet !== false) {
       // The stop could cut a new transaction off, so it waits for `endWhenIdle`.
       this.#state = 'waiting';
       return null;
     }
+    this.#requestAt_ms ||= this.#host.clock.monotonic_ms();
     if (this.#connection === null) {
       this.#state = 'waiting';
       this.#replay.freshChunks = this.#input.chunksArrived;
@@ -669,7 +669,9 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   /** The node stops: ends when nothing is open. True when it has ended. */
   endWhenIdle(): boolean {
     if (this.#state === 'closed') return true;
-    if (this.isInTransaction || this.#replay.isWaiting || !/^(resting|attached|waiting)$/.test(this.#state))
+    // One that was in a queue before the drain is still served.
+    const isHeld = this.#state === 'waiting' && (this.#requestAt_ms === 0 || this.#host.routes.isHeld(this.pool.kind));
+    if (this.isInTransaction || this.#replay.isWaiting || !(isHeld || /^(resting|attached)$/.test(this.#state)))
       return false;
     this.fail(shuttingDown());
     return true;

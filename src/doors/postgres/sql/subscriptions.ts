@@ -1,6 +1,5 @@
 /** A subscription has a `synchronous_commit` of its own, which is off by default (subscription-keeper.ts). */
 
-/** The event trigger, and its function in `pg_catalog`. */
 import { SUBSCRIPTION_GUARD } from '../../../base/postgres-names.ts';
 import { type Token, wordAt } from '../../../base/postgres-tokens.ts';
 
