@@ -4,7 +4,7 @@
  */
 import type { NodeId } from '../../../cluster/view.ts';
 import type { PoolContext } from './pool-context.ts';
-import type { ServerConnection } from './server-connection.ts';
+import type { Claim, ServerConnection } from './server-connection.ts';
 
 const IDLE_MS = 5_000;
 /** While others wait, a session that comes back faster than a hand-over takes keeps its backend for a turn within these bounds. */
@@ -15,20 +15,6 @@ const PAUSE_MS_MAX = 3;
 const QUEUE_MS_MAX = 150;
 /** The question, and the cleaning. */
 const ROUND_TRIPS = 2;
-
-/** A session's hold on the idle backend that it has used last. */
-export interface Claim {
-  /** When its last request ended, and how long its client had paused before that one. */
-  readonly answeredAt_ms: number;
-  readonly pause_ms: number;
-  /** When its first transaction on this backend ended, and how many there were. */
-  readonly since_ms: number;
-  readonly transactions: number;
-  /** Ends the claim, later: the backend is given back, pinned or closed. Unless `isThorough`, asks only for locks. */
-  ask(connection: ServerConnection, isThorough: boolean): void;
-  notified(bytes: Buffer): void;
-  lost(): void;
-}
 
 export class HandOver {
   readonly #host: PoolContext;

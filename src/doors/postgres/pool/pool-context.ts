@@ -1,13 +1,13 @@
 /** What all pools of a gateway share. */
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
+import type { NodeId } from '../../../cluster/view.ts';
 import type { GatewayLimits } from '../limits.ts';
 import type { PostgresServers } from '../servers.ts';
 import type { GatewayStatistics } from '../statistics.ts';
 import type { Routes } from './routes.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerRoom } from './server-room.ts';
-import type { SharedQuestion } from './shared-question.ts';
 
 export interface PoolContext {
   readonly clock: Clock;
@@ -19,8 +19,8 @@ export interface PoolContext {
   /** As of the last tick, a tenth of a second ago at most. */
   readonly now_ms: number;
   readonly room: ServerRoom;
-  /** Answers `LOCK_HOLDERS` (session/backend-claim.ts). */
-  readonly lockHolders: SharedQuestion;
+  /** The `SharedQuestion` for `LOCK_HOLDERS` (session/backend-claim.ts). */
+  readonly lockHolders: { readonly roundTrip_ms: number; ask(node: NodeId, done: (pids: string | null) => void): void };
   /** False without a lease on the catalog, when `routes` may be out of date too. */
   readonly knowsUsers: boolean;
   /** It is a role of the cluster, so PostgreSQL has it, or will have it in a moment. */

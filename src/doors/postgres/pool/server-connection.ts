@@ -30,7 +30,6 @@ import { learn, type Prepared } from '../session/prepared-statements.ts';
 import { MAKE_CLEAN, SessionSettings } from '../session/settings.ts';
 import { mayReportCommit, reportsWrite } from './commit-reports.ts';
 import { Expect, type Expected, type ExpectedDescription, isEnd, isUnseenAnswer } from './expected.ts';
-import type { Claim } from './hand-over.ts';
 import { setHiddenValue } from './hidden-value.ts';
 import { ServerStatements } from './server-statements.ts';
 
@@ -129,6 +128,20 @@ export interface Served {
   connectionLost(connection: ServerConnection, lastWords: boolean): void;
   /** There is room to write to it again. */
   writable(): void;
+}
+
+/** A session's hold on the idle backend that it has used last. */
+export interface Claim {
+  /** When its last request ended, and how long its client had paused before that one. */
+  readonly answeredAt_ms: number;
+  readonly pause_ms: number;
+  /** When its first transaction on this backend ended, and how many there were. */
+  readonly since_ms: number;
+  readonly transactions: number;
+  /** Ends the claim, later: the backend is given back, pinned or closed. Unless `isThorough`, asks only for locks. */
+  ask(connection: ServerConnection, isThorough: boolean): void;
+  notified(bytes: Buffer): void;
+  lost(): void;
 }
 
 /** Who owns it. */

@@ -6,9 +6,8 @@
  * 1. A claimed backend serves no other session, and its session uses no other backend.
  * 2. What a statement or the survey of functions suggests was asked for before (settling.ts), so a session outlives its claimed backend.
  */
-import type { Claim } from '../pool/hand-over.ts';
 import type { Pool } from '../pool/pool.ts';
-import type { ServerConnection } from '../pool/server-connection.ts';
+import type { Claim, ServerConnection } from '../pool/server-connection.ts';
 import { channelOf } from '../protocol/messages.ts';
 import { Leaves } from '../sql/session-state.ts';
 import type { PinReason } from '../sql/statement-effects.ts';
