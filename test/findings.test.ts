@@ -1,5 +1,5 @@
 /** The findings of `folkmoot doctor` and the alerts that need a cluster of their own. monitoring.test.ts has the others. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -14,7 +14,7 @@ import { makeCertificates } from '../src/node/tls/make-certificates.ts';
 import { folkmoot } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
 import { useLogicalDecoding } from './support/logical-consumer.ts';
-import { isWhole, runSql, untilGroup } from './support/postgres-load.ts';
+import { askServer, isWhole, runSql, untilGroup } from './support/postgres-load.ts';
 import { works } from './support/probes.ts';
 import { needs, run } from './support/programs.ts';
 import { hasPrometheus, startPrometheus } from './support/prometheus.ts';
@@ -221,7 +221,14 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     ]);
     const receiver = Number(stdout);
     expect(receiver).toBeGreaterThan(1);
-    process.kill(receiver, 'SIGSTOP');
+    // A receiver that stands still within a write looks like a hung disk, for which the node restarts its server.
+    const stopBetweenWrites = async (): Promise<unknown> => {
+      process.kill(receiver, 'SIGCONT');
+      await askServer(standby, 'SELECT 1');
+      process.kill(receiver, 'SIGSTOP');
+      return await askServer(standby, `SELECT wait_event FROM pg_stat_activity WHERE pid = ${receiver}`);
+    };
+    await expect.poll(stopBetweenWrites, POLL).toBe('WalReceiverMain');
     try {
       for (let part = 0; part < 14; part += 1)
         await runSql(primary, "SELECT pg_logical_emit_message(true, 'a', repeat('b', 20000000))");
@@ -230,4 +237,20 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
       process.kill(receiver, 'SIGCONT');
     }
   });
+
+  test.skipIf(!hasPostgres)(
+    `see a standby whose copies break off, until the cause is gone${needsPostgres}`,
+    async () => {
+      const { cluster, nodes, finds, findings } = await watched({ options: { postgres: 'on' } });
+      const primary = await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
+      const standby = nodes.find((node) => node !== primary) as ClusterNode;
+      const unreadable = join(primary.dataFolder, 'postgres/data/base/5/unreadable');
+      writeFileSync(unreadable, 'text', { mode: 0 });
+      await folkmoot('pg', 'reinit', standby.name, hostFlag(primary));
+      await finds('postgres-copied-again', primary);
+      rmSync(unreadable);
+      await untilGroup(cluster, 'a whole group again', isWhole, WAIT_MS);
+      await expect.poll(() => findings(primary), COMMAND_POLL).not.toContain('postgres-copied-again');
+    },
+  );
 });

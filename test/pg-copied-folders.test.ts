@@ -35,9 +35,13 @@ describe.skipIf(!hasPostgres)(`copies of folders with SQL${needsPostgres}`, { ti
   /** With owners and sockets. */
   const copy = (from: string, to: string) => promisify(execFile)('cp', ['-a', from, to]);
 
+  /** The node runs, and `cp` fails when a file is renamed under it. */
   async function snapshot(node: ClusterNode): Promise<void> {
-    await rm(join(copies, node.name), { recursive: true, force: true });
-    await copy(node.dataFolder, join(copies, node.name));
+    const copyAnew = async (): Promise<unknown> => {
+      await rm(join(copies, node.name), { recursive: true, force: true });
+      return await copy(node.dataFolder, join(copies, node.name));
+    };
+    await expect.poll(copyAnew, POLL).toMatchObject({ stderr: '' });
   }
 
   async function putBack(node: ClusterNode): Promise<void> {

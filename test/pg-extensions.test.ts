@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { DoctorReport } from '../src/admin/doctor/checkup.ts';
 import { Page } from './support/manual-shell.ts';
-import { commandAt, SETTLE_MS, untilAllWhole, valueIn } from './support/postgres-groups.ts';
+import { commandAt, connectTo, SETTLE_MS, untilAllWhole, valueIn } from './support/postgres-groups.ts';
 import { groupOf, isWhole, untilGroup } from './support/postgres-load.ts';
 import { GATEWAY_POSTGRES_BIN, hasDebianExtensions } from './support/probes.ts';
 import { needs } from './support/programs.ts';
@@ -45,6 +46,8 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
 
   const primary = () => untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
   const doctor = async () => (await commandAt(late, 'doctor')).stdout;
+  const findings = async () =>
+    (JSON.parse((await commandAt(late, 'doctor', '--json')).stdout) as DoctorReport).findings.map(({ code }) => code);
   const ticks = async () => Number(await valueIn(late, 'shop', 'SELECT count(*) FROM ticks'));
 
   beforeAll(async () => {
@@ -70,6 +73,7 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     for (const line of page.next('Add an extension').trim().split(/\n */)) await succeeds(...line.split(' ').slice(1));
     await succeeds('pg', 'set', 'wal_level', 'logical');
     expect.soft(await doctor()).toContain('has not loaded pg_cron, pg_stat_statements');
+    expect.soft(await findings()).toContain('postgres-library-unloaded');
     const first = await primary();
     for (const node of cluster.nodes) if (node !== first) await restart(node);
     expect(await succeeds('pg', 'switchover')).not.toContain(late.name);
@@ -87,6 +91,7 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
   test('doctor and a switchover name that server, until it has them', async () => {
     const lack = new RegExp(`on ${late.name} lacks the library pg_cron .*postgis-3 \\(for database shop\\)`);
     expect.soft(await doctor()).toMatch(lack);
+    expect.soft(await findings()).toContain('postgres-extension-missing');
     expect
       .soft(await commandAt(late, 'pg', 'switchover', late.name))
       .toMatchObject({ code: 1, stderr: expect.stringMatching(lack) });
@@ -101,8 +106,21 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
       valueIn(late, 'shop', `ALTER EVENT TRIGGER folkmoot_synchronous_subscriptions ${how}`);
     await alter('DISABLE');
     expect(await doctor()).toContain('is disabled in shop');
+    expect(await findings()).toContain('postgres-trigger-disabled');
     await alter('ENABLE ALWAYS');
     expect(await doctor()).not.toContain('is disabled');
+  });
+
+  test('doctor says which database it could not check', async () => {
+    const client = await connectTo(late, 'shop');
+    try {
+      await client.query('BEGIN; LOCK pg_extension');
+      expect(await doctor()).toContain('no answer in time from shop');
+      expect(await findings()).toContain('postgres-unchecked');
+    } finally {
+      await client.end();
+    }
+    await expect.poll(findings, WAIT).not.toContain('postgres-unchecked');
   });
 
   test('jobs go on after a failover', async () => {
@@ -138,6 +156,7 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
       'postgres@2',
       "SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'cron'",
     );
+    expect((await findings()).includes('postgres-cron-stopped')).toBe(schedulers === '0');
     if (schedulers === '0') expect(await doctor()).toMatch(/Group 2: the scheduler of pg_cron.*switchover --group=2/s);
     expect(await succeeds('pg', 'switchover', '--group=2')).toMatch(/warning: .*unlogged.*shop/);
     await expect.poll(ticks, WAIT).toBeGreaterThan(before);
