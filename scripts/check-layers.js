@@ -31,6 +31,7 @@ const rooms = {
       ['access'],
       ['catalog'],
       ['routing'],
+      ['placement'],
       ['metadata'],
       ['transport'],
       ['liveness'],

@@ -46,7 +46,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'zones-are-not-repaired',
     focus: 'zones',
-    edits: [{ file: 'src/cluster/metadata/balance.ts', find: 'plan.separate();', replace: '' }],
+    edits: [{ file: 'src/cluster/placement/planner.ts', find: 'plan.separate();', replace: '' }],
   },
   {
     name: 'backlog-wrong-previous-term',
@@ -319,12 +319,12 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'members',
     edits: [
       {
-        file: 'src/cluster/metadata/controller.ts',
+        file: 'src/cluster/placement/controller.ts',
         find: 'if (staying.has(voter)) return false;',
         replace: 'if (wanted.has(voter)) return false;',
       },
       {
-        file: 'src/cluster/metadata/controller.ts',
+        file: 'src/cluster/placement/controller.ts',
         find: 'votesIn(group, node) || ',
         replace: '',
       },

@@ -14,7 +14,7 @@ import { writeBatchesOf } from '../../src/cluster/backup/stream.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { delay } from '../../src/cluster/metadata/group.ts';
 import { FIRST_DATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
-import { slotsOf } from '../../src/cluster/metadata/placement.ts';
+import { slotsOf } from '../../src/cluster/placement/spread.ts';
 import type { ByteKey } from '../../src/storage/ordered-store.ts';
 import type { SimWorld } from '../cluster/sim-world.ts';
 import { focusNameOf } from '../focus.ts';

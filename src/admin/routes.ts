@@ -1,7 +1,7 @@
 /** The paths of the admin port as a table. What comes in is checked here; what it does is the source's. */
 
 import { FolkmootError } from '../base/errors.ts';
-import { isReplicationFactor } from '../cluster/metadata/replication-factor.ts';
+import { isReplicationFactor } from '../cluster/placement/replication-factor.ts';
 import type { AdminSource, FirstAccess, SqlGroupAdmin } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';

@@ -14,7 +14,7 @@
 
 import { type Clock, planFlush, type Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
-import { metadataVoters } from './metadata/placement.ts';
+import { metadataVoters } from './placement/spread.ts';
 import type { PeerCalls } from './transport/calls.ts';
 import { type NodeId, Service } from './view.ts';
 

@@ -5,7 +5,7 @@ import { isSameNode } from './membership/administration.ts';
 import type { Self } from './membership/cluster-options.ts';
 import { rebuildingNodes } from './metadata/membership-changes.ts';
 import { METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
-import { voterCount } from './metadata/voters.ts';
+import { voterCount } from './placement/voters.ts';
 import type { LeaderTable } from './routing/leader-table.ts';
 import type { NodeId, TabletId } from './view.ts';
 

@@ -4,10 +4,10 @@ import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
 import { VERSION } from '../base/package.ts';
 import { openRestore } from '../cluster/backup/records.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { misplacedTablets } from '../cluster/metadata/balance.ts';
 import { rebuildingNodes } from '../cluster/metadata/membership-changes.ts';
 import { METADATA_TABLET, type TabletRecord } from '../cluster/metadata/metadata.ts';
-import { replicasWanted } from '../cluster/metadata/replication-factor.ts';
+import { misplacedTablets } from '../cluster/placement/planner.ts';
+import { replicasWanted } from '../cluster/placement/replication-factor.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { nodeOf } from '../tablet/replica-id.ts';
 

@@ -2,7 +2,7 @@
 
 import { dirname, join } from 'node:path';
 import type { ClusterStatus } from '../../admin/cluster-status.ts';
-import { TABLETS_A_NODE } from '../../cluster/metadata/placement.ts';
+import { TABLETS_A_NODE } from '../../cluster/placement/spread.ts';
 import { freeAddresses, type NodeAddress } from '../../node/launch/addresses.ts';
 import { ChildNode } from '../../node/launch/child-node.ts';
 

@@ -12,9 +12,7 @@ import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion, tooOldFor } from '../cluster-version.ts';
-import { pinned } from '../metadata/balance.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
-import type { Sizes } from '../metadata/loads.ts';
 import {
   addedReplica,
   beginRemoval,
@@ -33,7 +31,9 @@ import {
   putTablet,
   type TabletRecord,
 } from '../metadata/metadata.ts';
-import { setReplicationFactor } from '../metadata/replication-factor.ts';
+import type { Sizes } from '../placement/loads.ts';
+import { pinned } from '../placement/planner.ts';
+import { setReplicationFactor } from '../placement/replication-factor.ts';
 import type { PeerCalls } from '../transport/calls.ts';
 import { GuestCallError } from '../transport/guest.ts';
 import { Verdict } from '../transport/handshake.ts';

@@ -5,7 +5,7 @@
 
 import { ERRORS, type ErrorCode, FolkmootError } from '../../base/errors.ts';
 import { count, flag, listOf, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
-import { isReplicationFactor } from '../metadata/replication-factor.ts';
+import { isReplicationFactor } from '../placement/replication-factor.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../view.ts';
 import { lineage, type PeerLineages, peerLineages } from './lineage.ts';
 import { isPorts } from './node-ports.ts';

@@ -5,7 +5,7 @@ import { TransactionRecords } from '../catalog/catalog-store.ts';
 import { NEWEST_VERSION } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { FIRST_NODE, METADATA_TABLET, putCluster, putNode } from '../metadata/metadata.ts';
-import { defaultTabletCount } from '../metadata/placement.ts';
+import { defaultTabletCount } from '../placement/spread.ts';
 import type { ClusterOptions, Self } from './cluster-options.ts';
 
 export class FirstRecords {

@@ -7,8 +7,8 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
+import { Loads, nodesBeside, nodesOf, type Sizes } from '../placement/loads.ts';
 import type { NodeId } from '../view.ts';
-import { Loads, nodesBeside, nodesOf, type Sizes } from './loads.ts';
 import {
   deleteNode,
   type Metadata,

@@ -9,9 +9,7 @@ import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Source } from '../../tablet/succession.ts';
 import { BACKUP_SECTION, FINISHED_KEY, RESTORE_KEY } from '../backup/records.ts';
 import { readCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
-import { membershipVersion } from '../metadata/balance.ts';
 import { delay, type MetadataGroup } from '../metadata/group.ts';
-import { nodesOf } from '../metadata/loads.ts';
 import { freeNodes, moved, withoutNode } from '../metadata/membership-changes.ts';
 import {
   type ClusterRecord,
@@ -21,6 +19,8 @@ import {
   putTablet,
   type TabletRecord,
 } from '../metadata/metadata.ts';
+import { nodesOf } from '../placement/loads.ts';
+import { membershipVersion } from '../placement/planner.ts';
 import type { LeaderTable } from '../routing/leader-table.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId, TabletId } from '../view.ts';

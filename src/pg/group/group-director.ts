@@ -1,5 +1,5 @@
 /** On the leader of the metadata group: what no server of the group can do for itself. It forms the group, changes its members and replaces its primary. */
-import { type Location, spread } from '../../cluster/metadata/placement.ts';
+import { type Location, spread } from '../../cluster/placement/spread.ts';
 import type { NodeId, NodeView } from '../../cluster/view.ts';
 import type { GroupLink } from './group-link.ts';
 import type { GroupOperations } from './group-operations.ts';

@@ -7,7 +7,7 @@
  *  3. A primary whose node is being removed hands over first.
  *  4. Other nodes become readers, as many as are wanted. A reader that has caught up fills a free place without a copy.
  */
-import { type Location, spread } from '../../cluster/metadata/placement.ts';
+import { type Location, spread } from '../../cluster/placement/spread.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { MemberReport } from './group-calls.ts';
 import {

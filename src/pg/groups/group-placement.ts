@@ -1,5 +1,5 @@
 /** Where the servers of a new group go. */
-import { type PlaceableNode, spread } from '../../cluster/metadata/placement.ts';
+import { type PlaceableNode, spread } from '../../cluster/placement/spread.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { type GroupRecord, membersOf, VOTERS_MAX } from '../group/group-record.ts';
 

@@ -2,7 +2,7 @@
 import type { Logger } from '../../../base/log.ts';
 import type { OrderedStore } from '../../../storage/ordered-store.ts';
 import type { Metadata } from '../../metadata/metadata.ts';
-import { replicasWanted } from '../../metadata/replication-factor.ts';
+import { replicasWanted } from '../../placement/replication-factor.ts';
 import type { Identity } from '../identity.ts';
 
 /** Where a data folder keeps them (tablet/spare-replicas.ts). */

@@ -2,7 +2,7 @@
  * Which section (cluster/view.ts) has a slot: looked up for every operation, made anew when tablets are split or merged. To this door a
  * section is what a tablet is to others: no command spans two.
  */
-import { slotsOf } from '../../../cluster/metadata/placement.ts';
+import { slotsOf } from '../../../cluster/placement/spread.ts';
 import {
   type ClusterView,
   hasSameTablets,

@@ -10,14 +10,14 @@ import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { ClusterVersion } from '../cluster-version.ts';
+import type { MetadataGroup } from '../metadata/group.ts';
+import { finishRemoval, leavingNode, metadataReplica, replaceLost } from '../metadata/membership-changes.ts';
+import { type Metadata, type NodeRecord, putCluster, putTablet, type TabletRecord } from '../metadata/metadata.ts';
+import { hasAnswered, isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
 import type { NodeId } from '../view.ts';
-import type { MetadataGroup } from './group.ts';
 import type { Sizes } from './loads.ts';
-import { finishRemoval, leavingNode, metadataReplica, replaceLost } from './membership-changes.ts';
-import { type Metadata, type NodeRecord, putCluster, putTablet, type TabletRecord } from './metadata.ts';
-import { metadataVoters, placeTablet, slotsOf, spread } from './placement.ts';
-import { hasAnswered, isCaughtUp, isMajorityAtHand } from './replica-progress.ts';
 import { addMissingReplica } from './replication-factor.ts';
+import { metadataVoters, placeTablet, slotsOf, spread } from './spread.ts';
 import { betterVoters, voterCount } from './voters.ts';
 
 /** Whether a section of the catalog still depends on a node that is being removed. */

@@ -1,8 +1,8 @@
 /** What each node holds and has room for, kept up to date while several replicas are placed one after the other. */
 import { nodeOf } from '../../tablet/replica-id.ts';
+import type { Metadata, NodeRecord, TabletRecord } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
-import type { Metadata, NodeRecord, TabletRecord } from './metadata.ts';
-import { spread } from './placement.ts';
+import { spread } from './spread.ts';
 
 /** What the nodes have said of their data, a moment ago. */
 export interface Sizes {

@@ -1,11 +1,11 @@
 /** Carries out the plans of `balance.ts` on the leader of the metadata group. Every node keeps track of how the others have been. */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
+import type { MetadataGroup } from '../metadata/group.ts';
+import { type Metadata, putTablet } from '../metadata/metadata.ts';
 import { LOAD_WINDOW_MS, type NodeId, type TabletId } from '../view.ts';
-import { type Conditions, membershipVersion, planMoves } from './balance.ts';
-import type { MetadataGroup } from './group.ts';
 import { NO_SIZES, nodesOf, type Sizes } from './loads.ts';
-import { type Metadata, putTablet } from './metadata.ts';
+import { type Conditions, membershipVersion, planMoves } from './planner.ts';
 
 export const BALANCE_AFTER_MS = 30_000;
 export const HEAL_AFTER_MS = 600_000;

@@ -1,5 +1,5 @@
 /** Which nodes are to vote in the metadata group, as pure functions. */
-import { crowding, type Location, metadataVoters, spread } from './placement.ts';
+import { crowding, type Location, metadataVoters, spread } from './spread.ts';
 
 /** Fewer than `metadataVoters` where only so no zone has a majority of them: three of the zones a, a, a, b, c. */
 export function voterCount(nodes: readonly Location[]): number {

@@ -3,12 +3,12 @@ import { NO_PORTS } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
-import { type Conditions, misplacedTablets, pinned, planMoves } from './balance.ts';
+import { beginRemoval } from '../metadata/membership-changes.ts';
+import type { ClusterRecord, NodeRecord, TabletRecord } from '../metadata/metadata.ts';
 import { nodesOf } from './loads.ts';
-import { beginRemoval } from './membership-changes.ts';
-import type { ClusterRecord, NodeRecord, TabletRecord } from './metadata.ts';
-import { placeTablet, slotsOf } from './placement.ts';
+import { type Conditions, misplacedTablets, pinned, planMoves } from './planner.ts';
 import { addMissingReplica } from './replication-factor.ts';
+import { placeTablet, slotsOf } from './spread.ts';
 import { betterVoters, voterCount } from './voters.ts';
 
 const GB = 1024 ** 3;

@@ -1,12 +1,12 @@
 /** Brings tablets to the number of replicas that was asked for, as pure functions of the metadata. */
 import { FolkmootError } from '../../base/errors.ts';
 import type { Transaction } from '../../tablet/operation.ts';
+import { freeNodes, isConfirmed, rebuildingNodes, withoutNode, withReplica } from '../metadata/membership-changes.ts';
+import { type Metadata, putCluster, putTablet, type TabletRecord } from '../metadata/metadata.ts';
 import type { NodeId } from '../view.ts';
-import { membershipVersion } from './balance.ts';
 import { Loads, nodesBeside, nodesOf, type Sizes } from './loads.ts';
-import { freeNodes, isConfirmed, rebuildingNodes, withoutNode, withReplica } from './membership-changes.ts';
-import { type Metadata, putCluster, putTablet, type TabletRecord } from './metadata.ts';
-import { crowding } from './placement.ts';
+import { membershipVersion } from './planner.ts';
+import { crowding } from './spread.ts';
 
 const REPLICATION_FACTOR_MAX = 7;
 

@@ -1,9 +1,9 @@
 /** Which tablets should be led by another of their replicas, so that all nodes lead about as much. */
 import type { ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
+import type { TabletRecord } from '../metadata/metadata.ts';
 import type { NodeId } from '../view.ts';
 import type { Sizes } from './loads.ts';
-import type { TabletRecord } from './metadata.ts';
 
 /** Loads are estimates: a handover must close a gap of so many times what it moves. */
 const GAP_FACTOR = 1.5;

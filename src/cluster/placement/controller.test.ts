@@ -4,10 +4,10 @@ import { Rig } from '../../tablet/host-rig.test-support.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { ClusterVersion } from '../cluster-version.ts';
+import { MetadataGroup } from '../metadata/group.ts';
+import { beginRemoval } from '../metadata/membership-changes.ts';
+import { METADATA_TABLET, putCluster, putNode } from '../metadata/metadata.ts';
 import { MetadataController } from './controller.ts';
-import { MetadataGroup } from './group.ts';
-import { beginRemoval } from './membership-changes.ts';
-import { METADATA_TABLET, putCluster, putNode } from './metadata.ts';
 
 const PORTS = { redis: 1, redisSingle: 2, cql: 5, postgres: 0, postgresRead: 0, admin: 3, peer: 4 };
 

@@ -12,12 +12,12 @@
  */
 
 import { nodeOf } from '../../tablet/replica-id.ts';
+import { canRemove, freeNodes, isConfirmed, moved, rebuildingNodes } from '../metadata/membership-changes.ts';
+import type { Metadata, NodeRecord, TabletRecord } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import { bestHandovers, LeaderLoads } from './leader-balance.ts';
 import { Loads, NO_SIZES, nodesBeside, nodesOf, REPLICA_BYTES, type Sizes } from './loads.ts';
-import { canRemove, freeNodes, isConfirmed, moved, rebuildingNodes } from './membership-changes.ts';
-import type { Metadata, NodeRecord, TabletRecord } from './metadata.ts';
-import { closeness, crowding, type Location, spread } from './placement.ts';
+import { closeness, crowding, type Location, spread } from './spread.ts';
 
 /** Replicas that are copied to one node at a time. */
 const INCOMING_MAX = 2;
