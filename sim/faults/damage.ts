@@ -3,8 +3,8 @@
  * long as a majority of whole ones is left, and not one more (docs/guarantees.md).
  */
 import type { Prng } from '../../src/base/prng.ts';
-import { rebuildingNodes } from '../../src/cluster/metadata/membership-changes.ts';
 import { METADATA_TABLET, type Metadata } from '../../src/cluster/metadata/metadata.ts';
+import { rebuildingNodes } from '../../src/cluster/metadata/tablet-record.ts';
 import {
   BATCH_HEADER_BYTES,
   CHECKPOINT_AT,

@@ -51,6 +51,7 @@ import { MetadataGroup } from './metadata/group.ts';
 import { EMPTY_METADATA, FIRST_NODE, METADATA_FOUNDERS, METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
 import { BALANCE_AFTER_MS, Balancer, HEAL_AFTER_MS, type NodeState } from './placement/balancer.ts';
 import { MetadataController } from './placement/controller.ts';
+import { RESERVE_BYTES } from './placement/loads.ts';
 import { Readiness } from './readiness.ts';
 import { LocalReplicas } from './replicas/local-replicas.ts';
 import type { LossyLeaders } from './replicas/lossy-leaders.ts';
@@ -132,7 +133,7 @@ export class Cluster implements Router, Tunnels {
   readonly #vacancies: Vacancies;
   readonly #lossyLeaders: LossyLeaders;
   readonly #metadataController: MetadataController;
-  readonly #balancer: Balancer;
+  readonly balancer: Balancer;
   readonly #administration: Administration;
   readonly #duties: TabletDuties;
   readonly #localReplicas: LocalReplicas;
@@ -278,7 +279,7 @@ export class Cluster implements Router, Tunnels {
       load: this.#slots.load,
       livingNodes: () => [...this.metadata.nodes.keys()].filter((node) => this.isAlive(node)),
     });
-    this.#balancer = new Balancer({
+    this.balancer = new Balancer({
       clock,
       logger,
       metadata: this.#metadata,
@@ -287,6 +288,7 @@ export class Cluster implements Router, Tunnels {
       isChanging: (tablet) => this.reshaper.isChanging(tablet),
       after_ms: options.balanceAfter_ms ?? BALANCE_AFTER_MS,
       healAfter_ms: options.healAfter_ms ?? HEAL_AFTER_MS,
+      reserve_bytes: options.reserve_bytes ?? RESERVE_BYTES,
     });
     this.#sources = new SourceLeaders({ clock, rpc, host, metadata: () => this.metadata });
     this.reshaper = new Reshaper({
@@ -295,7 +297,7 @@ export class Cluster implements Router, Tunnels {
       rpc,
       leaders,
       metadata: this.#metadata,
-      balancer: this.#balancer,
+      balancer: this.balancer,
       isAlive: (node) => this.isAlive(node),
       isFull: (node) => this.isFull(node),
       isStopped: () => this.#stopped,
@@ -306,7 +308,7 @@ export class Cluster implements Router, Tunnels {
     this.#metadataController = new MetadataController(
       this.#metadata,
       logger,
-      this.#balancer,
+      (node) => this.balancer.isGone(node),
       (transaction, node) => this.#administration.isNeeded(transaction, node),
       (node) => !this.isAlive(node) || doors.close(node),
     );
@@ -326,7 +328,7 @@ export class Cluster implements Router, Tunnels {
       host,
       leaderOf: (tablet) => leaders.get(tablet)?.node ?? 0,
       isAlive: (node) => this.isAlive(node),
-      sizes: () => this.#balancer.sizes,
+      balancer: this.balancer,
       isDamaged: () => this.#rebuild.isDamaged,
       heardDamaged: (node) => this.#rebuild.heardDamaged(node),
       identify: (request) => this.#copies.check.answer(request),
@@ -929,7 +931,7 @@ export class Cluster implements Router, Tunnels {
     this.#duties.step();
     this.#vacancies.step(this.#host?.all() ?? [], DUTIES_INTERVAL_MS);
     this.#lossyLeaders.step(this.#host?.all() ?? [], this.#options.clock.monotonic_ms());
-    this.#balancer.step();
+    this.balancer.step();
     this.reshaper.step();
     this.version.step();
     this.#rebuild.step();

@@ -3,8 +3,8 @@
 import { NO_PORTS } from '../base/ports.ts';
 import { nodeOf } from '../tablet/replica-id.ts';
 import type { Identity } from './membership/identity.ts';
-import { rebuildingNodes } from './metadata/membership-changes.ts';
 import type { Metadata } from './metadata/metadata.ts';
+import { rebuildingNodes } from './metadata/tablet-record.ts';
 import type { LeaderTable } from './routing/leader-table.ts';
 import type { ClusterView, NodeId, PendingUpgrade } from './view.ts';
 

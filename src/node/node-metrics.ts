@@ -3,7 +3,7 @@
 import type { Metrics, Sample } from '../base/metrics.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Liveness } from '../cluster/liveness/liveness.ts';
-import { misplacedTablets } from '../cluster/placement/planner.ts';
+import { misplacedTablets } from '../cluster/placement/balance.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';

@@ -13,15 +13,7 @@ import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion, tooOldFor } from '../cluster-version.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
-import {
-  addedReplica,
-  beginRemoval,
-  isConfirmed,
-  rebuildNode,
-  rebuildReplica,
-  removedError,
-  withoutNode,
-} from '../metadata/membership-changes.ts';
+import { removedError, tabletOf, withLostNode, withLostReplica } from '../metadata/membership-changes.ts';
 import {
   METADATA_TABLET,
   type Metadata,
@@ -31,9 +23,8 @@ import {
   putTablet,
   type TabletRecord,
 } from '../metadata/metadata.ts';
-import type { Sizes } from '../placement/loads.ts';
-import { pinned } from '../placement/planner.ts';
-import { setReplicationFactor } from '../placement/replication-factor.ts';
+import { isConfirmed } from '../metadata/tablet-record.ts';
+import type { Balancer } from '../placement/balancer.ts';
 import type { PeerCalls } from '../transport/calls.ts';
 import { GuestCallError } from '../transport/guest.ts';
 import { Verdict } from '../transport/handshake.ts';
@@ -43,6 +34,7 @@ import { type Announced, type NodeId, Service, type TabletId } from '../view.ts'
 import {
   type ClusterReply,
   type ClusterRequest,
+  type ConfirmRequest,
   decodeReply,
   decodeRequest,
   encode,
@@ -98,7 +90,7 @@ export interface AdministrationOptions {
   readonly host: () => TabletHost | null;
   readonly leaderOf: (tablet: TabletId) => NodeId;
   readonly isAlive: (node: NodeId) => boolean;
-  readonly sizes: () => Sizes;
+  readonly balancer: Pick<Balancer, 'grant' | 'record'>;
   /** This node has lost its replica of the metadata group and has no other one yet. */
   readonly isDamaged: () => boolean;
   /** Another node says that of itself. */
@@ -248,7 +240,8 @@ export class Administration {
     if (isConfirmed(record) || this.#confirming.has(tablet)) return;
     this.#confirming.add(tablet);
     const node = this.#options.identity().node;
-    void this.#answer({ type: 'confirm', tablet, node, replicas: record.replicas }, true).finally(() =>
+    const { replicas, confirmed } = record;
+    void this.#answer({ type: 'confirm', tablet, node, replicas, confirmed }, true).finally(() =>
       this.#confirming.delete(tablet),
     );
   }
@@ -287,43 +280,47 @@ export class Administration {
 
   /** Carries out a change of the metadata on its leader. */
   async #change(request: MetadataRequest): Promise<ClusterReply> {
-    const { metadata, host, isAlive, logger } = this.#options;
+    const { balancer, logger } = this.#options;
     switch (request.type) {
       case 'join':
         return await this.#join(request);
       case 'move':
         return await this.#moveNode(request);
-      case 'rebuildReplica':
-        return reply({ generation: await metadata.write((t, state) => rebuildReplica(t, state, request)) });
+      case 'rebuildReplica': {
+        const { before } = await balancer.record((state) => withLostReplica(state, request.tablet, request));
+        // A node that has forgotten which replica it had has lost all up to this one.
+        return reply({ generation: tabletOf(before, request.tablet).generations[request.node] ?? 1 });
+      }
       case 'rebuildNode':
         return await this.#rebuildNode(request);
       case 'setReplicationFactor':
-        await metadata.write((transaction, state) => setReplicationFactor(transaction, state, request.factor, isAlive));
+        await balancer.grant(request);
         logger.info({ factor: request.factor }, 'the replication factor was changed');
         return reply({});
       case 'removeNode':
-        await metadata.write((transaction, state) => {
-          if (request.isForced !== true) this.#askGuards(transaction, state, request.node);
-          const voters = (host()?.get(METADATA_TABLET)?.confState.voters ?? []).map(nodeOf);
-          beginRemoval(transaction, state, request.node, isAlive, voters, request.isForced, this.#options.sizes());
+        await balancer.grant(request, (transaction, state) => {
+          if (request.isForced !== true) this.askGuards(transaction, state, request.node);
         });
         logger.info({ member: request.node }, 'a node is being removed');
         return reply({});
+      case 'confirm':
+        return await this.#confirm(request);
       default:
-        return await this.#changeReplicas(request);
+        await balancer.grant(request);
+        return reply({});
     }
   }
 
-  #askGuards(transaction: Transaction, { nodes }: Metadata, node: NodeId): void {
+  /** Throws when a section of the catalog cannot do without the node. */
+  askGuards(transaction: Transaction, { nodes }: Metadata, node: NodeId): void {
     const isMember = (other: NodeId): boolean => nodes.has(other) && nodes.get(other)?.leaving !== true;
     if (!isMember(node)) return;
     this.#removalGuards.check(transaction, node, { stays: isMember, isAlive: this.#options.isAlive });
   }
 
   async #rebuildNode(request: RebuildNodeRequest): Promise<ClusterReply> {
-    const generation = await this.#options.metadata.write((transaction, state) =>
-      rebuildNode(transaction, state, request),
-    );
+    const { after } = await this.#options.balancer.record((state) => withLostNode(state, request.epoch, request));
+    const generation = after.nodes.get(request.node)?.metadataGeneration ?? 1;
     const group = this.#options.host()?.get(METADATA_TABLET);
     if (group === undefined) return reply({ again: true });
     const wanted = replicaId(request.node, generation);
@@ -393,13 +390,17 @@ export class Administration {
     return reply({});
   }
 
-  async #changeReplicas(request: ReplicaRequest): Promise<ClusterReply> {
+  /**
+   * What the leader has reached may not be what is wanted any more; then it goes on and says so again. A move that is called off
+   * brings an earlier list of replicas back, which a late message must not confirm.
+   */
+  async #confirm({ tablet, replicas, confirmed }: ConfirmRequest): Promise<ClusterReply> {
     await this.#options.metadata.write((transaction, state) => {
-      const record = state.tablets.get(request.tablet);
-      if (record === undefined) throw new Error(`there is no tablet ${request.tablet}`);
-      if (!state.nodes.has(request.node)) throw new Error(`there is no node ${request.node}`);
-      const after = changed(state, record, request);
-      if (after !== record) putTablet(transaction, after);
+      const record = tabletOf(state, tablet);
+      const isCurrent =
+        String(replicas) === String(record.replicas) &&
+        String(confirmed ?? record.confirmed) === String(record.confirmed);
+      if (isCurrent) putTablet(transaction, { ...record, confirmed: record.replicas });
     });
     return reply({});
   }
@@ -424,23 +425,6 @@ export function isSameNode(record: NodeRecord, self: Omit<MoveRequest, 'type' | 
 
 function isSameAnnouncement(a: Announced | undefined, b: Announced | undefined): boolean {
   return a === undefined || b === undefined ? a === b : a.host === b.host && samePorts(a.ports, b.ports);
-}
-
-function changed(state: Metadata, record: TabletRecord, request: ReplicaRequest): TabletRecord {
-  const { node } = request;
-  const has = record.replicas.some((replica) => nodeOf(replica) === node);
-  if (request.type === 'confirm') {
-    // What the leader has reached may not be what is wanted any more; then it goes on and says so again.
-    const isCurrent = String(request.replicas) === String(record.replicas);
-    return isCurrent ? { ...record, confirmed: record.replicas } : record;
-  }
-  if (request.type === 'addReplica') {
-    return pinned(state, addedReplica(state, record, node));
-  }
-  if (!has) throw new Error(`node ${node} has no replica of tablet ${record.id}`);
-  if (request.type === 'chooseLeader') return pinned(state, { ...record, chosenLeader: node });
-  if (record.replicas.length === 1) throw new Error(`node ${node} has the only replica of tablet ${record.id}`);
-  return pinned(state, withoutNode(record, node));
 }
 
 function isVote(request: ClusterRequest): request is VoteRequest {

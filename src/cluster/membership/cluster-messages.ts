@@ -46,11 +46,19 @@ export interface HelloRequest {
 
 /** Asks the leader of the metadata group for a change. */
 export interface ReplicaRequest {
-  readonly type: 'addReplica' | 'removeReplica' | 'chooseLeader' | 'confirm';
+  readonly type: 'addReplica' | 'removeReplica' | 'chooseLeader';
   readonly tablet: TabletId;
   readonly node: NodeId;
-  /** confirm: the members that were reached. */
-  readonly replicas?: readonly number[];
+}
+
+/** The leader of a tablet has reached the `replicas` of its record. */
+export interface ConfirmRequest {
+  readonly type: 'confirm';
+  readonly tablet: TabletId;
+  readonly node: NodeId;
+  readonly replicas: readonly number[];
+  /** Of the same record; left out before 0.4. */
+  readonly confirmed?: readonly number[];
 }
 
 /** A member has lost a replica to damage and asks for another one. */
@@ -146,6 +154,7 @@ export type ClusterRequest =
   | JoinRequest
   | HelloRequest
   | ReplicaRequest
+  | ConfirmRequest
   | TransferRequest
   | RebuildReplicaRequest
   | RebuildNodeRequest
@@ -271,7 +280,7 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
       return isId(value['node']) ? (value as unknown as RemoveNodeRequest) : null;
     case 'confirm':
       return isId(value['tablet']) && isId(value['node']) && Array.isArray(value['replicas'])
-        ? (value as unknown as ReplicaRequest)
+        ? (value as unknown as ConfirmRequest)
         : null;
     default:
       return null;

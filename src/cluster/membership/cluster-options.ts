@@ -66,6 +66,8 @@ export interface ClusterOptions {
   readonly balanceAfter_ms?: number | undefined;
   /** How long a node has to be dead before its replicas are rebuilt elsewhere; 0 for never. */
   readonly healAfter_ms?: number | undefined;
+  /** What a node that has to take a replica keeps free at least. */
+  readonly reserve_bytes?: number | undefined;
   /** A tablet with more is split; 0: only operators split and merge. */
   readonly splitBytes?: number | undefined;
   /** How old tablets have to be before they are merged for being small. */

@@ -6,7 +6,9 @@ import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { DamagedError } from '../../storage/errors.ts';
 import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
+import { nodeOf } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
+import type { NodeId } from '../view.ts';
 import { EMPTY_METADATA, METADATA_TABLET, type Metadata, readMetadata } from './metadata.ts';
 
 export class MetadataGroup {
@@ -26,6 +28,11 @@ export class MetadataGroup {
 
   get leading(): boolean {
     return this.#host()?.get(METADATA_TABLET)?.serving ?? false;
+  }
+
+  /** The nodes that vote in it, as far as this node knows. */
+  get voters(): NodeId[] {
+    return this.#host()?.get(METADATA_TABLET)?.confState.voters.map(nodeOf) ?? [];
   }
 
   /** The group's replica on this node has applied something: reads everything again. */

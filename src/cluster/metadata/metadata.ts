@@ -113,11 +113,11 @@ export interface TabletRecord {
   readonly generations: Readonly<Record<string, number>>;
   /** Nodes whose replica was lost to damage and that are to be given another, with its place in `replicas`, by node. */
   readonly rebuilding?: Readonly<Record<string, number>>;
-  /** Replicas that were given up with a removed node because no other one was free; made up for when there is one. */
+  /** Replicas that were given up, or whose copy was called off, while no other node could take them; made up for when one can. */
   readonly vacant?: number;
   /** The node that an operator has made the leader; it is preferred to the first of `replicas`. */
   readonly chosenLeader?: NodeId | undefined;
-  /** The `membershipVersion` at which an operator has last placed a replica or the leader (balance.ts). */
+  /** The `membershipVersion` at which an operator has last placed a replica or the leader (placement/wishes.ts). */
   readonly pinnedAt?: number;
 }
 
@@ -161,6 +161,23 @@ export function readMetadata(transaction: Transaction): Metadata {
     return true;
   });
   return { cluster, nodes, tablets, removed };
+}
+
+export function withTablets(state: Metadata, records: Iterable<TabletRecord>): Metadata {
+  const tablets = new Map(state.tablets);
+  for (const record of records) tablets.set(record.id, record);
+  return { ...state, tablets };
+}
+
+export function withNode(state: Metadata, record: NodeRecord): Metadata {
+  return { ...state, nodes: new Map(state.nodes).set(record.id, record) };
+}
+
+/** Writes the records of `after` that are not those of `before`. */
+export function putChanges(transaction: Transaction, before: Metadata, after: Metadata): void {
+  if (after.cluster !== null && after.cluster !== before.cluster) putCluster(transaction, after.cluster);
+  for (const [id, record] of after.nodes) if (record !== before.nodes.get(id)) putNode(transaction, record);
+  for (const [id, record] of after.tablets) if (record !== before.tablets.get(id)) putTablet(transaction, record);
 }
 
 export function putCluster(transaction: Transaction, record: ClusterRecord): void {

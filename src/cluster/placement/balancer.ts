@@ -1,19 +1,34 @@
-/** Carries out the plans of `balance.ts` on the leader of the metadata group. Every node keeps track of how the others have been. */
+/**
+ * Gathers what the planner has to know, and writes its plans on the leader of the metadata group. Every node keeps track of how
+ * the others have been, so each can say what would be planned.
+ */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
+import { nodeOf } from '../../tablet/replica-id.ts';
+import { ClusterVersion } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
-import { type Metadata, putTablet } from '../metadata/metadata.ts';
+import { membershipVersion } from '../metadata/membership-changes.ts';
+import { type Metadata, putChanges, putTablet } from '../metadata/metadata.ts';
+import { nodesOf, outgoing } from '../metadata/tablet-record.ts';
 import { LOAD_WINDOW_MS, type NodeId, type TabletId } from '../view.ts';
-import { NO_SIZES, nodesOf, type Sizes } from './loads.ts';
-import { type Conditions, membershipVersion, planMoves } from './planner.ts';
+import { type Conditions, sitesOf } from './conditions.ts';
+import { NO_SIZES, type Sizes } from './loads.ts';
+import type { Site } from './members.ts';
+import { planMoves } from './planner.ts';
+import { type Decision, decide, repaired, type Wish } from './wishes.ts';
 
 export const BALANCE_AFTER_MS = 30_000;
 export const HEAL_AFTER_MS = 600_000;
 /** A vote passes on sooner than replicas, since that copies nothing. A restart is over by then. */
-const VOTER_GONE_MS = 30_000;
+const GONE_MS = 30_000;
 const SURVEY_INTERVAL_MS = 10_000;
+/** While a tablet waits for room. */
+const WAITING_SURVEY_INTERVAL_MS = 1_000;
 
 export type NodeState = 'fit' | 'drained' | 'full' | 'dead';
+
+/** Throws to refuse a wish. It sees the transaction in which that would be stored. */
+type Check = Parameters<MetadataGroup['write']>[0];
 
 export interface BalancerOptions {
   readonly clock: Clock;
@@ -27,6 +42,7 @@ export interface BalancerOptions {
   readonly after_ms: number;
   /** For so long a node must have been dead before its replicas are replaced; 0 for never. */
   readonly healAfter_ms: number;
+  readonly reserve_bytes: number;
 }
 
 export class Balancer {
@@ -40,6 +56,7 @@ export class Balancer {
   readonly #surveys: { readonly at_ms: number; readonly loads: Sizes['loads'] }[] = [{ at_ms: 0, loads: new Map() }];
   /** What was last found to need no move. */
   #settled: readonly unknown[] = [];
+  #isWaiting = false;
   #isBusy = false;
 
   constructor(options: BalancerOptions) {
@@ -47,7 +64,7 @@ export class Balancer {
   }
 
   isGone(node: NodeId): boolean {
-    return (this.#hasBeen(node, 'dead') ?? -1) >= Math.min(VOTER_GONE_MS, this.#options.healAfter_ms || VOTER_GONE_MS);
+    return this.#hasBeen(node, 'dead', Math.min(GONE_MS, this.#options.healAfter_ms || GONE_MS));
   }
 
   /** The members have been the same for long enough to balance. */
@@ -57,27 +74,115 @@ export class Balancer {
   }
 
   isFit(node: NodeId): boolean {
-    return (this.#hasBeen(node, 'fit') ?? -1) >= this.#options.after_ms;
+    return this.#hasBeen(node, 'fit', this.#options.after_ms);
+  }
+
+  /** For groups that are no tablets. */
+  sites(): ReadonlyMap<NodeId, Site> {
+    return sitesOf(this.#options.metadata.state, this.conditions(this.#options.metadata.state));
+  }
+
+  conditions(state: Metadata, sizes = this.sizes): Conditions {
+    const { after_ms, healAfter_ms, stateOf, isChanging, reserve_bytes } = this.#options;
+    const tellRoom = (state.cluster?.version ?? ClusterVersion.v0_1) >= ClusterVersion.v0_3;
+    const silent = new Set(tellRoom ? [...state.nodes.keys()].filter((node) => !sizes.free.has(node)) : []);
+    return {
+      isAlive: (node) => stateOf(node) !== 'dead',
+      isFit: (node) => this.isFit(node),
+      isFull: (node) => stateOf(node) === 'full',
+      staysFull: (node) => this.#hasBeen(node, 'full', after_ms),
+      isGone: (node) => this.isGone(node),
+      isLost: (node) => healAfter_ms > 0 && this.#hasBeen(node, 'dead', healAfter_ms),
+      mayBalance: this.isCalm && membershipVersion(state) === this.#members.version,
+      isChanging,
+      sizes: { ...sizes, silent },
+      reserve_bytes,
+    };
+  }
+
+  /** On the leader: stores the wish with the plan that follows from it. Rejects with the reason. */
+  async grant(wish: Wish, check?: Check): Promise<void> {
+    const { metadata } = this.#options;
+    const mayCopy = wish.type !== 'removeReplica' && wish.type !== 'chooseLeader';
+    if (mayCopy) await this.#survey();
+    await metadata.write((transaction, state) => {
+      check?.(transaction, state);
+      const conditions = this.conditions(state, mayCopy ? this.sizes : NO_SIZES);
+      putChanges(transaction, state, decide(state, wish, conditions, metadata.voters).state);
+    });
+  }
+
+  /** On the leader: stores what a node has reported, with the repairs for it. Resolves with the states before and after. */
+  record(report: (state: Metadata) => Metadata): Promise<{ before: Metadata; after: Metadata }> {
+    return this.#options.metadata.write((transaction, before) => {
+      // The sizes may be old, so what needs room is left to the next step.
+      const after = repaired(report(before), this.conditions(before, NO_SIZES)).state;
+      putChanges(transaction, before, after);
+      return { before, after };
+    });
+  }
+
+  /** On any node, and nothing is stored: what the wish would lead to, or without one what is due now. Rejects as `grant` would. */
+  async preview(wish?: Wish): Promise<Decision & { readonly before: Metadata; readonly sizes: Sizes }> {
+    const { metadata, survey } = this.#options;
+    const sizes = await survey();
+    const before = metadata.state;
+    const conditions = this.conditions(before, sizes);
+    const decision =
+      wish === undefined ? repaired(before, conditions) : decide(before, wish, conditions, metadata.voters);
+    return { ...decision, before, sizes };
   }
 
   /** To be called a few times a second, on every node. */
   step(): void {
-    const { clock, metadata, after_ms, healAfter_ms } = this.#options;
-    const { state } = metadata;
+    const { clock, metadata } = this.#options;
     const now_ms = clock.monotonic_ms();
-    this.#observe(state, now_ms);
-    if (!metadata.leading || this.#isBusy || after_ms + healAfter_ms === 0) return;
-    if (now_ms - this.#surveyedAt_ms >= Math.min(SURVEY_INTERVAL_MS, after_ms || SURVEY_INTERVAL_MS)) {
-      void this.#whileBusy(() => this.#survey());
+    this.#observe(metadata.state, now_ms);
+    if (!metadata.leading || this.#isBusy) return;
+    const isSurveyDue = now_ms - this.#surveyedAt_ms >= this.#surveyInterval_ms();
+    if (!isSurveyDue && this.#inputs().every((input, at) => input === this.#settled[at])) return;
+    this.#isBusy = true;
+    this.#plan(isSurveyDue)
+      .catch((error: unknown) =>
+        this.#options.logger.warn({ error: String(error) }, 'tablets could not be balanced; trying again'),
+      )
+      .finally(() => {
+        this.#isBusy = false;
+      });
+  }
+
+  #surveyInterval_ms(): number {
+    const { after_ms } = this.#options;
+    const usual_ms = after_ms === 0 ? Number.MAX_VALUE : Math.min(SURVEY_INTERVAL_MS, after_ms);
+    return this.#isWaiting ? Math.min(usual_ms, WAITING_SURVEY_INTERVAL_MS) : usual_ms;
+  }
+
+  #inputs(): unknown[] {
+    const { state } = this.#options.metadata;
+    const { isAlive, isFit, isFull, staysFull, isGone, isLost, mayBalance } = this.conditions(state);
+    const facts = [isAlive, isFit, isFull, staysFull, isGone, isLost];
+    const nodes = [...state.nodes.keys()].map((node) => facts.map((holds) => Number(holds(node))));
+    return [state, this.sizes, mayBalance, String(nodes)];
+  }
+
+  async #plan(isSurveyDue: boolean): Promise<void> {
+    const { metadata, logger, stateOf } = this.#options;
+    if (isSurveyDue) await this.#survey();
+    const inputs = this.#inputs();
+    const { changes, waits } = planMoves(metadata.state, this.conditions(metadata.state));
+    this.#isWaiting = waits.some(({ nodes }) => nodes.some((node) => stateOf(node) !== 'dead'));
+    // What is sent, or waits, rests on the room of now.
+    if (!isSurveyDue && changes.length + waits.length > 0) return await this.#plan(true);
+    if (changes.length === 0) {
+      this.#settled = inputs;
       return;
     }
-    const conditions = this.#conditions();
-    const { isAlive, isFit, isFull, isLost, mayBalance } = conditions;
-    const nodes = [...state.nodes.keys()].map((node) => [isAlive(node), isFit(node), isFull(node), isLost(node)]);
-    const inputs = [state, this.sizes, mayBalance, String(nodes)];
-    if (inputs.every((input, at) => input === this.#settled[at])) return;
-    if (planMoves(state, conditions).length === 0) this.#settled = inputs;
-    else void this.#whileBusy(() => this.#write(conditions));
+    const records = await metadata.write((transaction, newest) => {
+      const moves = planMoves(newest, this.conditions(newest)).changes;
+      for (const record of moves) putTablet(transaction, record);
+      return moves;
+    });
+    for (const record of records) logger.info({ tablet: record.id, nodes: nodesOf(record) }, 'balancing a tablet');
   }
 
   #observe(state: Metadata, now_ms: number): void {
@@ -86,27 +191,17 @@ export class Balancer {
     for (const node of this.#states.keys()) if (!state.nodes.has(node)) this.#states.delete(node);
     for (const node of state.nodes.keys()) {
       const current = this.#options.stateOf(node);
-      if (this.#states.get(node)?.state !== current) this.#states.set(node, { state: current, since_ms: now_ms });
+      // A full node that gives a replica away needs time to remove it.
+      const isRelieved = current === 'full' && givesAway(state, node);
+      if (this.#states.get(node)?.state !== current || isRelieved)
+        this.#states.set(node, { state: current, since_ms: now_ms });
     }
   }
 
-  #conditions(): Conditions {
-    const { after_ms, healAfter_ms, stateOf } = this.#options;
-    return {
-      isAlive: (node) => stateOf(node) !== 'dead',
-      isFit: (node) => this.isFit(node),
-      isFull: (node) => (this.#hasBeen(node, 'full') ?? -1) >= after_ms,
-      isLost: (node) => healAfter_ms > 0 && (this.#hasBeen(node, 'dead') ?? -1) >= healAfter_ms,
-      mayBalance: this.isCalm,
-      isChanging: this.#options.isChanging,
-      sizes: this.sizes,
-    };
-  }
-
-  /** For how many milliseconds; undefined when the node is not in that state. */
-  #hasBeen(node: NodeId, state: NodeState): number | undefined {
+  #hasBeen(node: NodeId, state: NodeState, for_ms: number): boolean {
+    const { clock, stateOf } = this.#options;
     const known = this.#states.get(node);
-    return known?.state === state ? this.#options.clock.monotonic_ms() - known.since_ms : undefined;
+    return known?.state === state && clock.monotonic_ms() - known.since_ms >= for_ms && stateOf(node) === state;
   }
 
   async #survey(): Promise<void> {
@@ -124,26 +219,8 @@ export class Balancer {
     this.#surveys.push({ at_ms: now_ms, loads: this.sizes.loads });
     this.#surveyedAt_ms = now_ms;
   }
+}
 
-  async #write(conditions: Conditions): Promise<void> {
-    const { metadata, logger } = this.#options;
-    const { version } = this.#members;
-    const records = await metadata.write((transaction, newest) => {
-      const moves = membershipVersion(newest) === version ? planMoves(newest, conditions) : [];
-      for (const record of moves) putTablet(transaction, record);
-      return moves;
-    });
-    for (const record of records) logger.info({ tablet: record.id, nodes: nodesOf(record) }, 'balancing a tablet');
-  }
-
-  async #whileBusy(work: () => Promise<void>): Promise<void> {
-    this.#isBusy = true;
-    try {
-      await work();
-    } catch (error) {
-      this.#options.logger.warn({ error: String(error) }, 'tablets could not be balanced; trying again');
-    } finally {
-      this.#isBusy = false;
-    }
-  }
+function givesAway({ tablets }: Metadata, node: NodeId): boolean {
+  return [...tablets.values()].some((tablet) => outgoing(tablet).some((replica) => nodeOf(replica) === node));
 }

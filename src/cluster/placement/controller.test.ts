@@ -5,8 +5,7 @@ import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import { MetadataGroup } from '../metadata/group.ts';
-import { beginRemoval } from '../metadata/membership-changes.ts';
-import { METADATA_TABLET, putCluster, putNode } from '../metadata/metadata.ts';
+import { METADATA_TABLET, type NodeRecord, putCluster, putNode } from '../metadata/metadata.ts';
 import { MetadataController } from './controller.ts';
 
 const PORTS = { redis: 1, redisSingle: 2, cql: 5, postgres: 0, postgresRead: 0, admin: 3, peer: 4 };
@@ -27,7 +26,7 @@ class Council {
         ),
     );
     this.#controllers = this.#groups.map(
-      (group) => new MetadataController(group, silentLogger, { sizes: undefined, isGone: (node) => !this.alive(node) }),
+      (group) => new MetadataController(group, silentLogger, (node) => !this.alive(node)),
     );
   }
 
@@ -88,8 +87,9 @@ class Council {
   }
 
   remove(node: number): Promise<void> {
-    const voters = (this.replica(this.leader)?.confState.voters ?? []).map(nodeOf);
-    return this.write((transaction, state) => beginRemoval(transaction, state, node, this.alive, voters));
+    return this.write((transaction, { nodes }) =>
+      putNode(transaction, { ...(nodes.get(node) as NodeRecord), leaving: true }),
+    );
   }
 
   /** The directors work until the condition holds. */

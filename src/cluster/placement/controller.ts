@@ -11,14 +11,13 @@ import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
-import { finishRemoval, leavingNode, metadataReplica, replaceLost } from '../metadata/membership-changes.ts';
-import { type Metadata, type NodeRecord, putCluster, putTablet, type TabletRecord } from '../metadata/metadata.ts';
+import { finishRemoval, leavingNode, metadataReplica } from '../metadata/membership-changes.ts';
+import { type Metadata, type NodeRecord, putCluster, putTablet } from '../metadata/metadata.ts';
 import { hasAnswered, isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
 import type { NodeId } from '../view.ts';
-import type { Sizes } from './loads.ts';
-import { addMissingReplica } from './replication-factor.ts';
-import { metadataVoters, placeTablet, slotsOf, spread } from './spread.ts';
-import { betterVoters, voterCount } from './voters.ts';
+import { type Site, without } from './members.ts';
+import { metadataVoters, placeTablet, slotsOf } from './spread.ts';
+import { chooseVoters, voterCount } from './voters.ts';
 
 /** Whether a section of the catalog still depends on a node that is being removed. */
 type IsNeeded = (transaction: Transaction, node: NodeId) => boolean;
@@ -26,33 +25,27 @@ type IsNeeded = (transaction: Transaction, node: NodeId) => boolean;
 /** Has a node close its doors; true once it has. */
 type CloseDoors = (node: NodeId) => boolean;
 
-/** What is known of the nodes beyond the metadata. */
-export interface NodeHistory {
-  readonly sizes: Sizes | undefined;
-  /** Dead for so long that its vote is to pass on. */
-  isGone(node: NodeId): boolean;
-}
+/** Dead for so long that its vote is to pass on. */
+type IsGone = (node: NodeId) => boolean;
 
 export class MetadataController {
   readonly #metadata: MetadataGroup;
   readonly #log: Logger;
   readonly #isNeeded: IsNeeded;
   readonly #closeDoors: CloseDoors;
-  readonly #history: NodeHistory;
-  /** The state in which no replica was missing. */
-  #complete: Metadata | null = null;
+  readonly #isGone: IsGone;
   #settled: { readonly state: Metadata; readonly confState: Tablet['confState'] } | null = null;
   #busy = false;
 
   constructor(
     metadata: MetadataGroup,
     logger: Logger,
-    history: NodeHistory,
+    isGone: IsGone,
     isNeeded: IsNeeded = () => false,
     closeDoors: CloseDoors = () => true,
   ) {
     this.#closeDoors = closeDoors;
-    this.#history = history;
+    this.#isGone = isGone;
     this.#isNeeded = isNeeded;
     this.#metadata = metadata;
     this.#log = logger;
@@ -65,17 +58,16 @@ export class MetadataController {
     if (state.cluster === null) return;
     if (state === this.#settled?.state && group.confState === this.#settled.confState) return;
     this.#manageMembers(group, state, alive);
-    this.#manageNodes(group, state, alive);
+    this.#letGo(group, state);
     if (state.tablets.size === 0 && state.nodes.size >= state.cluster.initialNodes) this.#makeTablets();
     if (this.#isSettled(group, state)) this.#settled = { state, confState: group.confState };
   }
 
-  /** All nodes stay and vote, and no replica is missing: whoever lives or dies, there is nothing to do. */
+  /** All nodes stay and vote: whoever lives or dies, there is nothing to do. */
   #isSettled({ confState }: Tablet, state: Metadata): boolean {
     const { voters, learners, votersOutgoing } = confState;
     const nodes = [...state.nodes.values()];
-    if (state !== this.#complete || state.tablets.size === 0 || learners.length + votersOutgoing.length > 0)
-      return false;
+    if (state.tablets.size === 0 || learners.length + votersOutgoing.length > 0) return false;
     if (voters.length !== nodes.length || voters.length !== voterCount(nodes)) return false;
     return nodes.every((node) => node.leaving !== true && voters.includes(metadataReplica(node)));
   }
@@ -112,22 +104,16 @@ export class MetadataController {
       });
   }
 
-  /** Gives new replicas in place of lost and missing ones, and lets go of nodes that have nothing any more and that no group needs. */
-  #manageNodes(group: Tablet, state: Metadata, alive: (node: NodeId) => boolean): void {
+  /** Lets go of nodes that have nothing any more and that no group needs. */
+  #letGo(group: Tablet, state: Metadata): void {
     let mayLeave = false;
     group.readLocal((transaction) => {
       mayLeave = this.#leaver(group, transaction, state) !== undefined;
     });
-    const { sizes } = this.#history;
-    const nextReplica = (of: Metadata, isAlive = alive): TabletRecord | null =>
-      replaceLost(of, isAlive, sizes) ?? addMissingReplica(of, isAlive, sizes);
-    if (state !== this.#complete && nextReplica(state, () => true) === null) this.#complete = state;
-    if (!mayLeave && (state === this.#complete || nextReplica(state) === null)) return;
+    if (!mayLeave) return;
     this.#busy = true;
     this.#metadata
       .write((transaction, newest) => {
-        const replaced = nextReplica(newest);
-        if (replaced !== null) putTablet(transaction, replaced);
         const left = this.#leaver(group, transaction, newest);
         if (left !== undefined) finishRemoval(transaction, left);
         return left;
@@ -159,88 +145,59 @@ export class MetadataController {
     if (raft.role !== Role.leader || raft.hasPendingConfChange) return;
     const { voters, learners, votersOutgoing } = group.confState;
     if (votersOutgoing.length > 0) return;
-    const nodes = [...state.nodes.values()];
-    const wanted = new Set(nodes.map(metadataReplica));
-    const staying = new Set(nodes.filter(({ leaving }) => leaving !== true).map(metadataReplica));
-    const isReady = (replica: ReplicaId): boolean =>
-      staying.has(replica) && alive(nodeOf(replica)) && isCaughtUp(raft, replica);
-    const members = nodes.filter(({ leaving }) => leaving !== true);
+    const nodes = [...state.nodes.values()].map((node) => this.#memberOf(node, alive));
+    const wanted = nodes.map(({ replica }) => replica);
+    const staying = nodes.filter(({ isLeaving }) => !isLeaving);
+    const spares = staying.filter(({ replica, isAlive }) => isAlive && learners.includes(replica));
+    const ready = spares.filter(({ replica }) => isCaughtUp(raft, replica));
     // An older node does not finish starting while there are fewer than `metadataVoters`.
     const mayBeFewer = (state.cluster?.version ?? ClusterVersion.v0_1) >= ClusterVersion.v0_3;
-    const count = mayBeFewer ? voterCount(members) : metadataVoters(members.length);
-    const locate = (replicas: readonly ReplicaId[]): Member[] =>
-      replicas.map((replica) => ({ ...(state.nodes.get(nodeOf(replica)) as NodeRecord), replica }));
-    const kept = locate(voters.filter((voter) => staying.has(voter)));
-    const spares = locate(learners.filter(isReady));
-    const missing = count - kept.length;
-    const next = spread(spares, missing, kept).map(({ replica }) => replica);
-    if (next.length % 2 === 1 && missing > next.length) {
-      // Two voters stand still when either dies, three do not, though one of them still gets the log: so two come at once if they can.
-      const second = learners.find(
-        (replica) =>
-          staying.has(replica) && !next.includes(replica) && alive(nodeOf(replica)) && hasAnswered(raft, replica),
-      );
-      if (second !== undefined) next.push(second);
-    }
-    const promotion: ChangedMember[] = next.map((replica) => ({ type: ConfChangeType.addVoter, replica }));
-
-    const leaver = voters.find((voter) => {
-      if (staying.has(voter)) return false;
-      const left = voters.filter((other) => other !== voter);
-      return isMajorityAtHand(raft, [...left, ...next], alive);
-    });
-    if (leaver === group.replica) {
-      // It cannot lead its own leaving: another one takes over and does the rest.
-      const heir = voters.find(isReady);
-      if (heir !== undefined) {
-        group.transferLeadership(heir);
-        return;
-      }
-    } else if (leaver !== undefined) {
-      const type = wanted.has(leaver) ? ConfChangeType.addLearner : ConfChangeType.remove;
-      // Both at once, so that the group never has fewer voters than it can have.
-      group.proposeConfChange({ transition: 'auto', changes: [{ type, replica: leaver }, ...promotion] });
-      return;
-    }
+    const isLeader = ({ replica }: Member): number => Number(replica === group.replica);
+    const chosen = chooseVoters({
+      voters: nodes.filter(({ replica }) => voters.includes(replica)).sort((a, b) => isLeader(b) - isLeader(a)),
+      ready,
+      begun: without(spares, ready).filter(({ replica }) => hasAnswered(raft, replica)),
+      staying,
+      count: mayBeFewer ? voterCount(staying) : metadataVoters(staying.length),
+    }).map(({ replica }) => replica);
+    const next = this.#stepTowards(group, chosen, alive);
+    const demoted = without(voters, next);
     const changes = [
-      ...learners
-        .filter((replica) => !wanted.has(replica))
-        .map((replica) => ({ type: ConfChangeType.remove, replica })),
-      ...[...wanted]
-        .filter((replica) => !voters.includes(replica) && !learners.includes(replica))
-        .map((replica) => ({ type: ConfChangeType.addLearner, replica })),
-      ...promotion,
+      ...each(ConfChangeType.remove, without([...demoted, ...learners], wanted)),
+      ...each(ConfChangeType.addLearner, without(wanted, [...next, ...learners])),
+      ...each(ConfChangeType.addVoter, without(next, voters)),
     ];
-    if (changes.length > 0) group.proposeConfChange({ transition: 'auto', changes });
-    else if (kept.length === voters.length) {
-      const isGone = ({ id }: Member): boolean => !alive(id) && this.#history.isGone(id);
-      const better = betterVoters(kept, spares, count, isGone)?.map(({ replica }) => replica);
-      if (better !== undefined && isMajorityAtHand(raft, better, alive)) this.#replaceVoters(group, better, isReady);
-    }
+    if (changes.length === 0 || group.transferee !== 0) return;
+    if (demoted.length > 0) this.#log.info({ voters: next.map(nodeOf) }, 'changing the voters of the metadata group');
+    group.proposeConfChange({ transition: 'auto', changes });
   }
 
-  #replaceVoters(group: Tablet, better: readonly ReplicaId[], isReady: (replica: ReplicaId) => boolean): void {
-    const { voters } = group.confState;
-    if (!better.includes(group.replica)) {
-      const heir = voters.find((voter) => better.includes(voter) && isReady(voter));
-      if (heir !== undefined) group.transferLeadership(heir);
-      return;
-    }
-    this.#log.info({ voters: better.map(nodeOf) }, 'changing the voters of the metadata group');
-    const changes = [
-      ...voters
-        .filter((voter) => !better.includes(voter))
-        .map((replica) => ({ type: ConfChangeType.addLearner, replica })),
-      ...better
-        .filter((voter) => !voters.includes(voter))
-        .map((replica) => ({ type: ConfChangeType.addVoter, replica })),
-    ];
-    group.proposeConfChange({ transition: 'auto', changes });
+  /** The voters that this leader can make now. It cannot lead its own leaving: another one takes over and does the rest. */
+  #stepTowards(group: Tablet, chosen: readonly ReplicaId[], alive: (node: NodeId) => boolean): readonly ReplicaId[] {
+    const { raft, confState, replica } = group;
+    const { voters } = confState;
+    if (without(voters, chosen).length === 0) return chosen;
+    if (!isMajorityAtHand(raft, chosen, alive)) return voters;
+    if (chosen.includes(replica)) return chosen;
+    const heir = chosen.find((voter) => voters.includes(voter) && alive(nodeOf(voter)) && isCaughtUp(raft, voter));
+    if (heir === undefined) return [...voters, ...without(chosen, voters)];
+    group.transferLeadership(heir);
+    return voters;
+  }
+
+  #memberOf(node: NodeRecord, alive: (node: NodeId) => boolean): Member {
+    const { id, zone, host } = node;
+    const isLeaving = node.leaving === true;
+    const isLost = !alive(id) && (isLeaving || this.#isGone(id));
+    return { id, zone, host, replica: metadataReplica(node), isAlive: alive(id), isLeaving, isLost };
   }
 }
 
-type Member = NodeRecord & { readonly replica: ReplicaId };
-type ChangedMember = ConfChange['changes'][number];
+type Member = Site & { readonly replica: ReplicaId };
+
+function each(type: ConfChangeType, replicas: readonly ReplicaId[]): ConfChange['changes'] {
+  return replicas.map((replica) => ({ type, replica }));
+}
 
 function votesIn(group: Tablet, node: NodeId): boolean {
   const { voters, votersOutgoing } = group.confState;

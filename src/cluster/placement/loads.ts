@@ -1,14 +1,15 @@
 /** What each node holds and has room for, kept up to date while several replicas are placed one after the other. */
 import { nodeOf } from '../../tablet/replica-id.ts';
-import type { Metadata, NodeRecord, TabletRecord } from '../metadata/metadata.ts';
+import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
-import { spread } from './spread.ts';
 
 /** What the nodes have said of their data, a moment ago. */
 export interface Sizes {
   readonly tablets: ReadonlyMap<TabletId, number>;
-  /** Free on the disk or in the store. A node that is not in it counts as having room. */
+  /** Free on the disk or in the store. A node that is neither in it nor `silent` is too old to tell, and counts as having room. */
   readonly free: ReadonlyMap<NodeId, number>;
+  /** Nodes that have not told their room, and are sent nothing until they do. */
+  readonly silent?: ReadonlySet<NodeId>;
   /** Requests a second, and the slot before which half of them fall. */
   readonly loads?: ReadonlyMap<TabletId, { readonly rate: number; readonly medianSlot: number }>;
   /** The same, from before any node began the window that it reports now. Default: no other. */
@@ -19,17 +20,24 @@ export const NO_SIZES: Sizes = { tablets: new Map(), free: new Map() };
 
 /** What a replica weighs beside its data, so that small tablets are spread by their number. */
 export const REPLICA_BYTES = 32 * 1024 * 1024;
-/** A node that is given a replica is to keep so much free, and a quarter of its data: else it would soon have to give it back. */
-const SPARE_BYTES = 256 * 1024 * 1024;
+/** For the log and the flushes of a node that has to take a replica. */
+export const RESERVE_BYTES = 32 * 1024 * 1024;
+
+/** Of a node's data and in reserves, what it keeps free. An `optional` copy leaves more: else it would soon be given back. */
+const MARGINS = { needed: { part: 1 / 16, reserves: 1 }, optional: { part: 1 / 4, reserves: 8 } };
+export type Urgency = keyof typeof MARGINS;
 
 export class Loads {
-  readonly #nodes: Metadata['nodes'];
   readonly #sizes: Sizes;
+  readonly #reserve_bytes: number;
+  /** Stands for a tablet whose leader has not told its size. */
+  readonly #mean_bytes: number;
   readonly #loads = new Map<NodeId, { replicas: number; bytes: number; incoming: number; incomingBytes: number }>();
 
-  constructor({ nodes, tablets }: Pick<Metadata, 'nodes' | 'tablets'>, sizes: Sizes = NO_SIZES) {
-    this.#nodes = nodes;
+  constructor({ tablets }: Metadata, sizes: Sizes, reserve_bytes: number) {
     this.#sizes = sizes;
+    this.#reserve_bytes = reserve_bytes;
+    this.#mean_bytes = [...sizes.tablets.values()].reduce((sum, bytes) => sum + bytes, 0) / (sizes.tablets.size || 1);
     for (const tablet of tablets.values()) this.#count(tablet, 1);
   }
 
@@ -39,7 +47,7 @@ export class Loads {
   }
 
   bytesOf({ id }: TabletRecord): number {
-    return this.#sizes.tablets.get(id) ?? 0;
+    return this.#sizes.tablets.get(id) ?? this.#mean_bytes;
   }
 
   dataBytes(node: NodeId): number {
@@ -57,23 +65,12 @@ export class Loads {
   }
 
   /** Pages are half full after a copy, so a replica takes twice its bytes. */
-  hasRoom(node: NodeId, tablet: TabletRecord): boolean {
+  hasRoom(node: NodeId, tablet: TabletRecord, urgency: Urgency): boolean {
+    if (this.#sizes.silent?.has(node)) return false;
     const { bytes, incomingBytes } = this.#of(node);
+    const { part, reserves } = MARGINS[urgency];
     const free = this.#sizes.free.get(node) ?? Number.POSITIVE_INFINITY;
-    return free - 2 * (incomingBytes + this.bytesOf(tablet)) >= SPARE_BYTES + bytes / 4;
-  }
-
-  /** The best of `candidates` for one more replica of a tablet that keeps those `staying`. */
-  pick(tablet: TabletRecord, staying: readonly NodeId[], candidates: readonly NodeRecord[]): NodeId | undefined {
-    const lacksRoom = (node: NodeId): number => Number(!this.hasRoom(node, tablet));
-    const preferred = candidates.toSorted(
-      (a, b) => lacksRoom(a.id) - lacksRoom(b.id) || this.weight(a.id) - this.weight(b.id),
-    );
-    return spread(preferred, 1, this.locations(staying))[0]?.id;
-  }
-
-  locations(nodes: readonly NodeId[]): NodeRecord[] {
-    return nodes.flatMap((node) => this.#nodes.get(node) ?? []);
+    return free - 2 * (incomingBytes + this.bytesOf(tablet)) >= reserves * this.#reserve_bytes + part * bytes;
   }
 
   #count(tablet: TabletRecord, sign: 1 | -1): void {
@@ -96,13 +93,4 @@ export class Loads {
     }
     return load;
   }
-}
-
-export function nodesOf({ replicas }: TabletRecord): NodeId[] {
-  return replicas.map(nodeOf);
-}
-
-/** The nodes of its replicas but one. */
-export function nodesBeside(tablet: TabletRecord, node: NodeId): NodeId[] {
-  return nodesOf(tablet).filter((other) => other !== node);
 }

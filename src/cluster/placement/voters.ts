@@ -1,35 +1,38 @@
 /** Which nodes are to vote in the metadata group, as pure functions. */
-import { crowding, type Location, metadataVoters, spread } from './spread.ts';
+import { chooseMembers, type Site } from './members.ts';
+import { type Location, metadataVoters } from './spread.ts';
+import { bestSurvival, survivalOf } from './survival.ts';
 
-/** Fewer than `metadataVoters` where only so no zone has a majority of them: three of the zones a, a, a, b, c. */
+/** Fewer than `metadataVoters` where only so they survive the loss of a zone: three of the zones a, a, a, b, c. */
 export function voterCount(nodes: readonly Location[]): number {
   const count = metadataVoters(nodes.length);
-  return count === 5 && hasZoneMajority(spread(nodes, 5)) && !hasZoneMajority(spread(nodes, 3)) ? 3 : count;
+  return count === 5 && bestSurvival(nodes, 5).zones < bestSurvival(nodes, 3).zones ? 3 : count;
 }
 
-/**
- * The voters that are to take the place of `voters`; null when no others are better. `spares` are ready to vote. `count` is
- * `voterCount` of all nodes.
- */
-export function betterVoters<T extends Location>(
-  voters: readonly T[],
-  spares: readonly T[],
-  count: number,
-  isGone: (voter: T) => boolean,
-): T[] | null {
-  const present = voters.filter((voter) => !isGone(voter));
-  const candidates = [...present, ...spares];
-  if (voters.length > count && hasZoneMajority(voters)) {
-    const fewer = spread(candidates, count);
-    if (fewer.length === count && !hasZoneMajority(fewer)) return fewer;
-  }
-  const best = spread(candidates, voters.length);
-  // A voter that is gone keeps its place while nobody can take it: it may return.
-  best.push(...voters.filter(isGone).slice(0, voters.length - best.length));
-  const isBetter = best.filter(isGone).length < voters.length - present.length || crowding(best) < crowding(voters);
-  return isBetter ? best : null;
+export interface Electorate<T extends Site> {
+  /** The leader first. */
+  readonly voters: readonly T[];
+  /** Learners that have caught up. */
+  readonly ready: readonly T[];
+  /** Learners that have a part of the log. */
+  readonly begun: readonly T[];
+  /** All nodes that are not being removed. */
+  readonly staying: readonly Location[];
+  readonly count: number;
 }
 
-function hasZoneMajority(nodes: readonly Location[]): boolean {
-  return nodes.some(({ zone }) => nodes.filter((other) => other.zone === zone).length * 2 > nodes.length);
+/** The voters to have next. They change in one step, since a group on the way from five to three may not survive a zone. */
+export function chooseVoters<T extends Site>({ voters, ready, begun, staying, count }: Electorate<T>): readonly T[] {
+  const best = bestSurvival(staying, count);
+  const among = (candidates: readonly T[], wanted: number): readonly T[] =>
+    chooseMembers({ members: voters, count: wanted, candidates, best, maySeparate: true });
+  const chosen = among(ready, count);
+  const isAsked = voters.some(({ isLeaving }) => isLeaving);
+  const after = survivalOf(chosen);
+  // Fewer voters may survive fewer nodes, which only the survival of a zone is worth.
+  if (!isAsked && after.nodes < survivalOf(voters).nodes && after.zones < best.zones)
+    return among(ready, voters.length);
+  // Two voters stand still when either dies. Three do not, though one of them still gets the log.
+  const isHalfWay = chosen.length > voters.length && chosen.length < count && chosen.length % 2 === 0;
+  return isHalfWay ? among([...ready, ...begun.slice(0, 1)], count) : chosen;
 }

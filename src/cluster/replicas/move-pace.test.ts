@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Clock } from '../../base/clock.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
-import { moved } from '../metadata/membership-changes.ts';
 import { EMPTY_METADATA, type NodeRecord, type TabletRecord } from '../metadata/metadata.ts';
+import { onNodes } from '../metadata/tablet-record.ts';
 import { MovePace } from './move-pace.ts';
 
 const MIB = 1024 ** 2;
@@ -17,7 +17,7 @@ const whole: TabletRecord = {
   confirmed: replicas,
   generations: {},
 };
-const moving = moved({ ...whole, id: 2 }, 3, 4);
+const moving = onNodes({ ...whole, id: 2 }, [1, 2, 4]);
 
 function paceOf(tablets: readonly TabletRecord[], unsound = 0) {
   const time = { now_ms: 0, worked_ms: 0 };

@@ -4,7 +4,7 @@ import { Administration } from '../membership/administration.ts';
 import { type Identity, NOBODY_YET } from '../membership/identity.ts';
 import { MetadataGroup } from '../metadata/group.ts';
 import { EMPTY_METADATA } from '../metadata/metadata.ts';
-import { NO_SIZES } from '../placement/loads.ts';
+
 import { PeerCalls } from '../transport/calls.ts';
 import { CLUSTER, Station } from '../transport/rig.test-support.ts';
 import { ManualClock, MemoryNetwork } from '../transport/world.test-support.ts';
@@ -52,7 +52,10 @@ class Member {
       host: () => null,
       leaderOf: () => 0,
       isAlive: () => true,
-      sizes: () => NO_SIZES,
+      balancer: {
+        grant: () => Promise.reject(new Error('not asked')),
+        record: () => Promise.reject(new Error('not asked')),
+      },
       isDamaged: () => this.rebuild.isDamaged,
       heardDamaged: (other) => this.rebuild.heardDamaged(other),
       calls: new PeerCalls(this.#station.transport, logger),

@@ -12,8 +12,9 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Administration } from '../membership/administration.ts';
 import { type ClusterReply, type ClusterRequest, errorOf } from '../membership/cluster-messages.ts';
 import type { Identity } from '../membership/identity.ts';
-import { rebuildingNodes, unrecoverable } from '../metadata/membership-changes.ts';
+import { unrecoverable } from '../metadata/membership-changes.ts';
 import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
+import { rebuildingNodes } from '../metadata/tablet-record.ts';
 import type { NodeId, TabletId } from '../view.ts';
 
 const POLL_MS = 200;

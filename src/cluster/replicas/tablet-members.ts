@@ -7,10 +7,9 @@ import type { Logger } from '../../base/log.ts';
 import { type ConfChange, ConfChangeType, type ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
-import { isConfirmed } from '../metadata/membership-changes.ts';
 import type { TabletRecord } from '../metadata/metadata.ts';
 import { isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
-import { preferredLeader } from '../placement/planner.ts';
+import { isConfirmed, preferredLeader } from '../metadata/tablet-record.ts';
 import type { NodeId, TabletId } from '../view.ts';
 
 /**

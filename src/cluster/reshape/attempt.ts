@@ -10,7 +10,7 @@ import type { Source } from '../../tablet/succession.ts';
 import { BACKUP_SECTION, FINISHED_KEY, RESTORE_KEY } from '../backup/records.ts';
 import { readCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
 import { delay, type MetadataGroup } from '../metadata/group.ts';
-import { freeNodes, moved, withoutNode } from '../metadata/membership-changes.ts';
+import { membershipVersion } from '../metadata/membership-changes.ts';
 import {
   type ClusterRecord,
   deleteTablet,
@@ -19,8 +19,7 @@ import {
   putTablet,
   type TabletRecord,
 } from '../metadata/metadata.ts';
-import { nodesOf } from '../placement/loads.ts';
-import { membershipVersion } from '../placement/planner.ts';
+import type { Balancer } from '../placement/balancer.ts';
 import type { LeaderTable } from '../routing/leader-table.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId, TabletId } from '../view.ts';
@@ -38,6 +37,7 @@ export interface AttemptOptions {
   readonly clock: Clock;
   readonly rpc: Rpc;
   readonly metadata: MetadataGroup;
+  readonly balancer: Pick<Balancer, 'grant'>;
   readonly leaders: LeaderTable;
   readonly isAlive: (node: NodeId) => boolean;
   readonly isFull: (node: NodeId) => boolean;
@@ -83,25 +83,15 @@ export class Attempt {
     return successors;
   }
 
-  /** Brings the second tablet's replicas to the nodes of the first, one at a time. */
+  /** Has the second tablet's replicas brought to the nodes of the first. */
   async #align(): Promise<void> {
-    const { clock, metadata, isAlive } = this.#options;
+    const { clock, metadata, balancer } = this.#options;
     this.state = 'moving replicas together';
     for (; ; await delay(clock, ALIGN_POLL_MS)) {
-      const records = this.#records(metadata.state);
-      if (!records.every(isAtRest)) continue;
-      if (isOnSameNodes(...(records as [TabletRecord, TabletRecord]))) return;
-      await metadata.write((transaction, state) => {
-        const [left, right] = this.#records(state) as [TabletRecord, TabletRecord];
-        if (!isAtRest(left) || !isAtRest(right)) return;
-        const from = nodesOf(right).find((node) => !nodesOf(left).includes(node));
-        const to = freeNodes(state, right, isAlive).find(({ id }) => nodesOf(left).includes(id))?.id;
-        if (from !== undefined && to !== undefined) putTablet(transaction, moved(right, from, to));
-        else if (from !== undefined && right.replicas.length > left.replicas.length)
-          putTablet(transaction, withoutNode(right, from));
-        else
-          throw notNow(`tablet ${right.id} has fewer replicas than tablet ${left.id}, or a node of theirs is leaving`);
-      });
+      const [left, right] = this.#records(metadata.state) as [TabletRecord, TabletRecord];
+      if (!isAtRest(left) || !isAtRest(right)) continue;
+      if (isOnSameNodes(left, right)) return;
+      await balancer.grant({ type: 'align', tablet: right.id, like: left.id, isByHand: this.#isByHand });
     }
   }
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { NO_PORTS } from '../../base/ports.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
+import { membershipVersion } from '../metadata/membership-changes.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
-import { membershipVersion } from '../placement/planner.ts';
 import { slotsOf } from '../placement/spread.ts';
 import { SlotLoad } from '../routing/slot-load.ts';
 import { planReshape, type ReshapeConditions } from './policy.ts';

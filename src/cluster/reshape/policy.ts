@@ -9,9 +9,10 @@
  * The thresholds of 4 are a quarter of those of 1 and 2, and it waits an hour, so that nothing is undone at once.
  */
 
+import { membershipVersion } from '../metadata/membership-changes.ts';
 import { type Metadata, TABLETS_MAX, type TabletRecord } from '../metadata/metadata.ts';
-import { nodesOf, type Sizes } from '../placement/loads.ts';
-import { membershipVersion } from '../placement/planner.ts';
+import { nodesOf } from '../metadata/tablet-record.ts';
+import type { Sizes } from '../placement/loads.ts';
 import { TABLETS_A_NODE } from '../placement/spread.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import { isAtRest, isOnSameNodes, type Reshape, splitSlot } from './records.ts';

@@ -2,8 +2,8 @@
 import { assert } from '../../base/assert.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Source } from '../../tablet/succession.ts';
-import { isConfirmed, rebuildingNodes } from '../metadata/membership-changes.ts';
 import type { Metadata, Origin, TabletRecord } from '../metadata/metadata.ts';
+import { isConfirmed, rebuildingNodes } from '../metadata/tablet-record.ts';
 import type { NodeId, Slot, TabletId } from '../view.ts';
 
 /** A source that is frozen may still hold elections, and doors take a later term for a later time. */

@@ -35,7 +35,7 @@ export interface ReshapeProgress {
 
 export interface ReshaperOptions extends AttemptOptions {
   readonly logger: Logger;
-  readonly balancer: Pick<Balancer, 'sizes' | 'isCalm' | 'isFit'>;
+  readonly balancer: Pick<Balancer, 'sizes' | 'isCalm' | 'isFit' | 'grant'>;
   /** 0: only operators split and merge. */
   readonly splitBytes: number;
   readonly mergeAfter_ms: number;

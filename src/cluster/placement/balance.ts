@@ -1,0 +1,198 @@
+/**
+ * The moves that nobody has asked for, towards a safe and even cluster. In order:
+ *
+ *  1. replicas that share a zone or a machine without need move apart;
+ *  2. a full node gives replicas away;
+ *  3. nodes hold equally much;
+ *  4. nodes are the preferred leader of equally many tablets and requests.
+ *
+ * A node takes a few replicas at a time, so what comes first in this list comes first in the cluster. No move of 2 and 3 brings a
+ * tablet's replicas closer together, and each of 3 and 4 lowers the sum of the squared loads: so they end, and none undoes another.
+ */
+
+import { nodeOf } from '../../tablet/replica-id.ts';
+import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
+import { awaitingNodes, isConfirmed, nodesOf, onNodes, outgoing, preferredLeader } from '../metadata/tablet-record.ts';
+import type { NodeId } from '../view.ts';
+import type { Draft } from './draft.ts';
+import { bestHandovers, LeaderLoads } from './leader-balance.ts';
+import { REPLICA_BYTES } from './loads.ts';
+import { chooseMembers, type Site, without } from './members.ts';
+import { isPinned } from './repair.ts';
+import { closeness, crowding, type Location, spread } from './spread.ts';
+
+const LEADER_MOVES_MAX = 16;
+/** Sizes are estimates: a move must close a gap of so many times what it moves, and of this part of a node's data on top. */
+const GAP_FACTOR = 1.5;
+const GAP_PART = 0.1;
+
+/** Tablets whose replicas share zones or machines more than the nodes demand. */
+export function misplacedTablets({ nodes, tablets }: Metadata): TabletRecord[] {
+  const staying = [...nodes.values()].filter(({ leaving }) => leaving !== true);
+  const least: number[] = [];
+  return [...tablets.values()].filter((tablet) => {
+    const count = tablet.replicas.length;
+    least[count] ??= crowding(spread(staying, count));
+    return count <= staying.length && crowding(nodesOf(tablet).flatMap((node) => nodes.get(node) ?? [])) > least[count];
+  });
+}
+
+const leaderOf = (tablet: TabletRecord): NodeId => nodeOf(preferredLeader(tablet) ?? 0);
+
+/** A replica that may move, with where the tablet's other ones are. */
+interface Held {
+  readonly tablet: TabletRecord;
+  readonly others: readonly Location[];
+  readonly closeness: number;
+}
+
+export class Balance {
+  readonly #draft: Draft;
+  /** Tablets that are whole, at rest, and not placed by hand. */
+  readonly #movable = new Set<TabletRecord>();
+  readonly #movableAt = new Map<NodeId, TabletRecord[]>();
+  /** The same, the largest first, for the nodes that were asked about. */
+  readonly #heldAt = new Map<NodeId, Held[]>();
+
+  constructor(draft: Draft) {
+    this.#draft = draft;
+    const { state, conditions } = draft;
+    for (const node of state.nodes.keys()) this.#movableAt.set(node, []);
+    for (const tablet of state.tablets.values()) {
+      const isAtRest = isConfirmed(tablet) && awaitingNodes(tablet).length === 0 && !conditions.isChanging(tablet.id);
+      const isWhole = draft.membersOf(tablet).every(({ isAlive, isLeaving }) => isAlive && !isLeaving);
+      if (!isAtRest || !isWhole || isPinned(state, tablet) || draft.changes.has(tablet.id)) continue;
+      this.#movable.add(tablet);
+      for (const node of nodesOf(tablet)) this.#movableAt.get(node)?.push(tablet);
+    }
+  }
+
+  plan(): void {
+    const { state, conditions } = this.#draft;
+    this.#separate();
+    this.#relieveFullNodes();
+    // A removal changes what is even.
+    if ([...state.nodes.values()].some(({ id, leaving }) => leaving === true && conditions.isAlive(id))) return;
+    this.#evenOutReplicas();
+    this.#evenOutLeaders();
+  }
+
+  #separate(): void {
+    const draft = this.#draft;
+    for (const tablet of misplacedTablets(draft.state).filter((each) => this.#movable.has(each))) {
+      const members = draft.membersOf(tablet).sort((a, b) => draft.loads.weight(a.id) - draft.loads.weight(b.id));
+      const count = members.length;
+      const candidates = this.#takers(tablet);
+      const chosen = chooseMembers({ members, count, candidates, best: draft.best(count), maySeparate: true });
+      const nodes = chosen.map(({ id }) => id);
+      if (without(chosen, members).length > 0) this.#change(tablet, onNodes(tablet, nodes));
+    }
+  }
+
+  /** One replica at a time from each, the largest: that may be enough. */
+  #relieveFullNodes(): void {
+    const { state, conditions, changes } = this.#draft;
+    for (const from of [...state.nodes.keys()].filter(conditions.staysFull)) {
+      const leavesIt = (tablet: TabletRecord): boolean => outgoing(tablet).some((replica) => nodeOf(replica) === from);
+      if ([...state.tablets.values(), ...changes.values()].some(leavesIt)) continue;
+      for (const held of this.#heldBy(from)) {
+        if (!this.#movable.has(held.tablet)) continue;
+        const [to] = spread(this.#takers(held.tablet), 1, held.others);
+        if (to === undefined || closeness(to, held.others) > held.closeness) continue;
+        this.#move(held.tablet, from, to.id);
+        break;
+      }
+    }
+  }
+
+  #evenOutReplicas(): void {
+    const loads = this.#draft.loads;
+    const byWeight = (a: NodeId, b: NodeId): number => loads.weight(a) - loads.weight(b);
+    const nodes = this.#draft.staying.map(({ id }) => id);
+    let takers = nodes.filter((node) => this.#draft.conditions.isFit(node) && !this.#draft.isBusy(node));
+    while (takers.length > 0) {
+      const [to] = takers.sort(byWeight) as [NodeId];
+      const hasTaken = nodes.toSorted((a, b) => byWeight(b, a)).some((from) => this.#evenOut(from, to));
+      if (!hasTaken || this.#draft.isBusy(to)) takers = takers.slice(1);
+    }
+  }
+
+  /** Moves the largest replica that narrows the gap between two nodes. */
+  #evenOut(from: NodeId, to: NodeId): boolean {
+    const loads = this.#draft.loads;
+    const gap = loads.weight(from) - loads.weight(to) - GAP_PART * loads.dataBytes(from);
+    const narrows = (bytes: number): boolean => gap > GAP_FACTOR * (REPLICA_BYTES + bytes);
+    if (!narrows(0)) return false;
+    const target = this.#draft.siteOf(to);
+    for (const held of this.#heldBy(from)) {
+      const { tablet, others } = held;
+      if (closeness(target, others) > held.closeness || others.includes(target)) continue;
+      if (!this.#movable.has(tablet) || !narrows(loads.bytesOf(tablet)) || !loads.hasRoom(to, tablet, 'optional'))
+        continue;
+      this.#move(tablet, from, to);
+      return true;
+    }
+    return false;
+  }
+
+  /** Only when no replica is on its way: moves take the preference along. */
+  #evenOutLeaders(): void {
+    const { isFit } = this.#draft.conditions;
+    const nodes = this.#draft.staying.map(({ id }) => id);
+    if (nodes.some((node) => isFit(node) && this.#draft.loads.incoming(node) > 0)) return;
+    const { loads, earlierLoads = loads } = this.#draft.conditions.sizes;
+    const now = new LeaderLoads(this.#draft.state.tablets.values(), leaderOf, loads);
+    const earlier = new LeaderLoads(this.#draft.state.tablets.values(), leaderOf, earlierLoads);
+    let possible = [...this.#movable].flatMap((tablet) => {
+      const from = leaderOf(tablet);
+      const heirs = tablet.replicas.filter((heir) => nodeOf(heir) !== from && isFit(nodeOf(heir)));
+      return heirs.map((heir) => ({ tablet, from, heir, weight: now.weightOf(tablet) }));
+    });
+    while (this.#draft.changes.size < LEADER_MOVES_MAX) {
+      const handovers = bestHandovers(possible, now.of);
+      const [first] = handovers;
+      if (first === undefined) return;
+      // Nodes count in windows of their own, so a load that has just begun or ended seems uneven.
+      if (!earlier.gainsBy(handovers)) {
+        const heir = nodeOf(first.heir);
+        possible = possible.filter((other) => other.from !== first.from || nodeOf(other.heir) !== heir);
+        continue;
+      }
+      for (const handover of handovers) {
+        const { tablet, heir } = handover;
+        const replicas = [heir, ...tablet.replicas.filter((replica) => replica !== heir)];
+        now.move(handover);
+        earlier.move(handover);
+        this.#change(tablet, { ...tablet, replicas, confirmed: replicas, chosenLeader: undefined });
+      }
+      possible = possible.filter(({ tablet }) => this.#movable.has(tablet));
+    }
+  }
+
+  #heldBy(node: NodeId): Held[] {
+    const known = this.#heldAt.get(node);
+    if (known !== undefined) return known;
+    const draft = this.#draft;
+    const held = (this.#movableAt.get(node) ?? [])
+      .sort((a, b) => draft.loads.bytesOf(b) - draft.loads.bytesOf(a))
+      .map((tablet) => {
+        const others = draft.membersOf(tablet).filter(({ id }) => id !== node);
+        return { tablet, others, closeness: closeness(draft.siteOf(node), others) };
+      });
+    this.#heldAt.set(node, held);
+    return held;
+  }
+
+  #takers(tablet: TabletRecord): Site[] {
+    return this.#draft.candidates(tablet, 'optional').filter(({ id }) => !this.#draft.isBusy(id));
+  }
+
+  #move(tablet: TabletRecord, from: NodeId, to: NodeId): void {
+    this.#change(tablet, onNodes(tablet, [...without(nodesOf(tablet), [from]), to]));
+  }
+
+  #change(before: TabletRecord, after: TabletRecord): void {
+    this.#movable.delete(before);
+    this.#draft.change(before, after);
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * The one decision of who is to be in a group, for tablets, metadata voters and PostgreSQL servers alike. It is made anew
+ * from the present members each time. The caller says which nodes could take a member now, and carries the change out.
+ */
+import type { NodeId } from '../view.ts';
+import { crowding, spread } from './spread.ts';
+import { type Survival, survivalOf, survivesNoLess, type Voter } from './survival.ts';
+
+export interface Site extends Voter {
+  readonly id: NodeId;
+  /** It is being removed from the cluster. */
+  readonly isLeaving: boolean;
+  /** Dead for so long that its member is to be replaced. */
+  readonly isLost: boolean;
+}
+
+export interface Group<T extends Site> {
+  /** Of equally good ones the earlier stays. */
+  readonly members: readonly T[];
+  /** How many it is to have. */
+  readonly count: number;
+  /** Alive, staying, no members, and with room. Of equally good ones the earlier is taken. */
+  readonly candidates: readonly T[];
+  /** `bestSurvival` of `count` members on all nodes that stay and could have one, whatever their state. */
+  readonly best: Survival;
+  /** Sound members may be replaced, to bring them further apart. */
+  readonly maySeparate: boolean;
+}
+
+/**
+ * The members to have next, in no order. One that is leaving or lost keeps its place until a candidate can take it, unless
+ * it is both. Where every change would make the group survive less, the members stay as they are.
+ */
+export function chooseMembers<T extends Site>(group: Group<T>): readonly T[] {
+  const { members, count, candidates, best, maySeparate } = group;
+  const kept = members.filter(({ isLeaving, isLost }) => !isLeaving && !isLost);
+  const living = kept.filter(({ isAlive }) => isAlive);
+  const staying = kept.length <= count ? kept : [...spread(living, count), ...without(kept, living)].slice(0, count);
+  const away = without(staying, living);
+  const holding = [
+    ...members.filter(({ isLeaving, isLost }) => isLost && !isLeaving),
+    ...members.filter(({ isLeaving, isLost }) => isLeaving && !isLost),
+  ];
+  const filled = (chosen: readonly T[]): T[] => [...chosen, ...holding].slice(0, count);
+  const fewestCopies = filled([...staying, ...spread(candidates, count - staying.length, staying)]);
+  const before = survivalOf(members);
+  const isAllowed = (choice: readonly T[]): boolean =>
+    choice.length > 0 && survivesNoLess(before, survivalOf(choice), best);
+  if (!maySeparate && isAllowed(fewestCopies)) return fewestCopies;
+  const furthestApart = filled([...away, ...spread([...living, ...candidates], count - away.length, away)]);
+  const isWorthIt = crowding(furthestApart) < crowding(fewestCopies);
+  return (isWorthIt ? [furthestApart, fewestCopies] : [fewestCopies, furthestApart]).find(isAllowed) ?? members;
+}
+
+export function without<T>(all: readonly T[], some: readonly T[]): T[] {
+  return all.filter((each) => !some.includes(each));
+}

@@ -1,0 +1,188 @@
+/** Random joins, deaths, removals and factors over uneven zones and disks. The rules are checked by trying each loss. */
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { FolkmootError } from '../../base/errors.ts';
+import { Prng } from '../../base/prng.ts';
+import { nodeOf } from '../../tablet/replica-id.ts';
+import type { TabletRecord } from '../metadata/metadata.ts';
+import { incoming, isConfirmed, isMember, nodesOf } from '../metadata/tablet-record.ts';
+import { misplacedTablets } from './balance.ts';
+import { Model, nodeIn } from './model.test-support.ts';
+import type { Wish } from './wishes.ts';
+
+const GB = 1024 ** 3;
+const GONE_STEPS = 2;
+const LOST_STEPS = 5;
+
+class World {
+  readonly model: Model;
+  readonly #prng: Prng;
+  readonly #zones: string;
+  readonly #bytes = new Map<number, number>();
+  /** What each disk has beside the replicas that its node has or gets. */
+  readonly #disks = new Map<number, number>();
+  readonly #diedAt = new Map<number, number>();
+  /** The real members of each tablet. */
+  readonly #voters = new Map<number, number[]>();
+  #now = 0;
+
+  constructor(seed: number, nodes: number, tablets: number) {
+    const prng = new Prng(seed);
+    this.#prng = prng;
+    this.#zones = prng.pick(['a', 'ab', 'abc', 'aaabc', 'aabbcd']);
+    const zones = Array.from({ length: nodes }, () => prng.pick([...this.#zones])).join('');
+    this.model = new Model(zones, nodes, tablets, prng.pick([1, 3, 3, 3, 5]));
+    for (const tablet of this.model.tablets) {
+      this.#bytes.set(tablet.id, GB * prng.fraction() ** 3);
+      this.#voters.set(tablet.id, nodesOf(tablet));
+    }
+    const used = this.#used();
+    for (const node of this.model.state.nodes.keys()) this.#disks.set(node, (used.get(node) ?? 0) + this.#drawRoom());
+  }
+
+  #drawRoom(): number {
+    const mean = this.model.tablets.length / this.model.state.nodes.size;
+    return GB * this.#prng.pick([0.01, 0.5, mean, 10 * mean]);
+  }
+
+  #isAlive = (node: number): boolean => !this.#diedAt.has(node);
+
+  #used(): Map<number, number> {
+    const used = new Map<number, number>();
+    for (const [id, nodes] of this.#voters)
+      for (const node of nodes) used.set(node, (used.get(node) ?? 0) + 2 * (this.#bytes.get(id) ?? 0));
+    return used;
+  }
+
+  #survey(): Map<number, number> {
+    const used = this.#used();
+    const free = new Map([...this.#disks].map(([node, size]) => [node, size - (used.get(node) ?? 0)]));
+    const isDeadFor = (steps: number) => (node: number) => this.#now - (this.#diedAt.get(node) ?? this.#now) >= steps;
+    this.model.conditions = {
+      isAlive: this.#isAlive,
+      isFit: this.#isAlive,
+      isGone: isDeadFor(GONE_STEPS),
+      isLost: isDeadFor(LOST_STEPS),
+      sizes: { tablets: this.#bytes, free },
+    };
+    return free;
+  }
+
+  disturb(): void {
+    const prng = this.#prng;
+    const { nodes, removed } = this.model.state;
+    const node = prng.pick([...nodes.keys()]);
+    const event = prng.pick(['join', 'join', 'die', 'die', 'return', 'remove', 'remove', 'factor', 'zone', 'rest']);
+    if (event === 'join') {
+      const id = nodes.size + removed.size + 1;
+      this.model.join(nodeIn(prng.pick([...this.#zones, 'z']), id));
+      this.#disks.set(id, this.#drawRoom());
+    }
+    const zone = [...nodes.values()].filter((each) => each.zone === nodes.get(node)?.zone).map(({ id }) => id);
+    for (const dead of event === 'die' ? [node] : event === 'zone' && prng.chance(0.3) ? zone : [])
+      if (this.#isAlive(dead)) this.#diedAt.set(dead, this.#now);
+    if (event === 'return') for (const dead of this.#diedAt.keys()) if (prng.chance(0.7)) this.#diedAt.delete(dead);
+    if (event === 'remove') this.#wish({ type: 'removeNode', node });
+    if (event === 'factor') this.#wish({ type: 'setReplicationFactor', factor: prng.pick([1, 2, 3, 3, 5]) });
+  }
+
+  #wish(wish: Wish): void {
+    this.#checked(() => {
+      try {
+        this.model.wish(wish);
+      } catch (error) {
+        if (!(error instanceof FolkmootError && error.code === 'CONFLICT')) throw error;
+      }
+    });
+  }
+
+  /** Plans once, and completes that share of the moves whose nodes are alive. False when there was nothing to do. */
+  step(share: number): boolean {
+    this.#now += 1;
+    const hasPlanned = this.#checked(() => this.model.step());
+    const hasMajority = (nodes: readonly number[]): boolean => 2 * nodes.filter(this.#isAlive).length > nodes.length;
+    const done = this.model.tablets.filter((tablet) => {
+      if (isConfirmed(tablet)) return false;
+      const voters = this.#voters.get(tablet.id) ?? [];
+      const areCopied = nodesOf(tablet).every((node) => voters.includes(node) || this.#isAlive(node));
+      return areCopied && hasMajority(voters) && hasMajority(nodesOf(tablet)) && this.#prng.chance(share);
+    });
+    for (const tablet of done) this.#voters.set(tablet.id, nodesOf(tablet));
+    this.model.confirm(done);
+    return hasPlanned || done.length > 0;
+  }
+
+  #checked(plan: () => unknown): boolean {
+    const free = this.#survey();
+    const before = this.model.state.tablets;
+    plan();
+    const changed = this.model.tablets.filter((tablet) => tablet !== before.get(tablet.id));
+    for (const tablet of changed) this.#checkSurvival(before.get(tablet.id) as TabletRecord, tablet);
+    const sentTo = changed.flatMap((tablet) =>
+      nodesOf(tablet).filter((node) => !isMember(before.get(tablet.id) as TabletRecord, node)),
+    );
+    for (const tablet of this.model.tablets) {
+      for (const node of incoming(tablet).map(nodeOf))
+        free.set(node, (free.get(node) ?? 0) - 2 * (this.#bytes.get(tablet.id) ?? 0));
+    }
+    expect(sentTo.filter((node) => (free.get(node) ?? 0) < 0 || !this.#isAlive(node))).toEqual([]);
+    return changed.length > 0;
+  }
+
+  #checkSurvival(before: TabletRecord, after: TabletRecord): void {
+    const { nodes, cluster } = this.model.state;
+    const zoneOf = (node: number): string => nodes.get(node)?.zone ?? '';
+    const staying = [...nodes.values()].filter(({ leaving }) => !leaving).map(({ id }) => id);
+    const count = Math.min(cluster?.replicationFactor ?? 0, staying.length);
+    const living = (group: readonly number[]): number => group.filter(this.#isAlive).length;
+    const survivesZones = (group: readonly number[]): boolean =>
+      group.every((one) => 2 * living(group.filter((other) => zoneOf(other) !== zoneOf(one))) > group.length);
+    const sizes = [...new Set(staying.map(zoneOf))].map((zone) => staying.filter((n) => zoneOf(n) === zone).length);
+    const zonesSuffice = sizes.reduce((sum, size) => sum + Math.min(size, Math.floor((count - 1) / 2)), 0) >= count;
+    const earlier = [nodesOf(before), this.#voters.get(before.id) ?? []];
+    const now = nodesOf(after);
+    const what = JSON.stringify({ before, after, dead: [...this.#diedAt.keys()], staying, count });
+    expect(new Set(now).size, what).toBe(now.length);
+    expect(living(now), what).toBeGreaterThanOrEqual(Math.min(count, ...earlier.map(living)));
+    if (zonesSuffice && earlier.every(survivesZones)) expect(survivesZones(now), what).toBe(true);
+  }
+
+  comeToRest(): void {
+    for (let quiet = 0, steps = 0; quiet <= LOST_STEPS; steps++) {
+      expect(steps).toBeLessThan(1_000);
+      quiet = this.step(1) ? 0 : quiet + 1;
+    }
+  }
+
+  repairMachines(): void {
+    this.#diedAt.clear();
+    for (const node of this.#disks.keys()) this.#disks.set(node, 1e6 * GB);
+  }
+}
+
+function run(seed: number, nodes: number, tablets: number, events: number): void {
+  const world = new World(seed, nodes, tablets);
+  for (let event = 0; event < events; event++) {
+    world.disturb();
+    world.step(0.5);
+  }
+  world.comeToRest();
+  world.repairMachines();
+  world.comeToRest();
+  const { state } = world.model;
+  const staying = [...state.nodes.values()].filter(({ leaving }) => !leaving);
+  expect(staying).toHaveLength(state.nodes.size);
+  const count = Math.min(state.cluster?.replicationFactor ?? 0, staying.length);
+  expect(world.model.tablets.filter((tablet) => !isConfirmed(tablet) || tablet.replicas.length !== count)).toEqual([]);
+  expect([world.model.plan().waits, misplacedTablets(state)]).toEqual([[], []]);
+}
+
+test('the rules hold after every step, and the planner comes to rest with all in place', () => {
+  const seeds = fc.noShrink(fc.integer({ min: 1, max: 2 ** 30 }));
+  fc.assert(
+    fc.property(seeds, fc.integer({ min: 1, max: 9 }), (seed, nodes) => run(seed, nodes, 8, 40)),
+    { numRuns: 600 },
+  );
+});
+
+test.each([1, 2, 3])('also with 100 nodes and 2,000 tablets: seed %i', (seed) => run(seed, 100, 2_000, 30));

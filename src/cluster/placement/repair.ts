@@ -1,0 +1,169 @@
+/**
+ * What one tablet needs, whether or not the cluster is being balanced: copies without a purpose are called off, lost replicas are
+ * made anew, and the replicas follow the factor and leave the nodes that are leaving or lost.
+ *
+ * The tablet's leader removes a voter only when all new replicas have caught up. So a record that keeps the rules keeps them
+ * on the way, too.
+ */
+import type { ReplicaId } from '../../raft/types.ts';
+import { nodeOf } from '../../tablet/replica-id.ts';
+import { canDoWithout, membershipVersion } from '../metadata/membership-changes.ts';
+import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
+import {
+  awaitingNodes,
+  incoming,
+  isConfirmed,
+  isMember,
+  onNodes,
+  recallable,
+  withoutNode,
+  withoutRebuilding,
+  withoutRecall,
+  withReplica,
+} from '../metadata/tablet-record.ts';
+import type { Draft } from './draft.ts';
+import type { Urgency } from './loads.ts';
+import { chooseMembers, type Site, without } from './members.ts';
+import { replicasWanted } from './replication-factor.ts';
+import { spread } from './spread.ts';
+
+export function repair(draft: Draft, before: TabletRecord): void {
+  const promised = places(before);
+  const wanted = isPinned(draft.state, before) ? promised : Math.max(promised, replicasWanted(draft.state, before));
+  let tablet = before;
+  if (!isConfirmed(before) || awaitingNodes(before).length > 0) {
+    tablet = keepOne(draft, rebuild(draft, callOff(draft, before)));
+  }
+  tablet = complete(draft, tablet, wanted);
+  if (tablet === before) return;
+  // A metadata leader of 0.3 adds a replica for each vacancy, and for each place that the factor has beyond those.
+  const vacant = Math.max(0, promised - places({ ...tablet, vacant: 0 }));
+  draft.change(before, vacant === (tablet.vacant ?? 0) ? tablet : { ...tablet, vacant });
+}
+
+/** What an operator has placed is left alone until the members of the cluster change. */
+export function isPinned(state: Metadata, { pinnedAt }: TabletRecord): boolean {
+  return pinnedAt === membershipVersion(state);
+}
+
+function places(tablet: TabletRecord): number {
+  return tablet.replicas.length + (tablet.vacant ?? 0) + awaitingNodes(tablet).length;
+}
+
+/** The source of a move that is called off stays, so nothing is copied again. */
+function callOff(draft: Draft, before: TabletRecord): TabletRecord {
+  const { isGone } = draft.conditions;
+  let tablet = before;
+  let sources = recallable(before).filter((source) => !isGone(nodeOf(source)));
+  for (const copy of incoming(before)) {
+    const better = isPinned(draft.state, tablet) ? undefined : betterSource(draft, tablet, copy, sources);
+    if (better === undefined && !isHopeless(draft, tablet, draft.siteOf(nodeOf(copy)))) continue;
+    const others = draft.membersOf(tablet).filter(({ id }) => id !== nodeOf(copy));
+    const located = sources.map((replica) => ({ ...draft.siteOf(nodeOf(replica)), replica }));
+    const source = better ?? spread(located, 1, others)[0]?.replica;
+    if (source === undefined && tablet.replicas.length === 1 && recallable(tablet).length === 0) continue;
+    const position = tablet.replicas.indexOf(copy);
+    tablet = withoutNode(tablet, nodeOf(copy));
+    if (source !== undefined) tablet = { ...tablet, replicas: tablet.replicas.toSpliced(position, 0, source) };
+    sources = sources.filter((other) => other !== source);
+  }
+  return tablet;
+}
+
+function isHopeless({ state, conditions }: Draft, tablet: TabletRecord, { id, isLeaving, isLost }: Site): boolean {
+  return isLeaving || isLost || (!isPinned(state, tablet) && (conditions.isGone(id) || conditions.isFull(id)));
+}
+
+/** A source that is well again, in a zone with fewer of the other replicas than that of the copy. */
+function betterSource(
+  draft: Draft,
+  tablet: TabletRecord,
+  copy: ReplicaId,
+  sources: readonly ReplicaId[],
+): ReplicaId | undefined {
+  const zoneOf = (replica: ReplicaId): string => draft.siteOf(nodeOf(replica)).zone;
+  const neighbours = (replica: ReplicaId): number =>
+    tablet.replicas.filter((other) => other !== copy && zoneOf(other) === zoneOf(replica)).length;
+  return sources.find((source) => isWell(draft, source) && neighbours(source) < neighbours(copy));
+}
+
+function isWell(draft: Draft, replica: ReplicaId): boolean {
+  const { id, isAlive, isLeaving } = draft.siteOf(nodeOf(replica));
+  return isAlive && !isLeaving && !draft.conditions.isFull(id);
+}
+
+/** A node whose replica was lost gets another in its place, once the group works without the old one. It had the room. */
+function rebuild(draft: Draft, before: TabletRecord): TabletRecord {
+  let tablet = before;
+  for (const node of awaitingNodes(before)) {
+    const { isAlive, isLeaving, isLost } = draft.siteOf(node);
+    const isOut = !isMember(tablet, node);
+    const isAble = isAlive && !draft.conditions.isFull(node);
+    // The lost replica was a copy under way, whose source would be given up for nothing.
+    const hasSource = isOut && recallable(tablet).some((source) => isWell(draft, source));
+    if (isLeaving || isLost || (hasSource && !isAble)) tablet = withoutRecall(withoutRebuilding(tablet, node), node);
+    else if (isOut && isAble) {
+      const position = tablet.rebuilding?.[node] ?? -1;
+      tablet = withReplica(withoutRebuilding(tablet, node), node, position < 0 ? undefined : position);
+    }
+  }
+  return tablet;
+}
+
+/** A group cannot shrink to nothing: when its last wanted replica is lost, one that was being given up stays. */
+function keepOne(draft: Draft, tablet: TabletRecord): TabletRecord {
+  if (tablet.replicas.length > 0) return tablet;
+  const sources = recallable(tablet);
+  const living = sources.filter((source) => draft.siteOf(nodeOf(source)).isAlive);
+  const [kept] = [...living.filter((source) => isWell(draft, source)), ...living, ...sources];
+  return kept === undefined ? tablet : { ...tablet, replicas: [kept] };
+}
+
+/** Fills the free places, and those of nodes that are leaving or lost. */
+function complete(draft: Draft, tablet: TabletRecord, wanted: number): TabletRecord {
+  const members = draft.membersOf(tablet);
+  const awaiting = awaitingNodes(tablet).length;
+  const open = Math.min(wanted, draft.staying.length) - awaiting;
+  // The group shrinks only when its lost replicas are back.
+  const count = Math.max(1, open, awaiting > 0 ? members.length : members.filter(({ isLeaving }) => !isLeaving).length);
+  const isAsked = count !== members.length || members.some(({ isLeaving }) => isLeaving);
+  if (!isAsked && !members.some(({ isLost }) => isLost)) {
+    noteUnhealed(draft, tablet, members);
+    return tablet;
+  }
+  // Without a majority nothing can be copied, and the nodes that return still have their replicas.
+  if (!isAsked && !canDoWithout(tablet, (node) => !draft.conditions.isAlive(node))) return tablet;
+  const urgency = isAsked ? 'needed' : 'optional';
+  const takers = draft.candidates(tablet, urgency);
+  // A replica that is being given up needs no copy.
+  const sources = recallable(tablet).filter((source) => isWell(draft, source));
+  const candidates = [...sources.map((source) => draft.siteOf(nodeOf(source))), ...takers];
+  const chosen = chooseMembers({ members, count, candidates, best: draft.best(count), maySeparate: false });
+  const newcomers = without(chosen, members);
+  // Healing waits for the best node, rather than take a worse one and move again.
+  if (!isAsked && newcomers.some(({ id }) => draft.isBusy(id))) return tablet;
+  if (chosen.length < count || chosen.some(({ isLeaving, isLost }) => isLeaving || isLost)) {
+    noteWait(draft, tablet, urgency);
+  }
+  if (newcomers.length === 0 && chosen.length === members.length) return tablet;
+  return onNodes(
+    tablet,
+    chosen.map(({ id }) => id),
+  );
+}
+
+function noteWait(draft: Draft, tablet: TabletRecord, urgency: Urgency): void {
+  const unable = draft.outsiders(tablet).filter(({ id }) => !draft.canTake(id, tablet, urgency));
+  const { isFull, sizes } = draft.conditions;
+  const down = unable.filter(({ id, isAlive }) => !isAlive || sizes.silent?.has(id));
+  const cramped = without(unable, down).filter(({ id }) => isFull(id) || !draft.loads.hasRoom(id, tablet, urgency));
+  const [cause, sites] = cramped.length > 0 ? (['no-room', cramped] as const) : (['down', down] as const);
+  if (sites.length > 0) draft.waits.push({ tablet: tablet.id, cause, nodes: sites.map(({ id }) => id) });
+}
+
+/** Where a node could take the place of a member that would be lost, were fewer nodes down. */
+function noteUnhealed(draft: Draft, tablet: TabletRecord, members: readonly Site[]): void {
+  const nodes = members.map(({ id }) => id).filter(draft.conditions.isLost);
+  if (nodes.length > 0 && draft.outsiders(tablet).some(({ isAlive }) => isAlive))
+    draft.waits.push({ tablet: tablet.id, cause: 'many-down', nodes });
+}

@@ -1,0 +1,40 @@
+/** Why tablets wait for replicas, in words for operators. */
+import { listed } from '../../base/listed.ts';
+import type { Metadata } from '../metadata/metadata.ts';
+import type { NodeId, TabletId } from '../view.ts';
+import type { Wait } from './draft.ts';
+
+export interface ExplainedWait {
+  readonly cause: Wait['cause'];
+  readonly tablets: readonly TabletId[];
+  readonly nodes: readonly NodeId[];
+  readonly problem: string;
+  readonly cure: string;
+}
+
+const WORDS: Record<Wait['cause'], (tablets: string, nodes: string) => Pick<ExplainedWait, 'problem' | 'cure'>> = {
+  'no-room': (tablets, nodes) => ({
+    problem: `${tablets} a new replica, for which there is no room on ${nodes}`,
+    cure: 'Delete data, add disk space, or add a node.',
+  }),
+  down: (tablets, nodes) => ({
+    problem: `${tablets} a new replica on a node that does not answer: ${nodes}`,
+    cure: 'Start or remove the nodes that are down, or add a node.',
+  }),
+  'many-down': (tablets, nodes) => ({
+    problem: `${tablets} the replicas of ${nodes} replaced, but healing pauses while a third of the nodes is down`,
+    cure: 'Start the nodes that are down, or remove those that are lost for good.',
+  }),
+};
+
+/** One for each cause. */
+export function explainWaits(state: Metadata, waits: readonly Wait[]): ExplainedWait[] {
+  return [...new Set(waits.map(({ cause }) => cause))].map((cause) => {
+    const alike = waits.filter((wait) => wait.cause === cause);
+    const tablets = alike.map(({ tablet }) => tablet);
+    const nodes = [...new Set(alike.flatMap((wait) => wait.nodes))].sort((a, b) => a - b);
+    const subject = tablets.length === 1 ? `tablet ${tablets[0]} needs` : `${tablets.length} tablets need`;
+    const names = listed(nodes.map((node) => state.nodes.get(node)?.name ?? String(node)));
+    return { cause, tablets, nodes, ...WORDS[cause](subject, names) };
+  });
+}
