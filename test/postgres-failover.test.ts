@@ -7,6 +7,7 @@ import {
   ask,
   bind,
   execute,
+  flush,
   describe as letters,
   parse,
   RawClient,
@@ -327,6 +328,20 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
       expect(await reader.value('ROLLBACK; SELECT count(*) FROM locked')).toBe('0');
     },
   );
+
+  test('whose Parse stops the replay gets 40001 for its Bind, also outside a transaction block', async () => {
+    primary.sql('CREATE TABLE parsed ()');
+    const reader = await open(door.readPort);
+    await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
+    reader.send(parse('', 'TABLE parsed'), flush);
+    await reader.until('1');
+    primary.sql('TRUNCATE parsed');
+    const { readsOnPrimary } = door.statistics;
+    expect(await reader.ask(bind(''), execute, sync)).toBe('E40001 Z');
+    // It was not given up for late.
+    expect(door.statistics.readsOnPrimary).toBe(readsOnPrimary);
+    expect(await reader.value('SELECT count(*) FROM parsed')).toBe('0');
+  });
 
   test.each(READS)('can cancel a %s that waits for the replay', async (_, messages) => {
     const reader = await open(door.readPort);

@@ -53,7 +53,7 @@ export class ReplayWait {
   /** `chunks`: how many have arrived. `done` is as for `CausalReads.choose`, and is not called after `end`. */
   begin(
     reads: CausalReads,
-    { node, processId, status }: ServerConnection,
+    { node, processId, status, isUnsynced }: ServerConnection,
     chunks: number,
     done: (node: NodeId) => void,
   ): void {
@@ -64,8 +64,8 @@ export class ReplayWait {
       done(chosen);
     };
     this.#pending = pending;
-    // Outside a transaction block, the locks of a statement that still runs end with it.
-    reads.choose(pending, node, true, status === Status.idle ? 0 : processId);
+    // Outside a transaction block, locks end with the request that has taken them, unless its Sync is behind the wait.
+    reads.choose(pending, node, true, status === Status.idle && !isUnsynced ? 0 : processId);
   }
 
   /** The transaction has ended, so the next statement may go to another server; or it is about to fail. */
