@@ -361,6 +361,25 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     }
   });
 
+  test('can cancel a Bind that waits for the replay behind its Parse', async () => {
+    const reader = await open(door.readPort);
+    await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
+    reader.send(parse('', 'SELECT 1'), flush);
+    await reader.until('1');
+    standby.sql('SELECT pg_wal_replay_pause()');
+    try {
+      primary.sql('CREATE TABLE waited_for (); DROP TABLE waited_for');
+      const { bytesIn } = door.statistics;
+      const answer = reader.ask(bind(''), execute, sync);
+      await until(() => door.statistics.bytesIn > bytesIn);
+      await cancel(door.port, reader);
+      expect(await answer).toBe('E57014 Z');
+    } finally {
+      standby.sql('SELECT pg_wal_replay_resume()');
+    }
+    expect(await reader.value('SELECT 2')).toBe('2');
+  });
+
   test('makes no tablespace that would end a standby', async () => {
     const client = await open();
     for (const [folder, problem] of [

@@ -614,12 +614,14 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
       this.#refuse(cancelled());
       return;
     }
-    if (this.#replay.isWaiting && connection?.isBusy === false) {
+    if (connection === null) return;
+    const { isBusy, isUnsynced } = connection;
+    // Behind a whole request, the cancel is for that. Within one, an earlier part may still run, so both are ended.
+    if (this.#replay.isWaiting && (!isBusy || isUnsynced)) {
       this.#replay.end();
       this.#input.failNext(cancelled());
-      return;
     }
-    if (connection === null || !connection.isBusy) return;
+    if (!isBusy) return;
     if (connection.awaitsStandby) {
       this.#output.drop();
       this.committedAlone(connection);
