@@ -16,6 +16,7 @@ export const FOCUS_NAMES = [
   'copies',
   'growth',
   'zones',
+  'placement',
   'reshapes',
   ...PARTS,
 ] as const;
@@ -28,7 +29,10 @@ const ROTATION = [
   'anything',
   ...PARTS,
   'cql',
-  ...PARTS,
+  'snapshots',
+  'placement',
+  'leaders',
+  'disks',
   'links',
   'copies',
   'growth',
@@ -49,6 +53,8 @@ export interface Focus {
   readonly adds?: readonly FaultKind[];
   /** The share of its seeds in which tablets are split and merged, too. */
   readonly reshapes?: number;
+  /** Zones are lost, nodes replaced, and the factor changed (faults/placement.ts). */
+  readonly changesPlacement?: true;
   /** Addresses change, and a clock is far off. */
   readonly changesMachines?: true;
 }
@@ -101,13 +107,29 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     shape: (prng) => ({
       ...small(prng, [4, 5, 5, 6]),
       tablets: prng.pick([3, 5]),
-      zones: prng.pick([2, 3, 3]),
+      zones: prng.pick(['ab', 'abc', 'abc']),
       balanceAfter_ms: 500,
       healAfter_ms: prng.pick([300, 1_500]),
     }),
     kinds: ['addNode', 'removeNode', 'crash', 'suspend', 'partitionOne', 'drain', 'diskFull'],
     otherShare: 0.03,
     damageShare: 0.1,
+  },
+  placement: {
+    shape: (prng) => ({
+      ...small(prng, [3, 3, 4, 5, 5]),
+      tablets: prng.pick([2, 3]),
+      zones: prng.pick(['a', 'abc', 'aaabccb', 'aaabccb']),
+      balanceAfter_ms: 500,
+      healAfter_ms: prng.pick([0, 300, 1_500]),
+      splitBytes: prng.pick([0, 1024 ** 3]),
+      safety_ms: 6_000,
+    }),
+    kinds: ['removeNode', 'crash', 'diskFull', 'moveReplica'],
+    otherShare: 0.02,
+    damageShare: 0.15,
+    changesPlacement: true,
+    reshapes: 0.5,
   },
   reshapes: {
     shape: (prng) => ({

@@ -2,6 +2,7 @@
 import { BATCH_MUTATIONS } from './batch-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { ORDER_MUTATIONS } from './order-mutations.ts';
+import { PLACEMENT_MUTATIONS } from './placement-mutations.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 
 const TURN = 'src/tablet/turn-driver.ts';
@@ -42,11 +43,6 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       { file: 'src/tablet/ticker.ts', find: 'for (const tablet of tablets.values()) this.stir(tablet);', replace: '' },
     ],
-  },
-  {
-    name: 'zones-are-not-repaired',
-    focus: 'zones',
-    edits: [{ file: 'src/cluster/placement/planner.ts', find: 'plan.separate();', replace: '' }],
   },
   {
     name: 'backlog-wrong-previous-term',
@@ -320,8 +316,8 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/cluster/placement/controller.ts',
-        find: 'if (staying.has(voter)) return false;',
-        replace: 'if (wanted.has(voter)) return false;',
+        find: 'const isLeaving = node.leaving === true;',
+        replace: 'const isLeaving = false;',
       },
       {
         file: 'src/cluster/placement/controller.ts',
@@ -725,4 +721,5 @@ export const MUTATIONS: readonly Mutation[] = [
     ],
   },
   ...BATCH_MUTATIONS,
+  ...PLACEMENT_MUTATIONS,
 ];

@@ -179,9 +179,10 @@ export class MetadataController {
     if (without(voters, chosen).length === 0) return chosen;
     if (!isMajorityAtHand(raft, chosen, alive)) return voters;
     if (chosen.includes(replica)) return chosen;
-    const heir = chosen.find((voter) => voters.includes(voter) && alive(nodeOf(voter)) && isCaughtUp(raft, voter));
-    if (heir === undefined) return [...voters, ...without(chosen, voters)];
-    group.transferLeadership(heir);
+    const kept = chosen.filter((voter) => voters.includes(voter));
+    if (kept.length === 0) return [...voters, ...chosen];
+    const heir = kept.find((voter) => alive(nodeOf(voter)) && isCaughtUp(raft, voter));
+    if (heir !== undefined) group.transferLeadership(heir);
     return voters;
   }
 

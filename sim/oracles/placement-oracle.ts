@@ -1,0 +1,68 @@
+/** The rules of the planner, on each record that the leader of the metadata applies, against the groups' real members. */
+import { METADATA_TABLET, type Metadata, type TabletRecord } from '../../src/cluster/metadata/metadata.ts';
+import { awaitingNodes, outgoing } from '../../src/cluster/metadata/tablet-record.ts';
+import { nodeOf } from '../../src/tablet/replica-id.ts';
+import type { Machine, NodeProcess } from '../cluster/machine.ts';
+import { Violation } from './violation.ts';
+
+/** A plan is applied a while after it was made. */
+const PLAN_MS = 1_000;
+
+interface Seen {
+  metadata: Metadata;
+  /** When the node was last dead or full in the eyes of this process. */
+  readonly doubtedAt_ms: Map<number, number>;
+  leadingSince_ms: number;
+}
+
+export class PlacementOracle {
+  readonly #machines: readonly Machine[];
+  readonly #seen = new WeakMap<NodeProcess, Seen>();
+
+  constructor(machines: readonly Machine[]) {
+    this.#machines = machines;
+  }
+
+  observe(process: NodeProcess, now_ms: number): void {
+    const { cluster } = process;
+    const { metadata } = cluster;
+    if (cluster.host?.get(METADATA_TABLET)?.serving !== true) {
+      this.#seen.delete(process);
+      return;
+    }
+    const seen = this.#seen.get(process) ?? { metadata, doubtedAt_ms: new Map(), leadingSince_ms: now_ms };
+    this.#seen.set(process, seen);
+    for (const node of metadata.nodes.keys())
+      if (!cluster.isAlive(node) || cluster.isFull(node)) seen.doubtedAt_ms.set(node, now_ms);
+    const before = seen.metadata;
+    seen.metadata = metadata;
+    if (metadata === before) return;
+    const isTrusted = (node: number): boolean =>
+      now_ms - (seen.doubtedAt_ms.get(node) ?? seen.leadingSince_ms) > PLAN_MS;
+    for (const record of metadata.tablets.values()) {
+      const earlier = before.tablets.get(record.id);
+      if (earlier !== undefined) this.#checkNoVoterGivenUp(metadata, earlier, record, isTrusted);
+    }
+  }
+
+  /** No tablet falls below its factor by giving up a sound voter, unless an operator has placed it. */
+  #checkNoVoterGivenUp(
+    { cluster, nodes }: Metadata,
+    before: TabletRecord,
+    after: TabletRecord,
+    isTrusted: (node: number) => boolean,
+  ): void {
+    const size = (record: TabletRecord): number => record.replicas.length + awaitingNodes(record).length;
+    const staying = [...nodes.values()].filter(({ leaving }) => leaving !== true).length;
+    if (after.pinnedAt !== undefined || size(after) >= Math.min(size(before), cluster?.replicationFactor ?? 0, staying))
+      return;
+    const sound = outgoing(after).find((replica) => {
+      const machine = this.#machines.find(({ nodeId }) => nodeId === nodeOf(replica));
+      const tablet = machine?.process?.cluster.host?.get(after.id);
+      const votes = tablet?.replica === replica && tablet.confState.voters.includes(replica);
+      return votes && machine?.wasDamaged === false && isTrusted(nodeOf(replica));
+    });
+    if (sound === undefined) return;
+    throw new Violation('sound-voter-given-up', `tablet ${after.id} gives up node ${nodeOf(sound)} for nobody`);
+  }
+}

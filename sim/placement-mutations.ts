@@ -1,0 +1,35 @@
+/** Mistakes of the planner. */
+import type { Mutation } from './mutation.ts';
+
+const FOLDER = 'src/cluster/placement';
+
+export const PLACEMENT_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'zones-are-not-repaired',
+    focus: 'zones',
+    edits: [{ file: `${FOLDER}/balance.ts`, find: 'this.#separate();', replace: '' }],
+  },
+  {
+    name: 'move-cannot-be-called-off',
+    focus: 'placement',
+    edits: [
+      {
+        file: 'src/cluster/metadata/tablet-record.ts',
+        find: 'isNewest(replica) && !lost.includes(nodeOf(replica))',
+        replace: 'record.replicas.length === 0',
+      },
+    ],
+  },
+  {
+    name: 'surplus-voters-stay',
+    focus: 'placement',
+    edits: [
+      {
+        file: `${FOLDER}/voters.ts`,
+        find: 'const chosen = among(ready, count);',
+        replace:
+          'const others = voters.filter(({ isLeaving }) => !isLeaving); if (others.length === 4 && count === 3) return others; const chosen = among(ready, count);',
+      },
+    ],
+  },
+];
