@@ -154,6 +154,14 @@ describe('a move', () => {
     expect(model.plan().changes).toEqual([]);
   });
 
+  it('within a zone that is away keeps its source, which only healing replaces', () => {
+    begin('abccab');
+    model.put(onNodes(model.tablet(), [1, 2, 4]));
+    given(gone(3, 4));
+    expect(model.settle().copies).toBe(0);
+    expect(model.tablet().replicas).toEqual([1, 2, 3].map((node) => replicaId(node, 1)));
+  });
+
   it('never goes back to a source that has lost its data meanwhile', () => {
     loseNode(3, 2);
     model.remove(4);

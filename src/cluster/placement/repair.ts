@@ -52,15 +52,15 @@ function places(tablet: TabletRecord): number {
 
 /** The source of a move that is called off stays, so nothing is copied again. */
 function callOff(draft: Draft, before: TabletRecord): TabletRecord {
-  const { isGone } = draft.conditions;
   let tablet = before;
-  let sources = recallable(before).filter((source) => !isGone(nodeOf(source)));
+  let sources = recallable(before).filter((source) => !draft.siteOf(nodeOf(source)).isLost);
   for (const copy of incoming(before)) {
     const better = isPinned(draft.state, tablet) ? undefined : betterSource(draft, tablet, copy, sources);
     if (better === undefined && !isHopeless(draft, tablet, draft.siteOf(nodeOf(copy)))) continue;
     const others = draft.membersOf(tablet).filter(({ id }) => id !== nodeOf(copy));
     const located = sources.map((replica) => ({ ...draft.siteOf(nodeOf(replica)), replica }));
-    const source = better ?? spread(located, 1, others)[0]?.replica;
+    const present = located.filter(({ id }) => !draft.conditions.isGone(id));
+    const source = better ?? spread(present.length > 0 ? present : located, 1, others)[0]?.replica;
     if (source === undefined && tablet.replicas.length === 1 && recallable(tablet).length === 0) continue;
     const position = tablet.replicas.indexOf(copy);
     tablet = withoutNode(tablet, nodeOf(copy));
