@@ -49,7 +49,7 @@ export function recallable(record: TabletRecord): ReplicaId[] {
   return outgoing(record).filter((replica) => isNewest(replica) && !lost.includes(nodeOf(replica)));
 }
 
-/** Skips a generation, so that the outgoing replica of `node`, which has lost its data, never votes again. */
+/** Skips a generation, so that the outgoing replica of `node`, which has lost its data or may never have had it, is not taken back. */
 export function withoutRecall(record: TabletRecord, node: NodeId): TabletRecord {
   if (!outgoing(record).some((replica) => nodeOf(replica) === node)) return record;
   return { ...record, generations: { ...record.generations, [node]: (record.generations[node] ?? 0) + 1 } };

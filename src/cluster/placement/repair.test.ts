@@ -179,6 +179,18 @@ describe('a move', () => {
     expect(model.settle()).toMatchObject({ copies: 0, replicas: [2, 2, 2, 0] });
   });
 
+  it('that was called off does not pass for a source, which would need no room', () => {
+    begin('aaaaa');
+    model.remove(3);
+    expect(nodesOf(model.tablet())).toEqual([1, 2, 4]);
+    given({ isFull: (node) => node === 4 });
+    model.step();
+    expect(nodesOf(model.tablet())).toEqual([1, 2, 5]);
+    given({ ...gone(5), ...withRoom(4, MB) });
+    model.step();
+    expect(nodesOf(model.tablet())).toEqual([1, 2, 3]);
+  });
+
   it('that 0.3 has left as a vacancy gets its source back', () => {
     const [first, second, third, fourth] = [1, 2, 3, 4].map((node) => replicaId(node, 1)) as [1, 2, 3, 4];
     model.put({ ...model.tablet(), replicas: [first, second], confirmed: [first, second, third, fourth], vacant: 1 });

@@ -63,7 +63,7 @@ function callOff(draft: Draft, before: TabletRecord): TabletRecord {
     const source = better ?? spread(present.length > 0 ? present : located, 1, others)[0]?.replica;
     if (source === undefined && tablet.replicas.length === 1 && recallable(tablet).length === 0) continue;
     const position = tablet.replicas.indexOf(copy);
-    tablet = withoutNode(tablet, nodeOf(copy));
+    tablet = withoutRecall(withoutNode(tablet, nodeOf(copy)), nodeOf(copy));
     if (source !== undefined) tablet = { ...tablet, replicas: tablet.replicas.toSpliced(position, 0, source) };
     sources = sources.filter((other) => other !== source);
   }
