@@ -27,8 +27,8 @@ let rig: Rig;
 let tabletMembers: TabletMembers;
 
 /** Three members, and a fourth node that is to take the place of the third. */
-async function begin(): Promise<Station> {
-  rig = new Rig(4);
+async function begin(nodes = 4): Promise<Station> {
+  rig = new Rig(nodes);
   tabletMembers = new TabletMembers({ logger: silentLogger, aliveFor_ms: () => 60_000 });
   await rig.found([1, 2, 3]);
   await rig.elect(1);
@@ -76,6 +76,19 @@ it('keeps the old members until the new ones know that they can do without them'
   rig.crash(1);
   rig.cut.clear();
   await rig.until(() => rig.station(2).tablet.serving || rig.station(4).tablet.serving);
+});
+
+it('stops sending to a copy that is called off, while another one is still under way', async () => {
+  const { tablet, host } = await begin(6);
+  const [FIVE, SIX] = [replicaId(5, 1), replicaId(6, 1)];
+  for (const copy of [FIVE, SIX]) {
+    await rig.until(() => {
+      tabletMembers.manageMembers(tablet, { ...RECORD, replicas: [ONE, TWO, copy] });
+      host.markDirty(tablet);
+      return tablet.confState.learners.includes(copy);
+    });
+  }
+  expect(tablet.confState).toMatchObject({ voters: BEFORE, learners: [SIX] });
 });
 
 it('a leader whose only heir is new hands over before it leaves', async () => {

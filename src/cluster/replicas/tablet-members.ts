@@ -41,14 +41,17 @@ export class TabletMembers {
     if (raft.hasPendingConfChange || tablet.confState.votersOutgoing.length > 0) return false;
     const { voters, learners } = tablet.confState;
     const wanted = new Set(record.replicas);
-    for (const replica of record.replicas) {
-      if (voters.includes(replica) || learners.includes(replica)) continue;
-      this.#propose(tablet, { transition: 'auto', changes: [{ type: ConfChangeType.addLearner, replica }] });
+    // No quorum counts on a learner, so one that is not wanted goes at once, and is sent no more.
+    const calledOff = learners.find((replica) => !wanted.has(replica));
+    const replica = calledOff ?? record.replicas.find((each) => !voters.includes(each) && !learners.includes(each));
+    if (replica !== undefined) {
+      const type = calledOff === undefined ? ConfChangeType.addLearner : ConfChangeType.remove;
+      this.#propose(tablet, { transition: 'auto', changes: [{ type, replica }] });
       return false;
     }
     const missing = record.replicas.filter((replica) => !voters.includes(replica));
     if (missing.some((replica) => !isCaughtUp(raft, replica))) return false;
-    const superfluous = [...voters, ...learners].filter((replica) => !wanted.has(replica));
+    const superfluous = voters.filter((replica) => !wanted.has(replica));
     if (missing.length === 0 && superfluous.length === 0) return isConfirmed(record) || this.#isKnown(tablet);
     // A leader that is to go hands over first, so that its leaving is no outage.
     if (superfluous.includes(tablet.replica) && this.handOver(tablet, record.replicas)) return false;
