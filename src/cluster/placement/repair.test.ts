@@ -103,6 +103,16 @@ describe('a lost replica', () => {
     expect(model.tablet().replicas).toHaveLength(3);
   });
 
+  it('is made elsewhere when its node is full, or waits with that cause', () => {
+    given({ isFull: (node) => node === 3 });
+    loseReplica(3);
+    round();
+    expect(model.plan().waits).toEqual([{ tablet: 0, cause: 'no-room', nodes: [3] }]);
+    model.join(nodeIn('a', 4));
+    model.settle();
+    expect(nodesOf(model.tablet())).toEqual([1, 2, 4]);
+  });
+
   it('is made elsewhere when its node dies before it gets a new one', () => {
     begin('aaaa');
     loseReplica(3);

@@ -101,8 +101,10 @@ function rebuild(draft: Draft, before: TabletRecord): TabletRecord {
     const isAble = isAlive && !draft.conditions.isFull(node);
     // The lost replica was a copy under way, whose source would be given up for nothing.
     const hasSource = isOut && recallable(tablet).some((source) => isWell(draft, source));
-    if (isLeaving || isLost || (hasSource && !isAble)) tablet = withoutRecall(withoutRebuilding(tablet, node), node);
-    else if (isOut && isAble) {
+    const isCramped = isOut && isAlive && !isAble && !isPinned(draft.state, tablet);
+    if (isLeaving || isLost || isCramped || (hasSource && !isAble)) {
+      tablet = withoutRecall(withoutRebuilding(tablet, node), node);
+    } else if (isOut && isAble) {
       const position = tablet.rebuilding?.[node] ?? -1;
       tablet = withReplica(withoutRebuilding(tablet, node), node, position < 0 ? undefined : position);
     }
