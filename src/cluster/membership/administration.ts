@@ -13,7 +13,13 @@ import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion, tooOldFor } from '../cluster-version.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
-import { removedError, tabletOf, withLostNode, withLostReplica } from '../metadata/membership-changes.ts';
+import {
+  lostGeneration,
+  removedError,
+  tabletOf,
+  withLostNode,
+  withLostReplica,
+} from '../metadata/membership-changes.ts';
 import {
   METADATA_TABLET,
   type Metadata,
@@ -199,7 +205,7 @@ export class Administration {
     );
   }
 
-  /** A replica of this node is lost. `generation` of the answer is the highest that the node has been given. */
+  /** A replica of this node is lost. `generation` of the answer is that of the lost one. */
   rebuildReplica(request: RebuildReplicaRequest): Promise<ClusterReply> {
     return this.#answer(request, true);
   }
@@ -288,8 +294,7 @@ export class Administration {
         return await this.#moveNode(request);
       case 'rebuildReplica': {
         const { before } = await balancer.record((state) => withLostReplica(state, request.tablet, request));
-        // A node that has forgotten which replica it had has lost all up to this one.
-        return reply({ generation: tabletOf(before, request.tablet).generations[request.node] ?? 1 });
+        return reply({ generation: lostGeneration(tabletOf(before, request.tablet), request.node) });
       }
       case 'rebuildNode':
         return await this.#rebuildNode(request);

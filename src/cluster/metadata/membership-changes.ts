@@ -6,7 +6,7 @@
 import { FolkmootError } from '../../base/errors.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import type { Transaction } from '../../tablet/operation.ts';
-import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
+import { generationOf, nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import {
   deleteNode,
@@ -59,6 +59,12 @@ export function withLostReplica(state: Metadata, tablet: TabletId, { node, repli
   if (!record.replicas.some((each) => nodeOf(each) === node && (replica === 0 || replica === each))) return state;
   refuseIfUnrecoverable([record], node);
   return withTablets(state, [lose(record, node)]);
+}
+
+/** Which replica a node has lost that has forgotten it. Generations may have been skipped since it was given that one. */
+export function lostGeneration(record: TabletRecord, node: NodeId): number {
+  const member = [...record.replicas, ...record.confirmed].find((replica) => nodeOf(replica) === node);
+  return member === undefined ? (record.generations[node] ?? 1) : generationOf(member);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { replicaId } from '../../tablet/replica-id.ts';
-import { withLostNode, withLostReplica } from '../metadata/membership-changes.ts';
+import { lostGeneration, withLostNode, withLostReplica } from '../metadata/membership-changes.ts';
 import { nodesOf, onNodes, rebuildingNodes } from '../metadata/tablet-record.ts';
 import { misplacedTablets } from './balance.ts';
 import { lost, Model, nodeIn } from './model.test-support.ts';
@@ -67,6 +67,13 @@ describe('a lost replica', () => {
     model.confirm();
     expect(rebuildingNodes(model.tablet())).toEqual([]);
     expect(model.tablet(1).generations).toEqual({ 1: 1, 2: 1, 3: 1 });
+  });
+
+  it('keeps its name for a node that has forgotten it, while the group may count on it', () => {
+    loseReplica(3, 0);
+    model.remove(3);
+    // Under another name it would be removed, and made anew as the confirmed one: empty, and with its vote.
+    expect(model.tablet().confirmed).toContain(replicaId(3, lostGeneration(model.tablet(), 3)));
   });
 
   it('is given up once, however often it is asked for', () => {
