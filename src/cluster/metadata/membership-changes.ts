@@ -17,7 +17,7 @@ import {
   withNode,
   withTablets,
 } from './metadata.ts';
-import { awaitingNodes, hasReplica, isMember, nodesOf, withoutRecall } from './tablet-record.ts';
+import { awaitingNodes, hasReplica, isMember, nodesOf, recallable, withoutRecall } from './tablet-record.ts';
 
 /** `replica` is 0 when the node does not know which one it was. */
 interface Loss {
@@ -82,7 +82,17 @@ export function withLostNode(state: Metadata, epoch: number, { node, replica }: 
   );
   const lost = tablets.map((tablet) => (hasReplica(tablet, node) ? lose(tablet, node) : withoutRecall(tablet, node)));
   const metadataGeneration = (record.metadataGeneration ?? 1) + 1;
-  return withNode(withTablets(state, lost), { ...record, rebuildEpoch: epoch, metadataGeneration });
+  const rebuilt = { ...record, rebuildEpoch: epoch, metadataGeneration, markedGeneration: metadataGeneration };
+  return withNode(withTablets(state, lost), rebuilt);
+}
+
+/** Where a leader of 0.3 has recorded the loss of a node, nobody knows whether an outgoing replica there is from before it. */
+export function withoutDoubtfulSources({ nodes }: Metadata, record: TabletRecord): TabletRecord {
+  const isDoubtful = (node: NodeId): boolean => {
+    const { rebuildEpoch, metadataGeneration, markedGeneration } = nodes.get(node) ?? {};
+    return rebuildEpoch !== undefined && markedGeneration !== metadataGeneration;
+  };
+  return recallable(record).map(nodeOf).filter(isDoubtful).reduce(withoutRecall, record);
 }
 
 function refuseIfUnrecoverable(records: readonly TabletRecord[], node: NodeId): void {

@@ -74,6 +74,8 @@ export interface NodeRecord {
   readonly metadataGeneration?: number;
   /** The life of the node that last said that it has lost everything. */
   readonly rebuildEpoch?: number;
+  /** The `metadataGeneration` at which its outgoing replicas were marked as lost too. A leader of 0.3 does not mark them. */
+  readonly markedGeneration?: number;
   /** The node is to be removed: its replicas are being moved. */
   readonly leaving?: boolean;
   /** Its removal does not wait for sections of the catalog that depend on it. */

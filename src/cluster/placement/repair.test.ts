@@ -187,6 +187,25 @@ describe('a move', () => {
     expect(nodesOf(model.tablet())).toEqual([1, 2, 3]);
   });
 
+  it('nor to one whose loss a leader of 0.3 has recorded, which says nothing of it in the tablet', () => {
+    model.join({ ...nodeIn('a', 3), rebuildEpoch: 2, metadataGeneration: 2 });
+    expect(model.plan().changes).toEqual([]);
+    model.remove(4);
+    expect(model.tablet().replicas).not.toContain(replicaId(3, 1));
+    model.settle();
+    expect(nodesOf(model.tablet())).toEqual([1, 2, 3]);
+  });
+
+  it('goes back to a source that was copied after its node had lost all', () => {
+    model.confirm();
+    loseNode(4, 2);
+    model.settle();
+    model.put(onNodes(model.tablet(), [1, 2, 3]));
+    given(gone(3));
+    expect(model.settle().copies).toBe(0);
+    expect(model.tablet().replicas).toContain(replicaId(4, 2));
+  });
+
   it('into a shared zone is called off when the lost node of the third zone is back', () => {
     begin('abca');
     given(lost(3));

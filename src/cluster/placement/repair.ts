@@ -7,7 +7,7 @@
  */
 import type { ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
-import { canDoWithout, membershipVersion } from '../metadata/membership-changes.ts';
+import { canDoWithout, membershipVersion, withoutDoubtfulSources } from '../metadata/membership-changes.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import {
   awaitingNodes,
@@ -30,12 +30,10 @@ import { spread } from './spread.ts';
 export function repair(draft: Draft, before: TabletRecord): void {
   const promised = places(before);
   const wanted = isPinned(draft.state, before) ? promised : Math.max(promised, replicasWanted(draft.state, before));
-  let tablet = before;
-  if (!isConfirmed(before) || awaitingNodes(before).length > 0) {
-    tablet = keepOne(draft, rebuild(draft, callOff(draft, before)));
-  }
-  tablet = complete(draft, tablet, wanted);
-  if (tablet === before) return;
+  const isAtRest = isConfirmed(before) && awaitingNodes(before).length === 0;
+  const known = isAtRest ? before : withoutDoubtfulSources(draft.state, before);
+  const tablet = complete(draft, isAtRest ? known : keepOne(draft, rebuild(draft, callOff(draft, known))), wanted);
+  if (tablet === known) return;
   // A metadata leader of 0.3 adds a replica for each vacancy, and for each place that the factor has beyond those.
   const vacant = Math.max(0, promised - places({ ...tablet, vacant: 0 }));
   draft.change(before, vacant === (tablet.vacant ?? 0) ? tablet : { ...tablet, vacant });
