@@ -592,7 +592,11 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'silent-peer-is-waited-for',
     focus: 'leaders',
     edits: [
-      { file: 'src/cluster/cluster.ts', find: 'if (!change.supported) this.#calls.peerSilent(node);', replace: '' },
+      {
+        file: 'src/cluster/cluster.ts',
+        find: 'if (!change.supported) this.#peers.calls.peerSilent(node);',
+        replace: '',
+      },
     ],
   },
   {

@@ -12,6 +12,17 @@ import { ManualClock } from '../transport/world.test-support.ts';
 import { TabletDuties } from './tablet-duties.ts';
 import { TabletMembers } from './tablet-members.ts';
 
+function newsOfOneNode(): LeadershipNews {
+  const leaders = new LeaderTable(() => undefined);
+  return new LeadershipNews({
+    clock: new ManualClock(),
+    leaders,
+    self: () => 1,
+    host: () => null,
+    send: () => undefined,
+  });
+}
+
 function duties(
   parts: Partial<ConstructorParameters<typeof TabletDuties>[0]> = {},
   liveness: Partial<Liveness> = {},
@@ -27,7 +38,7 @@ function duties(
     watch,
     metadata: () => EMPTY_METADATA,
     tabletMembers: new TabletMembers({ logger: silentLogger, aliveFor_ms: () => 0 }),
-    news: new LeadershipNews({ clock, leaders, self, host, send: () => undefined }),
+    news: newsOfOneNode(),
     administration: {} as Administration,
     isSick: () => false,
     isWell: () => true,
@@ -36,18 +47,20 @@ function duties(
 }
 
 it('a node that was drained leads again when it is told to', async () => {
-  const node = duties();
+  const news = newsOfOneNode();
+  const node = duties({ news });
   await node.leadNothing(1_000);
-  expect(node.isDrained).toBe(true);
+  expect(news.draining).toBe(true);
   node.leadAgain();
-  expect(node.isDrained).toBe(false);
+  expect(news.draining).toBe(false);
 });
 
 it('a node that stops is given nothing back, whoever asks for that meanwhile', async () => {
-  const node = duties();
+  const news = newsOfOneNode();
+  const node = duties({ news });
   await node.drain(1_000);
   node.leadAgain();
-  expect(node.isDrained).toBe(true);
+  expect(news.draining).toBe(true);
 });
 
 it.each([0, 1])('leadership returns only to a node that hears this one (its support: %i)', (support) => {

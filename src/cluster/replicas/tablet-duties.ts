@@ -150,11 +150,6 @@ export class TabletDuties {
     return replicas.filter((replica) => !this.#isSick(nodeOf(replica)) && this.#watch.hearsThisNode(nodeOf(replica)));
   }
 
-  /** Whether this node leads nothing if that can be helped. */
-  get isDrained(): boolean {
-    return this.#news.draining;
-  }
-
   /**
    * Other nodes lead everything from now on, until `leadAgain`. Rejects when they cannot, or not within `timeout_ms`: then all is as it was
    * before.

@@ -1,0 +1,188 @@
+/** This node's replicas, put together: they are made, led, rebuilt and removed as the metadata and the nodes' health say. */
+import { assert } from '../../base/assert.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Scheduler } from '../../base/scheduler.ts';
+import { replicaId } from '../../tablet/replica-id.ts';
+import type { Tablet } from '../../tablet/tablet.ts';
+import type { TabletHost } from '../../tablet/tablet-host.ts';
+import type { NodeHealth } from '../health/node-health.ts';
+import type { ClusterMembership } from '../membership/cluster-membership.ts';
+import type { LocalNode } from '../membership/local-node.ts';
+import type { MetadataGroup } from '../metadata/group.ts';
+import { FIRST_NODE, METADATA_FOUNDERS, METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
+import type { Routing } from '../routing/routing.ts';
+import { rangesOf } from '../routing/slot-table.ts';
+import type { Peers } from '../transport/peers.ts';
+import type { TabletId } from '../view.ts';
+import { LocalReplicas } from './local-replicas.ts';
+import { type HealthParts, makeHealth } from './make-health.ts';
+import { makeHost } from './make-host.ts';
+import type { QuorumNeeds } from './quorum-needs.ts';
+import { Rebuild, refuseAlone, refuseStrangers } from './rebuild.ts';
+import { TabletDuties } from './tablet-duties.ts';
+import { TabletMembers } from './tablet-members.ts';
+
+export interface ReplicaEvents {
+  readonly leadershipChanged: (tablet: Tablet) => void;
+  readonly applied: (tablet: Tablet) => void;
+  readonly lost: (tablet: TabletId) => void;
+  /** Replicas have been made or removed. */
+  readonly placesChanged: () => void;
+}
+
+export interface NodeReplicasOptions {
+  readonly node: LocalNode;
+  readonly peers: Peers;
+  readonly metadata: MetadataGroup;
+  readonly routing: Routing;
+  readonly membership: ClusterMembership;
+  readonly clusterClock: Clock;
+  readonly scheduler: Scheduler;
+  readonly events: ReplicaEvents;
+}
+
+export class NodeReplicas {
+  readonly duties: TabletDuties;
+  readonly rebuild: Rebuild;
+  readonly #options: NodeReplicasOptions;
+  readonly #local: LocalReplicas;
+  readonly #health: HealthParts;
+
+  constructor(parts: NodeReplicasOptions) {
+    this.#options = parts;
+    const { node, peers, routing, membership } = parts;
+    const { options } = node;
+    const { watch, news, streams, isAlive } = routing;
+    const { administration, ask } = membership;
+    const common = { ...options, administration, ask, host: () => node.host, metadata: () => parts.metadata.state };
+    this.#local = new LocalReplicas(options.logger, options.failed);
+    this.#health = makeHealth({
+      ...common,
+      rpc: peers.rpc,
+      transport: peers.transport,
+      self: () => node.id,
+      peers: () => peers.ids(),
+      streams,
+      isAlive,
+      isDeaf: (peer) => peers.calls.peerSilent(peer),
+    });
+    this.duties = new TabletDuties({
+      ...common,
+      tabletMembers: new TabletMembers({ logger: options.logger, aliveFor_ms: (peer) => watch.aliveFor_ms(peer) }),
+      watch,
+      news,
+      isSick: (peer) => this.health.sicknessOf(peer) !== '',
+      isWell: (peer) => this.health.isWell(peer),
+    });
+    this.rebuild = new Rebuild({
+      ...common,
+      identity: () => node.identity.current,
+      others: () => membership.addresses.others(),
+      lostNamed: () => this.sync(),
+      discardDamaged: () => node.storage?.discardDamaged() ?? Promise.resolve(),
+    });
+  }
+
+  get health(): NodeHealth {
+    return this.#health.health;
+  }
+
+  get quorumNeeds(): QuorumNeeds {
+    return this.#health.needs;
+  }
+
+  /** Opens the replicas, meets the peers, and starts. Null when the node was stopped meanwhile. */
+  async enter(): Promise<TabletHost | null> {
+    const { node, peers, metadata, membership } = this.#options;
+    const { liveness, listenHost = node.self.host } = node.options;
+    const { clusterId, epoch, seeds, begun } = node.identity.current;
+    const firstBatch = node.storage?.wal.durableBatch ?? 0;
+    const host = this.#open();
+    // Peers dial a newcomer as soon as the metadata names it: it must know them before it does anything slow.
+    metadata.refresh();
+    membership.links.search.learn(seeds);
+    // Also finds damage in a replica that could not be read above, because a snapshot was replacing its state.
+    await host.settleDamage();
+    // Without the metadata nobody knows which keys are whose, so the node is rebuilt as a whole.
+    if (begun && host.get(METADATA_TABLET) === undefined) {
+      host.loseAll('the metadata of this node is lost');
+      await host.settleDamage();
+    }
+    await membership.copies.enter(firstBatch);
+    const isDamaged = begun && host.get(METADATA_TABLET) === undefined;
+    if (metadata.state.nodes.size === 0) membership.links.connect(seeds);
+    peers.transport.setIdentity({ clusterId, nodeId: node.id, epoch, place: membership.place });
+    const live = liveness.start({ node: node.id, epoch, clusterId, host: listenHost, port: node.listenPort });
+    if (isDamaged) {
+      await this.rebuild.restoreMetadata();
+      if (node.isStopped) return null;
+    } else if (host.get(METADATA_TABLET) === undefined) {
+      const founders = node.id === FIRST_NODE ? METADATA_FOUNDERS : null;
+      await host.create([{ id: METADATA_TABLET, replica: replicaId(node.id, 1), founders }]);
+    }
+    if (!begun) await node.identity.change({ begun: true });
+    // Without liveness a leader would find no support and step down again.
+    await live;
+    host.start();
+    return host;
+  }
+
+  #open(): TabletHost {
+    const { node, peers, routing, membership, clusterClock, scheduler, events } = this.#options;
+    const { storage } = node;
+    assert(storage !== null, 'storage is open before the node enters its cluster');
+    const metadata = (): Metadata => this.#options.metadata.state;
+    const host = makeHost({
+      ...events,
+      copies: membership.copies,
+      options: { ...node.options, clock: clusterClock },
+      identity: node.identity.current,
+      storage,
+      transport: peers.transport,
+      scheduler,
+      metadata,
+      rangesOf: (tablet, content) => rangesOf(metadata(), tablet, content),
+      handOver: (tablet) => this.duties.handOver(tablet),
+      roomChanged: () => routing.news.announce(),
+      isSound: (peer) => routing.isAlive(peer) && !routing.isFull(peer),
+    });
+    node.host = host;
+    host.fullNodes = routing.leaders.full;
+    // What the log held is in the replicas now.
+    node.storage = { ...storage, recovery: { groups: new Map(), damage: [], tornTail: false } };
+    refuseStrangers(host, node.id);
+    if (membership.addresses.others().length === 0) refuseAlone(host, storage.store);
+    return host;
+  }
+
+  /** Makes and removes replicas as the metadata says. */
+  sync(): void {
+    const { node, metadata, events } = this.#options;
+    if (node.host !== null && !node.isStopped)
+      this.#local.sync(node.host, node.id, () => metadata.state, events.placesChanged);
+  }
+
+  leadershipChanged(tablet: Tablet): void {
+    this.#health.vacancies.changed(tablet);
+    this.duties.wake();
+  }
+
+  /** To be called every `interval_ms`. */
+  step(interval_ms: number): void {
+    const { host, options } = this.#options.node;
+    const { health, vacancies, lossyLeaders } = this.#health;
+    health.step();
+    this.duties.step();
+    vacancies.step(host?.all() ?? [], interval_ms);
+    lossyLeaders.step(host?.all() ?? [], options.clock.monotonic_ms());
+    this.rebuild.step();
+  }
+
+  async stop(): Promise<void> {
+    const { host } = this.#options.node;
+    this.rebuild.stop();
+    host?.waitNoMore();
+    await this.#local.idle();
+    await this.#options.node.host?.stop();
+  }
+}
