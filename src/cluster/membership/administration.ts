@@ -29,7 +29,7 @@ import {
   putTablet,
   type TabletRecord,
 } from '../metadata/metadata.ts';
-import { isConfirmed } from '../metadata/tablet-record.ts';
+import { isConfirmed, placementKey } from '../metadata/tablet-record.ts';
 import type { Balancer } from '../placement/balancer.ts';
 import type { PeerCalls } from '../transport/calls.ts';
 import { GuestCallError } from '../transport/guest.ts';
@@ -69,6 +69,8 @@ const GUEST_TIMEOUT_MS = 2_000;
 const RETRY_MS = 50;
 const TRANSFER_TIMEOUT_MS = 5_000;
 const MOVED_PAUSE_MS = 2_000;
+/** Every release answers with these words. */
+const UNKNOWN_REQUEST = 'the request is not of this version';
 /** For the operator of a node that wants to join. */
 const strangerTo = (member: string): string =>
   `the nodes of this cluster know a secret, and this one does not: copy the file peer-secret from the data folder of ${member} into this node's; it is taken over within seconds`;
@@ -121,7 +123,7 @@ export class Administration {
     this.#options = options;
     options.calls.serve(Service.cluster, (_from, bytes, respond) => {
       const request = decodeRequest(bytes);
-      if (request === null) respond(encode(reply({ error: 'the request is not of this version' })));
+      if (request === null) respond(encode(reply({ error: UNKNOWN_REQUEST })));
       else void this.#answer(request, false).then((answer) => respond(encode(answer)));
     });
   }
@@ -252,6 +254,15 @@ export class Administration {
     );
   }
 
+  /** Whether the leader of the metadata has this very record. One that is too old to tell is taken to have it. */
+  async isNewest(record: TabletRecord): Promise<boolean> {
+    const { error, again } = await this.#answer(
+      { type: 'checkRecord', tablet: record.id, key: placementKey(record) },
+      true,
+    );
+    return error === '' ? !again : error === UNKNOWN_REQUEST;
+  }
+
   async #answer(request: ClusterRequest, mayPassOn: boolean): Promise<ClusterReply> {
     if (isVote(request)) return await this.#options.vote(request);
     const { clusterId, node, recovery } = this.#options.identity();
@@ -308,6 +319,10 @@ export class Administration {
         });
         logger.info({ member: request.node }, 'a node is being removed');
         return reply({});
+      case 'checkRecord': {
+        const key = await this.#options.metadata.write((_, state) => placementKey(tabletOf(state, request.tablet)));
+        return reply({ again: key !== request.key });
+      }
       case 'confirm':
         return await this.#confirm(request);
       default:

@@ -61,6 +61,14 @@ export interface ConfirmRequest {
   readonly confirmed?: readonly number[];
 }
 
+/** The leader of a tablet asks whether its record is the newest. Answered with `again` when it is not. */
+export interface CheckRecordRequest {
+  readonly type: 'checkRecord';
+  readonly tablet: TabletId;
+  /** `placementKey` of the record. */
+  readonly key: string;
+}
+
 /** A member has lost a replica to damage and asks for another one. */
 export interface RebuildReplicaRequest {
   readonly type: 'rebuildReplica';
@@ -155,6 +163,7 @@ export type ClusterRequest =
   | HelloRequest
   | ReplicaRequest
   | ConfirmRequest
+  | CheckRecordRequest
   | TransferRequest
   | RebuildReplicaRequest
   | RebuildNodeRequest
@@ -278,6 +287,10 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
         : null;
     case 'removeNode':
       return isId(value['node']) ? (value as unknown as RemoveNodeRequest) : null;
+    case 'checkRecord':
+      return isId(value['tablet']) && typeof value['key'] === 'string'
+        ? (value as unknown as CheckRecordRequest)
+        : null;
     case 'confirm':
       return isId(value['tablet']) && isId(value['node']) && Array.isArray(value['replicas'])
         ? (value as unknown as ConfirmRequest)

@@ -9,6 +9,11 @@ export function isConfirmed({ confirmed, replicas }: TabletRecord): boolean {
   return confirmed.length === replicas.length && confirmed.every((replica, i) => replica === replicas[i]);
 }
 
+/** Differs between any two records that ask for other members, also when a move was called off between them. */
+export function placementKey({ replicas, confirmed, generations }: TabletRecord): string {
+  return JSON.stringify([replicas, confirmed, generations]);
+}
+
 export function nodesOf({ replicas }: TabletRecord): NodeId[] {
   return replicas.map(nodeOf);
 }

@@ -68,7 +68,11 @@ export class NodeReplicas {
     });
     this.duties = new TabletDuties({
       ...common,
-      tabletMembers: new TabletMembers({ logger: options.logger, aliveFor_ms: (peer) => watch.aliveFor_ms(peer) }),
+      tabletMembers: new TabletMembers({
+        logger: options.logger,
+        aliveFor_ms: (peer) => watch.aliveFor_ms(peer),
+        isNewest: (record) => administration.isNewest(record),
+      }),
       watch,
       news,
       isSick: (peer) => this.health.sicknessOf(peer) !== '',

@@ -37,7 +37,7 @@ function duties(
     host,
     watch,
     metadata: () => EMPTY_METADATA,
-    tabletMembers: new TabletMembers({ logger: silentLogger, aliveFor_ms: () => 0 }),
+    tabletMembers: new TabletMembers({ logger: silentLogger, aliveFor_ms: () => 0, isNewest: async () => true }),
     news: newsOfOneNode(),
     administration: {} as Administration,
     isSick: () => false,

@@ -29,7 +29,7 @@ let tabletMembers: TabletMembers;
 /** Three members, and a fourth node that is to take the place of the third. */
 async function begin(nodes = 4): Promise<Station> {
   rig = new Rig(nodes);
-  tabletMembers = new TabletMembers({ logger: silentLogger, aliveFor_ms: () => 60_000 });
+  tabletMembers = new TabletMembers({ logger: silentLogger, aliveFor_ms: () => 60_000, isNewest: async () => true });
   await rig.found([1, 2, 3]);
   await rig.elect(1);
   await rig.run(rig.leader(), put('k', 'v'));
@@ -101,9 +101,32 @@ it('a leader whose only heir is new hands over before it leaves', async () => {
   expect(rig.station(4).tablet.confState.voters).toContain(ONE);
 });
 
+it('a leader changes no member by a record that has been replaced', async () => {
+  const leader = await begin();
+  let isNewest = false;
+  tabletMembers = new TabletMembers({
+    logger: silentLogger,
+    aliveFor_ms: () => 60_000,
+    isNewest: async () => isNewest,
+  });
+  for (let passed_ms = 0; passed_ms < 1_000; passed_ms += 50) {
+    isReached(leader);
+    await rig.pass(50);
+  }
+  expect(leader.tablet.confState).toMatchObject({ voters: BEFORE, learners: [] });
+  isNewest = true;
+  await rig.until(() => isReached(leader));
+});
+
 it('a leader that is to leave passes over a dead heir', async () => {
   const { tablet } = await begin();
-  const members = new TabletMembers({ logger: silentLogger, aliveFor_ms: (node) => (node === 2 ? 0 : 60_000) });
-  members.manageMembers(tablet, { ...RECORD, replicas: [TWO, THREE] });
+  const members = new TabletMembers({
+    logger: silentLogger,
+    aliveFor_ms: (node) => (node === 2 ? 0 : 60_000),
+    isNewest: async () => true,
+  });
+  await rig.until(
+    () => members.manageMembers(tablet, { ...RECORD, replicas: [TWO, THREE] }) || tablet.transferee !== 0,
+  );
   expect(tablet.transferee).toBe(THREE);
 });

@@ -19,15 +19,26 @@ import type { NodeId, TabletId } from '../view.ts';
 const STEADY_MS = 2_000;
 const NOTHING = new Uint8Array(0);
 
+export interface TabletMembersOptions {
+  readonly logger: Logger;
+  readonly aliveFor_ms: (node: NodeId) => number;
+  /** Whether the leader of the metadata has no newer record. Never rejects. */
+  readonly isNewest: (record: TabletRecord) => Promise<boolean>;
+}
+
 export class TabletMembers {
   readonly #log: Logger;
   readonly #aliveFor_ms: (node: NodeId) => number;
+  readonly #isNewest: TabletMembersOptions['isNewest'];
+  /** The term in which this node asks whether it knows the tablet's newest record, or has heard so. */
+  readonly #checks = new WeakMap<Tablet, { readonly term: number; isPassed: boolean }>();
   /** Tablets whose members cannot leave yet. */
   readonly #waiting = new Set<TabletId>();
   /** Entries whose commit will show that the others know of the members that were reached. */
   readonly #witnesses = new Map<TabletId, { readonly term: number; readonly index: number }>();
 
-  constructor(options: { logger: Logger; aliveFor_ms: (node: NodeId) => number }) {
+  constructor(options: TabletMembersOptions) {
+    this.#isNewest = options.isNewest;
     this.#log = options.logger;
     this.#aliveFor_ms = options.aliveFor_ms;
   }
@@ -41,6 +52,9 @@ export class TabletMembers {
     if (raft.hasPendingConfChange || tablet.confState.votersOutgoing.length > 0) return false;
     const { voters, learners } = tablet.confState;
     const wanted = new Set(record.replicas);
+    if (learners.length === 0 && voters.length === wanted.size && voters.every((voter) => wanted.has(voter)))
+      return isConfirmed(record) || this.#isKnown(tablet);
+    if (!this.#isCurrent(tablet, record)) return false;
     // No quorum counts on a learner, so one that is not wanted goes at once, and is sent no more.
     const calledOff = learners.find((replica) => !wanted.has(replica));
     const replica = calledOff ?? record.replicas.find((each) => !voters.includes(each) && !learners.includes(each));
@@ -52,7 +66,6 @@ export class TabletMembers {
     const missing = record.replicas.filter((replica) => !voters.includes(replica));
     if (missing.some((replica) => !isCaughtUp(raft, replica))) return false;
     const superfluous = voters.filter((replica) => !wanted.has(replica));
-    if (missing.length === 0 && superfluous.length === 0) return isConfirmed(record) || this.#isKnown(tablet);
     // A leader that is to go hands over first, so that its leaving is no outage.
     if (superfluous.includes(tablet.replica) && this.handOver(tablet, record.replicas)) return false;
     const isSteady = (node: NodeId): boolean => this.#aliveFor_ms(node) >= STEADY_MS;
@@ -88,6 +101,23 @@ export class TabletMembers {
       if (this.#aliveFor_ms(nodeOf(replica)) <= 0 || !isCaughtUp(tablet.raft, replica)) continue;
       if (tablet.transferLeadership(replica)) return true;
     }
+    return false;
+  }
+
+  /**
+   * An earlier leader may have confirmed that a move is called off, which this node has not heard yet. It would then move the
+   * group to replicas that are about to be deleted. One check in a term is enough: later confirmations are its own.
+   */
+  #isCurrent(tablet: Tablet, record: TabletRecord): boolean {
+    const { term } = tablet.raft;
+    const known = this.#checks.get(tablet);
+    if (known?.term === term) return known.isPassed;
+    const check = { term, isPassed: false };
+    this.#checks.set(tablet, check);
+    void this.#isNewest(record).then((isNewest) => {
+      check.isPassed = isNewest;
+      if (!isNewest && this.#checks.get(tablet) === check) this.#checks.delete(tablet);
+    });
     return false;
   }
 
