@@ -1,5 +1,5 @@
 /** The space of the file system that a data folder is on, read in the background: a volume that hangs must not stop a scrape. */
-import { statfs } from 'node:fs/promises';
+import { volumeSpace } from '../storage/volume-space.ts';
 
 export interface DiskSpace {
   readonly free_bytes: number;
@@ -23,12 +23,10 @@ export class DiskUsage {
   refresh(): void {
     if (this.#isReading) return;
     this.#isReading = true;
-    void statfs(this.#folder)
+    void volumeSpace(this.#folder)
       .then(
-        ({ bavail, bfree, blocks, bsize }) => {
-          // As df counts: without the blocks that are reserved for root.
-          this.#space =
-            blocks === 0 ? null : { free_bytes: bavail * bsize, size_bytes: (blocks - bfree + bavail) * bsize };
+        (space) => {
+          this.#space = space && { free_bytes: space.free_bytes, size_bytes: space.size_bytes };
         },
         () => undefined,
       )

@@ -1,6 +1,6 @@
 /** How much can still be written to the file system that a folder is on. */
-import { statfs } from 'node:fs/promises';
 import { resolve, sep } from 'node:path';
+import { volumeSpace } from './volume-space.ts';
 
 /** btrfs, ZFS, bcachefs: what is written again needs new blocks, so that a file of zeros reserves nothing. */
 const COPYING: ReadonlySet<number> = new Set([0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e]);
@@ -32,14 +32,9 @@ export function isPretendedFull(folder: string): boolean {
 
 export async function freeSpace(folder: string): Promise<FreeSpace> {
   if (isPretendedFull(folder)) return { ...UNKNOWN, bytes: 0 };
-  try {
-    const { bavail, blocks, bsize, type } = await statfs(folder);
-    // ramfs, tmpfs without a limit and many FUSE file systems count no blocks at all.
-    if (blocks === 0) return UNKNOWN;
-    return { bytes: Math.max(0, bavail * bsize - SPACE_LEFT_BYTES), copiesOnWrite: COPYING.has(type >>> 0) };
-  } catch {
-    return UNKNOWN;
-  }
+  const space = await volumeSpace(folder).catch(() => null);
+  if (space === null) return UNKNOWN;
+  return { bytes: Math.max(0, space.free_bytes - SPACE_LEFT_BYTES), copiesOnWrite: COPYING.has(space.type) };
 }
 
 /** Fails as the system does when a file does not fit, and before it has taken what is left. */

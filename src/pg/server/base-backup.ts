@@ -3,11 +3,12 @@
  * comes beside them over a connection of its own (log-stream.ts), so that the copy is consistent on its own, and ends however much is written
  * meanwhile. The source has checked the checksum of every page that it sends.
  */
-import { mkdir, statfs, symlink } from 'node:fs/promises';
+import { mkdir, symlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
 import { ownParameters } from '../../base/postgres-own-session.ts';
+import { volumeSpace } from '../../storage/volume-space.ts';
 import { FileWriter } from './file-writer.ts';
 import { syncTree } from './folders.ts';
 import type { Row } from './local-server.ts';
@@ -172,10 +173,7 @@ export class Unpacker {
   /** `base.tar`, and `<oid>.tar` for each tablespace. */
   async beginArchive(name: string): Promise<void> {
     const { folder, tablespaces, user, onSize } = this.#options;
-    if (!this.#hasBegun) {
-      const { bavail, bsize } = await statfs(folder);
-      await onSize(this.#total, bavail * bsize);
-    }
+    if (!this.#hasBegun) await onSize(this.#total, (await volumeSpace(folder))?.free_bytes ?? 0);
     this.#hasBegun = true;
     this.#archive?.close();
     this.#folder = folder;

@@ -1,9 +1,10 @@
 /** Makes, replaces and removes a server's data folder. The contract of each operation is in local-server.ts. */
-import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import { freeSpace } from '../../storage/free-space.ts';
+import { volumeSpace } from '../../storage/volume-space.ts';
 import { receiveBackup } from './base-backup.ts';
 import {
   deleteData,
@@ -166,8 +167,8 @@ export class ServerData {
   }
 
   async roomForLog(): Promise<number> {
-    const { bavail, blocks, bsize } = await statfs(this.#life.folders.root);
-    return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize + (await logBytes(this.#life.folders));
+    const space = await volumeSpace(this.#life.folders.root);
+    return space === null ? Number.POSITIVE_INFINITY : space.free_bytes + (await logBytes(this.#life.folders));
   }
 
   async remove(): Promise<void> {

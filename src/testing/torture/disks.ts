@@ -1,8 +1,9 @@
 /** Disks that can be filled: a file system in memory for each node. Root only, since it is mounted. */
 import { execFile } from 'node:child_process';
-import { mkdir, rm, statfs, writeFile } from 'node:fs/promises';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { volumeSpace } from '../../storage/volume-space.ts';
 
 const run = promisify(execFile);
 
@@ -34,10 +35,10 @@ export class Disks {
 
   /** Takes all the space that is left below a node's folder. */
   async fill(dataFolder: string): Promise<void> {
-    const { bavail, bsize } = await statfs(dataFolder);
+    const free_bytes = (await volumeSpace(dataFolder))?.free_bytes ?? 0;
     const path = join(dataFolder, BALLAST);
     // Most of it in one call. That is all or nothing, so it leaves room for what the node writes meanwhile.
-    await run('fallocate', ['-l', String(bavail * bsize - 32 * BLOCK.length), path]).catch(() => undefined);
+    await run('fallocate', ['-l', String(free_bytes - 32 * BLOCK.length), path]).catch(() => undefined);
     try {
       for (;;) await writeFile(path, BLOCK, { flag: 'a' });
     } catch {
