@@ -53,6 +53,8 @@ export class DurableLog implements DiskObserver {
   readonly #salts = new Map<string, number>();
   /** Entries that a disk lost when it was put back: its log cannot drop them. */
   readonly #takenAway = new WeakSet<DurableEntry>();
+  /** Entries that the batch which is being read has cut off. */
+  readonly #replaced: { tablet: number; group: DurableGroup; index: number; entry: DurableEntry }[] = [];
   readonly #folder: string;
   #sequence = 0;
 
@@ -117,6 +119,12 @@ export class DurableLog implements DiskObserver {
     this.#sequence = header.sequence;
     const from = at + BATCH_HEADER_BYTES;
     eachRecord(data.subarray(from, from + header.payloadLength), (record) => this.#record(record));
+    // A batch is durable as a whole, and may write again what it has replaced.
+    for (const { tablet, group, index, entry } of this.#replaced.splice(0)) {
+      const now = group.entries.get(index);
+      const isBack = now === undefined ? index <= group.base : now.term === entry.term && now.hash === entry.hash;
+      if (!isBack) this.#dropped(tablet, index, entry);
+    }
   }
 
   #record(record: WalRecord): void {
@@ -139,7 +147,7 @@ export class DurableLog implements DiskObserver {
         const dropped = group.entries.get(i);
         if (dropped === undefined || (i === index && dropped.term === term && dropped.hash === hash)) continue;
         group.entries.delete(i);
-        this.#dropped(id, i, dropped);
+        this.#replaced.push({ tablet: id, group, index: i, entry: dropped });
       }
       group.last = index;
       group.entries.set(index, { term, type, hash, data });

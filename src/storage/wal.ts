@@ -216,6 +216,16 @@ export class Wal {
     return this.#files.length;
   }
 
+  /** Of the segments before the one that is written. */
+  get closedBytes(): number {
+    return this.#files.slice(0, -1).reduce((sum, { file }) => sum + file.size, 0);
+  }
+
+  /** Whether the oldest segment is kept for an entry of the group from `index` on. */
+  oldestHolds(group: number, index: LogIndex): boolean {
+    return (this.#files[0]?.lastIndexes.get(group) ?? 0) >= index;
+  }
+
   /** Bytes of records that wait for `flush` or for the write in flight: for back-pressure. */
   get openBytes(): number {
     return this.#open.isEmpty ? 0 : this.#open.paddedBytes;

@@ -1,0 +1,72 @@
+/**
+ * Keeps the WAL bounded beside tablets that cannot commit. Segments are freed oldest first, so one entry that is never applied would
+ * hold its segment and all later ones. Such entries are appended again, which replaces them by themselves: in one batch, so that a
+ * crash leaves the old copy or the new one.
+ */
+import type { Clock } from '../base/clock.ts';
+import type { Wal } from '../storage/wal.ts';
+import { RECORD_HEADER_BYTES } from '../storage/wal-format.ts';
+import type { Tablet } from './tablet.ts';
+
+const LOOK_INTERVAL_MS = 500;
+/** With room on the disk, the log may grow by so many segments before a tail is moved. */
+const IDLE_SEGMENTS = 2;
+
+export interface StuckTailsOptions {
+  readonly clock: Clock;
+  readonly wal: Wal;
+  readonly tablets: ReadonlyMap<number, Tablet>;
+  /** What the disk has left. */
+  readonly freeBytes: () => number;
+}
+
+export class StuckTails {
+  readonly #options: StuckTailsOptions;
+  #lookedAt_ms = 0;
+  /** The applied index of the replicas that had a tail at the last look. */
+  #applied = new Map<Tablet, number>();
+
+  constructor(options: StuckTailsOptions) {
+    this.#options = options;
+  }
+
+  /** Called at every tick. */
+  tick(): void {
+    const { clock, wal, freeBytes } = this.#options;
+    if (wal.segmentCount < 2 || clock.monotonic_ms() - this.#lookedAt_ms < LOOK_INTERVAL_MS) return;
+    this.#lookedAt_ms = clock.monotonic_ms();
+    const stuck = this.#findStuck();
+    if (!stuck.some(({ id, raft }) => wal.oldestHolds(id, raft.appliedIndex + 1))) return;
+    const bytes = stuck.reduce((sum, tablet) => sum + tailBytes(tablet), 0);
+    // Twice the tails: the segments that moving them fills are no reason to move them again.
+    const isWorthIt = wal.spaceError !== null || wal.closedBytes >= IDLE_SEGMENTS * wal.segmentBytes + 2 * bytes;
+    if (!isWorthIt || 2 * bytes > Math.max(wal.roomBytes, freeBytes())) return;
+    for (const { id, raft } of stuck) {
+      for (let index = raft.appliedIndex + 1; index <= raft.lastIndex; index++)
+        wal.appendEntry(id, raft.entryAt(index));
+    }
+    wal.flush();
+  }
+
+  /** Replicas that have applied nothing since the last look, and whose log in memory is the one on the disk. */
+  #findStuck(): Tablet[] {
+    const before = this.#applied;
+    this.#applied = new Map();
+    const stuck: Tablet[] = [];
+    for (const tablet of this.#options.tablets.values()) {
+      const { appliedIndex, stableIndex, lastIndex } = tablet.raft;
+      if (appliedIndex >= lastIndex) continue;
+      this.#applied.set(tablet, appliedIndex);
+      if (before.get(tablet) === appliedIndex && stableIndex === lastIndex) stuck.push(tablet);
+    }
+    return stuck;
+  }
+}
+
+function tailBytes({ raft }: Tablet): number {
+  let bytes = 0;
+  for (let index = raft.appliedIndex + 1; index <= raft.lastIndex; index++) {
+    bytes += RECORD_HEADER_BYTES + raft.entryAt(index).data.length;
+  }
+  return bytes;
+}
