@@ -13,6 +13,7 @@ import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { RespError } from '../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../src/node/launch/addresses.ts';
 import { fill, free } from './support/ballast.ts';
+import { folkmoot } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
 import { Load, print, untilReplicated, verify } from './support/load.ts';
 import { works } from './support/probes.ts';
@@ -35,9 +36,9 @@ const canMount = ((): boolean => {
   }
 })();
 
-function makeDisk(image: string): void {
+function makeDisk(image: string, bytes = DISK_BYTES): void {
   writeFileSync(image, '');
-  truncateSync(image, DISK_BYTES);
+  truncateSync(image, bytes);
   if (spawnSync('mkfs.ext4', ['-q', '-F', '-m', '0', image]).status !== 0) throw new Error('mkfs.ext4 failed');
 }
 
@@ -49,11 +50,16 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-async function clusterOnSmallDisks(nodes: number, flushInterval_ms = 200): Promise<Cluster> {
+async function clusterOnSmallDisks(
+  nodes: number,
+  flushInterval_ms = 200,
+  disk_bytes: readonly number[] = [],
+  options: Record<string, number> = {},
+): Promise<Cluster> {
   folder = mkdtempSync(join(IMAGES, 'folkmoot-full-'));
   const addresses = (await freeAddresses(nodes, 0)).map((address, index) => {
     const image = join(folder, `disk-${index + 1}`);
-    makeDisk(image);
+    makeDisk(image, disk_bytes[index]);
     const at = join(folder, `node-${index + 1}`);
     return { ...address, launcher: ['unshare', '-m', 'sh', '-c', MOUNT, image, at] };
   });
@@ -62,7 +68,12 @@ async function clusterOnSmallDisks(nodes: number, flushInterval_ms = 200): Promi
     tablets: 6,
     addresses,
     dataFolder: folder,
-    options: { postgres: 'off', 'wal-segment-bytes': 8 * 1024 * 1024, 'flush-interval-ms': flushInterval_ms },
+    options: {
+      postgres: 'off',
+      'wal-segment-bytes': 8 * 1024 * 1024,
+      'flush-interval-ms': flushInterval_ms,
+      ...options,
+    },
   });
 }
 
@@ -255,4 +266,73 @@ test.runIf(canMount)(
     for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
   },
   300_000,
+);
+
+test.runIf(canMount)(
+  'data fills one node and then all, and deleting it, as the doctor advises, brings all back without a restart',
+  async () => {
+    cluster = await clusterOnSmallDisks(3, 200, [DISK_BYTES, DISK_BYTES, DISK_BYTES / 2]);
+    const running = cluster;
+    const [first, second, small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
+    onTestFinished(() => client.close());
+    const send = (...command: string[]): Promise<string> =>
+      client.send(...command).then((reply) => (reply instanceof RespError ? reply.text : String(reply)));
+    const fullNodes = async () =>
+      (await running.status(first)).nodes.filter(({ diskFull }) => diskFull).map(({ id }) => id);
+    const value = 'v'.repeat(50_000);
+    let count = 0;
+    const writeUntilFull = async (nodes: number): Promise<void> => {
+      while ((await fullNodes()).length < nodes) {
+        await Promise.all(Array.from({ length: 20 }, () => send('SET', `k${count++}`, value)));
+      }
+    };
+
+    await writeUntilFull(1);
+    expect(await fullNodes()).toEqual([small.id]);
+    await writeUntilFull(2);
+    // The last one would have room for good, now that nothing is written.
+    await Promise.all([first, second].map(fill));
+    await expect.poll(fullNodes, { timeout: 60_000 }).toHaveLength(3);
+    expect(await send('SET', 'x', 'y')).toMatch(/^MISCONF/);
+    const doctor = await folkmoot('doctor', `--host=${first.host}:${first.ports.admin}`);
+    expect(doctor.stdout).toMatch(/the disk of node-3 is full.*delete data: DEL, FLUSHALL/s);
+
+    expect(await send('FLUSHALL')).toBe('OK');
+    await expect.poll(fullNodes, { timeout: 60_000 }).toEqual([]);
+    await untilReplicated(running);
+    // From here on no write commits without the node that was full first.
+    await running.stop(second);
+    for (let key = 0; key < 50; key++)
+      await expect.poll(() => send('SET', `after${key}`, value), { timeout: 30_000 }).toBe('OK');
+    expect(await send('DBSIZE')).toBe('50');
+    for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
+  },
+  180_000,
+);
+
+test.runIf(canMount)(
+  'a full node gives replicas to others that have room, and serves again without a restart',
+  async () => {
+    // Sparse, and with more room than a node must have left to be given a replica.
+    const large = 4 * DISK_BYTES;
+    cluster = await clusterOnSmallDisks(4, 200, [large, large, large, DISK_BYTES / 2], { 'balance-after-ms': 2_000 });
+    const running = cluster;
+    const [first, , , small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode, ClusterNode];
+    const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
+    onTestFinished(() => client.close());
+    const value = 'v'.repeat(50_000);
+    const metrics = async (): Promise<string> =>
+      (await fetch(`http://${small.host}:${small.ports.admin}/metrics`)).text();
+    for (let count = 0; !/^folkmoot_store_flushes_aborted_total\S* [1-9]/m.test(await metrics()); ) {
+      await Promise.all(Array.from({ length: 20 }, () => client.send('SET', `k${count++}`, value)));
+    }
+    await running.waitFor(isFull(small), { timeout_ms: 60_000, what: 'a full disk' });
+    await expect.poll(isFull(small), { timeout: 60_000 }).toBe(false);
+    await untilReplicated(running, 60_000);
+    const { tablets } = await running.status();
+    expect(tablets.some(({ replicas }) => replicas.includes(small.id))).toBe(true);
+    for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
+  },
+  180_000,
 );

@@ -92,9 +92,7 @@ async function makeFolder({ scratch, selection }: StageOptions, pieces: readonly
 }
 
 async function openStore(path: string): Promise<LmdbStore> {
-  const store = LmdbStore.open({ path });
-  store.waitNoMore();
-  return store;
+  return LmdbStore.open({ path });
 }
 
 /** Pieces say what keys become, so those that an interruption has left half stored are simply applied again. */

@@ -110,7 +110,7 @@ export function isDiskFull(error: unknown): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT';
 }
 
-/** Log and store wait for room, and say this only to a node that stops: its next start does what was left undone. */
-export function gaveUpWaitingForRoom(error: unknown): boolean {
+/** What has failed so may be tried again. A node that stops leaves that to its next start. */
+export function isNoRoom(error: unknown): error is WalFullError | StoreFullError {
   return error instanceof WalFullError || error instanceof StoreFullError;
 }

@@ -42,7 +42,6 @@ import {
   type StoreChange,
   storeChange,
   type Visitor,
-  type WhenFull,
 } from './ordered-store.ts';
 import { TransactionSize } from './transaction-size.ts';
 import { checksumOf } from './value-checksum.ts';
@@ -93,10 +92,6 @@ export class LmdbStore implements OrderedStore {
   readonly #readings = new Set<Promise<unknown>>();
   readonly #now_ms: () => number;
   readonly #size = new TransactionSize();
-  #spaceError: StoreFullError | null = null;
-  /** False: a write that finds no room rejects. */
-  waitsForRoom = true;
-  #tryAgain: () => void = () => undefined;
   #writing = false;
   #closed = false;
 
@@ -240,7 +235,7 @@ export class LmdbStore implements OrderedStore {
     ranges: readonly KeyRange[],
     entries: Iterable<StoreChange>,
     trailer: readonly (readonly [ByteKey, Uint8Array | null])[],
-    whenFull?: WhenFull,
+    inSteps = false,
     mayRest?: MayRest,
   ): Promise<void> {
     assert(!this.#closed && !this.#writing, 'one write at a time, on an open store');
@@ -248,21 +243,13 @@ export class LmdbStore implements OrderedStore {
     try {
       const changes_max = await this.#size.changes(() => this.freeBytes());
       const last = trailer.map(([key, value]) => storeChange(key, value));
-      const inSteps = whenFull?.inSteps === true;
       // The thread stops where it finds no room. What it has written does no harm when it is written again.
       const thread = inSteps || isPretendedFull(this.#path) ? undefined : this.#thread;
-      if (await thread?.write({ path: this.#path, ranges, trailer: last, changes_max }, entries, mayRest)) {
-        this.#spaceError = null;
-        return;
-      }
+      if (await thread?.write({ path: this.#path, ranges, trailer: last, changes_max }, entries, mayRest)) return;
       await new LmdbWrite(this.#database, {
         room: this.#room,
         changes_max,
         inSteps,
-        whenFull: (error) => this.#waitForRoom(error, whenFull),
-        foundRoom: () => {
-          this.#spaceError = null;
-        },
         nextTurn: this.#nextTurn,
         now_ms: this.#now_ms,
         timed: (changes, took_ms) => this.#size.committed(changes, took_ms),
@@ -274,27 +261,6 @@ export class LmdbStore implements OrderedStore {
     } finally {
       this.#writing = false;
     }
-  }
-
-  #waitForRoom(error: StoreFullError, whenFull: WhenFull | undefined): Promise<void> {
-    if (!this.waitsForRoom || whenFull?.givesWay()) return Promise.reject(error);
-    this.#spaceError = error;
-    return new Promise((resolve) => {
-      this.#tryAgain = resolve;
-    });
-  }
-
-  get spaceError(): Error | null {
-    return this.#spaceError;
-  }
-
-  tryAgain(): void {
-    this.#tryAgain();
-  }
-
-  waitNoMore(): void {
-    this.waitsForRoom = false;
-    this.#tryAgain();
   }
 
   async freeBytes(): Promise<number> {

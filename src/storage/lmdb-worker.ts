@@ -34,7 +34,6 @@ async function write(job: StoreJob): Promise<'done' | 'full'> {
       room: new StoreRoom(`${job.path}/${FILE_NAME}`),
       changes_max: job.changes_max,
       inSteps: false,
-      whenFull: (error) => Promise.reject(error),
       between: async (changes) => void (await say(changes)),
     }).run(job.ranges, new TableChanges(parts), job.trailer);
     return 'done';

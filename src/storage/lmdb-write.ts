@@ -32,11 +32,8 @@ export interface LmdbWriteOptions {
   readonly room: StoreRoom;
   /** Of a transaction. */
   readonly changes_max: number;
-  /** As in `WhenFull`. */
+  /** As in `OrderedStore.write`. */
   readonly inSteps: boolean;
-  /** Resolves when it is worth looking for room again; rejects to end the write. */
-  readonly whenFull: (error: StoreFullError) => Promise<void>;
-  readonly foundRoom?: () => void;
   /** Awaited after each transaction that is full, with the number of its changes. */
   readonly between?: (changes: number) => Promise<void>;
   readonly nextTurn?: (() => Promise<void>) | undefined;
@@ -108,23 +105,17 @@ export class LmdbWrite {
     await this.#commit(part, trailer, maySplit);
   }
 
-  /** One transaction, as soon as there is room; or, with `maySplit`, as many as the room demands. The trailer may use the reserve. */
+  /** One transaction or, with `maySplit`, as many as the room demands. The trailer may use the reserve. */
   async #commit(changes: readonly StoreChange[], trailer: readonly StoreChange[], maySplit: boolean): Promise<void> {
     const all = trailer.length === 0 ? changes : [...changes, ...trailer];
     if (all.length === 0) return;
     const size = packedBytes(all);
-    for (;;) {
-      const error = await this.#takeRoom(all.length, size, changes);
-      if (error === null) break;
-      if (maySplit && changes.length > 1) {
-        const half = changes.length >>> 1;
-        await this.#commit(changes.slice(0, half), [], true);
-        return await this.#commit(changes.slice(half), trailer, true);
-      }
-      await this.#options.whenFull(error);
-    }
-    this.#options.foundRoom?.();
-    await this.#transaction(all, size);
+    const error = await this.#takeRoom(all.length, size, changes);
+    if (error === null) return await this.#transaction(all, size);
+    if (!maySplit || changes.length <= 1) throw error;
+    const half = changes.length >>> 1;
+    await this.#commit(changes.slice(0, half), [], true);
+    await this.#commit(changes.slice(half), trailer, true);
   }
 
   /** One transaction; lmdb-js resolves it when it is visible and synced. */

@@ -1,5 +1,5 @@
 /** An OrderedStore in memory for tests. `write` becomes visible at a moment the test chooses: at once, or in `land`. */
-import { StoreDamagedError } from './errors.ts';
+import { StoreDamagedError, StoreFullError } from './errors.ts';
 import type { ByteKey, KeyRange, OrderedStore, StoreChange, Visitor } from './ordered-store.ts';
 
 export class MemoryStore implements OrderedStore {
@@ -9,6 +9,8 @@ export class MemoryStore implements OrderedStore {
   damagedKeys: readonly ByteKey[] = [];
   /** For tests that count what is read. */
   scanned = 0;
+  /** For the bytes of values. Removals and trailers always fit. */
+  capacity = Number.POSITIVE_INFINITY;
 
   get(key: ByteKey): Buffer | undefined {
     const value = this.entries.get(key);
@@ -69,7 +71,22 @@ export class MemoryStore implements OrderedStore {
     entries: Iterable<StoreChange>,
     trailer: readonly (readonly [ByteKey, Uint8Array | null])[],
   ): Promise<void> {
-    this.apply(ranges, entries, trailer);
+    this.apply(ranges, []);
+    for (const change of entries) {
+      const added = change.to - change.from - (this.entries.get(change.key)?.length ?? 0);
+      if (added > 0 && added > this.#room()) throw new StoreFullError('memory', added);
+      this.apply([], [change]);
+    }
+    this.apply([], [], trailer);
+  }
+
+  async freeBytes(): Promise<number> {
+    return this.#room();
+  }
+
+  #room(): number {
+    if (this.capacity === Number.POSITIVE_INFINITY) return this.capacity;
+    return Math.max(0, this.capacity - [...this.entries.values()].reduce((sum, { length }) => sum + length, 0));
   }
 
   async estimateBytes(ranges: readonly KeyRange[]): Promise<number> {

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../base/prng.ts';
 import { DamagedError } from './errors.ts';
 import { pretendFull } from './free-space.ts';
@@ -127,20 +127,19 @@ it('a store that closes during a compaction stays as it was', async () => {
   expect(open(path).count('', '\xff')).toBe(20_000);
 }, 60_000);
 
-it('a write that waits for room gets that of the copy', async () => {
+it('a write that finds no room ends the compaction, and gets the room of its copy', async () => {
   const path = folder();
   const store = open(path);
   await fill(store, 0, 20_000, 40);
   const compaction = store.compact().catch((error: unknown) => error);
   while (!existsSync(join(path, 'copy'))) await nextTurn();
   pretendFull(path, true);
-  const written = fill(store, 30_000, 30_001, 64_000_000);
-  onTestFinished(() => store.waitNoMore());
-  await vi.waitUntil(() => store.spaceError !== null && !existsSync(join(path, 'copy')), 20_000);
-  pretendFull(path, false);
-  store.tryAgain();
-  await written;
+  const write = () => fill(store, 30_000, 30_001, 64_000_000);
+  await expect(write()).rejects.toMatchObject({ code: 'STORE_DISK_FULL' });
   expect(await compaction).toMatchObject({ code: 'CONFLICT' });
+  expect(existsSync(join(path, 'copy'))).toBe(false);
+  pretendFull(path, false);
+  await write();
   await store.compact();
   expect(store.count('', '\xff')).toBe(20_001);
 }, 60_000);

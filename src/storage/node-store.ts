@@ -8,6 +8,7 @@ import { open, rename, rm } from 'node:fs/promises';
 import { bytesText } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { collectChanges } from './collect-changes.ts';
+import { isNoRoom } from './errors.ts';
 import { FILE_NAME, LOCK_NAME } from './lmdb-database.ts';
 import { LmdbStore, type LmdbStoreOptions } from './lmdb-store.ts';
 import {
@@ -19,7 +20,6 @@ import {
   type StoreChange,
   storeChange,
   type Visitor,
-  type WhenFull,
 } from './ordered-store.ts';
 import { StoreCopy } from './store-copy.ts';
 import { UncheckedStarts } from './unchecked-starts.ts';
@@ -36,7 +36,6 @@ export class NodeStore implements OrderedStore {
   #current: LmdbStore;
   #copy: StoreCopy | null = null;
   #compaction: Promise<void> | null = null;
-  #copyRemoval: Promise<void> | null = null;
   /** Writes, steps of a copy, and readings of the file by its name, which a rename must not come between. */
   #writes: Promise<unknown> = Promise.resolve();
   #readings: Promise<unknown> = Promise.resolve();
@@ -82,25 +81,22 @@ export class NodeStore implements OrderedStore {
     ranges: readonly KeyRange[],
     entries: Iterable<StoreChange>,
     trailer: readonly (readonly [ByteKey, Uint8Array | null])[],
-    whenFull?: WhenFull,
+    inSteps?: boolean,
     mayRest?: MayRest,
   ): Promise<void> {
     return this.#asWriter(async () => {
       if (this.#failure !== null) throw this.#failure;
       const copy = this.#copy;
       const rests: MayRest = (written) => mayRest?.(written) === true && this.#compaction === null;
-      if (copy === null) return await this.#current.write(ranges, entries, trailer, whenFull, rests);
+      if (copy === null) return await this.#current.write(ranges, entries, trailer, inSteps, rests);
       const changes = await collectChanges(entries, this.#options.nextTurn);
-      const givesWay = (): boolean => {
-        // The compaction cannot end by itself while this write waits for the room that its copy has.
-        copy.error ??= new FolkmootError('CONFLICT', 'the disk has become full while compacting', MAKE_ROOM);
-        this.#removeCopy(copy).catch(() => undefined);
-        return whenFull?.givesWay() ?? false;
-      };
       try {
-        await this.#current.write(ranges, changes, trailer, { inSteps: whenFull?.inSteps ?? false, givesWay });
+        await this.#current.write(ranges, changes, trailer, inSteps);
       } catch (error) {
-        copy.error ??= error;
+        // The compaction ends at its next step, and gives back the room of its copy.
+        copy.error ??= isNoRoom(error)
+          ? new FolkmootError('CONFLICT', 'the disk has become full while compacting', MAKE_ROOM)
+          : error;
         throw error;
       }
       await copy.repeat(ranges, changes);
@@ -133,7 +129,6 @@ export class NodeStore implements OrderedStore {
     await this.#needRoom(this.#current.usedBytes);
     const { nextTurn = () => Promise.resolve() } = this.#options;
     const copy = new StoreCopy(this.#current, LmdbStore.open({ ...this.#options, path: this.#copyFolder }), nextTurn);
-    this.#copyRemoval = null;
     try {
       await this.#asWriter(async () => {
         this.#copy = copy;
@@ -147,17 +142,10 @@ export class NodeStore implements OrderedStore {
       await this.#asWriter(async () => {
         this.#copy = null;
       });
-      await this.#removeCopy(copy);
-    }
-  }
-
-  /** Nothing may be written to it any more. Of one that has become the store, only its folder is left. */
-  #removeCopy({ target }: StoreCopy): Promise<void> {
-    this.#copyRemoval ??= (async () => {
-      if (this.#current !== target) await target.close();
+      // Of a copy that has become the store, only its folder is left.
+      if (this.#current !== copy.target) await copy.target.close();
       await rm(this.#copyFolder, { recursive: true, force: true });
-    })();
-    return this.#copyRemoval;
+    }
   }
 
   async #step(copy: StoreCopy): Promise<void> {
@@ -180,7 +168,6 @@ export class NodeStore implements OrderedStore {
     }
     await rename(`${this.#copyFolder}/${FILE_NAME}`, `${path}/${FILE_NAME}`);
     target.movedTo(path);
-    target.waitsForRoom = old.waitsForRoom;
     this.#current = target;
     this.#copy = null;
     try {
@@ -206,19 +193,6 @@ export class NodeStore implements OrderedStore {
     );
   }
 
-  get spaceError(): Error | null {
-    return this.#current.spaceError;
-  }
-
-  tryAgain(): void {
-    this.#current.tryAgain();
-  }
-
-  waitNoMore(): void {
-    this.#isEnding = true;
-    this.#current.waitNoMore();
-  }
-
   freeBytes(): Promise<number> {
     return this.#current.freeBytes();
   }
@@ -232,7 +206,7 @@ export class NodeStore implements OrderedStore {
   }
 
   async close(): Promise<void> {
-    this.waitNoMore();
+    this.#isEnding = true;
     await this.#compaction?.catch(() => undefined);
     await this.#writes;
     await this.#current.close();

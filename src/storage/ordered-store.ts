@@ -58,19 +58,17 @@ export interface OrderedStore extends KeyFinder {
    * entries. In key order they are cheapest: neighbours share a transaction, and so the pages that it copies.
    * Split into transactions of `STORE_TRANSACTION_CHANGES_MAX` and `STORE_TRANSACTION_BYTES`: a crash may leave a
    * prefix, never the trailer without the rest. Resolves when everything is durable. Calls do not overlap; the caller awaits one before the next.
+   *
+   * It never waits for room: it rejects with `StoreFullError`, and leaves what a crash may leave. `inSteps`: deletions go before puts,
+   * and transactions are as small as the room demands, so that not even a small write is atomic.
    */
   write(
     ranges: readonly KeyRange[],
     entries: Iterable<StoreChange>,
     trailer: readonly (readonly [ByteKey, Uint8Array | null])[],
-    whenFull?: WhenFull,
+    inSteps?: boolean,
     mayRest?: MayRest,
   ): Promise<void>;
-  /** Not null: a `write` waits because the disk is full; `tryAgain`, called now and then, lets it look again. */
-  readonly spaceError?: Error | null;
-  tryAgain?(): void;
-  /** From now on a `write` that finds no room rejects with `StoreFullError`. */
-  waitNoMore?(): void;
   /** What the disk has left. */
   freeBytes?(): Promise<number>;
   /** Room within the store that removals have left, and that the disk does not count as free. */
@@ -98,14 +96,6 @@ export interface ScrubbedPart {
 
 /** Asked between the parts of a large `write`, with the changes written so far: whether it may pause for the sake of clients. */
 export type MayRest = (written: number) => boolean;
-
-/** What a `write` does that finds no room. Without it, it waits. */
-export interface WhenFull {
-  /** Deletions go before puts, and transactions are as small as the room demands: then no write is atomic. */
-  readonly inSteps: boolean;
-  /** Asked before each wait. True: the write rejects with `StoreFullError`, and leaves what a crash may leave. */
-  givesWay(): boolean;
-}
 
 export interface KeyRange {
   /** Inclusive. */

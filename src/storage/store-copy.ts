@@ -26,7 +26,6 @@ export class StoreCopy {
     this.#source = source;
     this.target = target;
     this.#nextTurn = nextTurn;
-    target.waitNoMore();
   }
 
   get isComplete(): boolean {

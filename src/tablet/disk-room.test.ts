@@ -1,5 +1,4 @@
 import { expect, it, vi } from 'vitest';
-import { StoreFullError } from '../storage/errors.ts';
 import { get, Outcome, Probe, put, Rig, type Station, turns } from './host-rig.test-support.ts';
 
 const VALUE = 'v'.repeat(800);
@@ -167,12 +166,9 @@ it('stops when the last flush finds no room in the log', async () => {
 
 it('stops while a flush waits for room in the store', async () => {
   const { rig, station } = await alone();
-  station.store.write = () =>
-    new Promise((_, reject) => {
-      Object.assign(station.store, { waitNoMore: () => reject(new StoreFullError('memory', 1)) });
-    });
+  station.store.capacity = 0;
   await rig.run(station, put('a', '1'));
-  await rig.until(() => 'waitNoMore' in station.store);
+  await rig.until(() => station.host.counters.flushesAborted > 0);
   await station.host.stop();
   expect(station.failures).toEqual([]);
 });

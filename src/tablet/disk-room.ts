@@ -1,29 +1,31 @@
 /**
  * Whether this node's disk has room for what it is given, looked at before anything needs it: the log's next segment, and what waits
- * in memory for the store. Without room nothing fails: log and store wait, and are told here to look again.
+ * in memory for the store. What has found no room is told here to try again.
  *
  *   isFull       others are to lead, and to know it; what is led here is refused when too few replicas have room
  *   takes(n)     what is left of the log's segments has room for n more bytes, whatever the disk has
  *
- * The end of the log is a reserve: half of it for removals, a quarter more for the metadata, and the rest for votes and terms.
+ * The end of the log is a reserve: half of it for removals, a quarter more for the metadata, and an eighth more for votes and terms. The
+ * last eighth is for the way out: a segment is used again only after the log has said that nothing in it is needed.
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
+import type { RoomWaits } from './room-waits.ts';
 
 const LOOK_INTERVAL_MS = 250;
 /** What has failed for want of room is tried again so often. */
 const RETRY_LOOKS = 4;
 /** With so much free and nothing to write, the disk is asked no more often than that, either. */
 const AMPLE_BYTES = 2 * 1024 ** 3;
-/** Once full, a disk must have so much more than is needed: what frees a little takes it again. */
-const MARGIN_BYTES = 8 * 1024 * 1024;
+/** Once full, a disk must have half a segment more than is needed, up to this: what frees a little takes it again. */
+const MARGIN_BYTES_MAX = 8 * 1024 * 1024;
 /** The decay of what was needed, with each look. */
 const FALL = 0.95;
 const LOG_RESERVE_BYTES_MAX = 8 * 1024 * 1024;
 /** The part of the log's reserve that each kind of entry leaves. */
-export const Leaves = { write: 1, removal: 1 / 2, metadata: 1 / 4 } as const;
+export const Leaves = { write: 1, removal: 1 / 2, metadata: 1 / 4, vote: 1 / 8 } as const;
 export type Leaves = (typeof Leaves)[keyof typeof Leaves];
 /** An entry of more may need a file of its own in the log, and then its place in the store. */
 const LARGE_BYTES = 1024 * 1024;
@@ -34,6 +36,7 @@ export interface DiskRoomOptions {
   readonly clock: Clock;
   readonly wal: Wal;
   readonly store: OrderedStore;
+  readonly waits: RoomWaits;
   readonly logger: Logger;
   /** Bytes in memory that the store does not have yet. */
   readonly waitingBytes: () => number;
@@ -67,6 +70,11 @@ export class DiskRoom {
     return this.isFull ? 0 : Math.max(0, this.#free_bytes - this.#needed_bytes);
   }
 
+  /** What more replicas could take, on the disk and within the store. */
+  get roomBytes(): number {
+    return this.isFull ? 0 : this.spareBytes + (this.#options.store.reusableBytes?.() ?? 0);
+  }
+
   start(): Timer {
     return this.#options.clock.every(LOOK_INTERVAL_MS, () => this.#look());
   }
@@ -74,7 +82,9 @@ export class DiskRoom {
   /** Under load, writes would use up the log's last segment and its reserve before the next look. */
   appended(): void {
     this.#hasAppended = true;
-    if (!this.isFull && this.#options.wal.spaceError !== null) this.#judge();
+    if (this.#options.wal.spaceError === null) return;
+    if (!this.isFull) this.#judge();
+    else if (!this.#logHas(0, Leaves.write)) this.#options.looked();
   }
 
   /** The largest entry that the disk has room for, in the log and in the store. */
@@ -88,8 +98,16 @@ export class DiskRoom {
       this.#refused = { bytes, look: this.#looks };
       return false;
     }
-    // The empty entry with which a term begins is what the reserve is for: without it the new leader serves no reads.
-    if (!this.isFull || bytes === 0) return true;
+    // The empty entry with which a term begins counts as a vote: without it the new leader serves no reads.
+    return !this.isFull || bytes === 0 || this.#logHas(bytes, leaves);
+  }
+
+  /** The log has no room for votes and terms any more. */
+  get isExhausted(): boolean {
+    return this.isFull && this.#options.wal.spaceError !== null && !this.#logHas(0, Leaves.vote);
+  }
+
+  #logHas(bytes: number, leaves: Leaves): boolean {
     const { roomBytes, segmentBytes } = this.#options.wal;
     return roomBytes - bytes >= leaves * Math.min(LOG_RESERVE_BYTES_MAX, segmentBytes / 4);
   }
@@ -100,11 +118,11 @@ export class DiskRoom {
   }
 
   #look(): void {
-    const { wal, store } = this.#options;
+    const { wal, store, waits } = this.#options;
     this.#looks += 1;
     if (this.#looks % RETRY_LOOKS === 0) {
       if (wal.spaceError !== null) wal.tryAgain();
-      if (store.spaceError) store.tryAgain?.();
+      waits.wake();
     }
     this.#judge();
     if (this.#isLooking || store.freeBytes === undefined) return;
@@ -120,12 +138,13 @@ export class DiskRoom {
   }
 
   #judge(): void {
-    const { wal, store, logger, waitingBytes, looked, changed } = this.#options;
+    const { wal, waits, logger, waitingBytes, looked, changed } = this.#options;
     if (this.#looks - this.#refused.look > LOOKS_AFTER_REFUSAL) this.#refused.bytes = 0;
     // What waits for the store is much before each flush and little after it; the disk is not full in turns with that.
     this.#needed_bytes = Math.max(waitingBytes(), 2 * this.#refused.bytes, this.#needed_bytes * FALL);
-    const needed = Math.ceil(this.#needed_bytes) + (this.isFull ? MARGIN_BYTES : 0);
-    const error = wal.spaceError ?? store.spaceError ?? null;
+    const margin = this.isFull ? Math.min(MARGIN_BYTES_MAX, wal.segmentBytes / 2) : 0;
+    const needed = Math.ceil(this.#needed_bytes) + margin;
+    const error = wal.spaceError ?? waits.error;
     let reason = '';
     if (error !== null) reason = error.message;
     else if (this.#free_bytes <= needed && this.#free_bytes + this.#reusableBytes() <= needed) {

@@ -4,7 +4,7 @@
  * docs/internals/damage.md.
  */
 import type { Logger } from '../base/log.ts';
-import { type DamagedError, gaveUpWaitingForRoom } from '../storage/errors.ts';
+import { type DamagedError, isNoRoom } from '../storage/errors.ts';
 import type { ByteKey, OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
 import type { LostReplica } from './damage.ts';
@@ -110,7 +110,7 @@ export class LostReplicas {
     this.#ailing.delete(tablet);
     this.#lose(tablet, reason);
     this.#write([tablet.id]).catch((error: unknown) => {
-      if (gaveUpWaitingForRoom(error)) return;
+      if (isNoRoom(error)) return;
       this.#options.events.failed(error instanceof Error ? error : new Error(String(error)));
     });
   }
@@ -124,7 +124,7 @@ export class LostReplicas {
   #write(ids: readonly number[]): Promise<void> {
     if (ids.length === 0) return Promise.resolve();
     const { store, wal, queue } = this.#options;
-    return queue.run(() => {
+    return queue.runWhenRoom(() => {
       const metas: [ByteKey, Uint8Array][] = [logWitness(wal.durableBatch)];
       for (const id of ids) {
         const lost = this.#lost.get(id);

@@ -8,17 +8,25 @@ import { encodeConfState, membersOf } from './conf-state-codec.ts';
 import type { SnapshotSink, SupportSource } from './peer-link.ts';
 import { readRaftFrame } from './raft-frame.ts';
 import { nodeOf } from './replica-id.ts';
+import type { ReplicaSweeper } from './replica-sweeper.ts';
+import type { SnapshotFit } from './snapshot-fit.ts';
 import { SnapshotInstaller } from './snapshot-installer.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 import type { StoreFlusher } from './store-flusher.ts';
 import type { StoreQueue } from './store-queue.ts';
 import type { Tablet } from './tablet.ts';
 import type { HostCounters, TabletHostEvents } from './tablet-host-options.ts';
-import { encodeTabletMeta, metaKey, metaOf, SOUND } from './tablet-meta.ts';
+import { encodeTabletMeta, metaKey, SOUND } from './tablet-meta.ts';
 import type { TurnDriver } from './turn-driver.ts';
 
 /** `context` of a refused append from a replica that needs a whole snapshot, whatever the leader's log still holds. */
 export const SNAPSHOT_WANTED = 1;
+/** The same for one of at most `index` bytes, and `context` of the snapshot that answers it (snapshot-fit.ts). From cluster version 4. */
+const SNAPSHOT_FITTING = 2;
+
+export function asksForSnapshot({ type, reject, context }: Message): boolean {
+  return type === MessageType.appendResponse && reject && (context === SNAPSHOT_WANTED || context === SNAPSHOT_FITTING);
+}
 
 export interface SnapshotTrafficOptions {
   readonly tablets: ReadonlyMap<number, Tablet>;
@@ -27,6 +35,9 @@ export interface SnapshotTrafficOptions {
   readonly queue: StoreQueue;
   readonly turns: TurnDriver;
   readonly flusher: StoreFlusher;
+  readonly sweeper: ReplicaSweeper;
+  readonly fit: SnapshotFit;
+  readonly isFull: () => boolean;
   readonly senders: SnapshotSender;
   readonly support: SupportSource;
   readonly events: TabletHostEvents;
@@ -55,6 +66,10 @@ export class SnapshotTraffic {
       if (message.to !== tablet.replica || nodeOf(message.from) !== from) return;
       const { raft } = tablet;
       if (message.term < raft.term) return;
+      if (this.#options.isFull() && message.context !== SNAPSHOT_FITTING) {
+        this.foundNoRoom(tablet, message);
+        return;
+      }
       if (!tablet.installing && !raft.wantsSnapshot(message)) {
         // The log has it all, and the leader has not heard so: told again, or it would offer it for ever.
         raft.step(message);
@@ -68,6 +83,13 @@ export class SnapshotTraffic {
     return sink;
   }
 
+  /** This node is full, and has dropped a message. A replica that is behind asks for a smaller state. */
+  foundNoRoom(tablet: Tablet, message: Message): void {
+    // A heartbeat does not say. The snapshot is taken only if the log lacks its last entry.
+    const isBehind = message.commit > tablet.raft.lastIndex || message.type === MessageType.heartbeat;
+    if (isBehind && this.#options.fit.isLimited(tablet)) this.#ask(tablet, message);
+  }
+
   /** The replica, which is about to be made, takes the place of one that was lost. */
   expectRebuild(tablet: number): void {
     this.#rebuilding.add(tablet);
@@ -79,7 +101,7 @@ export class SnapshotTraffic {
   }
 
   #beginInstall(tablet: Tablet, message: Message, snapshot: SnapshotMeta): SnapshotSink | null {
-    const { store, queue, turns, senders } = this.#options;
+    const { store, queue, turns, senders, sweeper, fit } = this.#options;
     if (this.#receivers.has(tablet.id)) return null;
     // This node has just started, and its replica of the metadata is not whole: another attempt will come.
     if (tablet.ranges(store) === null) return null;
@@ -97,10 +119,8 @@ export class SnapshotTraffic {
     const receiver = new SnapshotInstaller({
       store,
       queue,
-      ranges: () => tablet.ranges(store),
-      clearState: () => tablet.overlay.clear(snapshot.index),
+      emptied: sweeper.empty(tablet, snapshot.index),
       metaKey: metaKey(tablet.id),
-      metaWhileInstalling: encodeTabletMeta(metaOf(tablet, true)),
       metaWhenInstalled: (consistentIndex) =>
         encodeTabletMeta({
           replica: tablet.replica,
@@ -111,10 +131,16 @@ export class SnapshotTraffic {
           ...SOUND,
           logFollows: true,
         }),
-      done: (complete, consistentIndex) => {
+      done: (ending, consistentIndex) => {
         this.#receivers.delete(tablet.id);
-        if (complete) this.#finishInstall(tablet, snapshot, consistentIndex);
-        else this.#log.warn({ tablet: tablet.id }, 'a snapshot did not arrive whole; waiting for another');
+        if (ending === 'complete') return this.#finishInstall(tablet, snapshot, consistentIndex);
+        this.#log.warn({ tablet: tablet.id }, 'a snapshot did not arrive whole; waiting for another');
+        if (ending !== 'noRoom') return;
+        fit.foundNoRoom(tablet);
+        // The part that has arrived is of no use, and takes the room of the other replicas.
+        sweeper.empty(tablet, snapshot.index).catch((error: unknown) => {
+          this.#log.info({ tablet: tablet.id, error: String(error) }, 'a part of a snapshot is left to the next one');
+        });
       },
       logger: this.#log,
     });
@@ -139,6 +165,7 @@ export class SnapshotTraffic {
     tablet.consistentIndex = consistentIndex;
     tablet.installing = false;
     flusher.replaced(tablet);
+    this.#options.fit.forget(tablet);
     counters.snapshotsInstalled += 1;
     if (this.#rebuilding.delete(tablet.id)) counters.replicasRebuilt += 1;
     this.#log.info({ tablet: tablet.id, index }, 'snapshot installed');
@@ -167,6 +194,12 @@ export class SnapshotTraffic {
       // The stream of a node that has fallen silent stays open for many seconds, and its successor may need this replica to commit.
       installer.abort();
     }
+    this.#ask(tablet, message);
+  }
+
+  /** Asks the sender of `message` for a snapshot. */
+  #ask(tablet: Tablet, message: Message): void {
+    const { turns, fit } = this.#options;
     // A new leader may know less of what is committed than this replica does, and need just this one to find out. Leaders of 0.1 look
     // at the hint only, and send no state of less; what the log has behind it is kept, so it need not be in there.
     const refusal: Message = {
@@ -183,8 +216,25 @@ export class SnapshotTraffic {
       entries: [],
       snapshot: null,
     };
-    this.#options.turns.send(tablet, refusal);
-    this.#options.turns.schedule();
+    const send = (question: Message): void => {
+      turns.send(tablet, question);
+      turns.schedule();
+    };
+    if (!fit.isLimited(tablet)) send(refusal);
+    else fit.withLimit(tablet, (bytes_max) => send({ ...refusal, context: SNAPSHOT_FITTING, index: bytes_max }));
+  }
+
+  /** A replica has asked for a snapshot. */
+  answer(tablet: Tablet, wanted: Message): void {
+    const { fit, tablets } = this.#options;
+    if (wanted.context === SNAPSHOT_WANTED) {
+      this.#sendWholeState(tablet, wanted);
+      return;
+    }
+    void fit.bytesOf(tablet).then((bytes) => {
+      if (bytes !== null && bytes <= wanted.index && tablets.get(tablet.id) === tablet)
+        this.#sendWholeState(tablet, wanted);
+    });
   }
 
   /**
@@ -192,7 +242,7 @@ export class SnapshotTraffic {
    * replica knows to be committed, since its log may begin there. This leader need not serve for it: it may need just this
    * replica to commit the first entry of its term.
    */
-  sendWholeState(tablet: Tablet, wanted: Message): void {
+  #sendWholeState(tablet: Tablet, wanted: Message): void {
     const { raft } = tablet;
     const to = wanted.from;
     if (!raft.isLeader || tablet.damaged || !membersOf(tablet.confState).has(to)) return;
@@ -215,7 +265,7 @@ export class SnapshotTraffic {
       commit: 0,
       reject: false,
       rejectHint: 0,
-      context: 0,
+      context: wanted.context === SNAPSHOT_FITTING ? SNAPSHOT_FITTING : 0,
       entries: [],
       snapshot,
     });

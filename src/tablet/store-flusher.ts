@@ -4,12 +4,12 @@
  * Tablets take turns (flush-schedule.ts). One tablet's keys are neighbours in the store, so a tablet that is flushed rarely and with
  * many changes copies far fewer pages for each than all tablets flushed together and often.
  *
- * A flush that finds no room gives way to one of all tablets, in steps, removals first. That one waits for room, until something
- * newer is applied: it may be the removal that makes some.
+ * A flush that finds no room is followed by one of all tablets, in steps, removals first. If that finds none either, it is tried again
+ * later with what has been applied by then, which may be the removal that makes some.
  */
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
-import { gaveUpWaitingForRoom, StoreFullError } from '../storage/errors.ts';
+import { isNoRoom } from '../storage/errors.ts';
 import { FlushSet } from '../storage/flush-set.ts';
 import {
   type ByteKey,
@@ -50,6 +50,7 @@ export interface StoreFlusherOptions extends FlushScheduleOptions {
   readonly retention: LogRetention;
   /** True for the tablet that has the metadata, which is small and must go on. */
   readonly isWaitedFor: (tablet: number) => boolean;
+  /** Rejects when the log finds no room. */
   readonly whenDurable: (walBatch: number) => Promise<void>;
   readonly failed: (error: Error) => void;
 }
@@ -64,8 +65,12 @@ export class StoreFlusher {
   readonly #pace: WritePace;
   /** What all tablets were told last. */
   #told = { delay_ms: 0, hasMemory: true };
-  /** Stays true when a flush has failed. */
+  /** A flush in the background runs, or waits for room. */
   #flushing = false;
+  /** A flush has failed for another reason than room: there is none after it. */
+  #hasFailed = false;
+  /** The last flush has found no room. */
+  lacksRoom = false;
   /** Calls of `flushNow` that have not ended. No other flush queues behind them, as another such call may follow at once. */
   #urgent = 0;
   #isStarted = false;
@@ -88,7 +93,7 @@ export class StoreFlusher {
   start(): Timer {
     const { wal } = this.#options;
     // The WAL may not have recorded the last releases, and an idle tablet has no flush that would repeat them.
-    for (const [tablet, meta] of this.#flushedMeta) if (!meta.installing) wal.releaseThrough(tablet, meta.appliedIndex);
+    for (const [tablet, meta] of this.#flushedMeta) wal.releaseThrough(tablet, meta.appliedIndex);
     this.#isStarted = true;
     this.#wake();
     return {
@@ -192,7 +197,7 @@ export class StoreFlusher {
     if (due.length === 0) return;
     this.#flushing = true;
     queue
-      .run(() => this.#flushOrMakeRoom(due))
+      .runWhenRoom(() => this.#flushOrMakeRoom(due))
       .then(
         () => {
           this.#flushing = false;
@@ -200,7 +205,7 @@ export class StoreFlusher {
           this.#flushInBackground();
         },
         (error: unknown) => {
-          if (!gaveUpWaitingForRoom(error)) failed(error instanceof Error ? error : new Error(String(error)));
+          if (!isNoRoom(error)) failed(error instanceof Error ? error : new Error(String(error)));
         },
       );
   }
@@ -210,23 +215,22 @@ export class StoreFlusher {
     return this.#flushedMeta.get(tablet)?.appliedIndex ?? -1;
   }
 
-  /** Flushes these tablets before their turn. */
+  /** Flushes these tablets before their turn. Rejects when there is no room. */
   async flushNow(tablets: readonly Tablet[]): Promise<void> {
     this.#urgent += 1;
     try {
-      await this.#options.queue.run(() => (this.#isStopped ? Promise.resolve() : this.#flushOrMakeRoom(tablets)));
+      await this.#options.queue.run(() => this.#flushOrMakeRoom(tablets));
     } finally {
       this.#urgent -= 1;
       this.#schedule.keepStoreFree();
     }
   }
 
-  /** The last flush of a node that stops. There is none after one that has failed: the log has what is missing. */
+  /** The last flush of a node that stops. The log has what it leaves out. */
   async flushAll(): Promise<void> {
     const { queue, tablets } = this.#options;
     this.#isStopped = true;
     await queue.run(async () => {
-      if (this.#flushing) return;
       let changes = 0;
       const last: Tablet[] = [];
       for (const tablet of [...tablets.values()].sort((a, b) => a.overlay.cellCount - b.overlay.cellCount)) {
@@ -238,15 +242,20 @@ export class StoreFlusher {
   }
 
   async #flushOrMakeRoom(due: readonly Tablet[]): Promise<void> {
-    let isDone = await this.#flush(due, false);
-    while (!isDone && !this.#isStopped) isDone = await this.#flush(this.#options.tablets.values(), true);
+    if (this.#isStopped) return;
+    try {
+      if (!this.lacksRoom) return await this.#flush(due, false);
+    } catch (error) {
+      if (!isNoRoom(error)) throw error;
+      this.lacksRoom = true;
+    }
+    await this.#flush(this.#options.tablets.values(), true);
+    this.lacksRoom = false;
   }
 
-  /**
-   * Moves what is applied into the store, with each tablet's applied index in the same transaction. Run in the queue. False when
-   * it has given way.
-   */
-  async #flush(tablets: Iterable<Tablet>, inSteps: boolean): Promise<boolean> {
+  /** Moves what is applied into the store, with each tablet's applied index in the same transaction. Run in the queue. */
+  async #flush(tablets: Iterable<Tablet>, inSteps: boolean): Promise<void> {
+    if (this.#hasFailed) return;
     const { wal, store, counters, whenDurable } = this.#options;
     const flushed: { tablet: Tablet; set: FlushSet | null; meta: TabletMeta }[] = [];
     const before: [ByteKey, Uint8Array][] = [];
@@ -272,26 +281,20 @@ export class StoreFlusher {
       flushed.push({ tablet, set, meta });
       trailer.push([metaKey(tablet.id), encodeTabletMeta(meta)]);
     }
-    if (flushed.length === 0) return true;
-    const applied = this.#appliedSum();
-    let gaveWay = false;
-    const givesWay = (): boolean => {
-      gaveWay = !inSteps || this.#appliedSum() !== applied;
-      return gaveWay;
-    };
-    // The store must not run ahead of the log: an applied entry can be on a quorum and not yet on this disk.
-    await whenDurable(wal.flush());
-    trailer.push(logWitness(wal.durableBatch));
+    if (flushed.length === 0) return;
     // A large flush is more than one transaction: a crash between two leaves a mixture, which has to be known as one.
     const isOne = changes <= STORE_TRANSACTION_CHANGES_MAX && bytes < STORE_TRANSACTION_BYTES && ranges.length === 0;
-    if (!isOne || inSteps) await store.write([], [], before);
     try {
-      await store.write(ranges, FlushSet.entriesOf(sets), trailer, { inSteps, givesWay }, this.#paceOf(sets));
+      // The store must not run ahead of the log: an applied entry can be on a quorum and not yet on this disk.
+      await whenDurable(wal.flush());
+      trailer.push(logWitness(wal.durableBatch));
+      if (!isOne || inSteps) await store.write([], [], before);
+      await store.write(ranges, FlushSet.entriesOf(sets), trailer, inSteps, this.#paceOf(sets));
     } catch (error) {
-      if (!(error instanceof StoreFullError) || !gaveWay) throw error;
       for (const { tablet, set } of flushed) if (set !== null) tablet.overlay.abortFlush(set);
-      counters.flushesAborted += 1;
-      return false;
+      if (isNoRoom(error)) counters.flushesAborted += 1;
+      else this.#hasFailed = true;
+      throw error;
     }
     await this.#correctCaches(sets);
     counters.flushes += 1;
@@ -305,7 +308,6 @@ export class StoreFlusher {
       wal.releaseThrough(tablet.id, meta.appliedIndex);
       if (!tablet.installing) this.#options.retention.flushed(tablet, meta.appliedIndex);
     }
-    return true;
   }
 
   /** A flush that nobody waits for is spread in time, and so is the correction of the read caches. */
@@ -338,13 +340,6 @@ export class StoreFlusher {
       await new Promise<void>((resolve) => clock.after(0, resolve));
       since_ms = clock.monotonic_ms();
     }
-  }
-
-  /** Changes whenever any tablet applies an entry. */
-  #appliedSum(): number {
-    let sum = 0;
-    for (const { raft } of this.#options.tablets.values()) sum += raft.appliedIndex;
-    return sum;
   }
 
   /** What the store says until a flush that begins now has ended. */

@@ -15,13 +15,13 @@ import type { ByteKey, KeyFinder, KeyRange, OrderedStore } from '../storage/orde
 import type { Wal } from '../storage/wal.ts';
 import type { LostReplicas } from './lost-replicas.ts';
 import { type LoggedReplica, logNewReplica } from './new-replica.ts';
+import type { AfterPart, ReplicaSweeper } from './replica-sweeper.ts';
 import type { StoreFlusher } from './store-flusher.ts';
 import type { StoreQueue } from './store-queue.ts';
 import type { Tablet } from './tablet.ts';
 import type { NewReplica } from './tablet-host-options.ts';
 import { encodeTabletMeta, logWitness, metaKey, RETIRED_META } from './tablet-meta.ts';
 import type { TurnDriver } from './turn-driver.ts';
-import { wipe } from './wipe.ts';
 
 /** A tablet that has ended, with a committed entry after which its log changes no key. */
 export interface Source {
@@ -37,6 +37,9 @@ export interface SuccessionOptions {
   readonly queue: StoreQueue;
   readonly turns: TurnDriver;
   readonly flusher: StoreFlusher;
+  readonly sweeper: ReplicaSweeper;
+  /** Resolves when all that the log has been given is durable. */
+  readonly syncLog: () => Promise<void>;
   readonly lost: LostReplicas;
   readonly tablets: ReadonlyMap<number, Tablet>;
   readonly forget: (tablet: Tablet) => void;
@@ -61,11 +64,13 @@ export class Succession {
     return hasEnd;
   }
 
-  /** The successors begin with the sources' last state. False, with nothing changed, when that is not here. */
+  /** The successors begin with the sources' last state. False, with nothing changed, when that is not here. Rejects, with nothing changed either, when there is no room to flush it. */
   async inherit(sources: readonly Source[], successors: readonly NewReplica[]): Promise<boolean> {
     const { clock, wal, turns, flusher, tablets } = this.#options;
     const isWhole = (): boolean => sources.every((source) => this.hasFinalState(source));
     if (!isWhole()) return false;
+    // Before anything is logged: each attempt in vain would use up some of the log's reserve.
+    if (flusher.lacksRoom) await flusher.flushNow([]);
     const made = successors.map((successor) => logNewReplica(wal, successor));
     const logged = wal.flush();
     while (sources.some(({ id, index }) => (tablets.get(id)?.raft.appliedIndex ?? index) < index)) {
@@ -84,25 +89,20 @@ export class Succession {
 
   /** These replicas end without handing their state on. `successors` wait for snapshots, and the keys stay until those come. */
   async retire(ids: readonly number[], successors: readonly NewReplica[]): Promise<void> {
-    const { wal, turns } = this.#options;
+    const { wal, syncLog } = this.#options;
     assert(
       successors.every(({ founders }) => founders === null),
       'a founder has the state that its group begins with',
     );
     const made = successors.map((successor) => logNewReplica(wal, successor));
-    await turns.whenDurable(wal.flush());
+    await syncLog();
     await this.#replace(ids, made);
   }
 
   /** `unowned`: the key ranges that belong to no other replica of this node. */
-  async clear(unowned: (content: KeyFinder) => readonly KeyRange[], afterPart: () => Promise<void>): Promise<void> {
-    const { wal, store, queue, turns } = this.#options;
+  async clear(unowned: (content: KeyFinder) => readonly KeyRange[], afterPart: AfterPart): Promise<void> {
     const ids = [...this.retired];
-    for (const id of ids) wal.removeGroup(id);
-    await turns.whenDurable(wal.flush());
-    await wipe(store, queue, await queue.run(async () => unowned(store)), { afterPart });
-    const marks = ids.map((id): [ByteKey, null] => [metaKey(id), null]);
-    await queue.run(() => store.write([], [], marks));
+    await this.#options.sweeper.remove(ids, unowned, afterPart);
     for (const id of ids) this.retired.delete(id);
   }
 
@@ -117,7 +117,7 @@ export class Succession {
       ...ids.map((id): [ByteKey, Uint8Array] => [metaKey(id), encodeTabletMeta(RETIRED_META)]),
       ...made.map(({ id, meta }): [ByteKey, Uint8Array] => [metaKey(id), encodeTabletMeta(meta)]),
     ];
-    await queue.run(() => store.write([], [], [...metas, logWitness(wal.durableBatch)]));
+    await queue.runWhenRoom(() => store.write([], [], [...metas, logWitness(wal.durableBatch)]));
     for (const id of ids) {
       lost.removed(id);
       this.retired.add(id);

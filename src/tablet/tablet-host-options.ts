@@ -37,6 +37,8 @@ export interface TabletHostOptions {
   readonly needsAllVotes?: boolean;
   readonly tick_ms: number;
   readonly snapshotPace?: SnapshotPace | undefined;
+  /** Whether all nodes understand the request for a snapshot of a limited size (snapshot-fit.ts). */
+  readonly mayLimitSnapshots: () => boolean;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Followers of this tablet are waited for, so that they hear of a commit at once and not with the next entries. */
@@ -104,7 +106,7 @@ export interface HostCounters {
   turns: number;
   proposals: number;
   flushes: number;
-  /** Given up for want of room, for a flush in steps or one with newer removals. */
+  /** Given up for want of room. */
   flushesAborted: number;
   flushedChanges: number;
   /** Log entries sent to followers from the disk. */

@@ -7,6 +7,9 @@
  *   store-flusher     from the overlays into the store, tablet by tablet
  *   log-retention     the log that lagging replicas need, in memory and on disk
  *   snapshot-traffic  whole states, in and out
+ *   replica-sweeper   empties replicas
+ *   stuck-tails       keeps entries that cannot commit from holding the WAL
+ *   disk-room, room-waits   whether the disk is full, and what waits for room
  *   succession        from the replicas of tablets that were split or merged to their successors
  *   replica-factory, recovered-state   what a replica begins with
  */
@@ -17,7 +20,7 @@ import type { Logger } from '../base/log.ts';
 import type { Slab } from '../base/slab.ts';
 import { newMessage } from '../raft/messages.ts';
 import { type Message, MessageType, type ReplicaId } from '../raft/types.ts';
-import { type DamagedError, gaveUpWaitingForRoom } from '../storage/errors.ts';
+import { type DamagedError, isNoRoom } from '../storage/errors.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
 import { encodeConfState } from './conf-state-codec.ts';
 import { contradicts, hasForgotten, type LostReplica, lostReplicas } from './damage.ts';
@@ -34,24 +37,29 @@ import { readRaftFrame } from './raft-frame.ts';
 import { isInLog, type RaftState, recoveredState, withAppliedEntries } from './recovered-state.ts';
 import { ReplicaFactory } from './replica-factory.ts';
 import { nodeOf } from './replica-id.ts';
+import { type AfterPart, ReplicaSweeper } from './replica-sweeper.ts';
 import type { RequestBatch } from './request-batch.ts';
+import { RoomWaits } from './room-waits.ts';
+import { SnapshotFit } from './snapshot-fit.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
-import { SNAPSHOT_WANTED, SnapshotTraffic } from './snapshot-traffic.ts';
+import { asksForSnapshot, SnapshotTraffic } from './snapshot-traffic.ts';
 import { StoreFlusher } from './store-flusher.ts';
 import { StoreQueue } from './store-queue.ts';
 import { StoreScrubber } from './store-scrubber.ts';
+import { StuckTails } from './stuck-tails.ts';
 import { Succession } from './succession.ts';
 import type { Tablet } from './tablet.ts';
 import type { HostCounters, NewReplica, TabletHostOptions } from './tablet-host-options.ts';
 import { encodeTabletMeta, logWitness, metaKey, readMetas, type TabletMeta } from './tablet-meta.ts';
 import { Ticker } from './ticker.ts';
 import { TurnDriver } from './turn-driver.ts';
-import { wipe } from './wipe.ts';
 
 export type { NewReplica, TabletHostEvents, TabletHostOptions } from './tablet-host-options.ts';
 
 /** Above the largest entry that a frame takes. */
 const AMPLE_ENTRY_BYTES = 2 ** 31;
+/** Longer than two looks at the disk are apart. */
+const EXHAUSTED_SILENCE_MS = 600;
 
 export class TabletHost {
   readonly clock: Clock;
@@ -77,7 +85,11 @@ export class TabletHost {
   readonly #log: Logger;
   readonly #tablets = new Map<number, Tablet>();
   readonly #early = new EarlyMessages();
-  readonly #storeQueue = new StoreQueue();
+  readonly #waits = new RoomWaits();
+  readonly #storeQueue = new StoreQueue(this.#waits);
+  readonly #sweeper: ReplicaSweeper;
+  readonly #fit: SnapshotFit;
+  readonly #tails: StuckTails;
   readonly #senders: SnapshotSender;
   readonly #turns: TurnDriver;
   readonly #ticker: Ticker;
@@ -155,7 +167,20 @@ export class TabletHost {
     const flusher = this.#flusher;
     this.#scrubber = new StoreScrubber({ ...options, tablets, counters, damaged });
     this.#factory = new ReplicaFactory({ ...options, support: this.#ticker }, turns, this.#retention);
+    const syncLog = (): Promise<void> => this.#syncLog();
+    const sweeper = new ReplicaSweeper({ wal, store, queue, tablets, syncLog });
+    this.#sweeper = sweeper;
+    this.#tails = new StuckTails({ clock, wal, tablets, freeBytes: () => this.#room.spareBytes });
+    const isFull = (): boolean => this.#room.isFull;
+    const changed = (): void => {
+      this.#judgeRoom();
+      events.roomChanged?.();
+    };
+    this.#fit = new SnapshotFit({ ...options, isFull, roomBytes: () => this.#room.roomBytes, changed });
     this.#snapshots = new SnapshotTraffic({
+      sweeper,
+      fit: this.#fit,
+      isFull,
       tablets,
       wal,
       store,
@@ -182,12 +207,15 @@ export class TabletHost {
       turns,
       flusher,
       tablets,
+      sweeper,
+      syncLog,
       lost: this.#lost,
       forget: (tablet) => this.#forget(tablet),
       add: (made, needsAllVotes) => this.#addNew(made, needsAllVotes),
     });
     this.#room = new DiskRoom({
       ...options,
+      waits: this.#waits,
       waitingBytes: () => this.#flusher.waitingBytes,
       looked: () => this.#judgeRoom(),
       changed: () => events.roomChanged?.(),
@@ -211,17 +239,27 @@ export class TabletHost {
     for (const tablet of this.#tablets.values()) tablet.abandon();
     this.#turns.runCompletions();
     this.#senders.abortAll();
+    this.#sweeper.stop();
     this.waitNoMore();
     await this.#retention.stop();
     await this.#flusher.flushAll().catch((error: unknown) => {
-      if (!gaveUpWaitingForRoom(error)) throw error;
+      if (!isNoRoom(error)) throw error;
     });
   }
 
   /** The node is about to stop: whatever waits for room on the disk, now or later, rejects instead. */
   waitNoMore(): void {
-    this.#options.store.waitNoMore?.();
-    this.#turns.waitNoMore();
+    this.#waits.giveUp();
+  }
+
+  /** Repeats `attempt` for as long as it finds no room on the disk. */
+  whenRoom<T>(attempt: () => Promise<T>): Promise<T> {
+    return this.#waits.retry(attempt);
+  }
+
+  #syncLog(): Promise<void> {
+    const batch = this.#options.wal.flush();
+    return this.#waits.retry(() => this.#turns.whenDurable(batch));
   }
 
   /** Log entries that the store has and that are kept for lagging replicas. */
@@ -236,7 +274,7 @@ export class TabletHost {
 
   /** What more replicas could take, on the disk and within the store. */
   get roomBytes(): number {
-    return this.#room.isFull ? 0 : this.#room.spareBytes + (this.#options.store.reusableBytes?.() ?? 0);
+    return this.#isFull ? 0 : this.#room.roomBytes;
   }
 
   /** See `Ticker.asleepSince`. */
@@ -250,7 +288,11 @@ export class TabletHost {
 
   /** Why this node takes no writes: its disk is full. Empty while it is not. */
   get fullReason(): string {
-    return this.#room.reason;
+    return this.#room.reason || this.#fit.reason;
+  }
+
+  get #isFull(): boolean {
+    return this.fullReason !== '';
   }
 
   /** Other nodes whose disks are full, as they say. */
@@ -266,7 +308,7 @@ export class TabletHost {
   #judgeRoom(): void {
     // While no disk is full, all tablets are told the same.
     const entryBytesMax = Math.min(this.#room.entryBytesMax, AMPLE_ENTRY_BYTES);
-    const judged = this.#room.isFull || this.#fullNodes.size > 0 ? '' : String(entryBytesMax);
+    const judged = this.#isFull || this.#fullNodes.size > 0 ? '' : String(entryBytesMax);
     if (judged !== '' && judged === this.#judged) return;
     this.#judged = judged;
     for (const tablet of this.#tablets.values()) {
@@ -274,15 +316,30 @@ export class TabletHost {
         ? this.#room.takes(1, Leaves.metadata)
         : this.#room.takes(1, Leaves.write) && this.#majorityHasRoom(tablet);
       tablet.entryBytesMax = entryBytesMax;
+      if (this.#room.isExhausted) this.#withholdVotes(tablet);
     }
+  }
+
+  /** Renewed at every look at the disk. */
+  #withholdVotes(tablet: Tablet): void {
+    const now_ms = this.clock.monotonic_ms();
+    tablet.withholdVotes(Math.max(tablet.votesWithheldUntil_ms, now_ms + EXHAUSTED_SILENCE_MS), now_ms);
+    this.#ticker.stir(tablet);
   }
 
   #majorityHasRoom({ confState }: Tablet): boolean {
     const isFull = (replica: ReplicaId): boolean =>
-      nodeOf(replica) === this.#options.node ? this.#room.isFull : this.#fullNodes.has(nodeOf(replica));
+      nodeOf(replica) === this.#options.node ? this.#isFull : this.#fullNodes.has(nodeOf(replica));
     const hasMajority = (voters: readonly ReplicaId[]): boolean =>
       voters.length === 0 || voters.filter((voter) => !isFull(voter)).length * 2 > voters.length;
     return hasMajority(confState.voters) && hasMajority(confState.votersOutgoing);
+  }
+
+  #hasNoRoomFor(tablet: Tablet, message: Message): boolean {
+    // A leader has to hear of its successor.
+    if (this.#room.isExhausted && !tablet.raft.isLeader)
+      return message.term > tablet.raft.term || message.entries.length > 0;
+    return message.type === MessageType.append && !this.#takes(tablet, bytesOf(message));
   }
 
   /** Whether a follower has room for entries. While a majority is full, its leader proposes nothing but removals. */
@@ -308,9 +365,9 @@ export class TabletHost {
       assert(!this.#tablets.has(replica.id) && !this.lost.has(replica.id), 'a node has one replica of a tablet');
       return logNewReplica(wal, replica);
     });
-    await this.#turns.whenDurable(wal.flush());
+    await this.#syncLog();
     const metas = made.map(({ id, meta }): [ByteKey, Uint8Array] => [metaKey(id), encodeTabletMeta(meta)]);
-    await this.#storeQueue.run(() => store.write([], [], [...metas, logWitness(wal.durableBatch)]));
+    await this.#storeQueue.runWhenRoom(() => store.write([], [], [...metas, logWitness(wal.durableBatch)]));
     for (const each of made) this.#addNew(each);
   }
 
@@ -327,24 +384,17 @@ export class TabletHost {
     const tablet = this.#tablets.get(id);
     if (tablet === undefined) return;
     await this.#flusher.flushNow([tablet]).catch((error: Error) => {
-      if (!gaveUpWaitingForRoom(error)) this.#options.events.failed(error);
+      if (!isNoRoom(error)) this.#options.events.failed(error);
     });
   }
 
   /** Removes a replica with its data, lost or not. `rangesOf`: by the metadata that says so, since a later one may lack the tablet. */
-  async remove(id: number, rangesOf = this.#options.rangesOf, afterPart?: () => Promise<void>): Promise<void> {
+  async remove(id: number, rangesOf = this.#options.rangesOf, afterPart?: AfterPart): Promise<void> {
     const tablet = this.#tablets.get(id);
     const isLost = this.lost.has(id);
     if (tablet === undefined && !isLost) return;
-    const { wal, store } = this.#options;
     if (tablet !== undefined) this.#forget(tablet);
-    // The log first: what a crash in between leaves is a replica that the log does not know, and that is removed again.
-    wal.removeGroup(id);
-    await this.#turns.whenDurable(wal.flush());
-    const ranges = await this.#storeQueue.run(async () => rangesOf(id, store));
-    assert(ranges !== null, 'a replica is removed because the metadata says so');
-    await wipe(store, this.#storeQueue, ranges, { afterPart });
-    await this.#storeQueue.run(() => store.write([], [], [[metaKey(id), null]]));
+    await this.#sweeper.remove([id], (content) => rangesOf(id, content), afterPart);
     this.#lost.removed(id);
     if (isLost) this.#snapshots.expectRebuild(id);
   }
@@ -384,6 +434,7 @@ export class TabletHost {
     this.#tablets.delete(tablet.id);
     this.#flusher.remove(tablet.id);
     this.#snapshots.abort(tablet.id);
+    this.#fit.forget(tablet);
     tablet.abandon();
     tablet.overlay.close();
   }
@@ -406,8 +457,8 @@ export class TabletHost {
       this.#snapshots.whileInstalling(tablet, message);
       return;
     }
-    if (message.type === MessageType.appendResponse && message.reject && message.context === SNAPSHOT_WANTED) {
-      this.#snapshots.sendWholeState(tablet, message);
+    if (asksForSnapshot(message)) {
+      this.#snapshots.answer(tablet, message);
       return;
     }
     if (hasForgotten(tablet, message)) {
@@ -419,8 +470,11 @@ export class TabletHost {
       return;
     }
     if (message.type === MessageType.append) tablet.leaderCommit = message.commit;
-    // Sent again with the next heartbeats, and written when there is room.
-    if (message.type === MessageType.append && !this.#takes(tablet, bytesOf(message))) return;
+    if (this.#hasNoRoomFor(tablet, message)) {
+      // Sent again with the next heartbeats, and written when there is room.
+      if (this.#room.isFull) this.#snapshots.foundNoRoom(tablet, message);
+      return;
+    }
     tablet.raft.step(message);
     this.markDirty(tablet);
   }
@@ -464,7 +518,7 @@ export class TabletHost {
 
   /** Another node offers the content of a snapshot. Null refuses it. */
   receiveSnapshot(from: number, header: Buffer): SnapshotSink | null {
-    return this.#room.isFull ? null : this.#snapshots.receive(from, header);
+    return this.#snapshots.receive(from, header);
   }
 
   get requests(): RequestBatch {
@@ -483,6 +537,7 @@ export class TabletHost {
     this.#ticker.tick();
     this.#lost.tick();
     this.#senders.tick();
+    this.#tails.tick();
     this.#options.wal.settle();
   }
 

@@ -73,7 +73,6 @@ export class TurnDriver implements TabletHostLink {
   #waiting: Waiting[] = [];
   #waitingHead = 0;
   #waiters: { batch: number; resolve: () => void; reject: (error: Error | null) => void }[] = [];
-  #waitsForRoom = true;
   #completions: TabletOperation[] = [];
   #outcomes: Outcome[] = [];
   /** Answers that are held back, by the timer that will give them. */
@@ -150,7 +149,7 @@ export class TurnDriver implements TabletHostLink {
     this.clock.endOfTurn(this.#turn);
   }
 
-  /** For work outside the hot path that has to come after a WAL batch. */
+  /** For work outside the hot path that has to come after a WAL batch. Rejects with `WalFullError` when the log finds no room. */
   whenDurable(batch: number): Promise<void> {
     if (this.#wal.durableBatch >= batch) return Promise.resolve();
     return new Promise((resolve, reject) => {
@@ -159,14 +158,8 @@ export class TurnDriver implements TabletHostLink {
     });
   }
 
-  /** From now on `whenDurable` rejects with `WalFullError` where it would wait for room on the disk. */
-  waitNoMore(): void {
-    this.#waitsForRoom = false;
-    this.#rejectIfStalled();
-  }
-
   #rejectIfStalled(): void {
-    if (this.#waitsForRoom || !this.#wal.isStalled) return;
+    if (!this.#wal.isStalled) return;
     for (const { reject } of this.#waiters.splice(0)) reject(this.#wal.spaceError);
   }
 

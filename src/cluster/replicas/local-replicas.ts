@@ -1,7 +1,7 @@
 /** Makes and removes this node's replicas as the metadata says, one after the other. */
 import type { Logger } from '../../base/log.ts';
 import type { ReplicaId } from '../../raft/types.ts';
-import { gaveUpWaitingForRoom } from '../../storage/errors.ts';
+import { isNoRoom } from '../../storage/errors.ts';
 import type { NewReplica, TabletHost } from '../../tablet/tablet-host.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
 import { rangesOf } from '../routing/slot-table.ts';
@@ -32,9 +32,11 @@ export class LocalReplicas {
     this.#queued = true;
     this.#tail = this.#tail.then(() => {
       this.#queued = false;
-      return this.#run(host, self, metadata, changed).catch((error: unknown) => {
-        if (!gaveUpWaitingForRoom(error)) this.#failed(error instanceof Error ? error : new Error(String(error)));
-      });
+      return host
+        .whenRoom(() => this.#run(host, self, metadata, changed))
+        .catch((error: unknown) => {
+          if (!isNoRoom(error)) this.#failed(error instanceof Error ? error : new Error(String(error)));
+        });
     });
   }
 
@@ -50,11 +52,17 @@ export class LocalReplicas {
     let isOvertaken = false;
     // A tablet that is split is frozen until its successors are here, and a wipe may take minutes.
     const afterPart = async (): Promise<void> => {
-      if (this.#queued && (await new RetiredReplicas(host, self, newest()).inherit(changed))) isOvertaken = true;
+      if (!this.#queued) return;
+      const inherited = (): void => {
+        isOvertaken = true;
+        changed();
+      };
+      await new RetiredReplicas(host, self, newest()).inherit(inherited).catch(unlessNoRoom);
     };
     const retired = new RetiredReplicas(host, self, metadata);
-    await retired.replace(changed);
-    await retired.clear(afterPart);
+    // A source that finds no room for its last flush must not hold up the removals, which make some.
+    const noRoom = await retired.replace(changed).then(() => null, unlessNoRoom);
+    if (noRoom === null) await retired.clear(afterPart);
     const unwanted = this.#unwanted(host, metadata);
     for (const id of unwanted) {
       if (isOvertaken) break;
@@ -62,6 +70,7 @@ export class LocalReplicas {
       this.#log.info({ tablet: id }, `removing ${what}`);
       await host.remove(id, (_, content) => rangesOf(metadata, id, content), afterPart);
     }
+    if (noRoom !== null) throw noRoom;
     // The replicas are ahead of this metadata now. The run that is queued does the rest.
     if (isOvertaken) return changed();
     const missing: NewReplica[] = [];
@@ -101,6 +110,11 @@ export class LocalReplicas {
     };
     return [...lost, ...host.all()].filter(isUnwanted).map(({ id }) => id);
   }
+}
+
+function unlessNoRoom(error: unknown): Error {
+  if (!isNoRoom(error)) throw error;
+  return error;
 }
 
 function isWanted(record: TabletRecord, replica: ReplicaId): boolean {

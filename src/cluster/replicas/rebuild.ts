@@ -5,7 +5,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { type ErrorCode, FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
-import { gaveUpWaitingForRoom } from '../../storage/errors.ts';
+import { isNoRoom } from '../../storage/errors.ts';
 import type { OrderedStore } from '../../storage/ordered-store.ts';
 import { generationOf, nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
@@ -109,7 +109,7 @@ export class Rebuild {
 
   #giveUp(error: unknown): void {
     if (error instanceof FolkmootError && error.code === 'NODE_REMOVED') this.#options.removed(error);
-    else if (!gaveUpWaitingForRoom(error)) this.#options.failed(asError(error));
+    else if (!isNoRoom(error)) this.#options.failed(asError(error));
   }
 
   /** Every lost replica is out of its group and gone: a store that was put aside holds nothing that anybody needs. */

@@ -35,15 +35,9 @@ export class RetiredReplicas {
     this.#founder = replicaId(self, 1);
   }
 
-  /** Hands their state on where it is whole, and says whether there was any. Nothing else is touched. */
-  async inherit(changed: () => void): Promise<boolean> {
-    let hasInherited = false;
-    for (const records of this.#successorsOf(this.#retiredHere())) {
-      if (!(await this.#inherit(records))) continue;
-      hasInherited = true;
-      changed();
-    }
-    return hasInherited;
+  /** Hands their state on where it is whole, and calls `changed` each time. Nothing else is touched. */
+  async inherit(changed: () => void): Promise<void> {
+    for (const records of this.#successorsOf(this.#retiredHere())) if (await this.#inherit(records)) changed();
   }
 
   /** Hands their state on, or retires them. `changed` is called after each step. */

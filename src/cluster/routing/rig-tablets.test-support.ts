@@ -132,6 +132,7 @@ export async function startHost(
     },
     silentUntil_ms: 0,
     tick_ms: 50,
+    mayLimitSnapshots: () => true,
     electionTicks: 3,
     heartbeatTicks: 10,
     isWaitedFor: () => false,

@@ -1,0 +1,136 @@
+import { expect, it } from 'vitest';
+import { ConfChangeType } from '../raft/types.ts';
+import { Outcome, Probe, put, Rig, type Station, TABLET } from './host-rig.test-support.ts';
+import { replicaId } from './replica-id.ts';
+
+const VALUE = 'v'.repeat(4_000);
+const KEYS = 60;
+const SMALL_STORE_BYTES = (KEYS / 3) * VALUE.length;
+
+const deleteAll = (): Probe => new Probe((transaction) => void transaction.deleteRange('k', 'l'));
+
+async function writeKeys(rig: Rig, leader: Station): Promise<void> {
+  for (let n = 0; n < KEYS; n++) expect((await rig.run(leader, put(`k${n}`, VALUE))).outcome).toBe(Outcome.done);
+}
+
+/** Station 3 has no room for most of what the others have committed, in its store or its log. */
+async function withFullFollower(rig: Rig): Promise<{ leader: Station; small: Station }> {
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  small.store.capacity = SMALL_STORE_BYTES;
+  small.disk.capacity = 2 * 64 * 1024;
+  await rig.run(leader, put('a', 'kept'));
+  await writeKeys(rig, leader);
+  await rig.until(() => small.host.fullReason !== '');
+  expect(small.tablet.raft.lastIndex).toBeLessThan(leader.tablet.raft.commitIndex);
+  return { leader, small };
+}
+
+it.each([
+  ['has the log that it lacks', 64 * 1024 * 1024],
+  ['has that log no more', 1_024],
+])(
+  'a full follower keeps its state until the data is deleted, then catches up: the leader %s',
+  async (_, retainedLogBytes) => {
+    const rig = new Rig(3, { retainedLogBytes });
+    const { leader, small } = await withFullFollower(rig);
+    await rig.pass(3_000);
+    expect([small.tablet.installing, rig.appliedAt(3, 'k0')]).toEqual([false, VALUE]);
+
+    await rig.run(leader, deleteAll());
+    await rig.until(() => small.host.fullReason === '');
+    rig.crash(2);
+    expect((await rig.run(leader, put('b', 'new'))).outcome).toBe(Outcome.done);
+    rig.crash(3);
+    await rig.start(small);
+    await rig.until(() => rig.appliedAt(3, 'b') === 'new');
+    expect([rig.appliedAt(3, 'a'), rig.appliedAt(3, 'k0'), small.failures]).toEqual(['kept', undefined, []]);
+  },
+);
+
+it('a full follower names no limit to a cluster that would not understand it', async () => {
+  const rig = new Rig(3, { mayLimitSnapshots: false });
+  const { leader } = await withFullFollower(rig);
+  await rig.run(leader, deleteAll());
+  await rig.pass(3_000);
+  expect(rig.snapshotsOpened).toBe(0);
+});
+
+it('a replica is removed while its flush has no room, and the node is full no more', async () => {
+  const rig = new Rig(3);
+  const { small } = await withFullFollower(rig);
+  await rig.until(() => small.host.counters.flushesAborted > 0);
+  const removed = small.host.remove(TABLET);
+  await rig.until(() => small.host.fullReason === '');
+  await removed;
+  expect(small.store.count('a', 'z')).toBe(0);
+});
+
+it('a snapshot without room leaves nothing behind, and is sent again only when it fits', async () => {
+  const rig = new Rig(2);
+  await rig.found([1]);
+  const leader = await rig.elect(1);
+  await writeKeys(rig, leader);
+  await rig.run(leader, put('a', 'kept'));
+  const small = rig.station(2);
+  small.store.capacity = SMALL_STORE_BYTES;
+  const replica = replicaId(2, 1);
+  void small.host.create([{ id: TABLET, replica, founders: null }]);
+  await rig.until(() => small.host.get(TABLET) !== undefined);
+  leader.tablet.proposeConfChange({ transition: 'auto', changes: [{ type: ConfChangeType.addLearner, replica }] });
+  await rig.until(() => small.tablet.installing);
+  await rig.pass(3_000);
+  const opened = rig.snapshotsOpened;
+  await rig.pass(3_000);
+  expect([rig.snapshotsOpened, small.store.count('a', 'z'), small.host.fullReason]).toEqual([opened, 0, '']);
+
+  await rig.run(leader, deleteAll());
+  await rig.until(() => rig.appliedAt(2, 'a') === 'kept');
+});
+
+it('a node counts as full while it has no room for the state of a voter', async () => {
+  const rig = new Rig(3, { retainedLogBytes: 1_024 });
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  small.store.capacity = SMALL_STORE_BYTES;
+  rig.partition([1, 2], [3]);
+  await writeKeys(rig, leader);
+  await rig.until(() => leader.tablet.raft.firstIndex > KEYS);
+  rig.heal();
+  await rig.until(() => small.host.fullReason.includes('no room for a copy of tablet'));
+  expect(small.host.roomBytes).toBe(0);
+
+  small.store.capacity = Number.POSITIVE_INFINITY;
+  await rig.until(() => rig.appliedAt(3, `k${KEYS - 1}`) === VALUE);
+  expect(small.host.fullReason).toBe('');
+});
+
+it('elections do not use up the log of a full follower, which needs its end to get out', async () => {
+  const rig = new Rig(3);
+  const { small } = await withFullFollower(rig);
+  for (let n = 0; n < 30; n++) {
+    const heir = rig.station(3 - rig.leader().node);
+    rig.leader().tablet.transferLeadership(replicaId(heir.node, 1));
+    await rig.until(() => heir.tablet.serving);
+    await rig.pass(100);
+  }
+  await rig.run(rig.leader(), deleteAll());
+  await rig.until(() => small.host.fullReason === '');
+  await rig.run(rig.leader(), put('b', 'new'));
+  await rig.until(() => rig.appliedAt(3, 'b') === 'new');
+});
+
+it('a full leader does not use up its reserve between two looks at the disk', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  leader.store.capacity = 0;
+  leader.disk.capacity = 2 * 64 * 1024;
+  let outcome: Outcome = Outcome.done;
+  for (let n = 0; outcome === Outcome.done; n++)
+    outcome = (await rig.run(leader, put(`k${n}`, VALUE))).outcome as Outcome;
+  expect(outcome).toBe(Outcome.full);
+  expect(leader.wal?.roomBytes).toBeGreaterThan(8 * 1024);
+});
