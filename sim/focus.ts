@@ -18,6 +18,7 @@ export const FOCUS_NAMES = [
   'zones',
   'placement',
   'reshapes',
+  'filling',
   ...PARTS,
 ] as const;
 /** Those whose seeds are expensive come a quarter as often. */
@@ -38,6 +39,7 @@ const ROTATION = [
   'growth',
   'zones',
   'reshapes',
+  'filling',
 ] as const;
 export type FocusName = (typeof FOCUS_NAMES)[number];
 
@@ -57,6 +59,8 @@ export interface Focus {
   readonly changesPlacement?: true;
   /** Addresses change, and a clock is far off. */
   readonly changesMachines?: true;
+  /** Data fills the disks, and is deleted (faults/filling.ts). */
+  readonly fillsDisks?: true;
 }
 
 export function focusOf(seed: number): Focus {
@@ -92,6 +96,9 @@ function doorFocus(door: Swarm['door']): Focus {
     reshapes: 0.6,
   };
 }
+
+const MIB = 1024 * 1024;
+const ONE_SMALL_DISK = [2, 1_024, 1_024, 1_024, 1_024].map((size) => size * MIB);
 
 const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   anything: { shape: () => ({}), kinds: [], otherShare: 0.35, reshapes: 0.5 },
@@ -152,6 +159,25 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     otherShare: 0.1,
     damageShare: 0.3,
     reshapes: 1,
+  },
+  filling: {
+    shape: (prng) => ({
+      ...small(prng, [1, 3, 3, 4, 4, 5, 5]),
+      tablets: prng.pick([3, 5]),
+      clients: 2,
+      // The first disk fills, or two, or all.
+      disk_bytes: prng.pick([ONE_SMALL_DISK, ONE_SMALL_DISK, [2 * MIB, 2.5 * MIB, 1_024 * MIB], [2 * MIB]]),
+      walSegment_bytes: 512 * 1024,
+      block_bytes: 512,
+      inFlightBytesMax: 64 * 1024,
+      window_bytes: 1024 * 1024,
+      flushInterval_ms: prng.pick([100, 300]),
+      balanceAfter_ms: prng.pick([0, 500]),
+    }),
+    kinds: ['crash', 'crashAtChange', 'transfer', 'drain'],
+    otherShare: 0,
+    damageShare: 0,
+    fillsDisks: true,
   },
   links: {
     shape: (prng) => ({

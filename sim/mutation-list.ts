@@ -1,5 +1,6 @@
 /** Ways to break the code on purpose: each is a textual edit of the sources. sim/mutations.md says what catches each. */
 import { BATCH_MUTATIONS } from './batch-mutations.ts';
+import { DISK_MUTATIONS } from './disk-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { PLACEMENT_MUTATIONS } from './placement-mutations.ts';
@@ -15,6 +16,7 @@ const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
   ...ORDER_MUTATIONS,
+  ...DISK_MUTATIONS,
   ...RESHAPE_MUTATIONS,
   {
     name: 'cache-keeps-a-written-key',
@@ -244,10 +246,9 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'snapshots',
     edits: [
       {
-        file: 'src/tablet/snapshot-installer.ts',
-        find: '      await store.write([], [], [[metaKey, metaWhileInstalling]]);\n      const wiped = ranges();',
-        replace:
-          '      const wiped = ranges();\n      await store.write(wiped ?? [], [], [[metaKey, metaWhileInstalling]]);',
+        file: 'src/tablet/replica-sweeper.ts',
+        find: 'await store.write([], [], [[metaKey(tablet.id),',
+        replace: 'await store.write(tablet.ranges(store) ?? [], [], [[metaKey(tablet.id),',
       },
     ],
   },
@@ -441,12 +442,14 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'flushes-after-a-failed-flush',
     focus: 'disks',
-    edits: [{ file: 'src/tablet/store-flusher.ts', find: '      if (this.#flushing) return;', replace: '' }],
+    edits: [
+      { file: 'src/tablet/store-flusher.ts', find: 'if (set !== null) tablet.overlay.abortFlush(set);', replace: ';' },
+    ],
   },
   {
     name: 'snapshot-keeps-old-keys',
     focus: 'snapshots',
-    edits: [{ file: 'src/tablet/snapshot-installer.ts', find: 'return wiped;', replace: 'return [];' }],
+    edits: [{ file: 'src/tablet/replica-sweeper.ts', find: 'return tablet.ranges(store);', replace: 'return [];' }],
   },
   {
     name: 'install-forgotten-at-a-restart',

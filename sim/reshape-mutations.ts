@@ -80,8 +80,8 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/tablet/succession.ts',
-        find: 'await wipe(store, queue, await queue.run(async () => unowned(store)), { afterPart });',
-        replace: '',
+        find: 'sweeper.remove(ids, unowned, afterPart)',
+        replace: 'sweeper.remove(ids, () => [], afterPart)',
       },
     ],
   },

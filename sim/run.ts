@@ -7,6 +7,7 @@ import type { LogFields } from '../src/base/log.ts';
 import { Prng } from '../src/base/prng.ts';
 import { SimWorld } from './cluster/sim-world.ts';
 import type { Fault } from './faults/fault.ts';
+import { Filling } from './faults/filling.ts';
 import { Injector } from './faults/injector.ts';
 import { describeFault, drawSchedule } from './faults/schedule.ts';
 import { focusOf } from './focus.ts';
@@ -132,6 +133,8 @@ class Run {
     world.start();
     this.#injector.start();
     if (hasBackup(this.#options.seed)) new BackupLoad(world, this.#prng.fork()).start();
+    const filling = focusOf(this.#options.seed).fillsDisks ? new Filling(world, this.#prng.fork()) : null;
+    filling?.start();
     world.run(swarm.faultsFrom_ms + swarm.safety_ms);
     world.run(Math.max(world.scheduler.now_ms, this.#injector.calmUntil_ms));
     const { vanished } = this.#injector;
@@ -140,7 +143,12 @@ class Run {
       this.#converge(`machine ${vanished.number} has vanished`, whyLeaderless, ELECTION_MS);
     }
     this.#injector.heal(new Set());
+    filling?.finish();
     this.#converge('everything has healed');
+    if (filling !== null) {
+      filling.strandTablet();
+      this.#converge('a tablet has its majority back');
+    }
     this.#injector.operatorsRest = true;
     this.#askEverySlot();
     world.doors?.finish();

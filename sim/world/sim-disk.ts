@@ -40,7 +40,12 @@ export class SimDisk {
   observer: DiskObserver | null = null;
   /** Called before each call that changes something: crash points. */
   onChange: (() => void) | null = null;
+  /** Another program has taken all that is free. */
   isFull = false;
+  /** An operator may enlarge it. */
+  size_bytes = Number.POSITIVE_INFINITY;
+  /** What the store's file takes of it. */
+  storeBytes = (): number => 0;
   /** Durable writes that are to fail with EIO. */
   failWrites = 0;
   /** A fault of this disk was met by a process; the process may end by it. */
@@ -61,6 +66,13 @@ export class SimDisk {
     this.#scheduler = scheduler;
     this.#prng = prng;
     this.#shape = shape;
+  }
+
+  get freeBytes(): number {
+    if (this.isFull) return 0;
+    let used = this.storeBytes();
+    for (const { data } of this.files.values()) used += data.length;
+    return Math.max(0, this.size_bytes - used);
   }
 
   forProcess(lane: Lane): Disk {
@@ -249,7 +261,7 @@ export class SimDisk {
 
   #create(path: string, size: number): void {
     if (this.files.has(path)) throw failure('EEXIST');
-    if (this.isFull) throw failure('ENOSPC');
+    if (this.isFull || size > this.freeBytes) throw failure('ENOSPC');
     this.files.set(path, { data: Buffer.alloc(size), writing: null });
   }
 

@@ -2,18 +2,15 @@
  * The ordered store of a simulated machine, with the crash behaviour of LMDB as the node opens it: a write is one or more
  * transactions, visible one after the other, durable some time later; a crash falls back to a transaction that was visible,
  * never behind the last one that `write` vouched for, and never to a part of one.
+ *
+ * Its file grows into the machine's disk and never shrinks: what deletions free is used again by later puts. Deletions and the
+ * records of replicas live on a reserve, and fail only while another program has filled the disk.
  */
 import type { Prng } from '../../src/base/prng.ts';
 import { StoreDamagedError, StoreFullError } from '../../src/storage/errors.ts';
-import type {
-  ByteKey,
-  KeyRange,
-  OrderedStore,
-  StoreChange,
-  Visitor,
-  WhenFull,
-} from '../../src/storage/ordered-store.ts';
+import type { ByteKey, KeyRange, OrderedStore, StoreChange, Visitor } from '../../src/storage/ordered-store.ts';
 import { EventKind, type Lane, type Scheduler } from './scheduler.ts';
+import type { SimDisk } from './sim-disk.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
 type Change = readonly [ByteKey, Uint8Array | null];
@@ -26,16 +23,8 @@ export interface StoreShape {
   readonly changes_max: number;
 }
 
-/** How the store of one process waits for room. */
-interface Room {
-  whenFull?: WhenFull | undefined;
-  error: Error | null;
-  isWaitedFor: boolean;
-  tryAgain: () => void;
-}
-
 export class SimStore {
-  isFull = false;
+  fileBytes = 0;
   onChange: (() => void) | null = null;
   /** A value has become visible. */
   onPut: (key: ByteKey, value: Buffer) => void = () => undefined;
@@ -43,6 +32,9 @@ export class SimStore {
   readonly #scheduler: Scheduler;
   readonly #prng: Prng;
   readonly #shape: StoreShape;
+  readonly #disk: Pick<SimDisk, 'isFull' | 'freeBytes'>;
+  /** Of the keys and values that are visible. */
+  #usedBytes = 0;
   readonly #durable = new Map<ByteKey, Buffer>();
   #visible = new SortedKeys();
   /** Values that have rotted, by where they are: durable, and as a process sees them. */
@@ -51,7 +43,8 @@ export class SimStore {
   /** Visible and not yet durable, oldest first. */
   #transactions: (readonly Change[])[] = [];
 
-  constructor(scheduler: Scheduler, prng: Prng, shape: StoreShape) {
+  constructor(scheduler: Scheduler, prng: Prng, shape: StoreShape, disk: Pick<SimDisk, 'isFull' | 'freeBytes'>) {
+    this.#disk = disk;
     this.#scheduler = scheduler;
     this.#prng = prng;
     this.#shape = shape;
@@ -76,6 +69,7 @@ export class SimStore {
   lose(): void {
     this.#durable.clear();
     this.#rotten.clear();
+    this.fileBytes = 0;
     this.crash();
   }
 
@@ -92,17 +86,9 @@ export class SimStore {
   }
 
   forProcess(lane: Lane): OrderedStore {
-    const room: Room = { error: null, isWaitedFor: true, tryAgain: () => undefined };
     return {
-      get spaceError() {
-        return room.error;
-      },
-      tryAgain: () => room.tryAgain(),
-      waitNoMore: () => {
-        room.isWaitedFor = false;
-        room.tryAgain();
-      },
-      freeBytes: () => Promise.resolve(this.isFull ? 0 : Number.POSITIVE_INFINITY),
+      freeBytes: () => Promise.resolve(this.#disk.freeBytes),
+      reusableBytes: () => (this.#disk.isFull ? 0 : this.fileBytes - this.#usedBytes),
       damagedKeys: [...this.#unreadable],
       get: (key) => {
         this.#check(key);
@@ -113,12 +99,9 @@ export class SimStore {
       firstKey: (lo, hi) => this.#visible.range(lo, hi, 1)[0],
       count: (lo, hi) => this.#visible.range(lo, hi, Number.MAX_SAFE_INTEGER).length,
       keyAt: (lo, hi, index) => this.#visible.range(lo, hi, index + 1)[index],
-      write: (ranges, entries, trailer, whenFull) => {
-        room.whenFull = whenFull;
-        return this.#write(lane, room, ranges, [...entries], trailer);
-      },
+      write: (ranges, entries, trailer, inSteps = false) => this.#write(lane, ranges, [...entries], trailer, inSteps),
       estimateBytes: (ranges) => Promise.resolve(this.#bytesIn(ranges)),
-      sizeBytes: () => 0,
+      sizeBytes: () => this.fileBytes,
       close: () => Promise.resolve(),
     };
   }
@@ -133,16 +116,17 @@ export class SimStore {
     for (const changes of this.#transactions.slice(0, kept)) this.#makeDurable(changes);
     this.#transactions = [];
     this.#visible = new SortedKeys();
-    for (const [key, value] of this.#durable) this.#visible.set(key, value);
+    this.#usedBytes = 0;
+    for (const [key, value] of this.#durable) this.#show(key, value);
     this.#unreadable = new Set(this.#rotten);
   }
 
   async #write(
     lane: Lane,
-    room: Room,
     ranges: readonly KeyRange[],
     entries: readonly StoreChange[],
     trailer: readonly Change[],
+    inSteps: boolean,
   ): Promise<void> {
     const { changes_max, flush_ms } = this.#shape;
     for (const { lo, hi } of ranges) {
@@ -151,7 +135,6 @@ export class SimStore {
         if (keys.length === 0) break;
         await this.#transaction(
           lane,
-          room,
           keys.map((key) => [key, null] as const),
         );
       }
@@ -161,40 +144,50 @@ export class SimStore {
         ({ key, source, from, to }): Change => [key, source === null ? null : Buffer.from(source.subarray(from, to))],
       )
       .sort(byKey);
-    let at = 0;
-    for (; changes.length - at > changes_max; at += changes_max) {
-      await this.#transaction(lane, room, changes.slice(at, at + changes_max));
+    const steps = inSteps
+      ? [changes.filter(([, value]) => value === null), changes.filter(([, value]) => value !== null), []]
+      : [changes];
+    const records = trailer.map(([key, value]): Change => [key, value === null ? null : Buffer.from(value)]);
+    for (const step of steps) {
+      let at = 0;
+      for (; step.length - at > changes_max; at += changes_max)
+        await this.#transaction(lane, step.slice(at, at + changes_max));
+      await this.#transaction(lane, step.slice(at), step === steps.at(-1) ? records : []);
     }
-    const last = changes.slice(at);
-    for (const [key, value] of trailer) last.push([key, value === null ? null : Buffer.from(value)]);
-    if (last.length > 0) await this.#transaction(lane, room, last);
     const count = this.#transactions.length;
     await this.#pass(lane, flush_ms, () => {
       for (const flushed of this.#transactions.splice(0, count)) this.#makeDurable(flushed);
     });
   }
 
-  async #transaction(lane: Lane, room: Room, changes: readonly Change[]): Promise<void> {
-    while (this.isFull) {
-      room.error = new StoreFullError('of the simulation', changes.length);
-      if (!room.isWaitedFor || room.whenFull?.givesWay()) throw room.error;
-      await new Promise<void>((resolve) => {
-        room.tryAgain = resolve;
-      });
-    }
-    room.error = null;
+  async #transaction(lane: Lane, entries: readonly Change[], records: readonly Change[] = []): Promise<void> {
+    const changes = [...entries, ...records];
+    if (changes.length === 0) return;
+    const added = entries.reduce(
+      (sum, [key, value]) => sum + bytesOf(key, value) - bytesOf(key, this.#visible.get(key)),
+      0,
+    );
+    const growth = this.#usedBytes + added - this.fileBytes;
+    if (this.#disk.isFull || (added > 0 && growth > this.#disk.freeBytes))
+      throw new StoreFullError('of the simulation', added);
+    this.fileBytes += Math.max(0, growth);
     await this.#pass(lane, this.#shape.commit_ms, () => {
       this.#transactions.push(changes);
       for (const [key, value] of changes) {
         this.#unreadable.delete(key);
-        if (value === null) this.#visible.delete(key);
-        else {
-          this.#visible.set(key, value as Buffer);
-          this.#scheduler.hash.bytes(value);
-          this.onPut(key, value as Buffer);
-        }
+        this.#show(key, value as Buffer | null);
+        if (value === null) continue;
+        this.#scheduler.hash.bytes(value);
+        this.onPut(key, value as Buffer);
       }
     });
+  }
+
+  #show(key: ByteKey, value: Buffer | null): void {
+    this.#usedBytes += bytesOf(key, value) - bytesOf(key, this.#visible.get(key));
+    this.fileBytes = Math.max(this.fileBytes, this.#usedBytes);
+    if (value === null) this.#visible.delete(key);
+    else this.#visible.set(key, value);
   }
 
   /** LMDB's own thread works while the process stands still, and ends with it. */
@@ -233,6 +226,10 @@ export class SimStore {
       if (!visit(key, Buffer.from(this.#visible.get(key) as Buffer))) return;
     }
   }
+}
+
+function bytesOf(key: ByteKey, value: Uint8Array | null | undefined): number {
+  return value == null ? 0 : key.length + value.length;
 }
 
 function byKey(a: Change, b: Change): number {

@@ -1,0 +1,26 @@
+/** Mistakes that make a full disk a dead end. */
+import type { Mutation } from './mutation.ts';
+
+export const DISK_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'full-follower-takes-no-snapshot',
+    focus: 'filling',
+    edits: [{ file: 'src/tablet/snapshot-traffic.ts', find: ' && message.context !== SNAPSHOT_FITTING', replace: '' }],
+  },
+  {
+    name: 'waits-for-room-in-the-queue',
+    focus: 'filling',
+    edits: [
+      {
+        file: 'src/tablet/store-queue.ts',
+        find: 'this.#waits.retry(() => this.run(job))',
+        replace: 'this.run(() => this.#waits.retry(job))',
+      },
+    ],
+  },
+  {
+    name: 'stuck-tail-holds-the-wal',
+    focus: 'filling',
+    edits: [{ file: 'src/tablet/tablet-host.ts', find: 'this.#tails.tick();', replace: '' }],
+  },
+];

@@ -1,0 +1,194 @@
+/**
+ * Fills disks that have a size with data, while the other faults go on, and then gets out as an operator would. Nobody adds space or
+ * restarts a node until all have room again.
+ *
+ *   keys-not-freed   a full node that has given a replica away does not remove its keys
+ *   stays-full       a node is still full when the data has been deleted
+ *   wal-unbounded    the WAL grows with every write beside a tablet that has no majority
+ */
+import type { Prng } from '../../src/base/prng.ts';
+import { slotRanges } from '../../src/cluster/routing/key-spaces.ts';
+import type { RoutedOperation } from '../../src/cluster/view.ts';
+import { Outcome, type Transaction } from '../../src/tablet/operation.ts';
+import { nodeOf } from '../../src/tablet/replica-id.ts';
+import type { Machine } from '../cluster/machine.ts';
+import type { SimWorld } from '../cluster/sim-world.ts';
+import { slotPrefix } from '../load/slot-operation.ts';
+import { Violation } from '../oracles/violation.ts';
+import { EventKind } from '../world/scheduler.ts';
+
+const VALUE = Buffer.alloc(16 * 1024, 'b');
+const WRITE_INTERVAL_MS = 20;
+/** Of the smallest disk: the data that is offered. The others take what it has no room for. */
+const OFFERED_SHARE = 1.5;
+const FILLING_MS = 6_000;
+const POLL_MS = 100;
+const RELIEF_MS = 6_000;
+const RECOVERY_MS = 40_000;
+/** So many segments are written beside a tablet without a majority, and so many may be left. */
+const WRITTEN_SEGMENTS = 6;
+const KEPT_SEGMENTS_MAX = 4;
+const REST_MS = 3_000;
+
+export class Filling {
+  readonly #world: SimWorld;
+  readonly #prng: Prng;
+  #values = 0;
+  #stored = 0;
+  #isOver = false;
+
+  constructor(world: SimWorld, prng: Prng) {
+    this.#world = world;
+    this.#prng = prng;
+  }
+
+  start(): void {
+    this.#world.scheduler.plan(WRITE_INTERVAL_MS, EventKind.client, null, () => {
+      if (this.#isOver || this.#hasEnough) return;
+      const slot = this.#prng.pick(this.#world.slots);
+      const key = `${slotPrefix(slot)}z${this.#values++}`;
+      const stored = (): void => {
+        this.#stored += VALUE.length;
+      };
+      this.#submit(slot, (transaction) => transaction.put(key, VALUE), stored);
+      this.start();
+    });
+  }
+
+  /** When all other faults have healed. */
+  finish(): void {
+    const world = this.#world;
+    this.#until(FILLING_MS, () => this.#hasEnough);
+    this.#isOver = true;
+    world.loadIsOver = true;
+    this.#until(RELIEF_MS, () => !world.machines.some(isFull));
+    const hoarder = (): Machine | undefined => world.machines.find(hasKeysOfOthers);
+    if (!this.#until(RECOVERY_MS, () => hoarder() === undefined)) {
+      throw new Violation(
+        'keys-not-freed',
+        `machine ${hoarder()?.number} keeps the keys of a replica that it has given away`,
+      );
+    }
+    const left = new Set(world.slots);
+    const isDeleted = (): boolean => {
+      for (const slot of left) {
+        const prefix = slotPrefix(slot);
+        const remove = (transaction: Transaction): void => transaction.deleteRange(`${prefix}z`, `${prefix}{`);
+        this.#submit(slot, remove, () => left.delete(slot), true);
+      }
+      return left.size === 0;
+    };
+    if (!this.#until(RECOVERY_MS, isDeleted)) {
+      throw new Violation(
+        'stays-full',
+        `the data of slots ${[...left].join(', ')} cannot be deleted; ${describeDisks(world)}`,
+      );
+    }
+    if (!this.#until(RECOVERY_MS, () => !world.machines.some(isFull))) {
+      throw new Violation('stays-full', describeDisks(world));
+    }
+    // What is asked of a cluster at rest, such as balance, takes no account of room.
+    for (const { disk } of world.machines) disk.size_bytes = Number.POSITIVE_INFINITY;
+  }
+
+  /** On a cluster at rest: takes the followers of one tablet away, and overwrites a key of another one on its leader's machine. */
+  strandTablet(): void {
+    const world = this.#world;
+    const found = this.#findNeighbours();
+    if (found === null) return;
+    const { machine, strandedSlot, healthySlot, followers } = found;
+    for (const follower of followers) follower.crash(true);
+    this.#submit(strandedSlot, (transaction) => transaction.put(`${slotPrefix(strandedSlot)}z`, VALUE));
+    const key = `${slotPrefix(healthySlot)}z`;
+    let left = (WRITTEN_SEGMENTS * world.swarm.walSegment_bytes) / VALUE.length;
+    const isWritten = (): boolean => {
+      this.#submit(
+        healthySlot,
+        (transaction) => transaction.put(key, VALUE),
+        () => left--,
+      );
+      return left <= 0;
+    };
+    this.#until(FILLING_MS, isWritten, WRITE_INTERVAL_MS);
+    const segments = (): number => machine.process?.cluster.storage?.wal.segmentCount ?? 0;
+    if (!this.#until(REST_MS + 2 * world.swarm.flushInterval_ms, () => segments() <= KEPT_SEGMENTS_MAX)) {
+      throw new Violation('wal-unbounded', `machine ${machine.number} keeps ${segments()} segments`);
+    }
+    for (const follower of followers) follower.start();
+  }
+
+  get #hasEnough(): boolean {
+    return this.#stored >= OFFERED_SHARE * Math.min(...this.#world.swarm.disk_bytes);
+  }
+
+  /** Two tablets on one machine, of which the second keeps its majority without the followers of the first. */
+  #findNeighbours(): { machine: Machine; strandedSlot: number; healthySlot: number; followers: Machine[] } | null {
+    const world = this.#world;
+    const votersOf = (slot: number): Machine[] => {
+      const id = this.#tabletOf(slot);
+      const voters = world.leaderOf(id)?.cluster.host?.get(id)?.confState.voters ?? [];
+      return world.machines.filter(({ nodeId }) => voters.some((voter) => nodeOf(voter) === nodeId));
+    };
+    for (const strandedSlot of world.slots) {
+      const machine = world.leaderOf(this.#tabletOf(strandedSlot))?.machine;
+      const followers = votersOf(strandedSlot).filter((voter) => voter !== machine);
+      const healthySlot = world.slots.find((slot) => {
+        const voters = votersOf(slot);
+        const staying = voters.filter((voter) => !followers.includes(voter));
+        return machine !== undefined && staying.includes(machine) && 2 * staying.length > voters.length;
+      });
+      if (machine !== undefined && healthySlot !== undefined) return { machine, strandedSlot, healthySlot, followers };
+    }
+    return null;
+  }
+
+  #tabletOf(slot: number): number {
+    const cluster = this.#world.machines.find(({ process }) => process?.cluster.readiness.serving)?.process?.cluster;
+    const records = [...(cluster?.metadata.tablets.values() ?? [])];
+    return records.find(({ slotFirst, slotLast }) => slotFirst <= slot && slot <= slotLast)?.id ?? 0;
+  }
+
+  /** Once, at the leader. The keys are beside those of the clients, and only the oracle of the replicas' states looks at them. */
+  #submit(slot: number, execute: RoutedOperation['execute'], done?: () => unknown, usesReserve = false): void {
+    const process = this.#world.leaderOf(this.#tabletOf(slot));
+    if (process === undefined) return;
+    const complete = (outcome: Outcome): void => void (outcome === Outcome.done && done?.());
+    const operation = { slot, staleRead: false, usesReserve, execute, complete, elsewhere: () => undefined };
+    this.#world.scheduler.enter(EventKind.client, process.main, () => process.cluster.submit(operation));
+  }
+
+  #until(limit_ms: number, hasCome: () => boolean, step_ms = POLL_MS): boolean {
+    const world = this.#world;
+    const deadline_ms = world.scheduler.now_ms + limit_ms;
+    while (!hasCome()) {
+      if (world.scheduler.now_ms > deadline_ms) return false;
+      world.run(world.scheduler.now_ms + step_ms);
+    }
+    return true;
+  }
+}
+
+function isFull({ process }: Machine): boolean {
+  return (process?.cluster.host?.fullReason ?? '') !== '';
+}
+
+function describeDisks({ machines }: SimWorld): string {
+  const lines = machines.map(({ number, disk, store, process }) => {
+    const wal = process?.cluster.storage?.wal;
+    const log = `${wal?.segmentCount} segments with room for ${wal?.roomBytes}`;
+    return `\n    machine ${number}: ${disk.freeBytes} bytes free, a store of ${store.fileBytes}, ${log}; ${process?.cluster.host?.fullReason}`;
+  });
+  return `the disks are:${lines.join('')}`;
+}
+
+/** By the node's own metadata, which may be behind. */
+function hasKeysOfOthers({ process, nodeId }: Machine): boolean {
+  const { metadata, storage } = process?.cluster ?? {};
+  if (!metadata || !storage) return false;
+  return [...metadata.tablets.values()].some(({ slotFirst, slotLast, replicas, confirmed }) => {
+    if ([...replicas, ...confirmed].some((replica) => nodeOf(replica) === nodeId)) return false;
+    return slotRanges(slotFirst, slotLast, storage.store).some(
+      ({ lo, hi }) => storage.store.firstKey(lo, hi) !== undefined,
+    );
+  });
+}
