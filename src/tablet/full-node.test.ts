@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ConfChangeType } from '../raft/types.ts';
-import { Outcome, Probe, put, Rig, type Station, TABLET } from './host-rig.test-support.ts';
+import { Outcome, Probe, put, Rig, type Station, TABLET, turns } from './host-rig.test-support.ts';
 import { replicaId } from './replica-id.ts';
 
 const VALUE = 'v'.repeat(4_000);
@@ -128,9 +128,17 @@ it('a full leader does not use up its reserve between two looks at the disk', as
   const leader = await rig.elect(1);
   leader.store.capacity = 0;
   leader.disk.capacity = 2 * 64 * 1024;
-  let outcome: Outcome = Outcome.done;
-  for (let n = 0; outcome === Outcome.done; n++)
-    outcome = (await rig.run(leader, put(`k${n}`, VALUE))).outcome as Outcome;
+  let outcome: Outcome | null = Outcome.done;
+  // Less time passes than two looks are apart.
+  for (let n = 0; outcome === Outcome.done; n++) {
+    const write = put(`k${n}`, VALUE);
+    leader.tablet.submit(write);
+    while (write.outcome === null) {
+      rig.clock.advance(0.5);
+      await turns(1);
+    }
+    outcome = write.outcome;
+  }
   expect(outcome).toBe(Outcome.full);
   expect(leader.wal?.roomBytes).toBeGreaterThan(8 * 1024);
 });
