@@ -33,13 +33,12 @@ const ROTATION = [
   'snapshots',
   'placement',
   'leaders',
-  'disks',
+  'filling',
   'links',
   'copies',
   'growth',
   'zones',
   'reshapes',
-  'filling',
 ] as const;
 export type FocusName = (typeof FOCUS_NAMES)[number];
 

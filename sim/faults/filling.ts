@@ -1,6 +1,6 @@
 /**
  * Fills disks that have a size with data, while the other faults go on, and then gets out as an operator would. Nobody adds space or
- * restarts a node until all have room again.
+ * restarts a node until all have room again, but for the one case in which the manual says that only space helps.
  *
  *   keys-not-freed   a full node that has given a replica away does not remove its keys
  *   stays-full       a node is still full when the data has been deleted
@@ -11,6 +11,7 @@ import { slotRanges } from '../../src/cluster/routing/key-spaces.ts';
 import type { RoutedOperation } from '../../src/cluster/view.ts';
 import { Outcome, type Transaction } from '../../src/tablet/operation.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
+import type { Tablet } from '../../src/tablet/tablet.ts';
 import type { Machine } from '../cluster/machine.ts';
 import type { SimWorld } from '../cluster/sim-world.ts';
 import { slotPrefix } from '../load/slot-operation.ts';
@@ -78,6 +79,8 @@ export class Filling {
       }
       return left.size === 0;
     };
+    this.#until(RELIEF_MS, isDeleted);
+    if ([...left].some((slot) => this.#isBehindPuts(slot))) enlargeDisks(world);
     if (!this.#until(RECOVERY_MS, isDeleted)) {
       throw new Violation(
         'stays-full',
@@ -88,7 +91,7 @@ export class Filling {
       throw new Violation('stays-full', describeDisks(world));
     }
     // What is asked of a cluster at rest, such as balance, takes no account of room.
-    for (const { disk } of world.machines) disk.size_bytes = Number.POSITIVE_INFINITY;
+    enlargeDisks(world);
   }
 
   /** On a cluster at rest: takes the followers of one tablet away, and overwrites a key of another one on its leader's machine. */
@@ -124,22 +127,41 @@ export class Filling {
   /** Two tablets on one machine, of which the second keeps its majority without the followers of the first. */
   #findNeighbours(): { machine: Machine; strandedSlot: number; healthySlot: number; followers: Machine[] } | null {
     const world = this.#world;
-    const votersOf = (slot: number): Machine[] => {
-      const id = this.#tabletOf(slot);
-      const voters = world.leaderOf(id)?.cluster.host?.get(id)?.confState.voters ?? [];
-      return world.machines.filter(({ nodeId }) => voters.some((voter) => nodeOf(voter) === nodeId));
-    };
     for (const strandedSlot of world.slots) {
       const machine = world.leaderOf(this.#tabletOf(strandedSlot))?.machine;
-      const followers = votersOf(strandedSlot).filter((voter) => voter !== machine);
+      const followers = this.#votersOf(strandedSlot).filter((voter) => voter !== machine);
       const healthySlot = world.slots.find((slot) => {
-        const voters = votersOf(slot);
+        const voters = this.#votersOf(slot);
         const staying = voters.filter((voter) => !followers.includes(voter));
         return machine !== undefined && staying.includes(machine) && 2 * staying.length > voters.length;
       });
       if (machine !== undefined && healthySlot !== undefined) return { machine, strandedSlot, healthySlot, followers };
     }
     return null;
+  }
+
+  /** The leader took puts before it knew that a majority has no room, and no deletion can commit before they have. */
+  #isBehindPuts(slot: number): boolean {
+    const raft = this.#leaderOf(slot)?.raft;
+    const voters = this.#votersOf(slot);
+    if (raft === undefined || 2 * voters.filter(isFull).length < voters.length) return false;
+    for (let index = raft.commitIndex + 1; index <= raft.lastIndex; index++) {
+      if (raft.entryAt(index).data.length >= VALUE.length) return true;
+    }
+    return false;
+  }
+
+  #votersOf(slot: number): Machine[] {
+    const voters = this.#leaderOf(slot)?.confState.voters ?? [];
+    return this.#world.machines.filter(({ nodeId }) => voters.some((voter) => nodeOf(voter) === nodeId));
+  }
+
+  /** Whether or not it serves. */
+  #leaderOf(slot: number): Tablet | undefined {
+    const id = this.#tabletOf(slot);
+    return this.#world.machines
+      .map(({ process }) => process?.cluster.host?.get(id))
+      .find((tablet) => tablet?.raft.isLeader);
   }
 
   #tabletOf(slot: number): number {
@@ -166,6 +188,10 @@ export class Filling {
     }
     return true;
   }
+}
+
+function enlargeDisks({ machines }: SimWorld): void {
+  for (const { disk } of machines) disk.size_bytes = Number.POSITIVE_INFINITY;
 }
 
 function isFull({ process }: Machine): boolean {
