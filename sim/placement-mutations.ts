@@ -10,6 +10,17 @@ export const PLACEMENT_MUTATIONS: readonly Mutation[] = [
     edits: [{ file: `${FOLDER}/balance.ts`, find: 'this.#separate();', replace: '' }],
   },
   {
+    name: 'removal-only-prefers-room',
+    focus: 'placement',
+    edits: [
+      {
+        file: `${FOLDER}/draft.ts`,
+        find: 'return isWilling && this.loads.hasRoom(node, tablet, urgency);',
+        replace: "return isWilling && (urgency === 'needed' || this.loads.hasRoom(node, tablet, urgency));",
+      },
+    ],
+  },
+  {
     name: 'move-cannot-be-called-off',
     focus: 'placement',
     edits: [

@@ -1,5 +1,6 @@
-/** What gives the planner work: a new factor, a lost zone, a node that is replaced, and a newcomer that dies while it is copied to. */
+/** What gives the planner work: a new factor, a lost zone, a replaced node, a newcomer that dies, and a removal beside a small disk. */
 import { incoming } from '../../src/cluster/metadata/tablet-record.ts';
+import { RESERVE_BYTES } from '../../src/cluster/placement/loads.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
 import type { Machine } from '../cluster/machine.ts';
 import type { SimWorld } from '../cluster/sim-world.ts';
@@ -9,6 +10,8 @@ import type { Injection } from './injection.ts';
 import { removeNode } from './removal.ts';
 
 export const MACHINES_MAX = 7;
+/** Until the node has seen it, and no plan from before is under way. */
+const CRAMPED_MS = 3_000;
 const FACTORS = [2, 3, 3, 5];
 
 export const PLACEMENT_FAULTS: Record<PlacementKind, (injector: Injection, fault: Fault) => void> = {
@@ -51,6 +54,16 @@ export const PLACEMENT_FAULTS: Record<PlacementKind, (injector: Injection, fault
         else injector.step(fault.for_ms, () => removeNode(world, newcomer, fault));
       });
       return true;
+    });
+  },
+
+  crampAndRemove(injector, fault) {
+    const { world } = injector;
+    const { disk } = world.machines[fault.other - 1] as Machine;
+    disk.size_bytes = disk.usedBytes + RESERVE_BYTES / 2;
+    injector.step(CRAMPED_MS, () => removeNode(world, world.machines[fault.machine - 1] as Machine, fault));
+    injector.later(CRAMPED_MS + fault.for_ms, () => {
+      disk.size_bytes = Number.POSITIVE_INFINITY;
     });
   },
 };

@@ -1,18 +1,23 @@
 /** The rules of the planner, on each record that the leader of the metadata applies, against the groups' real members. */
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../../src/cluster/metadata/metadata.ts';
-import { awaitingNodes, outgoing } from '../../src/cluster/metadata/tablet-record.ts';
+import { awaitingNodes, isMember, nodesOf, outgoing } from '../../src/cluster/metadata/tablet-record.ts';
+import { RESERVE_BYTES } from '../../src/cluster/placement/loads.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
 import type { Machine, NodeProcess } from '../cluster/machine.ts';
 import { Violation } from './violation.ts';
 
 /** A plan is applied a while after it was made. */
 const PLAN_MS = 1_000;
+/** The same, and a node looks at its disk once a second. */
+const SURVEY_MS = 2_500;
 
 interface Seen {
   metadata: Metadata;
   /** When the node was last dead or full in the eyes of this process. */
   readonly doubtedAt_ms: Map<number, number>;
-  leadingSince_ms: number;
+  /** When its disk last had the size for the planner's reserve. */
+  readonly roomyAt_ms: Map<number, number>;
+  readonly leadingSince_ms: number;
 }
 
 export class PlacementOracle {
@@ -30,10 +35,17 @@ export class PlacementOracle {
       this.#seen.delete(process);
       return;
     }
-    const seen = this.#seen.get(process) ?? { metadata, doubtedAt_ms: new Map(), leadingSince_ms: now_ms };
+    const seen = this.#seen.get(process) ?? {
+      metadata,
+      doubtedAt_ms: new Map(),
+      roomyAt_ms: new Map(),
+      leadingSince_ms: now_ms,
+    };
     this.#seen.set(process, seen);
     for (const node of metadata.nodes.keys())
       if (!cluster.isAlive(node) || cluster.isFull(node)) seen.doubtedAt_ms.set(node, now_ms);
+    for (const { nodeId, disk } of this.#machines)
+      if (disk.size_bytes >= RESERVE_BYTES) seen.roomyAt_ms.set(nodeId, now_ms);
     const before = seen.metadata;
     seen.metadata = metadata;
     if (metadata === before) return;
@@ -41,7 +53,13 @@ export class PlacementOracle {
       now_ms - (seen.doubtedAt_ms.get(node) ?? seen.leadingSince_ms) > PLAN_MS;
     for (const record of metadata.tablets.values()) {
       const earlier = before.tablets.get(record.id);
-      if (earlier !== undefined) this.#checkNoVoterGivenUp(metadata, earlier, record, isTrusted);
+      if (earlier === undefined) continue;
+      this.#checkNoVoterGivenUp(metadata, earlier, record, isTrusted);
+      const cramped = newcomers(earlier, record).find(
+        (node) => now_ms - (seen.roomyAt_ms.get(node) ?? seen.leadingSince_ms) > SURVEY_MS,
+      );
+      if (cramped !== undefined && record.pinnedAt === undefined)
+        throw new Violation('sent-without-room', `tablet ${record.id} is copied to node ${cramped}`);
     }
   }
 
@@ -65,4 +83,9 @@ export class PlacementOracle {
     if (sound === undefined) return;
     throw new Violation('sound-voter-given-up', `tablet ${after.id} gives up node ${nodeOf(sound)} for nobody`);
   }
+}
+
+/** Not those that get a replica in place of a lost one. */
+function newcomers(before: TabletRecord, after: TabletRecord): number[] {
+  return nodesOf(after).filter((node) => !isMember(before, node) && !awaitingNodes(before).includes(node));
 }

@@ -68,11 +68,14 @@ export class SimDisk {
     this.#shape = shape;
   }
 
-  get freeBytes(): number {
-    if (this.isFull) return 0;
+  get usedBytes(): number {
     let used = this.storeBytes();
     for (const { data } of this.files.values()) used += data.length;
-    return Math.max(0, this.size_bytes - used);
+    return used;
+  }
+
+  get freeBytes(): number {
+    return this.isFull ? 0 : Math.max(0, this.size_bytes - this.usedBytes);
   }
 
   forProcess(lane: Lane): Disk {
