@@ -55,13 +55,13 @@ export const CLUSTER_OPTIONS = {
     max: 86_400_000,
     placeholder: 'MS',
     description:
-      'Rebalance replicas and leaders to a node once it has been up this long; 0 disables it. Use the same value on all nodes.',
+      'Rebalance replicas and leaders to a node once it has been up this long; 0 disables it, and automatic splits and merges too. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },
   'split-bytes': {
     group: 'Cluster',
-    type: 'integer',
+    type: 'bytes',
     default: 1024 ** 3,
     min: 0,
     max: 1024 ** 4,
