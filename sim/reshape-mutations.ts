@@ -98,6 +98,23 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'backup-skips-the-end-of-a-source',
+    focus: 'reshapes',
+    edits: [
+      {
+        file: 'src/cluster/backup/tablet-reads.ts',
+        find: 'Math.max(end.index, after.index)',
+        replace: 'after.index',
+      },
+      { file: 'src/backup/capture.ts', find: '?.log.index ?? 0) >= index', replace: '?.log.index ?? 0) >= 1' },
+    ],
+  },
+  {
+    name: 'backup-drops-an-unfinished-base',
+    focus: 'reshapes',
+    edits: [{ file: 'src/backup/capture.ts', find: '{ log: start, next }', replace: '{ log: start, next: null }' }],
+  },
+  {
     name: 'split-step-is-not-regrouped',
     focus: 'redis',
     edits: [

@@ -46,6 +46,8 @@ export interface RunResult {
   readonly operations: number;
   readonly acknowledged: number;
   readonly stateChecks: number;
+  /** Null for a seed without a backup. */
+  readonly backup: BackupLoad['counts'] | null;
   /** Pairs of transition and circumstance (transitions/coverage.ts). */
   readonly covered: readonly string[];
   readonly swarm: Swarm;
@@ -82,6 +84,7 @@ class Run {
   readonly #schedule: readonly Fault[];
   readonly #injector: Injector;
   readonly #prng: Prng;
+  #backup: BackupLoad | null = null;
 
   constructor(options: RunOptions) {
     this.#options = options;
@@ -121,6 +124,7 @@ class Run {
       operations,
       acknowledged,
       stateChecks: raft.stateChecks,
+      backup: this.#backup?.counts ?? null,
       covered: [...this.#world.covered],
       swarm,
       schedule: this.#schedule,
@@ -132,7 +136,8 @@ class Run {
     const { swarm } = world;
     world.start();
     this.#injector.start();
-    if (hasBackup(this.#options.seed)) new BackupLoad(world, this.#prng.fork()).start();
+    if (hasBackup(this.#options.seed)) this.#backup = new BackupLoad(world, this.#prng.fork());
+    this.#backup?.start();
     const filling = focusOf(this.#options.seed).fillsDisks ? new Filling(world, this.#prng.fork()) : null;
     filling?.start();
     world.run(swarm.faultsFrom_ms + swarm.safety_ms);

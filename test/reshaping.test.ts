@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster, type TabletStatus } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { openRepository } from '../src/backup/repository/repository.ts';
+import { tabletsPartOf } from '../src/backup/tablets-part.ts';
 import { folkmoot, killCommands, RunningCommand, until } from './support/command.ts';
 import { ReshapeLoad } from './support/reshape-load.ts';
 
@@ -19,11 +21,30 @@ const at = ({ host, ports } = cluster.nodes[0] as ClusterNode): string => `--hos
 const tablets = async () => (await cluster.status(cluster.nodes[0])).tablets;
 const seals = (): number => (backup.stdout + backup.stderr).match(/^sealed/gm)?.length ?? 0;
 
+async function startBackup(): Promise<void> {
+  backup = new RunningCommand(['backup', backups, at(), '--follow', '--seal-every-ms=300', '--max-pause-ms=1000']);
+  await until('a seal', () => seals() > 0, PATIENT.timeout);
+}
+
+/** The tablets whose base begins anywhere in the backup's stream. */
+async function copiedTablets(): Promise<number[]> {
+  const repository = await openRepository({ target: backups }, { create: false });
+  const lineage = await repository.lineage(await repository.findSeal());
+  const ids: number[] = [];
+  for (const object of lineage.flatMap((seal) => tabletsPartOf(seal).objects)) {
+    const piece = await repository.get(object);
+    for (let from = 0, to = 0; from < piece.length; from = to) {
+      to = from + 5 + piece.readUInt32BE(from + 1);
+      if (piece[from] === 2) ids.push(JSON.parse(piece.toString('utf8', from + 5, to)).id);
+    }
+  }
+  return ids;
+}
+
 beforeAll(async () => {
   cluster = await createCluster({ tablets: 1, options: OPTIONS });
   load = await ReshapeLoad.start(cluster);
-  backup = new RunningCommand(['backup', backups, at(), '--follow', '--seal-every-ms=300', '--max-pause-ms=1000']);
-  await until('the first seal', () => seals() > 0, PATIENT.timeout);
+  await startBackup();
 }, PATIENT.timeout);
 
 afterAll(async () => {
@@ -66,15 +87,23 @@ test('clients notice nothing of 1 tablet becoming 8, and then 3', PATIENT, async
     }
   }
   expect(await tablets()).toHaveLength(8);
-  for (const index of [0, 1, 2, 0, 2]) {
-    await cluster.merge(((await tablets())[index] as TabletStatus).id);
-    await load.progress();
-  }
+  const merge = async (...indexes: number[]): Promise<void> => {
+    for (const index of indexes) {
+      await cluster.merge(((await tablets())[index] as TabletStatus).id);
+      await load.progress();
+    }
+  };
+  await merge(0, 1);
+  // While no backup runs, one tablet comes and goes.
+  backup.signal('SIGTERM');
+  await backup.ended;
+  await merge(2, 0, 1);
+  await startBackup();
   await load.stop();
   await load.check(cluster.nodes[1] as ClusterNode);
 });
 
-test('the backup that ran meanwhile restores all of it, into a merged tablet', PATIENT, async () => {
+test('the backup has copied nothing again, and restores all of it into a merged tablet', PATIENT, async () => {
   const before = seals();
   const target = await createCluster({ nodes: 1, tablets: 3, options: OPTIONS });
   onTestFinished(() => target.close());
@@ -83,4 +112,5 @@ test('the backup that ran meanwhile restores all of it, into a merged tablet', P
   const node = target.nodes[0] as ClusterNode;
   expect(await folkmoot('restore', backups, at(node))).toMatchObject({ code: 0 });
   await load.check(node);
+  expect(await copiedTablets()).toEqual([1, 2]);
 });

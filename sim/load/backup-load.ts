@@ -11,6 +11,7 @@ import {
   unavailable,
 } from '../../src/cluster/backup/messages.ts';
 import { writeBatchesOf } from '../../src/cluster/backup/stream.ts';
+import type { BaseRequest } from '../../src/cluster/backup/tablet-reads.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { delay } from '../../src/cluster/metadata/group.ts';
 import { FIRST_DATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
@@ -36,6 +37,10 @@ export function hasBackup(seed: number): boolean {
 }
 
 export class BackupLoad implements Asker {
+  /** Tablets that a seal has without a base of their own, and logs that were gone although they were claimed. */
+  readonly counts = { followedSuccessors: 0, lostLogs: 0 };
+  readonly #followed = new Set<number>();
+  readonly #copied = new Set<number>();
   readonly #world: SimWorld;
   readonly #prng: Prng;
   /** Then the log is often gone before it is read, and tablets are copied again. */
@@ -62,6 +67,7 @@ export class BackupLoad implements Asker {
     const { process } = this.#prng.pick(machines);
     if (!process?.alive || process.cluster.host === null) return Promise.reject(unavailable('the node is down'));
     if (name === 'keep' && this.#losesClaims) return Promise.resolve({ result: null as Result, data: NO_DATA });
+    if (name === 'base') this.#copied.add((args as BaseRequest).tablet);
     this.#delayHolds(process.cluster);
     return new Promise((resolve, reject) => {
       const timeout = scheduler.plan(PATIENCE_MS, EventKind.client, null, () => reject(unavailable('no answer')));
@@ -99,6 +105,8 @@ export class BackupLoad implements Asker {
         // The other oracles see a commit after the event in which it happens.
         await this.#rest();
         checkSeal(world, this.#restored, moment.cuts, asked);
+        for (const { tablet } of moment.cuts) if (!this.#copied.has(tablet)) this.#followed.add(tablet);
+        this.counts.followedSuccessors = this.#followed.size;
         if (this.#prng.chance(NEW_CHAIN_SHARE)) capture = this.#newCapture();
       } catch (error) {
         if (!isRetriable(error)) throw error;
@@ -132,7 +140,9 @@ export class BackupLoad implements Asker {
       },
       positions: [],
       write,
-      fellBehind: () => undefined,
+      fellBehind: () => {
+        if (!this.#losesClaims) this.counts.lostLogs += 1;
+      },
     });
   }
 }

@@ -158,7 +158,7 @@ async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<vo
   const lineage = await repository.lineage(last);
   // Seals on top of a chain with a hole would only look like a backup.
   await repository.checkPresent(lineage);
-  // A backup that has stood by knows the tablets of long ago, and would copy their successors again.
+  // A backup that has stood by knows the tablets of long ago, and would take those of the seal for unknown ones.
   await link.refresh();
   const chain = new Chain(run, { name, parent: lineage.at(-1) as Seal });
   try {

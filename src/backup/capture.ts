@@ -3,15 +3,18 @@
  * so the simulator runs it too. Calls do not overlap; one that fails may be repeated.
  *
  * Invariants:
- *   1. A tablet's log is in the stream without a gap, from the index at which its base began.
+ *   1. A tablet's log is in the stream without a gap, from the index at which its base began. A successor that goes on with the
+ *      bases of its sources has its whole log there, after all of theirs.
  *   2. A slice of a base is no older than the log before it in the stream. Where it is newer, later entries write the same again.
  *   3. At a seal every base is complete, and every log ends exactly at its cut.
+ *   4. The tablets that are followed have each slot once.
  *
- * A tablet that is split or merged is followed no further, and its successors get bases of their own, which drop what it left.
+ * Where the log of a source is lost, the tablets that have its slots now get bases of their own, which drop what it left.
  */
 
 import { assert } from '../base/assert.ts';
 import { describeError } from '../base/errors.ts';
+import type { Handover } from '../cluster/backup/handover.ts';
 import type { LogClaims } from '../cluster/backup/log-keeper.ts';
 import type { Asker } from '../cluster/backup/messages.ts';
 import type { Cut, Moment, SealRequest } from '../cluster/backup/seal.ts';
@@ -20,6 +23,7 @@ import type { BaseRequest, BaseResult, LogRequest, LogResult } from '../cluster/
 import { NEWEST_VERSION } from '../cluster/cluster-version.ts';
 import type { TabletId } from '../cluster/view.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
+import { replaceLost } from './followed-tablets.ts';
 
 /** How much of a tablet is in the stream. */
 export interface Position {
@@ -32,8 +36,9 @@ export interface CaptureOptions {
   readonly cluster: Asker;
   /** Tells this backup from others. */
   readonly name: string;
+  /** Those of `positions`, and the others that cover all slots with them. In order of slots. */
   readonly tablets: readonly TabletSpan[];
-  /** Asked when there is a sign that those have been split or merged. */
+  /** The cluster's tablets now. Asked when one has to be copied and may have been split or merged. */
   readonly findTablets: () => Promise<readonly TabletSpan[]>;
   readonly positions: readonly Position[];
   /** Adds records to the stream. */
@@ -71,7 +76,19 @@ export class Capture {
   }
 
   async #findTablets(): Promise<void> {
-    this.#adopt(await this.#options.findTablets());
+    const newest = await this.#options.findTablets();
+    this.#adopt(replaceLost(this.#tablets, newest, (id) => !this.#positions.has(id)));
+  }
+
+  /** Goes on with the successors, and says so, if all their sources have been read to the end. */
+  #handOver({ ends, successors }: Handover): boolean {
+    if (!ends.every(({ tablet, index }) => (this.#positions.get(tablet)?.log.index ?? 0) >= index)) return false;
+    // Bases are read in order of keys, so all keys before this one are there, whichever source had them.
+    const [next = null] = ends.flatMap(({ tablet }) => this.#positions.get(tablet)?.next ?? []).sort();
+    const others = this.#tablets.filter(({ id }) => ends.every(({ tablet }) => tablet !== id));
+    for (const { start } of successors) this.#positions.set(start.tablet, { log: start, next });
+    this.#adopt([...others, ...successors.map(({ span }) => span)].sort((a, b) => a.slotFirst - b.slotFirst));
+    return true;
   }
 
   get positions(): Position[] {
@@ -94,7 +111,10 @@ export class Capture {
     const answer = await cluster.ask<BaseResult>('base', request, { leaderOf: span.id }).catch((error: unknown) => {
       if (describeError(error).code !== 'NOT_FOUND') throw error;
     });
-    if (answer === undefined) return this.#findTablets();
+    if (answer === undefined) {
+      await this.follow();
+      return this.#findTablets();
+    }
     const { result, data } = answer;
     await write(position === undefined ? Buffer.concat([baseRecord(span), data]) : data);
     this.#positions.set(span.id, { log: position?.log ?? result.start, next: result.next });
@@ -105,7 +125,7 @@ export class Capture {
     return this.#readLogs(this.positions.map(({ log }) => ({ after: log })));
   }
 
-  /** Ends the stream at one moment. Null when a tablet has to be copied first. */
+  /** Ends the stream at one moment. Null when a tablet has to be copied first, or was split or merged. */
   async seal(request: SealRequest): Promise<Moment | null> {
     if (this.uncopied.length > 0) return null;
     const { result: moment } = await this.#options.cluster.ask<Moment>('seal', {
@@ -116,7 +136,7 @@ export class Capture {
     const isOfThese =
       moment.cuts.length === this.#spans.length && moment.cuts.every(({ tablet }) => this.#positions.has(tablet));
     if (!isOfThese) {
-      await this.#findTablets();
+      await this.follow();
       return null;
     }
     while (this.uncopied.length === 0) {
@@ -149,9 +169,10 @@ export class Capture {
       else this.#positions.set(after.tablet, { ...(this.#positions.get(after.tablet) as Position), log });
     }
     const gone = wanted.map(({ after }) => after.tablet).filter((tablet) => !this.#positions.has(tablet));
+    const handedOver = result.filter((each) => each?.handover !== undefined && this.#handOver(each.handover));
     if (gone.length > 0) await this.#findTablets();
-    for (const tablet of gone) if (this.#spans.some(({ id }) => id === tablet)) fellBehind(tablet);
-    return result.some((each) => each?.hasMore);
+    for (const tablet of gone) fellBehind(tablet);
+    return handedOver.length > 0 || result.some((each) => each?.hasMore);
   }
 
   /** `beginning`: a tablet whose base is about to begin, at an index that is not known yet. */

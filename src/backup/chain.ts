@@ -9,6 +9,7 @@ import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { sectionsOf, type TabletId } from '../cluster/view.ts';
 import { Capture } from './capture.ts';
 import type { ClusterLink } from './cluster-link.ts';
+import { highestId, joinSections } from './followed-tablets.ts';
 import type { Pace } from './pace.ts';
 import { Progress, type Report } from './progress.ts';
 import type { ObjectRef, Repository, RepositoryWriter, Seal, SealPart } from './repository/types.ts';
@@ -64,12 +65,16 @@ export class Chain {
     this.#name = name;
     this.#parent = parent ?? null;
     this.#objects = [...(saved?.objects ?? [])];
+    const detail = (parent === undefined ? saved : tabletsPartOf(parent))?.detail;
+    const now = options.link.tablets;
+    const followed = detail === undefined ? now : joinSections(detail.tablets);
     this.#capture = new Capture({
       cluster: options.link,
       name,
-      tablets: options.link.tablets,
+      // A cluster whose disks were all put back may never have had them.
+      tablets: highestId(followed) <= highestId(now) ? followed : now,
       findTablets: () => options.link.refresh().then(() => options.link.tablets),
-      positions: (parent === undefined ? saved : tabletsPartOf(parent))?.detail.positions ?? [],
+      positions: detail?.positions ?? [],
       write: (records) => this.#write(records),
       fellBehind: (tablet) => this.#fellBehind(tablet),
     });

@@ -529,6 +529,7 @@ export class Cluster implements Router, Tunnels {
     this.#viewChanged();
     this.#routing.placesChanged();
     this.#sources.reviewAll();
+    this.backup.tabletsChanged();
   }
 
   // Leadership and liveness.

@@ -38,7 +38,7 @@ export class BackupService extends Requests {
     super(node);
     this.#catalog = catalog;
     this.#logs = new LogKeeper(this, keptLog_bytes);
-    serveTabletReads(this);
+    serveTabletReads(this, this.#logs);
     serveLoading(this, catalog, this.loaders);
     serveRestoreSteps(this, catalog, this.restorers);
     this.serve('seal', async (request: SealRequest) => {
@@ -72,6 +72,11 @@ export class BackupService extends Requests {
     if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Finish the upgrade first.');
     const answer = await this.ask(name, head.args, { ...head, data });
     return encodeMessage({ result: answer.result }, answer.data);
+  }
+
+  /** To be called when the metadata or this node's replicas have changed. */
+  tabletsChanged(): void {
+    this.#logs.review();
   }
 
   stop(): void {

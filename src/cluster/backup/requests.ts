@@ -4,7 +4,7 @@ import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { describeError, FolkmootError } from '../../base/errors.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { METADATA_TABLET } from '../metadata/metadata.ts';
+import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import { type NodeId, type Router, Service, type TabletId } from '../view.ts';
 import {
   type Answer,
@@ -21,6 +21,7 @@ import {
 export interface BackupNode extends Pick<Router, 'view' | 'call' | 'serve'> {
   readonly clock: Clock;
   readonly host: TabletHost | null;
+  readonly metadata: Metadata;
   readonly leaders: { get(tablet: TabletId): { readonly node: NodeId } | undefined };
   isAlive(node: NodeId): boolean;
 }

@@ -1,13 +1,15 @@
 /**
  * Reads tablets for a backup: their keys in slices, and their applied log. A request says where to go on, so any replica can
- * answer it, and a node remembers nothing.
+ * answer it.
  */
 import { type Entry, EntryType } from '../../raft/types.ts';
 import type { ByteKey } from '../../storage/ordered-store.ts';
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_ENTRIES } from '../../storage/snapshot.ts';
 import { encodeWriteBatch } from '../../storage/write-batch.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
-import type { TabletId } from '../view.ts';
+import type { NodeId, TabletId } from '../view.ts';
+import type { Handover } from './handover.ts';
+import type { LogKeeper, ReadableLog } from './log-keeper.ts';
 import { type Answer, isRetriable, malformed, NO_DATA, unavailable } from './messages.ts';
 import { type BackupNode, inTime, type Requests } from './requests.ts';
 import type { Cut } from './seal.ts';
@@ -38,15 +40,24 @@ export interface LogRequest {
 }
 
 /** Null: the log does not reach back that far. */
-export type LogResult = { readonly last: Cut; readonly hasMore: boolean } | null;
+export type LogResult = {
+  readonly last: Cut;
+  readonly hasMore: boolean;
+  /** The log has ended, and was not asked for `through` an index. Nodes and commands before 0.4 know nothing of it. */
+  readonly handover?: Handover;
+} | null;
 
-export function serveTabletReads(requests: Requests): void {
+type LogPart = LogRequest & { readonly bytes_max: number };
+
+const NO_LOG: Answer<LogResult> = { result: null, data: NO_DATA };
+
+export function serveTabletReads(requests: Requests, logs: LogKeeper): void {
   const { node } = requests;
   requests.serve('base', (request: BaseRequest) => readBase(node, request));
-  requests.serve('log', (request: LogRequest & { bytes_max: number }) => readLog(node, request, request.bytes_max));
+  requests.serve('log', (request: LogPart) => readLog(node, logs, request));
   requests.serve('logs', async (wanted: LogRequest[]) => {
     const bytes_max = Math.min(LOG_BYTES_MAX, LOGS_BYTES_MAX / wanted.length);
-    const answers = await Promise.all(wanted.map((request) => findLog(requests, request, bytes_max)));
+    const answers = await Promise.all(wanted.map((request) => findLog(requests, logs, { ...request, bytes_max })));
     let bytes = 0;
     // One entry may be far above its share.
     const taken = answers.map((answer, i) => {
@@ -58,41 +69,63 @@ export function serveTabletReads(requests: Requests): void {
   });
 }
 
-/** From the leader, or else from a replica that has kept more of it. */
-async function findLog(requests: Requests, request: LogRequest, bytes_max: number): Promise<Answer<LogResult>> {
+async function findLog(requests: Requests, logs: LogKeeper, request: LogPart): Promise<Answer<LogResult>> {
   const { tablet } = request.after;
+  if (requests.isRetired(tablet)) return findEndedLog(requests, request, logs.handoverOf(tablet));
   const { tablets, nodes } = requests.node.view();
   const replicas = tablets.find(({ id }) => id === tablet)?.replicas ?? nodes.map(({ id }) => id);
-  if (requests.isRetired(tablet)) return { result: null, data: NO_DATA };
-  let isGone = false;
-  for (const node of new Set([requests.leaderOf(tablet), ...replicas])) {
+  const answer = await askInTurn(requests, [requests.leaderOf(tablet), ...replicas], request);
+  if (answer === undefined) throw unavailable(`no replica of tablet ${tablet} can give its log`);
+  return answer;
+}
+
+/** It is only in memory, so nobody is waited for: a node that is down has lost it. */
+async function findEndedLog(requests: Requests, request: LogPart, handover?: Handover): Promise<Answer<LogResult>> {
+  const { after } = request;
+  const end = handover?.ends.find(({ tablet }) => tablet === after.tablet);
+  if (handover === undefined || end === undefined) return NO_LOG;
+  // A later leader of the frozen tablet may have added an empty entry.
+  const through = request.through ?? Math.max(end.index, after.index);
+  const { result, data } = (await askInTurn(requests, handover.nodes, { ...request, through })) ?? NO_LOG;
+  const isAtEnd = result?.hasMore === false && request.through === undefined;
+  return { result: isAtEnd ? { ...result, handover } : result, data };
+}
+
+/** From the first of these nodes that has kept enough of the log. Undefined when none could say. */
+async function askInTurn(
+  requests: Requests,
+  nodes: readonly NodeId[],
+  request: LogPart,
+): Promise<Answer<LogResult> | undefined> {
+  let answer: Answer<LogResult> | undefined;
+  for (const node of new Set(nodes)) {
     try {
-      const asked = requests.ask<LogResult>('log', { ...request, bytes_max }, { node });
-      const answer = await inTime(requests.node.clock, REPLICA_PATIENCE_MS, 'reading a log', asked);
-      if (answer.result !== null) return answer;
-      isGone = true;
+      const asked = requests.ask<LogResult>('log', request, { node });
+      answer = await inTime(requests.node.clock, REPLICA_PATIENCE_MS, 'reading a log', asked);
+      if (answer.result !== null) break;
     } catch (error) {
       if (!isRetriable(error)) throw error;
     }
   }
-  if (!isGone) throw unavailable(`no replica of tablet ${tablet} can give its log`);
-  return { result: null, data: NO_DATA };
+  return answer;
 }
 
-function readLog(node: BackupNode, { after, through }: LogRequest, bytes_max: number): Answer<LogResult> {
-  const { raft } = replicaAt(node, after.tablet, through ?? after.index);
-  if (after.index < raft.firstIndex - 1 || raft.termAt(after.index) !== after.term)
-    return { result: null, data: NO_DATA };
-  const end = through ?? raft.appliedIndex;
+function readLog(node: BackupNode, logs: LogKeeper, { after, through, bytes_max }: LogPart): Answer<LogResult> {
+  // What a replica has left here does not say how far the log goes now.
+  const log =
+    through === undefined && node.host?.get(after.tablet) === undefined ? undefined : logs.logOf(after.tablet);
+  if (!hasApplied(log, through ?? after.index)) throw behind(after.tablet);
+  if (after.index < log.firstIndex - 1 || log.termAt(after.index) !== after.term) return NO_LOG;
+  const end = through ?? log.appliedIndex;
   const batches: Uint8Array[] = [];
   let { index } = after;
   for (let bytes = 0; index < end && bytes < bytes_max; ) {
     index += 1;
-    const { type, data }: Entry = raft.entryAt(index);
+    const { type, data }: Entry = log.entryAt(index);
     if (type !== EntryType.confChange && data.length > 0) batches.push(data);
     bytes += data.length;
   }
-  const last = { tablet: after.tablet, index, term: raft.termAt(index) };
+  const last = { tablet: after.tablet, index, term: log.termAt(index) };
   return { result: { last, hasMore: index < end }, data: batchRecords(batches) };
 }
 
@@ -141,10 +174,16 @@ async function giveWay({ clock }: BackupNode): Promise<void> {
 }
 
 function replicaAt({ host }: BackupNode, id: TabletId, index: number): Tablet {
-  if (!Number.isSafeInteger(index)) throw malformed('a log index is no integer');
   const tablet = host?.get(id);
-  if (tablet === undefined || tablet.installing || tablet.raft.appliedIndex < index) {
-    throw unavailable(`the replica of tablet ${id} is behind the backup`);
-  }
+  if (!hasApplied(tablet?.raft, index) || tablet === undefined || tablet.installing) throw behind(id);
   return tablet;
+}
+
+function hasApplied(log: ReadableLog | undefined, index: number): log is ReadableLog {
+  if (!Number.isSafeInteger(index)) throw malformed('a log index is no integer');
+  return log !== undefined && log.appliedIndex >= index;
+}
+
+function behind(id: TabletId): Error {
+  return unavailable(`the replica of tablet ${id} is behind the backup`);
 }
