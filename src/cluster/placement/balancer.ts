@@ -77,6 +77,10 @@ export class Balancer {
     return this.#hasBeen(node, 'fit', this.#options.after_ms);
   }
 
+  isDrained(node: NodeId): boolean {
+    return this.#hasBeen(node, 'drained', this.#options.after_ms);
+  }
+
   /** For groups that are no tablets. */
   sites(): ReadonlyMap<NodeId, Site> {
     return sitesOf(this.#options.metadata.state, this.conditions(this.#options.metadata.state));
