@@ -9,7 +9,7 @@ export const RESHAPE_ROUTES: readonly Route[] = [
     access: 'superuser',
     path: '/api/tablets/:id/split',
     summary:
-      '`{}` or `{"slot": 100}`: splits the tablet in the middle, or before that slot. 200 with the new `tablets`, or 202 with what it `waitsFor`: then ask again.',
+      '`{}` or `{"slot": 100}`: splits the tablet in the middle, or before that slot. 200 with the new `tablets`, or 202 with what it `waitsFor`: then ask again. 404 if the tablet is gone in any other way.',
     answer: async (source, request) => {
       const { slot } = request.body;
       if (slot !== undefined && typeof slot !== 'number') {

@@ -33,6 +33,8 @@ async function reshape({ options, words, print }: CommandContext): Promise<ExitC
     throw new FolkmootError('OPTION_INVALID', `folkmoot tablets does not understand "${words.join(' ')}"`, cure);
   }
   const client = adminClient(options);
+  // A node takes a request for what has been done already as a repetition, and reports it done.
+  if ((await client.status()).tablets.every(({ id }) => id !== Number(tablet))) throw gone(tablet);
   for (let said = ''; ; ) {
     const progress = await client.reshape(
       tablet,
@@ -41,6 +43,8 @@ async function reshape({ options, words, print }: CommandContext): Promise<ExitC
     );
     const { tablets, waitsFor = '' } = progress;
     if (tablets.length > 0) {
+      // Nodes of 0.3 name any successors, also those of another change that came first.
+      if (tablets.length !== (change === 'split' ? 2 : 1)) throw gone(tablet);
       const how = change === 'split' ? 'split into tablets' : 'merged with the next into tablet';
       print(options.json ? JSON.stringify(progress) : `tablet ${tablet} was ${how} ${tablets.join(' and ')}`);
       return ExitCode.ok;
@@ -48,6 +52,10 @@ async function reshape({ options, words, print }: CommandContext): Promise<ExitC
     if (waitsFor !== said && !options.json) print(`waiting: ${waitsFor}`);
     said = waitsFor;
   }
+}
+
+function gone(tablet: string): FolkmootError {
+  return new FolkmootError('NOT_FOUND', `there is no tablet ${tablet}`, 'See "folkmoot tablets".');
 }
 
 export function tabletLines(status: ClusterStatus): string[] {

@@ -9,9 +9,10 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import type { Sizes } from '../placement/loads.ts';
+import { cutByBytes } from '../reshape/cut-by-bytes.ts';
 import type { SlotLoad } from '../routing/slot-load.ts';
 import type { Rpc } from '../transport/rpc.ts';
-import { LOAD_WINDOW_MS, type NodeId, type TabletId } from '../view.ts';
+import { LOAD_WINDOW_MS, type NodeId, type Slot, type TabletId } from '../view.ts';
 
 const TIMEOUT_MS = 2_000;
 /** Estimates that are not made within this are made for a later survey. */
@@ -28,6 +29,14 @@ const SIZES = {
     tablets: listOf(recordOf({ id: count, bytes: count, sent: count })),
     loads: listOf(recordOf({ id: count, rate: count, medianSlot: count })),
   }),
+};
+
+/** The slot before which a tablet is best split for its size. */
+export const CUT = {
+  name: 'sizes.cut',
+  since: ClusterVersion.v0_4,
+  argument: recordOf({ tablet: count }),
+  result: count,
 };
 
 export interface Survey extends Sizes {
@@ -54,6 +63,7 @@ export class SizeSurvey {
   constructor(options: SizeSurveyOptions) {
     this.#options = options;
     options.rpc.serve(SIZES, () => this.#answer());
+    options.rpc.serve(CUT, ({ tablet }) => this.#cut(tablet));
   }
 
   /** Leaves out what nodes that do not answer know. */
@@ -91,6 +101,15 @@ export class SizeSurvey {
     });
     const loads = led.flatMap((tablet) => this.#loadOf(tablet));
     return { free: Math.min(Math.floor(host.roomBytes), Number.MAX_SAFE_INTEGER), tablets, loads };
+  }
+
+  async #cut(id: TabletId): Promise<Slot | null> {
+    const { host, metadata } = this.#options;
+    const store = this.#options.store();
+    const record = metadata().tablets.get(id);
+    if (store === undefined || record === undefined || host()?.get(id)?.isLeading !== true) return null;
+    // Others deal with a store that is damaged or closed.
+    return cutByBytes(record, store).catch(() => null);
   }
 
   /** Nothing, unless this node has counted its requests for a whole window. */

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { replicaId } from '../../tablet/replica-id.ts';
 import { Attempt, type AttemptOptions } from './attempt.ts';
-import { Preparation } from './source-leaders.ts';
+import { Preparation, type Slow } from './source-leaders.ts';
 
 /** A split whose source answers so, once a second. Rejects after ten minutes at the latest. */
-function split(preparation: number, isFull: (now_ms: number) => boolean): Promise<unknown> {
+function split(preparation: number | Slow, isFull: (now_ms: number) => boolean): Promise<unknown> {
   let now_ms = 0;
   const replicas = [replicaId(1, 1)];
   const record = { id: 2, slotFirst: 0, slotLast: 9, replicas, confirmed: replicas };
@@ -33,6 +33,7 @@ function split(preparation: number, isFull: (now_ms: number) => boolean): Promis
 
 test('a split is given up when a replica does not catch up', async () => {
   await expect(split(Preparation.lagging, () => false)).rejects.toThrow('does not catch up');
+  await expect(split({ slow: [1] }, () => false)).rejects.toThrow('db-1 is too slow');
 });
 
 test('a division may take long, but ends when a disk is full', async () => {

@@ -20,14 +20,16 @@ import {
   type TabletRecord,
 } from '../metadata/metadata.ts';
 import type { Balancer } from '../placement/balancer.ts';
+import { CUT } from '../replicas/size-survey.ts';
 import type { LeaderTable } from '../routing/leader-table.ts';
 import type { Rpc } from '../transport/rpc.ts';
-import type { NodeId, TabletId } from '../view.ts';
-import { isAtRest, isOnSameNodes, type Reshape, successorsOf } from './records.ts';
-import { FREEZE, FREEZE_TIMEOUT_MS, PREPARE, PREPARE_WAIT_MS, Preparation } from './source-leaders.ts';
+import type { NodeId, Slot, TabletId } from '../view.ts';
+import { isAtRest, isOnSameNodes, type Reshape, splitSlot, successorsOf } from './records.ts';
+import { FREEZE, FREEZE_TIMEOUT_MS, PREPARE, PREPARE_WAIT_MS, Preparation, type Slow } from './source-leaders.ts';
 
 const ALIGN_POLL_MS = 50;
 const CALL_MARGIN_MS = 500;
+const CUT_TIMEOUT_MS = 10_000;
 /** A flush of the whole tablet is a part of preparing. */
 const PREPARE_TIMEOUT_MS = PREPARE_WAIT_MS + 10_000;
 /** No other tablet is split while an attempt waits for a follower. */
@@ -52,6 +54,7 @@ export class Attempt {
   frozen_ms = 0;
   readonly #options: AttemptOptions;
   readonly #isByHand: boolean;
+  #at: Slot | undefined;
   #id = 0;
   /** The records as the attempt found them, and who led them. */
   #sources: { readonly record: TabletRecord; readonly leader: NodeId }[] = [];
@@ -61,12 +64,19 @@ export class Attempt {
     this.#options = options;
     this.reshape = reshape;
     this.#isByHand = isByHand;
+    this.#at = reshape.at;
+  }
+
+  /** Until then it has cost the sources nothing. */
+  get hasBegun(): boolean {
+    return this.#id !== 0;
   }
 
   /** Resolves with the successors. After a rejection the sources may still be marked: see `abortAll`. */
   async run(): Promise<TabletRecord[]> {
     const { clock, metadata, rpc } = this.#options;
     if (this.reshape.at === undefined) await this.#align();
+    if (this.reshape.isTooLarge) await this.#findCut();
     await metadata.write((transaction, state) => this.#begin(transaction, state));
     this.state = 'preparing';
     await Promise.all(this.#sources.map(({ record, leader }) => this.#prepare(record.id, leader)));
@@ -74,7 +84,9 @@ export class Attempt {
     const ends = await Promise.all(
       this.#sources.map(async ({ record: { id }, leader }): Promise<Source> => {
         const end = await rpc.call(leader, FREEZE, this.#request(id), FREEZE_TIMEOUT_MS + CALL_MARGIN_MS);
-        if (end === null) throw notNow(`not all replicas of tablet ${id} have answered in time`);
+        if (end === null) throw notNow(`${this.#names([leader])} could not freeze tablet ${id} in time`);
+        if ('slow' in end)
+          throw this.#tooSlow(end, `a replica of tablet ${id} did not answer within ${FREEZE_TIMEOUT_MS} ms`);
         return { id, ...end };
       }),
     );
@@ -95,6 +107,14 @@ export class Attempt {
     }
   }
 
+  /** Without an answer, as from a leader before 0.4, the tablet is split in the middle. */
+  async #findCut(): Promise<void> {
+    const { metadata, leaders, rpc } = this.#options;
+    const [record] = this.#records(metadata.state) as [TabletRecord];
+    const cut = await rpc.call(leaders.get(record.id)?.node ?? 0, CUT, { tablet: record.id }, CUT_TIMEOUT_MS);
+    if (cut !== null) this.#at = splitSlot(record, cut);
+  }
+
   #begin(transaction: Transaction, state: Metadata): void {
     const cluster = state.cluster as ClusterRecord;
     const records = this.#recordsAtRest(state);
@@ -112,14 +132,26 @@ export class Attempt {
 
   async #prepare(tablet: TabletId, leader: NodeId): Promise<void> {
     const { clock, rpc, metadata } = this.#options;
+    let lagging: Slow = { slow: [] };
     for (let since_ms = clock.monotonic_ms(); clock.monotonic_ms() - since_ms < LAG_TIMEOUT_MS; ) {
       this.#recordsAtRest(metadata.state);
       const preparation = await rpc.call(leader, PREPARE, this.#request(tablet), PREPARE_TIMEOUT_MS);
       if (preparation === null) throw notNow(`the leader of tablet ${tablet} has changed`);
       if (preparation === Preparation.ready) return;
       if (preparation === Preparation.dividing) since_ms = clock.monotonic_ms();
+      if (typeof preparation !== 'number') lagging = preparation;
     }
-    throw notNow(`a replica of tablet ${tablet} does not catch up`);
+    throw this.#tooSlow(lagging, `a replica of tablet ${tablet} does not catch up`);
+  }
+
+  #tooSlow({ slow }: Slow, why: string): FolkmootError {
+    return notNow(
+      slow.length === 0 ? why : `${this.#names(slow)} ${slow.length === 1 ? 'is' : 'are'} too slow: ${why}`,
+    );
+  }
+
+  #names(nodes: readonly NodeId[]): string {
+    return nodes.map((node) => this.#options.metadata.state.nodes.get(node)?.name ?? `node ${node}`).join(' and ');
   }
 
   #commit(transaction: Transaction, state: Metadata, ends: readonly Source[]): TabletRecord[] {
@@ -129,7 +161,7 @@ export class Attempt {
     if (!records.every(isUnchanged)) throw notNow('the replicas have changed meanwhile');
     // It has loaded rows past the division of their section.
     if (lastRestore(transaction) !== this.#lastRestore) throw notNow('a restore has run meanwhile');
-    const successors = successorsOf(records, this.reshape.at, {
+    const successors = successorsOf(records, this.#at, {
       attempt: this.#id,
       ends,
       leader: this.#sources[0]?.leader ?? 0,
@@ -147,7 +179,7 @@ export class Attempt {
   }
 
   #request(tablet: TabletId) {
-    return { tablet, attempt: this.#id, at: this.reshape.at ?? null };
+    return { tablet, attempt: this.#id, at: this.#at ?? null, knowsSlow: true };
   }
 
   #recordsAtRest(state: Metadata): TabletRecord[] {

@@ -48,6 +48,7 @@ function settle(from: Metadata, bytes: number, now_ms = 0, load = new SlotLoad()
       mergeAfter_ms: HOUR_MS,
       now_ms,
       isFit: () => true,
+      isDrained: () => false,
       isResting: () => false,
     };
     const plan = planReshape(state, conditions);
@@ -104,4 +105,25 @@ test('what an operator has merged is not split for its number until the members 
   const cluster = { ...(state.cluster as NonNullable<Metadata['cluster']>), mergedByHandAt: membershipVersion(state) };
   expect(settle({ ...state, cluster }, 0).tablets.size).toBe(4);
   expect(settle({ ...formed(1, 4, 4), cluster }, 0).tablets.size).toBe(16);
+});
+
+/** The first tablet has been split at that time. */
+function splitOnce(now_ms: number, isByHand: boolean): Metadata {
+  const state = formed(3, 8);
+  const [source, ...others] = state.tablets.values();
+  const ending = { attempt: 10, ends: [{ id: 2, index: 1, term: 1 }], leader: 1, catalogVersion: 0, now_ms };
+  const [first, second] = successorsOf([source as TabletRecord], 100, ending) as [TabletRecord, TabletRecord];
+  const all = [first, { ...second, isSplitByHand: isByHand }, ...others];
+  const cluster = { ...(state.cluster as NonNullable<Metadata['cluster']>), nextTablet: 12 };
+  return { ...state, cluster, tablets: new Map(all.map((tablet) => [tablet.id, tablet])) };
+}
+
+test('the first tablets are not merged before their time either', () => {
+  const now_ms = Date.UTC(2026, 0);
+  expect(settle(splitOnce(now_ms, false), 0, now_ms + HOUR_MS - 1).tablets.size).toBe(9);
+  expect(settle(splitOnce(now_ms, false), 0, now_ms + HOUR_MS).tablets.size).toBe(8);
+});
+
+test('a split by hand is not made up for by a merge of others', () => {
+  expect(settle(splitOnce(0, true), 0, 100 * HOUR_MS).tablets.size).toBe(9);
 });

@@ -4,7 +4,7 @@
  *  1. one that is too large;
  *  2. one that has more requests than half of what a node should have;
  *  3. the widest, while there are too few for every node to lead some;
- *  4. two small and quiet neighbours, while there are more than enough.
+ *  4. two small and quiet neighbours, while there are more than enough without those that operators have split off.
  *
  * The thresholds of 4 are a quarter of those of 1 and 2, and it waits an hour, so that nothing is undone at once.
  */
@@ -29,22 +29,26 @@ export interface ReshapeConditions {
   readonly mergeAfter_ms: number;
   readonly now_ms: number;
   readonly isFit: (node: NodeId) => boolean;
+  /** It is sound, but is to lead nothing. */
+  readonly isDrained: (node: NodeId) => boolean;
   /** An attempt has failed a short while ago. */
   readonly isResting: (tablet: TabletId) => boolean;
 }
 
 export function planReshape(state: Metadata, conditions: ReshapeConditions): Reshape | null {
-  const { sizes, splitBytes, isFit, isResting } = conditions;
+  const { sizes, splitBytes, isFit, isDrained, isResting } = conditions;
   const tablets = [...state.tablets.values()];
   const mayChange = (tablet: TabletRecord): boolean =>
-    isAtRest(tablet) && nodesOf(tablet).every(isFit) && !isResting(tablet.id);
+    isAtRest(tablet) && nodesOf(tablet).every((node) => isFit(node) || isDrained(node)) && !isResting(tablet.id);
   const bytesOf = ({ id }: TabletRecord): number => sizes.tablets.get(id) ?? 0;
   const rateOf = ({ id }: TabletRecord): number => sizes.loads?.get(id)?.rate ?? 0;
   const widthOf = ({ slotFirst, slotLast }: TabletRecord): number => slotLast - slotFirst;
   const divisible = tablets.length < TABLETS_MAX ? tablets.filter((each) => widthOf(each) > 0 && mayChange(each)) : [];
 
   const largest = greatest(divisible, bytesOf);
-  if (largest !== undefined && bytesOf(largest) > splitBytes) return { sources: [largest.id], at: splitSlot(largest) };
+  if (largest !== undefined && bytesOf(largest) > splitBytes) {
+    return { sources: [largest.id], at: splitSlot(largest), isTooLarge: true };
+  }
 
   const busiest = greatest(divisible, rateOf);
   const nodeRate = tablets.reduce((sum, tablet) => sum + rateOf(tablet), 0) / state.nodes.size;
@@ -57,12 +61,16 @@ export function planReshape(state: Metadata, conditions: ReshapeConditions): Res
   if (widest !== undefined && tablets.length < wanted && state.cluster?.mergedByHandAt !== membershipVersion(state)) {
     return { sources: [widest.id], at: splitSlot(widest) };
   }
-  if (tablets.length <= wanted) return null;
+  if (tablets.filter(({ isSplitByHand }) => isSplitByHand !== true).length <= wanted) return null;
 
+  // The first tablets have no date, but are older than all successors.
+  const formedBy_ms = Math.min(...tablets.flatMap(({ origin }) => origin?.at_ms ?? []));
   const isSettled = (tablet: TabletRecord): boolean =>
     mayChange(tablet) &&
+    // A merge may move replicas, and a drained node is to get none.
+    nodesOf(tablet).every(isFit) &&
     sizes.tablets.has(tablet.id) &&
-    conditions.now_ms - (tablet.origin?.at_ms ?? 0) >= conditions.mergeAfter_ms;
+    conditions.now_ms - (tablet.origin?.at_ms ?? formedBy_ms) >= conditions.mergeAfter_ms;
   const pairs = neighbours(tablets).filter(
     ([left, right]) =>
       right.isSplitByHand !== true &&

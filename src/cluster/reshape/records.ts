@@ -11,8 +11,13 @@ const TERMS_SKIPPED = 100;
 
 /** One tablet is split so that `at` begins the second half, or two neighbours are merged. */
 export type Reshape =
-  | { readonly sources: readonly [TabletId]; readonly at: Slot }
-  | { readonly sources: readonly [TabletId, TabletId]; readonly at?: undefined };
+  | {
+      readonly sources: readonly [TabletId];
+      readonly at: Slot;
+      /** Its leader is asked for a better slot than `at` (cut-by-bytes.ts). */
+      readonly isTooLarge?: true;
+    }
+  | { readonly sources: readonly [TabletId, TabletId]; readonly at?: undefined; readonly isTooLarge?: undefined };
 
 /** No replica is on its way, missing or lost. */
 export function isAtRest(record: TabletRecord): boolean {

@@ -4,10 +4,11 @@ import type { Logger } from '../../base/log.ts';
 import { count, listOf, orNull, recordOf, text } from '../../base/shape.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import { delay } from '../metadata/group.ts';
-import { METADATA_TABLET, type Metadata, TABLETS_MAX } from '../metadata/metadata.ts';
+import { METADATA_TABLET, type Metadata, TABLETS_MAX, type TabletRecord } from '../metadata/metadata.ts';
 import type { Balancer } from '../placement/balancer.ts';
 import type { Slot, TabletId } from '../view.ts';
 import { Attempt, type AttemptOptions, abortAll } from './attempt.ts';
+import { successorsAsWished, type Wish } from './outcome.ts';
 import { planReshape } from './policy.ts';
 import { type Reshape, splitSlot } from './records.ts';
 
@@ -18,6 +19,8 @@ const RETRY_MS = 200;
 /** After a failed attempt a tablet is left alone for so long, and twice as long after each further one. */
 const REST_MS = 2_000;
 const REST_MS_MAX = 600_000;
+/** An operator who has removed the cause waits no longer. */
+const REST_BY_HAND_MS_MAX = 30_000;
 
 /** Begins it unless another one is under way. The result says what it waits for; empty when it is done. */
 const RESHAPE = {
@@ -35,17 +38,25 @@ export interface ReshapeProgress {
 
 export interface ReshaperOptions extends AttemptOptions {
   readonly logger: Logger;
-  readonly balancer: Pick<Balancer, 'sizes' | 'isCalm' | 'isFit' | 'grant'>;
+  readonly balancer: Pick<Balancer, 'sizes' | 'isCalm' | 'isFit' | 'isDrained' | 'grant'>;
   /** 0: only operators split and merge. */
   readonly splitBytes: number;
   readonly mergeAfter_ms: number;
+}
+
+interface Failure {
+  readonly why: string;
+  readonly at_ms: number;
+  readonly rest_ms: number;
+  /** Otherwise an obstacle was seen beforehand, and to look again costs nothing. */
+  readonly hasBegun: boolean;
 }
 
 export class Reshaper {
   /** Of the attempts that this node has carried out. */
   readonly counters = { splits: 0, merges: 0, aborted: 0 };
   readonly #options: ReshaperOptions;
-  readonly #failures = new Map<TabletId, { readonly rest_ms: number; readonly at_ms: number; readonly why: string }>();
+  readonly #failures = new Map<TabletId, Failure>();
   #attempt: Attempt | null = null;
   #isAborting = false;
   /** What was last found to need no change. */
@@ -65,9 +76,7 @@ export class Reshaper {
 
   /** On any node. Without `at` it is split in the middle. */
   split(tablet: TabletId, at?: Slot): Promise<ReshapeProgress> {
-    return this.#request(tablet, ({ tablets }) => {
-      const record = tablets.get(tablet);
-      if (record === undefined) return null;
+    return this.#request({ change: 'split', tablet, at }, (record, { tablets }) => {
       const { slotFirst, slotLast } = record;
       if (slotFirst === slotLast) throw refusal(`tablet ${tablet} is one slot`, 'Spread its keys over more slots.');
       if (at !== undefined && !(Number.isInteger(at) && slotFirst < at && at <= slotLast)) {
@@ -80,9 +89,7 @@ export class Reshaper {
 
   /** On any node: merges the tablet with the one that has the next slots. */
   merge(tablet: TabletId): Promise<ReshapeProgress> {
-    return this.#request(tablet, ({ tablets }) => {
-      const record = tablets.get(tablet);
-      if (record === undefined) return null;
+    return this.#request({ change: 'merge', tablet }, (record, { tablets }) => {
       const next = [...tablets.values()].find(({ slotFirst }) => slotFirst === record.slotLast + 1);
       if (next === undefined) throw refusal(`no tablet follows tablet ${tablet}`, 'Name the first of two neighbours.');
       return { sources: [tablet, next.id] };
@@ -97,6 +104,7 @@ export class Reshaper {
     const now_ms = clock.monotonic_ms();
     if (!canReshape(state) || now_ms - this.#askedAt_ms < REQUEST_WAIT_MS) return;
     const isFit = (node: number): boolean => balancer.isFit(node);
+    const isDrained = (node: number): boolean => balancer.isDrained(node);
     // Sizes are new every few seconds, so what waits for a time is looked at again.
     const inputs = [state, balancer.sizes, String([...state.nodes.keys()].map(isFit))];
     if (inputs.every((input, at) => input === this.#settled[at])) return;
@@ -106,6 +114,7 @@ export class Reshaper {
       mergeAfter_ms,
       now_ms: clock.wall_ms(),
       isFit,
+      isDrained,
       isResting: (tablet) => {
         const failure = this.#failures.get(tablet);
         return failure !== undefined && now_ms < failure.at_ms + failure.rest_ms;
@@ -145,9 +154,13 @@ export class Reshaper {
     } catch (error) {
       const why = describeError(error).text;
       this.counters.aborted += 1;
+      const at_ms = clock.monotonic_ms();
       for (const id of sources) {
-        const rest_ms = Math.min(REST_MS_MAX, 2 * (this.#failures.get(id)?.rest_ms ?? REST_MS / 2));
-        this.#failures.set(id, { rest_ms, at_ms: clock.monotonic_ms(), why });
+        const last_ms = this.#failures.get(id)?.rest_ms;
+        // An operator's request meets the same obstacle several times a second.
+        const factor = isByHand && !attempt.hasBegun ? 1 : 2;
+        const rest_ms = last_ms === undefined ? REST_MS : Math.min(REST_MS_MAX, factor * last_ms);
+        this.#failures.set(id, { why, at_ms, rest_ms, hasBegun: attempt.hasBegun });
       }
       logger.info({ tablets: sources, why }, 'a split or merge was aborted');
     } finally {
@@ -156,8 +169,7 @@ export class Reshaper {
     this.#isFree();
   }
 
-  /** `reshapeOf` is null when there is no such tablet. */
-  async #request(tablet: TabletId, reshapeOf: (state: Metadata) => Reshape | null): Promise<ReshapeProgress> {
+  async #request(wish: Wish, reshapeOf: (record: TabletRecord, state: Metadata) => Reshape): Promise<ReshapeProgress> {
     const { clock, metadata, leaders, rpc } = this.#options;
     if (!canReshape(metadata.state)) {
       const text = 'tablets are split and merged once all nodes run version 0.3';
@@ -165,8 +177,9 @@ export class Reshaper {
     }
     const end_ms = clock.monotonic_ms() + REQUEST_WAIT_MS;
     for (let waitsFor = ''; ; await delay(clock, waitsFor === '' ? POLL_MS : RETRY_MS)) {
-      const reshape = reshapeOf(metadata.state);
-      if (reshape === null) return { tablets: successorIds(metadata.state, tablet) };
+      const record = metadata.state.tablets.get(wish.tablet);
+      if (record === undefined) return { tablets: successorsAsWished(metadata.state, wish) };
+      const reshape = reshapeOf(record, metadata.state);
       if (clock.monotonic_ms() >= end_ms) return { tablets: [], waitsFor };
       const request = { sources: reshape.sources, at: reshape.at ?? null };
       const answer = await rpc.call(leaders.get(METADATA_TABLET)?.node ?? 0, RESHAPE, request, REQUEST_WAIT_MS);
@@ -177,13 +190,18 @@ export class Reshaper {
   async #answer(reshape: Reshape): Promise<string | null> {
     const { clock, metadata } = this.#options;
     const [tablet] = reshape.sources;
-    this.#askedAt_ms = clock.monotonic_ms();
+    const now_ms = clock.monotonic_ms();
     const isDone = (): boolean => reshape.sources.some((id) => !metadata.state.tablets.has(id));
-    if (!isDone() && this.#isFree()) {
+    const resting = reshape.sources
+      .flatMap((id) => this.#failures.get(id) ?? [])
+      .find(({ hasBegun, at_ms, rest_ms }) => hasBegun && now_ms < at_ms + Math.min(rest_ms, REST_BY_HAND_MS_MAX));
+    if (resting === undefined) this.#askedAt_ms = now_ms;
+    if (resting === undefined && !isDone() && this.#isFree()) {
       await Promise.race([this.#run(reshape, true), delay(clock, REQUEST_WAIT_MS / 2)]);
     }
     if (!metadata.leading) return null;
     if (isDone()) return '';
+    if (resting !== undefined) return resting.why;
     if (this.#attempt === null) return this.#failures.get(tablet)?.why ?? 'beginning';
     return this.isChanging(tablet) ? this.#attempt.state : 'another split or merge';
   }
@@ -191,12 +209,6 @@ export class Reshaper {
 
 function canReshape({ cluster }: Metadata): boolean {
   return (cluster?.version ?? ClusterVersion.v0_1) >= ClusterVersion.v0_3;
-}
-
-function successorIds({ tablets }: Metadata, source: TabletId): TabletId[] {
-  const successors = [...tablets.values()].filter(({ origin }) => origin?.sources.some(({ id }) => id === source));
-  if (successors.length > 0) return successors.map(({ id }) => id);
-  throw new FolkmootError('NOT_FOUND', `there is no tablet ${source}`, 'See "folkmoot tablets".');
 }
 
 function refusal(text: string, cure: string): FolkmootError {

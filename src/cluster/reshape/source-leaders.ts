@@ -7,8 +7,10 @@
  * aborted. Successors inherit the key, and see that it is not about them.
  */
 import type { Clock } from '../../base/clock.ts';
-import { count, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
+import { count, flag, listOf, optional, orNull, recordOf, type Shape, type TypeOf } from '../../base/shape.ts';
+import type { ReplicaId } from '../../raft/types.ts';
 import { Outcome } from '../../tablet/operation.ts';
+import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
@@ -26,20 +28,34 @@ export const PREPARE_WAIT_MS = 200;
 const POLL_MS = 1;
 const PREPARE_POLL_MS = 5;
 
-const request = recordOf({ tablet: count, attempt: count, at: orNull(count) });
+/** Coordinators before 0.4 leave `knowsSlow` out, and are not answered with `Slow`. */
+const request = recordOf({ tablet: count, attempt: count, at: orNull(count), knowsSlow: optional(flag) });
 type Request = TypeOf<typeof request>;
+
+/** The nodes whose replicas were waited for in vain. */
+const slow = recordOf({ slow: listOf(count) });
+export type Slow = TypeOf<typeof slow>;
+
+function orSlow<T>(shape: Shape<T>): Shape<T | Slow> {
+  return (value): value is T | Slow => shape(value) || slow(value);
+}
 
 export const Preparation = { ready: 0, dividing: 1, lagging: 2 } as const;
 
 /** The result is a `Preparation`. None: this node cannot carry the attempt out. */
-export const PREPARE = { name: 'reshape.prepare', since: ClusterVersion.v0_3, argument: request, result: count };
+export const PREPARE = {
+  name: 'reshape.prepare',
+  since: ClusterVersion.v0_3,
+  argument: request,
+  result: orSlow(count),
+};
 
 /** The result is an entry that all replicas have, after which no key changes. */
 export const FREEZE = {
   name: 'reshape.freeze',
   since: ClusterVersion.v0_3,
   argument: request,
-  result: recordOf({ index: count, term: count }),
+  result: orSlow(recordOf({ index: count, term: count })),
 };
 
 export interface SourceLeadersOptions {
@@ -112,10 +128,11 @@ export class SourceLeaders {
     return record.attempt.term === tablet.raft.term ? { tablet, record } : undefined;
   }
 
-  async #prepare({ tablet: id, attempt, at }: Request): Promise<number | null> {
+  async #prepare({ tablet: id, attempt, at, knowsSlow }: Request): Promise<number | Slow | null> {
     const { clock, metadata, host } = this.#options;
     const end_ms = clock.monotonic_ms() + PREPARE_WAIT_MS;
     let isDivided = true;
+    let behind: readonly ReplicaId[] = [];
     for (; clock.monotonic_ms() < end_ms; await delay(clock, PREPARE_POLL_MS)) {
       const source = this.#source(id, attempt);
       if (source === undefined) {
@@ -125,12 +142,14 @@ export class SourceLeaders {
       }
       const { tablet, record } = source;
       isDivided = this.#divisionOf(tablet, record, attempt, at)?.isCopied ?? true;
-      if (!isDivided || !record.replicas.every((replica) => isCaughtUp(tablet.raft, replica))) continue;
+      behind = record.replicas.filter((replica) => !isCaughtUp(tablet.raft, replica));
+      if (!isDivided || behind.length > 0) continue;
       // What is flushed now need not be while the tablet is frozen. The followers do the same (local-replicas.ts).
       await host()?.flushEarly(id);
       return Preparation.ready;
     }
-    return isDivided ? Preparation.lagging : Preparation.dividing;
+    if (!isDivided) return Preparation.dividing;
+    return knowsSlow ? { slow: behind.map(nodeOf) } : Preparation.lagging;
   }
 
   #divisionOf(tablet: Tablet, record: TabletRecord, attempt: number, at: number | null): Division | undefined {
@@ -140,7 +159,7 @@ export class SourceLeaders {
     return running.division;
   }
 
-  async #freeze({ tablet: id, attempt, at }: Request): Promise<{ index: number; term: number } | null> {
+  async #freeze({ tablet: id, attempt, at, knowsSlow }: Request): Promise<TypeOf<typeof FREEZE.result> | null> {
     const { clock } = this.#options;
     const end_ms = clock.monotonic_ms() + FREEZE_TIMEOUT_MS;
     const source = this.#source(id, attempt);
@@ -159,14 +178,18 @@ export class SourceLeaders {
     tablet.whenNotDeferred(() => {
       if (this.#source(id, attempt) !== undefined) this.#mark(tablet, record, attempt, (ended) => (outcome = ended));
     });
-    if (!(await until(() => outcome !== undefined)) || outcome !== Outcome.done) return null;
+    const tooLate = (): Slow | null =>
+      knowsSlow && this.#source(id, attempt) !== undefined ? { slow: lackingLastEntry(tablet).map(nodeOf) } : null;
+    if (!(await until(() => outcome !== undefined))) return tooLate();
+    if (outcome !== Outcome.done) return null;
     const { raft } = tablet;
     const { lastIndex: index, term } = raft;
     const isEverywhere = (): boolean =>
       raft.stableIndex >= index &&
       raft.commitIndex >= index &&
       [...raft.followers].every(({ match }) => match >= index);
-    return (await until(isEverywhere)) && hasItsMembers(tablet, record) ? { index, term } : null;
+    if (!(await until(isEverywhere))) return tooLate();
+    return hasItsMembers(tablet, record) ? { index, term } : null;
   }
 
   #mark(tablet: Tablet, { id, slotFirst }: TabletRecord, attempt: number, complete: (outcome: Outcome) => void): void {
@@ -184,6 +207,11 @@ export class SourceLeaders {
     );
     this.review(tablet);
   }
+}
+
+function lackingLastEntry({ raft, replica }: Tablet): ReplicaId[] {
+  const followers = [...raft.followers].filter(({ id, match }) => id !== replica && match < raft.lastIndex);
+  return [...(raft.stableIndex < raft.lastIndex ? [replica] : []), ...followers.map(({ id }) => id)];
 }
 
 function hasItsMembers({ raft, confState }: Tablet, { replicas }: TabletRecord): boolean {

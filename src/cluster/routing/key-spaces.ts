@@ -6,6 +6,8 @@
  */
 import type { ByteKey, KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 
+/** The spaces below are those of Redis. */
+export const CQL_SPACE_FIRST = 16;
 /** That the tablet is frozen for a split or merge. */
 export const FREEZE_SPACE = 29;
 /** The oldest catalog version that the tablet's leader grants a lease for. */
