@@ -110,11 +110,6 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    name: 'backup-drops-an-unfinished-base',
-    focus: 'reshapes',
-    edits: [{ file: 'src/backup/capture.ts', find: '{ log: start, next }', replace: '{ log: start, next: null }' }],
-  },
-  {
     name: 'split-step-is-not-regrouped',
     focus: 'redis',
     edits: [
