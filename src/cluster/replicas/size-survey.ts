@@ -9,10 +9,10 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import type { Sizes } from '../placement/loads.ts';
-import { cutByBytes } from '../reshape/cut-by-bytes.ts';
 import type { SlotLoad } from '../routing/slot-load.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import { LOAD_WINDOW_MS, type NodeId, type Slot, type TabletId } from '../view.ts';
+import { cutByBytes } from './cut-by-bytes.ts';
 
 const TIMEOUT_MS = 2_000;
 /** Estimates that are not made within this are made for a later survey. */

@@ -14,7 +14,7 @@ export type Reshape =
   | {
       readonly sources: readonly [TabletId];
       readonly at: Slot;
-      /** Its leader is asked for a better slot than `at` (cut-by-bytes.ts). */
+      /** Its leader is asked for a better slot than `at` (replicas/cut-by-bytes.ts). */
       readonly isTooLarge?: true;
     }
   | { readonly sources: readonly [TabletId, TabletId]; readonly at?: undefined; readonly isTooLarge?: undefined };
