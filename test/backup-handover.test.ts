@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { AdminClient } from '../src/admin/admin-client.ts';
 import { Capture } from '../src/backup/capture.ts';
 import { ClusterLink } from '../src/backup/cluster-link.ts';
+import { encodeMessage } from '../src/cluster/backup/messages.ts';
 import { writeBatchesOf } from '../src/cluster/backup/stream.ts';
 import { MemoryStore } from '../src/storage/memory-store.test-support.ts';
 import { decodeWriteBatch } from '../src/storage/write-batch.ts';
@@ -75,4 +76,24 @@ test('successors are copied when a crash has taken the end of their source', PAT
   await seal();
   expect(lost).toContain(2);
   expect([counted('unread')[1], counted('after')[1]]).toEqual([100, 100]);
+});
+
+test('a seal that one leader refuses leaves no other holding', PATIENT, async () => {
+  const cluster = await createCluster({ nodes: 2, tablets: 2, options: { postgres: 'off', 'balance-after-ms': 0 } });
+  onTestFinished(() => cluster.close());
+  const [first, second] = cluster.nodes as [ClusterNode, ClusterNode];
+  await cluster.transfer('foo', first);
+  await cluster.transfer('bar', second);
+  const { clusterId } = await cluster.waitFor(
+    ({ tablets }) => String(tablets.map(({ leader }) => leader)) === String([second.id, first.id]),
+  );
+  const ask = ({ host, ports }: ClusterNode, name: string, args: unknown) =>
+    new AdminClient({ host, port: ports.admin }, 60_000).exchangeBytes(
+      `/api/backup/${name}`,
+      encodeMessage({ args, clusterId }),
+    );
+  const hold = { tablets: [], hold_ms: 5_000 };
+  await ask(second, 'hold', hold);
+  await expect(ask(first, 'seal', hold)).rejects.toThrow('another seal is under way');
+  await ask(first, 'hold', hold);
 });

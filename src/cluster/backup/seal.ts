@@ -66,7 +66,15 @@ export async function seal(requests: Requests, guest: SealGuest | null, request:
     const { result } = await requests.ask<Cut[]>('hold', { tablets, hold_ms }, { node });
     return { node, cuts: result };
   });
-  const held = await step('holding the tablets', Promise.all(holds));
+  const answers = await step('holding the tablets', Promise.allSettled(holds));
+  const held = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
+  const refusal = answers.find((answer) => answer.status === 'rejected');
+  if (refusal !== undefined) {
+    // Holds that are left to run out would refuse the next attempt, whose own would refuse the one after, without end.
+    const ended = held.map(({ node }) => requests.ask('release', [], { node }));
+    await step('ending the holds', Promise.allSettled(ended));
+    throw refusal.reason;
+  }
   const name = `folkmoot-${requests.node.view().self}-${Math.floor(clock.wall_ms())}-${clock.monotonic_ms().toFixed(3)}`;
   const mark = guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name, request));
   const time_ms = Math.ceil(clock.wall_ms());

@@ -84,7 +84,8 @@ export class Attempt {
     const ends = await Promise.all(
       this.#sources.map(async ({ record: { id }, leader }): Promise<Source> => {
         const end = await rpc.call(leader, FREEZE, this.#request(id), FREEZE_TIMEOUT_MS + CALL_MARGIN_MS);
-        if (end === null) throw notNow(`${this.#names([leader])} could not freeze tablet ${id} in time`);
+        if (end === null || ('slow' in end && end.slow.length === 0))
+          throw notNow(`${this.#names([leader])} could not freeze tablet ${id} in time`);
         if ('slow' in end)
           throw this.#tooSlow(end, `a replica of tablet ${id} did not answer within ${FREEZE_TIMEOUT_MS} ms`);
         return { id, ...end };
