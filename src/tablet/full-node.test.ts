@@ -83,10 +83,13 @@ it('a snapshot without room leaves nothing behind, and is sent again only when i
   await rig.pass(3_000);
   const opened = rig.snapshotsOpened;
   await rig.pass(3_000);
-  expect([rig.snapshotsOpened, small.store.count('a', 'z'), small.host.fullReason]).toEqual([opened, 0, '']);
+  expect([rig.snapshotsOpened, small.store.count('a', 'z')]).toEqual([opened, 0]);
+  // So the planner calls the copy off.
+  expect(small.host.fullReason).toContain('no room for a copy');
 
   await rig.run(leader, deleteAll());
   await rig.until(() => rig.appliedAt(2, 'a') === 'kept');
+  expect(small.host.fullReason).toBe('');
 });
 
 it('a node counts as full while it has no room for the state of a voter', async () => {

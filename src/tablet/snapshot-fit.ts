@@ -38,15 +38,12 @@ export class SnapshotFit {
   }
 
   /**
-   * Why the node counts as full although its disk has room left; empty while it does not. Or the tablet would count on the voter, and
-   * take writes until its other replicas have no room for the deletion.
+   * Why the node counts as full although its disk has room left; empty while it does not. Or the tablet would count on a voter, and
+   * take writes until its other replicas have no room for the deletion; and the planner would never call off the copy to a learner.
    */
   get reason(): string {
-    for (const { id, replica, confState } of this.#failures.keys()) {
-      if (confState.voters.includes(replica))
-        return `the disk is full: no room for a copy of tablet ${id}; free some space`;
-    }
-    return '';
+    const [tablet] = this.#failures.keys();
+    return tablet === undefined ? '' : `the disk is full: no room for a copy of tablet ${tablet.id}; free some space`;
   }
 
   /** Whether the replica names a limit when it asks for a snapshot. The metadata is small, and no node can do without it. */
