@@ -145,3 +145,19 @@ it('a full leader does not use up its reserve between two looks at the disk', as
   expect(outcome).toBe(Outcome.full);
   expect(leader.wal?.roomBytes).toBeGreaterThan(8 * 1024);
 });
+
+it('a full node takes a snapshot of the metadata, from which it learns what it may remove', async () => {
+  const rig = new Rig(3, { retainedLogBytes: 1_024, isMetadata: () => true });
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  rig.crash(3);
+  await writeKeys(rig, leader);
+  await rig.until(() => leader.tablet.raft.firstIndex > KEYS);
+  small.store.capacity = 0;
+  rig.partition([1, 2], [3]);
+  await rig.start(small);
+  await rig.until(() => small.host.fullReason !== '');
+  rig.heal();
+  await rig.until(() => rig.appliedAt(3, `k${KEYS - 1}`) === VALUE, 5_000);
+});

@@ -13,6 +13,7 @@ function installer(store: MemoryStore, queue: StoreQueue): SnapshotInstaller {
     store,
     queue,
     emptied: Promise.resolve(),
+    usesReserve: false,
     metaKey: 'meta',
     metaWhenInstalled: () => Buffer.from('applied 16'),
     done: () => undefined,

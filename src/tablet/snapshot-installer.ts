@@ -15,6 +15,9 @@ import { SnapshotReceiver } from '../storage/snapshot.ts';
 import type { SnapshotSink } from './peer-link.ts';
 import type { StoreQueue } from './store-queue.ts';
 
+/** A transaction needs room for a few pages with each change, and the reserve is small. */
+const RESERVE_ENTRIES_MAX = 16;
+
 export type InstallEnding = 'complete' | 'broken' | 'noRoom';
 
 export interface SnapshotInstallerOptions {
@@ -22,6 +25,8 @@ export interface SnapshotInstallerOptions {
   readonly queue: StoreQueue;
   /** Step 1. */
   readonly emptied: Promise<void>;
+  /** What finds no room otherwise is written into the store's reserve. */
+  readonly usesReserve: boolean;
   readonly metaKey: ByteKey;
   /** `consistentIndex`: the newest state that a chunk shows. */
   readonly metaWhenInstalled: (consistentIndex: number) => Uint8Array;
@@ -88,12 +93,21 @@ export class SnapshotInstaller implements SnapshotSink {
     await this.#options.emptied;
     if (this.#over) return;
     const decoded = this.#receiver.accept(chunk);
-    const changes = decoded.entries.map(([key, value]) => storeChange(key, value));
     this.#consistentIndex = Math.max(this.#consistentIndex, decoded.appliedIndex);
     // Another snapshot may have begun while this waited for its turn: what is over writes nothing into its successor's state.
-    await this.#options.queue.run(() =>
-      this.#over ? Promise.resolve() : this.#options.store.write([], changes, [], true),
-    );
+    await this.#options.queue.run(() => (this.#over ? Promise.resolve() : this.#store(decoded.entries)));
+  }
+
+  async #store(entries: readonly (readonly [ByteKey, Uint8Array])[]): Promise<void> {
+    const { store, usesReserve } = this.#options;
+    const changes = entries.map(([key, value]) => storeChange(key, value));
+    try {
+      await store.write([], changes, [], true);
+    } catch (error) {
+      if (!usesReserve || !isNoRoom(error)) throw error;
+      for (let at = 0; at < entries.length; at += RESERVE_ENTRIES_MAX)
+        await store.write([], [], entries.slice(at, at + RESERVE_ENTRIES_MAX));
+    }
   }
 
   #fail(error: unknown): void {

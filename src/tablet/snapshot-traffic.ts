@@ -37,7 +37,9 @@ export interface SnapshotTrafficOptions {
   readonly flusher: StoreFlusher;
   readonly sweeper: ReplicaSweeper;
   readonly fit: SnapshotFit;
-  readonly isFull: () => boolean;
+  /** Whether the replica takes a snapshot of any size. */
+  readonly hasRoom: (tablet: Tablet) => boolean;
+  readonly isWaitedFor: (tablet: number) => boolean;
   readonly senders: SnapshotSender;
   readonly support: SupportSource;
   readonly events: TabletHostEvents;
@@ -66,7 +68,7 @@ export class SnapshotTraffic {
       if (message.to !== tablet.replica || nodeOf(message.from) !== from) return;
       const { raft } = tablet;
       if (message.term < raft.term) return;
-      if (this.#options.isFull() && message.context !== SNAPSHOT_FITTING) {
+      if (!this.#options.hasRoom(tablet) && message.context !== SNAPSHOT_FITTING) {
         this.foundNoRoom(tablet, message);
         return;
       }
@@ -120,6 +122,7 @@ export class SnapshotTraffic {
       store,
       queue,
       emptied: sweeper.empty(tablet, snapshot.index),
+      usesReserve: this.#options.isWaitedFor(tablet.id),
       metaKey: metaKey(tablet.id),
       metaWhenInstalled: (consistentIndex) =>
         encodeTabletMeta({

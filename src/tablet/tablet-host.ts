@@ -180,7 +180,9 @@ export class TabletHost {
     this.#snapshots = new SnapshotTraffic({
       sweeper,
       fit: this.#fit,
-      isFull,
+      // Only the metadata tells a full node which replicas it may remove.
+      hasRoom: ({ id }) => !isFull() || (options.isWaitedFor(id) && this.#room.takes(1, Leaves.metadata)),
+      isWaitedFor: options.isWaitedFor,
       tablets,
       wal,
       store,
