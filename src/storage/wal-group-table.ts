@@ -94,6 +94,13 @@ export class WalGroupTable {
     return false;
   }
 
+  isNeededOnlyFor(segment: WalSegment, tails: ReadonlyMap<number, LogIndex>): boolean {
+    const blockers = [...segment.lastIndexes.keys()].filter((group) => this.#blocks(group, segment));
+    const isTail = (group: number): boolean =>
+      (tails.get(group) ?? Number.POSITIVE_INFINITY) <= (this.#groups.get(group)?.released ?? 0) + 1;
+    return this.#damaged.size === 0 && blockers.length > 0 && blockers.every(isTail);
+  }
+
   forgetBlocker(): void {
     this.#blocker = -1;
   }

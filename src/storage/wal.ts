@@ -221,9 +221,10 @@ export class Wal {
     return this.#files.slice(0, -1).reduce((sum, { file }) => sum + file.size, 0);
   }
 
-  /** Whether the oldest segment is kept for an entry of the group from `index` on. */
-  oldestHolds(group: number, index: LogIndex): boolean {
-    return (this.#files[0]?.lastIndexes.get(group) ?? 0) >= index;
+  /** Whether the oldest segment is kept for these tails and for nothing else. `tails`: the first index of each, by group. */
+  isHeldOnlyBy(tails: ReadonlyMap<number, LogIndex>): boolean {
+    const oldest = this.#files[0];
+    return oldest !== undefined && this.#groups.isNeededOnlyFor(oldest, tails);
   }
 
   /** Bytes of records that wait for `flush` or for the write in flight: for back-pressure. */

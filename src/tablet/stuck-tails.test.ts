@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { Outcome, put, Rig, TABLET } from './host-rig.test-support.ts';
+import { Outcome, put, Rig, type Station, TABLET } from './host-rig.test-support.ts';
 import { replicaId } from './replica-id.ts';
 
 const VALUE = 'v'.repeat(16_000);
 
-it('entries that cannot commit do not hold the WAL, and are all there after a crash', async () => {
-  const rig = new Rig(3);
+/** Station 1 leads TABLET, whose followers are gone, and the next tablet, which it has to itself. */
+async function withoutMajority(rig: Rig): Promise<Station> {
   await rig.found([1, 2, 3]);
   const station = await rig.elect(1);
   const replica = replicaId(1, 1);
@@ -13,6 +13,20 @@ it('entries that cannot commit do not hold the WAL, and are all there after a cr
   await rig.until(() => station.host.get(TABLET + 1)?.serving === true);
   rig.crash(2);
   rig.crash(3);
+  return station;
+}
+
+async function writeBeside(rig: Rig, station: Station, count: number): Promise<void> {
+  for (let n = 0; n < count; n++) {
+    const write = put('c', VALUE);
+    station.host.get(TABLET + 1)?.submit(write);
+    await rig.until(() => write.outcome === Outcome.done);
+  }
+}
+
+it('entries that cannot commit do not hold the WAL, and are all there after a crash', async () => {
+  const rig = new Rig(3);
+  const station = await withoutMajority(rig);
   const before = station.tablet.raft.lastIndex;
   for (const key of ['a', 'b']) {
     station.tablet.submit(put(key, 'stuck'));
@@ -20,11 +34,7 @@ it('entries that cannot commit do not hold the WAL, and are all there after a cr
   }
   expect(station.tablet.raft.lastIndex).toBe(before + 2);
 
-  for (let n = 0; n < 60; n++) {
-    const write = put('c', VALUE);
-    station.host.get(TABLET + 1)?.submit(write);
-    await rig.until(() => write.outcome === Outcome.done);
-  }
+  await writeBeside(rig, station, 60);
   await rig.until(() => (station.wal?.segmentCount ?? 0) <= 2, 5_000);
   const batches = station.wal?.durableBatch ?? 0;
   await rig.pass(2_000);
@@ -35,4 +45,19 @@ it('entries that cannot commit do not hold the WAL, and are all there after a cr
   expect([station.recovery?.damage, station.tablet.raft.lastIndex]).toEqual([[], before + 2]);
   await rig.start(rig.station(2));
   await rig.until(() => rig.appliedAt(2, 'a') === 'stuck' && rig.appliedAt(2, 'b') === 'stuck');
+});
+
+it('a tail is not moved into the last room of the WAL when that frees no segment', async () => {
+  const rig = new Rig(3, { flushInterval_ms: 1_000 });
+  const station = await withoutMajority(rig);
+  station.store.capacity = 0;
+  station.store.freeBytes = async () => Number.POSITIVE_INFINITY;
+  station.disk.capacity = 2 * 64 * 1024;
+  station.tablet.submit(put('a', VALUE));
+  while (station.wal?.segmentCount === 1) await writeBeside(rig, station, 1);
+  await rig.pass(100);
+  const room = station.wal?.roomBytes ?? 0;
+  await rig.pass(2_000);
+  expect([station.wal?.segmentCount, station.host.fullReason]).toEqual([2, expect.stringContaining('WAL')]);
+  expect(station.wal?.roomBytes).toBeGreaterThan(room - VALUE.length / 2);
 });

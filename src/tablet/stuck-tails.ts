@@ -36,7 +36,8 @@ export class StuckTails {
     if (wal.segmentCount < 2 || clock.monotonic_ms() - this.#lookedAt_ms < LOOK_INTERVAL_MS) return;
     this.#lookedAt_ms = clock.monotonic_ms();
     const stuck = this.#findStuck();
-    if (!stuck.some(({ id, raft }) => wal.oldestHolds(id, raft.appliedIndex + 1))) return;
+    // A move that frees nothing would take the room that removals need.
+    if (!wal.isHeldOnlyBy(new Map(stuck.map(({ id, raft }) => [id, raft.appliedIndex + 1])))) return;
     const bytes = stuck.reduce((sum, tablet) => sum + tailBytes(tablet), 0);
     // Twice the tails: the segments that moving them fills are no reason to move them again.
     const isWorthIt = wal.spaceError !== null || wal.closedBytes >= IDLE_SEGMENTS * wal.segmentBytes + 2 * bytes;
