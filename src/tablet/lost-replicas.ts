@@ -4,11 +4,13 @@
  * docs/internals/damage.md.
  */
 import type { Logger } from '../base/log.ts';
+import type { Entry, LogIndex } from '../raft/types.ts';
 import { type DamagedError, isNoRoom } from '../storage/errors.ts';
 import type { ByteKey, OrderedStore } from '../storage/ordered-store.ts';
 import type { Wal } from '../storage/wal.ts';
 import type { LostReplica } from './damage.ts';
 import type { StoreQueue } from './store-queue.ts';
+import { entriesAfter } from './stuck-tails.ts';
 import type { Tablet } from './tablet.ts';
 import type { HostCounters, TabletHostEvents } from './tablet-host-options.ts';
 import { encodeLostMeta, logWitness, metaKey, metaOf } from './tablet-meta.ts';
@@ -21,12 +23,15 @@ export interface LostReplicasOptions {
   readonly events: TabletHostEvents;
   readonly counters: HostCounters;
   readonly logger: Logger;
+  readonly flushedIndexOf: (tablet: number) => LogIndex;
   /** Drives the replica no longer. */
   readonly forget: (tablet: Tablet) => void;
   readonly markDirty: (tablet: Tablet) => void;
 }
 
 export class LostReplicas {
+  /** What only the log has of each, for as long as the log is to keep it: it may be the last copy (stuck-tails.ts). */
+  readonly tails = new Map<number, readonly Entry[]>();
   readonly #options: LostReplicasOptions;
   readonly #log: Logger;
   readonly #lost = new Map<number, LostReplica>();
@@ -43,7 +48,8 @@ export class LostReplicas {
   }
 
   /** Found when the node started, or while it runs. */
-  add(id: number, lost: LostReplica): void {
+  add(id: number, lost: LostReplica, tail: readonly Entry[]): void {
+    this.tails.set(id, tail);
     this.#lost.set(id, lost);
     this.#options.counters.replicasLost += 1;
     this.#log.error({ tablet: id, reason: lost.reason }, 'a replica is lost; it is to be rebuilt from its peers');
@@ -63,6 +69,7 @@ export class LostReplicas {
   /** The replica has been removed with its data. */
   removed(id: number): void {
     this.#lost.delete(id);
+    this.tails.delete(id);
   }
 
   /**
@@ -116,8 +123,13 @@ export class LostReplicas {
   }
 
   #lose(tablet: Tablet, reason: string): void {
-    this.#options.forget(tablet);
-    this.add(tablet.id, { replica: tablet.replica, reason, meta: metaOf(tablet, tablet.installing) });
+    const { wal, flushedIndexOf, forget } = this.#options;
+    const flushedIndex = flushedIndexOf(tablet.id);
+    // Before the host has started, the log may not have been told.
+    wal.releaseThrough(tablet.id, flushedIndex);
+    forget(tablet);
+    const lost = { replica: tablet.replica, reason, meta: metaOf(tablet, tablet.installing) };
+    this.add(tablet.id, lost, entriesAfter(tablet, flushedIndex));
   }
 
   /** What is lost must be known as lost in the next life, however the log goes on. */

@@ -1,6 +1,10 @@
 import { expect, it } from 'vitest';
+import { silentLogger } from '../base/log.ts';
+import { Prng } from '../base/prng.ts';
+import { Wal } from '../storage/wal.ts';
 import { Outcome, put, Rig, type Station, TABLET } from './host-rig.test-support.ts';
 import { replicaId } from './replica-id.ts';
+import { encodeLostMeta, metaKey, readMetas } from './tablet-meta.ts';
 
 const VALUE = 'v'.repeat(16_000);
 
@@ -60,4 +64,40 @@ it('a tail is not moved into the last room of the WAL when that frees no segment
   await rig.pass(2_000);
   expect([station.wal?.segmentCount, station.host.fullReason]).toEqual([2, expect.stringContaining('WAL')]);
   expect(station.wal?.roomBytes).toBeGreaterThan(room - VALUE.length / 2);
+});
+
+it('a lost replica does not hold the WAL, which keeps the entries that only it has, also in the next life', async () => {
+  const rig = new Rig(3);
+  const station = await withoutMajority(rig);
+  station.tablet.submit(put('a', 'stuck'));
+  await rig.pass(5);
+  const { lastIndex } = station.tablet.raft;
+  rig.crash(1);
+  station.store.entries.set(metaKey(TABLET), encodeLostMeta(readMetas(station.store).metas.get(TABLET) ?? null));
+  for (let life = 0; life < 2; life++) {
+    await rig.start(station);
+    expect(station.host.lost.has(TABLET)).toBe(true);
+    await rig.until(() => station.host.get(TABLET + 1)?.serving === true);
+    await writeBeside(rig, station, 30);
+    await rig.until(() => (station.wal?.segmentCount ?? 0) <= 2, 5_000);
+    rig.crash(1);
+  }
+  const { recovery } = await Wal.open({ disk: station.disk, folder: '/wal', logger: silentLogger, prng: new Prng(1) });
+  expect([recovery.damage, recovery.groups.get(TABLET)?.entries.at(-1)?.index]).toEqual([[], lastIndex]);
+});
+
+it('a replica that is lost with entries which the store lacks does not hold the WAL', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const station = rig.station(2);
+  await rig.run(leader, put('a', 'unflushed'));
+  await rig.until(() => rig.appliedAt(2, 'a') === 'unflushed');
+  station.host.loseAll('a test says so');
+  await station.host.recordLost();
+  const replica = replicaId(2, 1);
+  void station.host.create([{ id: TABLET + 1, replica, founders: [replica] }]);
+  await rig.until(() => station.host.get(TABLET + 1)?.serving === true);
+  await writeBeside(rig, station, 30);
+  await rig.until(() => (station.wal?.segmentCount ?? 0) <= 2, 5_000);
 });

@@ -1,9 +1,10 @@
 /**
- * Keeps the WAL bounded beside tablets that cannot commit. Segments are freed oldest first, so one entry that is never applied would
- * hold its segment and all later ones. Such entries are appended again, which replaces them by themselves: in one batch, so that a
- * crash leaves the old copy or the new one.
+ * Keeps the WAL bounded beside tablets that cannot commit, and beside lost replicas. Segments are freed oldest first, so one entry that is
+ * never flushed would hold its segment and all later ones. Such entries are appended again, which replaces them by themselves: in one
+ * batch, so that a crash leaves the old copy or the new one.
  */
 import type { Clock } from '../base/clock.ts';
+import type { Entry, LogIndex } from '../raft/types.ts';
 import type { Wal } from '../storage/wal.ts';
 import { RECORD_HEADER_BYTES } from '../storage/wal-format.ts';
 import type { Tablet } from './tablet.ts';
@@ -16,6 +17,8 @@ export interface StuckTailsOptions {
   readonly clock: Clock;
   readonly wal: Wal;
   readonly tablets: ReadonlyMap<number, Tablet>;
+  /** The tails of lost replicas, by tablet. */
+  readonly lost: ReadonlyMap<number, readonly Entry[]>;
   /** What the disk has left. */
   readonly freeBytes: () => number;
 }
@@ -32,20 +35,19 @@ export class StuckTails {
 
   /** Called at every tick. */
   tick(): void {
-    const { clock, wal, freeBytes } = this.#options;
+    const { clock, wal, lost, freeBytes } = this.#options;
     if (wal.segmentCount < 2 || clock.monotonic_ms() - this.#lookedAt_ms < LOOK_INTERVAL_MS) return;
     this.#lookedAt_ms = clock.monotonic_ms();
-    const stuck = this.#findStuck();
+    const tails = new Map(lost);
+    for (const tablet of this.#findStuck()) tails.set(tablet.id, entriesAfter(tablet, tablet.raft.appliedIndex));
+    const firsts = [...tails].map(([id, [first]]) => [id, first?.index ?? Number.POSITIVE_INFINITY] as const);
     // A move that frees nothing would take the room that removals need.
-    if (!wal.isHeldOnlyBy(new Map(stuck.map(({ id, raft }) => [id, raft.appliedIndex + 1])))) return;
-    const bytes = stuck.reduce((sum, tablet) => sum + tailBytes(tablet), 0);
+    if (!wal.isHeldOnlyBy(new Map(firsts))) return;
+    const bytes = [...tails.values()].reduce((sum, entries) => sum + bytesOf(entries), 0);
     // Twice the tails: the segments that moving them fills are no reason to move them again.
     const isWorthIt = wal.spaceError !== null || wal.closedBytes >= IDLE_SEGMENTS * wal.segmentBytes + 2 * bytes;
     if (!isWorthIt || 2 * bytes > Math.max(wal.roomBytes, freeBytes())) return;
-    for (const { id, raft } of stuck) {
-      for (let index = raft.appliedIndex + 1; index <= raft.lastIndex; index++)
-        wal.appendEntry(id, raft.entryAt(index));
-    }
+    for (const [id, entries] of tails) for (const entry of entries) wal.appendEntry(id, entry);
     wal.flush();
   }
 
@@ -64,10 +66,13 @@ export class StuckTails {
   }
 }
 
-function tailBytes({ raft }: Tablet): number {
-  let bytes = 0;
-  for (let index = raft.appliedIndex + 1; index <= raft.lastIndex; index++) {
-    bytes += RECORD_HEADER_BYTES + raft.entryAt(index).data.length;
-  }
-  return bytes;
+function bytesOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { data }) => sum + RECORD_HEADER_BYTES + data.length, 0);
+}
+
+/** What the replica has in memory of its log after `index`. */
+export function entriesAfter({ raft }: Tablet, index: LogIndex): Entry[] {
+  const entries: Entry[] = [];
+  for (let at = Math.max(index + 1, raft.firstIndex); at <= raft.lastIndex; at++) entries.push(raft.entryAt(at));
+  return entries;
 }

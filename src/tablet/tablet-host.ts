@@ -170,7 +170,6 @@ export class TabletHost {
     const syncLog = (): Promise<void> => this.#syncLog();
     const sweeper = new ReplicaSweeper({ wal, store, queue, tablets, syncLog });
     this.#sweeper = sweeper;
-    this.#tails = new StuckTails({ clock, wal, tablets, freeBytes: () => this.#room.spareBytes });
     const isFull = (): boolean => this.#room.isFull;
     const changed = (): void => {
       this.#judgeRoom();
@@ -201,7 +200,15 @@ export class TabletHost {
       tablets,
       counters,
       forget: (tablet) => this.#forget(tablet),
+      flushedIndexOf: (tablet) => flusher.flushedIndexOf(tablet),
       markDirty: (tablet) => turns.markDirty(tablet),
+    });
+    this.#tails = new StuckTails({
+      clock,
+      wal,
+      tablets,
+      lost: this.#lost.tails,
+      freeBytes: () => this.#room.spareBytes,
     });
     this.succession = new Succession({
       ...options,
@@ -396,6 +403,8 @@ export class TabletHost {
     const isLost = this.lost.has(id);
     if (tablet === undefined && !isLost) return;
     if (tablet !== undefined) this.#forget(tablet);
+    // Or it could be appended again after the log has forgotten the replica.
+    this.#lost.tails.delete(id);
     await this.#sweeper.remove([id], (content) => rangesOf(id, content), afterPart);
     this.#lost.removed(id);
     if (isLost) this.#snapshots.expectRebuild(id);
@@ -547,7 +556,10 @@ export class TabletHost {
     const { store, wal, recovery, silentUntil_ms } = this.#options;
     const stored = readMetas(store);
     const lost = lostReplicas({ ...stored, recovery, lastBatch: wal.durableBatch });
-    for (const [id, replica] of lost) this.#lost.add(id, replica);
+    for (const [id, replica] of lost) {
+      const group = recovery.groups.get(id);
+      this.#lost.add(id, replica, group?.entries.filter(({ index }) => index > group.releasedThrough) ?? []);
+    }
     for (const [id, meta] of stored.metas) {
       if (meta?.retired) this.succession.retired.add(id);
       if (meta === null || meta.retired || lost.has(id)) continue;
