@@ -1,10 +1,10 @@
 /** On the leader of the metadata group: what no server of the group can do for itself. It forms the group, changes its members and replaces its primary. */
-import { type Location, spread } from '../../cluster/placement/spread.ts';
-import type { NodeId, NodeView } from '../../cluster/view.ts';
+import { spread } from '../../cluster/placement/spread.ts';
+import type { NodeId } from '../../cluster/view.ts';
 import type { GroupLink } from './group-link.ts';
 import type { GroupOperations } from './group-operations.ts';
 import { FIRST_GROUP, type GroupRecord, VOTERS_MAX } from './group-record.ts';
-import { planMembers } from './membership-plan.ts';
+import type { GroupRequest } from './group-rules.ts';
 import { type Observations, Suspicion } from './suspicion.ts';
 
 /** For the switchover from a primary whose node is being removed. */
@@ -12,8 +12,8 @@ const RELIEVE_MS = 30_000;
 
 export interface DirectorOptions {
   readonly mayVote: () => boolean;
-  /** By the servers that they have in other groups. */
-  readonly emptiestFirst: (nodes: readonly NodeView[]) => readonly NodeView[];
+  /** See membership-plan.ts. */
+  readonly planMembers: (record: GroupRecord) => GroupRequest | null;
 }
 
 export class GroupDirector {
@@ -50,10 +50,7 @@ export class GroupDirector {
   }
 
   #directMembers(record: GroupRecord): void {
-    const nodes = this.#options.emptiestFirst(this.#link.cluster.view().nodes);
-    const staying = nodes.filter(({ leaving }) => !leaving).map(({ id, name }) => ({ node: id, name }));
-    const locationOf = (node: NodeId): Location => nodes.find(({ id }) => id === node) ?? { zone: '', host: '' };
-    const request = planMembers({ record, staying, locationOf, report: (node) => this.#link.reportOf(node) });
+    const request = this.#options.planMembers(record);
     if (request?.type === 'switchover') void this.#relievePrimary(request.target);
     else if (request !== null) this.#link.tell(request);
   }

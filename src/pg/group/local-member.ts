@@ -12,7 +12,15 @@ import { DiskGuard } from './disk-guard.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
 import type { GroupLink, GroupOptions } from './group-link.ts';
 import type { GroupPicture } from './group-picture.ts';
-import { afterChange, type GroupRecord, hasNode, lastRecordOf, membersOf, pledgesNeeded } from './group-record.ts';
+import {
+  afterChange,
+  GROUP_SECTION,
+  type GroupRecord,
+  hasNode,
+  lastRecordOf,
+  membersOf,
+  pledgesNeeded,
+} from './group-record.ts';
 import { isHeldElsewhere } from './last-copy.ts';
 import { LeaseSupport } from './lease-support.ts';
 import { LogRetention } from './log-retention.ts';
@@ -114,6 +122,7 @@ export class LocalMember {
       self: () => link.self,
       record: () => link.followed,
       isRecordCurrent: () => cluster.hasCurrentCatalog,
+      catchUp: () => cluster.catalog.catchUp(GROUP_SECTION),
       history: () => cluster.folderHistory,
       isServed: ({ phase, primary }) => phase === 'serving' && link.reports.get(primary)?.role === 'primary',
       supports: (node) => support.carriesLeaseOf(node),

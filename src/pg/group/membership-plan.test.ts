@@ -1,29 +1,28 @@
 import { expect, test } from 'vitest';
 import { NEW_MEMBER } from './durable-state.ts';
 import type { MemberReport } from './group-calls.ts';
-import { type GroupRecord, openChange, pledgesNeeded } from './group-record.ts';
+import { type GroupRecord, learnersOf, openChange, pledgesNeeded } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
 import { planMembers } from './membership-plan.ts';
 import { seenOf } from './membership-rules.ts';
 import { mayJoin } from './next-step.ts';
+import { type Circumstances, planInput } from './plan-input.test-support.ts';
+import { wantedVoters } from './wanted-voters.ts';
 
 /** A record of version 1, as the rules of the release with fixed members wrote it. */
 const THREE = JSON.parse(
   '{"epoch":1,"phase":"serving","primary":1,"deposed":0,"released":true,"target":0,"lastRecord":"","voters":[{"node":1,"name":"node-1"},{"node":2,"name":"node-2"},{"node":3,"name":"node-3"}],"k":1,"chain":[{"epoch":1,"timeline":1,"fork":"0"}],"hasServed":true,"systemIdentifier":"42","pledges":[],"settings":{"work_mem":"8MB"},"overrides":[]}',
 ) as GroupRecord;
 
-type Reports = Readonly<Record<number, Partial<MemberReport> | null>>;
+type Reports = NonNullable<Circumstances['reports']>;
 
-/** Every server follows and has caught up, unless `reports` says otherwise. */
-function plan(record: GroupRecord, staying: readonly number[], reports: Reports = {}): GroupRequest | null {
-  return planMembers({
-    record,
-    staying: staying.map((node) => ({ node, name: `node-${node}` })),
-    report: (node) => {
-      const role = node === record.primary ? 'primary' : 'standby';
-      return reports[node] === null ? null : { role, replayed: '900000000', note: '', mayJoin: true, ...reports[node] };
-    },
-  });
+function plan(
+  record: GroupRecord,
+  staying: readonly number[],
+  reports: Reports = {},
+  more: Circumstances = {},
+): GroupRequest | null {
+  return planMembers(planInput(record, staying, { reports, ...more }));
 }
 
 function apply(record: GroupRecord, request: GroupRequest): GroupRecord {
@@ -31,9 +30,14 @@ function apply(record: GroupRecord, request: GroupRequest): GroupRecord {
 }
 
 /** The record when the metadata leader has nothing more to ask for. */
-function planned(record: GroupRecord, staying: readonly number[], reports: Reports = {}): GroupRecord {
-  const request = plan(record, staying, reports);
-  return request === null ? record : planned(apply(record, request), staying, reports);
+function planned(
+  record: GroupRecord,
+  staying: readonly number[],
+  reports: Reports = {},
+  more: Circumstances = {},
+): GroupRecord {
+  const request = plan(record, staying, reports, more);
+  return request === null ? record : planned(apply(record, request), staying, reports, more);
 }
 
 const completed = (record: GroupRecord) => apply(record, { type: 'complete-change', seen: seenOf(record) });
@@ -75,7 +79,7 @@ test('a completion that comes late completes no other change, and none in anothe
 
 test('nothing changes under a primary with older software', () => {
   const report = (): MemberReport => ({ role: 'primary', replayed: '1', note: '' });
-  expect(planMembers({ record: THREE, staying: THREE.voters.slice(0, 1), report })).toBeNull();
+  expect(planMembers({ ...planInput(THREE, [1]), report })).toBeNull();
 });
 
 test('a server that an override gave up keeps its data, and so does one with another database', () => {
@@ -89,4 +93,69 @@ test('a primary that is removed hands over to the standby that has its slots', (
     { name: 'a', database: 'shop', plugin: 'pgoutput', isActive: true, retained_bytes: 0, isInvalid: false },
   ];
   expect(plan(THREE, [2, 3], { 1: { slots }, 3: { slots } })).toMatchObject({ type: 'switchover', target: 3 });
+});
+
+const FIVE = [1, 2, 3, 4, 5];
+const COPYING: Reports = { 4: { role: 'down' }, 5: { role: 'down' } };
+const learning = (record: GroupRecord) => learnersOf(record).map(({ node }) => node);
+
+test.each([1, 2, 3])('servers move apart when zones are added, and the primary stays on node %i', (primary) => {
+  const zones = { zones: 'aaabc' };
+  const copying = planned({ ...THREE, primary }, FIVE, COPYING, zones);
+  expect([votersOf(copying), learning(copying)]).toEqual([
+    [1, 2, 3],
+    [4, 5],
+  ]);
+  const apart = completed(planned(copying, FIVE, {}, zones));
+  expect(votersOf(apart)).toEqual([primary, 4, 5]);
+  expect(plan(apart, FIVE, {}, zones)).toBeNull();
+});
+
+test.each<[string, Reports, Circumstances]>([
+  ['while balancing is off', {}, { mayBalance: false }],
+  ['while a voter is down', { 2: { role: 'down' } }, {}],
+  ['to a node that is not fit', {}, { sites: { 4: { isFit: false } } }],
+  ['to a node without PostgreSQL', { 4: null }, { sites: { 4: { hasPostgres: false } } }],
+  ['to a node that is full', { 4: { isFull: true } }, {}],
+  ['to a node without room', {}, { hasRoom: () => false }],
+])('no server moves apart %s', (_when, reports, more) => {
+  expect(plan(THREE, [1, 2, 3, 4], reports, { zones: 'aaab', ...more })).toBeNull();
+});
+
+test('a copy outlasts the restart of a voter and a further join, but not the death or the full disk of its target', () => {
+  const zones = { zones: 'aaabc' };
+  const copying = planned(THREE, FIVE, COPYING, zones);
+  expect(plan(copying, FIVE, { ...COPYING, 2: null }, { ...zones, mayBalance: false })).toBeNull();
+  const calledOff = planned(copying, FIVE, { 4: null, 5: { role: 'down', isFull: true } }, zones);
+  expect([votersOf(calledOff), learning(calledOff)]).toEqual([[1, 2, 3], []]);
+});
+
+test('the server of a lost node is replaced, and keeps its place until then or if it returns', () => {
+  const lost = { sites: { 3: { isLost: true } }, mayBalance: false };
+  expect(plan(THREE, [1, 2, 3, 4], { 3: null })).toBeNull();
+  expect(plan(THREE, [1, 2, 3], { 3: null }, lost)).toBeNull();
+  const copying = planned(THREE, [1, 2, 3, 4], { ...COPYING, 3: null }, lost);
+  expect([votersOf(copying), learning(copying)]).toEqual([[1, 2, 3], [4]]);
+  expect(votersOf(completed(planned(copying, [1, 2, 3, 4], { 3: null }, lost)))).toEqual([1, 2, 4]);
+  expect(learning(planned(copying, [1, 2, 3, 4], COPYING))).toEqual([]);
+});
+
+test('a removal waits for room in the right zone, rather than put two servers into one', () => {
+  const staying = [1, 2, 4, 5];
+  const cramped = { zones: 'abcac', hasRoom: (node: number) => node !== 5 };
+  expect(plan(THREE, staying, {}, cramped)).toBeNull();
+  expect(wantedVoters(planInput(THREE, staying, cramped)).wait).toMatchObject({ cause: 'no-room', nodes: [{ id: 5 }] });
+  const down = { zones: 'abcac', reports: { 5: null } };
+  expect(wantedVoters(planInput(THREE, staying, down)).wait).toMatchObject({ cause: 'down', nodes: [{ id: 5 }] });
+  expect(votersOf(completed(planned(THREE, staying, {}, { zones: 'abcac' })))).toEqual([1, 2, 5]);
+});
+
+test('a group that needs no copy asks nobody for room', () => {
+  const hasRoom = (): boolean => expect.unreachable();
+  expect(plan(THREE, FIVE, {}, { zones: 'abcab', hasRoom })).toBeNull();
+});
+
+test('no reader is copied to a node without room', () => {
+  const request = plan({ ...THREE, readersWanted: 2 }, FIVE, {}, { hasRoom: (node) => node === 5 });
+  expect(request).toMatchObject({ readers: [{ node: 5 }] });
 });

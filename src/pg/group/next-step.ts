@@ -18,6 +18,7 @@
  *     epoch exactly where it has pledged, or not at all.
  *  9. A server whose node has restarted leaves elections to the witnesses while they can hold them, until it has caught up with a primary:
  *     its folder may be a snapshot of its last moments, which no peer can tell from a current one.
+ * 10. A server that is no member deletes its data once three voters serve without it, and the catalog has confirmed that.
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../cluster/view.ts';
@@ -37,6 +38,7 @@ import {
   membersOf,
   openChange,
   synchronousNames,
+  VOTERS_MAX,
   voterName,
 } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
@@ -55,6 +57,8 @@ export type Step =
   | { readonly do: 'tell'; readonly request: GroupRequest }
   /** Removes what is left of a database that nobody could ever write to. */
   | { readonly do: 'discard' }
+  /** Deletes the data of a server that is no member, unless the record turns out to be an old one. */
+  | { readonly do: 'free' }
   /** Makes a new database. */
   | { readonly do: 'found' }
   /** Starts the new database as primary. */
@@ -112,9 +116,7 @@ export function nextStep(view: MemberView): Step {
   if (record.isForeign && (!view.isRecordCurrent || state.pledged > record.epoch)) {
     return nothing('its own group may have split off; waiting for the catalog');
   }
-  if (!hasNode(membersOf(record), self)) {
-    return server.is === 'standby' ? { do: 'fence', why: 'the node is no server of the group' } : NO_MEMBER;
-  }
+  if (!hasNode(membersOf(record), self)) return asOutsider(view);
   if (server.is === 'busy' && server.lastRecord === null) return nothing('the server is starting or stopping');
   if (state.systemIdentifier !== '' && state.systemIdentifier !== record.systemIdentifier) {
     return nothing(
@@ -145,8 +147,9 @@ export function whyFenceNow({ self, record, primary, running, symptom }: FenceVi
   }
   if (symptom === 'stall') return 'it makes no progress';
   if (symptom === 'retry-loop') return 'it retries without progress; postgres.log says why';
-  const isOutdated = running !== null && running.epoch !== record.epoch && isOfPrimary(running.step);
-  return isOutdated ? 'it waits for the primary of an earlier epoch' : '';
+  if (running === null || !isOfPrimary(running.step)) return '';
+  if (running.epoch !== record.epoch) return 'it waits for the primary of an earlier epoch';
+  return hasNode(membersOf(record), self) ? '' : 'its copy is called off';
 }
 
 function isChosen(self: NodeId, { primary, phase }: GroupRecord): boolean {
@@ -177,6 +180,16 @@ function ruleFor(record: GroupRecord): RuleStep {
 
 function hasRule(server: ServerView, { names, k }: RuleStep): boolean {
   return server.rule === ruleOf(names, k);
+}
+
+/** Rule 10. What it remembers stays, so as a member it would again answer no election before it has a copy (rule 6). */
+function asOutsider({ self, record, state, server, isRecordCurrent }: MemberView): Step {
+  if (server.is === 'standby') return { do: 'fence', why: 'the node is no server of the group' };
+  const isOwn = state.pledged > 0 && record.isForeign !== true && mayJoin(record, self, state);
+  if (!isOwn || !isRecordCurrent || record.phase !== 'serving') return NO_MEMBER;
+  const isReplaced = server.is === 'stopped' && record.voters.length === VOTERS_MAX && record.k > 0;
+  const isCalledOff = server.is === 'absent' && state.rebuild !== null;
+  return isReplaced || isCalledOff ? { do: 'free' } : NO_MEMBER;
 }
 
 const INCOMPLETE = 'its data is not complete, and it may have acknowledged what is not there';

@@ -247,8 +247,8 @@ export class PostgresGroup {
   }
 
   /** Null when there is no answer in time. */
-  ask(node: NodeId, call: GroupCall): Promise<GroupAnswer | null> {
-    return this.#link.ask(node, call);
+  ask(node: NodeId, call: GroupCall, patience_ms?: number): Promise<GroupAnswer | null> {
+    return this.#link.ask(node, call, patience_ms);
   }
 
   async answer(from: NodeId, call: GroupCall): Promise<GroupAnswer> {

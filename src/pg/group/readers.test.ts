@@ -3,6 +3,7 @@ import type { MemberReport } from './group-calls.ts';
 import type { GroupRecord, Voter } from './group-record.ts';
 import { changeGroup } from './group-rules.ts';
 import { planMembers } from './membership-plan.ts';
+import { planInput } from './plan-input.test-support.ts';
 import { readerLimit } from './reader-limit.ts';
 import { recoveredGroup } from './recovery.ts';
 
@@ -20,7 +21,7 @@ function plan(staying: readonly number[], dead: readonly number[] = []) {
     const role = node === 1 ? 'primary' : node <= 4 ? 'standby' : 'down';
     return dead.includes(node) ? null : { role, replayed: '0', note: '', mayJoin: true };
   };
-  return planMembers({ record: RECORD, staying: members(...staying), report });
+  return planMembers({ ...planInput(RECORD, staying), report });
 }
 
 test('a dead reader keeps its place until another node can take it', () => {

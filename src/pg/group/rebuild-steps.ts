@@ -13,7 +13,7 @@ const NOT_HELD = 'PostgreSQL has data that it does not start with';
 
 type Options = Pick<
   StepRunnerOptions,
-  'server' | 'self' | 'record' | 'socketFolder' | 'connectToPrimary' | 'isHeldElsewhere' | 'logger'
+  'server' | 'self' | 'record' | 'catchUp' | 'socketFolder' | 'connectToPrimary' | 'isHeldElsewhere' | 'logger'
 >;
 
 export class RebuildSteps {
@@ -92,6 +92,18 @@ export class RebuildSteps {
     this.#problem = '';
     await this.#file.write(copied(this.#file.state, record));
     await this.#standby.start(learnerName(self()), record);
+  }
+
+  /** A node that has just started may act on a record from before it became a member. */
+  async free({ epoch, revision }: GroupRecord): Promise<void> {
+    const { server, catchUp, record, logger } = this.#options;
+    if (!(await catchUp())) throw new Error('the catalog has not confirmed that this node is no server of the group');
+    if (record()?.epoch !== epoch || record()?.revision !== revision) return;
+    await server.remove();
+    await this.#file.write({ ...this.#file.state, rebuild: null });
+    this.#held = null;
+    this.#problem = '';
+    logger.info({}, 'this node is no server of the PostgreSQL group any more; its copy is deleted');
   }
 
   /** Where there is no room for a copy beside what it replaces, others may have to be waited for, which have to know what is there. */

@@ -24,6 +24,8 @@ export interface StepRunnerOptions {
   readonly self: () => NodeId;
   readonly record: () => GroupRecord | null;
   readonly isRecordCurrent: () => boolean;
+  /** Resolves with true once `record` has every change that was made before the call. */
+  readonly catchUp: () => Promise<boolean>;
   readonly history: () => FolderHistory;
   /** The primary of the record has said that it is one. */
   readonly isServed: (record: GroupRecord) => boolean;

@@ -41,6 +41,7 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
       self: () => 2,
       record: () => record,
       isRecordCurrent: () => true,
+      catchUp: async () => true,
       history: () => ({ clusterId: 'a', origin: 'a', rolledBack: 0 }),
       isServed: () => false,
       supports: () => true,

@@ -49,6 +49,7 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
       self: () => 1,
       record: () => record,
       isRecordCurrent: () => true,
+      catchUp: async () => true,
       history: () => ({ clusterId: 'a', origin: 'a', rolledBack: 0 }),
       isServed: () => false,
       supports: () => false,

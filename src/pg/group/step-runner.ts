@@ -332,6 +332,8 @@ export class StepRunner {
         return server.initialize();
       case 'discard':
         return server.remove();
+      case 'free':
+        return this.#rebuilds.free(record);
       case 'found-start':
         return this.#primary.startFounded(step.epoch);
       case 'promote':

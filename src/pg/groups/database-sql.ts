@@ -13,6 +13,9 @@ import { WireClient } from '../server/wire-client.ts';
 import { DatabaseFence } from './database-fence.ts';
 import { type Move, STANDARD_DATABASES } from './directory.ts';
 
+/** What a copy of the group's server takes, without its log. */
+export const GROUP_BYTES = 'SELECT sum(pg_database_size(oid)) FROM pg_database';
+
 export interface FoundDatabase {
   readonly oid: string;
   readonly name: string;
@@ -92,7 +95,7 @@ export class DatabaseSql {
 
   /** Of all databases. */
   async bytes(): Promise<number> {
-    return Number((await this.#query('SELECT sum(pg_database_size(oid)) FROM pg_database'))[0]?.[0]);
+    return Number((await this.#query(GROUP_BYTES))[0]?.[0]);
   }
 
   /** Why a move that has begun cannot go on; empty when it can. */

@@ -10,6 +10,7 @@ import type { GroupId, GroupRecord, Voter } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { fileObstacles } from '../planned/file-obstacles.ts';
 import { findObstacles } from '../planned/obstacle-list.ts';
+import { roomForCopy } from './copy-room.ts';
 import { DatabaseSql } from './database-sql.ts';
 import { type ListedRecords, readGroups, STANDARD_DATABASES } from './directory.ts';
 import type { DirectoryRequest } from './directory-rules.ts';
@@ -25,10 +26,6 @@ interface Groups {
 }
 
 type Cluster = GroupCluster & { readonly rpc: Rpc };
-
-/** Beside a copy: its log, and what is written until the end. */
-const COPY_FACTOR = 1.2;
-const SERVER_BYTES = 256 * 1024 * 1024;
 
 export class GroupsOperations {
   readonly #groups: Groups;
@@ -106,7 +103,7 @@ export class GroupsOperations {
       throw new FolkmootError('CONFLICT', text, 'Start or add nodes.');
     }
     const rooms = await Promise.all(able.map(({ id }) => this.#groups.first.ask(id, { type: 'room' })));
-    const needed = Math.ceil(bytes * COPY_FACTOR + SERVER_BYTES);
+    const needed = roomForCopy(bytes, 'optional');
     const records = readGroups(this.#groups.records).map(([, record]) => record);
     const lacking: NodeView[] = [];
     for (;;) {

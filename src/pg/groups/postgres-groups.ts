@@ -19,9 +19,9 @@ import { serveShippedPositions } from '../group/shipped-position.ts';
 import { DatabaseKeeper, type KeeperParts } from './database-keeper.ts';
 import { isHolding, type Move, openMove, readAbandoned, readDatabase, readGroups } from './directory.ts';
 import { changeDirectory, type DirectoryRequest } from './directory-rules.ts';
-import { byServers } from './group-placement.ts';
 import { GroupsOperations } from './groups-operations.ts';
 import { asGuests, guestsOf } from './move-rules.ts';
+import { type PlacingCluster, ServerPlacement } from './server-placement.ts';
 import { WarmSessions } from './warm-sessions.ts';
 
 /** A part of the gateway of this node: see `GatewayControl` in doors/postgres/servers.ts. */
@@ -41,7 +41,7 @@ export interface LocalServers {
 }
 
 export interface GroupsOptions extends GroupOptions {
-  readonly cluster: GroupCluster & { readonly rpc: Rpc; isDrained(node: NodeId): boolean };
+  readonly cluster: GroupCluster & PlacingCluster & { readonly rpc: Rpc; isDrained(node: NodeId): boolean };
 }
 
 const TICK_MS = 25;
@@ -53,6 +53,7 @@ const UNUSABLE = 'the PostgreSQL server of this node cannot be used';
 export class PostgresGroups {
   readonly first: PostgresGroup;
   readonly operations: GroupsOperations;
+  readonly placement: ServerPlacement;
   /** It holds its clients back when a primary changes or a database moves. */
   gateway: Gateway | null = null;
   readonly #options: GroupsOptions;
@@ -76,6 +77,7 @@ export class PostgresGroups {
     this.#options = options;
     this.first = this.#add(FIRST_GROUP);
     this.operations = new GroupsOperations(this, cluster, clock);
+    this.placement = new ServerPlacement(this, cluster, clock);
     this.#keeperParts = {
       clock,
       logger,
@@ -181,11 +183,7 @@ export class PostgresGroups {
       guestRecord: () => this.#guestRecord(id),
       guestReports: () => this.#guestReports(id),
       source: () => this.#groups.get(this.move?.from ?? FIRST_GROUP) ?? this.first,
-      emptiestFirst: (nodes) =>
-        byServers(
-          nodes,
-          this.all.flatMap((each) => (each.id === id ? [] : (each.record ?? []))),
-        ),
+      planMembers: (record) => this.placement.plan(group, record),
       quiesce: async (patience_ms) => (await this.gateway?.quiesce(patience_ms, id)) ?? 0,
       hasClients: () => this.gateway?.hasClients === true,
       mayOpen: () => this.#keeperOf(group).mayOpen(),

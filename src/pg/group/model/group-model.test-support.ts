@@ -6,7 +6,7 @@
  *
  * What is known to be wrong is found by `Oracles`; and when the faults end, the group has to serve.
  */
-import { acknowledgersOf, type GroupRecord, hasNode, readersOf, VOTERS_MAX } from '../group-record.ts';
+import { acknowledgersOf, type GroupRecord, hasNode, membersOf, readersOf, VOTERS_MAX } from '../group-record.ts';
 import { BrokenRules, type Sabotage } from './broken-rules.test-support.ts';
 import { Maintenance } from './maintenance.test-support.ts';
 import { ModelClock } from './model-clock.test-support.ts';
@@ -16,7 +16,7 @@ import { Oracles } from './oracles.test-support.ts';
 import { SimClients } from './sim-clients.test-support.ts';
 import { SimLiveness } from './sim-liveness.test-support.ts';
 import { SimMembers } from './sim-members.test-support.ts';
-import { SimMetadata } from './sim-metadata.test-support.ts';
+import { SimMetadata, zoneOf } from './sim-metadata.test-support.ts';
 import { SimNetwork } from './sim-network.test-support.ts';
 import { type Sickness, SimNode } from './sim-node.test-support.ts';
 import { SimReaders } from './sim-readers.test-support.ts';
@@ -102,14 +102,17 @@ export class GroupModel {
     });
   }
 
-  run(duration_ms: number, { hasOperators = false, hasMaintenance = false, hasReaders = false } = {}): ModelResult {
+  run(
+    duration_ms: number,
+    { hasOperators = false, hasMaintenance = false, hasReaders = false, hasZones = false } = {},
+  ): ModelResult {
     const { violations } = this.#oracles;
     for (const node of this.#nodes) this.#start(node);
     this.#nemesis.begin();
-    if (hasOperators) {
-      this.#operators.begin();
-      this.#checkQuorums();
-    }
+    if (hasOperators) this.#operators.begin();
+    if (hasOperators || hasZones) this.#checkQuorums();
+    this.#metadata.hasZones = hasZones;
+    if (hasZones) for (const _zone of ['b', 'c']) this.#clock.after(this.#clock.between(0, 5_000), this.#addNode);
     if (hasMaintenance) this.#maintenance.begin();
     if (hasReaders) this.#readers.begin(this.#addNode);
     this.#runUntil(duration_ms);
@@ -215,6 +218,9 @@ export class GroupModel {
     );
     const readers = Math.min(record.readersWanted ?? 0, staying.length - size);
     if (readersOf(record).length !== readers) return false;
+    const zonesOf = (some: readonly SimNode[]): number => new Set(some.map(({ id }) => zoneOf(id))).size;
+    const keepsOldData = staying.some(({ id, server }) => !hasNode(membersOf(record), id) && server.is !== 'absent');
+    if (this.#metadata.hasZones && (zonesOf(whole) < zonesOf(staying) || keepsOldData)) return false;
     return (
       voters.length === size &&
       whole.length === size &&

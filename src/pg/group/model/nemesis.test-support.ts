@@ -111,6 +111,7 @@ export class Nemesis {
     if (!node.isUp) return;
     members.stopServer(node);
     node.isUp = false;
+    node.downSince_ms = clock.now_ms;
     node.isPaused = false;
     node.busyUntil_ms = 0;
     node.installation.starts = new StartMemory();

@@ -224,6 +224,11 @@ export class SimMembers {
       case 'discard':
         server.empty('absent');
         return;
+      case 'free':
+        if (record !== this.#options.metadata.record && !rules.has('frees-on-an-old-record')) return;
+        server.empty('absent');
+        node.state = { ...node.state, rebuild: null };
+        return;
       case 'found-start':
         server.is = 'primary';
         server.fork = 0;

@@ -5,6 +5,7 @@ import { changeGroup, type GroupRequest } from '../group-rules.ts';
 import { planMembers } from '../membership-plan.ts';
 import { mayJoin } from '../next-step.ts';
 import { STALL_MS } from '../stall-watch.ts';
+import type { ServerSite } from '../wanted-voters.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimLiveness } from './sim-liveness.test-support.ts';
@@ -21,7 +22,17 @@ export interface SimMetadataOptions {
   readonly opened: (record: GroupRecord) => void;
 }
 
+/** Shorter than many a fault, so that servers are replaced whose nodes come back. */
+const HEAL_AFTER_MS = 1_500;
+
+/** The first three nodes share a zone. */
+export function zoneOf(node: number): string {
+  return node <= 3 ? 'a' : 'abc'.charAt(node % 3);
+}
+
 export class SimMetadata {
+  /** Nodes are in zones, servers move apart, and those of nodes that stay dead are replaced. */
+  hasZones = false;
   readonly #options: SimMetadataOptions;
   readonly #records: GroupRecord[];
 
@@ -79,10 +90,18 @@ export class SimMetadata {
       node.suspicion.look(now_ms, this.record, { isPresent, isSick, isHardToReach: isSick, report }) ??
       planMembers({
         record: this.record,
-        staying: nodes.filter(({ isLeaving }) => !isLeaving).map(({ id }) => ({ node: id, name: `node-${id}` })),
+        sites: nodes.map((each) => this.#siteOf(each)),
         report,
+        hasRoom: () => true,
+        mayBalance: this.hasZones,
       });
     if (request !== null) this.tell(node, request);
+  }
+
+  #siteOf({ id, isUp, isLeaving, downSince_ms }: SimNode): ServerSite {
+    const isLost = this.hasZones && !isUp && this.#options.clock.now_ms - downSince_ms >= HEAL_AFTER_MS;
+    const place = { zone: this.hasZones ? zoneOf(id) : '', host: '' };
+    return { id, name: `node-${id}`, ...place, isAlive: isUp, isLeaving, isLost, hasPostgres: true, isFit: isUp };
   }
 
   #reportOf({ id, server, state, sickness, sickSince_ms }: SimNode): MemberReport {

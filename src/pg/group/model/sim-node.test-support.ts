@@ -23,6 +23,7 @@ export class SimNode {
   readonly server: SimServer;
   readonly installation = new SimInstallation();
   isUp = true;
+  downSince_ms = 0;
   isPaused = false;
   sickness: Sickness | null = null;
   sickSince_ms = 0;

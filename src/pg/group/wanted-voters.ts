@@ -1,0 +1,142 @@
+/**
+ * Which nodes are to have the voters of a group, as a pure function. The decision is `chooseMembers`, as for tablets; this file says
+ * what a sound server is, and which nodes could take one.
+ *
+ * The primary is named first, so it stays when servers move apart: whatever its zone, one server belongs there.
+ */
+import type { Urgency } from '../../cluster/placement/loads.ts';
+import { chooseMembers, type Site, without } from '../../cluster/placement/members.ts';
+import { crowding } from '../../cluster/placement/spread.ts';
+import { bestSurvival } from '../../cluster/placement/survival.ts';
+import type { NodeId } from '../../cluster/view.ts';
+import type { MemberReport } from './group-calls.ts';
+import { afterChange, type GroupRecord, hasNode, learnersOf, readersOf, VOTERS_MAX } from './group-record.ts';
+
+export interface ServerSite extends Site {
+  readonly name: string;
+  /** It runs with PostgreSQL, or did when it was last alive. */
+  readonly hasPostgres: boolean;
+  /** It may be given a server that it does not have to take: alive for a while, not drained, not full. */
+  readonly isFit: boolean;
+}
+
+export interface PlanInput {
+  readonly record: GroupRecord;
+  /** The cluster's nodes. Of equally good ones the earlier gets a server. */
+  readonly sites: readonly ServerSite[];
+  /** Null for a node that is dead or has no PostgreSQL. */
+  readonly report: (node: NodeId) => MemberReport | null;
+  /** For a copy of the group. It is asked only when a copy is wanted. */
+  readonly hasRoom: (node: NodeId, urgency: Urgency) => boolean;
+  /** Sound servers may begin to move apart. */
+  readonly mayBalance: boolean;
+}
+
+/** The group needs a server that none of the `nodes` can take now. */
+export interface ServerWait {
+  readonly cause: 'no-room' | 'down';
+  readonly nodes: readonly ServerSite[];
+}
+
+export interface WantedVoters {
+  /** When all copies are made. */
+  readonly voters: readonly ServerSite[];
+  readonly wait: ServerWait | null;
+}
+
+/** Commits may have to wait for a new voter, so it must be able to make up its lag in a moment. */
+const LAG_BYTES_MAX = 64n * 1024n * 1024n;
+
+export function wantedVoters(input: PlanInput): WantedVoters {
+  const { record, report, hasRoom, mayBalance } = input;
+  const { members, outsiders, count, best, isAsked } = standingOf(input);
+  const isRepair = isAsked || members.some(({ isLost }) => isLost);
+  const mayBegin = isRepair || (mayBalance && members.every(({ isAlive }) => isAlive));
+  const isLearner = ({ id }: Site): boolean => hasNode(learnersOf(record), id);
+  const needsCopy = (site: Site): boolean => !isLearner(site) && !hasNode(readersOf(record), site.id);
+  const rank = (site: Site): number => (isLearner(site) ? 0 : isFitReader(input, site.id) ? 1 : 2);
+  const willing = outsiders
+    .filter((site) => site.isAlive && (isLearner(site) || (mayBegin && (isAsked || site.isFit))))
+    .sort((a, b) => rank(a) - rank(b));
+  // A copy that brings servers apart outlasts the restart of a voter.
+  const counted = isRepair ? members : members.map((member) => ({ ...member, isAlive: true }));
+  const among = (candidates: readonly ServerSite[]): readonly ServerSite[] =>
+    chooseMembers({ members: counted, count, candidates, best, maySeparate: !isRepair });
+  const isShort = (choice: readonly Site[]): boolean =>
+    choice.length < count || choice.some(({ isLeaving, isLost }) => isLeaving || isLost);
+  const ideal = among(willing);
+  const isFull = ({ id }: Site): boolean => report(id)?.isFull === true;
+  const wantsRoom = without(ideal, counted).some((site) => needsCopy(site) || isFull(site));
+  if (!wantsRoom && !isShort(ideal)) return { voters: ideal, wait: null };
+
+  const urgency = isAsked ? 'needed' : 'optional';
+  const cramped = outsiders.filter(
+    (site) => site.isAlive && (isFull(site) || (needsCopy(site) && !hasRoom(site.id, urgency))),
+  );
+  const voters = among(without(willing, cramped));
+  if (!isShort(voters) && (isRepair || crowding(voters) <= crowding(ideal))) return { voters, wait: null };
+  if (cramped.length > 0) return { voters, wait: { cause: 'no-room', nodes: cramped } };
+  const down = outsiders.filter(({ isAlive }) => !isAlive);
+  return { voters, wait: down.length > 0 ? { cause: 'down', nodes: down } : null };
+}
+
+/** The voters that the group can have at once, with the newcomers that have caught up. */
+export function nextVoters(input: PlanInput, newcomers: readonly ServerSite[]): readonly ServerSite[] {
+  const { members, count, best, isAsked } = standingOf(input);
+  const candidates = newcomers.filter(({ id }) => isFit(input, id));
+  const maySeparate = !isAsked && members.every(({ isAlive }) => isAlive);
+  return chooseMembers({ members, count, candidates, best, maySeparate });
+}
+
+/** The voters, the nodes that could become one, and what is possible with both. */
+function standingOf(input: PlanInput) {
+  const { record, sites, report } = input;
+  const planned = afterChange(record).voters;
+  const rank = ({ id }: Site): number => (id === record.primary ? 0 : hasNode(planned, id) ? 1 : 2);
+  const members = record.voters.map(({ node }) => memberAt(input, node)).sort((a, b) => rank(a) - rank(b));
+  const outsiders = sites
+    .filter(({ id, isLeaving, hasPostgres }) => hasPostgres && !isLeaving && !hasNode(record.voters, id))
+    .filter(({ id }) => report(id) === null || report(id)?.mayJoin === true)
+    .map((site) => ({ ...site, isAlive: report(site.id) !== null }));
+  const possible = [...members.filter(({ isLeaving }) => !isLeaving), ...outsiders];
+  const count = Math.min(VOTERS_MAX, possible.length);
+  const isAsked = count !== members.length || members.some(({ isLeaving }) => isLeaving);
+  return { members, outsiders, count, best: bestSurvival(possible, count), isAsked };
+}
+
+/** A voter counts as alive while its server works. */
+function memberAt(input: PlanInput, id: NodeId): ServerSite {
+  const { record, sites, report } = input;
+  const site = sites.find((each) => each.id === id);
+  const isAlive = isWorking(input, id);
+  // With k = 0 the other voters are newcomers. One that fails on its way in must not stop a server that worked alone.
+  if (site === undefined || (record.k === 0 && !isAlive))
+    return {
+      id,
+      name: '',
+      zone: '',
+      host: '',
+      hasPostgres: true,
+      isFit: false,
+      isAlive,
+      isLeaving: true,
+      isLost: true,
+    };
+  // Who removes a dead node does not expect it back.
+  return { ...site, isAlive, isLost: (site.isLost || site.isLeaving) && report(id) === null };
+}
+
+export function isWorking({ record, report }: PlanInput, node: NodeId): boolean {
+  return node === record.primary || report(node)?.role === 'standby';
+}
+
+/** It has caught up, and has room to go on. */
+export function isFit({ record, report }: PlanInput, node: NodeId): boolean {
+  const standby = report(node);
+  const end = BigInt(report(record.primary)?.replayed ?? 0);
+  return standby?.role === 'standby' && standby.isFull !== true && end - BigInt(standby.replayed) <= LAG_BYTES_MAX;
+}
+
+export function isFitReader(input: PlanInput, node: NodeId): boolean {
+  return hasNode(readersOf(input.record), node) && isFit(input, node);
+}
